@@ -10,6 +10,7 @@ import { isProgram, projectRoot } from "./source-tree.ts";
 
 /** A declaration is on the first page whose pattern matches its file. */
 const pages = [
+  { name: "jobs", title: "Jobs and workflows", files: /^jobs\/|(?:jobs|flows)-api|permanent/ },
   { name: "events", title: "Events", files: /\/events\// },
   { name: "keys", title: "Keys, ordered maps and namespaces", files: /\/(?:keys|zmap)\// },
   { name: "documents", title: "Documents", files: /\/documents\/|^bson\// },

@@ -15,7 +15,7 @@ const ground = ["base", "ports"] as const;
 const kept = [...ground, "log", "store", "shard"] as const;
 const documents = ["bson", "mql"] as const;
 const belowEngine = [...kept, ...documents, "models", "influxql", "cluster"] as const;
-const served = [...belowEngine, "engine", "sharding"] as const;
+const served = [...belowEngine, "engine", "sharding", "jobs"] as const;
 
 /** From left to right: imports, of values and of types, go to the left only. */
 export const layers: readonly Layer[] = [
@@ -80,6 +80,11 @@ export const layers: readonly Layer[] = [
     holds: "several shards as one database: routing, two-phase commit, moves",
   },
   {
+    name: "jobs",
+    mayImport: [...ground, "models", "engine"],
+    holds: "typed jobs, batches and workflows: a library on the database's public interface",
+  },
+  {
     name: "protocols",
     mayImport: served,
     holds: "decode, call the engine, encode: a folder for each protocol",
@@ -101,7 +106,7 @@ export const layers: readonly Layer[] = [
   },
   {
     name: "index.ts",
-    mayImport: ["base", "engine", "sharding", "client"],
+    mayImport: ["base", "engine", "sharding", "jobs", "client"],
     holds: "what users of the package import",
   },
 ];

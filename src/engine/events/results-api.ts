@@ -5,6 +5,9 @@ import type { FailurePolicy } from "../../models/events/topics/topic.ts";
 import type { Page } from "./page.ts";
 import type { AnyEventInput } from "./publish-api.ts";
 
+export type { Retry } from "../../models/events/messages/retry-policy.ts";
+export type { BatchChild, BatchState, EventResult, FailurePolicy };
+
 /** What is stored with an acknowledgement. */
 export interface AckOptions {
   /** Text of at most 1 MiB, which result() returns. */

@@ -1,0 +1,91 @@
+/** Turns jobs into events, directly or in a transaction. */
+import { must } from "../base/assert.ts";
+import { invalidArgument } from "../base/invalid-argument.ts";
+import { checkShape, listOf } from "../engine/common/shape.ts";
+import { checkCount } from "../engine/events/batch-parts.ts";
+import { checkId } from "../engine/events/batch-queries.ts";
+import type { AnyEventInput, PublishOptions } from "../engine/events/publish-api.ts";
+import { isReplacing } from "../engine/events/publish-options.ts";
+import type { Handle, JobCall, JobsScope } from "../engine/library/jobs-api.ts";
+import { PAYLOAD_BYTES_MAX } from "../models/events/messages/event-error.ts";
+import { RETRY_TAG } from "../models/events/messages/retry-policy.ts";
+import { RealRandom } from "../ports/real-random.ts";
+import { addOptionsShape, batchOptionsShape, jobCallShape, jobShape } from "./job-arguments.ts";
+import { JobHandle } from "./job-handle.ts";
+import type { Awaitable, JobStore, Writer } from "./job-store.ts";
+import { allOf, andThen } from "./job-store.ts";
+import { checkJson, toJson } from "./json-values.ts";
+
+/** Of a join: the id of its batch. */
+export const BATCH_TAG = "cronos.batch";
+
+const ID_BYTES = 12;
+const random = new RealRandom();
+/** One call for many ids: asking the system for each would cost more than publishing the job. */
+const pool = { bytes: Buffer.alloc(0), used: 0 };
+
+interface Publisher extends Pick<Writer, "isSync"> {
+  readonly events: { publish(event: AnyEventInput, options: PublishOptions): unknown };
+}
+
+export function addJob(
+  store: JobStore,
+  { events, isSync }: Publisher,
+  ...[job, data, options = {}]: Parameters<JobsScope["add"]>
+): Awaitable<Handle<unknown>> {
+  checkShape(jobShape, job, "jobs.add() job");
+  checkShape(addOptionsShape, options, "jobs.add() options");
+  const { replace, maxWaitMs, keepTime } = options;
+  if (isReplacing(replace) && options.id === undefined) {
+    throw invalidArgument("jobs.add() options.id", undefined, "the id of the job to replace");
+  }
+  const how = { replace, maxWaitMs, keepTime } as PublishOptions;
+  return andThen(eventOf({ job, data, options }, isSync), (event) => {
+    return andThen(events.publish(event, how), () => new JobHandle(store, job.topic, event.id));
+  });
+}
+
+export function addBatch(
+  store: JobStore,
+  { events, isSync }: Writer,
+  ...[id, calls, options]: Parameters<JobsScope["batch"]>
+): Awaitable<Handle<unknown>> {
+  checkId("jobs.batch() id", id);
+  checkShape(listOf(jobCallShape), calls, "jobs.batch() children");
+  checkShape(batchOptionsShape, options, "jobs.batch() options");
+  checkCount(calls.length);
+  const { then: last, onFailure } = options;
+  const meta = { ...last.options.meta, [BATCH_TAG]: id };
+  const joinCall = { ...last, options: { ...last.options, id: last.options.id ?? id, meta } };
+  return andThen(allOf([joinCall, ...calls].map((call) => eventOf(call, isSync))), (all) => {
+    const join = must(all[0]);
+    const started: unknown = events.startBatch({ id, join, children: all.slice(1), onFailure });
+    return andThen(started, () => new JobHandle(store, join.topic, join.id));
+  });
+}
+
+function eventOf({ job, data, options }: JobCall, isSync: boolean): Awaitable<AnyEventInput> {
+  const { topic, schema } = job;
+  const { id = newId(), at, priority, retry } = options;
+  const field = `Data of job ${topic}`;
+  const payload = toJson(field, data, PAYLOAD_BYTES_MAX) ?? "null";
+  const policy = retry === undefined ? job.retry : { ...job.retry, ...withoutUndefined(retry) };
+  const meta = policy ? { ...options.meta, [RETRY_TAG]: JSON.stringify(policy) } : options.meta;
+  const time = typeof at === "object" ? at.getTime() : at;
+  // publish() treats undefined fields as absent, and rejects `at` together with `in`.
+  const event = { topic, id, payload, at: time, in: options.in, priority, meta } as AnyEventInput;
+  return andThen(checkJson(payload, { field, schema }, isSync), () => event);
+}
+
+function withoutUndefined(fields: object): object {
+  return Object.fromEntries(Object.entries(fields).filter(([, value]) => value !== undefined));
+}
+
+function newId(): string {
+  if (pool.used === pool.bytes.length) {
+    pool.bytes = Buffer.from(random.bytes(256 * ID_BYTES));
+    pool.used = 0;
+  }
+  pool.used += ID_BYTES;
+  return pool.bytes.toString("hex", pool.used - ID_BYTES, pool.used);
+}

@@ -1,0 +1,34 @@
+/** Job types: what producers and workers share. */
+import { invalidArgument } from "../base/invalid-argument.ts";
+import { checkShape, fields, optional, someText } from "../engine/common/shape.ts";
+import type { Job, JobOptions } from "../engine/library/jobs-api.ts";
+import { retryPolicy } from "../engine/operations/event-arguments.ts";
+import { checkTopicName } from "../models/events/topics/catalog.ts";
+import { callOptionsShape, schemaShape } from "./job-arguments.ts";
+
+const jobOptions = fields<JobOptions<unknown>>({
+  schema: schemaShape,
+  retry: optional(retryPolicy),
+  deadLetterTopic: optional(someText),
+});
+
+/** Defines a type of job, whose events are in `topic`. A definition belongs to no database. */
+export function defineJob<In = void, Out = void>(
+  topic: string,
+  options: JobOptions<In> = {},
+): Job<In, Out> {
+  checkTopicName(topic);
+  checkShape(jobOptions, options, "defineJob() options");
+  if (options.deadLetterTopic === topic) {
+    throw invalidArgument("defineJob() options.deadLetterTopic", topic, "another topic");
+  }
+  const job: Job<In, Out> = {
+    ...options,
+    topic,
+    call: (data, callOptions = {}) => {
+      checkShape(callOptionsShape, callOptions, "job.call() options");
+      return { job, data, options: callOptions };
+    },
+  };
+  return Object.freeze(job);
+}

@@ -1,0 +1,55 @@
+/** The producer's side of a job. Everything is read from the database when it is requested. */
+import { checkShape } from "../engine/common/shape.ts";
+import type { Handle, Json } from "../engine/library/jobs-api.ts";
+import { isUnfinished } from "../models/events/changes/event-state.ts";
+import type { EventResult } from "../models/events/results/event-results.ts";
+import { waitOptionsShape } from "./job-arguments.ts";
+import { JobError } from "./job-error.ts";
+import type { JobStore } from "./job-store.ts";
+import { fromJson } from "./json-values.ts";
+
+export interface Abortable {
+  readonly signal?: AbortSignal | undefined;
+}
+
+export class JobHandle<Out> implements Handle<Out> {
+  readonly id: string;
+  readonly #store: JobStore;
+  readonly #topic: string;
+
+  constructor(store: JobStore, topic: string, id: string) {
+    this.id = id;
+    this.#store = store;
+    this.#topic = topic;
+  }
+
+  async result(options: Abortable = {}): Promise<Out> {
+    const ended = await this.wait(options);
+    const name = `Job ${this.#topic}/${this.id}`;
+    if (ended === undefined) {
+      throw new JobError("cancelled", `${name} was cancelled, has expired, or was never added`);
+    }
+    const { state, result, error, stack } = ended;
+    if (state === "dead") throw new JobError("failed", `${name} failed: ${error}`, stack);
+    return (result === undefined ? undefined : fromJson(result)) as Out;
+  }
+
+  async *progress(options: Abortable = {}): AsyncGenerator<Json> {
+    for (let known = 0; ; ) {
+      const now = await this.wait(options, known);
+      if (now?.progress !== undefined && now.updates !== known) yield fromJson(now.progress);
+      if (now === undefined || !isUnfinished(now.state)) return;
+      known = now.updates;
+    }
+  }
+
+  async cancel(): Promise<boolean> {
+    return (await this.#store.data().events.cancel({ topic: this.#topic, ids: [this.id] })) > 0;
+  }
+
+  protected wait(options: Abortable, knownUpdates?: number): Promise<EventResult | undefined> {
+    checkShape(waitOptionsShape, options, "handle options");
+    const wait = { waitMs: Infinity, knownUpdates, signal: options.signal };
+    return this.#store.data().events.result(this.#topic, this.id, wait);
+  }
+}

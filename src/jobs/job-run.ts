@@ -1,0 +1,75 @@
+/** What a handler gets beside its data. One is created for each job, so its members are lazy. */
+import { isCronosError } from "../base/errors.ts";
+import type { EventDelivery } from "../engine/events/events-api.ts";
+import type { Page } from "../engine/events/page.ts";
+import type { ChildResult, Json, Run } from "../engine/library/jobs-api.ts";
+import { parseRetry, RETRY_TAG } from "../models/events/messages/retry-policy.ts";
+import type { BatchChild } from "../models/events/results/batch-rows.ts";
+import { PROGRESS_BYTES_MAX } from "../models/events/results/result-row.ts";
+import type { FailurePolicy } from "../models/events/topics/topic.ts";
+import { BATCH_TAG } from "./add-job.ts";
+import type { JobStore } from "./job-store.ts";
+import { fromJson, toJson } from "./json-values.ts";
+
+const CHILDREN_PER_PAGE = 1000;
+
+export class JobRun implements Run {
+  readonly id: string;
+  readonly attempt: number;
+  readonly event: EventDelivery;
+  readonly #store: JobStore;
+  readonly #policy: FailurePolicy;
+
+  constructor(store: JobStore, event: EventDelivery, policy: FailurePolicy) {
+    this.id = event.id;
+    this.attempt = event.attempt;
+    this.event = event;
+    this.#store = store;
+    this.#policy = policy;
+  }
+
+  /** The event may have been delivered before the worker had declared its policy. */
+  get isLastAttempt(): boolean {
+    const own = parseRetry(this.event.meta[RETRY_TAG]);
+    const attempts = own?.attempts ?? this.#policy.retry?.attempts;
+    return attempts === undefined ? this.event.isLastAttempt : this.attempt >= attempts;
+  }
+
+  get signal(): AbortSignal {
+    return this.event.signal;
+  }
+
+  get progress(): Run["progress"] {
+    return (value) => this.#report(value);
+  }
+
+  get children(): Run["children"] {
+    return () => this.#children();
+  }
+
+  async #report(value: Json): Promise<void> {
+    const json = toJson("Progress", value, PROGRESS_BYTES_MAX) ?? "null";
+    try {
+      await this.#store.data().events.reportProgress(this.event.deliveryId, json);
+    } catch (error) {
+      // The work is worth more than a report about it.
+      if (!isCronosError(error) || error.code === "PERMISSION_DENIED") throw error;
+    }
+  }
+
+  async *#children(): AsyncGenerator<ChildResult> {
+    const id = this.event.meta[BATCH_TAG];
+    if (id === undefined) return;
+    let after: string | undefined;
+    do {
+      const query = { id, after, limit: CHILDREN_PER_PAGE };
+      const page: Page<BatchChild> = await this.#store.data().events.listBatchChildren(query);
+      for (const child of page.items) {
+        if (child.state === "cancelled") yield { ...child, error: "Job was cancelled" };
+        else if (child.result === undefined) yield child;
+        else yield { ...child, result: fromJson(child.result) };
+      }
+      after = page.next;
+    } while (after !== undefined);
+  }
+}

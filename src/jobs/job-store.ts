@@ -1,0 +1,37 @@
+/** What jobs and workflows use of a database, within one namespace. */
+import type { BucketApi, BucketScope } from "../engine/documents/library/bucket-api.ts";
+import type { EventsScope } from "../engine/events/events-scope-api.ts";
+import type {
+  RemoteTransaction,
+  RemoteTransactionEvents,
+} from "../engine/library/async-transaction-api.ts";
+import type { DatabaseClock, Namespace } from "../engine/library/database-api.ts";
+import { isThenable } from "../engine/library/transact.ts";
+
+export type Awaitable<T> = T | Promise<T>;
+
+export interface JobStore {
+  readonly clock: DatabaseClock;
+  /** Requested for each call: the database reports when it may not be used. */
+  data(): Pick<Namespace, "events" | "bucket">;
+  transact<T>(run: (writer: Writer, tx: RemoteTransaction) => Promise<T>): Promise<T>;
+  /** Called when the database begins to close. */
+  readonly onClosing: Set<() => void>;
+}
+
+/** A transaction of either kind. Code that serves both chains its calls with andThen(). */
+export interface Writer {
+  readonly now: number;
+  readonly isSync: boolean;
+  readonly events: EventsScope | RemoteTransactionEvents;
+  bucket<T extends object>(name: string): BucketScope<T> | Omit<BucketApi<T>, "watch">;
+}
+
+/** Continues at once unless the value is a promise. */
+export function andThen<T, U>(value: Awaitable<T>, next: (value: T) => Awaitable<U>): Awaitable<U> {
+  return isThenable(value) ? (value as Promise<T>).then(next) : next(value);
+}
+
+export function allOf<T>(values: readonly Awaitable<T>[]): Awaitable<readonly T[]> {
+  return values.some(isThenable) ? Promise.all(values) : (values as T[]);
+}

@@ -1,0 +1,92 @@
+/** `db.jobs`: a job is an event with a JSON payload, and its topic is its type. */
+import { checkShape, func, object } from "../engine/common/shape.ts";
+import { checkId, unknownBatch } from "../engine/events/batch-queries.ts";
+import { checkDelay } from "../engine/events/check-delay.ts";
+import { checkRange } from "../engine/events/subscribe-request.ts";
+import type { Handle, Job, JobsApi, JobWorkOptions, Run } from "../engine/library/jobs-api.ts";
+import { isThenable } from "../engine/library/transact.ts";
+import { addBatch, addJob } from "./add-job.ts";
+import { jobShape } from "./job-arguments.ts";
+import { JobCollector } from "./job-collector.ts";
+import { JobHandle } from "./job-handle.ts";
+import { JobRun } from "./job-run.ts";
+import type { JobStore } from "./job-store.ts";
+import { andThen } from "./job-store.ts";
+import { parseInput, payloadText, resultToJson } from "./json-values.ts";
+import type { WorkerPlan } from "./prepared-worker.ts";
+import { preparedWorker } from "./prepared-worker.ts";
+
+/** The limit of events.work(). */
+const JOBS_IN_PROGRESS_MAX = 10_000;
+
+export function jobsApi(store: JobStore): JobsApi {
+  return {
+    add: async (...args) => {
+      const publisher = { events: store.data().events, isSync: false };
+      return addJob(store, publisher, ...args) as Promise<Handle<never>>;
+    },
+    batch: (...args) => {
+      return store.transact(async (tx) => addBatch(store, tx, ...args) as Promise<Handle<never>>);
+    },
+    batchState: async (id) => {
+      const batch = await store.data().events.getBatch(id);
+      if (batch === undefined) throw unknownBatch(id);
+      const { total, done, dead, cancelled } = batch;
+      return { total, done, dead, cancelled };
+    },
+    handle: (job, id) => {
+      checkShape(jobShape, job, "jobs.handle() job");
+      checkId("jobs.handle() id", id);
+      return new JobHandle(store, job.topic, id);
+    },
+    work: (job, options, handler) => {
+      checkWork("jobs.work()", [job, options, handler]);
+      return preparedWorker(store, planOf(store, job, { options, handler }));
+    },
+    workMany: (job, given, handler) => {
+      checkWork("jobs.workMany()", [job, given, handler]);
+      const { size, waitMs = 0, concurrency = 1, ...rest } = given;
+      checkRange("jobs.workMany() concurrency", concurrency, JOBS_IN_PROGRESS_MAX);
+      checkRange("jobs.workMany() size", size, Math.floor(JOBS_IN_PROGRESS_MAX / concurrency));
+      checkDelay("jobs.workMany() waitMs", waitMs);
+      const { clock } = store;
+      const collector = new JobCollector({ clock, size, waitMs, concurrency, handler });
+      const plan = planOf(store, job, {
+        options: { ...rest, concurrency: size * concurrency },
+        handler: (data, run) => collector.add({ data, run }),
+      });
+      return preparedWorker(store, { ...plan, onClosing: () => collector.close() });
+    },
+  };
+}
+
+function checkWork(name: string, [job, options, handler]: readonly unknown[]): void {
+  checkShape(jobShape, job, `${name} job`);
+  checkShape(object, options, `${name} options`);
+  checkShape(func, handler, `${name} handler`);
+}
+
+function planOf<In>(
+  store: JobStore,
+  job: Job<In, unknown>,
+  work: { readonly options: JobWorkOptions; readonly handler: (data: In, run: Run) => unknown },
+): WorkerPlan {
+  const { topic, schema, retry, deadLetterTopic } = job;
+  const check = { field: `Data of job ${topic}`, schema };
+  const resultField = `Result of job ${topic}`;
+  const encode = (result: unknown) => resultToJson(resultField, result);
+  return {
+    options: { ...work.options, topic, storeResults: true },
+    // Stored with the topic, the policy also covers schedules and producers in other languages.
+    prepare: async () => {
+      if (retry === undefined && deadLetterTopic === undefined) return;
+      await store.data().events.setFailurePolicy(topic, { retry, deadLetterTopic });
+    },
+    handle: (event) => {
+      return andThen(parseInput(payloadText(event), check), (data) => {
+        const result = work.handler(data, new JobRun(store, event, job));
+        return isThenable(result) ? Promise.resolve(result).then(encode) : encode(result);
+      });
+    },
+  };
+}

@@ -1,0 +1,101 @@
+/** The data, results and signals of jobs and workflows are stored as JSON. */
+import { types } from "node:util";
+import { CronosError, toCronosError } from "../base/errors.ts";
+import { invalidArgument } from "../base/invalid-argument.ts";
+import { PermanentError } from "../base/permanent-error.ts";
+import { thrownText } from "../base/thrown-text.ts";
+import type { StoredEvent } from "../engine/events/events-api.ts";
+import type { Json, SchemaIssue, StandardSchema } from "../engine/library/jobs-api.ts";
+import { isThenable } from "../engine/library/transact.ts";
+import { checkTextSize, RESULT_BYTES_MAX } from "../models/events/results/result-row.ts";
+import type { Awaitable } from "./job-store.ts";
+import { andThen } from "./job-store.ts";
+
+const ISSUES_SHOWN = 5;
+
+/** Undefined stays undefined. Throws INVALID_ARGUMENT and TOO_LARGE. */
+export function toJson(field: string, value: unknown, bytesMax: number): string | undefined {
+  if (value === undefined) return undefined;
+  let json: string | undefined;
+  try {
+    json = JSON.stringify(value);
+  } catch (cause) {
+    const text = `${field} cannot be stored as JSON: ${thrownText(cause)}`;
+    throw new CronosError("INVALID_ARGUMENT", text, { cause });
+  }
+  // These would silently become "{}".
+  const isLost = json === "{}" && (types.isMap(value) || types.isSet(value) || isThenable(value));
+  if (json === undefined || isLost) throw invalidArgument(field, value, "a JSON value");
+  checkTextSize(field, json, bytesMax);
+  return json;
+}
+
+/** The same for what a handler returns. Another attempt would repeat its work and fail again. */
+export function resultToJson(field: string, value: unknown): string | undefined {
+  try {
+    return toJson(field, value, RESULT_BYTES_MAX);
+  } catch (error) {
+    throw new PermanentError(toCronosError(error).message);
+  }
+}
+
+/** A worker in another language may have stored plain text, which is returned as it is. */
+export function fromJson(json: string): Json {
+  try {
+    return JSON.parse(json) as Json;
+  } catch {
+    return json;
+  }
+}
+
+export interface Validation<T> {
+  readonly field: string;
+  readonly schema: StandardSchema<T> | undefined;
+}
+
+/**
+ * Checks a value before it is stored, in the form in which its handler will get it. Throws
+ * INVALID_ARGUMENT.
+ */
+export function checkJson(json: string, check: Validation<unknown>, isSync: boolean) {
+  if (check.schema === undefined) return undefined;
+  const fail = (message: string): Error => new CronosError("INVALID_ARGUMENT", message);
+  const checked = validated(JSON.parse(json), check, fail);
+  if (!(checked instanceof Promise)) return undefined;
+  if (!isSync) return checked.then(() => undefined);
+  checked.catch(() => {});
+  throw fail(`${check.field} has an asynchronous schema: declare the transaction function async`);
+}
+
+/** The value for a handler. Throws PermanentError. */
+export function parseInput<T>(json: string, check: Validation<T>): Awaitable<T> {
+  let value: unknown;
+  try {
+    value = JSON.parse(json);
+  } catch (cause) {
+    throw new PermanentError(`${check.field} is not JSON`, { cause });
+  }
+  return validated(value, check, (message) => new PermanentError(message));
+}
+
+export function payloadText({ payload }: StoredEvent): string {
+  return Buffer.from(payload.buffer, payload.byteOffset, payload.length).toString();
+}
+
+function validated<T>(
+  value: unknown,
+  { field, schema }: Validation<T>,
+  fail: (message: string) => Error,
+): Awaitable<T> {
+  if (schema === undefined) return value as T;
+  return andThen(schema["~standard"].validate(value), (result) => {
+    if (result.issues === undefined) return result.value;
+    const issues = result.issues.slice(0, ISSUES_SHOWN).map(issueText);
+    throw fail(`${field} is invalid: ${issues.join("; ")}`);
+  });
+}
+
+function issueText({ message, path = [] }: SchemaIssue): string {
+  const names = path.map((part) => String(typeof part === "object" ? part.key : part));
+  return names.length === 0 ? message : `${names.join(".")}: ${message}`;
+}

@@ -1,0 +1,48 @@
+/** A worker whose handlers start only after the database has been prepared for them. */
+import type { EventDelivery, EventWorker, WorkOptions } from "../engine/events/events-api.ts";
+import type { JobStore } from "./job-store.ts";
+import { untilAvailable } from "./until-available.ts";
+
+export interface WorkerPlan {
+  readonly options: WorkOptions;
+  /** Must be safe to repeat. If it fails for good, the worker ends with that error. */
+  prepare(): Promise<unknown>;
+  handle(event: EventDelivery): unknown;
+  /** The worker or the database has begun to close. */
+  onClosing?(): void;
+}
+
+export function preparedWorker(store: JobStore, plan: WorkerPlan): EventWorker {
+  const closing = new AbortController();
+  let isPrepared = false;
+  const prepared = untilAvailable(plan.prepare, closing.signal).then(() => (isPrepared = true));
+  // work() may throw before the error is handled below.
+  prepared.catch(() => {});
+  const worker = store.data().events.work(plan.options, (event) => {
+    if (isPrepared) return plan.handle(event);
+    return prepared.then(() => plan.handle(event), () => event.postpone(0));
+  });
+  const onClosing = (): void => {
+    closing.abort();
+    plan.onClosing?.();
+  };
+  const close: EventWorker["close"] = (options) => {
+    onClosing();
+    return worker.close(options);
+  };
+  store.onClosing.add(onClosing);
+  const started = prepared.catch(async (error: unknown) => {
+    if (closing.signal.aborted) return;
+    await close();
+    throw error;
+  });
+  const ended = worker.done.finally(() => store.onClosing.delete(onClosing));
+  return {
+    get running() {
+      return worker.running;
+    },
+    done: Promise.all([started, ended]).then(() => {}),
+    close,
+    [Symbol.asyncDispose]: () => close(),
+  };
+}

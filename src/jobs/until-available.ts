@@ -1,0 +1,23 @@
+/** Repeats a call that is safe to repeat while the database is unreachable or busy. */
+import { isCronosError } from "../base/errors.ts";
+import { RealClock } from "../ports/real-clock.ts";
+import { sleep } from "../ports/sleep.ts";
+
+const PAUSE_MS = 250;
+
+/** A simulated clock would not move while the call waits. */
+const realClock = new RealClock();
+
+export async function untilAvailable<T>(call: () => Promise<T>, signal?: AbortSignal): Promise<T> {
+  for (;;) {
+    try {
+      return await call();
+    } catch (error) {
+      if (!isCronosError(error) || error.kind !== "retry") throw error;
+    }
+    const alive = realClock.keepAlive();
+    await sleep(realClock, PAUSE_MS);
+    alive.cancel();
+    signal?.throwIfAborted();
+  }
+}
