@@ -1,0 +1,25 @@
+/** Workflows: what the processes that start runs share with those that execute them. */
+import { checkShape, fields, func, number, optional } from "../../engine/common/shape.ts";
+import { checkDelay } from "../../engine/events/check-delay.ts";
+import type { Workflow, WorkflowOptions } from "../../engine/library/workflows-api.ts";
+import { schemaShape } from "../job-arguments.ts";
+import type { Flow } from "./flow-api.ts";
+import { checkWorkflowName } from "./run-record.ts";
+
+const workflowOptions = fields<WorkflowOptions<unknown>>({
+  schema: schemaShape,
+  retentionMs: optional(number),
+});
+
+/** Defines a workflow. A definition belongs to no database. */
+export function defineWorkflow<In = void, Out = void>(
+  name: string,
+  run: (flow: Flow, input: In) => Promise<Out>,
+  options: WorkflowOptions<In> = {},
+): Workflow<In, Out> {
+  checkWorkflowName(name);
+  checkShape(func, run, "defineWorkflow() run");
+  checkShape(workflowOptions, options, "defineWorkflow() options");
+  if (options.retentionMs !== undefined) checkDelay("Workflow retentionMs", options.retentionMs);
+  return Object.freeze({ ...options, name, run });
+}

@@ -1,0 +1,229 @@
+/**
+ * One call of a workflow's function: from a delivery of the run's event until the run ends, or has
+ * only waiting steps left. The function is then abandoned, and its promises never settle.
+ *
+ * The function gets the result of a step only after that is stored, one result at a time, and in
+ * the order in which the steps ended. So a later call takes the same path, also in Promise.race().
+ */
+import { CronosError } from "../../base/errors.ts";
+import { PermanentError } from "../../base/permanent-error.ts";
+import { checkId } from "../../engine/events/batch-queries.ts";
+import type { EventDelivery } from "../../engine/events/events-api.ts";
+import type { DatabaseClock } from "../../engine/library/database-api.ts";
+import { HELD_AT } from "../../models/events/messages/schedule-time.ts";
+import { afterPromises } from "../../ports/machine-time.ts";
+import type { JobStore } from "../job-store.ts";
+import { fromJson } from "../json-values.ts";
+import type { Flow } from "./flow-api.ts";
+import type { FlowHost, StepPlan } from "./flow.ts";
+import { flowOf } from "./flow.ts";
+import type { RunHistory } from "./run-history.ts";
+import type { StepRecord } from "./run-record.ts";
+import { historyLimits, resumeEvent } from "./run-record.ts";
+import { StepError } from "./step-error.ts";
+import { StepRunner } from "./step-runner.ts";
+
+/** While a step is running, news are read and the history is saved at growing intervals. */
+const POLL_MS_MIN = 250;
+const POLL_SHARE = 0.1;
+
+export interface ExecutionParts {
+  readonly store: JobStore;
+  readonly history: RunHistory;
+  readonly event: EventDelivery;
+  /** A timer that does not count as a handler's wait for a simulated clock. */
+  readonly after: DatabaseClock["after"];
+  isClosing(): boolean;
+}
+
+export type RunOutcome = { readonly result: string | undefined } | { readonly error: unknown };
+
+interface Requested {
+  resolve(value: unknown): void;
+  reject(error: unknown): void;
+}
+
+export class Execution {
+  readonly #parts: ExecutionParts;
+  readonly #history: RunHistory;
+  readonly #runner: StepRunner;
+  readonly #names = new Set<string>();
+  /** Steps whose promises have not settled, by index. */
+  readonly #requested = new Map<number, Requested>();
+  #outcome: RunOutcome | undefined;
+  #lastSettled = 0;
+  #hasChanged = false;
+  #wake = (): void => {};
+
+  constructor(parts: ExecutionParts) {
+    this.#parts = parts;
+    this.#history = parts.history;
+    this.#runner = new StepRunner({ ...parts, now: this.#now, onChange: this.#changed });
+  }
+
+  /** The server's clock decides when the event is due, and this one may be behind it. */
+  readonly #now = (): number => Math.max(this.#parts.store.clock.now(), this.#parts.event.at);
+
+  readonly #changed = (): void => {
+    this.#hasChanged = true;
+    this.#wake();
+  };
+
+  /** Returns undefined if the run is waiting now. `call` returns the result as JSON. */
+  async run(call: (flow: Flow) => Promise<string | undefined>): Promise<RunOutcome | undefined> {
+    const { signal } = this.#parts.event;
+    const request: FlowHost["request"] = (planOf) => this.#request(planOf);
+    call(flowOf(this.#history.run, { now: this.#now, request })).then(
+      (result) => this.#end({ result }),
+      (error: unknown) => this.#end({ error }),
+    );
+    signal.addEventListener("abort", this.#changed);
+    try {
+      return await this.#loop();
+    } finally {
+      this.#runner.abort(signal.reason);
+    }
+  }
+
+  async #loop(): Promise<RunOutcome | undefined> {
+    const runner = this.#runner;
+    const startedAt = this.#now();
+    for (;;) {
+      await new Promise<void>((resolve) => afterPromises(resolve));
+      this.#hasChanged = false;
+      this.#parts.event.signal.throwIfAborted();
+      const outcome = this.#outcome;
+      if (outcome === undefined && this.#settleNext()) continue;
+      if (await runner.collect()) continue;
+      // Steps that run beside a failed one may finish, so that a retry does not repeat them.
+      if (outcome !== undefined && !(runner.isActive && isStepFailure(outcome))) return outcome;
+      const mayAdvance = outcome === undefined && !this.#parts.isClosing();
+      if (mayAdvance && (await runner.advance())) continue;
+      if (runner.isActive || this.#requested.size === 0) {
+        await this.#wait(startedAt, mayAdvance);
+      } else if (await this.#suspend(mayAdvance)) return undefined;
+    }
+  }
+
+  #request<T>(planOf: () => StepPlan): Promise<T> {
+    const promise = new Promise<T>((resolve, reject) => {
+      const { inTransaction } = this.#runner;
+      if (inTransaction !== undefined) {
+        throw new PermanentError(`The transaction of step "${inTransaction}" cannot have steps`);
+      }
+      if (this.#outcome !== undefined) return;
+      try {
+        this.#requested.set(this.#register(planOf()), { resolve, reject });
+        this.#changed();
+      } catch (error) {
+        // Not a rejection: a catch block for failed steps would hide the mistake.
+        this.#end({ error });
+      }
+    });
+    // The function may await it later, after other steps.
+    promise.catch(() => {});
+    return promise;
+  }
+
+  /** Returns the index of the step in the history. */
+  #register(plan: StepPlan): number {
+    const history = this.#history;
+    const { name, kind } = plan;
+    checkId("Step name", name);
+    if (this.#names.has(name)) throw repeatedName(plan);
+    this.#names.add(name);
+    const index = history.indexOf(name) ?? history.steps.length;
+    if (index >= historyLimits.steps) {
+      const limit = `A run must have at most ${historyLimits.steps} steps`;
+      throw new CronosError("TOO_LARGE", `${limit}: continue in a new run, or use a batch`);
+    }
+    if (index === history.steps.length) {
+      history.put(index, newStep(plan, { startedAt: this.#now(), after: this.#lastSettled }));
+    }
+    const stored = history.at(index);
+    if (stored.kind !== kind) {
+      const change = `Step "${name}" was a ${stored.kind} and is now a ${kind}`;
+      throw new CronosError("INVALID_ARGUMENT", `${change}: give it a new name`);
+    }
+    if (stored.sequence === undefined) this.#runner.add(index, plan);
+    return index;
+  }
+
+  /** Settles the promise of the step that ended first. Returns false if none has ended. */
+  #settleNext(): boolean {
+    const history = this.#history;
+    let first = { index: -1, sequence: Number.POSITIVE_INFINITY };
+    for (const index of this.#requested.keys()) {
+      const { sequence = Number.POSITIVE_INFINITY } = history.at(index);
+      if (sequence < first.sequence) first = { index, sequence };
+    }
+    const requested = this.#requested.get(first.index);
+    if (requested === undefined) return false;
+    this.#requested.delete(first.index);
+    this.#lastSettled = first.sequence;
+    const { name, result, received, error, stack } = history.at(first.index);
+    const json = received === undefined ? result : history.signals[received]?.data;
+    if (error !== undefined) requested.reject(new StepError(name, error, stack));
+    else requested.resolve(json === undefined ? undefined : fromJson(json));
+    return true;
+  }
+
+  #end(outcome: RunOutcome): void {
+    this.#outcome ??= outcome;
+    this.#changed();
+  }
+
+  async #wait(startedAt: number, mayAdvance: boolean): Promise<void> {
+    if (this.#hasChanged) return;
+    const now = this.#now();
+    const pollMs = Math.max(POLL_MS_MIN, Math.floor((now - startedAt) * POLL_SHARE));
+    const nextMs = mayAdvance ? Math.max(0, this.#runner.nextAt - now) : pollMs;
+    const woken = new Promise<void>((resolve) => (this.#wake = resolve));
+    const timer = this.#parts.after(Math.min(pollMs, nextMs), this.#wake);
+    await woken;
+    timer.cancel();
+    if (this.#hasChanged) return;
+    if (this.#history.hasUnsaved) await this.#history.save();
+    if (this.#runner.awaitsOthers) await this.#history.refresh();
+  }
+
+  /**
+   * Replaces the event by one at the next timer. Returns false if there are news instead. They are
+   * read in the same transaction, so a signal either is seen here, or sees the run waiting.
+   */
+  async #suspend(mayAdvance: boolean): Promise<boolean> {
+    const { store, history, event } = this.#parts;
+    const runner = this.#runner;
+    return store.transact(async (tx) => {
+      if (runner.awaitsOthers) await history.refresh(tx);
+      if (runner.hasNews && mayAdvance) return false;
+      const at = runner.hasNews ? tx.now : Math.min(Math.max(runner.nextAt, tx.now), HELD_AT);
+      await Promise.all([
+        history.write(tx, { state: at > tx.now ? "waiting" : "running" }),
+        tx.events.ack(event),
+        tx.events.publish(resumeEvent(history.run, at), { replace: true }),
+      ]);
+      return true;
+    });
+  }
+}
+
+function isStepFailure(outcome: RunOutcome): boolean {
+  return "error" in outcome && outcome.error instanceof StepError;
+}
+
+function newStep(plan: StepPlan, start: Pick<StepRecord, "startedAt" | "after">): StepRecord {
+  const step = { name: plan.name, kind: plan.kind, ...start, failures: 0 };
+  const isWait = plan.kind === "sleep" || plan.kind === "signal";
+  if (isWait) return { ...step, ...plan, state: "waiting" };
+  if (plan.kind !== "child") return { ...step, state: "running" };
+  const { workflow, id } = plan.child;
+  return { ...step, state: "running", child: { workflow, id } };
+}
+
+function repeatedName({ name, kind }: StepPlan): CronosError {
+  const unique = `\`${name}-\${i}\``;
+  const example = kind === "signal" ? `waitFor(signal, { name: ${unique} })` : unique;
+  const text = `Step name "${name}" is used twice in one run: names must be unique`;
+  return new CronosError("INVALID_ARGUMENT", `${text}, as in ${example}`);
+}

@@ -1,0 +1,98 @@
+/** Implements Flow: checks the arguments of a step, and describes it for the execution. */
+import { createHash } from "node:crypto";
+import { types } from "node:util";
+import { checkShape, fields, func, number, optional, text } from "../../engine/common/shape.ts";
+import { checkId } from "../../engine/events/batch-queries.ts";
+import { checkDelay } from "../../engine/events/check-delay.ts";
+import type { Retry } from "../../engine/events/results-api.ts";
+import type { RemoteTransaction } from "../../engine/library/async-transaction-api.ts";
+import type { Workflow } from "../../engine/library/workflows-api.ts";
+import { retryPolicy } from "../../engine/operations/event-arguments.ts";
+import { ID_CHARACTERS_MAX } from "../../models/events/messages/event-error.ts";
+import { RESULT_BYTES_MAX } from "../../models/events/results/result-row.ts";
+import { workflowShape } from "../job-arguments.ts";
+import type { Validation } from "../json-values.ts";
+import { toJson } from "../json-values.ts";
+import type { Flow, StepRun, WaitOptions } from "./flow-api.ts";
+import type { NewRun } from "./run-changes.ts";
+import { RETENTION_MS_DEFAULT } from "./run-record.ts";
+import type { RunRef } from "./run-record.ts";
+
+/** What the workflow's code says about a step. */
+export type StepPlan = { readonly name: string } & (
+  | { readonly kind: "step"; readonly retry: Retry; readonly run: (run: StepRun) => unknown }
+  | { readonly kind: "transact"; readonly retry: Retry; run(tx: RemoteTransaction): unknown }
+  | { readonly kind: "sleep"; readonly until: number }
+  | { readonly kind: "signal"; readonly signal: string; readonly until?: number }
+  | { readonly kind: "child"; readonly child: NewRun }
+);
+
+export interface FlowHost {
+  now(): number;
+  /** An error of `planOf` is a mistake in the workflow's code, and fails the run. */
+  request<T>(planOf: () => StepPlan): Promise<T>;
+}
+
+const waitOptions = fields<WaitOptions>({ timeoutMs: optional(number), name: optional(text) });
+
+export function flowOf(parent: RunRef, { now, request }: FlowHost): Flow {
+  const after = (field: string, ms: number): number => {
+    checkDelay(field, ms);
+    return now() + ms;
+  };
+  return {
+    id: parent.id,
+    step: (name, run, retry = {}) => request(() => checked({ kind: "step", name, run, retry })),
+    transact: (name, run, retry = {}) => {
+      return request(() => checked({ kind: "transact", name, run, retry }));
+    },
+    sleep: (name, time) => {
+      return request(() => {
+        const ms = types.isDate(time) ? Math.max(0, time.getTime() - now()) : time;
+        return { kind: "sleep", name, until: after("flow.sleep() ms", ms) };
+      });
+    },
+    waitFor: (signal, options = {}) => {
+      return request(() => {
+        checkId("flow.waitFor() signal", signal);
+        checkShape(waitOptions, options, "flow.waitFor() options");
+        const { name = signal, timeoutMs = Infinity } = options;
+        const plan = { kind: "signal", name, signal } as const;
+        if (timeoutMs === Infinity) return plan;
+        return { ...plan, until: after("flow.waitFor() timeoutMs", timeoutMs) };
+      });
+    },
+    child: (name, workflow, input) => {
+      return request(() => {
+        checkShape(workflowShape, workflow, "flow.child() workflow");
+        const child = {
+          workflow: workflow.name,
+          id: stepKey(parent, name),
+          input: toJson(inputCheck(workflow).field, input, RESULT_BYTES_MAX) ?? "null",
+          // The parent reads the result only when one of its workers is available.
+          retentionMs: Math.max(workflow.retentionMs ?? 0, RETENTION_MS_DEFAULT),
+          parent,
+        };
+        return { kind: "child", name, child };
+      });
+    },
+  };
+}
+
+export function inputCheck({ name, schema }: Workflow<unknown, unknown>): Validation<unknown> {
+  return { field: `Input of workflow ${name}`, schema };
+}
+
+/** Identifies a step in its namespace. It is ASCII, to be usable in an HTTP header. */
+export function stepKey({ workflow, id }: RunRef, step: string): string {
+  const key = [workflow, id, step].map(encodeURIComponent).join("/");
+  if (key.length <= ID_CHARACTERS_MAX) return key;
+  const hash = createHash("sha256").update(key).digest("hex").slice(0, 32);
+  return `${key.slice(0, ID_CHARACTERS_MAX - hash.length - 1)}#${hash}`;
+}
+
+function checked(plan: StepPlan & { readonly kind: "step" | "transact" }): StepPlan {
+  checkShape(func, plan.run, `flow.${plan.kind}() run`);
+  checkShape(retryPolicy, plan.retry, `flow.${plan.kind}() retry`);
+  return plan;
+}

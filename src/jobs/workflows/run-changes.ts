@@ -1,0 +1,123 @@
+/** What others do to a run: start, signal, wake, cancel and retry it. */
+import { CronosError, isCronosError } from "../../base/errors.ts";
+import { isUnfinished } from "../../models/events/changes/event-state.ts";
+import type { Awaitable, JobStore, Writer } from "../job-store.ts";
+import { allOf, andThen } from "../job-store.ts";
+import {
+  endTimes,
+  failureFields,
+  historyLimits,
+  homeOf,
+  isLive,
+  resumeEvent,
+  RETENTION_MS_DEFAULT,
+  runName,
+} from "./run-record.ts";
+import type { RunRecord, RunRef, SignalRecord } from "./run-record.ts";
+
+export interface NewRun extends RunRef {
+  readonly input: string;
+  readonly retentionMs: number | undefined;
+  readonly parent?: RunRef;
+}
+
+export function runsIn(tx: Writer, run: Pick<RunRef, "workflow">) {
+  return tx.bucket<RunRecord>(homeOf(run));
+}
+
+export function newRecord(run: NewRun, now: number): Omit<RunRecord, "_id"> {
+  const { input, retentionMs = RETENTION_MS_DEFAULT } = run;
+  const history = { steps: [], signals: [], revision: 0, claims: 0 };
+  return { state: "running", input, createdAt: now, retentionMs, ...history };
+}
+
+export function startRun(tx: Writer, run: NewRun): Awaitable<unknown> {
+  const { parent } = run;
+  const update = { $setOnInsert: newRecord(run, tx.now), ...(parent && { $set: { parent } }) };
+  const stored = runsIn(tx, run).updateOne({ _id: run.id }, update, { upsert: true });
+  return andThen(stored, ({ matched }): unknown => {
+    // The document decides whether the run is new, whatever ids the topic remembers.
+    return matched === 0 && tx.events.publish(resumeEvent(run), { replace: true });
+  });
+}
+
+export function signalRun(tx: Writer, run: RunRef, signal: SignalRecord): Awaitable<boolean> {
+  const runs = runsIn(tx, run);
+  return andThen(runs.findOne({ _id: run.id }), (record) => {
+    if (record === undefined) throw unknownRun(run);
+    if (!isLive(record) && record.state !== "failed") return false;
+    checkSignals(run, [...record.signals, signal]);
+    const isAwaited = record.steps.some((step) => {
+      return step.state === "waiting" && step.signal === signal.name;
+    });
+    const stored = runs.updateOne({ _id: run.id }, { $push: { signals: signal } });
+    return andThen(allOf([stored, isAwaited && wakeRun(tx, run)]), () => true);
+  });
+}
+
+/** A running run needs nothing: it looks for news in the transaction that makes it wait. */
+export function wakeRun(tx: Writer, run: RunRef): Awaitable<unknown> {
+  const waiting = { _id: run.id, state: "waiting" } as const;
+  const woken = runsIn(tx, run).updateOne(waiting, { $set: { state: "running" } });
+  return andThen(woken, ({ matched }): unknown => {
+    // Its timer may just have fired, and a worker may be about to take it.
+    return matched > 0 && tx.events.publish(resumeEvent(run), { replace: "unless-running" });
+  });
+}
+
+export function cancelRun(tx: Writer, run: RunRef): Awaitable<boolean> {
+  const runs = runsIn(tx, run);
+  return andThen(runs.findOne({ _id: run.id }), (record) => {
+    if (record === undefined || !isLive(record)) return false;
+    const $set = { state: "cancelled" as const, ...endTimes(record, tx.now) };
+    const children = record.steps.flatMap(({ state, child }) => {
+      return state === "waiting" && child !== undefined ? [child] : [];
+    });
+    const changes = allOf<unknown>([
+      runs.updateOne({ _id: run.id }, { $set, $inc: { revision: 1 } }),
+      tx.events.cancel({ topic: homeOf(run), ids: [run.id] }),
+      ...children.map((child) => cancelRun(tx, child)),
+      record.parent && wakeRun(tx, record.parent),
+    ]);
+    return andThen(changes, () => true);
+  });
+}
+
+/** Also continues a run whose event was cancelled or purged by an operator. */
+export async function retryRun(store: JobStore, run: RunRef): Promise<boolean> {
+  const topic = homeOf(run);
+  const { events } = store.data();
+  const record = await store.data().bucket<RunRecord>(topic).findOne({ _id: run.id });
+  if (record === undefined) throw unknownRun(run);
+  if (!isLive(record) && record.state !== "failed") return false;
+  const { state = "acknowledged" } = (await events.result(topic, run.id)) ?? {};
+  if (isUnfinished(state) && isLive(record)) return false;
+  // The redrive alone would retry the run. The transaction only makes that visible at once.
+  const redriven = await events.redriveDeadLetters({ topic, ids: [run.id] }).catch(noneIfMissing);
+  const isChanged = await store.transact(async (tx) => {
+    const unchanged = { _id: run.id, revision: record.revision, state: record.state };
+    const update = { $set: { state: "running" }, $unset: failureFields } as const;
+    const { matched } = await runsIn(tx, run).updateOne(unchanged, update);
+    if (matched > 0 && redriven === 0) {
+      await tx.events.publish(resumeEvent(run), { replace: "unless-running" });
+    }
+    return matched > 0;
+  });
+  return isChanged || redriven > 0;
+}
+
+export function noneIfMissing(error: unknown): 0 {
+  if (isCronosError(error, "NOT_FOUND")) return 0;
+  throw error;
+}
+
+function unknownRun(run: RunRef): CronosError {
+  return new CronosError("NOT_FOUND", `${runName(run)} does not exist, or has expired`);
+}
+
+function checkSignals(run: RunRef, signals: readonly SignalRecord[]): void {
+  const bytes = signals.reduce((sum, { data }) => sum + Buffer.byteLength(data), 0);
+  if (signals.length <= historyLimits.signals && bytes <= historyLimits.bytes) return;
+  const limit = `${historyLimits.signals} signals with ${historyLimits.bytes} bytes in total`;
+  throw new CronosError("TOO_LARGE", `${runName(run)} cannot receive more than ${limit}`);
+}

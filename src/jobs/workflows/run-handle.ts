@@ -1,0 +1,50 @@
+/** The handle of a run. Its event shows when the run has ended, and its document how. */
+import { JobError } from "../job-error.ts";
+import { JobHandle } from "../job-handle.ts";
+import type { Abortable } from "../job-handle.ts";
+import type { JobStore } from "../job-store.ts";
+import { fromJson } from "../json-values.ts";
+import { untilAvailable } from "../until-available.ts";
+import { cancelRun } from "./run-changes.ts";
+import type { RunRecord, RunRef } from "./run-record.ts";
+import { homeOf, runName } from "./run-record.ts";
+
+export class RunHandle<Out> extends JobHandle<Out> {
+  readonly #store: JobStore;
+  readonly #run: RunRef;
+
+  constructor(store: JobStore, run: RunRef) {
+    super(store, homeOf(run), run.id);
+    this.#store = store;
+    this.#run = run;
+  }
+
+  override async result(options: Abortable = {}): Promise<Out> {
+    const name = runName(this.#run);
+    const projection = { state: 1, result: 1, error: 1, stack: 1, revision: 1 } as const;
+    const read = () => {
+      const runs = this.#store.data().bucket<RunRecord>(homeOf(this.#run));
+      return runs.findOne({ _id: this.id }, { projection });
+    };
+    for (let previous: number | undefined; ; ) {
+      await this.wait(options);
+      const record = await untilAvailable(read, options.signal);
+      if (record === undefined) {
+        throw new JobError("cancelled", `${name} has expired, or was never started`);
+      }
+      const { state, result, error, stack, revision } = record;
+      if (state === "completed") return (result && fromJson(result)) as Out;
+      if (state === "failed") throw new JobError("failed", `${name} failed: ${error}`, stack);
+      if (state === "cancelled") throw new JobError("cancelled", `${name} was cancelled`);
+      // Otherwise the run was retried between the two reads.
+      if (revision === previous) {
+        throw new JobError("cancelled", `${name} has lost its event: retry() continues it`);
+      }
+      previous = revision;
+    }
+  }
+
+  override cancel(): Promise<boolean> {
+    return this.#store.transact(async (tx) => cancelRun(tx, this.#run));
+  }
+}

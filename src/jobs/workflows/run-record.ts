@@ -1,0 +1,128 @@
+/**
+ * How a run is stored: one document in the bucket "workflow.<name>", and one event with the run's
+ * id in the topic of the same name.
+ *
+ *   state                 its event
+ *   running               is due, or a worker has it
+ *   waiting               is pending until the next timer, or held if there is none
+ *   completed             is acknowledged with the result
+ *   failed                is a dead letter; redriving it retries the run
+ *   cancelled             is cancelled
+ *
+ * Document and event always change in one transaction. Users' values are JSON text, so that their
+ * field names mean nothing to the query language.
+ */
+import { invalidArgument } from "../../base/invalid-argument.ts";
+import { thrownStack, thrownText } from "../../base/thrown-text.ts";
+import type { AnyEventInput } from "../../engine/events/publish-api.ts";
+import type { WorkflowState, WorkflowStep } from "../../engine/library/workflows-api.ts";
+import { StepError } from "./step-error.ts";
+
+export const WORKFLOW_PREFIX = "workflow.";
+export const RETENTION_MS_DEFAULT = 7 * 86_400_000;
+
+/** The document is rewritten for each step, and must stay below 16 MiB. */
+export const historyLimits = {
+  steps: 1000,
+  signals: 1000,
+  /** Of all step results together, and again of all signals. */
+  bytes: 4 * 1024 * 1024,
+  errorCharacters: 500,
+  stackCharacters: 1000,
+} as const;
+
+/** Marks an event that continues a run. Any other event of the topic starts one. */
+export const RESUME_TAG = "cronos.resume";
+
+const NAME_BYTES_MAX = 200;
+
+export interface RunRef {
+  readonly workflow: string;
+  readonly id: string;
+}
+
+export interface StepRecord extends Omit<WorkflowStep, "result"> {
+  readonly result?: string;
+  /** Finished steps are numbered, and are replayed in that order. */
+  readonly sequence?: number;
+  /** The sequence of the last result that the function had when it requested this step. */
+  readonly after: number;
+  /** The index of the signal that it has read. */
+  readonly received?: number;
+}
+
+export interface SignalRecord {
+  readonly name: string;
+  readonly data: string;
+  readonly at: number;
+}
+
+export interface RunRecord {
+  readonly _id: string;
+  readonly state: WorkflowState;
+  readonly input: string;
+  readonly createdAt: number;
+  readonly retentionMs: number;
+  readonly parent?: RunRef;
+  readonly steps: StepRecord[];
+  readonly signals: SignalRecord[];
+  /** Grows with each write of a worker, which succeeds only if it knows the previous value. */
+  readonly revision: number;
+  /** How often a worker has taken the run since it last made progress. */
+  readonly claims: number;
+  readonly result?: string;
+  readonly error?: string;
+  readonly stack?: string;
+  readonly finishedAt?: number;
+  readonly expiresAt?: Date;
+  /** Of a failed run: the partition and offset of its dead letter, and what a retry repeats. */
+  readonly deadLetter?: string;
+  readonly retrySteps?: string[];
+}
+
+/** What is removed when a failed run continues. */
+export const failureFields = {
+  error: "",
+  stack: "",
+  finishedAt: "",
+  expiresAt: "",
+  deadLetter: "",
+} as const;
+
+export function checkWorkflowName(name: unknown): asserts name is string {
+  const isValid = typeof name === "string" && /^[^\0]+$/.test(name) && name.isWellFormed();
+  if (isValid && Buffer.byteLength(name) <= NAME_BYTES_MAX) return;
+  throw invalidArgument("Workflow name", name, `text of 1 to ${NAME_BYTES_MAX} bytes`);
+}
+
+/** The name of the workflow's topic and bucket. */
+export function homeOf({ workflow }: Pick<RunRef, "workflow">): string {
+  return WORKFLOW_PREFIX + workflow;
+}
+
+export function runName({ workflow, id }: RunRef): string {
+  return `Run ${id} of workflow ${workflow}`;
+}
+
+export function isLive({ state }: Pick<RunRecord, "state">): boolean {
+  return state === "running" || state === "waiting";
+}
+
+export function resumeEvent(run: RunRef, at?: number): AnyEventInput {
+  const event = { topic: homeOf(run), id: run.id, payload: "null", meta: { [RESUME_TAG]: "1" } };
+  return at === undefined ? event : { ...event, at };
+}
+
+export function endTimes({ retentionMs }: RunRecord, now: number) {
+  return { finishedAt: now, expiresAt: new Date(now + retentionMs) };
+}
+
+export function errorFields(thrown: unknown): { error: string; stack?: string } {
+  const own = thrown instanceof StepError ? thrown : undefined;
+  const error = own?.message ?? thrownText(thrown);
+  const stack = typeof own?.cause === "string" ? own.cause : thrownStack(thrown);
+  return {
+    error: error.slice(0, historyLimits.errorCharacters).toWellFormed(),
+    ...(stack ? { stack: stack.slice(0, historyLimits.stackCharacters).toWellFormed() } : {}),
+  };
+}

@@ -1,0 +1,139 @@
+/** Takes the events of a workflow, executes their runs, and stores how they end. */
+import { AsyncResource } from "node:async_hooks";
+import type { UpdateOperators } from "../../engine/documents/library/document-types.ts";
+import type { EventDelivery, EventWorker } from "../../engine/events/events-api.ts";
+import type { JobWorkOptions } from "../../engine/library/jobs-api.ts";
+import type { Workflow } from "../../engine/library/workflows-api.ts";
+import type { Filter } from "../../engine/documents/library/document-types.ts";
+import { fieldOf } from "../../engine/operations/operation.ts";
+import type { JobStore } from "../job-store.ts";
+import { parseInput, payloadText, resultToJson } from "../json-values.ts";
+import { preparedWorker } from "../prepared-worker.ts";
+import { Execution } from "./execution.ts";
+import type { ExecutionParts, RunOutcome } from "./execution.ts";
+import { inputCheck } from "./flow.ts";
+import { newRecord, wakeRun } from "./run-changes.ts";
+import { RunHistory } from "./run-history.ts";
+import { endTimes, errorFields, failureFields, homeOf, isLive, RESUME_TAG } from "./run-record.ts";
+import type { RunRecord, StepRecord } from "./run-record.ts";
+import { StepError } from "./step-error.ts";
+
+/**
+ * The event fails only if a worker crashes or loses the database. It must not become a dead letter
+ * then, which the run's document and its parent would not know about; CLAIMS_MAX is the limit.
+ */
+const eventRetry = { attempts: 1_000_000, backoffMs: 1000, maxBackoffMs: 30_000 };
+const CLAIMS_MAX = 20;
+
+type AnyWorkflow = Workflow<unknown, unknown>;
+
+export function workflowWorker(
+  store: JobStore,
+  workflow: AnyWorkflow,
+  options: JobWorkOptions,
+): EventWorker {
+  const topic = homeOf({ workflow: workflow.name });
+  // Bound to the caller of work(): a simulated clock must keep waiting for a running step.
+  const after = AsyncResource.bind((ms: number, fire: () => void) => store.clock.after(ms, fire));
+  let isClosing = false;
+  return preparedWorker(store, {
+    options: { ...options, topic, storeResults: true },
+    prepare: async () => {
+      const runs = store.data().bucket<RunRecord>(topic);
+      await store.data().events.setFailurePolicy(topic, { retry: eventRetry });
+      await runs.createIndex({ expiresAt: 1 }, { expireAfterSeconds: 0, sparse: true });
+    },
+    onClosing: () => (isClosing = true),
+    handle: async (event) => {
+      const record = await claim(store, workflow, event);
+      // A second event of a run that has ended.
+      if (record === undefined || !isLive(record)) return record?.result;
+      const history = new RunHistory(store, { workflow: workflow.name, id: event.id }, record);
+      const parts = { store, history, event, after, isClosing: () => isClosing };
+      const outcome = await execute(parts, workflow);
+      return outcome && finish(parts, outcome);
+    },
+  });
+}
+
+/** Makes all earlier holders of the run unable to write. A run that has ended is only read. */
+async function claim(
+  store: JobStore,
+  workflow: AnyWorkflow,
+  event: EventDelivery,
+): Promise<RunRecord | undefined> {
+  const runs = store.data().bucket<RunRecord>(event.topic);
+  const { id } = event;
+  if (event.meta[RESUME_TAG] === undefined) {
+    const { name, retentionMs } = workflow;
+    const run = { workflow: name, id, input: payloadText(event), retentionMs };
+    const $setOnInsert = newRecord(run, store.clock.now());
+    await runs.updateOne({ _id: id }, { $setOnInsert }, { upsert: true });
+  }
+  const take = (filter: Filter<RunRecord>, more: UpdateOperators<RunRecord> = {}) => {
+    const update = { $set: { state: "running" }, $inc: { revision: 1, claims: 1 } } as const;
+    return runs.findOneAndUpdate(filter, { ...update, ...more }, { returnDocument: "after" });
+  };
+  const live = await take({ _id: id, state: { $in: ["running", "waiting"] } });
+  if (live !== undefined) return live;
+  const redriven = await take({ _id: id, deadLetter: placeOf(event) }, { $unset: failureFields });
+  if (redriven !== undefined) return redriven;
+  const record = await runs.findOne({ _id: id });
+  // retry() may have come between these calls.
+  return record !== undefined && isLive(record) ? claim(store, workflow, event) : record;
+}
+
+async function execute(parts: ExecutionParts, workflow: AnyWorkflow) {
+  const { input, claims } = parts.history.record;
+  if (claims > CLAIMS_MAX) {
+    const cause = "its worker crashed or could not write to the database";
+    return { error: new Error(`The run was interrupted ${CLAIMS_MAX} times in a row: ${cause}`) };
+  }
+  return new Execution(parts).run(async (flow) => {
+    const result = await workflow.run(flow as never, await parseInput(input, inputCheck(workflow)));
+    return resultToJson(`Result of workflow ${workflow.name}`, result);
+  });
+}
+
+async function finish({ store, history, event }: ExecutionParts, outcome: RunOutcome) {
+  const { record } = history;
+  const end = endOf(outcome, history, event);
+  const { result, error, stack } = end;
+  await store.transact(async (tx) => {
+    await Promise.all([
+      history.write(tx, { ...end, ...endTimes(record, tx.now) }),
+      end.state === "failed"
+        ? tx.events.nack(event, error, { stack, final: true })
+        : tx.events.ack(event, { result }),
+      record.parent && wakeRun(tx, record.parent),
+    ]);
+  });
+  // The event is settled, so this only reaches onFailure or the log.
+  if ("error" in outcome) throw outcome.error;
+}
+
+function endOf(outcome: RunOutcome, history: RunHistory, event: EventDelivery): Partial<RunRecord> {
+  if ("result" in outcome) {
+    const { result } = outcome;
+    return result === undefined ? { state: "completed" } : { state: "completed", result };
+  }
+  const retrySteps = stepsToRetry(history.steps, outcome.error);
+  return { state: "failed", ...errorFields(outcome.error), deadLetter: placeOf(event), retrySteps };
+}
+
+/**
+ * The step whose error ended the run, and failed steps that nothing has followed. Other failures
+ * were handled by the workflow's code, which must take the same path again.
+ */
+function stepsToRetry(steps: readonly StepRecord[], error: unknown): string[] {
+  const thrown = [error, fieldOf(error, "cause")].find((each) => each instanceof StepError);
+  const lastSeen = Math.max(0, ...steps.map(({ after = 0 }) => after));
+  const failed = steps.filter(({ state, name, sequence = 0 }) => {
+    return state === "failed" && (name === thrown?.step || sequence > lastSeen);
+  });
+  return failed.map(({ name }) => name);
+}
+
+function placeOf({ partition, offset }: EventDelivery): string {
+  return `${partition}:${offset}`;
+}

@@ -1,0 +1,146 @@
+/** `db.workflows` and `tx.workflows`. */
+import { must } from "../../base/assert.ts";
+import { pageLimit } from "../../engine/common/page.ts";
+import {
+  checkShape,
+  fields,
+  func,
+  number,
+  oneOf,
+  optional,
+  positive,
+  text,
+} from "../../engine/common/shape.ts";
+import { checkId } from "../../engine/events/batch-queries.ts";
+import type { Handle, JobWorkOptions } from "../../engine/library/jobs-api.ts";
+import type {
+  SignalArguments,
+  WorkflowRef,
+  WorkflowRun,
+  WorkflowRunQuery,
+  WorkflowRunSummary,
+  WorkflowsApi,
+  WorkflowsScope,
+} from "../../engine/library/workflows-api.ts";
+import { RESULT_BYTES_MAX } from "../../models/events/results/result-row.ts";
+import { fieldOf } from "../../engine/operations/operation.ts";
+import { workflowShape } from "../job-arguments.ts";
+import type { JobStore, Writer } from "../job-store.ts";
+import { andThen } from "../job-store.ts";
+import { checkJson, fromJson, toJson } from "../json-values.ts";
+import { inputCheck } from "./flow.ts";
+import { cancelRun, retryRun, signalRun, startRun } from "./run-changes.ts";
+import { RunHandle } from "./run-handle.ts";
+import type { RunRecord, RunRef } from "./run-record.ts";
+import { checkWorkflowName, homeOf } from "./run-record.ts";
+import { workflowWorker } from "./workflow-worker.ts";
+
+const workOptions = fields<Pick<JobWorkOptions, "concurrency" | "onFailure">>({
+  concurrency: optional(number),
+  onFailure: optional(func),
+});
+
+const runQuery = fields<WorkflowRunQuery>({
+  state: optional(oneOf(["running", "waiting", "completed", "failed", "cancelled"])),
+  limit: optional(positive),
+  after: optional(text),
+});
+
+/** The functions that are part of a transaction. */
+export const workflowWrites = {
+  start(store: JobStore, tx: Writer, ...args: Parameters<WorkflowsScope["start"]>) {
+    const [workflow, id, value] = args;
+    checkShape(workflowShape, workflow, "workflows.start() workflow");
+    const run = runRef(workflow, id);
+    const check = inputCheck(workflow);
+    const input = toJson(check.field, value, RESULT_BYTES_MAX) ?? "null";
+    const started = andThen(checkJson(input, check, tx.isSync), () => {
+      return startRun(tx, { ...run, input, retentionMs: workflow.retentionMs });
+    });
+    return andThen(started, (): Handle<never> => new RunHandle(store, run));
+  },
+  signal(_: JobStore, tx: Writer, ...[workflow, id, name, value]: SignalArguments) {
+    checkId("Signal name", name);
+    const data = toJson(`Data of signal "${name}"`, value, RESULT_BYTES_MAX) ?? "null";
+    return signalRun(tx, runRef(workflow, id), { name, data, at: tx.now });
+  },
+  cancel(_: JobStore, tx: Writer, ...args: Parameters<WorkflowsScope["cancel"]>) {
+    return cancelRun(tx, runRef(...args));
+  },
+};
+
+export function workflowsApi(store: JobStore): WorkflowsApi {
+  return {
+    start: (...args) => store.transact(async (tx) => workflowWrites.start(store, tx, ...args)),
+    signal: (...args) => store.transact(async (tx) => workflowWrites.signal(store, tx, ...args)),
+    cancel: (...args) => store.transact(async (tx) => workflowWrites.cancel(store, tx, ...args)),
+    retry: async (workflow, id) => retryRun(store, runRef(workflow, id)),
+    handle: (workflow, id) => new RunHandle(store, runRef(workflow, id)),
+    work: (workflow, options = {}) => {
+      checkShape(workflowShape, workflow, "workflows.work() workflow");
+      checkShape(workOptions, options, "workflows.work() options");
+      return workflowWorker(store, workflow, options);
+    },
+    get: async (workflow, id) => {
+      const run = runRef(workflow, id);
+      const record = await store.data().bucket<RunRecord>(homeOf(run)).findOne({ _id: id });
+      return record && shownRun(run.workflow, record);
+    },
+    list: async (workflow, query = {}) => {
+      checkShape(runQuery, query, "workflows.list() query");
+      return listRuns(store, workflowName(workflow), query);
+    },
+  };
+}
+
+function workflowName(workflow: WorkflowRef): string {
+  const name = typeof workflow === "string" ? workflow : fieldOf(workflow, "name");
+  checkWorkflowName(name);
+  return name;
+}
+
+function runRef(workflow: WorkflowRef, id: string): RunRef {
+  checkId("Run id", id);
+  return { workflow: workflowName(workflow), id };
+}
+
+async function listRuns(store: JobStore, workflow: string, query: WorkflowRunQuery) {
+  const { state, after = "" } = query;
+  const limit = pageLimit(query.limit);
+  const projection = { state: 1, createdAt: 1, finishedAt: 1, error: 1 } as const;
+  const filter = { _id: { $gt: after }, ...(state && { state }) };
+  const runs = store.data().bucket<RunRecord>(homeOf({ workflow }));
+  const found = runs.find(filter, { projection, sort: { _id: 1 }, limit: limit + 1 });
+  const items = (await found.toArray()).map((record) => summaryOf(workflow, record));
+  if (items.length <= limit) return { items };
+  return { items: items.slice(0, limit), next: must(items[limit - 1]).id };
+}
+
+function summaryOf(workflow: string, record: RunRecord): WorkflowRunSummary {
+  const { _id: id, state, createdAt, finishedAt, error } = record;
+  return {
+    workflow,
+    id,
+    state,
+    createdAt,
+    ...(finishedAt === undefined ? {} : { finishedAt }),
+    ...(error === undefined ? {} : { error }),
+  };
+}
+
+function shownRun(workflow: string, record: RunRecord): WorkflowRun {
+  const { input, result, stack, parent, signals } = record;
+  const parsed = (json?: string) => (json === undefined ? {} : { result: fromJson(json) });
+  const steps = record.steps.map(({ sequence: _sequence, after: _after, received, ...step }) => {
+    return { ...step, ...parsed(received === undefined ? step.result : signals[received]?.data) };
+  });
+  return {
+    ...summaryOf(workflow, record),
+    input: fromJson(input),
+    ...parsed(result),
+    ...(stack === undefined ? {} : { stack }),
+    ...(parent === undefined ? {} : { parent }),
+    steps,
+    signals: signals.map((signal) => ({ ...signal, data: fromJson(signal.data) })),
+  };
+}
