@@ -3,9 +3,9 @@
  */
 import type { ConnectOptions, RemoteDatabase } from "./client/connect.ts";
 import { checkOpen } from "./engine/open/open-arguments.ts";
-import { checkedDatabase } from "./engine/library/checked-database.ts";
 import type { Database, MemoryDatabase } from "./engine/library/database-api.ts";
 import { withUsersClock } from "./engine/library/database-clock.ts";
+import { libraryDatabase } from "./jobs/with-jobs.ts";
 import { openEmbedded } from "./sharding/open-embedded.ts";
 import type { InRealTime, OpenOptions, Simulated } from "./engine/open/open.ts";
 
@@ -111,6 +111,53 @@ export type {
   WorkHandler,
   WorkOptions,
 } from "./engine/events/events-api.ts";
+export type {
+  AckOptions,
+  BatchChild,
+  BatchChildrenQuery,
+  BatchInfo,
+  BatchInput,
+  BatchState,
+  EventResult,
+  FailurePolicy,
+  ResultOptions,
+  Retry,
+} from "./engine/events/results-api.ts";
+export type {
+  AddOptions,
+  BatchOptions,
+  CallOptions,
+  ChildResult,
+  Handle,
+  Job,
+  JobCall,
+  JobOptions,
+  JobsApi,
+  JobsScope,
+  JobWorkOptions,
+  Json,
+  Run,
+  StandardSchema,
+  TransactionJobs,
+  WorkManyOptions,
+} from "./engine/library/jobs-api.ts";
+export { defineJob } from "./jobs/define-job.ts";
+export { JobError } from "./jobs/job-error.ts";
+export type {
+  TransactionWorkflows,
+  Workflow,
+  WorkflowOptions,
+  WorkflowRun,
+  WorkflowRunQuery,
+  WorkflowRunSummary,
+  WorkflowsApi,
+  WorkflowsScope,
+  WorkflowState,
+  WorkflowStep,
+} from "./engine/library/workflows-api.ts";
+export { defineWorkflow } from "./jobs/workflows/define-workflow.ts";
+export type { Flow, StepRun, WaitOptions } from "./jobs/workflows/flow-api.ts";
+export { StepError } from "./jobs/workflows/step-error.ts";
 export type { RetentionOptions, RetentionResult } from "./engine/events/retention-api.ts";
 export type {
   HashEntry,
@@ -164,7 +211,7 @@ export function open(path: string, options: Simulated): Promise<MemoryDatabase>;
 export function open(path: string, options?: OpenOptions): Promise<Database>;
 export async function open(path: string, options?: OpenOptions): Promise<Database> {
   checkOpen(path, options);
-  return checkedDatabase(withUsersClock(await openEmbedded(path, options)));
+  return libraryDatabase(withUsersClock(await openEmbedded(path, options)));
 }
 
 /**

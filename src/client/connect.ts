@@ -7,15 +7,14 @@ import { asyncTransact } from "../engine/library/async-transaction.ts";
 import { closeTimeoutMs } from "../engine/library/close-options.ts";
 import { checkShape, fields, number, object, optional, text } from "../engine/common/shape.ts";
 import { checkedMembers } from "../engine/library/checked-database.ts";
-import type { CloseOptions, Database } from "../engine/library/database-api.ts";
+import type { CloseOptions, CoreNamespace, Database } from "../engine/library/database-api.ts";
 import type { BucketApi } from "../engine/documents/library/bucket-api.ts";
 import { bucketApi } from "../engine/documents/library/bucket.ts";
 import { MachineClock } from "../engine/library/database-clock.ts";
 import type { EventsApi, SubscribeOptions } from "../engine/events/events-api.ts";
 import { Worker } from "../engine/events/worker.ts";
-import type { Namespace } from "../engine/library/database-api.ts";
-import { eitherTransact } from "../engine/library/either-transact.ts";
 import { seriesApi } from "../engine/series/statements/series-api.ts";
+import { withJobs } from "../jobs/with-jobs.ts";
 import { RealClock } from "../ports/real-clock.ts";
 import type { Clock } from "../ports/clock.ts";
 import { within } from "../ports/sleep.ts";
@@ -193,7 +192,7 @@ export async function connect(
     const source = new RemoteDocuments(calls, name, watches);
     return <T extends object>(bucket: string): BucketApi<T> => bucketApi<T>(source, bucket);
   };
-  const namespace = (name: string): Namespace => ({
+  const namespace = (name: string): CoreNamespace => ({
     ...remoteNamespace(calls, name),
     events: eventsOver(calls.inNamespace(name)),
     bucket: bucketsOver(name),
@@ -223,6 +222,5 @@ export async function connect(
     close,
     [Symbol.asyncDispose]: close,
   });
-  const transact = eitherTransact({ async: transactOver(calls, consumers) });
-  return Object.assign(members, { transact });
+  return withJobs(members, { async: transactOver(calls, consumers) });
 }

@@ -35,7 +35,7 @@ import type { DocumentSource } from "./documents/library/document-source.ts";
 import { Conversation } from "./library/conversation.ts";
 import { closeTimeoutMs } from "./library/close-options.ts";
 import type { CloseOptions } from "./library/database-api.ts";
-import type { DatabaseClock, TransactionScope } from "./library/database-api.ts";
+import type { CoreNamespace, CoreScope, DatabaseClock } from "./library/database-api.ts";
 import type { EventsScope } from "./events/events-scope-api.ts";
 import { MachineClock } from "./library/database-clock.ts";
 import type { AnyEventInput } from "./events/events-api.ts";
@@ -66,7 +66,6 @@ import { SeriesWriteService } from "./series/results/write-service.ts";
 import { queryLimits, seriesMaxima, topicDefaults } from "./common/settings.ts";
 import type { EngineSettings } from "./common/settings.ts";
 import type { NamespacesApi } from "./keys/namespaces-api.ts";
-import type { Namespace } from "./library/database-api.ts";
 import { Transactor } from "./library/transact.ts";
 import type { ZMapApi } from "./keys/zmap-api.ts";
 import { namespaceZMap } from "./library/namespace-zmap.ts";
@@ -178,7 +177,7 @@ export class Engine implements EmbeddedDatabase, StatsSource {
         isOfDocuments: (id, name) => this.documentBindings.has(id, name),
       },
     });
-    const scopeOf = (tx: Transaction): TransactionScope => {
+    const scopeOf = (tx: Transaction): CoreScope => {
       const [model, buckets, series] = [this.#model, this.#buckets, this.seriesWrites];
       return transactionScope(tx, { keys: this.#keyParts, model, buckets, series });
     };
@@ -428,7 +427,7 @@ export class Engine implements EmbeddedDatabase, StatsSource {
     return livePaths(this.#keysShard.tip);
   }
 
-  namespace(name: string): Namespace {
+  namespace(name: string): CoreNamespace {
     return {
       name,
       events: this.eventsOf(name),
@@ -520,7 +519,7 @@ export class Engine implements EmbeddedDatabase, StatsSource {
     return this.#shard.cause?.message;
   }
 
-  transact<T>(operation: (tx: TransactionScope) => T): Promise<T> {
+  transact<T>(operation: (tx: CoreScope) => T): Promise<T> {
     this.#transactor.checkOutside();
     const { consumers } = this.#model;
     return this.#transactor.run((scope) => consumers.strictly(() => operation(scope)));

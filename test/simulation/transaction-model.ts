@@ -3,7 +3,7 @@
  * command says how a RESP client and, if there is a way, a function of db.transact() run it, and
  * what it does to the model: it throws Refused where the database must refuse.
  */
-import type { TransactionScope } from "../../src/engine/library/database-api.ts";
+import type { CoreScope } from "../../src/engine/library/database-api.ts";
 import type { SeededRandom } from "../../src/ports/seeded-random.ts";
 
 export interface ModelKey {
@@ -29,7 +29,7 @@ export interface Command {
   /** "event": at COMMIT if there is one; "apart": at once, even between BEGIN and COMMIT. */
   readonly kind?: "event" | "apart";
   readonly apply: (space: Space, now: number) => void;
-  readonly call?: (tx: TransactionScope, namespace: string) => unknown;
+  readonly call?: (tx: CoreScope, namespace: string) => unknown;
 }
 
 export function emptySpace(): Space {

@@ -11,6 +11,8 @@ import type { AnyDocument } from "../documents/library/document-types.ts";
 import type { AckOptions, BatchInput } from "../events/results-api.ts";
 import type { KeysApi } from "../keys/keys-api.ts";
 import type { ZMapApi } from "../keys/zmap-api.ts";
+import type { TransactionJobs } from "./jobs-api.ts";
+import type { TransactionWorkflows } from "./workflows-api.ts";
 
 /**
  * Event operations in an async transaction. They are validated immediately but applied at commit,
@@ -42,6 +44,14 @@ export interface RemoteTransaction {
   readonly events: RemoteTransactionEvents;
   /** Returns the event operations of a namespace. */
   eventsIn(namespace: string): RemoteTransactionEvents;
+  /** Typed jobs in the user's home namespace. */
+  readonly jobs: TransactionJobs;
+  /** Workflows in the user's home namespace. */
+  readonly workflows: TransactionWorkflows;
+  /** Returns the jobs of a namespace. */
+  jobsIn(namespace: string): TransactionJobs;
+  /** Returns the workflows of a namespace. */
+  workflowsIn(namespace: string): TransactionWorkflows;
   /** The keys of a namespace; default: the user's home. */
   keys(namespace?: string): KeysApi;
   /** The ordered map of a namespace; default: the user's home. */
@@ -53,5 +63,7 @@ export interface RemoteTransaction {
   ): Omit<BucketApi<T>, "watch">;
 }
 
-/** What the engine and the client implement of it. */
-export type CoreTransaction = RemoteTransaction;
+/** The members that jobs/ adds to what the engine and the client implement. */
+export type JobMembers = "jobs" | "workflows" | "jobsIn" | "workflowsIn";
+
+export type CoreTransaction = Omit<RemoteTransaction, JobMembers>;

@@ -1,19 +1,10 @@
 /** What the functions say about wrong arguments: test/contracts/arguments.test.ts. */
 import assert from "node:assert/strict";
 import { mock, test } from "node:test";
-import type { TestContext } from "node:test";
-import { checkedDatabase } from "./checked-database.ts";
-import type { Database } from "./database-api.ts";
-import { open } from "../open/open.ts";
+import { openLibrary } from "../../../test/support/library-database.ts";
 
-async function start(t: TestContext): Promise<Database> {
-  const engine = await open(":memory:");
-  t.after(() => engine.close());
-  return checkedDatabase(engine);
-}
-
-test("checkedDatabase() has functions that can be used without their objects", async (t) => {
-  const db = await start(t);
+test("checkedMembers() has functions that can be used without their objects", async (t) => {
+  const db = await openLibrary(t);
   const { set, get } = db.keys;
   await set("a", 5);
   assert.equal(String(await get("a")), "5");
@@ -26,22 +17,22 @@ test("checkedDatabase() has functions that can be used without their objects", a
   assert.equal(seen, 7n);
 });
 
-test("checkedDatabase() has functions that test doubles can replace", async (t) => {
-  const db = await start(t);
+test("checkedMembers() has functions that test doubles can replace", async (t) => {
+  const db = await openLibrary(t);
   const publish = mock.method(db.events, "publish", async () => "published");
   assert.equal(await db.events.publish({ topic: "t", id: "a", at: 1, payload: "x" }), "published");
   assert.equal(publish.mock.callCount(), 1);
 });
 
-test("checkedDatabase() refuses to be used in a function of a transaction", async (t) => {
-  const db = await start(t);
+test("checkedMembers() refuses to be used in a function of a transaction", async (t) => {
+  const db = await openLibrary(t);
   for (const use of [() => db.events, () => db.keys, () => db.zmap(), () => db.series("a")]) {
     await assert.rejects(db.transact((): unknown => use()), { code: "INVALID_ARGUMENT" });
   }
 });
 
 test("numbers are stored as their text, and found by it", async (t) => {
-  const db = await start(t);
+  const db = await openLibrary(t);
   await db.keys.hash.set("h", { small: 1e-7, large: 2n ** 64n });
   assert.equal(String(await db.keys.hash.get("h", "small")), "0.0000001");
   assert.equal(String(await db.keys.hash.get("h", "large")), "18446744073709551616");
@@ -69,7 +60,7 @@ test("numbers are stored as their text, and found by it", async (t) => {
 });
 
 test("pauseTopic() and pauseGroup() refuse a name that is mistyped", async (t) => {
-  const { events } = await start(t);
+  const { events } = await openLibrary(t);
   await events.createGroup("billing", "orders");
   const refused = { code: "NOT_FOUND", message: /did you mean (?:orders|billing)\?/ };
   await assert.rejects(events.pauseTopic("oders", true), refused);
@@ -82,8 +73,8 @@ test("pauseTopic() and pauseGroup() refuse a name that is mistyped", async (t) =
   assert.equal((await events.pauseTopic("oders", true)).paused, true);
 });
 
-test("what open() gave in earlier versions is still there, and not listed", async () => {
-  const db = checkedDatabase(await open(":memory:"));
+test("what open() gave in earlier versions is still there, and not listed", async (t) => {
+  const db = await openLibrary(t);
   const stats: unknown = Reflect.get(db, "stats");
   assert.ok(typeof stats === "function");
   assert.equal(typeof (await stats()), "object");

@@ -6,6 +6,7 @@
  */
 import { bucketName, checkedBucket } from "../operations/document-operations.ts";
 import { checkedBy, gives, takes } from "../operations/check-calls.ts";
+import type { CoreTransaction } from "./async-transaction-api.ts";
 import type { AsyncTransact } from "./async-transaction.ts";
 import { closeTimeoutMs } from "./close-options.ts";
 import { checkedKeys, checkedNamespaces, checkedZMap } from "../operations/key-operations.ts";
@@ -14,13 +15,12 @@ import { checkedEvents, libraryEventOperations } from "../operations/event-opera
 import { checkedSeries } from "../operations/series-operations.ts";
 import { namespaceName, optional, text } from "../common/shape.ts";
 import { checkedScope } from "./checked-scope.ts";
-import type { CoreDatabase, Database, Namespace } from "./database-api.ts";
-import { showOthers } from "../common/show-others.ts";
-import { eitherTransact } from "./either-transact.ts";
+import type { CoreDatabase, CoreNamespace, CoreScope } from "./database-api.ts";
+import type { TransactForms } from "./either-transact.ts";
 
 const bucket = gives(takes({ name: bucketName }), checkedBucket);
 
-const checkedNamespace = checkedBy<Namespace>("namespace()", {
+const checkedNamespace = checkedBy<CoreNamespace>("namespace()", {
   name: "data",
   events: libraryEventOperations,
   keys: keyOperations,
@@ -44,13 +44,11 @@ export interface EmbeddedDatabase extends CoreDatabase {
   readonly transactAsync: AsyncTransact;
 }
 
-/** The database with checks. */
-export function checkedDatabase(db: EmbeddedDatabase): Database {
-  const transact = eitherTransact({
+export function checkedTransact(db: EmbeddedDatabase): TransactForms<CoreScope, CoreTransaction> {
+  return {
     sync: (operation) => db.transact((tx) => operation(checkedScope(tx))),
     async: db.transactAsync,
-  });
-  return showOthers(db, Object.assign(checkedMembers(db), { transact }));
+  };
 }
 
 export function checkedMembers(db: Members): Members {

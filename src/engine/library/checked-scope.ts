@@ -1,5 +1,5 @@
 /** The arguments of the functions inside a transaction, here and over the network. */
-import type { TransactionScope } from "./database-api.ts";
+import type { CoreScope } from "./database-api.ts";
 import type { EventsScope } from "../events/events-scope-api.ts";
 import type { KeysScope } from "../keys/keys-api.ts";
 import type { ZMapScope } from "../keys/zmap-api.ts";
@@ -13,7 +13,7 @@ import { namespaceName, optional, text } from "../common/shape.ts";
 const inNamespace = takes({ namespace: namespaceName });
 const inSomeNamespace = takes({ namespace: optional(namespaceName) });
 
-export const checkedScope = checkedBy<TransactionScope>(
+export const checkedScope = checkedBy<CoreScope>(
   "tx",
   {
     now: "data",

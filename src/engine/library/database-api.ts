@@ -9,8 +9,10 @@ import type { KeysApi, KeysScope } from "../keys/keys-api.ts";
 import type { NamespacesApi } from "../keys/namespaces-api.ts";
 import type { SeriesApi, SeriesScope } from "../series/statements/series-api.ts";
 import type { ZMapApi, ZMapScope } from "../keys/zmap-api.ts";
-import type { RemoteTransaction } from "./async-transaction-api.ts";
+import type { JobMembers, RemoteTransaction } from "./async-transaction-api.ts";
+import type { JobsApi, JobsScope } from "./jobs-api.ts";
 import type { TransactOptions } from "./run-transaction.ts";
+import type { WorkflowsApi, WorkflowsScope } from "./workflows-api.ts";
 
 /**
  * The operations of a transact() function. They see the transaction's own writes, and are applied
@@ -23,6 +25,14 @@ export interface TransactionScope {
   readonly events: EventsScope;
   /** The events of a namespace. Throws NOT_FOUND for an unknown namespace. */
   eventsIn(namespace: string): EventsScope;
+  /** The typed jobs of the namespace "global". */
+  readonly jobs: JobsScope;
+  /** The workflows of the namespace "global". */
+  readonly workflows: WorkflowsScope;
+  /** The typed jobs of a namespace. */
+  jobsIn(namespace: string): JobsScope;
+  /** The workflows of a namespace. */
+  workflowsIn(namespace: string): WorkflowsScope;
   /** The keys of a namespace; default: "global". Throws NOT_FOUND for an unknown namespace. */
   keys(namespace?: string): KeysScope;
   /**
@@ -44,6 +54,8 @@ export interface Namespace {
   readonly events: EventsApi;
   readonly keys: KeysApi;
   readonly zmap: ZMapApi;
+  readonly jobs: JobsApi;
+  readonly workflows: WorkflowsApi;
   /** Returns a bucket of documents. The first write creates it. */
   bucket<T extends object = AnyDocument>(name: string): BucketApi<T>;
 }
@@ -54,6 +66,10 @@ export interface Database {
   readonly clock: DatabaseClock;
   /** The events of the namespace "global". */
   readonly events: EventsApi;
+  /** The typed jobs of the namespace "global". */
+  readonly jobs: JobsApi;
+  /** The workflows of the namespace "global". */
+  readonly workflows: WorkflowsApi;
   /** The keys of the namespace "global". */
   readonly keys: KeysApi;
   /** Creates, lists, moves and removes namespaces. */
@@ -87,9 +103,13 @@ export interface Database {
   close(): Promise<void>;
 }
 
-/** What the engine implements of it: transaction functions are synchronous. */
-export interface CoreDatabase extends Omit<Database, "transact"> {
-  transact<T>(operation: (tx: TransactionScope) => T): Promise<T>;
+export type CoreScope = Omit<TransactionScope, JobMembers>;
+export type CoreNamespace = Omit<Namespace, JobMembers>;
+
+/** What the engine implements of Database: no jobs, and synchronous transaction functions. */
+export interface CoreDatabase extends Omit<Database, JobMembers | "namespace" | "transact"> {
+  namespace(name: string): CoreNamespace;
+  transact<T>(operation: (tx: CoreScope) => T): Promise<T>;
 }
 
 /** Options of db.close(). */

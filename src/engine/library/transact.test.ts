@@ -3,7 +3,7 @@ import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { EngineFixture } from "../../../test/support/engine-fixture.ts";
 import { hasCode } from "../../../test/support/test-shard.ts";
-import type { TransactionScope } from "./database-api.ts";
+import type { CoreScope } from "./database-api.ts";
 import type { Engine } from "../engine.ts";
 
 async function start(t: TestContext, recordBytesMax?: number): Promise<Engine> {
@@ -46,7 +46,7 @@ test("transact(): an error that is caught stops nothing", async (t) => {
 test("transact(): what is refused in part for its size is refused whole", async (t) => {
   const db = await start(t, 16_000);
   const fields = Object.fromEntries(Array.from("abcdef", (name) => [name, "x".repeat(1000)]));
-  const attempts: readonly ((tx: TransactionScope) => unknown)[] = [
+  const attempts: readonly ((tx: CoreScope) => unknown)[] = [
     (tx) => tx.keys().hash.set("new", fields),
     (tx) => tx.keys().set("hash", "x".repeat(4000)),
     (tx) => tx.events.publish({ ...event, id: "big", payload: "x".repeat(4000) }),
@@ -67,12 +67,12 @@ test("transact(): what is refused in part for its size is refused whole", async 
 test("transact() refuses functions that return promises, and tells their own error", async (t) => {
   const db = await start(t);
   const synchronous = /must be synchronous: it returned a promise. Use await before or after/;
-  const late = async (tx: TransactionScope): Promise<void> => {
+  const late = async (tx: CoreScope): Promise<void> => {
     tx.keys().set("k", "1");
     await Promise.resolve();
     tx.keys().set("k", "2");
   };
-  const thenable = (tx: TransactionScope): PromiseLike<number> => {
+  const thenable = (tx: CoreScope): PromiseLike<number> => {
     tx.keys().set("k", "1");
     const inner = new Promise<number>(() => {});
     // oxlint-disable-next-line unicorn/no-thenable -- as the promises of other libraries are
@@ -110,7 +110,7 @@ test("transact() fails when its function calls the database, also if that is cau
     () => zmap.set("k", "1"),
   ];
   for (const call of calls) {
-    const careless = (tx: TransactionScope): void => {
+    const careless = (tx: CoreScope): void => {
       tx.keys().set("k", "1");
       try {
         call();
@@ -119,7 +119,7 @@ test("transact() fails when its function calls the database, also if that is cau
     const refused = /must not call the database: use what/;
     await assert.rejects(db.transact(careless), refused, String(call));
     const throwing = (): void => {
-      careless({ keys: () => ({ set: () => {} }) } as unknown as TransactionScope);
+      careless({ keys: () => ({ set: () => {} }) } as unknown as CoreScope);
       throw mine;
     };
     await assert.rejects(db.transact(throwing), mine);
@@ -130,7 +130,7 @@ test("transact() fails when its function calls the database, also if that is cau
 
 test("transact(): what a function was given is of no use in a later one", async (t) => {
   const db = await start(t);
-  let kept: ReturnType<TransactionScope["keys"]> | undefined;
+  let kept: ReturnType<CoreScope["keys"]> | undefined;
   await db.transact((tx) => void (kept = tx.keys()));
   const isOver = hasCode("CLOSED");
   assert.throws(() => kept?.set("a", "1"), isOver);

@@ -8,20 +8,20 @@ import { CronosError, isCronosError } from "../../base/errors.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { Transaction } from "../../shard/transaction.ts";
-import type { TransactionScope } from "./database-api.ts";
+import type { CoreScope } from "./database-api.ts";
 import { LentTransaction } from "../keys/lent-transaction.ts";
 
 export interface TransactorOptions {
   readonly shard: Shard;
   readonly clock: Clock;
   /** The argument of the function. */
-  readonly scopeOf: (tx: Transaction) => TransactionScope;
+  readonly scopeOf: (tx: Transaction) => CoreScope;
 }
 
 export class Transactor {
   readonly #shard: Shard;
   readonly #clock: Clock;
-  readonly #scopeOf: (tx: Transaction) => TransactionScope;
+  readonly #scopeOf: (tx: Transaction) => CoreScope;
   #isRunning = false;
 
   constructor({ shard, clock, scopeOf }: TransactorOptions) {
@@ -36,7 +36,7 @@ export class Transactor {
   }
 
   /** See Database.transact(). */
-  async run<T>(operation: (tx: TransactionScope) => T): Promise<T> {
+  async run<T>(operation: (tx: CoreScope) => T): Promise<T> {
     let rejection: Promise<Rejection | undefined> | undefined;
     try {
       return await this.#shard.execute((tx) => {
@@ -70,7 +70,7 @@ export class Transactor {
     return Promise.race([rejection, later]);
   }
 
-  #call<T>(operation: (tx: TransactionScope) => T, tx: Transaction): T {
+  #call<T>(operation: (tx: CoreScope) => T, tx: Transaction): T {
     const lent = new LentTransaction(tx);
     this.#isRunning = true;
     try {

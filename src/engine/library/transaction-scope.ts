@@ -9,7 +9,7 @@ import { keysScope } from "../keys/keys-scope.ts";
 import { zmapScope } from "../keys/zmap-scope.ts";
 import type { SeriesWriteService } from "../series/results/write-service.ts";
 import { seriesScope } from "../series/statements/series-api.ts";
-import type { TransactionScope } from "./database-api.ts";
+import type { CoreScope } from "./database-api.ts";
 import { keyContext } from "./namespace-keys.ts";
 import type { NamespaceKeysOptions } from "./namespace-keys.ts";
 
@@ -20,7 +20,7 @@ export interface ScopeParts {
   readonly series: SeriesWriteService;
 }
 
-export function transactionScope(tx: Transaction, parts: ScopeParts): TransactionScope {
+export function transactionScope(tx: Transaction, parts: ScopeParts): CoreScope {
   const { keys, model, buckets, series } = parts;
   const idOf = (namespace: string): number => keys.namespaces.find(tx, namespace).id;
   return {

@@ -35,7 +35,8 @@ function transactWith(places: TransactionSlots) {
 }
 
 test("TransactionSlots refuses one inside another, but not what that left running", async () => {
-  const [own, other] = [transactWith(new TransactionSlots(1)), transactWith(new TransactionSlots(1))];
+  const own = transactWith(new TransactionSlots(1));
+  const other = transactWith(new TransactionSlots(1));
   await assert.rejects(own(() => other(() => own(async () => "never"))), nested);
   assert.equal(await own(() => other(async () => "both")), "both");
   let goOn = (): void => {};

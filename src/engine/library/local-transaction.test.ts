@@ -1,14 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { TestContext } from "node:test";
-import { open } from "../../src/index.ts";
-import type { RemoteTransaction } from "../../src/index.ts";
-
-async function start(t: TestContext) {
-  const db = await open(":memory:");
-  t.after(() => db.close());
-  return db;
-}
+import { openLibrary } from "../../../test/support/library-database.ts";
+import type { RemoteTransaction } from "./async-transaction-api.ts";
 
 async function addOne(tx: RemoteTransaction): Promise<number> {
   const count = Number((await tx.keys().get("count")) ?? 0) + 1;
@@ -19,7 +12,7 @@ async function addOne(tx: RemoteTransaction): Promise<number> {
 }
 
 test("async transactions are retried after conflicts while simulated time stands", async (t) => {
-  const db = await start(t);
+  const db = await openLibrary(t);
   const counts = await Promise.all(Array.from({ length: 100 }, () => db.transact(addOne)));
   assert.equal(new Set(counts).size, 100);
   assert.equal(await db.bucket("counts").count(), 100);
@@ -27,7 +20,7 @@ test("async transactions are retried after conflicts while simulated time stands
 });
 
 test("a plain function that returns a promise commits only when that resolves", async (t) => {
-  const db = await start(t);
+  const db = await openLibrary(t);
   assert.equal(await db.transact((tx) => addOne(tx)), 1);
   const failing = db.transact((tx) => {
     void tx.keys().set("count", 7);
@@ -38,7 +31,7 @@ test("a plain function that returns a promise commits only when that resolves", 
 });
 
 test("a failed call fails its transaction even without await", async (t) => {
-  const db = await start(t);
+  const db = await openLibrary(t);
   let leaked: RemoteTransaction | undefined;
   const careless = async (tx: RemoteTransaction): Promise<void> => {
     leaked = tx;
@@ -52,7 +45,7 @@ test("a failed call fails its transaction even without await", async (t) => {
 });
 
 test("concurrent calls of a transaction stay in their namespaces", async (t) => {
-  const db = await start(t);
+  const db = await openLibrary(t);
   await db.namespaces.create("other");
   const seen = await db.transact(async (tx: RemoteTransaction) => {
     const [own, other] = [tx.bucket("b"), tx.bucket("b", "other")];
@@ -65,7 +58,7 @@ test("concurrent calls of a transaction stay in their namespaces", async (t) => 
 });
 
 test("close() lets transactions and handlers in progress use documents", async (t) => {
-  const db = await start(t);
+  const db = await openLibrary(t);
   const handled = new Promise((resolve) => {
     db.events.work({ topic: "t" }, () => {
       const done = db.transact(addOne).then(() => db.bucket("counts").count());

@@ -1,0 +1,116 @@
+/** Completes a database: adds jobs and workflows to it, its namespaces and its transactions. */
+import type { Members } from "../engine/library/checked-database.ts";
+import { showOthers } from "../engine/common/show-others.ts";
+import type {
+  CoreTransaction,
+  RemoteTransaction,
+} from "../engine/library/async-transaction-api.ts";
+import { AwaitedCalls } from "../engine/library/awaited-calls.ts";
+import type { EmbeddedDatabase } from "../engine/library/checked-database.ts";
+import { checkedMembers, checkedTransact } from "../engine/library/checked-database.ts";
+import type {
+  CloseOptions,
+  CoreScope,
+  Database,
+  DatabaseClock,
+  TransactionScope,
+} from "../engine/library/database-api.ts";
+import type { TransactForms } from "../engine/library/either-transact.ts";
+import { eitherTransact } from "../engine/library/either-transact.ts";
+import { addBatch, addJob } from "./add-job.ts";
+import type { JobStore, Writer } from "./job-store.ts";
+import { jobsApi } from "./jobs.ts";
+import { workflowsApi, workflowWrites } from "./workflows/workflows.ts";
+
+/** Many signals or children of one run may conflict with each other; one of them always commits. */
+const OWN_TRIES = 1000;
+
+/** What open() returns. */
+export function libraryDatabase(engine: EmbeddedDatabase): Database {
+  return showOthers(engine, withJobs(checkedMembers(engine), checkedTransact(engine)));
+}
+
+export function withJobs(db: Members, core: TransactForms<CoreScope, CoreTransaction>): Database {
+  const { clock, namespace: coreNamespace, close: closeCore } = db;
+  const onClosing = new Set<() => void>();
+  const storeOf = (namespace?: string): JobStore => ({
+    clock,
+    onClosing,
+    data: () => (namespace === undefined ? db : coreNamespace(namespace)),
+    transact: (run) => {
+      const place = { clock, namespace, isSync: false };
+      return forms.async((tx) => run(writerOf(tx, place), tx), { tries: OWN_TRIES });
+    },
+  });
+  const forms = transactWithJobs(core, storeOf);
+  const apisOf = (store: JobStore) => ({ jobs: jobsApi(store), workflows: workflowsApi(store) });
+  const close = (options?: CloseOptions): Promise<void> => {
+    for (const listener of onClosing) listener();
+    return closeCore(options);
+  };
+  return Object.assign(db as Omit<Members, "namespace">, apisOf(storeOf()), {
+    namespace: (name: string) => Object.assign(coreNamespace(name), apisOf(storeOf(name))),
+    transact: eitherTransact(forms),
+    close,
+    [Symbol.asyncDispose]: close,
+  });
+}
+
+type StoreOf = (namespace?: string) => JobStore;
+
+function transactWithJobs(
+  { sync, async }: TransactForms<CoreScope, CoreTransaction>,
+  storeOf: StoreOf,
+): TransactForms {
+  return {
+    sync: sync && ((operation) => sync((tx) => operation(extend(tx, storeOf) as TransactionScope))),
+    async: (operation, options) => {
+      return async(async (tx) => {
+        // One call of ours makes several calls, and none of them may miss the commit.
+        const calls = new AwaitedCalls();
+        const result = await operation(extend(tx, storeOf, calls) as RemoteTransaction);
+        await calls.allDone();
+        return result;
+      }, options);
+    },
+  };
+}
+
+/** With `calls`, the new functions return promises; without, they return values. */
+function extend(tx: CoreScope | CoreTransaction, storeOf: StoreOf, calls?: AwaitedCalls): unknown {
+  const bind = <Args extends unknown[]>(
+    name: string,
+    namespace: string | undefined,
+    write: (store: JobStore, writer: Writer, ...args: Args) => unknown,
+  ) => {
+    return (...args: Args): unknown => {
+      const store = storeOf(namespace);
+      const place = { clock: store.clock, namespace, isSync: calls === undefined };
+      const run = (): unknown => write(store, writerOf(tx, place), ...args);
+      return calls === undefined ? run() : calls.watch(name, (async () => run())());
+    };
+  };
+  const jobsIn = (namespace?: string) => ({
+    add: bind("jobs.add", namespace, addJob),
+    batch: bind("jobs.batch", namespace, addBatch),
+  });
+  const workflowsIn = (namespace?: string) => ({
+    start: bind("workflows.start", namespace, workflowWrites.start),
+    signal: bind("workflows.signal", namespace, workflowWrites.signal),
+    cancel: bind("workflows.cancel", namespace, workflowWrites.cancel),
+  });
+  return Object.assign(tx, { jobs: jobsIn(), workflows: workflowsIn(), jobsIn, workflowsIn });
+}
+
+function writerOf(
+  tx: CoreScope | CoreTransaction,
+  place: { clock: DatabaseClock; namespace: string | undefined; isSync: boolean },
+): Writer {
+  const { clock, namespace, isSync } = place;
+  return {
+    now: clock.now(),
+    isSync,
+    events: namespace === undefined ? tx.events : tx.eventsIn(namespace),
+    bucket: <T extends object>(name: string) => tx.bucket<T>(name, namespace),
+  };
+}
