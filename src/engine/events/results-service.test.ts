@@ -1,0 +1,37 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { dayMs, openLibrary } from "../../../test/support/library-database.ts";
+
+test("result() waits for the end, for progress, or until its time is over", async (t) => {
+  const { events, clock } = await openLibrary(t);
+  await events.publish({ topic: "t", id: "a", in: 1000, payload: "x" });
+  const brief = events.result("t", "a", { waitMs: 500 });
+  const progress = events.result("t", "a", { waitMs: dayMs, knownUpdates: 0 });
+  const end = events.result("t", "a", { waitMs: Infinity });
+  events.work({ topic: "t" }, async (event) => {
+    await events.reportProgress(event.deliveryId, "half");
+    await event.ack({ result: "all" });
+  });
+  await clock.advance(1000);
+  assert.deepEqual(await brief, { state: "pending", updates: 0 });
+  assert.deepEqual(await progress, { state: "running", updates: 1, progress: "half" });
+  assert.equal((await end)?.result, "all");
+});
+
+test("result() does not wait for an event that can no longer end", async (t) => {
+  const db = await openLibrary(t);
+  const waitFor = async (topic: string) => {
+    await db.events.createGroup("workers", topic);
+    await db.events.publish({ topic, id: "a", payload: "x" });
+    return { value: db.events.result(topic, "a", { waitMs: Infinity }) };
+  };
+  const deleted = await waitFor("deleted");
+  const skipped = await waitFor("skipped");
+  const closed = assert.rejects((await waitFor("closed")).value, { code: "CLOSED" });
+  await db.events.deleteTopic("deleted");
+  assert.equal(await deleted.value, undefined);
+  await db.events.seekGroup("workers", "skipped", { position: "latest" });
+  assert.equal((await skipped.value)?.state, "acknowledged");
+  await db.close();
+  await closed;
+});

@@ -1,0 +1,19 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { itemsOf, openLibrary } from "../../test/support/library-database.ts";
+import { defineJob } from "./define-job.ts";
+
+test("children() yields all pages, and nothing for a job that is no join", async (t) => {
+  const db = await openLibrary(t);
+  const part = defineJob<number, number>("part");
+  const total = defineJob<void, unknown[]>("total");
+  db.jobs.work(part, { concurrency: 50 }, (n) => n);
+  db.jobs.work(total, {}, async (_, { children }) => {
+    return (await itemsOf(children())).map(({ result }) => result);
+  });
+  const numbers = Array.from({ length: 1001 }, (_, n) => n);
+  // oxlint-disable-next-line unicorn/no-thenable -- it is not a function
+  const join = await db.jobs.batch("b", numbers.map((n) => part.call(n)), { then: total.call() });
+  assert.deepEqual(await join.result(), numbers);
+  assert.deepEqual(await (await db.jobs.add(total, undefined)).result(), []);
+});

@@ -1,0 +1,58 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { dayMs, openLibrary } from "../../../../test/support/library-database.ts";
+
+const cases = [
+  [{}, ["9 at 11500"]],
+  [{ maxWaitMs: 4500 }, ["4 at 4500", "9 at 9500"]],
+  [{ keepTime: true }, ["2 at 2500", "5 at 5500", "8 at 8500", "9 at 11500"]],
+] as const;
+
+for (const [options, expected] of cases) {
+  test(`an edit each second is debounced with ${JSON.stringify(options)}`, async (t) => {
+    const { events, clock } = await openLibrary(t);
+    const start = clock.now();
+    const runs: string[] = [];
+    events.work({ topic: "t" }, ({ payload }) => runs.push(`${payload} at ${clock.now() - start}`));
+    for (let payload = 0; payload < 10; payload++) {
+      const event = { topic: "t", id: "a", in: 2500, payload };
+      await events.publish(event, { replace: "unless-running", ...options });
+      await clock.advance(1000);
+    }
+    await clock.advance(dayMs);
+    assert.deepEqual(runs, expected);
+  });
+}
+
+test("the options of a debounce need replace, and invalid events fail alone", async (t) => {
+  const { events } = await openLibrary(t);
+  const event = { topic: "t", id: "a", payload: "x" };
+  await assert.rejects(events.publish(event, { keepTime: true }), /keepTime needs replace/);
+  const options = { replace: true, maxWaitMs: 5 };
+  const { published, errors } = await events.publishBatch([{ ...event, id: "" }, event], options);
+  assert.deepEqual([published, errors.map(({ index }) => index)], [1, [0]]);
+});
+
+test("an event replaces one that the same transaction has published", async (t) => {
+  const db = await openLibrary(t);
+  await db.transact((tx) => {
+    for (const payload of ["one", "two"]) {
+      tx.events.publish({ topic: "t", id: "a", in: 1000, payload }, { replace: true });
+    }
+  });
+  const { items } = await db.events.listPending({ topic: "t" });
+  assert.deepEqual(items.map(({ payload }) => String(payload)), ["two"]);
+});
+
+test("an event that falls due during its operation is not taken for finished", async (t) => {
+  const db = await openLibrary(t);
+  await db.events.createGroup("workers", "t");
+  await db.events.publish({ topic: "t", id: "moved", in: dayMs, payload: "x" });
+  await db.transact((tx) => {
+    db.clock.step(5);
+    tx.events.publish({ topic: "t", id: "new", at: tx.now + 1, payload: "x" });
+    tx.events.reschedule({ topic: "t", ids: ["moved"] }, tx.now + 1);
+  });
+  await db.clock.advance(0);
+  assert.equal(await db.events.cancel({ topic: "t", ids: ["new", "moved"] }), 2);
+});

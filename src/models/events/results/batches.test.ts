@@ -1,0 +1,41 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { dayMs, openLibrary } from "../../../../test/support/library-database.ts";
+
+const child = (id: string) => ({ topic: "children", id, payload: "x" });
+const join = { topic: "joins", id: "j", payload: "x" };
+const batch = { id: "b", children: ["a", "b", "c"].map(child), join };
+
+test("a child counts once, whether it is moved, redriven or delivered again", async (t) => {
+  const db = await openLibrary(t);
+  const { events, clock } = db;
+  await db.transact((tx) => tx.events.startBatch(batch));
+  await events.reschedule({ topic: "children", ids: ["c"] }, clock.now() + dayMs);
+  events.work({ topic: "children" }, (each) => each.id === "a" && each.nack("", { final: true }));
+  await clock.advance(0);
+  await events.redriveDeadLetters({ topic: "children" });
+  await events.seekGroup("workers", "children", { position: "earliest" });
+  await clock.advance(dayMs - 1);
+  assert.deepEqual(await db.jobs.batchState("b"), { total: 3, done: 1, dead: 1, cancelled: 0 });
+  assert.equal(await events.eventState("joins", "j"), "pending");
+  await clock.advance(1);
+  assert.equal(await events.eventState("joins", "j"), "ready");
+});
+
+test("a batch is stored once and whole, and an empty one joins at once", async (t) => {
+  const db = await openLibrary(t);
+  const start = (more = {}) => db.transact((tx) => tx.events.startBatch({ ...batch, ...more }));
+  await assert.rejects(start({ children: ["a", "a"].map(child) }), /children\/a already exists/);
+  await assert.rejects(start({ children: [child("a"), child("")] }), { code: "INVALID_ARGUMENT" });
+  assert.deepEqual(await db.events.listTopics(), []);
+  assert.deepEqual([await start({ children: [] }), await start()], [true, false]);
+  assert.equal(await db.events.eventState("joins", "j"), "ready");
+});
+
+test("one cancellation may select the children and their join", async (t) => {
+  const db = await openLibrary(t);
+  await db.transact((tx) => tx.events.startBatch({ ...batch, join: child("j") }));
+  assert.equal(await db.events.cancel({ topic: "children", prefix: "" }), 4);
+  assert.equal((await db.jobs.batchState("b")).cancelled, 3);
+  assert.equal(await db.events.eventState("children", "j"), undefined);
+});

@@ -1,0 +1,64 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import type { TestContext } from "node:test";
+import { connect, defineJob, open } from "../../src/index.ts";
+import type { Database } from "../../src/index.ts";
+import { steadyFlags } from "../support/cluster-deadlines.ts";
+import { openNatsAccount } from "../support/nats-account.ts";
+import { requireServer } from "../support/real-server.ts";
+import { ServerCluster } from "../support/server-cluster.ts";
+import { runCommand } from "../support/server-process.ts";
+import { shardedServers } from "../support/sharded-server.ts";
+import { jobScenarios } from "./jobs-contract.ts";
+
+/** `interrupt` takes the server away, and brings it or another one back. */
+async function runAll(t: TestContext, db: Database, interrupt?: () => Promise<unknown>) {
+  try {
+    for (const [name, run] of Object.entries(jobScenarios)) await t.test(name, () => run(db));
+    const job = defineJob<void, string>("patient");
+    const result = (await db.jobs.add(job, undefined)).result();
+    await interrupt?.();
+    db.jobs.work(job, {}, () => "still here");
+    assert.equal(await result, "still here");
+    const unanswered = (await db.jobs.add(defineJob("unanswered"), undefined)).result();
+    await Promise.all([assert.rejects(unanswered, { code: "CLOSED" }), db.close()]);
+  } finally {
+    await db.close({ timeoutMs: 0 });
+  }
+}
+
+test("jobs and workflows after open()", async (t) => {
+  await runAll(t, await open(shardedServers(t).dataDir));
+});
+
+test("jobs and workflows over connect(), and through kill -9", async (t) => {
+  const servers = shardedServers(t);
+  const server = await servers.start();
+  const address = String(server.ready.grpc);
+  await runAll(t, await connect(address), async () => {
+    await server.stop("SIGKILL");
+    await servers.start(["--grpc-addr", address]);
+  });
+});
+
+test("jobs and workflows with several processes", async (t) => {
+  const server = await shardedServers(t).start(["--processes", "2"]);
+  const db = await connect(String(server.ready.grpc));
+  for (const topic of ["export", "uncharged", "reindex", "usage", "workflow.sum"]) {
+    await db.events.configureTopic(topic, {});
+    const move = ["cluster", "move", "--shard", "1", "--topic", topic];
+    const { code, stderr } = await runCommand([...move, server.url("")]);
+    assert.equal(code, 0, stderr);
+  }
+  await runAll(t, db);
+});
+
+test("jobs and workflows in a cluster, and through a change of the leader", async (t) => {
+  const program = requireServer(t, "nats-server");
+  if (program === undefined) return;
+  const cluster = await ServerCluster.start(await openNatsAccount(program), { flags: steadyFlags });
+  t.after(() => cluster.close());
+  const leader = await cluster.settled();
+  const db = await connect(cluster.nodes.map(({ ready }) => ready.grpc));
+  await runAll(t, db, () => leader.stop("SIGTERM"));
+});
