@@ -72,7 +72,8 @@ export const routes = {
 
 export interface Operations {
   publishEvent: { given: { topic: string; allowDuplicate?: boolean | undefined;
-    replace?: boolean | undefined; body: S.Event }; answer: S.PublishReceipt };
+    replace?: boolean | "unless-running" | undefined; maxWaitMs?: number | undefined;
+    keepTime?: boolean | undefined; body: S.Event }; answer: S.PublishReceipt };
   getEvent: { given: { topic: string; id: string; history?: boolean | undefined };
     answer: S.StoredEvent | S.EventLife | S.EventHistory };
   cancelEvents: { given: { topic: string; body: S.EventSelector }; answer: { cancelled: number;

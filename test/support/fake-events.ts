@@ -115,7 +115,9 @@ export class FakeEvents
   readonly result = async () => ({ state: "acknowledged", updates: 0 }) as const;
   readonly reportProgress = async () => {};
   readonly setFailurePolicy = async () => {};
-  readonly getBatch = async () => undefined;
+  readonly getBatch = async (id: string) => {
+    return { total: 0, done: 0, dead: 0, cancelled: 0, join: { topic: "orders", id } };
+  };
   readonly listBatchChildren = async () => ({ items: [] });
 
   async stats(): Promise<EngineStats> {

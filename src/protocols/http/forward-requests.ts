@@ -56,5 +56,7 @@ function mayBeOld(url: string, { method, headers }: IncomingMessage): boolean {
   const [path = "", query = ""] = url.split("?", 2);
   // A stream of events takes them from others.
   if (!staleParameter.test(query) || headers.accept?.includes("text/event-stream")) return false;
+  // A follower's copy does not wake a long poll.
+  if (new URLSearchParams(query).has("waitMs")) return false;
   return method === "GET" || method === "HEAD" || path === "/query";
 }

@@ -63,6 +63,7 @@ import { commandPath, isChanging } from "./route.ts";
 import { addressesOf, connectionHandler, TlsConnections } from "./tls-connections.ts";
 import { answerBeforeBody } from "./unread-body.ts";
 import { LentBody } from "./lent-body.ts";
+import { waitSignal } from "./wait-signal.ts";
 
 /** The default limit; routes that accept large bodies set their own. */
 const bodyBytesMaxDefault = 1024 * 1024;
@@ -261,6 +262,7 @@ function fastifyRoute(each: Route, options: HttpOptions, endless: Set<() => void
         address: senderOf(request),
         accept: acceptOf(request),
         lastEventId: String(lastEventId ?? ""),
+        waitSignal: () => waitSignal(reply, endless),
       };
       const scoped =
         each.path === sessionPath

@@ -13,6 +13,11 @@ export function jsonPayload(value: unknown, field: string): string {
   return JSON.stringify(value);
 }
 
+/** Text is stored as it is, any other value as JSON. */
+export function storedText(value: unknown, field: string): string {
+  return typeof value === "string" ? value : jsonPayload(value, field);
+}
+
 function checkExact(value: unknown, field: string, levels: number): void {
   if (typeof value === "number") {
     const isExact = Number.isSafeInteger(value) || (Number.isFinite(value) && value % 1 !== 0);

@@ -136,6 +136,9 @@ class OpenRequest implements Client {
     }
     if (topic === undefined) return [];
     if (this.#path.endsWith("/subscribe")) return consumerRequests(topic, this.#namespace);
+    if (this.#path.endsWith("/result")) {
+      return eventOperations.result.needs([topic], { namespace: this.#namespace });
+    }
     if (!/\/(?:replay|watch)$/.test(this.#path)) return [];
     return eventOperations.replay.needs([{ topic }], { namespace: this.#namespace });
   }

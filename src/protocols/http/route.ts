@@ -143,6 +143,8 @@ export interface RouteRequest<P, Q, B> {
   readonly accept: string;
   /** The Last-Event-ID header, "" when absent: what a browser got last from a stream. */
   readonly lastEventId: string;
+  /** For a long poll: aborted when the client disconnects or the server closes. */
+  waitSignal(): AbortSignal;
   /** Checks values that the schema of the body leaves to the route. */
   checkOf<T>(schema: Schema<T>): Check<T>;
 }

@@ -18,6 +18,7 @@ import { groupRoutes } from "./routes/group-routes.ts";
 import { operationRoutes, probeRoutes } from "./routes/operation-routes.ts";
 import { publishRoutes } from "./routes/publish-routes.ts";
 import { replayRoutes } from "./routes/replay-routes.ts";
+import { resultRoutes } from "./routes/result-routes.ts";
 import { scheduleRoutes } from "./routes/schedule-routes.ts";
 import { seriesKeyRoutes } from "./routes/series-key-routes.ts";
 import { serverRoutes } from "./routes/server-routes.ts";
@@ -47,6 +48,7 @@ export const routes: readonly Route[] = [
   ...publishRoutes,
   ...eventRoutes,
   ...subscribeRoutes,
+  ...resultRoutes,
   ...replayRoutes,
   ...scheduleRoutes,
   ...deadLetterRoutes,

@@ -54,10 +54,12 @@ const consuming: Need = ({ allows, name, namespace }) => {
 
 /** On a bucket or a delivery with the name, or on the namespace as a whole. */
 function listed(operation: Operation, isNamed = false): Need {
+  const isOnDelivery =
+    operation.isUnlimited === true || operation === eventOperations.reportProgress;
   return ({ allows, name, namespace }) => {
     const bucket = isNamed ? name : undefined;
     const topicOfDelivery = () => ({ topic: name, namespace });
-    const args = operation.isUnlimited === true ? [name] : [];
+    const args = isOnDelivery ? [name] : [];
     return allows(...operation.needs(args, { namespace, bucket, topicOfDelivery }));
   };
 }

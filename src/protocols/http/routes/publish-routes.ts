@@ -5,7 +5,8 @@ import { admitEvents } from "../admit-request.ts";
 import { BatchInputs } from "../batch-inputs.ts";
 import { eventInput, EventBody, topicName } from "../event-json.ts";
 import { json, ok, route, routeGroup } from "../route.ts";
-import { array, boolean, integer, object, oneOf, optional, string, unchecked } from "../schema.ts";
+import { array, boolean, either, integer, object, oneOf, optional } from "../schema.ts";
+import { string, unchecked } from "../schema.ts";
 
 /** A payload of 4 MB (the most there is) is 5.6 MB of base64; text is seldom escaped to more. */
 export const publishBytesMax = 8 * 1024 * 1024;
@@ -15,9 +16,23 @@ const batchEventsMax = 10_000;
 const params = object({ topic: topicName });
 const allowDuplicate = boolean({ description: "Store it even if its id was published before" });
 
-const replace = boolean({
-  description: "Replace the event with this id, if that is unfinished",
+const replace = either(boolean(), oneOf(["unless-running"]), {
+  description:
+    "true to replace the unfinished event with this id, or unless-running to let an attempt in " +
+    "progress finish first",
 });
+
+const optionFields = {
+  allowDuplicate: optional(allowDuplicate),
+  replace: optional(replace),
+  maxWaitMs: optional(
+    integer({
+      description: "With replace: due at most this long after the first replaced event was stored",
+      minimum: 0,
+    }),
+  ),
+  keepTime: optional(boolean({ description: "With replace: keep the replaced event's due time" })),
+};
 
 export const receiptFields = {
   partition: integer(),
@@ -65,7 +80,7 @@ const publishEvent = route({
   operation: eventOperations.publish,
   summary: "Publish an event with a due time; the response comes when it is durable",
   params,
-  query: object({ allowDuplicate: optional(allowDuplicate), replace: optional(replace) }),
+  query: object(optionFields),
   body: EventBody,
   bodyBytesMax: publishBytesMax,
   responses: {
@@ -89,18 +104,17 @@ const publishEvents = route({
   params,
   body: object({
     events: array(unchecked(EventBody), { minItems: 1, maxItems: batchEventsMax }),
-    allowDuplicate: optional(allowDuplicate),
-    replace: optional(replace),
+    ...optionFields,
   }),
   bodyBytesMax: batchBytesMax,
   responses: { 200: json("The result", BatchReceipt) },
   async handle({ params: { topic }, body, checkOf }, backend) {
     const { events, clock } = backend;
-    admitEvents(backend, body.events.length);
+    const { events: batch, ...given } = body;
+    admitEvents(backend, batch.length);
     const inputs = new BatchInputs({ topic, now: clock.now(), check: checkOf(EventBody) });
-    await inSlices(body.events, (event) => inputs.add(event), clock);
-    const { allowDuplicate: allow = false, replace: isReplacing = false } = body;
-    const options = { allowDuplicate: allow, replace: isReplacing };
+    await inSlices(batch, (event) => inputs.add(event), clock);
+    const options = { allowDuplicate: false, replace: false, ...given };
     return ok(inputs.receipt(await events.publishBatch(inputs.right, options)));
   },
 });

@@ -5,12 +5,16 @@ import { DELAY_MS_MAX } from "../../../engine/events/check-delay.ts";
 import type { EncodedSubscribeOptions } from "../../../engine/events/encoded-events.ts";
 import { resumeIdField } from "../../../engine/events/sent-position.ts";
 import { answers, eventOperations } from "../../../engine/operations/event-operations.ts";
+import { checkTextSize, RESULT_BYTES_MAX } from "../../../models/events/results/result-row.ts";
 import { DeliveryBody, topicName } from "../event-json.ts";
+import { storedText } from "../json-payload.ts";
 import { SubscriptionStream } from "../subscription-stream.ts";
 import { groupName } from "./group-routes.ts";
+import { publishBytesMax } from "./publish-routes.ts";
 import type { HttpBackend } from "../route.ts";
 import { json, ok, route, routeGroup } from "../route.ts";
-import { array, boolean, either, integer, object, oneOf, optional, string } from "../schema.ts";
+import { anything, array, boolean, either, integer, object, oneOf } from "../schema.ts";
+import { optional, string } from "../schema.ts";
 
 const settledIdsMax = 10_000;
 const creditsMax = 100_000;
@@ -22,6 +26,10 @@ const nackError = string({ description: "Kept in the dead letter", maxLength: er
 
 const waitMs = (description: string) => {
   return integer({ description, minimum: 0, maximum: DELAY_MS_MAX });
+};
+
+const textOrJson = (description: string) => {
+  return anything({ description: `${description}. A value that is not text is stored as JSON` });
 };
 
 const Settled = object({
@@ -106,9 +114,14 @@ const acknowledgeDelivery = route({
   operation: answers.ack,
   summary: "Acknowledge a delivery; the response comes when that is durable",
   params: deliveryParams,
+  body: object({ result: optional(textOrJson("The event's result, up to 1 MiB")) }),
+  isBodyOptional: true,
+  bodyBytesMax: publishBytesMax,
   responses: { 200: json("Acknowledged", Settled) },
-  async handle({ params }, { encoded }) {
-    const committedOffset = await encoded.settleEncoded(params.deliveryId, { ok: true });
+  async handle({ params, body: { result } }, { encoded }) {
+    const stored = result === undefined ? {} : { result: storedText(result, "body.result") };
+    checkTextSize("Result", stored.result, RESULT_BYTES_MAX);
+    const committedOffset = await encoded.settleEncoded(params.deliveryId, { ok: true, ...stored });
     return ok({ committedOffset });
   },
 });
@@ -123,12 +136,14 @@ const rejectDelivery = route({
     error: optional(nackError),
     stack: optional(string({ description: "Where it failed; a dead letter keeps 8 KiB of it" })),
     delayMs: optional(waitMs("Wait before the next attempt, instead of the topic's backoff")),
+    final: optional(boolean({ description: "Make it a dead letter without further attempts" })),
   }),
   isBodyOptional: true,
   responses: { 200: json("Rejected", Settled) },
-  async handle({ params, body: { error = "", stack, delayMs } }, { encoded }) {
+  async handle({ params, body: { error = "", stack, delayMs, final } }, { encoded }) {
     const delay = delayMs === undefined ? {} : { delayMs };
-    const outcome = { ok: false, error, ...(stack ? { stack } : {}), ...delay } as const;
+    const last = final === true ? { isFinal: true } : {};
+    const outcome = { ok: false, error, ...(stack ? { stack } : {}), ...delay, ...last } as const;
     return ok({ committedOffset: await encoded.settleEncoded(params.deliveryId, outcome) });
   },
 });
@@ -165,6 +180,20 @@ const extendDelivery = route({
   },
 });
 
+const reportProgress = route({
+  method: "POST",
+  path: "/api/v1/deliveries/{deliveryId}/progress",
+  operation: eventOperations.reportProgress,
+  summary: "Report the progress of a delivery",
+  params: deliveryParams,
+  body: object({ progress: textOrJson("Replaces the previous report, up to 16 KiB") }),
+  responses: { 200: json("Stored", object({})) },
+  async handle({ params, body }, { events }) {
+    await events.reportProgress(params.deliveryId, storedText(body.progress, "body.progress"));
+    return ok({});
+  },
+});
+
 const acknowledgeDeliveries = route({
   method: "POST",
   path: "/api/v1/deliveries/ack",
@@ -192,6 +221,7 @@ export const subscribeRoutes = routeGroup("Subscribe", {
   rejectDelivery,
   postponeDelivery,
   extendDelivery,
+  reportProgress,
   acknowledgeDeliveries,
 });
 

@@ -1,0 +1,21 @@
+/** Ends the wait of a long poll when its client disconnects or the server closes. */
+import type { FastifyReply } from "fastify";
+import { CronosError } from "../../base/errors.ts";
+
+/** `onClosing` holds the functions that the server calls when it begins to close. */
+export function waitSignal(reply: FastifyReply, onClosing: Set<() => void>): AbortSignal {
+  const controller = new AbortController();
+  const { socket } = reply.request;
+  const abort = (): void => {
+    onClosing.delete(abort);
+    socket.off("close", abort);
+    // Only a client that is still connected reads this.
+    controller.abort(new CronosError("UNAVAILABLE", "The server is stopping: repeat the request"));
+  };
+  reply.raw.once("close", abort);
+  // A pipelined response that is queued behind another one gets no "close" event.
+  socket.once("close", abort);
+  onClosing.add(abort);
+  if (socket.destroyed) abort();
+  return controller.signal;
+}

@@ -1,0 +1,48 @@
+/** An HTTP server in memory, with users, for tests of results, batches and workflows. */
+import assert from "node:assert/strict";
+import type { TestContext } from "node:test";
+import { RealClock } from "../../src/ports/real-clock.ts";
+import { listenHttp } from "../../src/protocols/http/http-server.ts";
+import type { HttpBackend } from "../../src/protocols/http/route.ts";
+import { routes } from "../../src/protocols/http/routes.ts";
+import { basic, Page } from "./browser.ts";
+import { loneCommands } from "./lone-commands.ts";
+import { memoryEngine } from "./memory-engine.ts";
+
+export async function httpJobs(t: TestContext) {
+  const clock = new RealClock();
+  const { engine } = await memoryEngine(clock);
+  const { events, encoded, users, monitors } = engine;
+  const backend: HttpBackend = {
+    events,
+    encoded,
+    users,
+    monitors,
+    clock,
+    eventsOf: (namespace) => engine.eventsOf(namespace),
+    commands: async () => loneCommands(engine),
+    stats: engine,
+    notReady: () => undefined,
+    metrics: async () => ({ contentType: "text/plain", text: "" }),
+  };
+  const onFault = (fault: Error): never => assert.fail(fault);
+  const listener = await listenHttp({ host: "127.0.0.1", port: 0, routes, backend, onFault });
+  t.after(() => listener.close().then(() => engine.close()));
+  const origin = `http://127.0.0.1:${listener.port}`;
+  const ask = asker(new Page(origin, {}));
+  /** Creates or changes a user, and returns ask() for that user. */
+  const user = async (name: string, rules: string) => {
+    const command = ["ACL", "SETUSER", name, "on", "nopass", ...rules.split(" ")];
+    assert.equal((await ask("POST command", { command }))[0], 200);
+    return asker(new Page(origin, basic(name, "any")));
+  };
+  return { engine, listener, origin, ask, user };
+}
+
+/** `line` is a method and a path below /api/v1/. Returns the status and the parsed body. */
+function asker(page: Page) {
+  return async (line: string, body?: object) => {
+    const response = await page.ask(line.replace(" ", " /api/v1/"), body);
+    return [response.status, response.json()] as const;
+  };
+}
