@@ -1,6 +1,7 @@
 /** Turns jobs into events, directly or in a transaction. */
 import { must } from "../base/assert.ts";
 import { invalidArgument } from "../base/invalid-argument.ts";
+import { withoutUndefined } from "../base/without-undefined.ts";
 import { checkShape, listOf } from "../engine/common/shape.ts";
 import { checkCount } from "../engine/events/batch-parts.ts";
 import { checkId } from "../engine/events/batch-queries.ts";
@@ -75,10 +76,6 @@ function eventOf({ job, data, options }: JobCall, isSync: boolean): Awaitable<An
   // publish() treats undefined fields as absent, and rejects `at` together with `in`.
   const event = { topic, id, payload, at: time, in: options.in, priority, meta } as AnyEventInput;
   return andThen(checkJson(payload, { field, schema }, isSync), () => event);
-}
-
-function withoutUndefined(fields: object): object {
-  return Object.fromEntries(Object.entries(fields).filter(([, value]) => value !== undefined));
 }
 
 function newId(): string {
