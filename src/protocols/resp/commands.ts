@@ -18,6 +18,7 @@ import { keyspaceCommands } from "./commands/keyspace.ts";
 import { krAdminCommands } from "./commands/kr-admin.ts";
 import { namespaceCommands } from "./commands/namespace.ts";
 import { pubsubCommands } from "./commands/pubsub.ts";
+import { resultCommands } from "./commands/results.ts";
 import { scanCommands } from "./commands/scan.ts";
 import { seriesCommands } from "./commands/series.ts";
 import { serverCommands } from "./commands/server.ts";
@@ -61,6 +62,7 @@ export const commandTable = new CommandTable([
   eventCommands,
   consumerCommands,
   takeCommands,
+  resultCommands,
   seriesCommands,
   namespaceCommands,
   zmapCommands,

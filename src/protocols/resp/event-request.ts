@@ -20,6 +20,8 @@ const onEvents: Readonly<Record<string, Needs>> = {
   "event.take": (args, place) => events.takeEncoded.needs([selector(args)], place),
   "event.get": ([topic], place) => events.get.needs([String(topic)], place),
   "event.state": ([topic], place) => events.eventState.needs([String(topic)], place),
+  "event.result": ([topic], place) => events.result.needs([String(topic)], place),
+  "event.progress": ([id], place) => events.reportProgress.needs([String(id)], place),
   "event.ack": (ids, place) => ids.flatMap((id) => answers.ack.needs([String(id)], place)),
   "event.nack": ([id], place) => answers.nack.needs([String(id)], place),
   "event.postpone": ([id], place) => answers.postpone.needs([String(id)], place),

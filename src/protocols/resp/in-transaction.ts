@@ -33,7 +33,8 @@ const names: Readonly<Record<TransactionRole, string>> = {
     discard exec multi quit reset session.close watch`,
   open: `
     begin commit rollback snapshotread getreadversion getapproximatesize save
-    event.extend event.get event.pending event.replay event.state event.take`,
+    event.extend event.get event.pending event.replay event.state event.take
+    event.progress event.result`,
   refused: `
     bucket.watch acl|deluser acl|setuser event.subscribe event.unsubscribe monitor namespace|purge
     series.stream series.unstream zwatch`,

@@ -45,7 +45,9 @@ export class Relay {
   isHere(spec: CommandSpec | undefined, args: readonly Buffer[], client: RespClient): boolean {
     if (spec === undefined) return true;
     const { hasRows, isPartial } = this.#leader;
-    const isOld = hasRows && client.readsOld && spec.flags.includes("readonly");
+    // The copy is refreshed only by requests, so nothing would end a wait on it.
+    const isPlainRead = spec.flags.includes("readonly") && !spec.flags.includes("blocking");
+    const isOld = hasRows && client.readsOld && isPlainRead;
     const isRead = isOld && (!isPartial || isInCopies(client, { spec, args }));
     const isOfNode = answeredHere.has(spec.name) && !(isPartial && spec.name === "cluster");
     if (isRead || !client.authenticated || isOfNode) {

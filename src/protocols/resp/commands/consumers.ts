@@ -6,15 +6,17 @@
  *                   [HANDLERS n] [NAME id]
  *   EVENT.UNSUBSCRIBE name
  *   EVENT.ACK delivery …
- *   EVENT.NACK delivery [error] [DELAY ms]
+ *   EVENT.ACK delivery RESULT text
+ *   EVENT.NACK delivery [error] [DELAY ms | FINAL]
  *   EVENT.POSTPONE delivery ms
  *   EVENT.EXTEND delivery [ms]
  *
- * Inside MULTI and BEGIN the last four but EXTEND are part of the transaction, which fails if a
+ * Inside MULTI and BEGIN ACK, NACK and POSTPONE are part of the transaction, which fails if a
  * delivery was revoked before the commit.
  *
  * An error may be any text, the word DELAY too: DELAY and ms are the last two words, if there are
- * two or more and the first of these is DELAY. All others are the error.
+ * two or more and the first of these is DELAY. All others are the error. FINAL counts only as the
+ * last word and in capitals, so that no sentence makes a dead letter by accident.
  */
 import { isCronosError } from "../../../base/errors.ts";
 import { withoutUndefined } from "../../../base/without-undefined.ts";
@@ -22,12 +24,13 @@ import { checkDelay } from "../../../engine/events/check-delay.ts";
 import type { EventsScope } from "../../../engine/events/events-scope-api.ts";
 import type { EncodedOutcome } from "../../../engine/events/encoded-events.ts";
 import { globalNamespace } from "../../../engine/common/session-namespace.ts";
+import { ackOutcome } from "../../../engine/events/nack-options.ts";
 import type { RespClient } from "../command.ts";
 import { EventFeeds } from "../event-feeds.ts";
 import { errorText, ReplyError, syntaxError, TransactionError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
 import { Words } from "../words.ts";
-import { family } from "./arguments.ts";
+import { family, isWord } from "./arguments.ts";
 
 export const consumerCommands = family({ group: "event", since: "0.1.0" }, {
   "EVENT.SUBSCRIBE": {
@@ -109,6 +112,12 @@ function acknowledge(
   args: readonly Buffer[],
   reply: ReplyWriter,
 ): void | Promise<void> {
+  if (args.some((arg) => isWord(arg, "RESULT"))) {
+    const words = new Words(args);
+    const id = words.text();
+    const outcome = ackOutcome({ result: words.options(["RESULT"]).text("RESULT") });
+    return settle(client, { ids: [id], outcome }, reply);
+  }
   const ids = args.map((id) => id.toString("latin1"));
   return settle(client, { ids, outcome: { ok: true } }, reply);
 }
@@ -119,11 +128,13 @@ function refuse(
   reply: ReplyWriter,
 ): void | Promise<void> {
   const [delivery, ...texts] = args as [Buffer, ...Buffer[]];
+  const isFinal = texts.at(-1)?.toString("latin1") === "FINAL";
+  if (isFinal) texts.pop();
   const hasDelay = texts.length >= 2 && texts.at(-2)?.toString("latin1").toUpperCase() === "DELAY";
   const delay = hasDelay ? { delayMs: msOf(new Words(texts.splice(-2).slice(1))) } : {};
   const error = texts.map((text) => new Words([text]).text()).join(" ");
   const id = delivery.toString("latin1");
-  return settle(client, { ids: [id], outcome: { ok: false, error, ...delay } }, reply);
+  return settle(client, { ids: [id], outcome: { ok: false, error, isFinal, ...delay } }, reply);
 }
 
 function postpone(
@@ -209,14 +220,14 @@ function settleInside(
 }
 
 function settleIn(events: EventsScope, id: string, outcome: EncodedOutcome): void {
-  if (outcome.ok) return events.ack(id);
-  const { error, delayMs, isPostponed = false } = outcome;
+  if (outcome.ok) return events.ack(id, outcome);
+  const { error, delayMs, isFinal: final, isPostponed = false } = outcome;
   if (isPostponed) return events.postpone(id, delayMs ?? 0);
-  return events.nack(id, error, delayMs === undefined ? {} : { delayMs });
+  return events.nack(id, error, delayMs === undefined ? { final } : { final, delayMs });
 }
 
 /** Undefined when the delivery is not known; a fault of the server is one. */
-async function ifKnown<T>(answer: Promise<T>): Promise<T | undefined> {
+export async function ifKnown<T>(answer: Promise<T>): Promise<T | undefined> {
   try {
     return await answer;
   } catch (error) {

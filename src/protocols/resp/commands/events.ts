@@ -1,7 +1,8 @@
 /**
  * Events over RESP: the whole scheduler for anyone with a Redis client. Consumers: consumers.ts.
  *
- *   EVENT.PUBLISH topic id AT ms|IN ms payload [PRIORITY n] [REPLACE] [META key value …]
+ *   EVENT.PUBLISH topic id AT ms|IN ms payload [PRIORITY n]
+ *                 [REPLACE [UNLESS-RUNNING] [MAXWAIT ms] [KEEPTIME]] [META key value …]
  *   EVENT.CANCEL topic (id … | PREFIX text | META key value …)
  *   EVENT.RESCHEDULE topic AT ms|IN ms (id … | PREFIX text | META key value …)
  *   EVENT.PENDING topic [FROM ms] [TO ms] [LIMIT n] [AFTER token]
@@ -14,6 +15,8 @@
  * session's namespace.
  */
 import { withoutUndefined } from "../../../base/without-undefined.ts";
+import type { PublishOptions } from "../../../engine/events/publish-api.ts";
+import { checkPublishOptions } from "../../../engine/events/publish-options.ts";
 import { guardedEvents } from "../../../engine/operations/guarded-events.ts";
 import { eventsEntry } from "../../../engine/operations/audit-texts.ts";
 import type { ChangeOfEvents } from "../../../engine/operations/audit-texts.ts";
@@ -67,6 +70,7 @@ function publish(client: RespClient, args: readonly Buffer[], reply: ReplyWriter
   const payload = Buffer.from(words.bytes());
   const priority = words.isWord("PRIORITY") ? words.integer() : 0;
   const replace = words.isWord("REPLACE");
+  const options = replace ? replaceOptions(words) : {};
   const meta = words.isWord("META") ? pairs(words) : undefined;
   if (words.left > 0) throw syntaxError();
   const event = { topic, id, at, payload, priority, ...(meta === undefined ? {} : { meta }) };
@@ -76,17 +80,25 @@ function publish(client: RespClient, args: readonly Buffer[], reply: ReplyWriter
   engine.checkEvent(event);
   const away = awayEvents(client, topic);
   if (away !== undefined) {
-    return away.publish(event, { replace }).then((done) => writeReceipt(reply, done, replace));
+    return away.publish(event, options).then((done) => writeReceipt(reply, done, replace));
   }
   const { id: namespaceId } = client.session.namespace;
   const expected = expectedOf(client, { topic, id, namespaceId });
   const receipt = client.session.blindly((tx) => {
-    const published = engine.eventsIn(tx, namespaceId).publish(event, { replace });
+    const published = engine.eventsIn(tx, namespaceId).publish(event, options);
     if (expected !== undefined && !replace) checkExpected(expected, published.duplicate, event);
     return published;
   }, sizeOf(args));
   if (receipt !== undefined) return writeReceipt(reply, receipt, replace);
   return expected === "known" && !replace ? reply.simple("DUPLICATE") : reply.queued();
+}
+
+function replaceOptions(words: Words): PublishOptions {
+  const replace = words.isWord("UNLESS-RUNNING") ? "unless-running" : true;
+  const maxWait = words.isWord("MAXWAIT") ? { maxWaitMs: words.integer() } : {};
+  const options = { replace, ...maxWait, keepTime: words.isWord("KEEPTIME") } as const;
+  checkPublishOptions(options);
+  return options;
 }
 
 /** Outside of transactions: the events of the namespace, if another shard has the topic. */

@@ -79,7 +79,7 @@ function giveBack({ server }: RespClient, deliveries: readonly EncodedDelivery[]
   }
 }
 
-function waitOf(block: number | undefined): number {
+export function waitOf(block: number | undefined): number {
   if (block === undefined) return 0;
   return block === 0 ? Number.POSITIVE_INFINITY : Math.min(block, BLOCK_MS_MAX);
 }

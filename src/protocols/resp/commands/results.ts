@@ -1,0 +1,65 @@
+/**
+ * Progress and results of events. EVENT.ACK stores a result: see consumers.ts.
+ *
+ *   EVENT.PROGRESS delivery text
+ *   EVENT.RESULT topic id [BLOCK ms] [UPDATES n]
+ */
+import { showsPayloads, withoutResult } from "../../../engine/operations/payload-rights.ts";
+import type { EventResult } from "../../../models/events/results/event-results.ts";
+import type { RespClient } from "../command.ts";
+import { unblockedError } from "../reply-error.ts";
+import type { ReplyWriter } from "../reply-writer.ts";
+import { Words } from "../words.ts";
+import { family } from "./arguments.ts";
+import { ifKnown } from "./consumers.ts";
+import { waitOf } from "./take.ts";
+
+export const resultCommands = family({ group: "event", since: "0.2.0" }, {
+  "EVENT.PROGRESS": {
+    arity: 3,
+    flags: ["write"],
+    summary: "Stores the progress of a delivery",
+    run: reportProgress,
+  },
+  "EVENT.RESULT": {
+    arity: -3,
+    flags: ["readonly", "blocking"],
+    summary: "Returns the state, result, progress and error of an event; can wait for its end",
+    run: readResult,
+  },
+});
+
+async function reportProgress(client: RespClient, args: readonly Buffer[], reply: ReplyWriter) {
+  const words = new Words(args);
+  const events = client.server.engine.eventsOf(client.session.namespace.name);
+  const stored = events.reportProgress(words.text(), words.text()).then(() => 1);
+  reply.integer((await ifKnown(stored)) ?? 0);
+}
+
+async function readResult(client: RespClient, args: readonly Buffer[], reply: ReplyWriter) {
+  const { server, session } = client;
+  const words = new Words(args);
+  const topic = words.text();
+  const id = words.text();
+  const options = words.options(["BLOCK", "UPDATES"]);
+  const knownUpdates = options.integer("UPDATES");
+  // A transaction must not stay open while it waits for other clients.
+  const waitMs = session.transaction === undefined ? waitOf(options.integer("BLOCK")) : 0;
+  const events = server.engine.eventsOf(session.namespace.name);
+  const wait = new AbortController();
+  client.cancelWait = (why) => wait.abort(why);
+  let found: EventResult | undefined;
+  try {
+    found = await events.result(topic, id, { waitMs, knownUpdates, signal: wait.signal });
+  } catch (error) {
+    if (!wait.signal.aborted) throw error;
+    if (wait.signal.reason === "error") throw unblockedError();
+    found = await events.result(topic, id);
+  } finally {
+    client.cancelWait = undefined;
+  }
+  if (found === undefined) return reply.null();
+  const isShown = showsPayloads(client.account.access, "result", topic);
+  const { state, result, progress, updates, error } = isShown ? found : withoutResult(found);
+  return reply.value({ state, result, progress, updates, error });
+}
