@@ -6,8 +6,6 @@ import type { IndexDefinition } from "../../models/documents/define-index.ts";
 import type { WriteName } from "../../models/documents/receipts.ts";
 
 export type MaybePromise<T> = T | Promise<T>;
-/** Its name in protocols/. */
-export type Soon<T> = MaybePromise<T>;
 
 export interface BucketOptions {
   readonly collation?: BsonDocument | undefined;

@@ -5,7 +5,7 @@
 import { readField } from "../../bson/read.ts";
 import { isDocument } from "../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../bson/types.ts";
-import type { BucketInfo, Soon } from "../../engine/documents/documents-api.ts";
+import type { BucketInfo, MaybePromise } from "../../engine/documents/documents-api.ts";
 import type { Documents } from "../../engine/documents/documents.ts";
 import type { Session } from "../../engine/sessions/session.ts";
 import { mqlError } from "../../mql/mql-error.ts";
@@ -62,7 +62,7 @@ export class CappedCollections {
   }
 
   /** After an insert: removes what is too much. */
-  trim(session: Session, bucket: string): Soon<void> {
+  trim(session: Session, bucket: string): MaybePromise<void> {
     const name = `${session.namespaceName}.${bucket}`;
     if (this.#plain.has(name)) return undefined;
     const limits = cappedLimits(this.#documents.findBucket(session, bucket));
@@ -72,7 +72,7 @@ export class CappedCollections {
     return undefined;
   }
 
-  #trimTo(limits: CappedLimits, session: Session, bucket: string): Soon<void> {
+  #trimTo(limits: CappedLimits, session: Session, bucket: string): MaybePromise<void> {
     const { bytesMax, documentsMax = Number.POSITIVE_INFINITY } = limits;
     const { documents, bytes } = this.#documents.stats(session, bucket);
     const tooMany = documents - documentsMax;

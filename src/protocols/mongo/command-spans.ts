@@ -5,7 +5,7 @@
 import type { Span } from "@opentelemetry/api";
 import { readField } from "../../bson/read.ts";
 import { isArray, isDocument } from "../../bson/types.ts";
-import type { Soon } from "../../engine/documents/documents-api.ts";
+import type { MaybePromise } from "../../engine/documents/documents-api.ts";
 import { afterwards } from "../../engine/documents/soon.ts";
 import { codeNameOf } from "../../mql/mql-error.ts";
 import { startRequest } from "../../ports/trace-context.ts";
@@ -30,7 +30,7 @@ export function dispatchInSpan(
   client: MongoClient,
   message: Message,
   commands: CommandLookup,
-): Soon<Reply> {
+): MaybePromise<Reply> {
   const { body, database } = message;
   const sentName = commandNameOf(body);
   const operation = commands.find(sentName)?.name;

@@ -3,7 +3,7 @@
  * in commands.ts, and what comes before each of them in dispatch.ts.
  */
 import type { Timestamp } from "../../bson/types.ts";
-import type { Once, Soon } from "../../engine/documents/documents-api.ts";
+import type { MaybePromise, Once } from "../../engine/documents/documents-api.ts";
 import type { Arguments, Operation, Place } from "../../engine/operations/operation.ts";
 import type { Session } from "../../engine/sessions/session.ts";
 import type { MongoClient } from "./client.ts";
@@ -57,7 +57,7 @@ export interface MongoCommand {
   readonly endsTransaction?: true;
   /** The same txnNumber again gives the same answer. */
   readonly isRetryable?: true;
-  readonly run: (call: Call) => Soon<Answer>;
+  readonly run: (call: Call) => MaybePromise<Answer>;
 }
 
 export type CommandRow = Omit<MongoCommand, "name">;

@@ -8,7 +8,7 @@ import { CronosError } from "../../base/errors.ts";
 import { readDocument } from "../../bson/read.ts";
 
 import { encodeDocument } from "../../bson/write.ts";
-import type { Soon } from "../../engine/documents/documents-api.ts";
+import type { MaybePromise } from "../../engine/documents/documents-api.ts";
 import { changesFollowed } from "../../engine/operations/pipeline-needs.ts";
 import type { Session } from "../../engine/sessions/session.ts";
 import { mqlError } from "../../mql/mql-error.ts";
@@ -46,7 +46,7 @@ export function dispatch(
   client: MongoClient,
   message: Message,
   commands: CommandLookup,
-): Soon<Reply> {
+): MaybePromise<Reply> {
   let place: FailurePlace = {};
   const fail = (error: unknown): Reply => {
     if (isUnexpected(error)) client.server.onFault(error, client.lastCommand);
@@ -122,7 +122,7 @@ function commandFor(client: MongoClient, { message, args, commands }: Wanted): M
 /** A command that is to be done, before it is known where. */
 type Asked = Pick<Call, "client" | "args" | "commands">;
 
-function begin(asked: Asked, command: MongoCommand): Soon<Done> {
+function begin(asked: Asked, command: MongoCommand): MaybePromise<Done> {
   const { client, args } = asked;
   const { failPoints } = client.server;
   if (failPoints === undefined) return start(asked, command);
@@ -142,14 +142,14 @@ function repeatableWrite({ client, args }: Asked): RepeatableWrite {
   return { name, statements: list === undefined ? 1 : args.documents(list).length };
 }
 
-function start(asked: Asked, command: MongoCommand): Soon<Done> {
+function start(asked: Asked, command: MongoCommand): MaybePromise<Done> {
   const { client, args } = asked;
   const last = client.session;
   const session = client.sessionFor(args.database);
   // Writes without an answer are not durable yet, and until then only their own session sees them.
   const unseen = last === session ? undefined : last?.settled();
   if (unseen !== undefined) {
-    const goOn = (): Soon<Done> => start(asked, command);
+    const goOn = (): MaybePromise<Done> => start(asked, command);
     return unseen.then(goOn, goOn);
   }
   const call: Call = { client, args, commands: asked.commands, session, transaction: undefined };
@@ -170,7 +170,7 @@ function start(asked: Asked, command: MongoCommand): Soon<Done> {
   return writeOnce(call, command, { session: transaction, number });
 }
 
-function readSnapshot(call: Call, command: MongoCommand): Soon<Done> {
+function readSnapshot(call: Call, command: MongoCommand): MaybePromise<Done> {
   const { args, client } = call;
   if (command.readsSnapshots !== true) {
     const text = `Command ${args.name} does not support { readConcern: { level: "snapshot" } }`;
@@ -181,7 +181,7 @@ function readSnapshot(call: Call, command: MongoCommand): Soon<Done> {
   if (isStream || writesAny(operationsOf(call, command))) return perform(call, command);
   const at = args.document("readConcern")?.get("atClusterTime");
   const { time: snapshotTime, transaction, begun } = client.server.snapshots.use(at);
-  const read = (): Soon<Done> => transaction.run(() => {
+  const read = (): MaybePromise<Done> => transaction.run(() => {
     return perform({ ...call, session: transaction.session, transaction, snapshotTime }, command);
   });
   return begun === undefined ? read() : begun.then(read);
@@ -195,7 +195,7 @@ function runInTransaction(
   call: TransactionCall,
   command: MongoCommand,
   number: bigint,
-): Soon<Done> {
+): MaybePromise<Done> {
   const { args, transaction } = call;
   if (command.inTransaction !== true) {
     const text = `Cannot run '${args.name}' in a multi-document transaction.`;
@@ -204,7 +204,7 @@ function runInTransaction(
     throw mqlError("OperationNotSupportedInTransaction", text + more);
   }
   const begun = args.flag("startTransaction") === true ? transaction.begin(number) : undefined;
-  const next = (): Soon<Done> => transaction.run(() => {
+  const next = (): MaybePromise<Done> => transaction.run(() => {
     transaction.check(number);
     const { session } = transaction;
     try {
@@ -230,7 +230,7 @@ interface WritePlace {
  * Does a write that may come again. What its statements did is stored with them: those that were
  * done have the same result again, the others are done now.
  */
-function writeOnce(call: Call, command: MongoCommand, place: WritePlace): Soon<Done> {
+function writeOnce(call: Call, command: MongoCommand, place: WritePlace): MaybePromise<Done> {
   const { client, args, commands, session: own } = call;
   const { session, number } = place;
   if (command.isRetryable !== true) {
@@ -251,7 +251,7 @@ function writeOnce(call: Call, command: MongoCommand, place: WritePlace): Soon<D
   return done;
 }
 
-function perform(call: Call, command: MongoCommand): Soon<Done> {
+function perform(call: Call, command: MongoCommand): MaybePromise<Done> {
   const { client, args, session, transaction } = call;
   const { server } = client;
   if (command.operations !== "login") enterDatabase(session, args.database);
@@ -263,7 +263,7 @@ function perform(call: Call, command: MongoCommand): Soon<Done> {
   if (limits?.isOn === true) admitCall(call, { command, operations }, limits);
   const admitted = server.clients.pause.holds(writes) ?? (writes ? session.room() : undefined);
   let begunAt: number | undefined;
-  const run = (): Soon<Answer> => {
+  const run = (): MaybePromise<Answer> => {
     if (writes) begunAt = server.time.now;
     return command.run(call);
   };

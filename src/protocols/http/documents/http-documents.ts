@@ -6,7 +6,7 @@ import { CronosError } from "../../../base/errors.ts";
 import type { AccessRequest } from "../../../engine/auth/access-request.ts";
 import { requireAccess } from "../../../engine/auth/request-auth.ts";
 import type { DocumentBindings } from "../../../engine/documents/bindings/document-bindings.ts";
-import type { Soon } from "../../../engine/documents/documents-api.ts";
+import type { MaybePromise } from "../../../engine/documents/documents-api.ts";
 import { globalNamespace } from "../../../engine/common/session-namespace.ts";
 import type { Documents } from "../../../engine/documents/documents.ts";
 import type { Session } from "../../../engine/sessions/session.ts";
@@ -86,14 +86,14 @@ export class CallersDocuments {
   }
 
   /** The result of an operation, when all that it has seen and written is durable. */
-  async settled<T>(result: Soon<T>): Promise<T> {
+  async settled<T>(result: MaybePromise<T>): Promise<T> {
     const value = await result;
     await this.session.settled();
     return value;
   }
 
   /** The same for one that writes, which waits for room first. */
-  async written<T>(write: () => Soon<T>): Promise<T> {
+  async written<T>(write: () => MaybePromise<T>): Promise<T> {
     await this.session.room();
     return this.settled(write());
   }

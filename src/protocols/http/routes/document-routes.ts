@@ -7,7 +7,8 @@ import { plainText } from "../../../base/plain-text.ts";
 import { parseExtendedDocument, printExtendedJson } from "../../../bson/extended-json.ts";
 import { readDocument } from "../../../bson/read.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
-import type { FindAndModifyRequest, Soon } from "../../../engine/documents/documents-api.ts";
+import type { FindAndModifyRequest } from "../../../engine/documents/documents-api.ts";
+import type { MaybePromise } from "../../../engine/documents/documents-api.ts";
 import { documentOperations } from "../../../engine/operations/document-operations.ts";
 import { chargeBytes } from "../admit-request.ts";
 import { answerWith, plainJson } from "../documents/document-answer.ts";
@@ -223,7 +224,7 @@ function merge(
 }
 
 /** Within atomically() nothing waits. */
-function atOnce<T>(result: Soon<T>): T {
+function atOnce<T>(result: MaybePromise<T>): T {
   assert(!(result instanceof Promise), "Nothing must wait in an atomic session");
   return result;
 }

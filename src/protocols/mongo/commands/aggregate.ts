@@ -1,7 +1,7 @@
 /** aggregate: pipelines, and what begins with a stage about the server instead of documents. */
 import { isDocument } from "../../../bson/types.ts";
 import type { BsonArray, BsonValue } from "../../../bson/types.ts";
-import type { AggregateRequest, Soon } from "../../../engine/documents/documents-api.ts";
+import type { AggregateRequest, MaybePromise } from "../../../engine/documents/documents-api.ts";
 import { documentOperations } from "../../../engine/operations/document-operations.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
 import { afterwards } from "../../../engine/documents/soon.ts";
@@ -35,7 +35,7 @@ function checkReadConcern({ args }: Call, pipeline: BsonArray): void {
   throw mqlError("InvalidOptions", text);
 }
 
-function aggregate(call: Call): Soon<Answer> {
+function aggregate(call: Call): MaybePromise<Answer> {
   const { args } = call;
   const request = aggregateRequest(args);
   checkReadConcern(call, request.pipeline);
@@ -59,7 +59,7 @@ function aggregate(call: Call): Soon<Answer> {
   });
 }
 
-function sourceOf(call: Call, request: AggregateRequest): Soon<BatchSource> {
+function sourceOf(call: Call, request: AggregateRequest): MaybePromise<BatchSource> {
   const { pipeline } = request;
   const [name, argument] = firstStage(pipeline);
   if (name === "$changeStream") return openChangeStream(call, request, argument);

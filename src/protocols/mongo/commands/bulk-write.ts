@@ -1,7 +1,7 @@
 /** bulkWrite: statements of several kinds, for several collections. */
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { encodeDocument } from "../../../bson/write.ts";
-import type { Once, Soon } from "../../../engine/documents/documents-api.ts";
+import type { MaybePromise, Once } from "../../../engine/documents/documents-api.ts";
 import type { Documents } from "../../../engine/documents/documents.ts";
 import { documentOperations } from "../../../engine/operations/document-operations.ts";
 import type { Session } from "../../../engine/sessions/session.ts";
@@ -101,13 +101,14 @@ interface Place {
   readonly once: Once | undefined;
 }
 
-function runStatement(place: Place, statement: Statement): Soon<Outcome> {
+function runStatement(place: Place, statement: Statement): MaybePromise<Outcome> {
   place.session.enterNamespace(statement.database);
   if (statement.kind === "insert") return runInsert(place, statement);
   return statement.kind === "update" ? runUpdate(place, statement) : runDelete(place, statement);
 }
 
-function runInsert({ documents, session, args, once }: Place, statement: Statement): Soon<Outcome> {
+function runInsert(place: Place, statement: Statement): MaybePromise<Outcome> {
+  const { documents, session, args, once } = place;
   const { collection: bucket, fields } = statement;
   const bypassValidation = args.flag("bypassDocumentValidation");
   const request = { bucket, documents: [fields.bytes("document")], bypassValidation, once };
@@ -118,7 +119,8 @@ function runInsert({ documents, session, args, once }: Place, statement: Stateme
   });
 }
 
-function runUpdate({ documents, session, args, once }: Place, statement: Statement): Soon<Outcome> {
+function runUpdate(place: Place, statement: Statement): MaybePromise<Outcome> {
+  const { documents, session, args, once } = place;
   const { collection: bucket, fields } = statement;
   const update = updateIn(fields, "updateMods");
   const isMulti = fields.flag("multi") === true;
@@ -148,7 +150,8 @@ function runUpdate({ documents, session, args, once }: Place, statement: Stateme
   });
 }
 
-function runDelete({ documents, session, args, once }: Place, statement: Statement): Soon<Outcome> {
+function runDelete(place: Place, statement: Statement): MaybePromise<Outcome> {
+  const { documents, session, args, once } = place;
   const { collection: bucket, fields } = statement;
   const result = documents.delete(session, {
     bucket,
@@ -164,7 +167,7 @@ function runDelete({ documents, session, args, once }: Place, statement: Stateme
   });
 }
 
-function bulkWrite(call: Call): Soon<Answer> {
+function bulkWrite(call: Call): MaybePromise<Answer> {
   const { args, session, client } = call;
   const targets = targetsOf(call);
   const statements = args.documents("ops").map((bytes) => statementOf(bytes, targets));

@@ -2,7 +2,8 @@
 import { areEqual } from "../../../bson/compare.ts";
 import { isDocument } from "../../../bson/types.ts";
 import type { BsonDocument } from "../../../bson/types.ts";
-import type { IndexChange, IndexInfo, Soon } from "../../../engine/documents/documents-api.ts";
+import type { IndexChange, IndexInfo } from "../../../engine/documents/documents-api.ts";
+import type { MaybePromise } from "../../../engine/documents/documents-api.ts";
 import { afterwards } from "../../../engine/documents/soon.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
 import type { Call } from "../command.ts";
@@ -15,7 +16,7 @@ export function changeIndex(
   { args, client, session }: Call,
   bucket: string,
   spec: BsonDocument,
-): Soon<BsonDocument> {
+): MaybePromise<BsonDocument> {
   const change = { ...changeIn(spec), isDryRun: args.flag("dryRun") === true };
   if (change.isDryRun && change.isUnique !== true) {
     const text = "dry run mode requires an index modification with unique: true.";

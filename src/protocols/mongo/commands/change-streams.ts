@@ -1,7 +1,7 @@
 /** $changeStream: opens a feed of changes as its argument says. */
 import { isDocument, Timestamp } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
-import type { AggregateRequest, Soon } from "../../../engine/documents/documents-api.ts";
+import type { AggregateRequest, MaybePromise } from "../../../engine/documents/documents-api.ts";
 import { isView } from "../../../engine/documents/view-definition.ts";
 import { fieldOf } from "../../../mql/mql-document.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
@@ -31,7 +31,7 @@ export function openChangeStream(
   call: Call,
   request: AggregateRequest,
   argument: BsonValue,
-): Soon<BatchSource> {
+): MaybePromise<BatchSource> {
   const { session, args } = call;
   const { clock, documents } = call.client.server;
   if (!isDocument(argument)) {

@@ -3,7 +3,8 @@ import { areEqual } from "../../../bson/compare.ts";
 import { Binary, isDocument } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { encodeDocument } from "../../../bson/write.ts";
-import type { BucketInfo, BucketOptions, Soon } from "../../../engine/documents/documents-api.ts";
+import type { BucketInfo, BucketOptions } from "../../../engine/documents/documents-api.ts";
+import type { MaybePromise } from "../../../engine/documents/documents-api.ts";
 import { documentOperations } from "../../../engine/operations/document-operations.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
 import { afterwards } from "../../../engine/documents/soon.ts";
@@ -78,7 +79,7 @@ function clusteredIndexOf(args: Fields): BsonDocument {
   return documentOf({ v: 2, key, name: fields.text("name") ?? "_id_", unique });
 }
 
-function create({ args, client, session }: Call): Soon<Answer> {
+function create({ args, client, session }: Call): MaybePromise<Answer> {
   const bucket = collectionIn(args);
   const { options: expiring, expiry } = expiringOptions(args);
   for (const kind of missingKinds) {
@@ -151,7 +152,7 @@ function rename(call: Call): BsonDocument {
   return new Map();
 }
 
-function collMod(call: Call): Soon<Answer> {
+function collMod(call: Call): MaybePromise<Answer> {
   const { args, client, session } = call;
   const bucket = collectionIn(args);
   const { documents } = client.server;
@@ -178,7 +179,7 @@ function withImages({ options }: BucketInfo, args: Fields): BsonDocument | undef
   return given && new Map([...(options.others ?? []), [images, given]]);
 }
 
-function listCollections(call: Call): Soon<Answer> {
+function listCollections(call: Call): MaybePromise<Answer> {
   const { args, client, session } = call;
   const isNameOnly = args.flag("nameOnly") === true;
   const matches = matcher(args.document("filter"));

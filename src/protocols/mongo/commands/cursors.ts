@@ -2,7 +2,7 @@
 import { isCronosError } from "../../../base/errors.ts";
 import { typeName } from "../../../bson/types.ts";
 import type { BsonValue } from "../../../bson/types.ts";
-import type { Soon } from "../../../engine/documents/documents-api.ts";
+import type { MaybePromise } from "../../../engine/documents/documents-api.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
 import type { Call, CommandRows } from "../command.ts";
 import type { Batch, Wait } from "../cursors/batch-source.ts";
@@ -14,7 +14,7 @@ import type { Answer } from "../request/answer.ts";
 import { ofChangeStream } from "../request/failure.ts";
 import { maxTimeIn } from "../request/query-options.ts";
 
-function getMore(call: Call): Soon<Answer> {
+function getMore(call: Call): MaybePromise<Answer> {
   const { args, client } = call;
   const { cursors } = client.server;
   const id = args.value("getMore");
@@ -38,7 +38,7 @@ function getMore(call: Call): Soon<Answer> {
     cursors.release(cursor);
     throw error;
   }
-  let batch: Soon<Batch>;
+  let batch: MaybePromise<Batch>;
   try {
     if (cursor.collection !== undefined) {
       checkCollection(client.server.documents, call.session, cursor.collection);

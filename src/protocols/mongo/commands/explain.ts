@@ -2,7 +2,7 @@
 import { BsonDate, isDocument } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import type { ExplainRequest, FindRequest } from "../../../engine/documents/documents-api.ts";
-import type { Explanation, Soon } from "../../../engine/documents/documents-api.ts";
+import type { Explanation, MaybePromise } from "../../../engine/documents/documents-api.ts";
 import { documentOperations } from "../../../engine/operations/document-operations.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
 import { afterwards } from "../../../engine/documents/soon.ts";
@@ -51,7 +51,7 @@ function statementOf(args: CommandArguments, name: "updates" | "deletes"): FindR
   return { bucket: collectionIn(args), filter: isDocument(filter) ? filter : undefined };
 }
 
-function explain(call: Call): Soon<Answer> {
+function explain(call: Call): MaybePromise<Answer> {
   const { args } = call;
   const command = args.document(args.name) ?? args.missing(args.name);
   const verbosity = args.text("verbosity") ?? "allPlansExecution";
@@ -74,7 +74,7 @@ export function explained(
   { args, client, session }: Call,
   request: ExplainRequest,
   { command, verbosity = "queryPlanner" }: ExplainOptions = {},
-): Soon<Answer> {
+): MaybePromise<Answer> {
   const isRun = verbosity !== "queryPlanner";
   const namespace = `${args.database}.${request.bucket}`;
   const filter = "filter" in request ? request.filter : undefined;

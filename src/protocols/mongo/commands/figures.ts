@@ -1,7 +1,7 @@
 /** Sizes of collections and databases: collStats, dbStats, dataSize; and validate. */
 import { Binary, Double } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
-import type { BucketStats, Soon } from "../../../engine/documents/documents-api.ts";
+import type { BucketStats, MaybePromise } from "../../../engine/documents/documents-api.ts";
 import { afterwards } from "../../../engine/documents/soon.ts";
 import { documentOperations } from "../../../engine/operations/document-operations.ts";
 import type { BucketCheck } from "../../../models/documents/check-bucket.ts";
@@ -120,7 +120,7 @@ function dataSize(call: Call): BsonDocument {
 }
 
 /** Reads everything: what an operator does who does not trust an index. */
-function validate(call: Call): Soon<BsonDocument> {
+function validate(call: Call): MaybePromise<BsonDocument> {
   const { args, client, session } = call;
   const bucket = collectionIn(args);
   const ns = `${args.database}.${bucket}`;

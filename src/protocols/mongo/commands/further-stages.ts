@@ -1,7 +1,7 @@
 /** Pipelines on documents that are in no collection: figures of the server, events. */
 import type { BsonDocument } from "../../../bson/types.ts";
 import { encodeDocument } from "../../../bson/write.ts";
-import type { AggregateRequest, Soon } from "../../../engine/documents/documents-api.ts";
+import type { AggregateRequest, MaybePromise } from "../../../engine/documents/documents-api.ts";
 import { afterwards } from "../../../engine/documents/soon.ts";
 import type { Call } from "../command.ts";
 import { FoundDocuments, ListedDocuments } from "../cursors/batch-source.ts";
@@ -12,7 +12,7 @@ export function furtherStages(
   call: Call,
   found: readonly BsonDocument[],
   request: AggregateRequest,
-): Soon<BatchSource> {
+): MaybePromise<BatchSource> {
   const rest = request.pipeline.slice(1);
   if (rest.length === 0) return new ListedDocuments(found.map(encodeDocument));
   // As a literal: texts in it that begin with "$" are no fields.

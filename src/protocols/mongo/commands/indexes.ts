@@ -2,7 +2,8 @@
 import { encodeDocument } from "../../../bson/write.ts";
 import { isArray, isDocument } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
-import type { BucketInfo, IndexRequest, Soon } from "../../../engine/documents/documents-api.ts";
+import type { BucketInfo, IndexRequest } from "../../../engine/documents/documents-api.ts";
+import type { MaybePromise } from "../../../engine/documents/documents-api.ts";
 import { documentOperations } from "../../../engine/operations/document-operations.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
 import type { MongoCodeName } from "../../../mql/mql-error.ts";
@@ -69,7 +70,7 @@ function indexRequest(spec: BsonDocument, ignoresUnknown: boolean): IndexRequest
   };
 }
 
-function createIndexes({ args, client, session }: Call): Soon<Answer> {
+function createIndexes({ args, client, session }: Call): MaybePromise<Answer> {
   const bucket = collectionIn(args);
   const ignoresUnknown = args.flag("ignoreUnknownIndexOptions") === true;
   const specs = args.array("indexes") ?? args.missing("indexes");
@@ -88,7 +89,7 @@ function createIndexes({ args, client, session }: Call): Soon<Answer> {
   }));
 }
 
-function listIndexes(call: Call): Soon<Answer> {
+function listIndexes(call: Call): MaybePromise<Answer> {
   const { args, client, session } = call;
   const bucket = collectionIn(args);
   const ns = `${args.database}.${bucket}`;

@@ -3,7 +3,7 @@ import { compareValues } from "../../../bson/compare.ts";
 import { bsonTypes } from "../../../bson/types.ts";
 import type { BsonArray, BsonValue } from "../../../bson/types.ts";
 import { BsonWriter } from "../../../bson/write.ts";
-import type { FindRequest, Soon } from "../../../engine/documents/documents-api.ts";
+import type { FindRequest, MaybePromise } from "../../../engine/documents/documents-api.ts";
 import { inSlices } from "../../../engine/common/in-slices.ts";
 import { documentOperations } from "../../../engine/operations/document-operations.ts";
 import { compileProjection } from "../../../mql/compile-projection.ts";
@@ -29,7 +29,7 @@ const AWAIT_MS = 1000;
 /** Values that are written between two looks at the clock. */
 const STEP_VALUES = 2048;
 
-function tail({ client, session }: Call, request: FindRequest): Soon<BatchSource> {
+function tail({ client, session }: Call, request: FindRequest): MaybePromise<BatchSource> {
   const { clock, documents } = client.server;
   const { bucket, filter, projection, collation } = request;
   const info = documents.findBucket(session, bucket);
@@ -121,7 +121,7 @@ function* sortedArray(values: BsonArray): Generator<undefined, Buffer> {
 }
 
 /** At once if it has only one step. */
-function soonDone<T>(steps: Generator<undefined, T>, clock: Clock): Soon<T> {
+function soonDone<T>(steps: Generator<undefined, T>, clock: Clock): MaybePromise<T> {
   const first = steps.next();
   if (first.done === true) return first.value;
   let result: T;

@@ -1,6 +1,6 @@
 /** The first batch of a result, and a cursor for the rest if there is one. */
 import type { BsonDocument } from "../../../bson/types.ts";
-import type { Soon } from "../../../engine/documents/documents-api.ts";
+import type { MaybePromise } from "../../../engine/documents/documents-api.ts";
 import { afterwards } from "../../../engine/documents/soon.ts";
 import type { Call } from "../command.ts";
 import { cursorAnswer } from "../request/answer.ts";
@@ -28,7 +28,7 @@ export interface CursorRequest {
   readonly others?: BsonDocument | undefined;
 }
 
-export function answerWithCursor(call: Call, request: CursorRequest): Soon<Answer> {
+export function answerWithCursor(call: Call, request: CursorRequest): MaybePromise<Answer> {
   const { ns, source, batchSize = FIRST_BATCH, isSingleBatch = false, others } = request;
   let isKept = false;
   let collection: ReadCollection | undefined;

@@ -1,6 +1,6 @@
 /** What a cursor takes its documents from. */
 import type { BsonDocument } from "../../../bson/types.ts";
-import type { DocumentCursor, Soon } from "../../../engine/documents/documents-api.ts";
+import type { DocumentCursor, MaybePromise } from "../../../engine/documents/documents-api.ts";
 import { afterwards } from "../../../engine/documents/soon.ts";
 
 /** Bytes of documents in an answer. */
@@ -25,7 +25,7 @@ export interface Wait {
 
 export interface BatchSource {
   /** At most so many documents. Those that are there, unless it is told to wait for some. */
-  next(count: number, wait?: Wait): Soon<Batch>;
+  next(count: number, wait?: Wait): MaybePromise<Batch>;
   close(): void;
 }
 
@@ -42,7 +42,7 @@ export class FoundDocuments implements BatchSource {
     this.#left = limit === 0 ? Number.POSITIVE_INFINITY : limit;
   }
 
-  next(count: number): Soon<Batch> {
+  next(count: number): MaybePromise<Batch> {
     const isOpen = count === Number.POSITIVE_INFINITY && !this.#isFirst;
     const bytesMax = isOpen ? OPEN_BATCH_BYTES : BATCH_BYTES_MAX;
     this.#isFirst = false;

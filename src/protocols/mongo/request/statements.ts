@@ -1,6 +1,6 @@
 /** Statements of one command, done one after the other; those that fail are in its answer. */
 import type { BsonDocument } from "../../../bson/types.ts";
-import type { Soon } from "../../../engine/documents/documents-api.ts";
+import type { MaybePromise } from "../../../engine/documents/documents-api.ts";
 import { mongoCodes, mqlError } from "../../../mql/mql-error.ts";
 import { codeOf, writeError } from "./failure.ts";
 
@@ -34,13 +34,13 @@ export interface Statements {
   /** The rest is not done after one that fails. */
   readonly isOrdered: boolean;
   /** Does one of them. */
-  readonly run: (index: number) => Soon<void>;
+  readonly run: (index: number) => MaybePromise<void>;
 }
 
 /** Does them all; returns the errors. No promise is made unless a statement takes its time. */
-export function runStatements({ count, isOrdered, run }: Statements): Soon<BsonDocument[]> {
+export function runStatements({ count, isOrdered, run }: Statements): MaybePromise<BsonDocument[]> {
   const errors: BsonDocument[] = [];
-  const from = (start: number): Soon<BsonDocument[]> => {
+  const from = (start: number): MaybePromise<BsonDocument[]> => {
     for (let index = start; index < count; index++) {
       try {
         const done = run(index);

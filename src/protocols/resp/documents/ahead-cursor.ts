@@ -2,7 +2,7 @@
  * Reads one document ahead, so that with the last batch it is known that it is the last one: a
  * client then need not ask for an empty one.
  */
-import type { DocumentCursor, Soon } from "../../../engine/documents/documents-api.ts";
+import type { DocumentCursor, MaybePromise } from "../../../engine/documents/documents-api.ts";
 import { afterwards } from "../../../engine/documents/soon.ts";
 
 /** Most bytes of a batch, but for its first document. */
@@ -24,7 +24,7 @@ export class AheadCursor {
   }
 
   /** At most so many documents; none only at the end. */
-  next(count: number): Soon<readonly Buffer[]> {
+  next(count: number): MaybePromise<readonly Buffer[]> {
     if (this.#isClosed) return [];
     const held = this.#held;
     return afterwards(this.#read(count + 1 - held.length), (more) => {
@@ -40,7 +40,7 @@ export class AheadCursor {
     });
   }
 
-  #read(count: number): Soon<readonly Buffer[]> {
+  #read(count: number): MaybePromise<readonly Buffer[]> {
     return this.#found.isExhausted ? [] : this.#found.next(count, BATCH_BYTES_MAX);
   }
 

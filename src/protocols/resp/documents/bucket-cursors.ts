@@ -5,7 +5,7 @@
  *   any ── BUCKET.CLOSE, RESET, 10 minutes without use, 100 newer ones ──> gone
  */
 import { must } from "../../../base/assert.ts";
-import type { Soon } from "../../../engine/documents/documents-api.ts";
+import type { MaybePromise } from "../../../engine/documents/documents-api.ts";
 import { CursorRegistry } from "../../cursors/cursor-registry.ts";
 import { checkAccess } from "../access.ts";
 import type { RespClient } from "../command.ts";
@@ -34,7 +34,7 @@ export interface BucketCursor {
   readonly bucket: string;
   /** Its filter, as JSON; made when it is asked for. */
   readonly query: { readonly text: string };
-  next(): Soon<Batch>;
+  next(): MaybePromise<Batch>;
   close(): void;
 }
 

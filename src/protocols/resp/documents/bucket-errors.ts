@@ -1,7 +1,7 @@
 /** Errors of documents in the words of BUCKET: each begins with one that programs look at. */
 import { isCronosError } from "../../../base/errors.ts";
 import type { CronosError } from "../../../base/errors.ts";
-import type { Soon } from "../../../engine/documents/documents-api.ts";
+import type { MaybePromise } from "../../../engine/documents/documents-api.ts";
 import { Binary, bsonTypes, isArray, isDocument, ObjectId } from "../../../bson/types.ts";
 import type { BsonValue } from "../../../bson/types.ts";
 import { mongoCodeOf, mongoCodes } from "../../../mql/mql-error.ts";
@@ -50,7 +50,7 @@ export function noSuchIndex(name: string): ReplyError {
 }
 
 /** Runs what works on a bucket, with its errors in the words of BUCKET. */
-export function inBucket<T>(name: string, run: () => Soon<T>): Soon<T> {
+export function inBucket<T>(name: string, run: () => MaybePromise<T>): MaybePromise<T> {
   const fail = (error: unknown): never => {
     throw bucketError(error, name);
   };

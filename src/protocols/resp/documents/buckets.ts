@@ -1,6 +1,6 @@
 /** BUCKET.CREATE, LIST, LOCATE, REMOVE and PURGE, and BUCKET.INSERT. */
 import type { BsonDocument } from "../../../bson/types.ts";
-import type { Soon } from "../../../engine/documents/documents-api.ts";
+import type { MaybePromise } from "../../../engine/documents/documents-api.ts";
 import type { RespClient } from "../command.ts";
 import { argumentAt, wordAt } from "../commands/arguments.ts";
 import { knownNodes } from "../known-nodes.ts";
@@ -124,7 +124,7 @@ export function insert(
   client: RespClient,
   args: readonly Buffer[],
   reply: ReplyWriter,
-): Soon<void> {
+): MaybePromise<void> {
   const word = args.length > 1 ? wordAt(args, 1) : "DOCS";
   if (word !== "DOCS") throw withoutDocs(argumentAt(args, 1)) ?? unknownArgument(word);
   if (args.length < 3) throw new ReplyError("ERR No documents provided");

@@ -4,7 +4,7 @@
  */
 import { readField } from "../../../bson/read.ts";
 import type { BsonValue } from "../../../bson/types.ts";
-import type { Soon } from "../../../engine/documents/documents-api.ts";
+import type { MaybePromise } from "../../../engine/documents/documents-api.ts";
 import { AheadCursor } from "./ahead-cursor.ts";
 import type { Batch, BucketCursor } from "./bucket-cursors.ts";
 import { inBucket } from "./bucket-errors.ts";
@@ -45,7 +45,7 @@ export class ChangeCursor implements BucketCursor {
     return this.#options.query;
   }
 
-  next(): Soon<Batch> {
+  next(): MaybePromise<Batch> {
     const { client, isAll } = this.#options;
     if (!isAll) return afterwards(this.#change(), (ids) => this.#batch(ids));
     if (!client.session.isAtomic) return this.#changeAll();
@@ -68,7 +68,7 @@ export class ChangeCursor implements BucketCursor {
   }
 
   /** Changes a batch; returns the ids. */
-  #change(): Soon<readonly BsonValue[]> {
+  #change(): MaybePromise<readonly BsonValue[]> {
     const { client, limit, bucket, change, onNone } = this.#options;
     const isFirst = this.#isFirst;
     this.#isFirst = false;

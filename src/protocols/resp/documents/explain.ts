@@ -4,7 +4,7 @@
  */
 import { isArray, isDocument } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
-import type { Explanation, Soon } from "../../../engine/documents/documents-api.ts";
+import type { Explanation, MaybePromise } from "../../../engine/documents/documents-api.ts";
 import { compileFilter } from "../../../mql/filter/compile-filter.ts";
 import type { FilterNode } from "../../../mql/filter/filter-node.ts";
 import type { RespClient } from "../command.ts";
@@ -24,7 +24,7 @@ export function explain(
   client: RespClient,
   args: readonly Buffer[],
   reply: ReplyWriter,
-): Soon<void> {
+): MaybePromise<void> {
   const options = bucketOptions(args, 2, [...queryWords, "ANALYZE", "COUNT"]);
   const bucket = openBucket(client, argumentAt(args, 0));
   const asked = queryIn(argumentAt(args, 1));

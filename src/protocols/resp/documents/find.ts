@@ -1,10 +1,7 @@
 /** BUCKET.QUERY, and what else finds documents with a filter and options. */
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
-import type {
-  DocumentCursor,
-  FindRequest,
-  Soon,
-} from "../../../engine/documents/documents-api.ts";
+import type { DocumentCursor, FindRequest } from "../../../engine/documents/documents-api.ts";
+import type { MaybePromise } from "../../../engine/documents/documents-api.ts";
 import type { Collation } from "../../../mql/collation.ts";
 import { compileSort } from "../../../mql/compile-sort.ts";
 import { makeCollation } from "../../../mql/make-collation.ts";
@@ -145,7 +142,7 @@ export class DocumentsCursor implements BucketCursor {
     return this.#options.query;
   }
 
-  next(): Soon<Batch> {
+  next(): MaybePromise<Batch> {
     const { limit, bucket } = this.#options;
     return inBucket(bucket, () => {
       return afterwards(this.#found.next(limit), (documents) => this.#batch(documents));

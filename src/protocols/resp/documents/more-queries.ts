@@ -1,7 +1,7 @@
 /** BUCKET.COUNT, DISTINCT, AGGREGATE and FINDANDMODIFY. */
 import { isArray, isDocument } from "../../../bson/types.ts";
 import type { BsonArray, BsonDocument } from "../../../bson/types.ts";
-import type { FindRequest, Soon } from "../../../engine/documents/documents-api.ts";
+import type { FindRequest, MaybePromise } from "../../../engine/documents/documents-api.ts";
 import { documentOperations } from "../../../engine/operations/document-operations.ts";
 import { checkNeeds } from "../access.ts";
 import type { RespClient } from "../command.ts";
@@ -33,7 +33,7 @@ export function count(
   client: RespClient,
   args: readonly Buffer[],
   reply: ReplyWriter,
-): Soon<void> {
+): MaybePromise<void> {
   const options = bucketOptions(args, 2, ["COLLATION", "HINT", "SKIP", "TOTAL"]);
   const bucket = openBucket(client, argumentAt(args, 0));
   const request = findRequest(client, { bucket, asked: queryAt(args, 1), options });
@@ -47,7 +47,7 @@ export function distinct(
   client: RespClient,
   args: readonly Buffer[],
   reply: ReplyWriter,
-): Soon<void> {
+): MaybePromise<void> {
   const options = bucketOptions(args, 3, ["COLLATION", "HINT"]);
   const bucket = openBucket(client, argumentAt(args, 0));
   const path = argumentAt(args, 1).toString("utf8");
@@ -66,7 +66,7 @@ export function aggregate(
   client: RespClient,
   args: readonly Buffer[],
   reply: ReplyWriter,
-): Soon<void> {
+): MaybePromise<void> {
   const options = bucketOptions(args, 2, ["COLLATION", "HINT", "LIMIT"]);
   const bucket = openBucket(client, argumentAt(args, 0));
   const pipeline = pipelineIn(args);

@@ -1,6 +1,6 @@
 /** BUCKET.QUERY, UPDATE and DELETE, and the cursors that go on with them. */
 import type { BsonValue } from "../../../bson/types.ts";
-import type { Soon } from "../../../engine/documents/documents-api.ts";
+import type { MaybePromise } from "../../../engine/documents/documents-api.ts";
 import type { RespClient } from "../command.ts";
 import { argumentAt, wordAt } from "../commands/arguments.ts";
 import { arityError, notAnInteger, ReplyError } from "../reply-error.ts";
@@ -42,7 +42,7 @@ export function answerFirst(
   client: RespClient,
   { kind, cursor }: { readonly kind: CursorKind; readonly cursor: BucketCursor },
   reply: ReplyWriter,
-): Soon<void> {
+): MaybePromise<void> {
   let first;
   try {
     first = cursor.next();
@@ -62,7 +62,7 @@ export function query(
   client: RespClient,
   args: readonly Buffer[],
   reply: ReplyWriter,
-): Soon<void> {
+): MaybePromise<void> {
   const options = bucketOptions(args, 2, queryWords);
   const bucket = openBucket(client, argumentAt(args, 0));
   const asked = queryIn(argumentAt(args, 1));
@@ -105,7 +105,7 @@ interface Change {
   readonly onNone?: (() => readonly BsonValue[]) | undefined;
 }
 
-function changeInBatches(client: RespClient, work: Change, reply: ReplyWriter): Soon<void> {
+function changeInBatches(client: RespClient, work: Change, reply: ReplyWriter): MaybePromise<void> {
   const { bucket, asked, options, change, onNone } = work;
   const request = findRequest(client, { bucket, asked, options });
   return afterwards(
@@ -131,7 +131,7 @@ export function remove(
   client: RespClient,
   args: readonly Buffer[],
   reply: ReplyWriter,
-): Soon<void> {
+): MaybePromise<void> {
   const options = bucketOptions(args, 2, deleteWords);
   const bucket = openBucket(client, argumentAt(args, 0));
   const asked = queryIn(argumentAt(args, 1));
@@ -149,7 +149,7 @@ export function update(
   client: RespClient,
   args: readonly Buffer[],
   reply: ReplyWriter,
-): Soon<void> {
+): MaybePromise<void> {
   const options = bucketOptions(args, 3, updateWords);
   const given = bucketUpdateIn(argumentAt(args, 2));
   const bucket = openBucket(client, argumentAt(args, 0));
@@ -231,12 +231,12 @@ export function advance(
   client: RespClient,
   args: readonly Buffer[],
   reply: ReplyWriter,
-): Soon<void> {
+): MaybePromise<void> {
   const [kind, id] = [kindAt(args), cursorAt(args)];
   const cursors = BucketCursors.of(client);
   const cursor = cursors.use(kind, id);
   const admission = kind === "QUERY" ? undefined : writeAdmission(client);
-  const next = (): Soon<void> => afterwards(cursor.next(), (batch) => {
+  const next = (): MaybePromise<void> => afterwards(cursor.next(), (batch) => {
     if (batch.isOver) cursors.close(kind, id);
     writeBatch(reply, id, batch);
   });

@@ -8,7 +8,7 @@
 import { parseExtendedJson } from "../../../bson/extended-json.ts";
 import { isArray } from "../../../bson/types.ts";
 import type { BsonDocument } from "../../../bson/types.ts";
-import type { Soon } from "../../../engine/documents/documents-api.ts";
+import type { MaybePromise } from "../../../engine/documents/documents-api.ts";
 import { isCronosError } from "../../../base/errors.ts";
 import { floatsIn, numberOf } from "../../../models/documents/vector/vector-index.ts";
 import type { RespClient } from "../command.ts";
@@ -117,7 +117,7 @@ export function search(
   client: RespClient,
   args: readonly Buffer[],
   reply: ReplyWriter,
-): Soon<void> {
+): MaybePromise<void> {
   const options = optionsIn(args);
   const vector = vectorIn(argumentAt(args, 2));
   const bucket = openBucket(client, argumentAt(args, 0));
