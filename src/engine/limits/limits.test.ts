@@ -7,7 +7,7 @@ import { userPrincipal } from "../series/access/series-principal.ts";
 import type { SubjectName } from "./limit-names.ts";
 import { limitsFor } from "../operations/limits-for.ts";
 import type { LimitedRequest } from "./limits.ts";
-import { Seat } from "./seat.ts";
+import { ConnectionSlot } from "./connection-slot.ts";
 
 const annName: SubjectName = { kind: "users", name: "ann" };
 const team: SubjectName = { kind: "namespaces", name: "team" };
@@ -84,12 +84,13 @@ test("set() forgets the debt of a rate only if its value is another", async (t) 
 test("admit() counts a connection once, and for where it is now", async (t) => {
   const { limits, refusal } = await setUp(t);
   await limits.set(team, { connections: 1 });
-  const [first, same, other] = [new Seat("a:1"), new Seat("a:1"), new Seat()];
-  assert.deepEqual([first, first, same].map((seat) => refusal({ seat })), ["", "", ""]);
+  const [first, same] = [new ConnectionSlot("a:1"), new ConnectionSlot("a:1")];
+  const other = new ConnectionSlot();
+  assert.deepEqual([first, first, same].map((slot) => refusal({ slot })), ["", "", ""]);
   first.leave();
-  assert.equal(refusal({ seat: other }), "team connections 1000");
-  assert.equal(refusal({ seat: same, namespaces: ["global"] }), "");
-  assert.equal(refusal({ seat: other }), "");
+  assert.equal(refusal({ slot: other }), "team connections 1000");
+  assert.equal(refusal({ slot: same, namespaces: ["global"] }), "");
+  assert.equal(refusal({ slot: other }), "");
 });
 
 test("set() refuses names that do not exist", async (t) => {

@@ -15,7 +15,7 @@ import type { LimitName, LimitValues, SubjectKind, SubjectName } from "./limit-n
 import { Quotas } from "./quotas.ts";
 import type { QuotasParts } from "./quotas.ts";
 import type { Rate } from "./rate.ts";
-import type { Seat } from "./seat.ts";
+import type { ConnectionSlot } from "./connection-slot.ts";
 import type { Amounts, Subject } from "./subject.ts";
 import { Subjects } from "./subjects.ts";
 
@@ -39,7 +39,7 @@ export interface RequestPlace extends Sender {
 export interface LimitedRequest extends RequestPlace {
   readonly amounts: Amounts;
   /** Of its connection, which is counted from now on. */
-  readonly seat?: Seat | undefined;
+  readonly slot?: ConnectionSlot | undefined;
   /**
    * The transaction that it is part of. That is one batch: only its first use of a rate can be
    * refused, or a transaction of more requests than a second allows could never end.
@@ -135,11 +135,11 @@ export class Limits {
 
   /** Counts a request; or throws LIMIT_EXCEEDED, and it takes nothing. */
   admit(request: LimitedRequest): void {
-    const { seat } = request;
+    const { slot } = request;
     const subjects = this.#subjectsOf(request);
-    const full = seat?.lacking(subjects);
+    const full = slot?.lacking(subjects);
     if (full !== undefined) throw full.refuse("connections");
-    seat?.move(subjects);
+    slot?.move(subjects);
     const now = this.#parts.clock.monotonic();
     const uses = this.#usesOf(request.batch);
     let longest: { subject: Subject; limit: LimitName; waitMs: number } | undefined;
@@ -167,9 +167,9 @@ export class Limits {
   }
 
   /** Counts a connection that was there before its limit, if there is room for it. */
-  seat(seat: Seat, place: RequestPlace): void {
+  assignSlot(slot: ConnectionSlot, place: RequestPlace): void {
     const subjects = this.#subjectsOf(place);
-    if (seat.lacking(subjects) === undefined) seat.move(subjects);
+    if (slot.lacking(subjects) === undefined) slot.move(subjects);
   }
 
   /** The same as admit() for the points of a request, which the sender may write. */

@@ -33,7 +33,7 @@ export class Subject implements SubjectName {
   readonly name: string;
   max: LimitValues = {};
   rates: readonly SubjectRate[] = [];
-  /** With how many seats each has: see seat.ts. */
+  /** With how many slots each has: see connection-slot.ts. */
   readonly connections = new Map<unknown, number>();
   readonly refused = new Map<LimitName, number>();
   /** What it uses in the processes of other shards. */

@@ -4,11 +4,11 @@
  */
 import type { FastifyReply, FastifyRequest } from "fastify";
 import type { Limits, RequestPlace } from "../../engine/limits/limits.ts";
-import { Seat } from "../../engine/limits/seat.ts";
+import { ConnectionSlot } from "../../engine/limits/connection-slot.ts";
 import type { HttpBackend } from "./route.ts";
 
 interface BusyConnection {
-  readonly seat: Seat;
+  readonly slot: ConnectionSlot;
   requests: number;
 }
 
@@ -25,23 +25,23 @@ const connections = new WeakMap<object, BusyConnection>();
 export function admitRequest(reply: FastifyReply, { limits, place, bodyBytes }: Admission): void {
   const { socket, url } = reply.request;
   const amounts = { requests: 1, bytes: url.length + bodyBytes };
-  // The client may have gone while its password was checked: nothing would free its seat.
+  // The client may have gone while its password was checked: nothing would free its slot.
   if (socket.destroyed) return limits.admit({ ...place, amounts });
   const connection = connectionOf(socket);
   connection.requests++;
   reply.raw.once("close", () => {
-    if (--connection.requests === 0) connection.seat.leave();
+    if (--connection.requests === 0) connection.slot.leave();
   });
-  limits.admit({ ...place, amounts, seat: connection.seat });
+  limits.admit({ ...place, amounts, slot: connection.slot });
 }
 
 function connectionOf(socket: FastifyRequest["socket"]): BusyConnection {
   const known = connections.get(socket);
   if (known !== undefined) return known;
-  const connection = { seat: new Seat(), requests: 0 };
+  const connection = { slot: new ConnectionSlot(), requests: 0 };
   connections.set(socket, connection);
   // Responses that wait behind another one hear nothing of the end.
-  socket.once("close", () => connection.seat.leave());
+  socket.once("close", () => connection.slot.leave());
   return connection;
 }
 

@@ -13,12 +13,12 @@ export function admitCall(
 ): void {
   const { name, endsTransaction = false } = command;
   if (command.operations === "login" || endsTransaction || freeNames.has(name)) return;
-  const { account, seat } = call.client;
+  const { account, slot } = call.client;
   // bulkWrite is sent to "admin", and names its databases.
   const named = new Set(operations.map(({ namespace }) => namespace));
   const place = { account, namespaces: named.size === 0 ? [call.args.database] : [...named] };
   const amounts = { requests: 1, bytes: call.args.bytes };
   // Drivers give a cursor up at an error: a long result could never be read.
   if (name === "getMore") limits.charge(place, amounts);
-  else limits.admit({ ...place, amounts, seat, batch: call.session.transaction });
+  else limits.admit({ ...place, amounts, slot, batch: call.session.transaction });
 }

@@ -1,7 +1,7 @@
 /** The state of a connection, as commands see it, and as CLIENT LIST shows it. */
 import type { Denial } from "../../engine/auth/access-request.ts";
 import type { Account, UserChange } from "../../engine/auth/users.ts";
-import { Seat } from "../../engine/limits/seat.ts";
+import { ConnectionSlot } from "../../engine/limits/connection-slot.ts";
 import type { Session } from "../../engine/sessions/session.ts";
 import type { InteractiveTransaction } from "../../shard/interactive.ts";
 import type { Client, WaitEnd } from "../clients.ts";
@@ -32,7 +32,7 @@ export class MongoClient implements Client {
   readonly protocol = "mongo";
   readonly isSubscribed = false;
   readonly consumes = [];
-  readonly seat = new Seat();
+  readonly slot = new ConnectionSlot();
   readonly server: MongoServer;
   readonly connection: ClientConnection;
   /** Of the last command outside of a transaction. */
@@ -117,11 +117,11 @@ export class MongoClient implements Client {
   }
 
   limitsChanged(): void {
-    const { account, session, seat } = this;
+    const { account, session, slot } = this;
     // Drivers have connections that only watch the server.
     const isWatching = !this.hasProved && isMonitoring(this.lastCommand);
     if (!this.isLoggedIn || isWatching) return;
-    this.server.engine.limits?.seat(seat, { account, namespaces: [session.namespaceName] });
+    this.server.engine.limits?.assignSlot(slot, { account, namespaces: [session.namespaceName] });
   }
 
   /** Where commands for a database work. */
@@ -145,14 +145,14 @@ export class MongoClient implements Client {
   /** It has proved that it knows a password of this user. Throws LIMIT_EXCEEDED. */
   become(account: Account): void {
     const { limits } = this.server.engine;
-    if (limits?.isOn === true) limits.admit({ account, amounts: {}, seat: this.seat });
+    if (limits?.isOn === true) limits.admit({ account, amounts: {}, slot: this.slot });
     this.account = account;
     this.isLoggedIn = true;
     this.hasProved = true;
   }
 
   logout(): void {
-    this.seat.leave();
+    this.slot.leave();
     this.login = undefined;
     this.hasProved = false;
     this.account = this.server.engine.users.default;
@@ -175,7 +175,7 @@ export class MongoClient implements Client {
   /** The connection is closed. */
   reset(): void {
     this.cancelWait?.("gone");
-    this.seat.leave();
+    this.slot.leave();
     this.login = undefined;
     for (const session of this.#sessions.values()) session.reset();
   }

@@ -34,7 +34,7 @@ const freeNames: ReadonlySet<string> = new Set([
 
 /** Throws LIMIT_EXCEEDED. What MULTI queues is admitted at EXEC, as one batch. */
 export function admitCommand(client: RespClient, limits: Limits, command: SentCommand): void {
-  const { queue, session, account, seat } = client;
+  const { queue, session, account, slot } = client;
   const { name } = command.spec;
   if (queue !== undefined && transactionRole(name) !== "own") return;
   const { transaction } = session;
@@ -49,7 +49,7 @@ export function admitCommand(client: RespClient, limits: Limits, command: SentCo
         if (queue !== undefined && exists(session, used)) current = used;
         namespaces = [current, used];
       } else if (!freeGroups.has(each.spec.group) && !freeNames.has(each.spec.name)) {
-        limits.admit({ account, namespaces, amounts: amountsOf(each), seat, batch });
+        limits.admit({ account, namespaces, amounts: amountsOf(each), slot, batch });
       }
     }
   } catch (error) {
@@ -60,10 +60,10 @@ export function admitCommand(client: RespClient, limits: Limits, command: SentCo
 }
 
 /** Counts the connection for the user that it has become. Throws LIMIT_EXCEEDED. */
-export function admitLogin({ server: { limits }, account, seat }: RespClient): void {
+export function admitLogin({ server: { limits }, account, slot }: RespClient): void {
   if (limits?.isOn !== true) return;
-  seat.leave();
-  limits.admit({ account, amounts: {}, seat });
+  slot.leave();
+  limits.admit({ account, amounts: {}, slot });
 }
 
 function namespaceUsedBy({ spec, args: [word, path] }: SentCommand): string | undefined {

@@ -3,7 +3,7 @@ import type { Account, UserChange } from "../../engine/auth/users.ts";
 import { homeNamespace } from "../../engine/auth/namespace-access.ts";
 import { hasLost } from "../../engine/auth/lost-rights.ts";
 import { consumerRequests } from "../../engine/operations/guarded-events.ts";
-import { Seat } from "../../engine/limits/seat.ts";
+import { ConnectionSlot } from "../../engine/limits/connection-slot.ts";
 import { endTransaction } from "../clients.ts";
 import type { WaitEnd } from "../clients.ts";
 import type { InteractiveTransaction } from "../../shard/interactive.ts";
@@ -59,7 +59,7 @@ export class ConnectedClient implements RespClient {
   /** Set while commands are queued instead of done. */
   queue: CommandQueue | undefined;
   readonly attributes: SessionAttributes;
-  readonly seat = new Seat();
+  readonly slot = new ConnectionSlot();
   readonly subscriptions: Subscriptions;
   readonly consumes: Set<NamedConsumption>;
   router: CommandRouter | undefined;
@@ -164,9 +164,9 @@ export class ConnectedClient implements RespClient {
   }
 
   limitsChanged(): void {
-    const { account, session, seat } = this;
+    const { account, session, slot } = this;
     if (!this.authenticated) return;
-    this.server.limits?.seat(seat, { account, namespaces: [session.namespaceName] });
+    this.server.limits?.assignSlot(slot, { account, namespaces: [session.namespaceName] });
   }
 
   /** Whether it may keep its subscriptions. */
@@ -196,7 +196,7 @@ export class ConnectedClient implements RespClient {
 
   reset(): void {
     this.cancelWait?.("gone");
-    this.seat.leave();
+    this.slot.leave();
     this.queue = undefined;
     this.router?.reset?.();
     this.session.reset();

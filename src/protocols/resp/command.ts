@@ -17,7 +17,7 @@ import type { SpreadTopics } from "../../sharding/topics/spread-topics.ts";
 import type { KeyspaceEvents } from "../../engine/keys/keyspace-events.ts";
 import type { PubSub } from "../../engine/keys/pubsub.ts";
 import type { Limits } from "../../engine/limits/limits.ts";
-import type { Seat } from "../../engine/limits/seat.ts";
+import type { ConnectionSlot } from "../../engine/limits/connection-slot.ts";
 import type { SeriesStreams } from "../../engine/series/standing/series-streams.ts";
 import type { Session, Transactions } from "../../engine/sessions/session.ts";
 import type { Shards } from "../../sharding/shards.ts";
@@ -360,7 +360,7 @@ export interface RespClient extends Client {
   readsOld: boolean;
   /** The client's user; before it has authenticated, the default user. */
   readonly account: Account;
-  readonly seat: Seat;
+  readonly slot: ConnectionSlot;
   readonly subscriptions: Subscriptions;
   /** Topics that it consumes now, by EVENT.TAKE or a subscription. */
   readonly consumes: Set<NamedConsumption>;

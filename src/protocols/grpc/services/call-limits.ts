@@ -7,7 +7,7 @@ import type { Metadata, ServiceDefinition } from "@grpc/grpc-js";
 import { isBytes } from "../../../base/any-realm.ts";
 import type { Account } from "../../../engine/auth/users.ts";
 import type { Limits, Sender } from "../../../engine/limits/limits.ts";
-import { Seat } from "../../../engine/limits/seat.ts";
+import { ConnectionSlot } from "../../../engine/limits/connection-slot.ts";
 import { FieldReader } from "../../../models/events/messages/field-reader.ts";
 import { operationOfRpc } from "../messages/rpc-operations.ts";
 
@@ -52,7 +52,7 @@ export interface RequestFacts {
 export class CallLimits {
   readonly #limits: Limits;
   readonly #call: LimitedCall;
-  #seat: Seat | undefined;
+  #slot: ConnectionSlot | undefined;
   #hasBegun = false;
   #hasEnded = false;
 
@@ -90,14 +90,14 @@ export class CallLimits {
       key,
       namespaces: namespace === undefined ? [] : [namespace],
       amounts: { requests: call.method === "PublishEach" ? events : 1, bytes, events },
-      seat: (this.#seat ??= new Seat(call.remoteAddress)),
+      slot: (this.#slot ??= new ConnectionSlot(call.remoteAddress)),
       batch,
     });
   }
 
   end(): void {
     this.#hasEnded = true;
-    this.#seat?.leave();
+    this.#slot?.leave();
   }
 }
 

@@ -1,11 +1,11 @@
 /** The place of a connection among those of its user, key and namespace. */
 import type { Subject } from "./subject.ts";
 
-export class Seat {
+export class ConnectionSlot {
   readonly #connection: unknown;
   #subjects: readonly Subject[] = [];
 
-  /** Seats with the same `connection` count once: calls of gRPC share one. Absent: its own. */
+  /** Slots with the same `connection` count once: calls of gRPC share one. Absent: its own. */
   constructor(connection?: unknown) {
     this.#connection = connection ?? this;
   }
@@ -33,8 +33,8 @@ export class Seat {
     this.#subjects = [];
   }
 
-  #add({ connections }: Subject, seats: number): void {
-    const sum = (connections.get(this.#connection) ?? 0) + seats;
+  #add({ connections }: Subject, slots: number): void {
+    const sum = (connections.get(this.#connection) ?? 0) + slots;
     if (sum === 0) connections.delete(this.#connection);
     else connections.set(this.#connection, sum);
   }
