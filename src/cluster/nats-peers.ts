@@ -11,6 +11,7 @@
 import { headers } from "@nats-io/transport-node";
 import type { Msg, NatsConnection, Subscription } from "@nats-io/transport-node";
 import { isError } from "../base/any-realm.ts";
+import { asBuffer } from "../base/as-buffer.ts";
 import { CronosError } from "../base/errors.ts";
 import { prefixOf } from "../log/jetstream/cluster-name.ts";
 import type { InCluster } from "../log/jetstream/cluster-name.ts";
@@ -80,7 +81,7 @@ export class NatsPeers implements Peers {
         piece = await this.#connection.request(subject, "", { timeout, ...naming(next) });
         pieces.push(piece.data);
       }
-      return pieces.length === 1 ? bufferOf(piece.data) : Buffer.concat(pieces);
+      return pieces.length === 1 ? asBuffer(piece.data) : Buffer.concat(pieces);
     } catch (error) {
       const text = isError(error) ? error.message : String(error);
       throw new CronosError("UNAVAILABLE", `Node ${node} does not answer: ${text}`, {
@@ -118,7 +119,7 @@ export class NatsPeers implements Peers {
   #subscribe(subject: string, take: (data: Buffer, message: Msg) => void): void {
     const subscription = this.#connection.subscribe(subject, {
       callback: (error, message) => {
-        if (error === null) take(bufferOf(message.data), message);
+        if (error === null) take(asBuffer(message.data), message);
       },
     });
     this.#subscriptions.push(subscription);
@@ -134,8 +135,4 @@ function naming(next: string | undefined) {
   const named = headers();
   named.set(nextHeader, next);
   return { headers: named };
-}
-
-function bufferOf(data: Uint8Array): Buffer {
-  return Buffer.from(data.buffer, data.byteOffset, data.byteLength);
 }

@@ -1,11 +1,12 @@
 /** Checks the rows of documents against each other, as if all of them were made anew. */
 import assert from "node:assert/strict";
+import { asBuffer } from "../../src/base/as-buffer.ts";
 import type { Key } from "../../src/base/key.ts";
 import { keyToBytes } from "../../src/base/key.ts";
 import { rulesOf } from "../../src/models/documents/bucket-rules.ts";
 import { idKeyOf } from "../../src/models/documents/bucket-writer.ts";
 import type { Bucket } from "../../src/models/documents/bucket.ts";
-import { BucketCatalog, bufferOf } from "../../src/models/documents/catalog.ts";
+import { BucketCatalog } from "../../src/models/documents/catalog.ts";
 import { figuresOf } from "../../src/models/documents/figures.ts";
 import { documentsHead, documentsPrefix, entriesHead } from "../../src/models/documents/rows.ts";
 import { entryValue, figuresKey, rangeOf } from "../../src/models/documents/rows.ts";
@@ -31,7 +32,7 @@ function expectRows(view: ReadView, bucket: Bucket, expected: Map<Key, string>):
   const { start, end } = rangeOf(documentsHead(bucket.id));
   const figures = { documents: 0, bytes: 0 };
   for (const [row, value] of view.range(start, end)) {
-    const document = bufferOf(value);
+    const document = asBuffer(value);
     const idKey = idKeyOf(document);
     assert.equal(row, start + idKey);
     expected.set(row, hex(value));
@@ -54,7 +55,7 @@ function expectRows(view: ReadView, bucket: Bucket, expected: Map<Key, string>):
 }
 
 function hex(value: Uint8Array): string {
-  return bufferOf(value).subarray(0, 100).toString("hex");
+  return asBuffer(value).subarray(0, 100).toString("hex");
 }
 
 /** In the order of their keys, readable. */

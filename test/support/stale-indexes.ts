@@ -1,9 +1,9 @@
 /** Makes indexes look as if a version with another folding had written them. */
+import { asBuffer } from "../../src/base/as-buffer.ts";
 import { readDocument } from "../../src/bson/read.ts";
 import type { BsonDocument, BsonValue } from "../../src/bson/types.ts";
 import { encodeDocument } from "../../src/bson/write.ts";
 import type { Session } from "../../src/engine/sessions/session.ts";
-import { bufferOf } from "../../src/models/documents/catalog.ts";
 import { bucketsOf, entriesHead, HEAD_BYTES, rangeOf } from "../../src/models/documents/rows.ts";
 import type { Transaction } from "../../src/shard/transaction.ts";
 
@@ -15,7 +15,7 @@ export async function makeIndexesStale(
   session.write((tx) => {
     const { start, end } = bucketsOf();
     for (const [row, value] of Array.from(tx.range(start, end))) {
-      const bucket = readDocument(bufferOf(value));
+      const bucket = readDocument(asBuffer(value));
       const indexes = (bucket.get("indexes") as readonly BsonDocument[]).map((index) => {
         const stored = index.get("collation") as BsonDocument | undefined;
         if (stored === undefined) return index;

@@ -4,9 +4,9 @@
  * of that. Where that cannot be, step-reader.ts knows how to go on: it finds them again if the
  * plan may be out of date, or more is left and some of what was seen is not durable yet.
  */
+import { asBuffer } from "../../base/as-buffer.ts";
 import { toCronosError } from "../../base/errors.ts";
 import type { Key } from "../../base/key.ts";
-import { bufferOf } from "../../models/documents/catalog.ts";
 import type { DirectPlan } from "../../models/documents/plan/direct-plan.ts";
 import { documentsHead, idKeyAt } from "../../models/documents/rows.ts";
 import type { Clock } from "../../ports/clock.ts";
@@ -130,7 +130,7 @@ export class DirectCursor implements DocumentCursor, UnreadCursor {
     const { index, start, end, isReversed, isOne } = this.#parts.plan;
     if (isOne === true) {
       const value = view.get(start);
-      if (value !== undefined) batch.push(bufferOf(value));
+      if (value !== undefined) batch.push(asBuffer(value));
       this.close();
       return true;
     }
@@ -146,7 +146,7 @@ export class DirectCursor implements DocumentCursor, UnreadCursor {
       if (found !== undefined) {
         room.bytes += found.length;
         if (batch.length > 0 && room.bytes > bytesMax) return true;
-        batch.push(bufferOf(found));
+        batch.push(asBuffer(found));
       }
       this.#last = row;
       rows++;

@@ -11,11 +11,12 @@
  * A rebuild (index-rebuilds.ts) is such a build. But its index was in use: it is never dropped,
  * duplicates do not make it fail, and those who watch the bucket are not told of it.
  */
+import { asBuffer } from "../../base/as-buffer.ts";
 import { CronosError, isCronosError } from "../../base/errors.ts";
 import { mongoCodeOf, mongoCodes, mqlError } from "../../mql/mql-error.ts";
 import { built, withIndex } from "../../models/documents/bucket.ts";
 import type { Bucket, Index } from "../../models/documents/bucket.ts";
-import { dropEntries, bufferOf } from "../../models/documents/catalog.ts";
+import { dropEntries } from "../../models/documents/catalog.ts";
 import { dropStaleEntries, hasDuplicates } from "../../models/documents/rebuilt-index.ts";
 import { lacksUniqueEntries, reachedBy } from "../../models/documents/rebuilt-index.ts";
 import { buildKey, CHECKING, documentsHead } from "../../models/documents/rows.ts";
@@ -217,7 +218,7 @@ export class IndexBuilder {
       }
       const start = reached === undefined ? head : `${head}${reached}\0`;
       for (const [row, value] of tx.range(start, rangeOf(head).end)) {
-        writer.addEntries(bufferOf(value), index.id);
+        writer.addEntries(asBuffer(value), index.id);
         if (isOver()) return row.slice(HEAD_BYTES);
       }
       return index.isUnique ? CHECKING : undefined;
@@ -286,4 +287,3 @@ function canPass(error: unknown): error is CronosError {
 function dropped(): Error {
   return mqlError("IndexNotFound", "The index was dropped while it was built");
 }
-

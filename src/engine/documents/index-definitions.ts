@@ -1,4 +1,5 @@
 /** Creates, lists and drops indexes. */
+import { asBuffer } from "../../base/as-buffer.ts";
 import { areEqual } from "../../bson/compare.ts";
 import { isDocument } from "../../bson/types.ts";
 import type { BsonDocument } from "../../bson/types.ts";
@@ -6,7 +7,7 @@ import { mqlError } from "../../mql/mql-error.ts";
 import { SMALL_BYTES, SMALL_DOCUMENTS } from "../../models/documents/bucket-writer.ts";
 import { withIndex } from "../../models/documents/bucket.ts";
 import type { Bucket, Index } from "../../models/documents/bucket.ts";
-import { bufferOf, dropEntries, takeId } from "../../models/documents/catalog.ts";
+import { dropEntries, takeId } from "../../models/documents/catalog.ts";
 import { defaultName, defineIndex, INDEXES_MAX } from "../../models/documents/define-index.ts";
 import { isIdKey } from "../../models/documents/define-index.ts";
 import { figuresOf } from "../../models/documents/figures.ts";
@@ -167,7 +168,7 @@ function buildAtOnce(parts: IndexParts, tx: Transaction, place: NewIndex): void 
   }
   buckets.write(tx, { namespace, bucket }, (writer) => {
     const { start, end } = rangeOf(documentsHead(bucket.id));
-    const documents = Array.from(tx.range(start, end), ([, value]) => bufferOf(value));
+    const documents = Array.from(tx.range(start, end), ([, value]) => asBuffer(value));
     for (const document of documents) writer.addEntries(document, index.id);
     writer.checkEntries(index.id);
   });
@@ -203,7 +204,7 @@ function progressOf(view: ReadView, bucket: Bucket, { id }: Index): number {
   const [first] = view.range(start, end, { limit: 1 });
   const [last] = view.range(start, end, { limit: 1, reverse: true });
   if (first === undefined || last === undefined) return 0;
-  const at = bufferOf(reached).toString("latin1");
+  const at = asBuffer(reached).toString("latin1");
   if (at.startsWith(CHECKING)) return 1;
   return shareOf(first[0].slice(HEAD_BYTES), last[0].slice(HEAD_BYTES), at);
 }

@@ -2,10 +2,10 @@
  * Finds the namespace of a row, and with it the quotas that it counts for. Rows of keys and ordered
  * maps have the namespace's id in their key, those of documents the id of a bucket or an index.
  */
+import { asBuffer } from "../../base/as-buffer.ts";
 import { readKeyU32 } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
 import { decodeBucket } from "../../models/documents/bucket.ts";
-import { bufferOf } from "../../models/documents/catalog.ts";
 import { bucketsOf, documentsHead, entriesHead } from "../../models/documents/rows.ts";
 import { readBucketKey, vectorsHead } from "../../models/documents/rows.ts";
 import { rowKinds } from "../../models/keys/rows.ts";
@@ -40,7 +40,7 @@ export function kindOfRow(key: Key): RowKind | undefined {
 /** The ids in the definition of a bucket: its own, and those of its indexes. */
 export function idsOfBucket(key: Key, value: Uint8Array): readonly number[] {
   const { namespaceId, name } = readBucketKey(key);
-  const { id, indexes } = decodeBucket(bufferOf(value), namespaceId, name);
+  const { id, indexes } = decodeBucket(asBuffer(value), namespaceId, name);
   return [id, ...indexes.map((index) => index.id)];
 }
 

@@ -2,6 +2,7 @@
  * A stream that is asked only once for a message. A message never changes, so what was read, or is
  * known to be stored, need not be read again; a takeover looks at the same ones several times.
  */
+import { asBuffer } from "../../base/as-buffer.ts";
 import type { PublishOutcome, ShardStream, StreamMessage } from "./shard-stream.ts";
 
 /** For as long as a takeover: it keeps all that it has seen. */
@@ -13,7 +14,7 @@ export function knownMessages(stream: ShardStream): ShardStream {
     isClosed: () => stream.isClosed(),
     async publish(sequence, fence, data): Promise<PublishOutcome> {
       const outcome = await stream.publish(sequence, fence, data);
-      if (outcome.kind === "stored") known.set(sequence, { sequence, fence, data: bytesOf(data) });
+      if (outcome.kind === "stored") known.set(sequence, { sequence, fence, data: asBuffer(data) });
       return outcome;
     },
     async get(sequence, from): Promise<StreamMessage | null> {
@@ -25,8 +26,4 @@ export function knownMessages(stream: ShardStream): ShardStream {
     state: () => stream.state(),
     purgeBefore: (sequence) => stream.purgeBefore(sequence),
   };
-}
-
-function bytesOf(data: Uint8Array): Buffer {
-  return Buffer.from(data.buffer, data.byteOffset, data.byteLength);
 }

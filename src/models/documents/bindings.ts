@@ -4,6 +4,7 @@
  *
  *   topic or pattern, namespace (id) and bucket, filter, update, upsert and multi, user
  */
+import { asBuffer } from "../../base/as-buffer.ts";
 import type { Key } from "../../base/key.ts";
 import { keyFromBytes, keyToBytes, keyU32 } from "../../base/key.ts";
 import { readDocument } from "../../bson/read.ts";
@@ -12,7 +13,6 @@ import type { BsonArray, BsonDocument, BsonValue } from "../../bson/types.ts";
 import { encodeDocument } from "../../bson/write.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
-import { bufferOf } from "./catalog.ts";
 import { bindingKind, rangeOf } from "./rows.ts";
 
 /** What an event does with the documents that a filter finds. */
@@ -42,7 +42,7 @@ export interface Binding {
 export function bindingsIn(view: ReadView, namespaceId?: number): readonly Binding[] {
   const head = namespaceId === undefined ? bindingKind : bindingKind + keyU32(namespaceId);
   const { start, end } = rangeOf(head);
-  return Array.from(view.range(start, end), ([row, value]) => decode(row, bufferOf(value)));
+  return Array.from(view.range(start, end), ([row, value]) => decode(row, asBuffer(value)));
 }
 
 export function findBinding(
@@ -52,7 +52,7 @@ export function findBinding(
 ): Binding | undefined {
   const row = bindingKey(namespaceId, name);
   const value = view.get(row);
-  return value && decode(row, bufferOf(value));
+  return value && decode(row, asBuffer(value));
 }
 
 export function putBinding(tx: Transaction, binding: Binding): void {

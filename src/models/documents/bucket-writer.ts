@@ -2,6 +2,7 @@
  * Writes documents of one bucket in one operation: their rows, the entries of all indexes, the
  * figures. finish() must be called at the end; a throw before it leaves work for a savepoint.
  */
+import { asBuffer } from "../../base/as-buffer.ts";
 import { must } from "../../base/assert.ts";
 import { CronosError } from "../../base/errors.ts";
 import type { Key } from "../../base/key.ts";
@@ -18,7 +19,6 @@ import { rulesOf, without } from "./bucket-rules.ts";
 import type { BucketRules, IndexRules } from "./bucket-rules.ts";
 import { withIndex } from "./bucket.ts";
 import type { Bucket, Index } from "./bucket.ts";
-import { bufferOf } from "./catalog.ts";
 import type { BucketCatalog } from "./catalog.ts";
 import { duplicateKey } from "./duplicate-key.ts";
 import { addFigures } from "./figures.ts";
@@ -289,7 +289,7 @@ export class BucketWriter {
     let bytes = 0;
     for (const [, value] of tx.range(start, rangeOf(this.#head).end)) {
       bytes += value.length;
-      if (documents.push(bufferOf(value)) > SMALL_DOCUMENTS || bytes > SMALL_BYTES) throw refusal();
+      if (documents.push(asBuffer(value)) > SMALL_DOCUMENTS || bytes > SMALL_BYTES) throw refusal();
     }
     for (const document of documents) this.addEntries(document, index.id);
     tx.put(buildKey(index.id), Buffer.from(CHECKING, "latin1"));
@@ -367,5 +367,5 @@ export function documentAt(
   idKey: Key,
 ): Buffer | undefined {
   const value = view.get(documentsHead(bucketId) + idKey);
-  return value === undefined ? undefined : bufferOf(value);
+  return value === undefined ? undefined : asBuffer(value);
 }

@@ -3,6 +3,7 @@
  * transaction; what is decoded is remembered by the bytes that it came from, so a view of any age
  * gets what its own rows say.
  */
+import { asBuffer } from "../../base/as-buffer.ts";
 import type { Key } from "../../base/key.ts";
 import { mqlError } from "../../mql/mql-error.ts";
 import type { Transaction } from "../../shard/transaction.ts";
@@ -54,7 +55,7 @@ export class BucketCatalog {
   }
 
   #decode(key: Key, value: Uint8Array): Bucket {
-    const bytes = bufferOf(value);
+    const bytes = asBuffer(value);
     const known = this.#known.get(key);
     if (known !== undefined && known.bytes.equals(bytes)) return known.bucket;
     const { namespaceId, name } = readBucketKey(key);
@@ -122,7 +123,7 @@ function deleteAll(tx: Transaction, head: Key): void {
 /** An id for a bucket or an index. */
 export function takeId(tx: Transaction): number {
   const bytes = tx.get(nextIdKey);
-  const id = bytes === undefined ? FIRST_ID : bufferOf(bytes).readUInt32LE(0);
+  const id = bytes === undefined ? FIRST_ID : asBuffer(bytes).readUInt32LE(0);
   tx.reserve(nextIdKey, 4).writeUInt32LE(id + 1, 0);
   return id;
 }
@@ -136,9 +137,3 @@ function checkName(name: string): void {
     );
   }
 }
-
-export function bufferOf(bytes: Uint8Array): Buffer {
-  if (Buffer.isBuffer(bytes)) return bytes;
-  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
-}
-

@@ -4,6 +4,7 @@
  * after that, so that a client can resume. Row 7 has the watched scopes: since which change, and
  * until when.
  */
+import { asBuffer } from "../../base/as-buffer.ts";
 import { Elements, readDocument, readField } from "../../bson/read.ts";
 import { Binary, BsonDate, isDocument } from "../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../bson/types.ts";
@@ -14,7 +15,6 @@ import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import { decodeBucket, encodeBucket } from "./bucket.ts";
 import type { Bucket } from "./bucket.ts";
-import { bufferOf } from "./catalog.ts";
 import { changeKey, changes, nextChangeKey, readChangeKey, watchedKey } from "./rows.ts";
 
 /** How long changes are kept, as long as nobody has more of them. */
@@ -173,7 +173,7 @@ export class ChangeLog {
     for (const [row, value] of tx.range(changes.start, changes.end, { limit: PRUNED_MAX })) {
       const number = readChangeKey(row);
       const isKept = watched.size > 0 && number + KEPT_MAX >= next;
-      if (number >= readBefore && isKept && timeOf(bufferOf(value)) + KEPT_MS > now) break;
+      if (number >= readBefore && isKept && timeOf(asBuffer(value)) + KEPT_MS > now) break;
       end = number + 1;
       count++;
     }
@@ -232,7 +232,7 @@ function readWatched(view: ReadView): ReadonlyMap<WatchedScope, Watched> {
 
 function decodeWatched(bytes: Uint8Array): ReadonlyMap<WatchedScope, Watched> {
   const watched = new Map<WatchedScope, Watched>();
-  for (const entry of readDocument(bufferOf(bytes)).values()) {
+  for (const entry of readDocument(asBuffer(bytes)).values()) {
     const [scope, since, until] = entry as readonly [Binary, bigint, bigint];
     watched.set(scope.bytes.toString(), { since: Number(since), until: Number(until) });
   }
@@ -242,13 +242,13 @@ function decodeWatched(bytes: Uint8Array): ReadonlyMap<WatchedScope, Watched> {
 /** The number that the next change gets. */
 export function nextNumber(view: ReadView): number {
   const bytes = view.get(nextChangeKey);
-  return bytes === undefined ? 1 : bufferOf(bytes).readUIntLE(0, NUMBER_BYTES);
+  return bytes === undefined ? 1 : asBuffer(bytes).readUIntLE(0, NUMBER_BYTES);
 }
 
 /** Changes from a number on. */
 export function* changesFrom(view: ReadView, from: number): Iterable<NumberedChange> {
   for (const [row, value] of view.range(changeKey(from), changes.end)) {
-    yield decode(readChangeKey(row), bufferOf(value));
+    yield decode(readChangeKey(row), asBuffer(value));
   }
 }
 
@@ -264,7 +264,7 @@ export function numberAt(view: ReadView, time: number): number {
   while (low < high) {
     const middle = Math.floor((low + high) / 2);
     const [row] = view.range(changeKey(middle), changes.end, { limit: 1 });
-    if (row !== undefined && timeOf(bufferOf(row[1])) < time) low = middle + 1;
+    if (row !== undefined && timeOf(asBuffer(row[1])) < time) low = middle + 1;
     else high = middle;
   }
   return low;

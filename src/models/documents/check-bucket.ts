@@ -2,6 +2,7 @@
  * Compares the rows of a bucket with each other: every document lies under its _id and has exactly
  * its entries in every index that is ready, and the figures are those of the documents.
  */
+import { asBuffer } from "../../base/as-buffer.ts";
 import type { Key } from "../../base/key.ts";
 import type { Steps } from "../../mql/steps.ts";
 import type { ReadView } from "../../store/base-tree.ts";
@@ -9,7 +10,6 @@ import { rulesOf } from "./bucket-rules.ts";
 import type { IndexRules } from "./bucket-rules.ts";
 import { idKeyOf } from "./bucket-writer.ts";
 import type { Bucket } from "./bucket.ts";
-import { bufferOf } from "./catalog.ts";
 import { figuresOf } from "./figures.ts";
 import type { Figures } from "./figures.ts";
 import { documentsHead, entriesHead, HEAD_BYTES, rangeOf } from "./rows.ts";
@@ -54,7 +54,7 @@ export function* checkBucket(view: ReadView, bucket: Bucket): Steps<BucketCheck>
   const { start, end } = rangeOf(documentsHead(bucket.id));
   for (const [row, value] of view.range(start, end)) {
     if (++documents % STEP_ROWS === 0) yield undefined;
-    const document = bufferOf(value);
+    const document = asBuffer(value);
     bytes += document.length;
     const idKey = row.slice(HEAD_BYTES);
     if (idKeyOf(document) !== idKey) misplaced++;

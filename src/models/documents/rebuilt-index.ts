@@ -5,11 +5,12 @@
  *   stale ──▶ rebuilding ──▶ ready
  *                        └─▶ ready, with duplicates: `error` names one. New ones are refused.
  */
+import { asBuffer } from "../../base/as-buffer.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import { withIndex } from "./bucket.ts";
 import type { Bucket, Index } from "./bucket.ts";
-import { bufferOf, dropEntries } from "./catalog.ts";
+import { dropEntries } from "./catalog.ts";
 import type { BucketCatalog } from "./catalog.ts";
 import { buildKey, CHECKING } from "./rows.ts";
 
@@ -38,5 +39,5 @@ export function hasDuplicates({ state, isUnique, error }: Index): boolean {
 /** Where the build of an index is; undefined: at its beginning. */
 export function reachedBy(view: Pick<ReadView, "get">, { id }: Index): string | undefined {
   const stored = view.get(buildKey(id));
-  return stored && bufferOf(stored).toString("latin1");
+  return stored && asBuffer(stored).toString("latin1");
 }

@@ -13,6 +13,7 @@
  * A document for which the operation had no room follows in a row of its own: the first 14 bytes,
  * and the document.
  */
+import { asBuffer } from "../../base/as-buffer.ts";
 import { assert } from "../../base/assert.ts";
 import { isCronosError } from "../../base/errors.ts";
 import type { Key } from "../../base/key.ts";
@@ -23,7 +24,6 @@ import type { BsonValue } from "../../bson/types.ts";
 import { mqlError } from "../../mql/mql-error.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
-import { bufferOf } from "./catalog.ts";
 import { rangeOf, receiptKind } from "./rows.ts";
 
 /** How long a client may wait before it sends a write again. */
@@ -137,7 +137,7 @@ function writeHead(row: Buffer, now: number, number: bigint): void {
 export function findReceipt(view: ReadView, name: WriteName): Receipt | undefined {
   const bytes = view.get(keyOf(name));
   if (bytes === undefined) return undefined;
-  const row = bufferOf(bytes);
+  const row = asBuffer(bytes);
   const number = numberIn(row);
   if (number > name.number) {
     throw mqlError(
@@ -159,7 +159,7 @@ export function findInserted(
   const { statement } = name;
   const end = keyOf({ ...name, statement: statement + count });
   for (const [key, value] of view.range(keyOf(name), end)) {
-    const row = bufferOf(value);
+    const row = asBuffer(value);
     const isApart = key.length !== FIRST_BYTES && key.length !== FURTHER_BYTES;
     if (isApart || numberIn(row) !== name.number || row[KIND_AT] !== INSERT) continue;
     const at = key.length === FIRST_BYTES ? 0 : readKeyU32(key, FIRST_BYTES);
@@ -193,7 +193,7 @@ export function pruneReceipts(tx: Transaction, from: Key = receiptKind): Key | u
     }
     count++;
     bytes += value.length;
-    if (bufferOf(value).readUIntLE(0, 6) + RECEIPT_KEPT_MS < tx.now) old.push(key);
+    if (asBuffer(value).readUIntLE(0, 6) + RECEIPT_KEPT_MS < tx.now) old.push(key);
   }
   for (const key of old) tx.delete(key);
   return next;
@@ -217,7 +217,7 @@ function decode(view: ReadView, name: WriteName, row: Buffer): Receipt {
 
 function apart(view: ReadView, name: WriteName): Buffer {
   const bytes = view.get(apartKeyOf(name));
-  const row = bytes && bufferOf(bytes);
+  const row = bytes && asBuffer(bytes);
   if (row !== undefined && numberIn(row) === name.number) return row.subarray(KIND_AT);
   throw mqlError(
     "IncompleteTransactionHistory",

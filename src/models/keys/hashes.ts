@@ -2,13 +2,14 @@
  * Hashes, as Redis 7 has them: a header with the count of fields, and a row per field, so that a
  * hash may have any number of them. Field order is that of their bytes.
  */
+import { asBuffer } from "../../base/as-buffer.ts";
 import type { Key } from "../../base/key.ts";
 import { keyAfterPrefix } from "../../base/key.ts";
 import { must } from "../../base/assert.ts";
 import type { Assumption, Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import { isRowThere } from "./damaged-key.ts";
-import { asBuffer, hashCount, headerExpiry, keyTypes } from "./header.ts";
+import { hashCount, headerExpiry, keyTypes } from "./header.ts";
 import { KeyError, hashNotFloat, hashNotInteger, incrementOverflow } from "./key-error.ts";
 import type { KeyContext } from "./keys.ts";
 import { changed, findForChange, findForWrite, readHeader, putHeader } from "./keys.ts";

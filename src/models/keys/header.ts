@@ -1,6 +1,7 @@
 /**
  * Header rows: a key's type, expiry and, for a string, its value. Layout in rows.ts.
  */
+import { asBuffer } from "../../base/as-buffer.ts";
 import type { Key } from "../../base/key.ts";
 import { isLong } from "./rows.ts";
 
@@ -70,10 +71,4 @@ export function writeHeaderStart(into: Buffer, { key, type, expiry }: HeaderStar
   into.writeUInt32LE(key.length, FIXED_BYTES);
   into.write(key, FIXED_BYTES + 4, "latin1");
   return FIXED_BYTES + 4 + key.length;
-}
-
-/** A buffer over the same bytes. */
-export function asBuffer(bytes: Uint8Array): Buffer {
-  if (Buffer.isBuffer(bytes)) return bytes;
-  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
 }

@@ -4,6 +4,7 @@
  *
  * For readers an expired key does not exist; a writer that finds one removes it first.
  */
+import { asBuffer } from "../../base/as-buffer.ts";
 import { isCronosError } from "../../base/errors.ts";
 import type { Key } from "../../base/key.ts";
 import { keyAfterPrefix } from "../../base/key.ts";
@@ -11,7 +12,6 @@ import type { Assumption, CheckedView, Transaction } from "../../shard/transacti
 import type { ReadView } from "../../store/base-tree.ts";
 import { emptyDamagedKey } from "./damaged-key.ts";
 import {
-  asBuffer,
   hashCount,
   headerExpiry,
   headerSize,

@@ -1,9 +1,9 @@
 /** A publish as plain data, whatever its form, and how it is divided among shards. */
+import { asBuffer } from "../../base/as-buffer.ts";
 import { allEnded } from "../../engine/common/all-ended.ts";
 import { EventList } from "../../models/events/messages/event-list.ts";
 import { FieldReader } from "../../models/events/messages/field-reader.ts";
 import { withScheduleTime } from "../../models/events/messages/schedule-time.ts";
-import { asBuffer } from "../../models/keys/header.ts";
 import { joinReceipts } from "../../engine/events/batch-parts.ts";
 import type {
   BatchReceipt,

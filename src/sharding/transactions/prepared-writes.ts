@@ -4,13 +4,13 @@
  * Its keys and entries stay locked until then, so its mutations are right whenever they are
  * applied. Only the counts of keys change meanwhile; of these the difference is kept.
  */
+import { asBuffer } from "../../base/as-buffer.ts";
 import type { ShardTimeMs } from "../../base/ids.ts";
 import type { Key } from "../../base/key.ts";
 import { readKeyU32 } from "../../base/key.ts";
 import { MutationArena } from "../../log/mutation-arena.ts";
 import { decodeMutations } from "../../log/mutation-codec.ts";
 import { readJson } from "../../models/events/topics/rows.ts";
-import { asBuffer } from "../../models/keys/header.ts";
 import { addToCount, countsOf } from "../../models/keys/keys.ts";
 import type { KeyWatcher } from "../../models/keys/keys.ts";
 import { countPrefix, expiryPrefix, Keyspace, readExpiryKey } from "../../models/keys/rows.ts";

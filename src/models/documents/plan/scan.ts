@@ -2,11 +2,11 @@
  * Reads the documents that a plan leads to, in steps. Entries of indexes are read first, then their
  * documents; the filter is checked on each.
  */
+import { asBuffer } from "../../../base/as-buffer.ts";
 import type { Key } from "../../../base/key.ts";
 import type { Filter } from "../../../mql/filter/filter.ts";
 import type { Steps } from "../../../mql/steps.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
-import { bufferOf } from "../catalog.ts";
 import { documentsHead, entriesHead, HEAD_BYTES, idKeyAt } from "../rows.ts";
 import type { AccessPath } from "./access-path.ts";
 import { commonIds } from "./common-ids.ts";
@@ -48,7 +48,7 @@ function oneDocument(idKey: Key, { view, bucketId, filter, counts }: Scan): read
   if (value === undefined) return [];
   counts.keys++;
   counts.documents++;
-  const document = bufferOf(value);
+  const document = asBuffer(value);
   return filter?.matches(document) === false ? [] : [document];
 }
 
@@ -78,7 +78,7 @@ function* throughDocuments(
   for (const { start, end } of reverse ? ranges.toReversed() : ranges) {
     for (const [row, value] of view.range(head + start, head + end, { reverse })) {
       if (++counts.documents % STEP_ROWS === 0) yield undefined;
-      const document = bufferOf(value);
+      const document = asBuffer(value);
       if (filter?.matches(document) === false) continue;
       if (seen !== undefined) {
         const idKey = row.slice(HEAD_BYTES);
@@ -108,7 +108,7 @@ function* documentsWith(
     const value = view.get(head + idKey);
     if (value === undefined) continue;
     counts.documents++;
-    const document = bufferOf(value);
+    const document = asBuffer(value);
     if (filter?.matches(document) !== false) yield document;
   }
 }

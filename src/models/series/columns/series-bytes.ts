@@ -12,6 +12,7 @@
  * Fixed numbers are little-endian. A reader never reads past its bytes: damaged ones are
  * CORRUPTION.
  */
+import { asBuffer } from "../../../base/as-buffer.ts";
 import { CronosError } from "../../../base/errors.ts";
 
 /** Most bytes that one number takes. */
@@ -131,9 +132,7 @@ export class SeriesReader {
   at = 0;
 
   constructor(bytes: Uint8Array) {
-    this.bytes = Buffer.isBuffer(bytes)
-      ? bytes
-      : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
+    this.bytes = asBuffer(bytes);
     this.end = bytes.byteLength;
   }
 

@@ -6,6 +6,7 @@
  * Requests of version 2 have each text once, and labels are places in this list.
  */
 import { isUtf8 } from "node:buffer";
+import { asBuffer } from "../../../../base/as-buffer.ts";
 import { CronosError, isCronosError } from "../../../../base/errors.ts";
 import { ProtobufReader, wireBytes, wireFixed64, wireVarint } from "../../../../base/protobuf.ts";
 import { KEY_BYTES_MAX } from "../../../../models/series/lines/line-scan.ts";
@@ -108,7 +109,7 @@ function sampleText(sample: Uint8Array, name: string, drops: DropTally): string 
   for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
     if (tag === ((2 << 3) | wireVarint)) time = reader.varint();
     else reader.skip(tag);
-    if (tag === ((1 << 3) | wireFixed64)) value = bufferOf(sample).readDoubleLE(reader.at - 8);
+    if (tag === ((1 << 3) | wireFixed64)) value = asBuffer(sample).readDoubleLE(reader.at - 8);
   }
   if (Number.isFinite(value)) return `value=${Object.is(value, -0) ? "-0" : value} ${time}`;
   if (holdsMarker(sample)) return `stale=true ${time}`;
@@ -183,10 +184,6 @@ class Labels {
 }
 
 function textOf(bytes: Uint8Array): string | undefined {
-  const text = bufferOf(bytes).toString("utf8");
+  const text = asBuffer(bytes).toString("utf8");
   return text.includes("\ufffd") && !isUtf8(bytes) ? undefined : text;
-}
-
-function bufferOf(bytes: Uint8Array): Buffer {
-  return Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
 }

@@ -1,0 +1,7 @@
+/** Gives any bytes the methods of a Buffer. */
+
+/** The result shares its memory with `bytes`. */
+export function asBuffer(bytes: Uint8Array): Buffer {
+  if (Buffer.isBuffer(bytes)) return bytes;
+  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
+}
