@@ -7,6 +7,7 @@
  * folding misses an equality, perhaps of a later version of ICU, the two texts are different
  * everywhere: in filters, sorts, groups and indexes.
  */
+import { memoize } from "../base/maps.ts";
 import { compareUtf8 } from "../bson/compare.ts";
 import type { CompareText } from "../bson/compare.ts";
 import { Alphabet } from "./collation-alphabet.ts";
@@ -73,17 +74,8 @@ const RECENT_LENGTH_MAX = 100;
 
 /** A sort or a filter compares the same texts again and again. */
 function remembering(fold: Fold): Fold {
-  const recent = new Map<string, string>();
-  return (text) => {
-    if (text.length > RECENT_LENGTH_MAX) return fold(text);
-    let folded = recent.get(text);
-    if (folded === undefined) {
-      folded = fold(text);
-      if (recent.size >= RECENT_MAX) recent.clear();
-      recent.set(text, folded);
-    }
-    return folded;
-  };
+  const cached = memoize(RECENT_MAX, fold);
+  return (text) => (text.length > RECENT_LENGTH_MAX ? fold(text) : cached(text));
 }
 
 const coarser: Readonly<Record<Sensitivity, Sensitivity | undefined>> = {

@@ -23,6 +23,7 @@
  */
 import { assert } from "../base/assert.ts";
 import { CronosError } from "../base/errors.ts";
+import { pushTo } from "../base/maps.ts";
 import type { Disk, DiskFile, FileReader, FileWriter, OpenOptions } from "./disk.ts";
 import type { Random } from "./random.ts";
 import { SimulatedFileData } from "./simulated-file-data.ts";
@@ -117,9 +118,7 @@ export class SimulatedDisk implements Disk {
 
   /** The next operation of this kind fails with the system error `code` ("EIO"). Calls add up. */
   failNext(operation: DiskOperation, code: string): void {
-    const codes = this.#failures.get(operation) ?? [];
-    codes.push(code);
-    this.#failures.set(operation, codes);
+    pushTo(this.#failures, operation, code);
   }
 
   /** Turns over one bit, silently, in what is seen and in what is durable. */

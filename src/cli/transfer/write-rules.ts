@@ -3,6 +3,7 @@
  * one type in each shard group: the stored one, or else that of the first value that is written.
  */
 import { CronosError, isCronosError } from "../../base/errors.ts";
+import { getOrCreate } from "../../base/maps.ts";
 import type { Statement } from "../../influxql/ast.ts";
 import { beyondRetention } from "../../models/series/lines/write-report.ts";
 import { autogen, PlannedDatabase, policyOf } from "./planned-database.ts";
@@ -197,9 +198,7 @@ export class MeasurementRules {
 
   #group(second: number): Map<string, FieldKind> {
     const number = Math.floor((second + ORIGIN_SECONDS) / this.#groupSeconds);
-    let group = this.#groups.get(number);
-    if (group === undefined) this.#groups.set(number, (group = new Map()));
-    return group;
+    return getOrCreate(this.#groups, number, () => new Map());
   }
 }
 

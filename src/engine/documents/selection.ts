@@ -1,4 +1,5 @@
 /** The documents of a bucket that a request asks for, in its order. */
+import { getOrCreate } from "../../base/maps.ts";
 import { areEqual } from "../../bson/compare.ts";
 import { isDocument } from "../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../bson/types.ts";
@@ -65,11 +66,7 @@ const collations = new WeakMap<BsonDocument, { readonly collation: Collation | u
 
 /** Collators are slow to make: one is kept for as long as its document is. */
 function collationOf(spec: BsonDocument): Collation | undefined {
-  let known = collations.get(spec);
-  if (known === undefined) {
-    known = { collation: makeCollation(spec) };
-    collations.set(spec, known);
-  }
+  const known = getOrCreate(collations, spec, () => ({ collation: makeCollation(spec) }));
   return known.collation;
 }
 

@@ -10,6 +10,7 @@
  */
 import { joinKey, keyU32 } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
+import { getOrCreate } from "../../base/maps.ts";
 import type { ToldKey } from "./pubsub.ts";
 
 const KEPT_BYTES_MAX = 128 * 1024 * 1024;
@@ -103,9 +104,7 @@ export class KeyTracking {
     this.#trackers.set(tracker.id, tracker);
     if (this.#trackers.size === 1) this.others?.toggled();
     for (const prefix of prefixes) {
-      const known = this.#prefixes.get(prefix);
-      if (known === undefined) this.#prefixes.set(prefix, new Set([tracker]));
-      else known.add(tracker);
+      getOrCreate(this.#prefixes, prefix, () => new Set()).add(tracker);
     }
   }
 

@@ -6,6 +6,7 @@
  */
 import { globMatches } from "../../base/glob.ts";
 import type { Key } from "../../base/key.ts";
+import { getOrCreate } from "../../base/maps.ts";
 
 export type SubscriptionKind = "channel" | "pattern" | "shard";
 
@@ -48,9 +49,7 @@ export class PubSub {
 
   subscribe(kind: SubscriptionKind, name: string, subscriber: Subscriber): void {
     const subscribers = this.#subscribers[kind];
-    const known = subscribers.get(name);
-    if (known === undefined) subscribers.set(name, new Set([subscriber]));
-    else known.add(subscriber);
+    getOrCreate(subscribers, name, () => new Set()).add(subscriber);
     if (subscriber.isRemote !== true) this.onChange?.(kind, name, 1);
   }
 

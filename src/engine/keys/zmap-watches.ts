@@ -8,6 +8,7 @@
 import { CronosError, isCronosError, toCronosError } from "../../base/errors.ts";
 import { logIndex } from "../../base/ids.ts";
 import type { Key } from "../../base/key.ts";
+import { getOrCreate } from "../../base/maps.ts";
 import type { LogRecord } from "../../log/log.ts";
 import { decodeMutations } from "../../log/mutation-codec.ts";
 import { sameBytes } from "../../shard/read-refresh.ts";
@@ -62,9 +63,7 @@ export class ZMapWatches {
         settle(error);
       },
     };
-    const watches = this.#watches.get(row);
-    if (watches === undefined) this.#watches.set(row, new Set([watch]));
-    else watches.add(watch);
+    getOrCreate(this.#watches, row, () => new Set()).add(watch);
     this.#count++;
     if (this.#records === undefined) void this.#follow();
     return { changed, cancel: () => this.#remove(row, watch) };

@@ -3,6 +3,7 @@
  * event-operations.ts. Lists and figures that go over all topics are about those that the account
  * may read; what would change all topics needs all of them.
  */
+import { getOrCreate } from "../../base/maps.ts";
 import type { EncodedEventsApi } from "../events/encoded-events.ts";
 import type { EventsApi } from "../events/events-api.ts";
 import type { AccessRequest, RequestedCommand } from "../auth/access-request.ts";
@@ -30,14 +31,11 @@ export function guardedEvents<Events extends Partial<EventsApi & EncodedEventsAp
   const views = new Map<string, Partial<EventsApi & EncodedEventsApi>>();
   // With selectors, the topics that are shown differ between operations.
   const viewFor = (name: string): Partial<EventsApi & EncodedEventsApi> => {
-    let view = views.get(name);
-    if (view === undefined) {
+    return getOrCreate(views, name, () => {
       const command = name === "countsOfTopics" ? statsCommand : eventOperation(name).rule;
       const isShown = (topic: string) => user.account.access.mayShow(binary(topic), command);
-      view = events.withTopics?.(isShown) ?? events;
-      views.set(name, view);
-    }
-    return view;
+      return events.withTopics?.(isShown) ?? events;
+    });
   };
   const caller = { ...user, topicOfDelivery: events.topicOfDelivery?.bind(events) };
   return new Proxy(events, {

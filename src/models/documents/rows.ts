@@ -28,6 +28,7 @@ import { assert } from "../../base/assert.ts";
 import type { Key } from "../../base/key.ts";
 import { keyAfterPrefix, keyFromBytes, keyToBytes, keyU32, keyU48, keyU8 } from "../../base/key.ts";
 import { readKeyU48 } from "../../base/key.ts";
+import { memoize } from "../../base/maps.ts";
 import { sha256 } from "../../base/sha256.ts";
 import { keyBytesMax } from "../../store/base-tree.ts";
 
@@ -79,18 +80,8 @@ export function bucketKey(namespaceId: number, name: string): Key {
 }
 
 /** Every query looks for its bucket: names that were asked for are kept as keys. */
-const nameKeys = new Map<string, Key>();
 const NAMES_MAX = 1_000;
-
-function nameKey(name: string): Key {
-  let key = nameKeys.get(name);
-  if (key === undefined) {
-    key = keyFromBytes(Buffer.from(name, "utf8"));
-    if (nameKeys.size >= NAMES_MAX) nameKeys.clear();
-    nameKeys.set(name, key);
-  }
-  return key;
-}
+const nameKey = memoize(NAMES_MAX, (name) => keyFromBytes(Buffer.from(name, "utf8")));
 
 /** Bounds of the buckets of a namespace; without one, of all. */
 export function bucketsOf(namespaceId?: number): RowRange {

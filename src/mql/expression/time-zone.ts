@@ -1,5 +1,6 @@
 /** The `timezone` argument of date operators: a name of the IANA database, or an offset. */
 import { HOUR_MS, MINUTE_MS } from "../../base/calendar.ts";
+import { memoize } from "../../base/maps.ts";
 import { fixedZone, namedZone, utc } from "../../base/time-zone.ts";
 import type { TimeZone } from "../../base/time-zone.ts";
 import { mqlError } from "../mql-error.ts";
@@ -7,20 +8,15 @@ import { showValue } from "../show-value.ts";
 
 /** Parsed arguments: an operator may have one for each document. */
 const ZONES_MAX = 2000;
-const zones = new Map<string, TimeZone>();
 
 /** Throws for a name that does not exist. */
-export function timeZoneOf(name: string): TimeZone {
-  const known = zones.get(name);
-  if (known !== undefined) return known;
+export const timeZoneOf = memoize(ZONES_MAX, (name): TimeZone => {
   const zone = zoneOfOffset(name) ?? namedZone(name);
   if (zone === undefined) {
     throw mqlError(40485, `unrecognized time zone identifier: ${showValue(name)}`);
   }
-  if (zones.size >= ZONES_MAX) zones.clear();
-  zones.set(name, zone);
   return zone;
-}
+});
 
 /** Such as +05:30, -0300 and +02. */
 function zoneOfOffset(name: string): TimeZone | undefined {

@@ -3,6 +3,7 @@
  * index that is no more work than one after the other, and without one the collection is read once
  * for all of them.
  */
+import { pushTo } from "../../base/maps.ts";
 import { isArray } from "../../bson/types.ts";
 import { filterOf } from "../filter/compile-filter.ts";
 import type { FilterNode } from "../filter/filter-node.ts";
@@ -89,9 +90,7 @@ class Sought {
 
   #add(keys: readonly string[], at: number): void {
     for (const key of keys) {
-      const known = this.#byKey.get(key);
-      if (known === undefined) this.#byKey.set(key, [at]);
-      else known.push(at);
+      pushTo(this.#byKey, key, at);
     }
   }
 

@@ -5,6 +5,7 @@
  *   { $set: { "a.x": 1, "b.$[i].c": 2 } }   fields: a → fields: x → leaf
  *                                                    b → elements: i → fields: c → leaf
  */
+import { getOrCreate } from "../../base/maps.ts";
 import { compareUtf8 } from "../../bson/compare.ts";
 import { DEPTH_MAX } from "../../bson/read.ts";
 import type { RawValue } from "../../bson/read.ts";
@@ -95,11 +96,7 @@ export class UpdateTree {
     for (let at = 0; at < parts.length - 1; at++) {
       const kind = identifier.test(parts[at + 1] as string) ? "elements" : "fields";
       const key = keys[at] as string;
-      let child = draft.children.get(key);
-      if (child === undefined) {
-        child = { kind, children: new Map() };
-        draft.children.set(key, child);
-      }
+      const child = getOrCreate(draft.children, key, (): Draft => ({ kind, children: new Map() }));
       if (child.kind !== kind) throw conflict(path, parts.slice(0, at + 1).join("."));
       draft = child as Draft;
     }

@@ -4,6 +4,7 @@
  * Lookup hashes the bytes of the name as they arrived, without creating a string.
  */
 import { assert } from "../../base/assert.ts";
+import { pushTo } from "../../base/maps.ts";
 import type { CommandLookup, CommandSpec } from "./command.ts";
 
 /** Clears the bit that distinguishes lower case from upper case. */
@@ -40,9 +41,7 @@ export class CommandTable implements CommandLookup {
     this.#byName.set(lower, spec);
     const bytes = Buffer.from(spec.name.toUpperCase());
     const hash = hashOf(bytes);
-    const entries = this.#byHash.get(hash);
-    if (entries === undefined) this.#byHash.set(hash, [{ bytes, spec }]);
-    else entries.push({ bytes, spec });
+    pushTo(this.#byHash, hash, { bytes, spec });
   }
 }
 

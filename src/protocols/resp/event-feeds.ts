@@ -9,6 +9,7 @@
  *
  * A client that does not read its pushes gets no more deliveries until it has.
  */
+import { getOrCreate } from "../../base/maps.ts";
 import type {
   EncodedDelivery,
   EncodedSubscribeOptions,
@@ -47,9 +48,7 @@ export class EventFeeds {
 
   /** The subscriptions of a client. */
   static of(client: RespClient): EventFeeds {
-    let found = feeds.get(client);
-    if (found === undefined) feeds.set(client, (found = new EventFeeds(client)));
-    return found;
+    return getOrCreate(feeds, client, () => new EventFeeds(client));
   }
 
   /** Opens a subscription; resolves with its name. */

@@ -7,6 +7,7 @@
  * their ids must then be new.
  */
 import { CronosError } from "../../base/errors.ts";
+import { getOrCreate } from "../../base/maps.ts";
 import type { EventSelector } from "../../engine/events/events-api.ts";
 import { ReplyError } from "./reply-error.ts";
 
@@ -21,9 +22,7 @@ export class ExpectedIds {
 
   /** The replies of one transaction. */
   static of(transaction: object): ExpectedIds {
-    let found = byTransaction.get(transaction);
-    if (found === undefined) byTransaction.set(transaction, (found = new ExpectedIds()));
-    return found;
+    return getOrCreate(byTransaction, transaction, () => new ExpectedIds());
   }
 
   /** The transaction publishes the event; `isKnown`: there is one with its id now. */

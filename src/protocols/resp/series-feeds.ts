@@ -3,6 +3,7 @@
  * demand: for a client that does not read its pushes, nothing more is computed until it has.
  */
 import { toCronosError } from "../../base/errors.ts";
+import { getOrCreate } from "../../base/maps.ts";
 import type { StreamItem } from "../../engine/series/standing/query-stream.ts";
 import type { ColumnType } from "../../influxql/column-type.ts";
 import type { SeriesChunk, Value } from "../../influxql/result.ts";
@@ -34,9 +35,7 @@ export class SeriesFeeds {
 
   /** The streams of a client. */
   static of(client: RespClient): SeriesFeeds {
-    let found = feeds.get(client);
-    if (found === undefined) feeds.set(client, (found = new SeriesFeeds(client)));
-    return found;
+    return getOrCreate(feeds, client, () => new SeriesFeeds(client));
   }
 
   /** Pushes the warnings, and new rows from now on; returns the stream's name. */

@@ -1,5 +1,6 @@
 /** Operations on keys that may be on several shards, for whoever has a coordinator. */
 import type { Key } from "../../base/key.ts";
+import { getOrCreate, pushTo } from "../../base/maps.ts";
 import { allEnded } from "../../engine/common/all-ended.ts";
 import { Keyspace, shortened } from "../../models/keys/rows.ts";
 import type { SessionNamespace } from "../../engine/common/session-namespace.ts";
@@ -33,17 +34,13 @@ export class KeyPlan {
   }
 
   addShard(shard: number): Map<number, Key[]> {
-    const known = this.#keys.get(shard) ?? new Map<number, Key[]>();
-    this.#keys.set(shard, known);
-    return known;
+    return getOrCreate(this.#keys, shard, () => new Map<number, Key[]>());
   }
 
   addKeys(namespaceId: number, keys: Iterable<Key>): this {
     for (const key of keys) {
       const ofShard = this.addShard(this.#coordinator.ownerOf(key));
-      const known = ofShard.get(namespaceId);
-      if (known === undefined) ofShard.set(namespaceId, [key]);
-      else known.push(key);
+      pushTo(ofShard, namespaceId, key);
     }
     return this;
   }
@@ -132,9 +129,7 @@ export async function byOwner<Item, Result>(
   const groups = new Map<number, Item[]>();
   for (const item of items) {
     const shard = coordinator.ownerOf(keyOf(item));
-    const group = groups.get(shard);
-    if (group === undefined) groups.set(shard, [item]);
-    else group.push(item);
+    pushTo(groups, shard, item);
   }
   const parts = [...groups].map(async ([shard, own]) => {
     return { items: own, result: await part(shard, own) };

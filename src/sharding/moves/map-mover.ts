@@ -9,6 +9,7 @@
  */
 import { CronosError } from "../../base/errors.ts";
 import { keyU8 } from "../../base/key.ts";
+import { getOrCreate } from "../../base/maps.ts";
 import type { Service } from "../../cluster/links.ts";
 import { allEnded } from "../../engine/common/all-ended.ts";
 import { jsonValue, readJson } from "../../models/events/topics/rows.ts";
@@ -129,11 +130,9 @@ export class MapMover {
   }
 
   #arrival(source: number): Promise<void> {
-    const known = this.#arrivals.get(source);
-    if (known !== undefined) return known;
-    const arrival = this.#arrive(source).finally(() => this.#arrivals.delete(source));
-    this.#arrivals.set(source, arrival);
-    return arrival;
+    return getOrCreate(this.#arrivals, source, () => {
+      return this.#arrive(source).finally(() => this.#arrivals.delete(source));
+    });
   }
 
   async #arrive(source: number): Promise<void> {

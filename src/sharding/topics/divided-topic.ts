@@ -1,5 +1,6 @@
 /** The calls of the events interface about a topic that is divided among shards. */
 import { keyFromBytes, keyToBytes } from "../../base/key.ts";
+import { pushTo } from "../../base/maps.ts";
 import type { Service } from "../../cluster/links.ts";
 import { eventOperation } from "../../engine/operations/event-operations.ts";
 import { invoker } from "../../engine/operations/operation.ts";
@@ -211,9 +212,7 @@ export class DividedTopic {
     const places = new Map<number, string[]>();
     for (const [at, id] of ids.entries()) {
       for (const shard of shards[at]?.length ? shards[at] : shardsOf(topic)) {
-        const own = places.get(shard) ?? [];
-        places.set(shard, own);
-        own.push(id);
+        pushTo(places, shard, id);
       }
     }
     return places;

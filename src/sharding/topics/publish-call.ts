@@ -1,5 +1,6 @@
 /** A publish as plain data, whatever its form, and how it is divided among shards. */
 import { asBuffer } from "../../base/as-buffer.ts";
+import { pushTo } from "../../base/maps.ts";
 import { allEnded } from "../../engine/common/all-ended.ts";
 import { EventList } from "../../models/events/messages/event-list.ts";
 import { FieldReader } from "../../models/events/messages/field-reader.ts";
@@ -95,9 +96,7 @@ export function sharesOf<Target>(
 ): Share<Target>[] {
   const all = new Map<Target, number[]>();
   for (const [at, target] of targets.entries()) {
-    const positions = all.get(target);
-    if (positions === undefined) all.set(target, [at]);
-    else positions.push(at);
+    pushTo(all, target, at);
   }
   return Array.from(all, ([target, positions]) => {
     const part = all.size === 1 ? request : cut(request, events, positions);

@@ -1,4 +1,5 @@
 /** Where a topic is: on one shard, or divided among several by its partitions. */
+import { pushTo } from "../../base/maps.ts";
 import { META } from "../../cluster/slot-map.ts";
 import type { Topic } from "../../models/events/topics/topic.ts";
 
@@ -37,9 +38,7 @@ export function byShard<Place extends TopicPlace>(topics: Iterable<Place>): Map<
   const shards = new Map<number, Place[]>();
   for (const topic of topics) {
     for (const shard of shardsOf(topic)) {
-      const own = shards.get(shard) ?? [];
-      shards.set(shard, own);
-      own.push(topic);
+      pushTo(shards, shard, topic);
     }
   }
   return shards;

@@ -5,6 +5,7 @@
  */
 import { CronosError, toCronosError } from "../../base/errors.ts";
 import { keyU32 } from "../../base/key.ts";
+import { getOrCreate } from "../../base/maps.ts";
 import { META } from "../../cluster/slot-map.ts";
 import { prefixEnd, webhookPrefix } from "../../models/events/topics/rows.ts";
 import type { Topic } from "../../models/events/topics/topic.ts";
@@ -64,11 +65,9 @@ export class TopicPlacer {
     const { clock, routes } = this.#parts;
     this.#claimed.set(id, clock.monotonic() + STAY_MS.claimed);
     if (isWhole && routes.held(id) === undefined) return undefined;
-    const known = this.#coming.get(id);
-    if (known !== undefined) return known;
-    const coming = this.#bringBack(id).finally(() => this.#coming.delete(id));
-    this.#coming.set(id, coming);
-    return coming;
+    return getOrCreate(this.#coming, id, () => {
+      return this.#bringBack(id).finally(() => this.#coming.delete(id));
+    });
   }
 
   /**

@@ -9,6 +9,7 @@
  */
 import { assert } from "../../base/assert.ts";
 import type { Key } from "../../base/key.ts";
+import { pushTo } from "../../base/maps.ts";
 import type { Operation } from "../../shard/operation.ts";
 import { RowsLocked } from "../../shard/spread.ts";
 import { LockNames } from "./lock-names.ts";
@@ -86,9 +87,7 @@ export class KeyLocks {
     this.#entries.add(entry);
     if (names === undefined) this.#ofAll.add(entry);
     for (const name of names ?? []) {
-      const queue = this.#byName.get(name);
-      if (queue === undefined) this.#byName.set(name, [entry]);
-      else queue.push(entry);
+      pushTo(this.#byName, name, entry);
     }
     return entry;
   }

@@ -8,6 +8,7 @@
  */
 import { must } from "../../base/assert.ts";
 import type { Key } from "../../base/key.ts";
+import { getOrCreate, pushTo } from "../../base/maps.ts";
 import type { Mutation } from "../base-tree.ts";
 import { OrderedTree, TreeCursor } from "../ordered-tree.ts";
 import { hideRange } from "../range-tombstones.ts";
@@ -133,12 +134,10 @@ export class RunBatch {
   async #putFirst(key: Key, value: Uint8Array | null): Promise<void> {
     await this.#finishRun();
     const prefix = partitionOf(this.#options.rules, key);
-    let plan = this.#plans.get(prefix);
-    if (plan === undefined) {
+    const plan = getOrCreate(this.#plans, prefix, () => {
       const entries = this.#options.partitions.get(prefix)?.entries ?? [];
-      plan = { prefix, entries, ranges: [], hasNewRun: false, run: undefined };
-      this.#plans.set(prefix, plan);
-    }
+      return { prefix, entries, ranges: [], hasNewRun: false, run: undefined };
+    });
     const writer = await this.#openRun(plan);
     writer.put(key, value);
   }
@@ -180,9 +179,7 @@ export class RunBatch {
       for (const partition of partitions.within(range)) {
         const span = intersection(range, partitionSpan(partition.prefix));
         if (span === undefined) continue;
-        const known = spans.get(partition);
-        if (known === undefined) spans.set(partition, [span]);
-        else known.push(span);
+        pushTo(spans, partition, span);
       }
       if (this.#slices.isDone(0)) await turn();
     }

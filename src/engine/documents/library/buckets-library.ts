@@ -1,4 +1,5 @@
 /** db.bucket() and its relatives: buckets of an open database for users of the library. */
+import { getOrCreate } from "../../../base/maps.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { Session } from "../../sessions/session.ts";
 import type { Documents } from "../documents.ts";
@@ -32,12 +33,10 @@ export class BucketsLibrary {
 
   bucket<T extends object>(namespace: string, name: string): BucketApi<T> {
     this.#parts.checkOutside();
-    let session = this.#sessions.get(namespace);
-    if (session === undefined) {
+    const session = getOrCreate(this.#sessions, namespace, () => {
       if (this.#sessions.size >= SESSIONS_MAX) this.#sessions.clear();
-      session = this.#sessionIn(namespace);
-      this.#sessions.set(namespace, session);
-    }
+      return this.#sessionIn(namespace);
+    });
     return bucketApi<T>(this.#sourceOf(session), name);
   }
 

@@ -3,6 +3,7 @@
  * users still have the rights. Definitions without a user, and those that earlier versions stored,
  * run as the server.
  */
+import { getOrCreate } from "../../../base/maps.ts";
 import { parseQuery } from "../../../influxql/parse.ts";
 import { shownName } from "../../auth/binary.ts";
 import { requirementsOf } from "../access/series-privileges.ts";
@@ -128,9 +129,7 @@ export class WorkUsers {
     }
     const definitions = kind === "binding" ? bindings : continuousQueries;
     const text = definitions.get(place.databaseId, place.name)?.text ?? "";
-    let needs = this.#needs.get(text);
-    if (needs === undefined) this.#needs.set(text, (needs = needsOfText(text)));
-    return needs;
+    return getOrCreate(this.#needs, text, () => needsOfText(text));
   }
 
   #databaseName({ databaseId }: WorkPlace): string {

@@ -3,6 +3,7 @@
  * some tags. Each series counts for what it has itself, a tag key only where a series has the tag;
  * but all of them for every field of their measurement, as in 1.x.
  */
+import { getOrCreate } from "../../../base/maps.ts";
 import type { Expression, StatementOf } from "../../../influxql/ast.ts";
 import { expandDimensions } from "../../../influxql/select/plan/expand.ts";
 import type { Measurement } from "../../../models/series/catalog/measurement.ts";
@@ -95,12 +96,7 @@ function groupOf(
     return [name, tags.find(([key]) => key === name)?.[1] ?? ""];
   });
   const key = grouped.map(([, value]) => value).join("\0");
-  let group = groups.get(key);
-  if (group === undefined) {
-    group = { tags: grouped, seen: new Set(), count: 0 };
-    groups.set(key, group);
-  }
-  return group;
+  return getOrCreate(groups, key, () => ({ tags: grouped, seen: new Set(), count: 0 }));
 }
 
 /** A table for each group that has any, by their tags. */

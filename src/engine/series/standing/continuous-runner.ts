@@ -15,6 +15,7 @@
 import { CronosError, toCronosError } from "../../../base/errors.ts";
 import type { ErrorKind } from "../../../base/errors.ts";
 import type { LogIndex } from "../../../base/ids.ts";
+import { getOrCreate } from "../../../base/maps.ts";
 import type { Defined } from "../../../models/series/catalog/definitions.ts";
 import type { WriteBatch } from "../../../models/series/lines/write-batch.ts";
 import { batchOfRemoval } from "../../../models/series/points/removal-note.ts";
@@ -211,9 +212,7 @@ export class ContinuousRunner {
 
   #runsOf(query: Query): QueryRuns {
     const key = keyOf(query);
-    let runs = this.#runs.get(key);
-    if (runs === undefined) this.#runs.set(key, (runs = {}));
-    return runs;
+    return getOrCreate(this.#runs, key, () => ({}));
   }
 
   #arm(): void {

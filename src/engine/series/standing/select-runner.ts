@@ -2,6 +2,7 @@
  * Runs SELECT for background work: continuous queries, streams, subscriptions. It reads everything
  * that is stored, or only some written batches.
  */
+import { getOrCreate } from "../../../base/maps.ts";
 import { executeSelect } from "../../../influxql/execute-select.ts";
 import { planAlone } from "../../../influxql/plan-alone.ts";
 import { listGroups, reachOf } from "../../../influxql/survey-select.ts";
@@ -166,18 +167,14 @@ export class SelectRunner {
   }
 
   #spansOf(batches: readonly WriteBatch[]): readonly TypeSpan[] {
-    const known = this.#spans.get(batches);
-    if (known !== undefined) return known;
-    const { shard, models } = this.#options;
-    const spans = typeSpansOf(batches, { view: shard.tip, catalog: models.catalog });
-    this.#spans.set(batches, spans);
-    return spans;
+    return getOrCreate(this.#spans, batches, () => {
+      const { shard, models } = this.#options;
+      return typeSpansOf(batches, { view: shard.tip, catalog: models.catalog });
+    });
   }
 
   #dataOf(batches: readonly WriteBatch[]): BatchSelectData {
-    let data = this.#batches.get(batches);
-    if (data === undefined) this.#batches.set(batches, (data = this.#batchData(batches)));
-    return data;
+    return getOrCreate(this.#batches, batches, () => this.#batchData(batches));
   }
 
   #measurementsOf(

@@ -9,6 +9,7 @@
  */
 import { logIndex } from "../../../base/ids.ts";
 import { CronosError } from "../../../base/errors.ts";
+import { getOrCreate } from "../../../base/maps.ts";
 import type { SelectStatement } from "../../../influxql/ast.ts";
 import type { QueryParameters } from "../../../influxql/bind-parameters.ts";
 import type { SeriesChunk } from "../../../influxql/result.ts";
@@ -219,12 +220,9 @@ export class SeriesStreams {
     const reads = statementReads(query.statement, place, catalog);
     const rows: SharedRows = new WeakMap();
     const ofBatches = (batches: readonly WriteBatch[]): Promise<readonly SeriesChunk[]> => {
-      let found = rows.get(batches);
-      if (found === undefined) {
-        found = collected(runner.batches(query.statement, place, batches));
-        rows.set(batches, found);
-      }
-      return found;
+      return getOrCreate(rows, batches, () => {
+        return collected(runner.batches(query.statement, place, batches));
+      });
     };
     const windowed = query.isFilled ? allRowsOf(query.statement) : query.statement;
     const ofWindow = this.#sharedWindows(query, (window) =>

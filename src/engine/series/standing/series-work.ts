@@ -2,6 +2,7 @@
  * The background work of time series: continuous queries, streams, subscriptions and bindings. All
  * but streams are started and stopped when their definitions change.
  */
+import { getOrCreate } from "../../../base/maps.ts";
 import type { SelectStatement, StatementOf } from "../../../influxql/ast.ts";
 import { parseQuery } from "../../../influxql/parse.ts";
 import { QueryError } from "../../../influxql/select/compile/query-error.ts";
@@ -217,9 +218,7 @@ export class SeriesWork {
 
   #continuousPlan(databaseId: number, text: string): ContinuousPlan {
     const key = `${databaseId} ${text}`;
-    let plan = this.#plans.get(key);
-    if (plan === undefined) this.#plans.set(key, (plan = continuousPlan(text, this.#parts())));
-    return plan;
+    return getOrCreate(this.#plans, key, () => continuousPlan(text, this.#parts()));
   }
 
   #parts(): ContinuousParts {

@@ -3,6 +3,7 @@
  * are those of everything stored; series and tags those of the points, so that a query costs what
  * the write has and not what is stored.
  */
+import { getOrCreate, pushTo } from "../../../base/maps.ts";
 import type { MeasurementInfo, SelectData, Tags } from "../../../influxql/select-data.ts";
 import type { TagValue, TypeRange } from "../../../influxql/select-data.ts";
 import { viewOfBatches } from "../../../models/series/points/batch-view.ts";
@@ -90,20 +91,15 @@ export class BatchSelectData implements SelectData {
 
   #tagsIn(measurement: MeasurementInfo): TagIndex {
     const { measurementId } = measurement;
-    let found = this.#tags.get(measurementId);
-    if (found === undefined) this.#tags.set(measurementId, (found = this.#indexTags(measurement)));
-    return found;
+    return getOrCreate(this.#tags, measurementId, () => this.#indexTags(measurement));
   }
 
   #indexTags(measurement: MeasurementInfo): TagIndex {
     const lists = new Map<string, Map<string, number[]>>();
     for (const id of this.allSeries(measurement)) {
       for (const [key, value] of this.tagsOf(measurement, id)) {
-        let values = lists.get(key);
-        if (values === undefined) lists.set(key, (values = new Map()));
-        const ids = values.get(value);
-        if (ids === undefined) values.set(value, [id]);
-        else ids.push(id);
+        const values = getOrCreate(lists, key, () => new Map());
+        pushTo(values, value, id);
       }
     }
     const packed = (values: ReadonlyMap<string, number[]>): Map<string, Uint32Array> =>
@@ -117,8 +113,7 @@ function seriesIn(batches: readonly WriteBatch[]): Map<number, Uint32Array> {
   for (const { rows, measurementIds, seriesIds } of batches) {
     for (let row = 0; row < rows; row++) {
       const measurementId = measurementIds[row] as number;
-      let ids = sets.get(measurementId);
-      if (ids === undefined) sets.set(measurementId, (ids = new Set()));
+      const ids = getOrCreate(sets, measurementId, () => new Set());
       ids.add(seriesIds[row] as number);
     }
   }

@@ -2,6 +2,7 @@
  * What a query reads, from the models of time series: one state of points and index, as it was when
  * the query began. Names and fields are those of now: what is newer has no points here.
  */
+import { getOrCreate } from "../../../base/maps.ts";
 import type { FieldInfo, MeasurementInfo, SelectData } from "../../../influxql/select-data.ts";
 import type { Tags, TagValue, TypeRange } from "../../../influxql/select-data.ts";
 import { databaseNotFound } from "../../../models/series/catalog/series-error.ts";
@@ -156,12 +157,9 @@ export class StoredSelectData implements SelectData {
 
   #spanOf(policyId: number, range: TypeRange): GroupSpan {
     const key = `${policyId} ${range.from} ${range.to}`;
-    let span = this.#spans.get(key);
-    if (span === undefined) {
-      span = groupSpan(this.#state.snapshot, { ...range, policyIds: [policyId] });
-      this.#spans.set(key, span);
-    }
-    return span;
+    return getOrCreate(this.#spans, key, () => {
+      return groupSpan(this.#state.snapshot, { ...range, policyIds: [policyId] });
+    });
   }
 }
 

@@ -7,6 +7,7 @@
  *   rename value   writes go to the new series ─▶ points are copied ─▶ old series are dropped
  */
 import { CronosError } from "../../../base/errors.ts";
+import { getOrCreate } from "../../../base/maps.ts";
 import type { MeasurementChange } from "../../../influxql/ast.ts";
 import { paceOn } from "../../../influxql/select/plan/pacer.ts";
 import type { Measurement, ValueRename } from "../../../models/series/catalog/measurement.ts";
@@ -62,12 +63,9 @@ const running = new WeakMap<Measurement, Promise<void>>();
 
 /** Does the work of the pending change, or joins it. Durable when it resolves. */
 export function finishChange(measurement: Measurement, parts: ChangeParts): Promise<void> {
-  let work = running.get(measurement);
-  if (work === undefined) {
-    work = new ChangeWork(measurement, parts).run().finally(() => running.delete(measurement));
-    running.set(measurement, work);
-  }
-  return work;
+  return getOrCreate(running, measurement, () => {
+    return new ChangeWork(measurement, parts).run().finally(() => running.delete(measurement));
+  });
 }
 
 class ChangeWork {

@@ -8,6 +8,7 @@
  * is false, and times are no numbers.
  */
 import { RE2JS } from "re2js";
+import { memoize } from "../../../base/maps.ts";
 import type { BinaryOperator, Call, Expression, Reference } from "../../ast.ts";
 import type { ColumnType } from "../../column-type.ts";
 import {
@@ -207,17 +208,9 @@ function compileBinary<R>(
 }
 
 /** Compiled regular expressions by source; few, since queries name them. */
-const patterns = new Map<string, RE2JS>();
 const PATTERNS_MAX = 1000;
 
-export function compilePattern(source: string): RE2JS {
-  const known = patterns.get(source);
-  if (known !== undefined) return known;
-  if (patterns.size >= PATTERNS_MAX) patterns.clear();
-  const pattern = RE2JS.compile(source);
-  patterns.set(source, pattern);
-  return pattern;
-}
+export const compilePattern = memoize(PATTERNS_MAX, (source) => RE2JS.compile(source));
 
 function regexOf(expression: Expression): RE2JS {
   if (expression.kind === "regex") return compilePattern(expression.source);

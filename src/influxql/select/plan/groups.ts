@@ -4,6 +4,7 @@
  * keys. No point is read here.
  */
 import { must } from "../../../base/assert.ts";
+import { getOrCreate } from "../../../base/maps.ts";
 import type { Expression, Reference } from "../../ast.ts";
 import type { PointBatch, SeriesView } from "../../../models/series/columns/series-scan.ts";
 import { TIME_MIN } from "../../../models/series/catalog/series-time.ts";
@@ -184,12 +185,7 @@ interface OpenGroup extends Group {
 function groupOf(groups: Map<string, OpenGroup>, name: string, tags: Tags): OpenGroup {
   let key = name;
   for (const [, value] of tags) key += `\0${value}`;
-  let group = groups.get(key);
-  if (group === undefined) {
-    group = { name, tags, streams: [] };
-    groups.set(key, group);
-  }
-  return group;
+  return getOrCreate(groups, key, () => ({ name, tags, streams: [] }));
 }
 
 function dimensionTags(dimensions: readonly string[], tags: Tags): Tags {

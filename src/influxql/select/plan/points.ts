@@ -2,6 +2,7 @@
  * Points of one stream (a series, or a group of rows of a subquery) as the query sees them: columns
  * by *slot* instead of by field id, cast to the slot's type; tags; filtered by the condition.
  */
+import { getOrCreate } from "../../../base/maps.ts";
 import type { Column } from "../../../models/series/columns/column.ts";
 import { fieldType } from "../../../models/series/columns/field-type.ts";
 import type { ColumnSummary, PointBatch } from "../../../models/series/columns/series-scan.ts";
@@ -220,11 +221,9 @@ const copyBindings = new WeakMap<Binding, Binding>();
 
 /** The same slots, read from a copy: columns are at the places of their slots. */
 export function copyBinding(binding: Binding): Binding {
-  const known = copyBindings.get(binding);
-  if (known !== undefined) return known;
-  const { slots, places, tagSlots, isRows } = binding;
-  const own = places.map((place, slot) => (place === -1 ? -1 : slot));
-  const made = { slots, places: own, tagSlots, isRows };
-  copyBindings.set(binding, made);
-  return made;
+  return getOrCreate(copyBindings, binding, () => {
+    const { slots, places, tagSlots, isRows } = binding;
+    const own = places.map((place, slot) => (place === -1 ? -1 : slot));
+    return { slots, places: own, tagSlots, isRows };
+  });
 }

@@ -3,6 +3,7 @@
  * makes a timeline of each. The functions of windows at their bottom are computed together, by an
  * Aggregation without FILL.
  */
+import { getOrCreate } from "../../../base/maps.ts";
 import type { Call } from "../../ast.ts";
 import { factsOf } from "../../functions/function-facts.ts";
 import { memoryOf } from "../../functions/function-memory.ts";
@@ -167,13 +168,10 @@ export class SeamlessCalls {
 
   #aggregate(span: TimeWindow, { group, windows }: GroupReads): Promise<readonly CallSeries[]> {
     const key = `${span.start} ${span.end}`;
-    let results = windows.get(key);
-    if (results === undefined) {
+    return getOrCreate(windows, key, () => {
       const aggregation = this.#aggregations.get(key) ?? this.#addAggregation(key, span);
-      results = aggregation.compute(group, this.#settings.pacer).finally(() => aggregation.reset());
-      windows.set(key, results);
-    }
-    return results;
+      return aggregation.compute(group, this.#settings.pacer).finally(() => aggregation.reset());
+    });
   }
 
   #addAggregation(key: string, span: TimeWindow): Aggregation {

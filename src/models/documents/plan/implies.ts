@@ -1,4 +1,5 @@
 /** Whether a filter matches only documents that a partial index has. */
+import { getOrCreate } from "../../../base/maps.ts";
 import { compareValues } from "../../../bson/compare.ts";
 import { classOfType } from "../../../bson/ordered-key.ts";
 import { isDocument, typeOf } from "../../../bson/types.ts";
@@ -13,11 +14,9 @@ const parsed = new WeakMap<BsonDocument, Conditions>();
 
 /** Unsure is false: the index is not used then. */
 export function implies(query: Conditions, partialFilter: BsonDocument): boolean {
-  let partial = parsed.get(partialFilter);
-  if (partial === undefined) {
-    partial = conditionsOf(compileFilter(partialFilter, { now: 0 }).node);
-    parsed.set(partialFilter, partial);
-  }
+  const partial = getOrCreate(parsed, partialFilter, () => {
+    return conditionsOf(compileFilter(partialFilter, { now: 0 }).node);
+  });
   if (!partial.areAll) return false;
   return partial.all.every((wanted) => query.all.some((given) => impliesOne(given, wanted)));
 }

@@ -1,4 +1,5 @@
 /** What geometries have to do with each other: one within another, common points, distances. */
+import { getOrCreate } from "../../../base/maps.ts";
 import { ArcTree } from "./arc-tree.ts";
 import type { Geometry, Polygon } from "./geometry.ts";
 import { isInRing, isOnRing } from "./ring.ts";
@@ -76,12 +77,7 @@ const trees = new WeakMap<Geometry, ArcTree>();
 
 /** Whether a geometry has a point in common with that of a query. */
 export function doIntersect(geometry: Geometry, query: Geometry): boolean {
-  let tree = trees.get(query);
-  if (tree === undefined) {
-    tree = new ArcTree(allArcs(query));
-    trees.set(query, tree);
-  }
-  const edges = tree;
+  const edges = getOrCreate(trees, query, () => new ArcTree(allArcs(query)));
   return (
     allArcs(geometry).some((arc) => edges.some(arc, (other) => doTouch(arc, other))) ||
     hasPointOf(geometry, query) ||

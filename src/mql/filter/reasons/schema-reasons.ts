@@ -2,6 +2,7 @@
  * Why a value is not what a $jsonSchema asks for, in the form that MongoDB's clients know: a
  * document for each keyword that is not satisfied.
  */
+import { getOrCreate } from "../../../base/maps.ts";
 import { Elements, readValue } from "../../../bson/read.ts";
 import type { RawValue } from "../../../bson/read.ts";
 import { bsonTypes, isArray, isDocument, nameOfType } from "../../../bson/types.ts";
@@ -56,17 +57,14 @@ const schemaTests = new WeakMap<BsonDocument, ValueTest>();
 const keywordTests = new WeakMap<BsonDocument, Map<string, ValueTest>>();
 
 function isValid(schema: BsonDocument, { bytes, type, at }: RawValue): boolean {
-  let test = schemaTests.get(schema);
-  if (test === undefined) schemaTests.set(schema, (test = schemaTest(schema)));
+  const test = getOrCreate(schemaTests, schema, () => schemaTest(schema));
   return test(bytes, type, at);
 }
 
 function isSatisfied(schema: BsonDocument, name: string, { bytes, type, at }: RawValue): boolean {
   if (!schema.has(name)) return true;
-  let tests = keywordTests.get(schema);
-  if (tests === undefined) keywordTests.set(schema, (tests = new Map()));
-  let test = tests.get(name);
-  if (test === undefined) tests.set(name, (test = keywordTest(schema, name) ?? always));
+  const tests = getOrCreate(keywordTests, schema, () => new Map());
+  const test = getOrCreate(tests, name, () => keywordTest(schema, name) ?? always);
   return test(bytes, type, at);
 }
 

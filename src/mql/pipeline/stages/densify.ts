@@ -1,4 +1,5 @@
 /** $densify: new documents where the values of a field have gaps. */
+import { getOrCreate } from "../../../base/maps.ts";
 import { add } from "../../../bson/arithmetic.ts";
 import type { BsonNumber } from "../../../bson/arithmetic.ts";
 import { compareValues } from "../../../bson/compare.ts";
@@ -197,12 +198,10 @@ class Densifier {
 
   #partitionOf(fields: BsonDocument, first: Value): Partition {
     const key = groupKey(fields);
-    const known = this.#partitions.get(key);
-    if (known !== undefined) return known;
-    this.#held.add(key.length + bytesOfValue(fields));
-    const partition = { fields, next: first };
-    this.#partitions.set(key, partition);
-    return partition;
+    return getOrCreate(this.#partitions, key, () => {
+      this.#held.add(key.length + bytesOfValue(fields));
+      return { fields, next: first };
+    });
   }
 
   *#rest(isWanted: (value: Value) => boolean): Steps<MqlDocument> {

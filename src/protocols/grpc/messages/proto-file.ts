@@ -5,6 +5,7 @@
 import type { MethodDefinition, ServiceDefinition } from "@grpc/grpc-js";
 import protobuf from "protobufjs/light.js";
 import { CronosError } from "../../../base/errors.ts";
+import { getOrCreate } from "../../../base/maps.ts";
 import { messageCodec } from "../../message-codec.ts";
 import type { MessageCodec } from "../../message-codec.ts";
 import { definitionsJson } from "./definitions.ts";
@@ -53,9 +54,7 @@ export function fullServiceName(service: ServiceName): string {
 
 /** The rpcs of a service. */
 export function serviceDefinition(service: ServiceName): Service {
-  let found = services.get(service);
-  if (found === undefined) services.set(service, (found = serviceOf(fullServiceName(service))));
-  return found;
+  return getOrCreate(services, service, () => serviceOf(fullServiceName(service)));
 }
 
 /** The rpcs of any service, by its full name. */
@@ -92,14 +91,11 @@ function methodDefinition(
 }
 
 function codecOf(fullName: string): MessageCodec {
-  let codec = codecs.get(fullName);
-  if (codec === undefined) {
+  return getOrCreate(codecs, fullName, () => {
     const type = findDefinition(fullName);
     if (!(type instanceof protobuf.Type)) throw notThere("message", fullName);
-    codec = messageCodec(() => type);
-    codecs.set(fullName, codec);
-  }
-  return codec;
+    return messageCodec(() => type);
+  });
 }
 
 function notThere(kind: string, name: string): CronosError {

@@ -13,6 +13,7 @@
  */
 import { PassThrough } from "node:stream";
 import { toCronosError } from "../../../base/errors.ts";
+import { getOrCreate } from "../../../base/maps.ts";
 import type { StreamItem } from "../../../engine/series/standing/query-stream.ts";
 import type { SeriesChunk } from "../../../influxql/result.ts";
 import type { Clock } from "../../../ports/clock.ts";
@@ -105,11 +106,8 @@ function warningText(warnings: readonly string[], form: StreamForm): string {
 }
 
 function seriesText(chunk: SeriesChunk, unit: bigint | undefined): string {
-  let known = texts.get(chunk);
-  if (known === undefined) texts.set(chunk, (known = new Map()));
-  let text = known.get(unit);
-  if (text === undefined) known.set(unit, (text = seriesJson(chunk, unit)));
-  return text;
+  const known = getOrCreate(texts, chunk, () => new Map());
+  return getOrCreate(known, unit, () => seriesJson(chunk, unit));
 }
 
 function lastText(failure: string | undefined, form: StreamForm): string {

@@ -5,6 +5,7 @@
  *   any ── BUCKET.CLOSE, RESET, 10 minutes without use, 100 newer ones ──> gone
  */
 import { must } from "../../../base/assert.ts";
+import { getOrCreate } from "../../../base/maps.ts";
 import type { MaybePromise } from "../../../engine/documents/documents-api.ts";
 import { CursorRegistry } from "../../cursors/cursor-registry.ts";
 import { checkAccess } from "../access.ts";
@@ -73,9 +74,7 @@ export class BucketCursors {
   }
 
   static of(client: RespClient): BucketCursors {
-    let found = known.get(client);
-    if (found === undefined) known.set(client, (found = new BucketCursors(client)));
-    return found;
+    return getOrCreate(known, client, () => new BucketCursors(client));
   }
 
   /** Adds a cursor; returns its number. */

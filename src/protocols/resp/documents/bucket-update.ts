@@ -9,6 +9,7 @@
  * $unset removes the elements that "$[]" and "$[name]" mean, instead of making them null. So the
  * engine gets an update for each group of documents with the same form: see updatesFor().
  */
+import { pushTo } from "../../../base/maps.ts";
 import { readDocument, readField } from "../../../bson/read.ts";
 import { BsonRegex, isArray, isDocument } from "../../../bson/types.ts";
 import type { BsonArray, BsonDocument, BsonValue } from "../../../bson/types.ts";
@@ -133,9 +134,7 @@ export function updatesFor(
   documents.forEach((document, at) => {
     const places = translator.placesIn(readDocument(document));
     const key = JSON.stringify(places);
-    const group = groups.get(key) ?? [];
-    group.push(ids[at] as BsonValue);
-    groups.set(key, group);
+    pushTo(groups, key, ids[at] as BsonValue);
   });
   return Array.from(groups, ([key, own]) => {
     return { ...translator.updateWith(JSON.parse(key) as readonly Place[]), ids: own };
