@@ -1,6 +1,7 @@
 /** A small state of a node in a file: JSON, replaced as a whole. */
 import { systemCode } from "../base/any-realm.ts";
 import type { Disk } from "../ports/disk.ts";
+import { changeAndSync, readWholeFile } from "../ports/whole-file.ts";
 
 export interface StateFile<T> {
   /** Undefined when there is none. */
@@ -17,24 +18,13 @@ export function stateFile<T>(disk: Disk, directory: string, name: string): State
   return {
     read: async () => {
       if (!(await disk.exists(path))) return undefined;
-      const file = await disk.open(path, { mode: "read" });
-      try {
-        const bytes = Buffer.alloc(await file.size());
-        await file.read(bytes, 0);
-        return JSON.parse(bytes.toString()) as T;
-      } finally {
-        await file.close();
-      }
+      return JSON.parse((await readWholeFile(disk, path)).toString()) as T;
     },
     write: async (state) => {
-      const file = await disk.open(`${path}.new`, { mode: "write" });
-      try {
+      await changeAndSync(disk, `${path}.new`, async (file) => {
         await file.truncate(0);
         await file.write([Buffer.from(JSON.stringify(state))], 0);
-        await file.sync();
-      } finally {
-        await file.close();
-      }
+      });
       await disk.rename(`${path}.new`, path);
       await disk.syncDirectory(directory);
     },

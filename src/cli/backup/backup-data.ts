@@ -16,6 +16,7 @@ import { findLogDirectory } from "../../log/segments/log-directory.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Disk } from "../../ports/disk.ts";
 import type { Random } from "../../ports/random.ts";
+import { readFrom } from "../../ports/whole-file.ts";
 import { runNames } from "../../store/runs/run-tree.ts";
 import { backupNode } from "./backup-node.ts";
 import { copyFile } from "./copy-file.ts";
@@ -105,7 +106,7 @@ async function copyRuns(disk: Disk, from: string, to: string): Promise<void> {
   if (!(await disk.exists(`${from}/manifest`))) return;
   const copied = new Set<string>();
   for (let time = 0; time < MANIFESTS_MAX; time++) {
-    await copyNamed(disk, `${from}/manifest`, `${to}/manifest`);
+    await readFrom(disk, `${from}/manifest`, (file) => copyFile(disk, file, `${to}/manifest`));
     const names = await runNames(disk, to);
     if (await copyMissing(names)) {
       const known = new Set(names);
@@ -120,7 +121,7 @@ async function copyRuns(disk: Disk, from: string, to: string): Promise<void> {
     for (const name of names) {
       if (copied.has(name)) continue;
       try {
-        await copyNamed(disk, `${from}/${name}`, `${to}/${name}`);
+        await readFrom(disk, `${from}/${name}`, (file) => copyFile(disk, file, `${to}/${name}`));
       } catch (error) {
         if (systemCode(error) === "ENOENT") return false;
         throw error;
@@ -128,14 +129,5 @@ async function copyRuns(disk: Disk, from: string, to: string): Promise<void> {
       copied.add(name);
     }
     return true;
-  }
-}
-
-async function copyNamed(disk: Disk, from: string, to: string): Promise<void> {
-  const file = await disk.open(from, { mode: "read" });
-  try {
-    await copyFile(disk, file, to);
-  } finally {
-    await file.close();
   }
 }

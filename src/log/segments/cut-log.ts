@@ -10,6 +10,7 @@
  */
 import type { Disk } from "../../ports/disk.ts";
 import type { Random } from "../../ports/random.ts";
+import { changeAndSync } from "../../ports/whole-file.ts";
 import { beginLog } from "./begin-log.ts";
 import { namedSegments } from "./log-directory.ts";
 import { LogEnd, missingEnd, readLogEnd } from "./log-end.ts";
@@ -118,11 +119,5 @@ async function removeFrom(
     await disk.syncDirectory(directory);
     if (path === file) return;
   }
-  const cut = await disk.open(file, { mode: "write" });
-  try {
-    await cut.truncate(offset);
-    await cut.sync();
-  } finally {
-    await cut.close();
-  }
+  await changeAndSync(disk, file, (cut) => cut.truncate(offset));
 }

@@ -16,6 +16,7 @@ import { crc32 } from "node:zlib";
 import { systemCode } from "../../base/any-realm.ts";
 import { incompleteError } from "../../base/incomplete.ts";
 import type { Disk, FileWriter } from "../../ports/disk.ts";
+import { readFrom } from "../../ports/whole-file.ts";
 
 const magic = Buffer.from("CRNSEND1", "latin1");
 const endBytes = 20;
@@ -29,16 +30,13 @@ export function logEndPath(directory: string): string {
 export async function readLogEnd(disk: Disk, directory: string): Promise<number | undefined> {
   const path = logEndPath(directory);
   if (!(await disk.exists(path))) return undefined;
-  const file = await disk.open(path, { mode: "read" });
-  try {
+  return readFrom(disk, path, async (file) => {
     const bytes = Buffer.alloc(endBytes);
     const count = await file.read(bytes, 0);
     // A full disk, or a power loss when it was made, may have left less.
     if (count < endBytes || !bytes.subarray(0, 8).equals(magic)) return 0;
     return crc32(bytes.subarray(0, 16)) === bytes.readUInt32LE(16) ? readIndex(bytes) : 0;
-  } finally {
-    await file.close();
-  }
+  });
 }
 
 function readIndex(bytes: Buffer): number {

@@ -4,6 +4,7 @@
  */
 import type { Disk } from "../../ports/disk.ts";
 import { epoch } from "../../base/ids.ts";
+import { changeAndSync, readFrom } from "../../ports/whole-file.ts";
 import { isBlank } from "../record.ts";
 import { checkLogEnd, LogEnd, readLogEnd } from "./log-end.ts";
 import {
@@ -151,8 +152,7 @@ export async function readTail(
   disk: Disk,
   segment: { path: string; firstIndex: number; bodyBytesMax: number },
 ): Promise<HeadedTail | undefined> {
-  const file = await disk.open(segment.path, { mode: "read" });
-  try {
+  return readFrom(disk, segment.path, async (file) => {
     const size = await file.size();
     // A full disk may have taken a part of the header. No record is written before it is durable.
     if (size < segmentHeaderBytes) return undefined;
@@ -162,9 +162,7 @@ export async function readTail(
       throw corruption(segment.path, 0, "zeros instead of a header");
     }
     return { header, ...(await readSegmentTail(file, header, segment)) };
-  } finally {
-    await file.close();
-  }
+  });
 }
 
 async function resume(
@@ -178,7 +176,7 @@ async function resume(
   if (tail.isTorn) {
     tornTail = { file: path, offset, bytesCut };
     size = offset;
-    await cutFile(disk, path, offset);
+    await changeAndSync(disk, path, (file) => file.truncate(offset));
   }
   const place = { path, header, offset, size };
   const writer = await SegmentWriter.resume(disk, place, found.writer);
@@ -194,14 +192,4 @@ async function resume(
     throw error;
   }
   return { firstIndexes, position, writer, end, tornTail };
-}
-
-async function cutFile(disk: Disk, path: string, size: number): Promise<void> {
-  const file = await disk.open(path, { mode: "write" });
-  try {
-    await file.truncate(size);
-    await file.sync();
-  } finally {
-    await file.close();
-  }
 }

@@ -14,6 +14,7 @@ import { CronosError, toCronosError } from "../../base/errors.ts";
 import { logIndex } from "../../base/ids.ts";
 import type { Epoch, LogIndex } from "../../base/ids.ts";
 import type { Disk } from "../../ports/disk.ts";
+import { readFrom } from "../../ports/whole-file.ts";
 import type { Log, LogAppend, LogRecord, LogStats } from "../log.ts";
 import { openSegments } from "./open-segments.ts";
 import type { OpenedSegments, TornTail } from "./open-segments.ts";
@@ -257,19 +258,11 @@ export class SegmentLog implements Log {
   async #bytesOf(segment: SegmentFile): Promise<number> {
     const known = this.#completeBytes.get(segment.firstIndex);
     if (known !== undefined) return known;
-    const bytes = await fileBytes(this.#disk, segment.path).catch((error: unknown) => {
+    const size = readFrom(this.#disk, segment.path, (file) => file.size());
+    const bytes = await size.catch((error: unknown) => {
       throw toCronosError(error);
     });
     this.#completeBytes.set(segment.firstIndex, bytes);
     return bytes;
-  }
-}
-
-async function fileBytes(disk: Disk, path: string): Promise<number> {
-  const file = await disk.open(path, { mode: "read" });
-  try {
-    return await file.size();
-  } finally {
-    await file.close();
   }
 }

@@ -16,7 +16,7 @@ import { logIndex } from "../../base/ids.ts";
 import type { LogIndex } from "../../base/ids.ts";
 import type { Key } from "../../base/key.ts";
 import { varintSize, writeVarint } from "../../base/protobuf.ts";
-import type { Disk } from "../../ports/disk.ts";
+import { changeAndSync, readWholeFile } from "../../ports/whole-file.ts";
 import { Partitions } from "./partitions.ts";
 import type { Partition, RunEntry } from "./partitions.ts";
 import { Run } from "./run.ts";
@@ -51,13 +51,7 @@ export async function saveManifest(
 ): Promise<void> {
   const { disk, directory } = files;
   const path = manifestPath(files, attempt);
-  const file = await disk.open(path, { mode: "write" });
-  try {
-    await file.write([encodeManifest(manifest)], 0);
-    await file.sync();
-  } finally {
-    await file.close();
-  }
+  await changeAndSync(disk, path, (file) => file.write([encodeManifest(manifest)], 0));
   await disk.rename(path, `${directory}/${manifestName}`);
   await disk.syncDirectory(directory);
 }
@@ -78,7 +72,7 @@ export async function readManifest(
 ): Promise<{ readonly manifest: Manifest; readonly bytes: Buffer } | undefined> {
   const path = `${files.directory}/${manifestName}`;
   if (!(await files.disk.exists(path))) return undefined;
-  const bytes = await readFile(files.disk, path);
+  const bytes = await readWholeFile(files.disk, path);
   const end = bytes.length - checksumBytes;
   if (end < headBytes || !bytes.subarray(0, magic.length).equals(magic)) {
     throw corruption(path, "it is not a manifest");
@@ -183,16 +177,6 @@ class Reader {
     const length = this.varint();
     this.#at += length;
     return this.#bytes.toString("latin1", this.#at - length, this.#at);
-  }
-}
-
-async function readFile(disk: Disk, path: string): Promise<Buffer> {
-  const file = await disk.open(path, { mode: "read" });
-  try {
-    const bytes = Buffer.alloc(await file.size());
-    return bytes.subarray(0, await file.read(bytes, 0));
-  } finally {
-    await file.close();
   }
 }
 

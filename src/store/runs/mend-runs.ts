@@ -14,6 +14,7 @@ import { isError } from "../../base/any-realm.ts";
 import { isCronosError } from "../../base/errors.ts";
 import { findWrongByte } from "../../base/wrong-byte.ts";
 import type { Disk } from "../../ports/disk.ts";
+import { changeAndSync } from "../../ports/whole-file.ts";
 import { loadManifest, manifestPath, saveManifest } from "./manifest.ts";
 import type { Manifest } from "./manifest.ts";
 import { decodePointer } from "./page-pointer.ts";
@@ -160,13 +161,7 @@ class RunMender implements MendedRuns {
   async #write(run: Run, place: Place, bytes: Buffer): Promise<void> {
     const end = bytes.length - checksumBytes;
     bytes.writeUInt32LE(crc32(bytes.subarray(0, end), place.offset >>> 0), end);
-    const file = await this.#disk.open(run.path, { mode: "write" });
-    try {
-      await file.write([bytes], place.offset);
-      await file.sync();
-    } finally {
-      await file.close();
-    }
+    await changeAndSync(this.#disk, run.path, (file) => file.write([bytes], place.offset));
   }
 }
 

@@ -13,6 +13,7 @@ import { extname, join } from "node:path";
 import type { FastifyInstance, FastifyReply, FastifyRequest } from "fastify";
 import { CronosError } from "../../../base/errors.ts";
 import type { Disk } from "../../../ports/disk.ts";
+import { readWholeFile } from "../../../ports/whole-file.ts";
 import { acceptsEncoding } from "../accepts-encoding.ts";
 import type { WebSettings } from "./web-settings.ts";
 
@@ -92,11 +93,5 @@ async function sendFile(
 /** Undefined: there is no such file. */
 async function contentOf({ disk, path }: Place): Promise<Buffer | undefined> {
   if (!(await disk.exists(path))) return undefined;
-  const file = await disk.open(path, { mode: "read" });
-  try {
-    const bytes = Buffer.allocUnsafe(await file.size());
-    return bytes.subarray(0, await file.read(bytes, 0));
-  } finally {
-    await file.close();
-  }
+  return readWholeFile(disk, path);
 }
