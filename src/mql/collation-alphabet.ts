@@ -1,4 +1,5 @@
 /** All characters and contractions in the order of a locale, by their base letters alone. */
+import { partitionPoint } from "../base/partition-point.ts";
 import type { CompareText } from "../bson/compare.ts";
 import { allCharacters, SEPARATOR } from "./collation-characters.ts";
 
@@ -26,7 +27,7 @@ export class Alphabet {
   /** The characters that have the same base letters as a text. */
   equalTo(text: string): readonly string[] {
     const characters = this.#characters;
-    const start = countWhile(characters, (each) => this.#compare(each, text) < 0);
+    const start = partitionPoint(characters, (each) => this.#compare(each, text) < 0);
     let end = start;
     while (end < characters.length && this.#compare(characters[end] as string, text) === 0) end++;
     return characters.slice(start, end);
@@ -34,19 +35,7 @@ export class Alphabet {
 
   /** The only letter that can come next in `text`, which begins with the letters of `start`. */
   letterAfter(start: string, text: string): string | undefined {
-    const count = countWhile(this.#letters, (each) => this.#compare(start + each, text) <= 0);
+    const count = partitionPoint(this.#letters, (each) => this.#compare(start + each, text) <= 0);
     return this.#letters[count - 1];
   }
-}
-
-/** Binary search: `holds` is true for the first items, and false for the rest. */
-function countWhile(items: readonly string[], holds: (item: string) => boolean): number {
-  let low = 0;
-  let high = items.length;
-  while (low < high) {
-    const middle = (low + high) >> 1;
-    if (holds(items[middle] as string)) low = middle + 1;
-    else high = middle;
-  }
-  return low;
 }

@@ -6,6 +6,7 @@
  *
  * Invariant: entries are sorted, by index and by offset alike.
  */
+import { partitionPoint } from "../../base/partition-point.ts";
 import type { ScanStart } from "./segment-scanner.ts";
 
 export class SparseIndex {
@@ -55,14 +56,6 @@ export class SparseIndex {
 
   /** How many entries have an index up to `index`. */
   #countUpTo(index: number): number {
-    let low = 0;
-    let high = this.#entries.length;
-    while (low < high) {
-      const middle = (low + high) >> 1;
-      const entry = this.#entries[middle];
-      if (entry !== undefined && entry.index <= index) low = middle + 1;
-      else high = middle;
-    }
-    return low;
+    return partitionPoint(this.#entries, (entry) => entry.index <= index);
   }
 }

@@ -1,4 +1,5 @@
 /** Accumulators that keep the first values of a group in some order: $topN, $minN, $firstN, …. */
+import { partitionPoint } from "../../base/partition-point.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import { bytesOfValue } from "../pipeline/held-bytes.ts";
 import { checkElements } from "./work.ts";
@@ -44,13 +45,7 @@ export class FirstByKey<Key> {
 
   /** Behind all that are not greater. */
   #placeOf(key: Key): number {
-    let [low, high] = [0, this.#keys.length];
-    while (low < high) {
-      const middle = (low + high) >> 1;
-      if (this.#compare(key, this.#keys[middle] as Key) < 0) high = middle;
-      else low = middle + 1;
-    }
-    return low;
+    return partitionPoint(this.#keys, (each) => this.#compare(key, each) >= 0);
   }
 }
 

@@ -2,6 +2,7 @@
  * Numbers that can be asked for by their rank. They are sorted in runs as they come, and a rank is
  * found by searching the runs: sorting all at the end would keep others waiting.
  */
+import { partitionPoint } from "../../base/partition-point.ts";
 
 /** Numbers that are sorted in one go: about a millisecond. */
 const RUN_NUMBERS = 8192;
@@ -39,22 +40,12 @@ function numberAt(all: readonly Float64Array[], wanted: number): number {
     runs = runs.filter(({ length }) => length > 0);
     const middles = new Float64Array(runs.map((run) => run[run.length >> 1] as number)).sort();
     const pivot = middles[middles.length >> 1] as number;
-    const below = runs.map((run) => countWhile(run, (number) => number < pivot));
-    const upTo = runs.map((run) => countWhile(run, (number) => number <= pivot));
+    const below = runs.map((run) => partitionPoint(run, (number) => number < pivot));
+    const upTo = runs.map((run) => partitionPoint(run, (number) => number <= pivot));
     if (rank < sum(below)) runs = runs.map((run, at) => run.subarray(0, below[at]));
     else if (rank < sum(upTo)) return pivot;
     else [runs, rank] = [runs.map((run, at) => run.subarray(upTo[at])), rank - sum(upTo)];
   }
-}
-
-function countWhile(run: Float64Array, holds: (number: number) => boolean): number {
-  let [low, high] = [0, run.length];
-  while (low < high) {
-    const middle = (low + high) >> 1;
-    if (holds(run[middle] as number)) low = middle + 1;
-    else high = middle;
-  }
-  return low;
 }
 
 function sum(counts: readonly number[]): number {

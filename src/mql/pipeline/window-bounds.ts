@@ -1,4 +1,5 @@
 /** Which documents the window of one has, in $setWindowFields: by their count, or by a range. */
+import { partitionPoint } from "../../base/partition-point.ts";
 import { add, isInteger, toWhole } from "../../bson/arithmetic.ts";
 import type { BsonNumber } from "../../bson/arithmetic.ts";
 import { compareValues } from "../../bson/compare.ts";
@@ -158,12 +159,5 @@ function dateMover(unit: string, context: StageContext) {
 
 /** The first place of a value that is not below the bound; with 1, of one above it. */
 function firstFrom(sortValues: readonly SortValue[], bound: BsonValue, least: 0 | 1): number {
-  let [from, to] = [0, sortValues.length];
-  while (from < to) {
-    const middle = (from + to) >> 1;
-    const order = Math.sign(compareValues(sortValues[middle], bound));
-    if (order >= least) to = middle;
-    else from = middle + 1;
-  }
-  return from;
+  return partitionPoint(sortValues, (value) => Math.sign(compareValues(value, bound)) < least);
 }

@@ -1,4 +1,5 @@
 /** $bucket: groups by ranges of a value; and $sortByCount, groups by how many there are. */
+import { partitionPoint } from "../../../base/partition-point.ts";
 import { compareValues } from "../../../bson/compare.ts";
 import { classOfType } from "../../../bson/ordered-key.ts";
 import { isArray, isDocument, typeName, typeOf } from "../../../bson/types.ts";
@@ -167,12 +168,9 @@ function rangeOf(
     fields: groupBy.fields,
     evaluate(document, variables) {
       const value = groupBy.evaluate(document, variables);
-      let [from, to] = [0, boundaries.length];
-      while (from < to) {
-        const middle = (from + to) >> 1;
-        const isAbove = compareValues(boundaries[middle], value, collation?.compareText) > 0;
-        [from, to] = isAbove ? [from, middle] : [middle + 1, to];
-      }
+      const from = partitionPoint(boundaries, (boundary) => {
+        return compareValues(boundary, value, collation?.compareText) <= 0;
+      });
       const found = from === 0 || from > last ? other : boundaries[from - 1];
       if (found !== undefined) return found;
       const text = "$switch could not find a matching branch for an input";
