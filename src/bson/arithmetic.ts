@@ -7,6 +7,7 @@
  * asks: a double in expressions, an error in updates. So the functions …Exactly return undefined
  * then, and the others a double.
  */
+import { INT64_MIN, isInt64 } from "../base/bigints.ts";
 import { addDecimals, decimalNaN, decimalOf, divideDecimals } from "./decimal-arithmetic.ts";
 import {
   fullDecimal,
@@ -21,13 +22,6 @@ import type { Decimal } from "./decimal.ts";
 import { Decimal128, Double, doubleOf, isInt32 } from "./types.ts";
 
 export type BsonNumber = number | bigint | Double | Decimal128;
-
-const int64Min = -(2n ** 63n);
-const int64Max = 2n ** 63n - 1n;
-
-export function isInt64(value: bigint): boolean {
-  return value >= int64Min && value <= int64Max;
-}
 
 /** A whole number as an int32 if it fits, else as an int64. */
 export function shortestInt(value: bigint): number | bigint {
@@ -184,7 +178,7 @@ export function absolute(value: BsonNumber): BsonNumber | undefined {
   }
   if (!isInteger(value)) return doubleOf(Math.abs(toDouble(value)));
   if (typeof value === "bigint") {
-    if (value === int64Min) return undefined;
+    if (value === INT64_MIN) return undefined;
     return value < 0n ? -value : value;
   }
   const positive = Math.abs(value);

@@ -8,6 +8,7 @@
  * Of several members with one name the last value counts, in the place of the first. Names may be
  * without quotes, as in MongoDB's shell: {age: {$gt: 5}}.
  */
+import { isInt64 } from "../base/bigints.ts";
 import { CronosError } from "../base/errors.ts";
 import { parsePart } from "../base/plain-json.ts";
 import { placeIn } from "../base/plain-text.ts";
@@ -21,8 +22,6 @@ export type ObjectReader = (object: BsonDocument, isElement: boolean) => BsonVal
 /** An error of a reader: the parser adds the place. */
 export class MeaningError extends Error {}
 
-const int64Max = 2n ** 63n - 1n;
-const int64Min = -(2n ** 63n);
 /** Whole numbers with fewer characters are exact in JavaScript. */
 const SAFE_DIGITS = 15;
 
@@ -37,7 +36,7 @@ export function numberIn(digits: string): BsonValue {
   // A number of a million digits is none that BigInt() should read.
   if (!Number.isFinite(value) || Math.abs(value) > 2 ** 63) return value;
   const whole = BigInt(digits);
-  return whole > int64Max || whole < int64Min ? value : whole;
+  return isInt64(whole) ? whole : value;
 }
 
 const plainName = /[A-Za-z_$][\w$]*/y;

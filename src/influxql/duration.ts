@@ -2,6 +2,7 @@
  * Spans of time as InfluxQL writes them: `1h30m`, units ns u µ ms s m h d w; and, in time() only,
  * the calendar's `1mo` (or `1M`) and `1y`.
  */
+import { INT64_MAX } from "../base/bigints.ts";
 import { ParseError } from "./parse-error.ts";
 
 /** Nanoseconds of each unit, longest first, as they are written. */
@@ -17,7 +18,6 @@ const units: readonly (readonly [string, bigint])[] = [
 ];
 
 const unitSizes: ReadonlyMap<string, bigint> = new Map([...units, ["µ", 1000n]]);
-const INT64_MAX = 9_223_372_036_854_775_807n;
 
 /** Reads a span, ns. Fails with 1.x's text; `place` is put after it, as ` at line 1, char 9`. */
 export function parseDuration(text: string, place = ""): bigint {

@@ -4,6 +4,7 @@
  */
 import { RE2JS } from "re2js";
 import { isError } from "../base/any-realm.ts";
+import { INT64_MAX, INT64_MIN, UINT64_MAX } from "../base/bigints.ts";
 import type { BinaryOperator, CastType, Expression, RegexLiteral } from "./ast.ts";
 import { parseCalendarMonths, parseDuration } from "./duration.ts";
 import { ParseError } from "./parse-error.ts";
@@ -16,9 +17,6 @@ import type { TokenCursor } from "./token-cursor.ts";
 const CHAIN_MAX = 4000;
 /** Precedence of comparisons, IN and BETWEEN. */
 const COMPARISON = 3;
-const INT64_MIN = -(2n ** 63n);
-const INT64_MAX = 2n ** 63n - 1n;
-const UINT64_MAX = 2n ** 64n - 1n;
 
 export function parseExpression(cursor: TokenCursor): Expression {
   return cursor.nested(() => parseChain(cursor, parseOperand(cursor), 1));

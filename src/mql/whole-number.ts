@@ -1,15 +1,14 @@
 /** Numbers of any type as whole numbers of 64 bits. */
+import { isInt64 } from "../base/bigints.ts";
 import { readDecimal } from "../bson/decimal.ts";
 import { Decimal128, Double } from "../bson/types.ts";
 import type { BsonValue } from "../bson/types.ts";
-
-const [int64Min, int64Max] = [-(2n ** 63n), 2n ** 63n - 1n];
 
 /** A number without its fraction; undefined: it is none, or not one of 64 bits. */
 export function wholeNumber(value: BsonValue | undefined): bigint | undefined {
   if (typeof value === "bigint") return value;
   const whole = truncated(value);
-  return whole !== undefined && whole >= int64Min && whole <= int64Max ? whole : undefined;
+  return whole !== undefined && isInt64(whole) ? whole : undefined;
 }
 
 function truncated(value: BsonValue | undefined): bigint | undefined {

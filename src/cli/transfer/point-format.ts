@@ -1,4 +1,5 @@
 /** Turns rows into points: chooses the types of tags and fields, and writes their values. */
+import { INT64_MAX } from "../../base/bigints.ts";
 import { CronosError } from "../../base/errors.ts";
 import { decimalToDouble } from "../../bson/decimal.ts";
 import { printDecimal } from "../../bson/decimal-text.ts";
@@ -14,7 +15,6 @@ import type { FieldKind } from "./series-schema.ts";
 
 export type FieldType = "tag" | FieldKind;
 
-const INT64_MAX = 2n ** 63n - 1n;
 const numberTypes: readonly string[] = ["float", "integer", "unsigned"];
 
 export interface PointLayout {

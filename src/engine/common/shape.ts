@@ -9,6 +9,7 @@
  * Only types and names are checked here. Other rules (a range, the length of a text) are checked by
  * the code that uses the value, for all protocols alike.
  */
+import { isInt64 } from "../../base/bigints.ts";
 import type { CronosError } from "../../base/errors.ts";
 import { invalidArgument, oneOfNames } from "../../base/invalid-argument.ts";
 import { textOfNumber } from "../../base/number-text.ts";
@@ -94,14 +95,12 @@ function int32From(min: number, expected: string): Shape {
   });
 }
 
-const int64Max = 2n ** 63n - 1n;
-
 /** What is exact in 64 bits. */
 export const int64: Shape = {
   expected: "an integer of 64 bits: 5 or 5n",
   accepts: (given) => {
     if (typeof given !== "bigint") return Number.isSafeInteger(given);
-    return given <= int64Max && given >= -int64Max - 1n;
+    return isInt64(given);
   },
   toWire: (given) => (typeof given === "number" ? BigInt(given) : given),
 };

@@ -2,6 +2,7 @@
  * Integers of 64 bits as Go has them: doubles while they are safe integers, bigints beyond, and
  * wrapping where int64 wraps. Every result is narrowed again, so that equal values have one form.
  */
+import { INT64_MIN } from "../../base/bigints.ts";
 
 export type Int = number | bigint;
 
@@ -69,8 +70,6 @@ export function bitsOfInts(operator: "&" | "|" | "^", a: Int, b: Int): Int {
   const y = BigInt(b);
   return toInt(operator === "&" ? x & y : operator === "|" ? x | y : x ^ y);
 }
-
-const INT64_MIN = -(2n ** 63n);
 
 /** A float cut to an int64: towards zero; what does not fit is the smallest int64, as on amd64. */
 export function truncateToInt(value: number): Int {

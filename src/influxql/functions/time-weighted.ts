@@ -3,6 +3,7 @@
  * points, and that area divided by its duration. Unlike integral(), every window that a line
  * crosses gets its share, also a window without points.
  */
+import { maxOf, minOf } from "../../base/bigints.ts";
 import { QueryError } from "../select/compile/query-error.ts";
 import type { IntegralOptions } from "./integral.ts";
 import type { EmitPoint, FieldValue, PointFunction } from "./point-function.ts";
@@ -71,11 +72,11 @@ export class TimeWeighted implements PointFunction {
       const part = Number(time - early.time) / Number(late.time - early.time);
       return early.value + (late.value - early.value) * part;
     };
-    let [low, high] = [max(early.time, this.#start), min(late.time, this.#end)];
+    let [low, high] = [maxOf(early.time, this.#start), minOf(late.time, this.#end)];
     while (low < high) {
       const inside = isAscending ? low : high - 1n;
       const { start = low, end = high } = windowOf?.(inside) ?? {};
-      const [from, to] = [max(low, start), min(high, end)];
+      const [from, to] = [maxOf(low, start), minOf(high, end)];
       const open = this.#enter(inside, emit);
       open.area += 0.5 * (valueAt(from) + valueAt(to)) * Number(to - from);
       open.duration += to - from;
@@ -95,12 +96,4 @@ export class TimeWeighted implements PointFunction {
     this.end(emit);
     return (this.#open = { stamp, area: 0, duration: 0n, value: 0 });
   }
-}
-
-function min(a: bigint, b: bigint): bigint {
-  return a < b ? a : b;
-}
-
-function max(a: bigint, b: bigint): bigint {
-  return a > b ? a : b;
 }

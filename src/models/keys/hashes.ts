@@ -3,6 +3,7 @@
  * hash may have any number of them. Field order is that of their bytes.
  */
 import { asBuffer } from "../../base/as-buffer.ts";
+import { isInt64 } from "../../base/bigints.ts";
 import type { Key } from "../../base/key.ts";
 import { keyAfterPrefix } from "../../base/key.ts";
 import { must } from "../../base/assert.ts";
@@ -16,7 +17,7 @@ import { changed, findForChange, findForWrite, readHeader, putHeader } from "./k
 import { removeKey, requireType } from "./keys.ts";
 import { parseLongDouble, sumText } from "./long-double.ts";
 import type { LongDouble } from "./long-double.ts";
-import { isInt64, parseInt64 } from "./numbers.ts";
+import { parseInt64 } from "./numbers.ts";
 import { isLong, shortened } from "./rows.ts";
 
 const LONG = 0x80;

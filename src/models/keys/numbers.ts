@@ -2,15 +2,8 @@
  * Integers in strings, as Redis reads them: 64-bit, in their only form. Floating-point numbers are
  * in long-double.ts.
  */
+import { isInt64 } from "../../base/bigints.ts";
 import { KeyError, notInteger } from "./key-error.ts";
-
-const INT64_MAX = 2n ** 63n - 1n;
-const INT64_MIN = -(2n ** 63n);
-
-/** Whether a 64-bit integer can hold it. */
-export function isInt64(value: bigint): boolean {
-  return value >= INT64_MIN && value <= INT64_MAX;
-}
 
 /** Whether the text is a 64-bit integer in its only form. */
 export function isInt64Text(text: Uint8Array): boolean {

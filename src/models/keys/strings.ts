@@ -2,6 +2,7 @@
  * Strings, as Redis 7 has them. Reads take a view, writes a transaction; a wrong type throws
  * WRONGTYPE. Values returned are views of stored rows.
  */
+import { isInt64 } from "../../base/bigints.ts";
 import type { Key } from "../../base/key.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
@@ -28,7 +29,7 @@ import {
   requireType,
 } from "./keys.ts";
 import { parseLongDouble, sumText } from "./long-double.ts";
-import { isInt64, parseInt64 } from "./numbers.ts";
+import { parseInt64 } from "./numbers.ts";
 
 /** When a key goes: a time in Unix ms, never, or as it was. */
 export type NewExpiry = number | "none" | "keep";

@@ -5,6 +5,7 @@
  *   F64    8 bytes, IEEE 754 double, little-endian; always finite, never -0
  *   D128   16 bytes, IEEE 754 decimal128 (decimal128.ts)
  */
+import { isInt64 } from "../../base/bigints.ts";
 import { CronosError } from "../../base/errors.ts";
 import { addDecimals, decimalText, decodeDecimal128, encodeDecimal128 } from "./decimal128.ts";
 import { parseDecimal } from "./decimal128.ts";
@@ -12,8 +13,6 @@ import { parseDecimal } from "./decimal128.ts";
 /** Adds something to the present value, or to zero. */
 export type Increment = (old: Uint8Array | undefined) => Uint8Array;
 
-const int64Min = -(2n ** 63n);
-const int64Max = 2n ** 63n - 1n;
 const realNumber = /^[+-]?(?:\d+\.?\d*|\.\d+)(?:[eE][+-]?\d+)?$/;
 const notFinite = /^[+-]?(?:nan|inf(?:inity)?)$/i;
 
@@ -31,7 +30,7 @@ export function decodeI64(value: Uint8Array): bigint {
 export function incrementI64(delta: bigint): Increment {
   return (old) => {
     const sum = (old === undefined ? 0n : decodeI64(old)) + delta;
-    if (sum >= int64Min && sum <= int64Max) return encodeI64(sum);
+    if (isInt64(sum)) return encodeI64(sum);
     throw invalid("increment or decrement would overflow");
   };
 }
@@ -39,7 +38,7 @@ export function incrementI64(delta: bigint): Increment {
 /** Reads an integer of 64 bits. Throws INVALID_ARGUMENT. */
 export function parseI64(text: string): bigint {
   const value = /^[+-]?\d{1,20}$/.test(text) ? BigInt(text.replace("+", "")) : undefined;
-  if (value === undefined || value < int64Min || value > int64Max) {
+  if (value === undefined || !isInt64(value)) {
     throw new CronosError("INVALID_ARGUMENT", "value is not an integer or out of range");
   }
   return value;

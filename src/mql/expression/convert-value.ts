@@ -1,5 +1,6 @@
 /** Converting values to other types, as $convert and its short forms do. */
-import { isInt64, toDecimal, toDouble, toWhole } from "../../bson/arithmetic.ts";
+import { isInt64 } from "../../base/bigints.ts";
+import { toDecimal, toDouble, toWhole } from "../../bson/arithmetic.ts";
 import type { BsonNumber } from "../../bson/arithmetic.ts";
 import { parseDecimal } from "../../bson/decimal-text.ts";
 import { readDecimal, writeDecimal } from "../../bson/decimal.ts";

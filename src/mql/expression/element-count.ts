@@ -1,5 +1,6 @@
 /** The parameter `n` of $firstN, $topN and the like. */
-import { isInt64, toWhole } from "../../bson/arithmetic.ts";
+import { isInt64 } from "../../base/bigints.ts";
+import { toWhole } from "../../bson/arithmetic.ts";
 import { isDocument, isNumeric } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import { mqlError } from "../mql-error.ts";

@@ -2,7 +2,8 @@
  * The sum of many numbers: integers are added exactly, doubles with the error of each addition kept
  * beside the sum, so that 0.1 + 0.2 + 0.3 is 0.6. The result has the widest type that was added.
  */
-import { add, isInt64, isInteger, shortestInt, toDouble } from "../../bson/arithmetic.ts";
+import { isInt64 } from "../../base/bigints.ts";
+import { add, isInteger, shortestInt, toDouble } from "../../bson/arithmetic.ts";
 import type { BsonNumber } from "../../bson/arithmetic.ts";
 import { Decimal128, doubleOf } from "../../bson/types.ts";
 

@@ -2,7 +2,8 @@
  * Accumulators for long windows that move on: what leaves the window is taken out again, instead of
  * beginning anew for each document.
  */
-import { divide, isInt64, isInteger, shortestInt, toDouble } from "../../bson/arithmetic.ts";
+import { isInt64 } from "../../base/bigints.ts";
+import { divide, isInteger, shortestInt, toDouble } from "../../bson/arithmetic.ts";
 import type { BsonNumber } from "../../bson/arithmetic.ts";
 import { compareValues } from "../../bson/compare.ts";
 import type { CompareText } from "../../bson/compare.ts";

@@ -7,6 +7,7 @@
  * Fields that are undefined are left out of documents and updates. In conditions that would find
  * more than was meant, for all documents in the worst case, so there it is an error.
  */
+import { isInt64 } from "../../../base/bigints.ts";
 import { invalidArgument } from "../../../base/invalid-argument.ts";
 import { CronosError } from "../../../base/errors.ts";
 import { DEPTH_MAX } from "../../../bson/read.ts";
@@ -21,8 +22,6 @@ const conditions: ReadonlySet<string> = new Set([
   "options.arrayFilters",
   "update.$pull",
 ]);
-
-const int64Max = 2n ** 63n - 1n;
 
 /** Undefined while it is used: a getter of a document may call the database, too. */
 let free: ArgumentsWriter | undefined;
@@ -81,7 +80,7 @@ class ArgumentsWriter {
         this.#writer.field(name, value);
         return;
       case "bigint":
-        if (value > int64Max || value < -int64Max - 1n) {
+        if (!isInt64(value)) {
           throw this.#refusal(name, value, "an integer of 64 bits");
         }
         this.#writer.field(name, value);

@@ -2,6 +2,7 @@
  * The plan of a continuous query, from its statement: when it runs, what it reads and what a run
  * does.
  */
+import { maxOf, minOf } from "../../../base/bigints.ts";
 import type { CreateContinuousQuery, SelectStatement } from "../../../influxql/ast.ts";
 import { parseQuery } from "../../../influxql/parse.ts";
 import { periodOf, seamsOf } from "../../../influxql/seams.ts";
@@ -12,7 +13,6 @@ import type { TimeInterval } from "../../../influxql/select/compile/windows.ts";
 import type { Catalog } from "../../../models/series/catalog/catalog.ts";
 import { TIME_MIN } from "../../../models/series/catalog/series-time.ts";
 import type { Removal } from "../../../models/series/points/removal-note.ts";
-import { maxOf, minOf } from "./continuous-schedule.ts";
 import type { ContinuousIntervals, TimeSpan } from "./continuous-schedule.ts";
 import { comesBack } from "./copy-circles.ts";
 import { runGroups } from "./continuous-run.ts";

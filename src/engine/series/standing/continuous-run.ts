@@ -7,6 +7,7 @@
  * Each ring is longer than the one before, and is computed only for the groups that reach into it:
  * one host that comes back after an hour does not make all others compute that hour again.
  */
+import { maxOf, minOf } from "../../../base/bigints.ts";
 import type { SelectStatement } from "../../../influxql/ast.ts";
 import type { NamedGroup } from "../../../influxql/result.ts";
 import { gapOf, seamsOf } from "../../../influxql/seams.ts";
@@ -15,7 +16,6 @@ import type { TimeInterval, TimeWindow } from "../../../influxql/select/compile/
 import type { Removal } from "../../../models/series/points/removal-note.ts";
 import type { StatementPlace } from "../results/statement-places.ts";
 import type { ContinuousParts } from "./continuous-parts.ts";
-import { maxOf, minOf } from "./continuous-schedule.ts";
 import type { TimeSpan } from "./continuous-schedule.ts";
 import { groupWriter } from "./group-writer.ts";
 import type { GroupRows } from "./group-writer.ts";

@@ -12,6 +12,7 @@
  * it has ended, points of the groups that it computes are late. Their groups are noted and computed
  * anew LATE_DELAY_MS later, many late writes at once.
  */
+import { maxOf, minOf } from "../../../base/bigints.ts";
 import { CronosError, toCronosError } from "../../../base/errors.ts";
 import type { ErrorKind } from "../../../base/errors.ts";
 import type { LogIndex } from "../../../base/ids.ts";
@@ -25,9 +26,7 @@ import { InOrder } from "../../common/in-order.ts";
 import {
   groupsTouched,
   lateBefore,
-  maxOf,
   mergeSpans,
-  minOf,
   nextRun,
   spanOfRun,
   spanSince,

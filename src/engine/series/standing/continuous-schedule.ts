@@ -8,6 +8,7 @@
  * (RESAMPLE FOR; default: the longer of interval and every).
  */
 import { must } from "../../../base/assert.ts";
+import { maxOf, minOf } from "../../../base/bigints.ts";
 
 /** The intervals of a continuous query, ns; `every` and `for` 0: not said. */
 export interface ContinuousIntervals {
@@ -99,14 +100,6 @@ export function spanAround(times: Iterable<bigint>): TimeSpan {
     span = { from: minOf(span?.from ?? time, time), to: maxOf(span?.to ?? time, time + 1n) };
   }
   return must(span);
-}
-
-export function minOf(a: bigint, b: bigint): bigint {
-  return a < b ? a : b;
-}
-
-export function maxOf(a: bigint, b: bigint): bigint {
-  return a > b ? a : b;
 }
 
 function lookBack(intervals: ContinuousIntervals): bigint {

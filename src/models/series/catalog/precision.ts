@@ -1,4 +1,5 @@
 /** The units that timestamps are written in, and times made of them. */
+import { INT64_MAX, isInt64 } from "../../../base/bigints.ts";
 import { seriesError } from "./series-error.ts";
 import { TIME_MAX, TIME_MIN } from "./series-time.ts";
 
@@ -70,14 +71,13 @@ export function precisionOf(name: string): Precision {
 }
 
 const INTEGER_DIGITS_MAX = 19;
-const INT64_MAX = 2n ** 63n - 1n;
 
 /** The time of a timestamp's text: a minus and digits, not checked otherwise. Throws as 1.x. */
 export function timeOfText(text: string, precision: Precision): PointTime {
   const digits = text.replace(/^-?0*/, "");
   if (!/\d/.test(text)) throw parseFault(text, "invalid syntax");
   const value = digits.length > INTEGER_DIGITS_MAX ? INT64_MAX + 1n : BigInt(text);
-  if (value > INT64_MAX || value < -INT64_MAX - 1n) throw parseFault(text, "value out of range");
+  if (!isInt64(value)) throw parseFault(text, "value out of range");
   if (precision.isAuto !== true) return timeOfCount(value, precision);
   return timeOfCount(value, precisionBySize(digits.length, digits.charCodeAt(0)));
 }

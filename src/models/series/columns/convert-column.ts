@@ -2,14 +2,12 @@
  * Columns converted to another type, for fields whose type was set: numbers as for a cast, texts as
  * they are read, and booleans as 0 and 1. A text that is no such value has none.
  */
+import { INT64_MAX, INT64_MIN, UINT64_MAX } from "../../../base/bigints.ts";
 import type { Column } from "./column.ts";
 import { fieldType } from "./field-type.ts";
 import type { FieldType } from "./field-type.ts";
 import { MutableColumn } from "./mutable-column.ts";
 
-const INT64_MIN = -(2n ** 63n);
-const INT64_MAX = 2n ** 63n - 1n;
-const UINT64_MAX = 2n ** 64n - 1n;
 const numberText = /^[+-]?(?:\d+\.?\d*|\.\d+)(?:e[+-]?\d+)?$/i;
 const integerText = /^([+-]?\d+)[iu]?$/;
 const booleanTexts = new Map([

@@ -9,6 +9,7 @@
  * Background work is done by one job at a time (background.ts), in operations of bounded work with
  * turns of the event loop between them.
  */
+import { maxOf, minOf } from "../../../base/bigints.ts";
 import { CronosError } from "../../../base/errors.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { DerivedState } from "../../../shard/shard-options.ts";
@@ -224,8 +225,8 @@ export class SeriesStorage implements DerivedState {
       let removed = 0;
       for (const window of readWindows(this.#shard.tip, windowsOf(what.policyId))) {
         const start = BigInt(window.startHour) * HOUR_NS_BIG;
-        const from = Number(maxBig(what.from - start, 0n));
-        const to = Number(minBig(what.to - start, OFFSET_END_BIG));
+        const from = Number(maxOf(what.from - start, 0n));
+        const to = Number(minOf(what.to - start, OFFSET_END_BIG));
         if (from > to) continue;
         const { where, fieldIds } = what;
         const deleter = new Deleter({ window, seriesIds, from, to, head, where, fieldIds });
@@ -268,14 +269,6 @@ export class SeriesStorage implements DerivedState {
     });
     this.#background.watch();
   }
-}
-
-function maxBig(a: bigint, b: bigint): bigint {
-  return a > b ? a : b;
-}
-
-function minBig(a: bigint, b: bigint): bigint {
-  return a < b ? a : b;
 }
 
 function deleteRange(tx: Transaction, range: KeyRange): void {

@@ -1,6 +1,7 @@
 /** The expiry options of SET, GETEX, EXPIRE and related commands. */
+import { INT64_MAX, isInt64 } from "../../../base/bigints.ts";
 import type { ExpireCondition } from "../../../models/keys/generic.ts";
-import { isInt64, parseInt64 } from "../../../models/keys/numbers.ts";
+import { parseInt64 } from "../../../models/keys/numbers.ts";
 import { keyU48Max } from "../../../base/key.ts";
 import { ReplyError, syntaxError } from "../reply-error.ts";
 import { argumentAt, wordAt } from "./arguments.ts";
@@ -72,8 +73,6 @@ function takeWord(words: SetWords, word: string, command: "set" | "getex"): bool
   else return false;
   return true;
 }
-
-const INT64_MAX = 2n ** 63n - 1n;
 
 export interface TimeContext {
   readonly form: TimeForm;
