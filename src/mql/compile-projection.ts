@@ -15,7 +15,7 @@ import type { MqlDocument } from "./mql-document.ts";
 import { mongoCodeOf, mqlError } from "./mql-error.ts";
 import { withField } from "./pipeline/field-path.ts";
 import type { FieldPath } from "./pipeline/field-path.ts";
-import { newNode, projector } from "./pipeline/projection-tree.ts";
+import { childOf, newNode, projector } from "./pipeline/projection-tree.ts";
 import type { ProjectionKind, ProjectionNode } from "./pipeline/projection-tree.ts";
 import { positioned, sliced } from "./projection-arrays.ts";
 import type { ChangeValue } from "./projection-arrays.ts";
@@ -148,13 +148,7 @@ class FindProjection implements Projection {
 function nodeAt(root: ProjectionNode, path: FieldPath): ProjectionNode {
   let node = root;
   for (const name of path.slice(0, -1)) {
-    let child = node.children.get(name);
-    if (child === undefined) {
-      child = newNode();
-      node.children.set(name, child);
-      node.order.push(name);
-    }
-    node = child;
+    node = childOf(node, name);
   }
   return node;
 }

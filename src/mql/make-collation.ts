@@ -5,7 +5,7 @@ import { compareAndFold } from "./collation-equality.ts";
 import { collationLevels } from "./collation-order.ts";
 import type { CollationOptions } from "./collation-order.ts";
 import type { Collation } from "./collation.ts";
-import { mqlError } from "./mql-error.ts";
+import { invalidChoice, mqlError } from "./mql-error.ts";
 import { showValue } from "./show-value.ts";
 import { isWhole, wholeNumber } from "./whole-number.ts";
 
@@ -130,8 +130,7 @@ function choice<T extends string>(spec: BsonDocument, name: string, choices: rea
 
 function notValid(name: string, value: BsonValue): Error {
   const shown = typeof value === "string" ? value : showValue(value);
-  const text = `Enumeration value '${shown}' for field 'collation.${name}' is not a valid value.`;
-  return mqlError("BadValue", text);
+  return invalidChoice(`collation.${name}`, shown);
 }
 
 const STRENGTH = 3;

@@ -159,3 +159,9 @@ export function mongoCodeOf(error: unknown): number | undefined {
   const { mongoCode } = error.details;
   return typeof mongoCode === "number" ? mongoCode : undefined;
 }
+
+/** The error for a value that is not one of the choices of a field. */
+export function invalidChoice(field: string, value: string): CronosError {
+  const text = `Enumeration value '${value}' for field '${field}' is not a valid value.`;
+  return mqlError("BadValue", text);
+}

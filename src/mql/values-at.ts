@@ -35,7 +35,7 @@ function follow(value: RawValue, names: readonly Buffer[], values: BsonValue[]):
   if (field !== undefined) follow(field.keep(), rest, values);
 }
 
-function elementsOf(array: RawValue): readonly RawValue[] {
+export function elementsOf(array: RawValue): RawValue[] {
   const values: RawValue[] = [];
   const elements = new Elements(array.bytes, array.at);
   while (elements.next()) values.push(elements.keep());

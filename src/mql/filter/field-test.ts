@@ -1,6 +1,6 @@
 /** Finding fields of a document and testing their values: one walk for all that are wanted. */
 import { endOfValue } from "../../bson/read.ts";
-import { afterName, MISSING } from "./value-test.ts";
+import { afterName, hasBytesAt, MISSING } from "./value-test.ts";
 import type { DocumentTest, ValueTest } from "./value-test.ts";
 
 export interface FieldTest {
@@ -65,7 +65,7 @@ function severalFields(fields: readonly FieldTest[]): DocumentTest {
       const valueAt = afterName(bytes, next);
       while (open !== 0) {
         const each = 31 - Math.clz32(open);
-        if (isNamed(bytes, next, names[each] as Buffer)) {
+        if (hasBytesAt(bytes, next, names[each] as Buffer)) {
           if (!(tests[each] as ValueTest)(bytes, type, valueAt)) return false;
           wanted &= ~(1 << each);
           if (wanted === 0) return true;
@@ -82,10 +82,4 @@ function severalFields(fields: readonly FieldTest[]): DocumentTest {
     }
     return true;
   };
-}
-
-function isNamed(bytes: Buffer, at: number, name: Buffer): boolean {
-  const { length } = name;
-  for (let each = 0; each < length; each++) if (bytes[at + each] !== name[each]) return false;
-  return true;
 }

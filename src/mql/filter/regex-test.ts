@@ -5,7 +5,7 @@ import { bsonTypes } from "../../bson/types.ts";
 import { compilePattern, plainPattern } from "../pattern.ts";
 import type { PlainPattern } from "../pattern.ts";
 import { splitLookAhead } from "./look-ahead.ts";
-import { isString, valueAt } from "./value-test.ts";
+import { hasBytesAt, isString, valueAt } from "./value-test.ts";
 import type { ValueTest } from "./value-test.ts";
 
 /** A stored regular expression matches if it is the same one. */
@@ -47,13 +47,13 @@ function plainTest({ text, isAtStart, isAtEnd }: PlainPattern): ValueTest {
       const hasBreak = size > 0 && bytes[at + 3 + size] === LINE_BREAK;
       for (let each = hasBreak ? 0 : 1; each < 2; each++, start--) {
         const isInside = isAtStart ? start === 0 : start >= 0;
-        if (isInside && isAt(bytes, at + 4 + start, wanted)) return true;
+        if (isInside && hasBytesAt(bytes, at + 4 + start, wanted)) return true;
       }
       return false;
     };
   }
   if (isAtStart) {
-    return (bytes, _type, at) => int32At(bytes, at) > length && isAt(bytes, at + 4, wanted);
+    return (bytes, _type, at) => int32At(bytes, at) > length && hasBytesAt(bytes, at + 4, wanted);
   }
   return containsTest(wanted);
 }
@@ -68,14 +68,8 @@ function containsTest(wanted: Buffer): ValueTest {
     const end = start + int32At(bytes, at) - 1;
     if (end - start > SHORT_BYTES) return bytes.subarray(start, end).includes(wanted);
     for (let each = start; each <= end - length; each++) {
-      if (isAt(bytes, each, wanted)) return true;
+      if (hasBytesAt(bytes, each, wanted)) return true;
     }
     return false;
   };
-}
-
-function isAt(bytes: Buffer, at: number, wanted: Buffer): boolean {
-  const { length } = wanted;
-  for (let each = 0; each < length; each++) if (bytes[at + each] !== wanted[each]) return false;
-  return true;
 }

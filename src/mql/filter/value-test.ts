@@ -62,3 +62,9 @@ export function isString(type: number): boolean {
 export function textAt(bytes: Buffer, at: number): string {
   return bytes.toString("utf8", at + 4, at + 3 + int32At(bytes, at));
 }
+
+export function hasBytesAt(bytes: Buffer, at: number, wanted: Buffer): boolean {
+  const { length } = wanted;
+  for (let each = 0; each < length; each++) if (bytes[at + each] !== wanted[each]) return false;
+  return true;
+}

@@ -9,6 +9,7 @@
  *
  * Computed fields come where the field was; new ones come last, in the order of the stage.
  */
+import { getOrCreate } from "../../base/maps.ts";
 import { Elements, readValue } from "../../bson/read.ts";
 import { isArray, isDocument } from "../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../bson/types.ts";
@@ -31,6 +32,14 @@ export interface ProjectionNode {
 
 export function newNode(): ProjectionNode {
   return { listed: new Set(), children: new Map(), computed: new Map(), order: [] };
+}
+
+/** The child of that name, which is added if it is missing. */
+export function childOf(node: ProjectionNode, name: string): ProjectionNode {
+  return getOrCreate(node.children, name, () => {
+    node.order.push(name);
+    return newNode();
+  });
 }
 
 function computes({ computed, children }: ProjectionNode): boolean {

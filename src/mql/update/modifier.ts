@@ -1,5 +1,4 @@
 /** What an update does to one field, wherever the field is. */
-import { Elements } from "../../bson/read.ts";
 import type { RawValue } from "../../bson/read.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import { written } from "../../bson/write.ts";
@@ -40,13 +39,6 @@ export type ParseModifier = (
   field: string,
   context: UpdateContext,
 ) => Modifier;
-
-export function elementsOf({ bytes, at }: RawValue): RawValue[] {
-  const all: RawValue[] = [];
-  const elements = new Elements(bytes, at);
-  while (elements.next()) all.push(elements.keep());
-  return all;
-}
 
 /** An array of values that are in BSON already. */
 export function arrayOf(values: readonly RawValue[]): RawValue {

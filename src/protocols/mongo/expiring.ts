@@ -6,7 +6,7 @@ import { isDocument } from "../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../bson/types.ts";
 import type { BucketOptions, IndexInfo } from "../../engine/documents/documents-api.ts";
 import type { IndexRequest } from "../../engine/documents/documents-api.ts";
-import { mqlError } from "../../mql/mql-error.ts";
+import { invalidChoice, mqlError } from "../../mql/mql-error.ts";
 import { documentOf } from "./request/answer.ts";
 import { Fields } from "./request/fields.ts";
 
@@ -47,11 +47,7 @@ function withSpan(fields: Fields, timeseries: BsonDocument): BsonDocument {
   if (timeseries.has("bucketMaxSpanSeconds")) return timeseries;
   const granularity = fields.text("granularity") ?? "seconds";
   const span = Object.entries(spans).find(([name]) => name === granularity)?.[1];
-  if (span === undefined) {
-    const name = "'create.timeseries.granularity'";
-    const text = `Enumeration value '${granularity}' for field ${name} is not a valid value.`;
-    throw mqlError("BadValue", text);
-  }
+  if (span === undefined) throw invalidChoice("create.timeseries.granularity", granularity);
   const added: readonly (readonly [string, BsonValue])[] = [
     ["granularity", granularity],
     ["bucketMaxSpanSeconds", span],

@@ -6,7 +6,7 @@ import { mqlError } from "../../mql-error.ts";
 import { eachDocument } from "../each-document.ts";
 import { inStage } from "../invalid-stage.ts";
 import { fieldPath } from "../field-path.ts";
-import { fieldsOfNode, newNode, projector } from "../projection-tree.ts";
+import { childOf, fieldsOfNode, newNode, projector } from "../projection-tree.ts";
 import type { ProjectionNode } from "../projection-tree.ts";
 import type { Stage, StageContext } from "../stage.ts";
 import { variablesOf } from "../stage.ts";
@@ -90,13 +90,7 @@ export function placeOfAddition(root: ProjectionNode, path: readonly string[]): 
     const isLast = at === path.length - 1;
     if (node.computed.has(name) || (isLast && node.children.has(name))) return undefined;
     if (isLast) return { parent: node, name };
-    let child = node.children.get(name);
-    if (child === undefined) {
-      child = newNode();
-      node.children.set(name, child);
-      node.order.push(name);
-    }
-    node = child;
+    node = childOf(node, name);
   }
   return undefined;
 }

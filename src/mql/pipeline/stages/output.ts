@@ -1,7 +1,7 @@
 /** $out and $merge: the engine writes the documents into a collection; here they are checked. */
 import { isArray, isDocument, typeName } from "../../../bson/types.ts";
 import type { BsonArray, BsonDocument, BsonValue } from "../../../bson/types.ts";
-import { mqlError } from "../../mql-error.ts";
+import { invalidChoice, mqlError } from "../../mql-error.ts";
 import { checkCollection, namespaceDocument } from "../collection-argument.ts";
 import { fieldPath } from "../field-path.ts";
 import { LetVariables } from "../let-variables.ts";
@@ -115,7 +115,7 @@ function matchedMode(value: BsonValue): string | BsonArray {
     throw mqlError(51191, `${text} ${typeName(value)}`);
   }
   if (whenMatchedModes.includes(value)) return value;
-  throw wrongMode("whenMatched", value);
+  throw invalidChoice("whenMatched", value);
 }
 
 const updateStages = new Set([
@@ -138,14 +138,9 @@ function checkUpdate(stages: BsonArray): void {
 
 function notMatchedMode(value: BsonValue): string {
   if (typeof value === "string" && whenNotMatchedModes.includes(value)) return value;
-  if (typeof value === "string") throw wrongMode("whenNotMatched", value);
+  if (typeof value === "string") throw invalidChoice("whenNotMatched", value);
   const text = `BSON field '$merge.whenNotMatched' is the wrong type '${typeName(value)}'`;
   throw mqlError("TypeMismatch", `${text}, expected type 'string'`);
-}
-
-function wrongMode(field: string, value: string): Error {
-  const text = `Enumeration value '${value}' for field '${field}' is not a valid value.`;
-  return mqlError("BadValue", text);
 }
 
 function onFields(on: BsonValue): BsonArray {

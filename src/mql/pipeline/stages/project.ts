@@ -1,13 +1,13 @@
 /** $project: includes fields or excludes them, and computes new ones; and $unset. */
-import { decimalToDouble } from "../../../bson/decimal.ts";
-import { Decimal128, Double, isArray, isDocument, isNumeric } from "../../../bson/types.ts";
+import { isArray, isDocument, isNumeric } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { compileExpression } from "../../expression/compile-expression.ts";
 import type { Expression } from "../../expression/expression.ts";
+import { isTrue } from "../../filter/parse-conditions.ts";
 import { mongoCodeOf, mqlError } from "../../mql-error.ts";
 import { fieldPath } from "../field-path.ts";
 import type { FieldPath } from "../field-path.ts";
-import { fieldsOfNode, newNode, projector } from "../projection-tree.ts";
+import { childOf, fieldsOfNode, newNode, projector } from "../projection-tree.ts";
 import type { ProjectionKind, ProjectionNode } from "../projection-tree.ts";
 import { eachDocument } from "../each-document.ts";
 import { inStage } from "../invalid-stage.ts";
@@ -151,12 +151,6 @@ class ProjectParser {
 
 const INVALID_PIPELINE_OPERATOR = 168;
 
-function isTrue(value: boolean | number | bigint | Double | Decimal128): boolean {
-  if (value instanceof Double) return value.value !== 0;
-  if (value instanceof Decimal128) return decimalToDouble(value) !== 0;
-  return typeof value === "number" ? value !== 0 : Boolean(value);
-}
-
 export interface Place {
   readonly parent: ProjectionNode;
   readonly name: string;
@@ -183,13 +177,7 @@ function childAt(root: ProjectionNode, path: FieldPath, text: string): Projectio
         .join(".");
       throw mqlError(31249, `Path collision at ${text} remaining portion ${rest}`);
     }
-    let child = node.children.get(name);
-    if (child === undefined) {
-      child = newNode();
-      node.children.set(name, child);
-      node.order.push(name);
-    }
-    node = child;
+    node = childOf(node, name);
   });
   return node;
 }

@@ -11,8 +11,9 @@ import { mqlError } from "../../mql-error.ts";
 import { groupKey } from "../../pipeline/group-key.ts";
 import type { QueryContext } from "../../query-context.ts";
 import { showField, showValue } from "../../show-value.ts";
+import { elementsOf } from "../../values-at.ts";
 import { isWhole, wholeNumber } from "../../whole-number.ts";
-import { arrayOf, elementsOf } from "../modifier.ts";
+import { arrayOf } from "../modifier.ts";
 import type { Modifier, ParseModifier } from "../modifier.ts";
 
 export const parseAddToSet: ParseModifier = (argument, _field, { collation }) => {

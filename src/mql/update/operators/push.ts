@@ -9,8 +9,9 @@ import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { encodeValue } from "../../../bson/write.ts";
 import { toDouble } from "../../../bson/arithmetic.ts";
 import { mqlError } from "../../mql-error.ts";
+import { elementsOf } from "../../values-at.ts";
 import { isWhole, wholeNumber } from "../../whole-number.ts";
-import { areIdentical, arrayOf, elementsOf } from "../modifier.ts";
+import { areIdentical, arrayOf } from "../modifier.ts";
 import type { Change, ParseModifier } from "../modifier.ts";
 
 interface Push {

@@ -4,7 +4,7 @@ import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import type { AggregateRequest, MaybePromise } from "../../../engine/documents/documents-api.ts";
 import { isView } from "../../../engine/documents/view-definition.ts";
 import { fieldOf } from "../../../mql/mql-document.ts";
-import { mqlError } from "../../../mql/mql-error.ts";
+import { invalidChoice, mqlError } from "../../../mql/mql-error.ts";
 import { timeOf } from "../cluster-time.ts";
 import type { Call } from "../command.ts";
 import type { BatchSource } from "../cursors/batch-source.ts";
@@ -151,6 +151,5 @@ function chosen<T extends string>(fields: Fields, name: string, modes: readonly 
   const text = fields.text(name) ?? modes[0];
   const mode = modes.find((each) => each === text);
   if (mode !== undefined) return mode;
-  const wrong = `Enumeration value '${text}' for field '$changeStream.${name}'`;
-  throw mqlError("BadValue", `${wrong} is not a valid value.`);
+  throw invalidChoice(`$changeStream.${name}`, text);
 }

@@ -6,7 +6,7 @@ import { encodeDocument } from "../../../bson/write.ts";
 import type { BucketInfo, BucketOptions } from "../../../engine/documents/documents-api.ts";
 import type { MaybePromise } from "../../../engine/documents/documents-api.ts";
 import { documentOperations } from "../../../engine/operations/document-operations.ts";
-import { mqlError } from "../../../mql/mql-error.ts";
+import { invalidChoice, mqlError } from "../../../mql/mql-error.ts";
 import { afterwards } from "../../../engine/documents/soon.ts";
 import { onCollection, onDatabase } from "../access.ts";
 import { cappedOptions } from "../capped.ts";
@@ -53,8 +53,7 @@ function optionsIn(args: Fields): BucketOptions {
 function oneOf<T extends string>(text: string, values: readonly T[], field: string): T {
   const found = values.find((each) => each === text);
   if (found !== undefined) return found;
-  const name = `'create.${field}'`;
-  throw mqlError("BadValue", `Enumeration value '${text}' for field ${name} is not a valid value.`);
+  throw invalidChoice(`create.${field}`, text);
 }
 
 /** Documents are always in the order of their _id: such a collection is like all others. */

@@ -4,7 +4,7 @@ import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import type { ExplainRequest, FindRequest } from "../../../engine/documents/documents-api.ts";
 import type { Explanation, MaybePromise } from "../../../engine/documents/documents-api.ts";
 import { documentOperations } from "../../../engine/operations/document-operations.ts";
-import { mqlError } from "../../../mql/mql-error.ts";
+import { invalidChoice, mqlError } from "../../../mql/mql-error.ts";
 import { afterwards } from "../../../engine/documents/soon.ts";
 import type { Call, CommandRows } from "../command.ts";
 import { aggregateRequest } from "../request/aggregate-request.ts";
@@ -56,9 +56,7 @@ function explain(call: Call): MaybePromise<Answer> {
   const command = args.document(args.name) ?? args.missing(args.name);
   const verbosity = args.text("verbosity") ?? "allPlansExecution";
   if (!(verbosities as readonly string[]).includes(verbosity)) {
-    const field = "'explain.verbosity'";
-    const text = `Enumeration value '${verbosity}' for field ${field} is not a valid value.`;
-    throw mqlError("BadValue", text);
+    throw invalidChoice("explain.verbosity", verbosity);
   }
   const query = queryOf(CommandArguments.within(command, args.database));
   return explained(call, query, { command, verbosity });

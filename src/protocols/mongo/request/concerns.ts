@@ -4,7 +4,7 @@
  */
 import { isDocument } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
-import { mongoCodes, mqlError } from "../../../mql/mql-error.ts";
+import { invalidChoice, mongoCodes, mqlError } from "../../../mql/mql-error.ts";
 import { documentOf } from "./answer.ts";
 import type { CommandArguments } from "./arguments.ts";
 import { Fields, numberOf } from "./fields.ts";
@@ -25,8 +25,7 @@ export function checkConcerns(args: CommandArguments): void {
   if (args.has("readConcern")) {
     const level = args.document("readConcern")?.get("level");
     if (level !== undefined && !levels.has(level)) {
-      const text = `Enumeration value '${String(level)}' for field 'readConcern.level'`;
-      throw mqlError("BadValue", `${text} is not a valid value.`);
+      throw invalidChoice("readConcern.level", String(level));
     }
   }
   if (!args.has("writeConcern")) return;
