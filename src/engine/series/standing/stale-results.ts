@@ -13,11 +13,11 @@
 import type { Target } from "../../../influxql/ast.ts";
 import { binColumn } from "../../../influxql/functions/histogram.ts";
 import type { NamedGroup, SeriesChunk } from "../../../influxql/result.ts";
+import { measurementNamed, selectAll } from "../../../influxql/select-all.ts";
 import { linesOf, nameOf, tagsOfRow } from "../results/into.ts";
 import type { StatementPlace } from "../results/statement-places.ts";
 import type { ContinuousParts, SeriesTimes } from "./continuous-parts.ts";
 import type { TimeSpan } from "./continuous-schedule.ts";
-import { measurementNamed, selectAll } from "./select-all.ts";
 import { withinSpan } from "./statement-span.ts";
 
 const noTags: ReadonlySet<string> = new Set();

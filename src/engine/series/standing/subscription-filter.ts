@@ -1,11 +1,11 @@
 /** Which points of a write a subscription sends: those of its policy that pass its condition. */
 import type { SeriesChunk } from "../../../influxql/result.ts";
 import { parseCondition } from "../../../influxql/parse.ts";
+import { measurementNamed, selectAll } from "../../../influxql/select-all.ts";
 import type { Catalog, SeriesDatabase } from "../../../models/series/catalog/catalog.ts";
 import type { Defined } from "../../../models/series/catalog/definitions.ts";
 import { policyNotFound } from "../../../models/series/catalog/series-error.ts";
 import type { WriteBatch } from "../../../models/series/lines/write-batch.ts";
-import { measurementNamed, selectAll } from "./select-all.ts";
 import type { SelectRunner } from "./select-runner.ts";
 import type { SubscriptionContent } from "../state/definition-contents.ts";
 import type { SubscriptionFilter } from "./subscription-sender.ts";

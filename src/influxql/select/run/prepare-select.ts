@@ -4,6 +4,7 @@
  */
 import { must } from "../../../base/assert.ts";
 import type { Expression, Join, Measurement, Merge, SelectStatement, Source } from "../../ast.ts";
+import { selectAll } from "../../select-all.ts";
 import { anyExpression } from "../../walk.ts";
 import type { CompiledSelect } from "../compile/compile.ts";
 import { compileSelect } from "../compile/compile.ts";
@@ -91,20 +92,8 @@ function namedSources(source: Source, { context }: RunSettings): Source[] {
 
 function makeSide(source: Source, compiled: CompiledSelect, { settings, outer }: Scope): Side {
   const statement: SelectStatement = {
-    kind: "select",
-    fields: [{ expression: { kind: "wildcard", type: undefined }, alias: "" }],
-    into: undefined,
-    sources: [source],
-    condition: undefined,
+    ...selectAll([source]),
     dimensions: outer.map((name) => ({ kind: "reference", name, cast: undefined })),
-    having: undefined,
-    fill: undefined,
-    orderBy: [],
-    limit: 0,
-    offset: 0,
-    slimit: 0,
-    soffset: 0,
-    timeZone: undefined,
   };
   const inner = compileSelect(statement, settings.context.now, compiled);
   const title = titleOf(source);

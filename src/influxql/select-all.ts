@@ -1,5 +1,5 @@
-/** The statement with which background work reads whole points. */
-import type { Measurement, SelectStatement } from "../../../influxql/ast.ts";
+/** The statement with which joins and background work read whole points. */
+import type { Measurement, SelectStatement } from "./ast.ts";
 
 const wildcard = { kind: "wildcard", type: undefined } as const;
 
