@@ -6,7 +6,8 @@ import type { MongoGiven } from "./transfer/mongo-links.ts";
 import type { RedisGiven } from "./transfer/redis-links.ts";
 import { runImport } from "./transfer/run-lazily.ts";
 import { importTableCommand } from "./transfer/table-commands.ts";
-import { choice, resumeHelp, serverHelp, withServer } from "./transfer/transfer-options.ts";
+import { formatCommand } from "./transfer/transfer-options.ts";
+import { choice, resumeHelp } from "./transfer/transfer-options.ts";
 import { tuneForBulk } from "./tune-for-bulk.ts";
 
 export function importCommand(): Command {
@@ -24,8 +25,10 @@ export function importCommand(): Command {
 
 function influxCommand(): Command {
   const precisions = ["n", "u", "ms", "s", "m", "h"];
-  return withServer(new Command("influx"))
-    .description("Points from a line protocol file, or databases and users from InfluxDB 1.x")
+  return formatCommand(
+    "influx",
+    "Points from a line protocol file, or databases and users from InfluxDB 1.x",
+  )
     .argument(
       "<source>",
       "File (also from influx_inspect export), - (stdin), or http://user:password@host:8086",
@@ -35,7 +38,6 @@ function influxCommand(): Command {
     .option("--db <name>", "Target database for a file; from a server, import only this database")
     .option("--policy <name>", "Target retention policy for a file")
     .addOption(choice("--precision <unit>", "Timestamp unit of the file", precisions))
-    .addHelpText("after", serverHelp)
     .action(async (source: string, given: InfluxGiven) => {
       const { importInflux } = await import("./transfer/import-influx.ts");
       tuneForBulk();
@@ -48,15 +50,13 @@ function influxCommand(): Command {
 }
 
 function redisCommand(): Command {
-  return withServer(new Command("redis"))
-    .description("Strings and hashes from Redis, with their expiry")
+  return formatCommand("redis", "Strings and hashes from Redis, with their expiry")
     .argument("<source>", "RDB file such as dump.rdb, or redis://user:password@host:6379/0")
     .option("--dry-run", "Read and check the source without writing anything")
     .option("--resume", resumeHelp)
     .option("--db <number>", "Redis database number")
     .option("--namespace <name>", "Namespace for the keys; created if it is missing")
     .option("--resp <host:port>", "The server's RESP address; default: port 5484 on its host")
-    .addHelpText("after", serverHelp)
     .action(async (source: string, given: RedisGiven) => {
       const { importRedis } = await import("./transfer/import-redis.ts");
       // With --resp alone, the default HTTP address may be that of another server.
@@ -71,15 +71,13 @@ function redisCommand(): Command {
 }
 
 function mongodbCommand(): Command {
-  return withServer(new Command("mongodb"))
-    .description("Collections from MongoDB, with their options and indexes")
+  return formatCommand("mongodb", "Collections from MongoDB, with their options and indexes")
     .argument("<source>", "mongodump directory, or mongodb://user:password@host:27017")
     .option("--dry-run", "Read and check the source without writing anything")
     .option("--resume", resumeHelp)
     .option("--db <name>", "Only this database")
     .option("--namespace <name>", "Target namespace for that database")
     .option("--mongo <host:port>", "The server's --mongo-addr; default: port 27017 on its host")
-    .addHelpText("after", serverHelp)
     .action(async (source: string, given: MongoGiven) => {
       const { importMongodb } = await import("./transfer/import-mongodb.ts");
       const scope = { data: "documents", name: given.namespace ?? given.db } as const;
@@ -91,16 +89,15 @@ function mongodbCommand(): Command {
 }
 
 function bullmqCommand(): Command {
-  return withServer(new Command("bullmq"))
-    .description(
-      "Delayed and waiting BullMQ jobs as events, and job schedulers as schedules",
-    )
+  return formatCommand(
+    "bullmq",
+    "Delayed and waiting BullMQ jobs as events, and job schedulers as schedules",
+  )
     .argument("<url>", "Redis server that holds the queues: redis://user:password@host:6379/0")
     .option("--dry-run", "Read and check the source without writing anything")
     .option("--queue <name>", "Only this queue")
     .option("--prefix <text>", "Redis key prefix of the queues", "bull")
     .option("--time-zone <name>", "Time zone of the workers, for patterns without tz")
-    .addHelpText("after", serverHelp)
     .action(async (url: string, given: BullmqGiven) => {
       const { importBullmq } = await import("./transfer/import-bullmq.ts");
       const { runTransfer } = await import("./transfer/run-transfer.ts");

@@ -1,15 +1,14 @@
 /** The commands that import and export tables and lines of JSON. */
-import { Command } from "commander";
+import type { Command } from "commander";
 import type { RowsGiven } from "./import-rows.ts";
 import type { ExportGiven } from "./run-export.ts";
 import { runImport, runTask } from "./run-lazily.ts";
 import { choice, formatCommand, noFile, resumeHelp } from "./transfer-options.ts";
-import { serverHelp, withServer } from "./transfer-options.ts";
 
 export function importTableCommand(format: "csv" | "ndjson"): Command {
   const input = format === "csv" ? "CSV rows" : "JSON Lines";
-  const command = withServer(new Command(format))
-    .description(`${input} as documents of a bucket, or points of a measurement`)
+  const description = `${input} as documents of a bucket, or points of a measurement`;
+  const command = formatCommand(format, description)
     .argument("<file>", "Input file, plain or gzip-compressed; - is standard input")
     .option("--dry-run", "Read and check the input without writing anything")
     .option("--resume", resumeHelp)
@@ -20,8 +19,10 @@ export function importTableCommand(format: "csv" | "ndjson"): Command {
     .option("--time <column>", "Column with the time of the points")
     .option("--types <name=type,…>", "text, integer, unsigned, float, decimal, boolean, date, tag")
     .option("--tz <zone>", "Zone of times without an offset, such as Europe/Berlin; default: UTC")
-    .option("--encoding <name>", "Input encoding; by default UTF is detected, Windows-1252 guessed")
-    .addHelpText("after", serverHelp);
+    .option(
+      "--encoding <name>",
+      "Input encoding; by default UTF is detected, Windows-1252 guessed",
+    );
   if (format === "csv") {
     command
       .option("--delimiter <sign>", "Field delimiter: one character, or tab")
