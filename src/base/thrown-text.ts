@@ -4,6 +4,7 @@
  */
 import { isError } from "./any-realm.ts";
 import { beginOf } from "./begin-of.ts";
+import { orUndefined } from "./or-undefined.ts";
 
 const CAUSES_MAX = 4;
 const PART_CHARACTERS_MAX = 4096;
@@ -72,12 +73,4 @@ function summaryOf(value: unknown): string {
     });
   });
   return (text ?? "(a value that cannot be shown)").slice(0, PART_CHARACTERS_MAX).toWellFormed();
-}
-
-function orUndefined<T>(read: () => T): T | undefined {
-  try {
-    return read();
-  } catch {
-    return undefined;
-  }
 }

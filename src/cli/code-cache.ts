@@ -20,6 +20,7 @@ import { tmpdir } from "node:os";
 import { dirname, isAbsolute, join } from "node:path";
 import { Script } from "node:vm";
 import { crc32 } from "node:zlib";
+import { orUndefined } from "../base/or-undefined.ts";
 
 const CHECKSUM_BYTES = 4;
 /** Each installed copy and Node version has its own files, of a few megabytes each. */
@@ -48,7 +49,7 @@ export function cacheDirectory(environment: NodeJS.ProcessEnv): string | undefin
   // ~/.cache is never created: a service's home is often its data directory, which a restore needs
   // to be empty.
   const usual = join(HOME, ".cache");
-  const isUsable = isAbsolute(usual) && attempt(() => isPrivate(statSync(usual)));
+  const isUsable = isAbsolute(usual) && orUndefined(() => isPrivate(statSync(usual)));
   if (isUsable) return join(usual, "cronosdb");
   return join(tmpdir(), `cronosdb-cache-${process.geteuid?.() ?? "user"}`);
 }
@@ -61,7 +62,7 @@ export function loadScript(path: string, { directory, variant }: CacheOptions): 
     return { exports: require(path), isFromCache: false, saveCache: () => {} };
   }
   const file = new CacheFile(directory, path, variant);
-  const cachedData = attempt(() => file.read());
+  const cachedData = orUndefined(() => file.read());
   const source = `(function (module, exports, require) {${readFileSync(path, "latin1")}\n})`;
   const script = new Script(source, { filename: path, ...(cachedData && { cachedData }) });
   const module = { exports: {} };
@@ -70,13 +71,13 @@ export function loadScript(path: string, { directory, variant }: CacheOptions): 
   const isFromCache = script.cachedDataRejected === false;
   const save = (): void => {
     // The shards of a server are ready before their supervisor, and have run more of the code.
-    if (cachedData === undefined && attempt(() => file.read()) !== undefined) return;
+    if (cachedData === undefined && orUndefined(() => file.read()) !== undefined) return;
     file.write(() => script.createCachedData());
   };
   return {
     exports: module.exports,
     isFromCache,
-    saveCache: () => (isFromCache ? undefined : attempt(save)),
+    saveCache: () => (isFromCache ? undefined : orUndefined(save)),
   };
 }
 
@@ -151,12 +152,4 @@ function removeOldest(directory: string): void {
 
 function sha256(values: readonly unknown[]): Buffer {
   return createHash("sha256").update(JSON.stringify(values)).digest();
-}
-
-function attempt<T>(run: () => T): T | undefined {
-  try {
-    return run();
-  } catch {
-    return undefined;
-  }
 }

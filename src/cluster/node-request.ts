@@ -13,6 +13,7 @@
  */
 import { CronosError, toCronosError } from "../base/errors.ts";
 import type { ErrorCode } from "../base/errors.ts";
+import { orUndefined } from "../base/or-undefined.ts";
 import type { Peers } from "./peers.ts";
 
 export type NodeRequest =
@@ -73,9 +74,5 @@ export async function answerRequest(answer: () => Promise<string>): Promise<Buff
 }
 
 function answerOf(bytes: Buffer): Answer | undefined {
-  try {
-    return JSON.parse(bytes.toString()) as Answer;
-  } catch {
-    return undefined;
-  }
+  return orUndefined(() => JSON.parse(bytes.toString()) as Answer);
 }

@@ -1,5 +1,6 @@
 /** The virtual address space of this process, as far as the system reports it. */
 import { readFileSync } from "node:fs";
+import { orUndefined } from "../base/or-undefined.ts";
 
 export interface AddressSpace {
   /** Bytes; Infinity if it is unknown. */
@@ -30,9 +31,5 @@ export function parseAddressSpace({ limits, status, stat }: ProcessFiles): Addre
 }
 
 function read(name: keyof ProcessFiles): string {
-  try {
-    return readFileSync(`/proc/self/${name}`, "latin1");
-  } catch {
-    return "";
-  }
+  return orUndefined(() => readFileSync(`/proc/self/${name}`, "latin1")) ?? "";
 }

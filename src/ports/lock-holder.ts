@@ -14,6 +14,7 @@ import * as fs from "node:fs/promises";
 import { hostname } from "node:os";
 import { systemCode } from "../base/any-realm.ts";
 import { CronosError } from "../base/errors.ts";
+import { orUndefined } from "../base/or-undefined.ts";
 import { isListening } from "./lock-socket.ts";
 
 export interface LockHolder {
@@ -53,12 +54,7 @@ export function shortLockText(text: string): string {
 
 /** Undefined for an invalid or incomplete text. */
 export function parseLockHolder(text: string): LockHolder | undefined {
-  let parsed: Readonly<Record<string, unknown>> | null;
-  try {
-    parsed = JSON.parse(text) as typeof parsed;
-  } catch {
-    return undefined;
-  }
+  const parsed = orUndefined(() => JSON.parse(text) as Readonly<Record<string, unknown>> | null);
   const { pid, started, host, socket, owner } = parsed ?? {};
   if (typeof pid !== "number" || !Number.isSafeInteger(pid) || pid <= 0) return undefined;
   if (typeof started !== "string") return undefined;

@@ -5,6 +5,7 @@
 import { createHash } from "node:crypto";
 import { isCronosError } from "../../base/errors.ts";
 import { keyU48Max } from "../../base/key.ts";
+import { orUndefined } from "../../base/or-undefined.ts";
 import { checkCronRule, nextInstant } from "../../models/events/schedules/cron.ts";
 import type { CronRule } from "../../models/events/schedules/cron.ts";
 import { paceOf } from "../../models/events/schedules/every-line.ts";
@@ -41,11 +42,7 @@ export interface Repeater {
 }
 
 export function optionsOf(fields: Fields | undefined): JobOptions {
-  try {
-    return (JSON.parse(fields?.get("opts") ?? "{}") as JobOptions | null) ?? {};
-  } catch {
-    return {};
-  }
+  return orUndefined(() => JSON.parse(fields?.get("opts") ?? "{}") as JobOptions | null) ?? {};
 }
 
 /** The time between the planned run of a `{ repeat: { every } }` job and its due time. */

@@ -2,6 +2,7 @@
  * The value that a single cell of a table can be read as. Whether it is read so depends on the rest
  * of its column: see column-profile.ts.
  */
+import { orUndefined } from "../../base/or-undefined.ts";
 import { parseExtendedJson } from "../../bson/extended-json.ts";
 import { ObjectId } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
@@ -62,9 +63,5 @@ export function readLiteral(text: string): CellReading {
 function jsonIn(text: string): CellReading {
   // Errors are slow, and many texts begin with a bracket.
   if (!/[\]}"]\s*$/.test(text.slice(-16))) return undefined;
-  try {
-    return { value: parseExtendedJson(text) };
-  } catch {
-    return undefined;
-  }
+  return orUndefined(() => ({ value: parseExtendedJson(text) }));
 }

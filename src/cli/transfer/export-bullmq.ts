@@ -1,5 +1,6 @@
 /** `cronosdb export bullmq`: events that are still to run as jobs, schedules as job schedulers. */
 import { CronosError } from "../../base/errors.ts";
+import { orUndefined } from "../../base/or-undefined.ts";
 import { BullmqQueue } from "./bullmq-queue.ts";
 import type { Added, BullJob, RepeatOptions } from "./bullmq-queue.ts";
 import { RedisNodes } from "./redis-nodes.ts";
@@ -180,12 +181,8 @@ function jobOf(
 }
 
 function asJson(text: string): string {
-  try {
-    JSON.parse(text);
-    return text;
-  } catch {
-    return JSON.stringify(text);
-  }
+  const isJson = orUndefined((): unknown => JSON.parse(text)) !== undefined;
+  return isJson ? text : JSON.stringify(text);
 }
 
 async function copySchedule(schedule: StoredSchedule, { to, tally }: Parts): Promise<void> {

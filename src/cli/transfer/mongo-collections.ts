@@ -5,6 +5,7 @@ import { MongoServerError } from "mongodb";
 import type { Collection, Db, MongoClient } from "mongodb";
 import { systemCode } from "../../base/any-realm.ts";
 import { CronosError, isCronosError } from "../../base/errors.ts";
+import { orUndefined } from "../../base/or-undefined.ts";
 import { parseExtendedDocument } from "../../bson/extended-json.ts";
 import { checkDocument, readField } from "../../bson/read.ts";
 import { isArray, isDocument } from "../../bson/types.ts";
@@ -188,11 +189,7 @@ const collectionFile = /^(.+)\.(bson|metadata\.json)(?:\.gz)?$/;
 
 /** mongodump writes names as in the query of a URL; old versions wrote them as they are. */
 function nameOf(encoded: string): string {
-  try {
-    return decodeURIComponent(encoded.replaceAll("+", " "));
-  } catch {
-    return encoded;
-  }
+  return orUndefined(() => decodeURIComponent(encoded.replaceAll("+", " "))) ?? encoded;
 }
 
 async function entriesOf(folder: string) {

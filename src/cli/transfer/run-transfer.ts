@@ -1,6 +1,7 @@
 /** Runs an import or export as a command: tells what it did, and gives the exit status. */
 import { statSync } from "node:fs";
 import { isCronosError, toCronosError } from "../../base/errors.ts";
+import { orUndefined } from "../../base/or-undefined.ts";
 import { exitCodes } from "../../server/exit-codes.ts";
 import { checkpointDirectory, CheckpointFile } from "./checkpoint-file.ts";
 import type { CheckpointParts, ImportRun } from "./checkpoint-file.ts";
@@ -87,12 +88,8 @@ function ownParts() {
 
 function isPipe(source: string): boolean {
   if (source === "-") return true;
-  try {
-    const found = statSync(source);
-    return !found.isFile() && !found.isDirectory();
-  } catch {
-    return false;
-  }
+  const found = orUndefined(() => statSync(source));
+  return found !== undefined && !found.isFile() && !found.isDirectory();
 }
 
 interface Telling {

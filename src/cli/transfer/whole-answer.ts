@@ -5,6 +5,7 @@
  * statement are marked as partial.
  */
 import { CronosError } from "../../base/errors.ts";
+import { orUndefined } from "../../base/or-undefined.ts";
 
 interface Table {
   readonly values?: readonly unknown[];
@@ -57,12 +58,8 @@ function joined(before: readonly Table[], next: readonly Table[]): readonly Tabl
 }
 
 function chunkOf(line: string, server: string): Chunk {
-  try {
-    const chunk: unknown = JSON.parse(line);
-    if (hasLists(chunk, ["results", "series", "values"])) return chunk as Chunk;
-  } catch {
-    // Reported below.
-  }
+  const chunk = orUndefined((): unknown => JSON.parse(line));
+  if (hasLists(chunk, ["results", "series", "values"])) return chunk as Chunk;
   const expected = "expected the JSON of InfluxDB 1.x; check the path of the URL";
   const text = `${server} answers a query with ${JSON.stringify(line.slice(0, 60))}: ${expected}`;
   throw new CronosError("UNAVAILABLE", text);

@@ -3,6 +3,7 @@
  * may be found before anything else is open. Rows that cannot be read have no name.
  */
 import type { Key } from "../../base/key.ts";
+import { orUndefined } from "../../base/or-undefined.ts";
 import { prefixEnd, readJson, readTopicKey } from "../../models/events/topics/rows.ts";
 import { scopedTopicPrefix, topicPrefix } from "../../models/events/topics/rows.ts";
 import { nameOf } from "../../models/events/messages/topic-ref.ts";
@@ -20,14 +21,6 @@ export function nameRow(view: ReadView, row: Key): string {
     (id) => orUndefined(() => findNamespaceName(view, id)),
     (id) => orUndefined(() => findTopicName(view, id)),
   );
-}
-
-function orUndefined(find: () => string | undefined): string | undefined {
-  try {
-    return find();
-  } catch {
-    return undefined;
-  }
 }
 
 function findNamespaceName(view: ReadView, id: number): string | undefined {

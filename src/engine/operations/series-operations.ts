@@ -2,6 +2,7 @@
  * The operations on time series. Points are checked where they become lines. Permissions come from
  * grants instead of rules, and are in series-access.ts.
  */
+import { orUndefined } from "../../base/or-undefined.ts";
 import type { Statement } from "../../influxql/ast.ts";
 import { changesSomething } from "../../influxql/changes-something.ts";
 import { parseQuery } from "../../influxql/parse.ts";
@@ -87,9 +88,5 @@ export function statementsWrite(statements: readonly Statement[]): boolean {
 
 /** The same for its text. One that cannot be parsed fails before it writes anything. */
 export function queryWrites(source: string, params?: Parameters<typeof parseQuery>[1]): boolean {
-  try {
-    return statementsWrite(parseQuery(source, params));
-  } catch {
-    return false;
-  }
+  return orUndefined(() => statementsWrite(parseQuery(source, params))) ?? false;
 }

@@ -18,6 +18,7 @@ import { keySlot } from "../../base/crc16.ts";
 import { isCronosError, toCronosError } from "../../base/errors.ts";
 import { keyToBytes } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
+import { orUndefined } from "../../base/or-undefined.ts";
 import { shardDown } from "../../cluster/links.ts";
 import type { Service } from "../../cluster/links.ts";
 import { META } from "../../cluster/slot-map.ts";
@@ -130,11 +131,7 @@ export class Coordinator implements Transactions {
 
   /** Undefined: there is no such namespace. */
   idOf(namespace: string): number | undefined {
-    try {
-      return this.branch.session.findNamespace(namespace).id;
-    } catch {
-      return undefined;
-    }
+    return orUndefined(() => this.branch.session.findNamespace(namespace).id);
   }
 
   /** To be called before anything is sent to a branch. */

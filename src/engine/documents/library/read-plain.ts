@@ -9,6 +9,7 @@
  *   regular expression       RegExp, where JavaScript has the same
  *   others                   the classes of bson/types.ts
  */
+import { orUndefined } from "../../../base/or-undefined.ts";
 import { Elements, int64NumberAt, readValue } from "../../../bson/read.ts";
 import type { RawValue } from "../../../bson/read.ts";
 import { Binary, BsonRegex, bsonTypes } from "../../../bson/types.ts";
@@ -111,9 +112,5 @@ const sharedOptions = /^[imsu]*$/;
 function plainRegex(regex: BsonRegex): RegExp | BsonRegex {
   const { pattern, options } = regex;
   if (!sharedOptions.test(options)) return regex;
-  try {
-    return new RegExp(pattern, options);
-  } catch {
-    return regex;
-  }
+  return orUndefined(() => new RegExp(pattern, options)) ?? regex;
 }

@@ -3,6 +3,7 @@
  * streams and subscriptions check for each write only whether it concerns them, without running the
  * query.
  */
+import { orUndefined } from "../../../base/or-undefined.ts";
 import { compilePattern } from "../../../influxql/select/plan/evaluate.ts";
 import { QueryError } from "../../../influxql/select/compile/query-error.ts";
 import type { Measurement, SelectStatement, Source } from "../../../influxql/ast.ts";
@@ -120,11 +121,5 @@ function placesLeft(
   place: StatementPlace,
   catalog: Catalog,
 ): NamedPlace[] {
-  return sources.flatMap((source) => {
-    try {
-      return [namedPlace(source, place, catalog)];
-    } catch {
-      return [];
-    }
-  });
+  return sources.flatMap((source) => orUndefined(() => namedPlace(source, place, catalog)) ?? []);
 }

@@ -1,4 +1,5 @@
 /** Places as documents and queries have them: GeoJSON, and pairs of coordinates. */
+import { orUndefined } from "../../../base/or-undefined.ts";
 import { toDouble } from "../../../bson/arithmetic.ts";
 import { isArray, isDocument, isNumeric } from "../../../bson/types.ts";
 import type { BsonArray, BsonDocument, BsonValue } from "../../../bson/types.ts";
@@ -55,11 +56,7 @@ export function isOnEarth({ x, y }: Place): boolean {
 /** The geometry that a field of a document has; undefined: it is none, or not valid. */
 export function storedGeometry(value: BsonValue | undefined): Geometry | undefined {
   if (isDocument(value) && typeof value.get("type") === "string") {
-    try {
-      return parseGeometry(value);
-    } catch {
-      return undefined;
-    }
+    return orUndefined(() => parseGeometry(value));
   }
   const place = legacyPlace(value);
   if (place === undefined || !isOnEarth(place)) return undefined;

@@ -3,6 +3,7 @@
  * which are translated to 1.x. Errors are plain text. Its writes are in write-routes.ts.
  */
 import { Readable } from "node:stream";
+import { orUndefined } from "../../../base/or-undefined.ts";
 import { plainJson } from "../../../base/plain-json.ts";
 import { isError } from "../../../base/any-realm.ts";
 import type { QueryEvent } from "../../../engine/series/results/query-result.ts";
@@ -104,13 +105,9 @@ function plain(status: number, text: string): InfluxAnswer {
 
 function nameIn(body: Buffer): string | undefined {
   if (body.length > NAME_BODY_BYTES_MAX) return undefined;
-  try {
-    const content = plainJson(body, "Body");
-    const isNamed = typeof content === "object" && content !== null && "name" in content;
-    return isNamed && typeof content.name === "string" ? content.name : undefined;
-  } catch {
-    return undefined;
-  }
+  const content = orUndefined(() => plainJson(body, "Body"));
+  const isNamed = typeof content === "object" && content !== null && "name" in content;
+  return isNamed && typeof content.name === "string" ? content.name : undefined;
 }
 
 async function define(

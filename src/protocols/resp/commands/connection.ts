@@ -1,5 +1,6 @@
 /** Commands about the connection itself: PING, ECHO, HELLO, AUTH, QUIT, RESET, SELECT. */
 import { keyFromBytes } from "../../../base/key.ts";
+import { orUndefined } from "../../../base/or-undefined.ts";
 import { defaultUser } from "../../../engine/auth/users.ts";
 import { admitLogin } from "../admit-command.ts";
 import { clientLine } from "../client-line.ts";
@@ -120,12 +121,8 @@ function loginOf(args: readonly Buffer[]): Login {
 
 /** Of HELLO, which has its own errors for invalid arguments. */
 function helloLogin(args: readonly Buffer[]): Login | undefined {
-  try {
-    const { user, password } = helloOptions(args.slice(1));
-    return password === undefined ? undefined : { user, password };
-  } catch {
-    return undefined;
-  }
+  const given = orUndefined(() => helloOptions(args.slice(1)));
+  return given?.password === undefined ? undefined : { user: given.user, password: given.password };
 }
 
 /** Checks a password, for authenticate(). */

@@ -1,5 +1,6 @@
 /** Commands on the shard of this process, for its own clients and for guests. */
 import { must } from "../../../base/assert.ts";
+import { orUndefined } from "../../../base/or-undefined.ts";
 import type { AssumedNamespace } from "../../../engine/keys/assumed-namespace.ts";
 import type { Branch, KeyNeed } from "../../../sharding/transactions/branch.ts";
 import type { CountedCommand, RespClient, SentCommand } from "../command.ts";
@@ -60,11 +61,7 @@ export function isCalm({ branch, version }: Here, { spec }: SentCommand): boolea
  * no locks: its handler fails in the same lookup, unless it finds an invalid argument first.
  */
 export function hasNamespace({ session }: RespClient): boolean {
-  try {
-    return session.namespace !== undefined;
-  } catch {
-    return false;
-  }
+  return orUndefined(() => session.namespace) !== undefined;
 }
 
 /** Runs a command when its topics are here and its keys are free: see Branch.admit(). */
