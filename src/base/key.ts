@@ -134,3 +134,16 @@ export function keyToBytes(key: Key): Buffer {
 export function keyFromBytes(bytes: Uint8Array): Key {
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString("latin1");
 }
+
+/** How many bytes the two keys begin with in common. */
+export function sharedBytes(a: Key, b: Key): number {
+  const length = Math.min(a.length, b.length);
+  let common = 0;
+  while (common < length && a.charCodeAt(common) === b.charCodeAt(common)) common++;
+  return common;
+}
+
+/** Orders keys by their bytes, and other strings by their UTF-16 code units. */
+export function compareKeys(a: Key, b: Key): number {
+  return a === b ? 0 : a < b ? -1 : 1;
+}

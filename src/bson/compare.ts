@@ -2,6 +2,7 @@
  * MongoDB's order of values, without making keys of them. It is that of ordered-key.ts, except that
  * strings may be compared by a collation.
  */
+import { compareKeys } from "../base/key.ts";
 import { classOfType, orderedKey, typeClasses } from "./ordered-key.ts";
 import { BsonSymbol, Double, isArray, isDocument, typeOf } from "./types.ts";
 import type { Binary, BsonArray, BsonDate, BsonDocument, BsonValue, ObjectId } from "./types.ts";
@@ -36,7 +37,7 @@ function compareAny(a: BsonValue, b: BsonValue, compareText: CompareText): numbe
   switch (classOfA) {
     case typeClasses.number: {
       const [x, y] = [plainNumber(a), plainNumber(b)];
-      return x === undefined || y === undefined ? compareKeys(a, b) : compareNumbers(x, y);
+      return x === undefined || y === undefined ? compareByKeys(a, b) : compareNumbers(x, y);
     }
     case typeClasses.string:
       return compareText(textOf(a), textOf(b));
@@ -47,13 +48,13 @@ function compareAny(a: BsonValue, b: BsonValue, compareText: CompareText): numbe
     case typeClasses.date:
       return (a as BsonDate).ms - (b as BsonDate).ms;
     case typeClasses.objectId:
-      return compareTexts((a as ObjectId).hex, (b as ObjectId).hex);
+      return compareKeys((a as ObjectId).hex, (b as ObjectId).hex);
     case typeClasses.boolean:
       return Number(a) - Number(b);
     case typeClasses.binary:
       return compareBinary(a as Binary, b as Binary);
     default:
-      return compareKeys(a, b);
+      return compareByKeys(a, b);
   }
 }
 
@@ -70,10 +71,6 @@ export function compareUtf8(a: string, b: string): number {
   return a.length - b.length;
 }
 
-function compareTexts(a: string, b: string): number {
-  return a === b ? 0 : a < b ? -1 : 1;
-}
-
 /** JavaScript compares its two number types exactly. NaN is below all and equal to itself. */
 function compareNumbers(a: number | bigint, b: number | bigint): number {
   if (a < b) return -1;
@@ -87,8 +84,8 @@ function plainNumber(value: BsonValue): number | bigint | undefined {
   return value instanceof Double ? value.value : undefined;
 }
 
-function compareKeys(a: BsonValue, b: BsonValue): number {
-  return compareTexts(orderedKey(a), orderedKey(b));
+function compareByKeys(a: BsonValue, b: BsonValue): number {
+  return compareKeys(orderedKey(a), orderedKey(b));
 }
 
 function textOf(value: BsonValue): string {

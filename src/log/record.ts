@@ -147,7 +147,7 @@ function checkedRecord(
   };
 }
 
-function writeU64(bytes: Buffer, value: number, at: number): void {
+export function writeU64(bytes: Buffer, value: number, at: number): void {
   assert(Number.isSafeInteger(value) && value >= 0, () => `Cannot write ${value} as u64`);
   bytes.writeUInt32LE(value % 2 ** 32, at);
   bytes.writeUInt32LE(Math.floor(value / 2 ** 32), at + 4);

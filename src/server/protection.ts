@@ -14,7 +14,7 @@ import { binary } from "../engine/auth/binary.ts";
 import { hasOtherPasswords } from "../engine/auth/logins.ts";
 import { isOfSeriesAlone } from "../engine/series/access/series-users.ts";
 import type { Account, Users } from "../engine/auth/users.ts";
-import { defaultUser } from "../engine/auth/users.ts";
+import { defaultUser, isOpen } from "../engine/auth/users.ts";
 import { formatListenAddress, isLoopback } from "./config/listen-address.ts";
 import type { ServerConfig } from "./config/server-config.ts";
 
@@ -151,9 +151,4 @@ function mayChangeUsers({ access }: Account): boolean {
   const { isOn, noPassword, passwords } = access.state;
   const canLogIn = isOn && (noPassword || passwords.length > 0);
   return canLogIn && access.denial(changeUsers) === undefined;
-}
-
-/** Whether clients without a password are this user. */
-function isOpen({ access: { state } }: Account): boolean {
-  return state.isOn && state.noPassword;
 }

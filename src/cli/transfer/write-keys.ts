@@ -1,5 +1,6 @@
 /** Writes keys to a server that speaks the Redis protocol. Existing keys are overwritten. */
 import { keyU48Max } from "../../base/key.ts";
+import { chunksByteLength } from "../../log/record.ts";
 import { STRING_BYTES_MAX } from "../../models/keys/key-error.ts";
 import { counted } from "./counted.ts";
 import { OneAhead } from "./one-ahead.ts";
@@ -134,10 +135,10 @@ function limitFault(part: RedisKey, { stringBytes, writeBytes }: KeyLimits): str
 /** Splits a hash so that each part has at most BATCH_BYTES, or one field. */
 function* partsOf(whole: RedisKey): Generator<RedisKey, void> {
   const { value } = whole;
-  if (Buffer.isBuffer(value) || bytesOf(value) <= BATCH_BYTES) return yield whole;
+  if (Buffer.isBuffer(value) || chunksByteLength(value) <= BATCH_BYTES) return yield whole;
   let [first, bytes] = [0, 0];
   for (let at = 0; at <= value.length; at += 2) {
-    const size = at < value.length ? bytesOf(value.slice(at, at + 2)) : Infinity;
+    const size = at < value.length ? chunksByteLength(value.slice(at, at + 2)) : Infinity;
     if (at > first && bytes + size > BATCH_BYTES) {
       yield { ...whole, value: value.slice(first, at), isMore: whole.isMore === true || first > 0 };
       [first, bytes] = [at, 0];
@@ -158,9 +159,5 @@ function commandsOf({ key, value, expiresAt: given, isMore }: RedisKey): RespCom
 }
 
 function sizeOf({ key, value }: RedisKey): number {
-  return key.length + (Buffer.isBuffer(value) ? value.length : bytesOf(value));
-}
-
-function bytesOf(parts: readonly Buffer[]): number {
-  return parts.reduce((sum, part) => sum + part.length, 0);
+  return key.length + (Buffer.isBuffer(value) ? value.length : chunksByteLength(value));
 }

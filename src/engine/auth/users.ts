@@ -493,3 +493,8 @@ function checkName(name: string): void {
       : "Usernames can't contain spaces or null characters",
   );
 }
+
+/** Whether clients without credentials are this user. */
+export function isOpen({ access }: Account): boolean {
+  return access.state.isOn && access.state.noPassword;
+}

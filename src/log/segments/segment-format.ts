@@ -32,7 +32,7 @@ import { crc32 } from "node:zlib";
 import { assert } from "../../base/assert.ts";
 import type { Epoch } from "../../base/ids.ts";
 import { epoch } from "../../base/ids.ts";
-import { readU64 } from "../record.ts";
+import { readU64, writeU64 } from "../record.ts";
 
 export const segmentHeaderBytes = 64;
 export const markBytes = 32;
@@ -189,9 +189,4 @@ function markCrc(bytes: Buffer, place: { offset: number; salt: Buffer }): number
   place.salt.copy(crcPrefix, 0);
   writeU64(crcPrefix, place.offset, saltBytes);
   return crc32(bytes.subarray(4), crc32(crcPrefix));
-}
-
-function writeU64(bytes: Buffer, value: number, at: number): void {
-  bytes.writeUInt32LE(value % 2 ** 32, at);
-  bytes.writeUInt32LE(Math.floor(value / 2 ** 32), at + 4);
 }

@@ -1,5 +1,6 @@
 /** The state of a connection, as commands see it, and as CLIENT LIST shows it. */
 import type { Denial } from "../../engine/auth/access-request.ts";
+import { isOpen } from "../../engine/auth/users.ts";
 import type { Account, UserChange } from "../../engine/auth/users.ts";
 import { ConnectionSlot } from "../../engine/limits/connection-slot.ts";
 import type { Session } from "../../engine/sessions/session.ts";
@@ -179,11 +180,6 @@ export class MongoClient implements Client {
     this.login = undefined;
     for (const session of this.#sessions.values()) session.reset();
   }
-}
-
-/** Whether clients without credentials are this user. */
-function isOpen({ access }: Account): boolean {
-  return access.state.isOn && access.state.noPassword;
 }
 
 function isMonitoring(lastCommand: string): boolean {

@@ -1,4 +1,5 @@
 /** The state of a connected client, as commands see it. */
+import { isOpen } from "../../engine/auth/users.ts";
 import type { Account, UserChange } from "../../engine/auth/users.ts";
 import { homeNamespace } from "../../engine/auth/namespace-access.ts";
 import { hasLost } from "../../engine/auth/lost-rights.ts";
@@ -216,9 +217,4 @@ export class ConnectedClient implements RespClient {
     this.authenticated = isOpen(this.account);
     this.#goHome();
   }
-}
-
-/** Whether clients without credentials are this user. */
-function isOpen({ access }: Account): boolean {
-  return access.state.isOn && access.state.noPassword;
 }

@@ -15,6 +15,7 @@
  */
 import { crc32 } from "node:zlib";
 import { assert } from "../../base/assert.ts";
+import { sharedBytes } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
 import { varintSize, writeVarint } from "../../base/protobuf.ts";
 
@@ -277,14 +278,6 @@ export class Page {
     this.#valueCode = value;
     this.#suffixAt = at;
   }
-}
-
-/** How many bytes the two keys begin with in common. */
-export function sharedBytes(a: Key, b: Key): number {
-  const length = Math.min(a.length, b.length);
-  let common = 0;
-  while (common < length && a.charCodeAt(common) === b.charCodeAt(common)) common++;
-  return common;
 }
 
 function writeLatin1(into: Buffer, at: number, text: string): void {

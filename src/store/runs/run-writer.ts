@@ -12,6 +12,7 @@
  * put() only fills memory: the caller awaits drain() as soon as `isFull` says so.
  */
 import { assert } from "../../base/assert.ts";
+import { sharedBytes } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
 import type { Disk, DiskFile } from "../../ports/disk.ts";
 import { keyBytesMax } from "../base-tree.ts";
@@ -20,7 +21,7 @@ import { turn } from "./slices.ts";
 import { encodeFilterPage, FilterBuilder, filterPageStarts } from "./run-filter.ts";
 import { encodeFooter } from "./run-footer.ts";
 import type { TreeRoot } from "./run-footer.ts";
-import { PageBuilder, pageBytesTarget, sharedBytes } from "./run-page.ts";
+import { PageBuilder, pageBytesTarget } from "./run-page.ts";
 
 /** Bytes that are written at once. */
 const drainBytes = 512 * 1024;

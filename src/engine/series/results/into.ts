@@ -5,6 +5,7 @@ import { binColumn } from "../../../influxql/functions/histogram.ts";
 import { isTop } from "../../../influxql/functions/function-facts.ts";
 import { QueryError } from "../../../influxql/select/compile/query-error.ts";
 import { anyExpression } from "../../../influxql/walk.ts";
+import { escapeTag } from "../../../models/series/index/series-tags.ts";
 import type { ResultSeries } from "./query-result.ts";
 import { fieldText } from "./line-format.ts";
 import { seriesKey } from "../../../models/series/lines/series-key.ts";
@@ -68,7 +69,7 @@ export function linesOf(
     for (const [at, column] of chunk.columns.entries()) {
       const value = row[at] ?? null;
       if (at === 0 || value === null || tagColumns.has(column)) continue;
-      fields.push(`${escapeKey(column)}=${fieldText(value, chunk.types[at])}`);
+      fields.push(`${escapeTag(column)}=${fieldText(value, chunk.types[at])}`);
     }
     const hasOwnTags = tagColumns.size > 0;
     const series = hasOwnTags ? seriesKey(name, tagsOfRow(chunk, row, tagColumns)) : head;
@@ -124,11 +125,6 @@ export function tagColumnsOf({ fields }: Pick<SelectStatement, "fields">): Reado
 
 function isHistogram(expression: Expression): boolean {
   return expression.kind === "call" && expression.name === "histogram";
-}
-
-/** Nearly all names need no escapes, and to test is much faster than to replace nothing. */
-function escapeKey(key: string): string {
-  return /[,= ]/.test(key) ? key.replaceAll(/[,= ]/g, "\\$&") : key;
 }
 
 /** What SELECT … INTO answers. */

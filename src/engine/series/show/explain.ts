@@ -5,6 +5,7 @@
  * window's part of the storage here; series are counted in each window that has points of them.
  */
 import { must } from "../../../base/assert.ts";
+import { compareKeys } from "../../../base/key.ts";
 import type {
   Call,
   Expression,
@@ -18,7 +19,6 @@ import type { SelectContext } from "../../../influxql/result.ts";
 import type { MeasurementInfo } from "../../../influxql/select-data.ts";
 import type { CompiledSelect } from "../../../influxql/select/compile/compile.ts";
 import { compileSelect } from "../../../influxql/select/compile/compile.ts";
-import { compareText } from "../../../influxql/select/plan/expand.ts";
 import { Pacer } from "../../../influxql/select/plan/pacer.ts";
 import type { SelectPlan } from "../../../influxql/select/plan/plan.ts";
 import { planSelect } from "../../../influxql/select/plan/plan.ts";
@@ -109,7 +109,7 @@ async function sectionLines({ plan, call }: Section, context: ExplainContext): P
   for (const each of plan.fields.flatMap(({ expression }) => columnsIn(expression))) {
     columns.set(printExpression(typed(each, plan)), each);
   }
-  const names = [...columns.keys()].toSorted(compareText);
+  const names = [...columns.keys()].toSorted(compareKeys);
   const references = [
     ...(read === undefined ? [] : referencesIn(read)),
     ...columns.values(),

@@ -3,7 +3,8 @@
  * millisecond or so. A query pauses there for other work; code that needs the result at once runs
  * it to the end.
  */
-import { compareText } from "../../../influxql/select/plan/expand.ts";
+import { compareKeys } from "../../../base/key.ts";
+
 export type Steps<T> = Generator<undefined, T, undefined>;
 
 /** The number of small pieces of work between two steps. */
@@ -21,7 +22,7 @@ export function finish<T>(steps: Steps<T>): T {
 export function* sortInSteps(texts: string[]): Steps<string[]> {
   let from = texts;
   for (let start = 0; start < from.length; start += STEP_ITEMS) {
-    const run = from.slice(start, start + STEP_ITEMS).toSorted(compareText);
+    const run = from.slice(start, start + STEP_ITEMS).toSorted(compareKeys);
     for (let i = 0; i < run.length; i++) from[start + i] = run[i] as string;
     yield;
   }

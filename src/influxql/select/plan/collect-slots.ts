@@ -1,8 +1,8 @@
 /** Collects the names and types that a planned SELECT reads from points. */
+import { compareKeys } from "../../../base/key.ts";
 import type { Expression } from "../../ast.ts";
 import { isMathFunction } from "../../functions/math.ts";
 import { anyExpression, partsOf } from "../../walk.ts";
-import { compareText } from "./expand.ts";
 import type { SelectPlan, Slot } from "./plan.ts";
 import { castType } from "../compile/types.ts";
 
@@ -56,7 +56,7 @@ export function tieSlots(plan: SelectPlan, slots: readonly Slot[]): number[] {
     } else for (const part of partsOf(expression)) visit(part);
   };
   for (const { expression } of plan.fields) visit(expression);
-  plain.sort((a, b) => compareText(a.name, b.name));
+  plain.sort((a, b) => compareKeys(a.name, b.name));
   const end = plain.findIndex(({ type }) => type !== "tag" && type !== "string");
   return plain
     .slice(0, end === -1 ? undefined : end)

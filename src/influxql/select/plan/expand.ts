@@ -2,6 +2,7 @@
  * Replaces wildcards and regular expressions among columns and GROUP BY by the matching names of
  * the sources: fields and tags in the order of their names, without the tags of GROUP BY.
  */
+import { compareKeys } from "../../../base/key.ts";
 import type { Call, Expression, Field } from "../../ast.ts";
 import type { ColumnType } from "../../column-type.ts";
 import { compilePattern } from "./evaluate.ts";
@@ -33,12 +34,7 @@ export function expandDimensions(
     if (dimension.kind !== "wildcard" && pattern === undefined) continue;
     for (const tag of columns.tags) if (pattern?.test(tag) ?? true) names.add(tag);
   }
-  return [...names].toSorted(compareText);
-}
-
-/** As bytes compare, except for characters beyond 16 bits. */
-export function compareText(a: string, b: string): number {
-  return a < b ? -1 : a > b ? 1 : 0;
+  return [...names].toSorted(compareKeys);
 }
 
 export interface ExpandSettings {
@@ -61,7 +57,7 @@ function namedColumns({ columns, dimensions }: ExpandSettings): NamedColumn[] {
       if (!grouped.has(name)) named.push({ name, isTag: true, type: "tag" });
     }
   }
-  return named.toSorted((a, b) => compareText(a.name, b.name) || Number(a.isTag) - Number(b.isTag));
+  return named.toSorted((a, b) => compareKeys(a.name, b.name) || Number(a.isTag) - Number(b.isTag));
 }
 
 function expandField(field: Field, named: readonly NamedColumn[]): Field[] {

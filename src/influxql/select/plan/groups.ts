@@ -4,6 +4,7 @@
  * keys. No point is read here.
  */
 import { must } from "../../../base/assert.ts";
+import { compareKeys } from "../../../base/key.ts";
 import { getOrCreate } from "../../../base/maps.ts";
 import type { Expression, Reference } from "../../ast.ts";
 import type { PointBatch, SeriesView } from "../../../models/series/columns/series-scan.ts";
@@ -15,7 +16,6 @@ import { anyExpression } from "../../walk.ts";
 import type { MixedColumn } from "./cast-column.ts";
 import { keepsValues } from "./cast-column.ts";
 import type { SourceColumns } from "./expand.ts";
-import { compareText } from "./expand.ts";
 import type { List } from "./list.ts";
 import { MadeList } from "./list.ts";
 import type { PausedWork } from "./pacer.ts";
@@ -120,7 +120,7 @@ function* groupFew(
     }
   }
   const sorted = [...groups.values()].toSorted(
-    (a, b) => compareText(a.name, b.name) || compareTags(a.tags, b.tags),
+    (a, b) => compareKeys(a.name, b.name) || compareTags(a.tags, b.tags),
   );
   if (isOrdered) {
     for (const group of sorted) {

@@ -1,9 +1,9 @@
 /** Applies SLIMIT and SOFFSET to the series of a SELECT. */
+import { compareKeys } from "../../../base/key.ts";
 import type { SelectStatement } from "../../ast.ts";
 import { sortPlaces } from "../../functions/paused-sort.ts";
 import { HeldPart } from "../../held-memory.ts";
 import type { HeldMemory } from "../../held-memory.ts";
-import { compareText } from "./expand.ts";
 import type { Group } from "./groups.ts";
 import type { List } from "./list.ts";
 import { pickFrom } from "./list.ts";
@@ -35,7 +35,7 @@ export function* limitSeries(
   }
   const order = yield* sortPlaces(
     Uint32Array.from(keys, (_key, place) => place),
-    (a, b) => compareText(keys[a] ?? "", keys[b] ?? ""),
+    (a, b) => compareKeys(keys[a] ?? "", keys[b] ?? ""),
   );
   const counts = new Map<string, number>();
   const kept: number[] = [];
@@ -53,6 +53,6 @@ export function* limitSeries(
 function countingKey({ tags }: Group): string {
   const present = tags
     .filter(([, value]) => value !== "")
-    .toSorted(([a], [b]) => compareText(a, b));
+    .toSorted(([a], [b]) => compareKeys(a, b));
   return [...present.map(([name]) => name), ...present.map(([, value]) => value)].join("|");
 }

@@ -3,6 +3,7 @@
  * are fields or tags, and their types. Each value that the SELECT reads from a point has a *slot*:
  * a name and a type.
  */
+import { compareKeys } from "../../../base/key.ts";
 import type { Call, Expression, Field, Reference, Source } from "../../ast.ts";
 import { isTop } from "../../functions/function-facts.ts";
 import { binColumn } from "../../functions/histogram.ts";
@@ -15,7 +16,7 @@ import { columnNames } from "../compile/column-names.ts";
 import type { CompiledSelect } from "../compile/compile.ts";
 import { compilePattern } from "./evaluate.ts";
 import type { SourceColumns } from "./expand.ts";
-import { compareText, expandDimensions, expandFields } from "./expand.ts";
+import { expandDimensions, expandFields } from "./expand.ts";
 import type { RowSource } from "./row-source.ts";
 import { QueryError } from "../compile/query-error.ts";
 import type { TimeRange } from "../compile/time-condition.ts";
@@ -75,7 +76,7 @@ export function planSelect(compiled: CompiledSelect, settings: PlanSettings): Se
   );
   const columns = mergedColumns(inputs);
   const own = expandDimensions(statement.dimensions, columns);
-  const dimensions = [...new Set([...own, ...settings.outerDimensions])].toSorted(compareText);
+  const dimensions = [...new Set([...own, ...settings.outerDimensions])].toSorted(compareKeys);
   const expanded = expandFields(compiled.fields, { columns, dimensions: statement.dimensions });
   const fields = expanded.flatMap(withOwnColumns);
   const typeOfReference = (reference: Reference): ColumnType =>

@@ -2,9 +2,9 @@
  * Finds the series a condition may hold for, in the index of tags: postings joined by AND and OR.
  * The set found is exact for conditions on tags, and no smaller than needed where fields take part.
  */
+import { compareKeys } from "../../../base/key.ts";
 import type { Binary, Expression } from "../../ast.ts";
 import type { MeasurementInfo, SelectData } from "../../select-data.ts";
-import { compareText } from "./expand.ts";
 import { finishWork } from "./pacer.ts";
 import type { PausedWork } from "./pacer.ts";
 import { isTag, matches } from "./predicate.ts";
@@ -154,7 +154,7 @@ export function compareTags(
   for (let i = 0; i < a.length && i < b.length; i++) {
     const [keyA = "", valueA = ""] = a[i] ?? [];
     const [keyB = "", valueB = ""] = b[i] ?? [];
-    const order = compareText(keyA, keyB) || compareText(valueA, valueB);
+    const order = compareKeys(keyA, keyB) || compareKeys(valueA, valueB);
     if (order !== 0) return order;
   }
   return a.length - b.length;

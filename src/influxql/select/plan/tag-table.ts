@@ -3,10 +3,10 @@
  * It sorts them in the order of the result, group by group, and returns the tags of one series on
  * request.
  */
+import { compareKeys } from "../../../base/key.ts";
 import { sortPlaces } from "../../functions/paused-sort.ts";
 import type { HeldMemory } from "../../held-memory.ts";
 import type { Tags } from "../../select-data.ts";
-import { compareText } from "./expand.ts";
 import type { PausedWork } from "./pacer.ts";
 
 /** Members between two pauses. */
@@ -54,7 +54,7 @@ class TextColumn {
     this.#known.clear();
     const { texts, numbers } = this;
     const places = Uint32Array.from(texts, (_text, place) => place);
-    const compare = (a: number, b: number): number => compareText(texts[a] ?? "", texts[b] ?? "");
+    const compare = (a: number, b: number): number => compareKeys(texts[a] ?? "", texts[b] ?? "");
     const order = yield* sortPlaces(places, compare);
     const ranks = new Uint32Array(texts.length + 1);
     for (let rank = 0; rank < order.length; rank++) ranks[(order[rank] ?? 0) + 1] = rank + 1;
@@ -116,7 +116,7 @@ export class TagTable {
   *group(dimensions: readonly string[], isOrdered: boolean): PausedWork<GroupedPlaces> {
     yield* this.#names.rank();
     for (const column of this.#columns.values()) yield* column.rank();
-    this.#sorted = [...this.#columns].toSorted(([a], [b]) => compareText(a, b));
+    this.#sorted = [...this.#columns].toSorted(([a], [b]) => compareKeys(a, b));
     const grouping = dimensions.flatMap((key) => this.#columns.get(key) ?? []);
     const compareGroups = (a: number, b: number): number => {
       const { numbers } = this.#names;

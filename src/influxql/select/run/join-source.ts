@@ -1,11 +1,11 @@
 /** Joins and merges as sources: every side is a query of its own, grouped by the tags to match. */
+import { compareKeys } from "../../../base/key.ts";
 import type { JoinType } from "../../ast.ts";
 import type { ColumnType } from "../../column-type.ts";
 import { sortPlaces } from "../../functions/paused-sort.ts";
 import type { HeldMemory } from "../../held-memory.ts";
 import type { Tags } from "../../select-data.ts";
 import type { SourceColumns } from "../plan/expand.ts";
-import { compareText } from "../plan/expand.ts";
 import type { Group } from "../plan/groups.ts";
 import type { JoinSide } from "./join-rows.ts";
 import { joinRows } from "./join-rows.ts";
@@ -200,7 +200,7 @@ function* matchGroups(
   const keyOf = (at: number): string => entries[at]?.[0] ?? "";
   const order = yield* sortPlaces(
     Uint32Array.from(entries, (_entry, at) => at),
-    (a, b) => compareText(keyOf(a), keyOf(b)),
+    (a, b) => compareKeys(keyOf(a), keyOf(b)),
   );
   return new MadeList(order.length, (at) => {
     const places = entries[order[at] ?? 0]?.[1] ?? [];

@@ -2,6 +2,7 @@
  * A SELECT ready to run: its groups are known, and each returns its rows on request. Used for the
  * query itself and for its subqueries.
  */
+import { compareKeys } from "../../../base/key.ts";
 import type { Call, SelectStatement } from "../../ast.ts";
 import { TIME_MAX, TIME_MIN } from "../../../models/series/catalog/series-time.ts";
 import { sortPlaces } from "../../functions/paused-sort.ts";
@@ -13,7 +14,6 @@ import type { CallSeries } from "./call-series.ts";
 import { missingValue } from "./call-series.ts";
 import { checkArgumentTypes } from "../plan/check-types.ts";
 import { collectSlots, selectedSlots, tieSlots } from "../plan/collect-slots.ts";
-import { compareText } from "../plan/expand.ts";
 import type { Group } from "../plan/groups.ts";
 import { planGroups } from "../plan/groups.ts";
 import { limitSeries } from "../plan/limit-series.ts";
@@ -372,7 +372,7 @@ function* orderByTags(
     }
     const places = yield* sortPlaces(
       Uint32Array.from(values, (_value, place) => place),
-      (a, b) => compareText(values[a] ?? "", values[b] ?? "") * sign,
+      (a, b) => compareKeys(values[a] ?? "", values[b] ?? "") * sign,
     );
     ordered = pickFrom(ordered, places);
   }
@@ -389,4 +389,3 @@ export function pointCounter(max: number): (count: number) => void {
     }
   };
 }
-

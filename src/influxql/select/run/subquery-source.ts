@@ -16,7 +16,6 @@ import type { PausedWork } from "../plan/pacer.ts";
 import type { SelectPlan } from "../plan/plan.ts";
 import type { SelectRun } from "./run-select.ts";
 import type { TimeBounds } from "../compile/time-bounds.ts";
-import type { Field } from "../../ast.ts";
 import type { ColumnType } from "../../column-type.ts";
 
 export class SubquerySource implements RowSource {
@@ -29,11 +28,11 @@ export class SubquerySource implements RowSource {
     const fields = new Map<string, ColumnType>();
     for (const [i, field] of plan.fields.entries()) {
       const type = plan.types[i + 1] ?? "unknown";
-      const name = outerName(field);
+      const name = fieldName(field);
       if (type !== "unknown") fields.set(name, strongerType(type, fields.get(name) ?? "unknown"));
     }
     this.columns = { fields, tags: new Set(plan.dimensions) };
-    this.columnNames = plan.fields.map(outerName);
+    this.columnNames = plan.fields.map(fieldName);
     this.#run = run;
   }
 
@@ -64,13 +63,8 @@ function tieColumnsOf(plan: SelectPlan): string[] {
     const field = plan.fields.find(({ expression }) => {
       return expression.kind === "reference" && expression.name === name;
     });
-    return field === undefined ? [] : [outerName(field)];
+    return field === undefined ? [] : [fieldName(field)];
   });
-}
-
-/** The name an outer query knows a column by. */
-function outerName(field: Field): string {
-  return fieldName(field);
 }
 
 /** Windows that rows are cut into: offsets in them are exact. */

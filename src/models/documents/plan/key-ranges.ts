@@ -4,7 +4,7 @@
  * is true only if they are exact.
  */
 import type { Key } from "../../../base/key.ts";
-import { keyAfterPrefix, keyBytes, keyU8 } from "../../../base/key.ts";
+import { compareKeys, keyAfterPrefix, keyBytes, keyU8 } from "../../../base/key.ts";
 import { invertedKey, missingKey, orderedKey, typeClasses } from "../../../bson/ordered-key.ts";
 import { classOfType } from "../../../bson/ordered-key.ts";
 import { isArray, isDocument, typeOf, undefinedValue } from "../../../bson/types.ts";
@@ -76,12 +76,8 @@ function pointsOf(
       keys.add(first === undefined ? undefinedKey : orderedKey(first));
     }
   }
-  const ranges = [...keys].toSorted(byBytes).map(point);
+  const ranges = [...keys].toSorted(compareKeys).map(point);
   return { ranges, arePoints: true, isExact };
-}
-
-function byBytes(a: Key, b: Key): number {
-  return a < b ? -1 : a > b ? 1 : 0;
 }
 
 function inRanges(
@@ -102,7 +98,7 @@ function inRanges(
 /** Ranges in order; those that touch become one. */
 export function joined(ranges: readonly RowRange[]): readonly RowRange[] {
   const result: RowRange[] = [];
-  for (const range of ranges.toSorted((a, b) => byBytes(a.start, b.start))) {
+  for (const range of ranges.toSorted((a, b) => compareKeys(a.start, b.start))) {
     const last = result.at(-1);
     if (last === undefined || last.end < range.start) result.push(range);
     else if (last.end < range.end) result[result.length - 1] = { ...last, end: range.end };

@@ -80,7 +80,8 @@ export class SeriesKeyWriter {
   }
 }
 
-function escapeTag(text: string): string {
+/** Nearly all names need no escapes, and to test is much faster than to replace nothing. */
+export function escapeTag(text: string): string {
   return /[,= ]/.test(text) ? text.replaceAll(/[,= ]/g, "\\$&") : text;
 }
 

@@ -13,7 +13,7 @@
  * has all series of the measurement.
  */
 import type { Key } from "../../../base/key.ts";
-import { keyU32 } from "../../../base/key.ts";
+import { keyU32, sharedBytes } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import type { SegmentCursor } from "../../segments/merged-cursors.ts";
@@ -21,7 +21,7 @@ import { MergedCursors } from "../../segments/merged-cursors.ts";
 import { IndexReader, IndexWriter } from "../columns/index-bytes.ts";
 import { blocksOfSegment, prefixEnd, readKeyPart, segmentsOfMeasurement } from "./index-rows.ts";
 import type { SeriesIds } from "./series-ids.ts";
-import { sharedBytes, ValueBlock, ValueBlockWriter } from "./value-block.ts";
+import { ValueBlock, ValueBlockWriter } from "./value-block.ts";
 
 /** Bytes at which a block is full. */
 const BLOCK_BYTES = 8 * 1024;

@@ -7,6 +7,7 @@
  *
  * Numbers are LEB128. A value with many ids has several entries, one after the other.
  */
+import { sharedBytes } from "../../../base/key.ts";
 import { writeVarint } from "../../../base/protobuf.ts";
 import { IndexReader, IndexWriter, LEB_BYTES_MAX } from "../columns/index-bytes.ts";
 import type { SeriesIds } from "./series-ids.ts";
@@ -160,12 +161,4 @@ export class ValueBlock {
     this.#bytes.copy(grown);
     this.#bytes = grown;
   }
-}
-
-/** How many bytes two binary strings begin with in common. */
-export function sharedBytes(a: string, b: string): number {
-  const length = Math.min(a.length, b.length);
-  let shared = 0;
-  while (shared < length && a.charCodeAt(shared) === b.charCodeAt(shared)) shared++;
-  return shared;
 }

@@ -137,7 +137,7 @@ export class BatchBuilder implements WriteBatch {
   }
 }
 
-function grown<T extends Uint8Array | Uint16Array | Uint32Array | Float64Array>(
+export function grown<T extends Uint8Array | Uint16Array | Int32Array | Uint32Array | Float64Array>(
   from: T,
   to: T,
 ): T {

@@ -5,6 +5,7 @@
  *
  *   bytes ─▶ hash table (open addressing) ─▶ entry: where the bytes are kept, series, measurement
  */
+import { grown } from "./batch-builder.ts";
 
 /** Tables, chosen by the high bits of hashes: none becomes so large that growing takes long. */
 const TABLE_BITS = 4;
@@ -185,10 +186,10 @@ class KeyTable<M> {
 
   #grow(): void {
     const length = this.#hashes.length * 2;
-    this.#hashes = larger(this.#hashes, new Int32Array(length));
-    this.#starts = larger(this.#starts, new Uint32Array(length));
-    this.#ends = larger(this.#ends, new Uint32Array(length));
-    this.#series = larger(this.#series, new Uint32Array(length));
+    this.#hashes = grown(this.#hashes, new Int32Array(length));
+    this.#starts = grown(this.#starts, new Uint32Array(length));
+    this.#ends = grown(this.#ends, new Uint32Array(length));
+    this.#series = grown(this.#series, new Uint32Array(length));
     this.#slots = new Int32Array(length * 2);
     for (let entry = 0; entry < this.#measurements.length; entry++) {
       this.#put(entry, this.#hashes[entry] as number);
@@ -199,9 +200,4 @@ class KeyTable<M> {
 /** The low bits of a multiplicative hash are its worst: the slot comes from all of them. */
 function spread(hash: number): number {
   return (hash ^ (hash >>> 15)) >>> 0;
-}
-
-function larger<T extends Int32Array | Uint32Array>(from: T, to: T): T {
-  to.set(from);
-  return to;
 }

@@ -2,6 +2,7 @@
 import { isBytes } from "../../../base/any-realm.ts";
 import { CronosError } from "../../../base/errors.ts";
 import type { Bytes } from "../../../engine/keys/zmap-api.ts";
+import { isList } from "./data-values.ts";
 import type { DataValue } from "./data-values.ts";
 
 type Fields = Readonly<Record<string, DataValue>>;
@@ -104,8 +105,4 @@ type OptionsOf<Kinds extends Readonly<Record<string, OptionKind>>> = {
 function isOfKind(value: DataValue, kind: OptionKind): boolean {
   if (kind === "bytes") return typeof value === "string" || isBytes(value);
   return typeof value === (kind === "text" ? "string" : kind);
-}
-
-function isList(value: object): value is readonly DataValue[] {
-  return Array.isArray(value);
 }

@@ -61,6 +61,6 @@ function malformed(expected: string): CronosError {
   return new CronosError("INVALID_ARGUMENT", `Invalid data value: expected ${expected}`);
 }
 
-function isList(value: object): value is readonly DataValue[] {
+export function isList(value: object): value is readonly DataValue[] {
   return Array.isArray(value);
 }

@@ -13,7 +13,7 @@ import type {
   SourceQuery,
 } from "../../../engine/series/statements/series-api.ts";
 import type { ColumnType } from "../../../influxql/column-type.ts";
-import { decodeData, encodeData } from "./data-values.ts";
+import { decodeData, encodeData, isList } from "./data-values.ts";
 import type { DataValue } from "./data-values.ts";
 import type { DataValueMessage } from "./messages.ts";
 import type {
@@ -121,10 +121,6 @@ function cellOf(message: DataValueMessage): Cell {
   if (typeof value !== "object") return value;
   if (isList(value)) return value.map(String);
   throw new CronosError("INVALID_ARGUMENT", "Invalid value of a row: expected one of a column");
-}
-
-function isList(value: object): value is readonly DataValue[] {
-  return Array.isArray(value);
 }
 
 /** In the headers of StreamSeries: the token that continues a stream without items so far. */

@@ -10,6 +10,7 @@ import type {
 import { CronosError } from "../../../base/errors.ts";
 import { gate } from "../../../engine/operations/gate.ts";
 import { mapOperations } from "../../../engine/operations/key-operations.ts";
+import { sameBytes } from "../../../shard/read-refresh.ts";
 import type { DataValue } from "../messages/data-values.ts";
 import type { DataDatabase } from "./data-operations.ts";
 import { findOperation, namespaceOf } from "./data-operations.ts";
@@ -77,7 +78,7 @@ function watchHandler(
     const changed = zmap.watch(key, { signal: end.signal });
     // Read after the watch has begun, so no change falls between the two.
     const compared = async (): Promise<void> => {
-      if (known === null || isSame(await zmap.get(key), known)) await changed;
+      if (known === null || sameBytes(await zmap.get(key), known.bytes)) await changed;
     };
     Promise.race([changed, compared()])
       .then(
@@ -89,9 +90,4 @@ function watchHandler(
         end.abort(new CronosError("CLOSED", "Watch has ended"));
       });
   };
-}
-
-function isSame(value: Uint8Array | undefined, { bytes }: DataValueMessage): boolean {
-  if (value === undefined || bytes === undefined) return value === bytes;
-  return Buffer.compare(value, bytes) === 0;
 }

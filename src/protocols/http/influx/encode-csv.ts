@@ -5,6 +5,7 @@
  */
 import type { Cell, ResultSeries } from "../../../engine/series/results/query-result.ts";
 import { plainDigits } from "../../../influxql/plain-digits.ts";
+import { escapeTag } from "../../../models/series/index/series-tags.ts";
 import type { Events } from "./encode-json.ts";
 
 export async function* csvText(
@@ -35,7 +36,7 @@ export function csvError(text: string): string {
 
 function rowsText({ name, tags, rows, types }: ResultSeries, unit: bigint): string {
   const pairs = tags.filter(([, value]) => value !== "");
-  const tagText = pairs.map(([key, value]) => `${escaped(key)}=${escaped(value)}`).join(",");
+  const tagText = pairs.map(([key, value]) => `${escapeTag(key)}=${escapeTag(value)}`).join(",");
   const head = `${quoted(name)},${quoted(tagText)}`;
   const isTimed = types[0] === "time";
   let text = "";
@@ -54,10 +55,6 @@ function cellText(cell: Cell): string {
   if (cell === null) return "";
   if (typeof cell === "number") return plainDigits(cell);
   return typeof cell === "object" ? `[${cell.join(" ")}]` : String(cell);
-}
-
-function escaped(text: string): string {
-  return text.replaceAll(/[,= ]/g, "\\$&");
 }
 
 /** A field, in quotes where it needs them. */

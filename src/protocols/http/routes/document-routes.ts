@@ -1,6 +1,5 @@
 /** Documents of a bucket: inserting them, and reading and changing one by its _id. */
 import { Readable } from "node:stream";
-import { assert } from "../../../base/assert.ts";
 import { CronosError } from "../../../base/errors.ts";
 import { invalid } from "../../../base/invalid-argument.ts";
 import { plainText } from "../../../base/plain-text.ts";
@@ -8,7 +7,7 @@ import { parseExtendedDocument, printExtendedJson } from "../../../bson/extended
 import { readDocument } from "../../../bson/read.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import type { FindAndModifyRequest } from "../../../engine/documents/documents-api.ts";
-import type { MaybePromise } from "../../../engine/documents/documents-api.ts";
+import { atOnce } from "../../../engine/documents/soon.ts";
 import { documentOperations } from "../../../engine/operations/document-operations.ts";
 import { chargeBytes } from "../admit-request.ts";
 import { answerWith, plainJson } from "../documents/document-answer.ts";
@@ -221,12 +220,6 @@ function merge(
     const update = mergePatch(readDocument(found), fields);
     return atOnce(documents.findAndModify(session, { ...change, update }));
   });
-}
-
-/** Within atomically() nothing waits. */
-function atOnce<T>(result: MaybePromise<T>): T {
-  assert(!(result instanceof Promise), "Nothing must wait in an atomic session");
-  return result;
 }
 
 const deleteDocument = route({
