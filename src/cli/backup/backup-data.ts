@@ -15,21 +15,17 @@ import { beginCopy, finishCopy, unfinishedLog } from "../../engine/backup/unfini
 import { findLogDirectory } from "../../log/segments/log-directory.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Disk } from "../../ports/disk.ts";
-import type { Random } from "../../ports/random.ts";
 import { readFrom } from "../../ports/whole-file.ts";
 import { runNames } from "../../store/runs/run-tree.ts";
 import { backupNode } from "./backup-node.ts";
 import { copyFile } from "./copy-file.ts";
 import { FollowedLog } from "./followed-log.ts";
+import type { RestoreParts } from "../../engine/backup/restore-backup.ts";
 
-export interface BackupParts {
-  readonly disk: Disk;
+export interface BackupParts extends RestoreParts {
   readonly clock: Clock;
-  readonly random: Random;
   /** Copies the newest commit of the base tree; resolves with its applied index. */
   readonly copyTree: (from: string, to: string) => Promise<number>;
-  /** Removes what a failed copy has left; absent: it stays. */
-  readonly empty?: (directory: string) => Promise<void>;
 }
 
 /** How often runs are looked for again that a merge has replaced. */

@@ -12,6 +12,7 @@ import { escapedKey, quotedField, signedText } from "./line-protocol.ts";
 import { isWhole, timeOfRow } from "./row-times.ts";
 import type { TimeColumns } from "./row-times.ts";
 import type { FieldKind } from "./series-schema.ts";
+import type { PointField } from "./line-points.ts";
 
 export type FieldType = "tag" | FieldKind;
 
@@ -24,16 +25,10 @@ export interface PointLayout {
 
 export interface Point {
   readonly tags: readonly (readonly [string, string])[];
-  readonly fields: readonly RowField[];
+  readonly fields: readonly PointField[];
   readonly time: bigint;
   /** As in line protocol, without the measurement. */
   readonly text: string;
-}
-
-export interface RowField {
-  readonly name: string;
-  readonly kind: FieldKind;
-  readonly value: number | bigint | string | boolean;
 }
 
 /** The type of a column with this value besides those that gave `known`. Text becomes a tag. */
@@ -51,7 +46,7 @@ export function pointOf(row: BsonDocument, layout: PointLayout, count: CountConv
   const { times, types } = layout;
   const time = timeOfRow(row, times, count);
   const tags: [string, string][] = [];
-  const fields: RowField[] = [];
+  const fields: PointField[] = [];
   const pairs: string[] = [];
   for (const [name, value] of row) {
     if (name === times.time || name === times.clock || value === null) continue;

@@ -9,13 +9,10 @@ import { addInt, narrowed, subtractInt, toUnsigned } from "./int64.ts";
 import type { FieldValue, PointFunction } from "./point-function.ts";
 import { floatOf, intOf } from "./point-function.ts";
 
-export interface DerivativeOptions {
+export interface DerivativeOptions extends DifferenceOptions {
   /** Change per this many ns. */
   readonly unitNs: bigint;
-  readonly isNonNegative: boolean;
   readonly isAscending: boolean;
-  readonly isInteger: boolean;
-  readonly isUnsigned?: boolean;
 }
 
 export function makeDerivative(options: DerivativeOptions): PointFunction {

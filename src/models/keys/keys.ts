@@ -19,7 +19,7 @@ import {
   keyTypes,
   writeHeaderStart,
 } from "./header.ts";
-import type { KeyType } from "./header.ts";
+import type { HeaderStart, KeyType } from "./header.ts";
 import { KeyError, wrongType } from "./key-error.ts";
 import { countPrefix, countPrefixEnd } from "./rows.ts";
 import type { Keyspace } from "./rows.ts";
@@ -205,10 +205,7 @@ export function requireType(row: Uint8Array | undefined, type: KeyType): void {
 }
 
 /** What a new header replaces, and what it holds. */
-export interface NewHeader {
-  readonly key: Key;
-  readonly type: KeyType;
-  readonly expiry: number;
+export interface NewHeader extends HeaderStart {
   /** The header that was there. */
   readonly before: Uint8Array | undefined;
   readonly bodyBytes: number;

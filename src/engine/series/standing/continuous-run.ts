@@ -14,11 +14,9 @@ import { gapOf, seamsOf } from "../../../influxql/seams.ts";
 import { longestNs, windowOf } from "../../../influxql/select/compile/windows.ts";
 import type { TimeInterval, TimeWindow } from "../../../influxql/select/compile/windows.ts";
 import type { Removal } from "../../../models/series/points/removal-note.ts";
-import type { StatementPlace } from "../results/statement-places.ts";
-import type { ContinuousParts } from "./continuous-parts.ts";
 import type { TimeSpan } from "./continuous-schedule.ts";
 import { groupWriter } from "./group-writer.ts";
-import type { GroupRows } from "./group-writer.ts";
+import type { GroupRows, RunParts } from "./group-writer.ts";
 import { fieldTester } from "./statement-fields.ts";
 import { withinSpan } from "./statement-span.ts";
 import { widened } from "./widened.ts";
@@ -35,12 +33,6 @@ export interface RunRequest {
   readonly known: bigint;
   /** Points of the sources that were taken back. */
   readonly removals: readonly Removal[];
-}
-
-export interface RunParts {
-  readonly place: StatementPlace;
-  readonly interval: TimeInterval;
-  readonly parts: ContinuousParts;
 }
 
 /** Resolves with what could not be written. */

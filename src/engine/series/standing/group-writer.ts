@@ -18,7 +18,7 @@ import { Results } from "./stale-results.ts";
 /** Values that are compared with those in the target at once, about. */
 const VALUES_AT_ONCE = 50_000;
 
-interface WriterParts {
+export interface RunParts {
   readonly place: StatementPlace;
   readonly interval: TimeInterval;
   readonly parts: ContinuousParts;
@@ -35,7 +35,7 @@ export type WriteGroups = (groups: TimeSpan, rows: GroupRows) => Promise<string 
 
 export function groupWriter(
   select: SelectStatement,
-  { place, interval, parts }: WriterParts,
+  { place, interval, parts }: RunParts,
 ): WriteGroups {
   const tagColumns = tagColumnsOf(select);
   const keepsTimes = select.fields.some(({ expression }) => anyExpression(expression, picksPoints));

@@ -6,7 +6,7 @@ import { Catalog } from "../../../models/series/catalog/catalog.ts";
 import { Definitions, definitionKind } from "../../../models/series/catalog/definitions.ts";
 import { SeriesIndex } from "../../../models/series/index/series-index.ts";
 import { SeriesStorage } from "../../../models/series/points/storage.ts";
-import type { Clock } from "../../../ports/clock.ts";
+import type { SeriesStorageOptions } from "../../../models/series/points/storage.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import { SpreadPoints } from "../points/spread-points.ts";
 import type {
@@ -34,13 +34,7 @@ export interface SeriesModels {
 }
 
 /** What background work of the models goes by. */
-export interface SeriesBackground {
-  readonly clock: Clock;
-  /** Called with the reason when it failed; it is tried again. */
-  readonly onError: (error: unknown) => void;
-  /** Memory of points above which they are sealed. */
-  readonly headBytesMax?: number;
-}
+export type SeriesBackground = Omit<SeriesStorageOptions, "shard">;
 
 /** Reads what the models keep in memory from the rows of the shard. */
 export function openSeriesModels(shard: Shard, background: SeriesBackground): SeriesModels {

@@ -16,7 +16,7 @@ import { comesBack } from "../standing/copy-circles.ts";
 import type { SeriesModels } from "../state/series-models.ts";
 import { whatNeedsWindows } from "../standing/stream-statement.ts";
 
-interface ContinuousMaker {
+export interface ContinuousMaker {
   readonly models: SeriesModels;
   /** The record of the log that the operation will be in. */
   readonly record: number;

@@ -13,6 +13,7 @@ import type { PolicySpec } from "../../../models/series/catalog/retention-policy
 import { seriesError } from "../../../models/series/catalog/series-error.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import { createContinuousQuery } from "./define-continuous.ts";
+import type { ContinuousMaker } from "./define-continuous.ts";
 import { renameDatabase } from "./rename-database.ts";
 import { renameInDefinitions } from "./rename-in-definitions.ts";
 import type { SeriesModels } from "../state/series-models.ts";
@@ -44,16 +45,11 @@ export function isDefining(statement: Statement): statement is Defining {
   return definingKinds.has(statement.kind);
 }
 
-export interface DefiningPlace {
-  readonly models: SeriesModels;
+export interface DefiningPlace extends ContinuousMaker {
   /** Of the request. */
   readonly database: string;
-  /** The record of the log that the operation will be in. */
-  readonly record: number;
   /** ns since 1970. */
   readonly now: bigint;
-  /** In whose name the definitions run; absent: as the server. */
-  readonly user?: string | undefined;
 }
 
 /** Runs a statement in an operation. */

@@ -14,7 +14,7 @@ import type { Pacer } from "../plan/pacer.ts";
 import { PagedCursors } from "../plan/paged-cursors.ts";
 import { has, valueAt } from "../plan/points.ts";
 import type { Points } from "../plan/points.ts";
-import type { StreamCursors } from "../plan/stream-cursors.ts";
+import type { CursorOptions, StreamCursors } from "../plan/stream-cursors.ts";
 import { OpenCursors } from "../plan/stream-cursors.ts";
 import { StreamHeap } from "../plan/stream-heap.ts";
 import type { TimeBounds } from "../compile/time-bounds.ts";
@@ -32,16 +32,13 @@ const FEW_STREAMS = 10_000;
 const OPEN_BYTES = 10_000;
 const CLOSED_BYTES = 50;
 
-export interface MergeOptions {
-  readonly bounds: TimeBounds;
+export interface MergeOptions extends CursorOptions {
   readonly pacer: Pacer;
   /**
    * Slots of text that order points of equal time, unless what the heap does decides; undefined:
    * the order of streams does.
    */
   readonly tieSlots: readonly number[] | undefined;
-  /** A point of a series takes part if it has a value in one of these slots. */
-  readonly driving: readonly number[];
   /** How many rows are likely to be enough: the first block has no more. */
   readonly rowsWanted: number;
 }

@@ -60,6 +60,7 @@ export interface SeriesStorageOptions {
   readonly clock: Clock;
   /** Called with the reason when background work failed; it is tried again. */
   readonly onError: (error: unknown) => void;
+  /** Memory of points above which they are sealed. */
   readonly headBytesMax?: number;
 }
 
