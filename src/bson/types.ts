@@ -275,3 +275,15 @@ export function typeNamed(name: string): number | undefined {
   for (const [type, known] of typeNames) if (known === name) return type;
   return undefined;
 }
+
+/** Fields for documentOf(). */
+export type NamedValues = Readonly<Record<string, BsonValue | undefined>>;
+
+/** A document with the fields that are not undefined. */
+export function documentOf(fields: NamedValues): BsonDocument {
+  const document = new Map<string, BsonValue>();
+  for (const [name, value] of Object.entries(fields)) {
+    if (value !== undefined) document.set(name, value);
+  }
+  return document;
+}

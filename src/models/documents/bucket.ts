@@ -3,7 +3,7 @@
  * in place; withIndex() and spread make new ones.
  */
 import { readDocument } from "../../bson/read.ts";
-import { Binary, isArray, isDocument } from "../../bson/types.ts";
+import { Binary, documentOf, isArray, isDocument } from "../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../bson/types.ts";
 import { encodeDocument } from "../../bson/write.ts";
 import { decodeCollation, encodeCollation } from "./stored-collation.ts";
@@ -108,7 +108,7 @@ const REBUILDING = "rebuilding";
 export function encodeBucket(bucket: Bucket): Buffer {
   const { id, uuid, settings, indexes, isRemoved, hasLongIds } = bucket;
   return encodeDocument(
-    defined({
+    documentOf({
       id,
       uuid: new Binary(subtypeUuid, uuid),
       collation: settings.collation,
@@ -128,7 +128,7 @@ function encodeIndex(index: Index): BsonDocument {
   const { collation, hasStaleEntries: isStale = false } = index;
   const isFolded = collation !== undefined && index.fields.length > 0;
   const state = index.isRebuilding === true ? REBUILDING : index.state;
-  return defined({
+  return documentOf({
     id: index.id,
     name: index.name,
     key: index.key,
@@ -146,15 +146,6 @@ function encodeIndex(index: Index): BsonDocument {
     error: index.error,
     long: index.hasLongKeys || undefined,
   });
-}
-
-/** Without what is undefined. */
-function defined(fields: Readonly<Record<string, BsonValue | undefined>>): BsonDocument {
-  const document = new Map<string, BsonValue>();
-  for (const [name, value] of Object.entries(fields)) {
-    if (value !== undefined) document.set(name, value);
-  }
-  return document;
 }
 
 export function decodeBucket(bytes: Buffer, namespaceId: number, name: string): Bucket {

@@ -3,14 +3,13 @@
  * first, which are the oldest as long as clients make ids that grow, as ObjectIds do.
  */
 import { readField } from "../../bson/read.ts";
-import { isDocument } from "../../bson/types.ts";
+import { documentOf, isDocument } from "../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../bson/types.ts";
 import type { BucketInfo, MaybePromise } from "../../engine/documents/documents-api.ts";
 import type { Documents } from "../../engine/documents/documents.ts";
 import type { Session } from "../../engine/sessions/session.ts";
 import { mqlError } from "../../mql/mql-error.ts";
 import { afterwards } from "../../engine/documents/soon.ts";
-import { documentOf } from "./request/answer.ts";
 import type { Fields } from "./request/fields.ts";
 
 /** Documents that are removed at a time. */

@@ -1,9 +1,8 @@
 /** Options of collections and indexes, as MongoDB's clients know them. */
-import { isDocument } from "../../bson/types.ts";
+import { documentOf, isDocument } from "../../bson/types.ts";
 import type { BsonDocument } from "../../bson/types.ts";
 import type { BucketOptions, IndexRequest } from "../../engine/documents/documents-api.ts";
 import { fullCollation } from "../../mql/full-collation.ts";
-import { documentOf } from "./request/answer.ts";
 
 export function describeOptions(options: BucketOptions): BsonDocument {
   const { validator, validationLevel, validationAction, others, collation } = options;

@@ -2,12 +2,11 @@
  * Time series and clustered collections, as MongoDB's clients create them. Their documents are like
  * all others; an index that clients do not see removes the old ones.
  */
-import { isDocument } from "../../bson/types.ts";
+import { documentOf, isDocument } from "../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../bson/types.ts";
 import type { BucketOptions, IndexInfo } from "../../engine/documents/documents-api.ts";
 import type { IndexRequest } from "../../engine/documents/documents-api.ts";
 import { invalidChoice, mqlError } from "../../mql/mql-error.ts";
-import { documentOf } from "./request/answer.ts";
 import { Fields } from "./request/fields.ts";
 
 const expiryName = "expireAfterSeconds";

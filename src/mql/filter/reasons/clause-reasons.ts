@@ -3,14 +3,14 @@
  * are in the way, each with what it is set to and the values that it was about.
  */
 import { bsonTypes, isArray, isDocument, typeName, typeOf } from "../../../bson/types.ts";
-import { BsonRegex, nameOfType } from "../../../bson/types.ts";
+import { BsonRegex, documentOf, nameOfType } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { compileExpression } from "../../expression/compile-expression.ts";
 import type { QueryContext } from "../../query-context.ts";
 import { wholeValuesAt } from "../../values-at.ts";
 import { compileFilter } from "../compile-filter.ts";
 import { isConditions } from "../parse-filter.ts";
-import { asValue, documentOf, namesOf, schemaReasons } from "./schema-reasons.ts";
+import { asValue, namesOf, schemaReasons } from "./schema-reasons.ts";
 
 /** A condition of a filter that can say why it matches, or why not. */
 export interface Clause {

@@ -5,15 +5,13 @@
 import { getOrCreate } from "../../../base/maps.ts";
 import { Elements, readValue } from "../../../bson/read.ts";
 import type { RawValue } from "../../../bson/read.ts";
-import { bsonTypes, isArray, isDocument, nameOfType } from "../../../bson/types.ts";
-import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
+import { bsonTypes, documentOf, isArray, isDocument, nameOfType } from "../../../bson/types.ts";
+import type { BsonDocument, BsonValue, NamedValues } from "../../../bson/types.ts";
 import { canonicalKey } from "../schema/canonical.ts";
 import { fieldsOf, nameTest } from "../schema/nested-keywords.ts";
 import { keywordTest, schemaTest } from "../schema/schema-test.ts";
 import type { ValueTest } from "../value-test.ts";
 import { always } from "../value-test.ts";
-
-type Fields = Readonly<Record<string, BsonValue | undefined>>;
 
 /** A keyword that a value does not satisfy. */
 interface Failure {
@@ -22,14 +20,6 @@ interface Failure {
   readonly wanted: BsonValue;
   readonly schema: BsonDocument;
   readonly value: RawValue;
-}
-
-export function documentOf(fields: Fields): BsonDocument {
-  const document = new Map<string, BsonValue>();
-  for (const [name, value] of Object.entries(fields)) {
-    if (value !== undefined) document.set(name, value);
-  }
-  return document;
 }
 
 /** The reasons of all keywords that are not satisfied, in the order that MongoDB has. */
@@ -48,7 +38,7 @@ export function schemaReasons(schema: BsonDocument, value: RawValue): readonly B
 }
 
 /** What a schema is called by those who wrote it. */
-export function namesOf(schema: BsonDocument): Fields {
+export function namesOf(schema: BsonDocument): NamedValues {
   return { title: schema.get("title"), description: schema.get("description") };
 }
 
@@ -68,7 +58,7 @@ function isSatisfied(schema: BsonDocument, name: string, { bytes, type, at }: Ra
   return test(bytes, type, at);
 }
 
-type Describe = (failure: Failure) => Fields;
+type Describe = (failure: Failure) => NamedValues;
 
 function specified({ name, wanted }: Failure): BsonDocument {
   return new Map([[name, wanted]]);
@@ -194,7 +184,7 @@ const dependencies: Describe = ({ wanted, value }) => {
 };
 
 /** The first item that a schema does not allow. */
-function badItem(reason: string, schema: BsonDocument, parts: readonly Part[]): Fields {
+function badItem(reason: string, schema: BsonDocument, parts: readonly Part[]): NamedValues {
   const itemIndex = parts.findIndex((part) => !isValid(schema, part));
   const details = schemaReasons(schema, parts[itemIndex] as Part);
   return { ...namesOf(schema), reason, itemIndex, details };

@@ -1,4 +1,5 @@
 /** bulkWrite: statements of several kinds, for several collections. */
+import { documentOf } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { encodeDocument } from "../../../bson/write.ts";
 import type { MaybePromise, Once } from "../../../engine/documents/documents-api.ts";
@@ -10,7 +11,6 @@ import { afterwards } from "../../../engine/documents/soon.ts";
 import type { Call, CommandRows, OperationCall } from "../command.ts";
 import { answerWithCursor } from "../cursors/answer-with-cursor.ts";
 import { ListedDocuments } from "../cursors/batch-source.ts";
-import { documentOf } from "../request/answer.ts";
 import type { Answer } from "../request/answer.ts";
 import { Fields } from "../request/fields.ts";
 import { splitNamespace } from "../request/names.ts";

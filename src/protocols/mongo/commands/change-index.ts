@@ -1,13 +1,12 @@
 /** collMod with `index`: changes the options of one. */
 import { areEqual } from "../../../bson/compare.ts";
-import { isDocument } from "../../../bson/types.ts";
+import { documentOf, isDocument } from "../../../bson/types.ts";
 import type { BsonDocument } from "../../../bson/types.ts";
 import type { IndexChange, IndexInfo } from "../../../engine/documents/documents-api.ts";
 import type { MaybePromise } from "../../../engine/documents/documents-api.ts";
 import { afterwards } from "../../../engine/documents/soon.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
 import type { Call } from "../command.ts";
-import { documentOf } from "../request/answer.ts";
 import { Fields } from "../request/fields.ts";
 
 const options = ["expireAfterSeconds", "hidden", "unique", "prepareUnique", "forceNonUnique"];

@@ -1,6 +1,6 @@
 /** Collections: create, drop, renameCollection, collMod, listCollections. */
 import { areEqual } from "../../../bson/compare.ts";
-import { Binary, isDocument } from "../../../bson/types.ts";
+import { Binary, documentOf, isDocument } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { encodeDocument } from "../../../bson/write.ts";
 import type { BucketInfo, BucketOptions } from "../../../engine/documents/documents-api.ts";
@@ -16,7 +16,6 @@ import { createOperations, isViewInfo, viewOptions } from "../view-options.ts";
 import type { Call, CommandRows, OperationCall } from "../command.ts";
 import { answerWithCursor } from "../cursors/answer-with-cursor.ts";
 import { ListedDocuments } from "../cursors/batch-source.ts";
-import { documentOf } from "../request/answer.ts";
 import type { Answer } from "../request/answer.ts";
 import { Fields } from "../request/fields.ts";
 import { collectionIn, splitNamespace } from "../request/names.ts";

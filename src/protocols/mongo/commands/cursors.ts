@@ -1,6 +1,6 @@
 /** getMore and killCursors. */
 import { isCronosError } from "../../../base/errors.ts";
-import { typeName } from "../../../bson/types.ts";
+import { documentOf, typeName } from "../../../bson/types.ts";
 import type { BsonValue } from "../../../bson/types.ts";
 import type { MaybePromise } from "../../../engine/documents/documents-api.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
@@ -9,7 +9,7 @@ import type { Batch, Wait } from "../cursors/batch-source.ts";
 import { ChangeStream } from "../cursors/change-stream.ts";
 import type { OpenCursor } from "../cursors/cursors.ts";
 import { checkCollection } from "../cursors/read-collection.ts";
-import { cursorAnswer, documentOf } from "../request/answer.ts";
+import { cursorAnswer } from "../request/answer.ts";
 import type { Answer } from "../request/answer.ts";
 import { ofChangeStream } from "../request/failure.ts";
 import { maxTimeIn } from "../request/query-options.ts";

@@ -1,4 +1,5 @@
 /** listDatabases and dropDatabase. */
+import { documentOf } from "../../../bson/types.ts";
 import type { BsonDocument } from "../../../bson/types.ts";
 import { encodeDocument } from "../../../bson/write.ts";
 import { usableNames } from "../../../engine/auth/namespace-access.ts";
@@ -7,7 +8,7 @@ import { compileFilter } from "../../../mql/filter/compile-filter.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
 import { onDatabase } from "../access.ts";
 import type { Call, CommandRows } from "../command.ts";
-import { documentOf, wholeNumber } from "../request/answer.ts";
+import { wholeNumber } from "../request/answer.ts";
 import { checkDatabaseName } from "../request/names.ts";
 import { databaseFigures } from "./figures.ts";
 

@@ -1,5 +1,5 @@
 /** explain: how a query is done. */
-import { BsonDate, isDocument } from "../../../bson/types.ts";
+import { BsonDate, documentOf, isDocument } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import type { ExplainRequest, FindRequest } from "../../../engine/documents/documents-api.ts";
 import type { Explanation, MaybePromise } from "../../../engine/documents/documents-api.ts";
@@ -8,7 +8,7 @@ import { invalidChoice, mqlError } from "../../../mql/mql-error.ts";
 import { afterwards } from "../../../engine/documents/soon.ts";
 import type { Call, CommandRows } from "../command.ts";
 import { aggregateRequest } from "../request/aggregate-request.ts";
-import { documentOf, wholeNumber } from "../request/answer.ts";
+import { wholeNumber } from "../request/answer.ts";
 import type { Answer } from "../request/answer.ts";
 import { CommandArguments } from "../request/arguments.ts";
 import { countedPart, countRequest, findRequest } from "../request/find-request.ts";

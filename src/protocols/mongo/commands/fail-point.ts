@@ -1,8 +1,8 @@
 /** configureFailPoint, if the server allows it: see fail-points.ts. */
+import { documentOf } from "../../../bson/types.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
 import { onServer } from "../access.ts";
 import type { CommandRows } from "../command.ts";
-import { documentOf } from "../request/answer.ts";
 
 export const failPointCommands: CommandRows = {
   configureFailPoint: {

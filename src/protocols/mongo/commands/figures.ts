@@ -1,5 +1,5 @@
 /** Sizes of collections and databases: collStats, dbStats, dataSize; and validate. */
-import { Binary, Double } from "../../../bson/types.ts";
+import { Binary, documentOf, Double } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import type { BucketStats, MaybePromise } from "../../../engine/documents/documents-api.ts";
 import { afterwards } from "../../../engine/documents/soon.ts";
@@ -10,7 +10,7 @@ import { mqlError } from "../../../mql/mql-error.ts";
 import { onCollection, onDatabase } from "../access.ts";
 import { cappedLimits } from "../capped.ts";
 import type { Call, CommandRows } from "../command.ts";
-import { documentOf, wholeNumber } from "../request/answer.ts";
+import { wholeNumber } from "../request/answer.ts";
 import { collectionIn, splitNamespace } from "../request/names.ts";
 import { isViewInfo } from "../view-options.ts";
 

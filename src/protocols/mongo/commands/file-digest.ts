@@ -1,12 +1,11 @@
 /** filemd5: the MD5 of a file in GridFS, with which older drivers check what they have written. */
 import { createHash } from "node:crypto";
 import { readField } from "../../../bson/read.ts";
-import { Binary } from "../../../bson/types.ts";
+import { Binary, documentOf } from "../../../bson/types.ts";
 import type { DocumentCursor } from "../../../engine/documents/documents-api.ts";
 import { documentOperations } from "../../../engine/operations/document-operations.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
 import type { Call, CommandRows } from "../command.ts";
-import { documentOf } from "../request/answer.ts";
 import type { Answer } from "../request/answer.ts";
 
 /** Chunks that are read at a time. */

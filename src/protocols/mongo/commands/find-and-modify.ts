@@ -1,5 +1,6 @@
 /** findAndModify: changes one document and returns it. */
 import { CronosError, toCronosError } from "../../../base/errors.ts";
+import { documentOf } from "../../../bson/types.ts";
 import type { BsonValue } from "../../../bson/types.ts";
 import type {
   FindAndModifyRequest,
@@ -10,7 +11,7 @@ import { mqlError } from "../../../mql/mql-error.ts";
 import { afterwards } from "../../../engine/documents/soon.ts";
 import { onCollection } from "../access.ts";
 import type { CommandRows } from "../command.ts";
-import { documentOf, writeDocument } from "../request/answer.ts";
+import { writeDocument } from "../request/answer.ts";
 import type { Answer } from "../request/answer.ts";
 import type { CommandArguments } from "../request/arguments.ts";
 import { isUnexpected } from "../request/failure.ts";

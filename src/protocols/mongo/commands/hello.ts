@@ -3,13 +3,12 @@
  * primary of a replica set of one, because clients use sessions, transactions and change streams
  * only with a set. In a cluster each node is a member; those that follow pass all commands on.
  */
-import { BsonDate, isDocument, ObjectId } from "../../../bson/types.ts";
+import { BsonDate, documentOf, isDocument, ObjectId } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { leaderOf } from "../../../cluster/cluster-view.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
 import type { MongoClient } from "../client.ts";
 import type { CommandRows } from "../command.ts";
-import { documentOf } from "../request/answer.ts";
 import type { CommandArguments } from "../request/arguments.ts";
 import { Fields } from "../request/fields.ts";
 import { knownCompressors } from "../wire/compression.ts";

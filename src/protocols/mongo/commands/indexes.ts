@@ -1,6 +1,6 @@
 /** createIndexes, listIndexes and dropIndexes. */
 import { encodeDocument } from "../../../bson/write.ts";
-import { isArray, isDocument } from "../../../bson/types.ts";
+import { documentOf, isArray, isDocument } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import type { BucketInfo, IndexRequest } from "../../../engine/documents/documents-api.ts";
 import type { MaybePromise } from "../../../engine/documents/documents-api.ts";
@@ -13,7 +13,6 @@ import { onCollection } from "../access.ts";
 import type { Call, CommandRows } from "../command.ts";
 import { answerWithCursor } from "../cursors/answer-with-cursor.ts";
 import { ListedDocuments } from "../cursors/batch-source.ts";
-import { documentOf } from "../request/answer.ts";
 import type { Answer } from "../request/answer.ts";
 import { Fields } from "../request/fields.ts";
 import { describeIdIndex, describeIndex } from "../describe-definitions.ts";

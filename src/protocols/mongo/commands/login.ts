@@ -1,11 +1,10 @@
 /** saslStart, saslContinue, logout: logins with SCRAM-SHA-256, for the users of all protocols. */
-import { Binary } from "../../../bson/types.ts";
+import { Binary, documentOf } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
 import type { MongoClient } from "../client.ts";
 import type { CommandRows } from "../command.ts";
 import { authenticationFailed, ScramConversation } from "../login/scram-conversation.ts";
-import { documentOf } from "../request/answer.ts";
 import { Fields } from "../request/fields.ts";
 
 const mechanism = "SCRAM-SHA-256";

@@ -1,9 +1,10 @@
 /** currentOp and killOp: connections, each with the command that it runs or has run. */
+import { documentOf } from "../../../bson/types.ts";
 import type { BsonDocument } from "../../../bson/types.ts";
 import type { Client } from "../../clients.ts";
 import { onServer } from "../access.ts";
 import type { Call, CommandRows } from "../command.ts";
-import { documentOf, wholeNumber } from "../request/answer.ts";
+import { wholeNumber } from "../request/answer.ts";
 
 /** Clients of all protocols. */
 export function operationsInProgress({ client, args }: Call): readonly BsonDocument[] {

@@ -1,6 +1,6 @@
 /** find, count and distinct. */
 import { compareValues } from "../../../bson/compare.ts";
-import { bsonTypes } from "../../../bson/types.ts";
+import { bsonTypes, documentOf } from "../../../bson/types.ts";
 import type { BsonArray, BsonValue } from "../../../bson/types.ts";
 import { BsonWriter } from "../../../bson/write.ts";
 import type { FindRequest, MaybePromise } from "../../../engine/documents/documents-api.ts";
@@ -20,7 +20,7 @@ import { answerWithCursor } from "../cursors/answer-with-cursor.ts";
 import { FoundDocuments, ListedDocuments } from "../cursors/batch-source.ts";
 import type { BatchSource } from "../cursors/batch-source.ts";
 import { TailingDocuments } from "../cursors/tailing-documents.ts";
-import { documentOf, wholeNumber } from "../request/answer.ts";
+import { wholeNumber } from "../request/answer.ts";
 import { countedPart, countRequest, findArguments, findRequest } from "../request/find-request.ts";
 import { queryArguments } from "../request/find-request.ts";
 

@@ -1,9 +1,8 @@
 /** replSetGetStatus and replSetGetConfig: the replica set that hello tells of, at more length. */
-import { BsonDate } from "../../../bson/types.ts";
+import { BsonDate, documentOf } from "../../../bson/types.ts";
 import type { BsonDocument } from "../../../bson/types.ts";
 import { onServer } from "../access.ts";
 import type { Call, CommandRows } from "../command.ts";
-import { documentOf } from "../request/answer.ts";
 import { requireAdmin } from "./databases.ts";
 import { membership, setName } from "./hello.ts";
 

@@ -1,12 +1,12 @@
 /** Commands about the server, with which clients and tools find out what they talk to. */
 import { arch, cpus, hostname, platform, release, totalmem } from "node:os";
-import { BsonDate, Double, isDocument } from "../../../bson/types.ts";
+import { BsonDate, documentOf, Double, isDocument } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
 import { onServer } from "../access.ts";
 import type { Call, CommandRows } from "../command.ts";
 import { rolesOf } from "../login/roles.ts";
-import { documentOf, wholeNumber } from "../request/answer.ts";
+import { wholeNumber } from "../request/answer.ts";
 import { countsDocument } from "../traffic.ts";
 import { DOCUMENT_BYTES_MAX, setName } from "./hello.ts";
 import { serverVersion, versionNumbers } from "./server-version.ts";

@@ -1,11 +1,10 @@
 /** Sessions of clients, and the ends of their transactions. */
-import { Binary } from "../../../bson/types.ts";
+import { Binary, documentOf } from "../../../bson/types.ts";
 import type { BsonDocument } from "../../../bson/types.ts";
 import { writeSession } from "../../../models/documents/receipts.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
 import { onServer } from "../access.ts";
 import type { Call, CommandRows } from "../command.ts";
-import { documentOf } from "../request/answer.ts";
 import { sessionIdIn, sessionsOf, transactionNumber } from "../sessions/session-id.ts";
 import type { ClientSession } from "../sessions/client-session.ts";
 import { SESSION_MINUTES } from "./hello.ts";

@@ -1,8 +1,7 @@
 /** Pipelines that begin with figures instead of documents of a collection. */
-import { BsonDate, isDocument } from "../../../bson/types.ts";
+import { BsonDate, documentOf, isDocument } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import type { Call } from "../command.ts";
-import { documentOf } from "../request/answer.ts";
 import { Fields } from "../request/fields.ts";
 import { collectionFigures } from "./figures.ts";
 import { describeSession, sessionIdOf, sessionsOf } from "../sessions/session-id.ts";

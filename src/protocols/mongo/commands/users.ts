@@ -2,7 +2,7 @@
  * createUser, updateUser, dropUser, dropAllUsersFromDatabase, usersInfo: the users of all
  * protocols. They belong to the server, not to a database: a client may log in to any.
  */
-import { isArray, isDocument } from "../../../bson/types.ts";
+import { documentOf, isArray, isDocument } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import type { AccessState } from "../../../engine/auth/access.ts";
 import { newUser } from "../../../engine/auth/access.ts";
@@ -14,7 +14,6 @@ import { onServer } from "../access.ts";
 import { binary } from "../../../engine/auth/binary.ts";
 import type { Call, CommandRows } from "../command.ts";
 import { rightsOf, rolesOf } from "../login/roles.ts";
-import { documentOf } from "../request/answer.ts";
 
 const userArguments = ["pwd", "roles", "mechanisms", "digestPassword", "customData"] as const;
 

@@ -1,5 +1,5 @@
 /** insert, update and delete. */
-import { isArray, isDocument } from "../../../bson/types.ts";
+import { documentOf, isArray, isDocument } from "../../../bson/types.ts";
 import type { BsonArray, BsonDocument, BsonValue } from "../../../bson/types.ts";
 import type { DeleteRequest, InsertResult } from "../../../engine/documents/documents-api.ts";
 import type { UpdateRequest } from "../../../engine/documents/documents-api.ts";
@@ -8,7 +8,6 @@ import { mqlError } from "../../../mql/mql-error.ts";
 import { afterwards } from "../../../engine/documents/soon.ts";
 import { onCollection } from "../access.ts";
 import type { Call, CommandRow, CommandRows } from "../command.ts";
-import { documentOf } from "../request/answer.ts";
 import type { Answer } from "../request/answer.ts";
 import { withinRoom } from "../request/failure.ts";
 import type { Fields } from "../request/fields.ts";

@@ -2,7 +2,7 @@
  * A change stream: the events of a feed as MongoDB writes them, after the other stages of the
  * pipeline. It has no end, except when what it watches is dropped or renamed.
  */
-import { BsonDate, isDocument } from "../../../bson/types.ts";
+import { BsonDate, documentOf, isDocument } from "../../../bson/types.ts";
 import type { BsonArray, BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { readDocument } from "../../../bson/read.ts";
 import type { ChangeFeed, DocumentChange } from "../../../engine/documents/documents-api.ts";
@@ -10,7 +10,6 @@ import { mqlError } from "../../../mql/mql-error.ts";
 import { stageRules } from "../../../mql/pipeline/stage-table.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import { timestampOf } from "../cluster-time.ts";
-import { documentOf } from "../request/answer.ts";
 import type { Batch, BatchSource, Wait } from "./batch-source.ts";
 import { expandedFields } from "./expanded-event.ts";
 

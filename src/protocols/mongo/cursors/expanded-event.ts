@@ -1,23 +1,20 @@
 /** What the events of a change stream have with showExpandedEvents. */
 import { areEqual } from "../../../bson/compare.ts";
-import { Binary } from "../../../bson/types.ts";
-import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
+import { Binary, documentOf } from "../../../bson/types.ts";
+import type { BsonDocument, NamedValues } from "../../../bson/types.ts";
 import type { BucketOptions, ChangedDefinition } from "../../../engine/documents/documents-api.ts";
 import type { DocumentChange, IndexRequest } from "../../../engine/documents/documents-api.ts";
 import { describeIdIndex, describeIndex, describeOptions } from "../describe-definitions.ts";
-import { documentOf } from "../request/answer.ts";
 
 const SUBTYPE_UUID = 4;
 
-type Named = Readonly<Record<string, BsonValue | undefined>>;
-
-export function expandedFields(change: DocumentChange): Named {
+export function expandedFields(change: DocumentChange): NamedValues {
   const { kind, uuid, was, is, to, droppedUuid } = change;
   const collectionUUID = uuidOf(uuid);
   if (kind === "modify" && was !== undefined && is !== undefined) {
     return { collectionUUID, ...modification(was, is, collectionUUID) };
   }
-  let described: Named | undefined;
+  let described: NamedValues | undefined;
   const index = (is ?? was)?.index;
   if (index !== undefined) described = { indexes: [describeIndex(index)] };
   else if (is !== undefined) described = creation(is.options);
@@ -32,14 +29,14 @@ function uuidOf(bytes: Buffer | undefined): Binary | undefined {
   return bytes && new Binary(SUBTYPE_UUID, bytes);
 }
 
-function creation(options: BucketOptions): Named {
+function creation(options: BucketOptions): NamedValues {
   const shown = describeOptions(options);
   const hasIdIndex = !["viewOn", "clusteredIndex", "timeseries"].some((name) => shown.has(name));
   const idIndex = hasIdIndex ? describeIdIndex(options) : undefined;
   return { ...Object.fromEntries(shown), idIndex };
 }
 
-function modification(was: ChangedDefinition, is: ChangedDefinition, uuid?: Binary): Named {
+function modification(was: ChangedDefinition, is: ChangedDefinition, uuid?: Binary): NamedValues {
   const shown = Object.fromEntries(describeOptions(was.options));
   const collectionOptions = documentOf({ uuid, ...shown });
   if (was.index === undefined || is.index === undefined) {
@@ -58,17 +55,17 @@ function modification(was: ChangedDefinition, is: ChangedDefinition, uuid?: Bina
 }
 
 /** With those that are as usual: a change may lead back to them. */
-function optionsOf(options: BucketOptions): Named {
+function optionsOf(options: BucketOptions): NamedValues {
   const { validator = new Map(), validationLevel, validationAction, others = [] } = options;
   return { validator, validationLevel, validationAction, ...Object.fromEntries(others) };
 }
 
-function indexOptionsOf(index: IndexRequest): Named {
+function indexOptionsOf(index: IndexRequest): NamedValues {
   const { expireAfterSeconds, isHidden: hidden, isUnique: unique, preparesUnique = false } = index;
   return { expireAfterSeconds, hidden, unique, prepareUnique: preparesUnique };
 }
 
 /** The fields of `own` that `other` has with another value, or not at all. */
-function difference(own: Named, other: Named): BsonDocument {
+function difference(own: NamedValues, other: NamedValues): BsonDocument {
   return new Map([...documentOf(own)].filter(([name, value]) => !areEqual(value, other[name])));
 }

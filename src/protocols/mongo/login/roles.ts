@@ -6,12 +6,11 @@
  *   readAnyDatabase, readWriteAnyDatabase      of all
  *   root                                       everything
  */
-import { isDocument } from "../../../bson/types.ts";
+import { documentOf, isDocument } from "../../../bson/types.ts";
 import type { BsonArray, BsonDocument, BsonValue } from "../../../bson/types.ts";
 import type { AccessState } from "../../../engine/auth/access.ts";
 import { everything } from "../../../engine/auth/access.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
-import { documentOf } from "../request/answer.ts";
 
 const commands: ReadonlyMap<string, readonly string[]> = new Map([
   ["read", ["-@all", "+@read", "+@connection", "+@transaction"]],

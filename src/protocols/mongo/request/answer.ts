@@ -6,19 +6,8 @@ import type { BsonWriter } from "../../../bson/write.ts";
 
 export type Answer = BsonDocument | ((writer: BsonWriter) => void);
 
-type Named = Readonly<Record<string, BsonValue | undefined>>;
-
 export const yes = new Double(1);
 export const no = new Double(0);
-
-/** A document with the fields that are not undefined. */
-export function documentOf(fields: Named): BsonDocument {
-  const document = new Map<string, BsonValue>();
-  for (const [name, value] of Object.entries(fields)) {
-    if (value !== undefined) document.set(name, value);
-  }
-  return document;
-}
 
 /** The answer in BSON, with `ok` and the elements that every answer ends with. */
 export function encodeAnswer(answer: Answer, more?: Buffer): Buffer {

@@ -2,10 +2,9 @@
  * Read and write concerns. Answers here only tell what is durable, which is all that a concern can
  * ask for. What cannot be had is told as MongoDB does: the write is done all the same.
  */
-import { isDocument } from "../../../bson/types.ts";
+import { documentOf, isDocument } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { invalidChoice, mongoCodes, mqlError } from "../../../mql/mql-error.ts";
-import { documentOf } from "./answer.ts";
 import type { CommandArguments } from "./arguments.ts";
 import { Fields, numberOf } from "./fields.ts";
 

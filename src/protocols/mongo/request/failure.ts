@@ -4,12 +4,12 @@
  */
 import type { CronosError, ErrorCode } from "../../../base/errors.ts";
 import { isCronosError, toCronosError } from "../../../base/errors.ts";
-import { isArray, isDocument } from "../../../bson/types.ts";
+import { documentOf, isArray, isDocument } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { encodeDocument } from "../../../bson/write.ts";
 import { isQuotaRefusal } from "../../../engine/limits/subject.ts";
 import { codeNameOf, mongoCodeOf, mongoCodes, mqlError } from "../../../mql/mql-error.ts";
-import { documentOf, no } from "./answer.ts";
+import { no } from "./answer.ts";
 
 /** For errors that have no code of MongoDB. */
 const codesOf: Readonly<Record<ErrorCode, number>> = {

@@ -1,10 +1,9 @@
 /** Which session of a client a command belongs to. */
 import { sha256 } from "../../../base/sha256.ts";
-import { Binary, isDocument } from "../../../bson/types.ts";
+import { Binary, documentOf, isDocument } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
 import type { MongoClient } from "../client.ts";
-import { documentOf } from "../request/answer.ts";
 import type { Fields } from "../request/fields.ts";
 
 const UUID_BYTES = 16;
