@@ -1,7 +1,8 @@
 /** Numbers of any type as whole numbers of 64 bits. */
 import { isInt64 } from "../base/bigints.ts";
+import { toWhole } from "../bson/arithmetic.ts";
 import { readDecimal } from "../bson/decimal.ts";
-import { Decimal128, Double } from "../bson/types.ts";
+import { Decimal128, Double, isNumeric } from "../bson/types.ts";
 import type { BsonValue } from "../bson/types.ts";
 
 /** A number without its fraction; undefined: it is none, or not one of 64 bits. */
@@ -28,9 +29,5 @@ function truncated(value: BsonValue | undefined): bigint | undefined {
 
 /** Whether a number has no fraction. */
 export function isWhole(value: BsonValue | undefined): boolean {
-  if (typeof value === "number") return Number.isInteger(value);
-  if (!(value instanceof Decimal128)) return typeof value === "bigint" || value instanceof Double;
-  const decimal = readDecimal(value);
-  if (decimal.kind !== "finite") return false;
-  return decimal.exponent >= 0 || decimal.coefficient % 10n ** BigInt(-decimal.exponent) === 0n;
+  return isNumeric(value) && toWhole(value) !== undefined;
 }

@@ -18,7 +18,6 @@ import type { HeldBytes } from "../held-bytes.ts";
 import type { Stage, StageContext } from "../stage.ts";
 import { joinFields, TURN_DOCUMENTS, variablesOf } from "../stage.ts";
 import { checkGroupBy, outputOf } from "./bucket.ts";
-import { numberOf } from "./limit.ts";
 
 interface BucketRule {
   readonly groupBy: Expression;
@@ -69,7 +68,7 @@ function countOf(buckets: BsonValue): number {
     const text = "The $bucketAuto 'buckets' field must be a numeric value, but found type";
     throw mqlError(40241, `${text}: ${typeName(buckets)}.`);
   }
-  const count = numberOf(buckets) + 0;
+  const count = toDouble(buckets) + 0;
   if (!isInt32(count)) {
     const text = "The $bucketAuto 'buckets' field must be representable as a 32-bit integer, but";
     throw mqlError(40242, `${text} found ${count}.`);
@@ -124,7 +123,7 @@ function checkNumber(value: BsonValue): void {
   if (!isNumeric(value)) {
     throw mqlError(40258, `${text} value with type: ${typeName(value)}`);
   }
-  const number = numberOf(value);
+  const number = toDouble(value);
   if (Number.isNaN(number)) throw mqlError(40259, `${text} NaN`);
   if (number >= 0) return;
   throw mqlError(

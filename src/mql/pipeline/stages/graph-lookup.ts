@@ -1,4 +1,5 @@
 /** $graphLookup: all documents of a collection that can be reached from each, step by step. */
+import { toDouble } from "../../../bson/arithmetic.ts";
 import { isArray, isDocument, isNumeric, typeName } from "../../../bson/types.ts";
 import type { BsonValue } from "../../../bson/types.ts";
 import { compileExpression } from "../../expression/compile-expression.ts";
@@ -21,7 +22,6 @@ import { joinValues } from "../join-values.ts";
 import type { CollectionName, PipelineSources } from "../pipeline.ts";
 import type { Stage, StageContext } from "../stage.ts";
 import { documentArgument, TURN_DOCUMENTS, variablesOf } from "../stage.ts";
-import { numberOf } from "./limit.ts";
 
 interface Graph {
   readonly from: CollectionName;
@@ -94,7 +94,7 @@ function depthOf(value: BsonValue): number {
   if (!isNumeric(value)) {
     throw mqlError(40100, `maxDepth must be numeric, found type: ${typeName(value)}`);
   }
-  const depth = numberOf(value);
+  const depth = toDouble(value);
   if (depth < 0) {
     throw mqlError(40101, `maxDepth requires a nonnegative argument, found: ${depth}`);
   }

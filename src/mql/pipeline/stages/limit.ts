@@ -1,7 +1,7 @@
 /** $limit and $skip: a part of the documents. */
-import { decimalToDouble } from "../../../bson/decimal.ts";
+import { toDouble } from "../../../bson/arithmetic.ts";
 import type { BsonValue } from "../../../bson/types.ts";
-import { Decimal128, Double, isNumeric } from "../../../bson/types.ts";
+import { isNumeric } from "../../../bson/types.ts";
 import type { MqlDocument } from "../../mql-document.ts";
 import { mqlError } from "../../mql-error.ts";
 import { showField } from "../../show-value.ts";
@@ -35,16 +35,10 @@ function countArgument(argument: BsonValue, stage: string, code: number): number
   };
   const shown = showField(stage, argument);
   if (!isNumeric(argument)) throw wrong(`a number in: ${shown}`);
-  const count = numberOf(argument);
+  const count = toDouble(argument);
   if (!Number.isInteger(count)) throw wrong(`an integer: ${shown}`);
   if (count < 0) throw wrong(`a non-negative number in: ${shown}`);
   return count;
-}
-
-/** The number as JavaScript has it: whole ones are exact up to 2^53. */
-export function numberOf(value: number | bigint | Double | Decimal128): number {
-  if (value instanceof Double) return value.value;
-  return value instanceof Decimal128 ? decimalToDouble(value) : Number(value);
 }
 
 /** Ends as soon as it has them: what is before it is not asked for one more. */

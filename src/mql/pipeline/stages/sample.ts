@@ -1,4 +1,5 @@
 /** $sample: some of the documents, at random. */
+import { toDouble } from "../../../bson/arithmetic.ts";
 import { isDocument, isNumeric } from "../../../bson/types.ts";
 import type { BsonValue } from "../../../bson/types.ts";
 import type { MqlDocument } from "../../mql-document.ts";
@@ -8,7 +9,6 @@ import { bytesOfDocument, holding } from "../held-bytes.ts";
 import type { HeldBytes } from "../held-bytes.ts";
 import type { Stage, StageContext } from "../stage.ts";
 import { noFields, TURN_DOCUMENTS } from "../stage.ts";
-import { numberOf } from "./limit.ts";
 
 export function compileSample(argument: BsonValue, context: StageContext): Stage {
   const size = sampleSize(argument);
@@ -32,7 +32,7 @@ function sampleSize(argument: BsonValue): number {
   const size = argument.get("size");
   if (size === undefined) throw mqlError(28749, "$sample stage must specify a size");
   if (!isNumeric(size)) throw mqlError(28746, "size argument to $sample must be a number");
-  const count = Math.trunc(numberOf(size));
+  const count = Math.trunc(toDouble(size));
   if (count > 0) return count;
   throw mqlError(28747, "size argument to $sample must be a positive integer");
 }

@@ -2,8 +2,9 @@
  * Arguments of a command, or the fields of a document among them, with the types that are expected.
  * What is null counts as missing, as in MongoDB.
  */
-import { decimalToDouble } from "../../../bson/decimal.ts";
-import { Decimal128, Double, isArray, isDocument, typeName } from "../../../bson/types.ts";
+import { toDouble } from "../../../bson/arithmetic.ts";
+import { isNumeric } from "../../../bson/types.ts";
+import { isArray, isDocument, typeName } from "../../../bson/types.ts";
 import type { BsonArray, BsonDocument, BsonValue } from "../../../bson/types.ts";
 import type { CronosError } from "../../../base/errors.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
@@ -107,8 +108,5 @@ export class Fields {
 
 /** A number of any type as JavaScript has it; undefined: it is none. */
 export function numberOf(value: BsonValue | undefined): number | undefined {
-  if (typeof value === "number") return value;
-  if (typeof value === "bigint") return Number(value);
-  if (value instanceof Double) return value.value;
-  return value instanceof Decimal128 ? decimalToDouble(value) : undefined;
+  return isNumeric(value) ? toDouble(value) : undefined;
 }
