@@ -1,4 +1,4 @@
-/** Ranges and comparisons of bigints, which Math does not accept. */
+/** Ranges, comparisons and floored division of bigints, which Math does not accept. */
 
 export const INT64_MIN = -(2n ** 63n);
 export const INT64_MAX = 2n ** 63n - 1n;
@@ -14,4 +14,14 @@ export function minOf(a: bigint, b: bigint): bigint {
 
 export function maxOf(a: bigint, b: bigint): bigint {
   return a > b ? a : b;
+}
+
+export function floorDivide(value: bigint, by: bigint): bigint {
+  const quotient = value / by;
+  return value % by < 0n ? quotient - 1n : quotient;
+}
+
+/** Remainder of floorDivide: 0 or more. */
+export function floorRemainder(value: bigint, by: bigint): bigint {
+  return value - floorDivide(value, by) * by;
 }

@@ -7,7 +7,7 @@
  *   - A series that is silent for longer than the gap ends, and begins anew.
  *   - Functions that never forget, such as cumulative_sum(), start again in each period.
  */
-import { HOUR_NS_BIG } from "../models/series/catalog/series-time.ts";
+import { DAY_NS, HOUR_NS_BIG } from "../models/series/catalog/series-time.ts";
 import type { Call, SelectStatement, Source } from "./ast.ts";
 import { memoryOf } from "./functions/function-memory.ts";
 import { longestNs } from "./select/compile/windows.ts";
@@ -15,7 +15,6 @@ import type { TimeInterval } from "./select/compile/windows.ts";
 import { anyExpression } from "./walk.ts";
 
 const MINUTE_NS = HOUR_NS_BIG / 60n;
-const DAY_NS = 24n * HOUR_NS_BIG;
 const GAP_WINDOWS = 1000n;
 
 export interface Seams {

@@ -4,6 +4,7 @@
  * them. Any other line is parsed exactly.
  */
 import { precisionOf } from "../../models/series/catalog/precision.ts";
+import { SECOND_NS } from "../../models/series/catalog/series-time.ts";
 import { textAt } from "../../models/series/lines/line-scan.ts";
 import type { LineBlock, PointLine } from "./line-blocks.ts";
 import type { LinePoint } from "./line-points.ts";
@@ -14,7 +15,6 @@ import type { TimeSpan } from "./stored-points.ts";
 const SHAPES_MAX = 100_000;
 const PATTERNS_MAX = 1000;
 const FIELDS_MAX = 200;
-const SECOND_NS = 1_000_000_000n;
 /** Later shard groups contain times that are out of range. */
 const SECONDS_MAX = 9_000_000_000;
 

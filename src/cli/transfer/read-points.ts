@@ -5,6 +5,7 @@
  * A query converts the values of a field to one type, and leaves out those that it cannot convert.
  * So where a field has several types, no query reads more than one shard group.
  */
+import { SECOND_NS } from "../../models/series/catalog/series-time.ts";
 import { escapedKey, quotedField, signedText } from "./line-protocol.ts";
 import { tablesIn } from "./query-chunk.ts";
 import { allFieldTypes, ask, firstKind, quotedName, valuesOf } from "./series-schema.ts";
@@ -14,7 +15,6 @@ import { seriesKey } from "../../models/series/lines/series-key.ts";
 
 const CHUNK_ROWS = 10_000;
 const DAY_SECONDS = 86_400;
-const SECOND_NS = 1_000_000_000n;
 const FIRST_SPAN_NS = BigInt(DAY_SECONDS) * SECOND_NS;
 const SPAN_POINTS_MIN = 500_000;
 /** The latest time that InfluxQL has. */

@@ -5,6 +5,7 @@
 import { CronosError } from "../../base/errors.ts";
 import type { TimeZone } from "../../base/time-zone.ts";
 import type { BsonDocument } from "../../bson/types.ts";
+import { secondOf } from "../../models/series/catalog/series-time.ts";
 import { CountedPart } from "./checkpoint.ts";
 import { uncounted } from "./conversions.ts";
 import { counted } from "./counted.ts";
@@ -23,7 +24,6 @@ import type { MeasurementRules } from "./write-rules.ts";
 /** The part of the checkpoint that counts the rows with any value. */
 export const ROWS_PART = "rows";
 const SAMPLE_ROWS = 1000;
-const SECOND_NS = 1_000_000_000n;
 
 export interface SeriesTarget extends MeasurementPlace {
   readonly time?: string | undefined;
@@ -140,10 +140,6 @@ function pointIfValid(
   } catch {
     return undefined;
   }
-}
-
-export function secondOf(time: bigint): number {
-  return Number(time / SECOND_NS) - (time % SECOND_NS < 0n ? 1 : 0);
 }
 
 function missingTags(lost: number, tags: readonly string[], { types }: PointLayout): CronosError {

@@ -3,6 +3,7 @@
  * with the same time and tags are the same point, so an import can be run again.
  */
 import { toCronosError } from "../../base/errors.ts";
+import { secondOf } from "../../models/series/catalog/series-time.ts";
 import { CountedPart } from "./checkpoint.ts";
 import type { CountConversion } from "./conversions.ts";
 import { escapedMeasurement } from "./line-protocol.ts";
@@ -10,7 +11,7 @@ import { OneAhead } from "./one-ahead.ts";
 import { pointOf } from "./point-format.ts";
 import type { FieldType, PointLayout } from "./point-format.ts";
 import { PointSink } from "./point-sink.ts";
-import { ROWS_PART, secondOf } from "./series-plan.ts";
+import { ROWS_PART } from "./series-plan.ts";
 import type { SeriesImport } from "./series-plan.ts";
 import { ask, databases, fieldTypes, quotedName, tagKeys } from "./series-schema.ts";
 import type { MeasurementPlace } from "./series-schema.ts";

@@ -5,6 +5,7 @@
 import { CronosError, isCronosError } from "../../base/errors.ts";
 import { getOrCreate } from "../../base/maps.ts";
 import type { Statement } from "../../influxql/ast.ts";
+import { SECOND_NS } from "../../models/series/catalog/series-time.ts";
 import { beyondRetention } from "../../models/series/lines/write-report.ts";
 import { autogen, PlannedDatabase, policyOf } from "./planned-database.ts";
 import type { Policy } from "./planned-database.ts";
@@ -16,7 +17,6 @@ import type { TransferTally } from "./transfer-tally.ts";
 import { writtenTypes } from "./written-types.ts";
 import type { WrittenTypes } from "./written-types.ts";
 
-const SECOND_NS = 1_000_000_000n;
 /** Shard groups are counted from the year 1. */
 const ORIGIN_SECONDS = 62_135_596_800;
 

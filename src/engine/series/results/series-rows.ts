@@ -3,12 +3,11 @@
  * by piece, become rows one by one, or all series at once.
  */
 import { CronosError } from "../../../base/errors.ts";
+import { MS_NS } from "../../../models/series/catalog/series-time.ts";
 import type { Cell, QueryEvent, ResultSeries } from "./query-result.ts";
 
 /** Maximum number of gathered rows; for more, read them one by one. */
 export const GATHERED_ROWS_MAX = 1_000_000;
-
-const NS_PER_MS = 1_000_000n;
 
 /** The form of times in rows: Unix ms as numbers, or ns since 1970 as bigints. */
 export type SeriesTimes = "ms" | "ns";
@@ -57,7 +56,7 @@ export class RowReader<Row> {
   /** Exact in ms; below that a double has Unix ms to a quarter of a microsecond. */
   #time(cell: Cell): Cell {
     if (typeof cell !== "bigint" || this.#times === "ns") return cell;
-    return Number(cell / NS_PER_MS) + Number(cell % NS_PER_MS) / 1e6;
+    return Number(cell / MS_NS) + Number(cell % MS_NS) / 1e6;
   }
 }
 

@@ -9,6 +9,7 @@
  */
 import { isUtf8 } from "node:buffer";
 import { CronosError } from "../../../base/errors.ts";
+import { MS_NS, SECOND_NS } from "../../../models/series/catalog/series-time.ts";
 import { BatchBuilder } from "../../../models/series/lines/batch-builder.ts";
 import type { LineSource } from "../../../models/series/lines/line-source.ts";
 import { LineWriter } from "../../../models/series/lines/line-writer.ts";
@@ -35,8 +36,6 @@ const SLICE_MS = 6;
 
 const eol = Buffer.from("\n");
 const rollBack = new CronosError("INVALID_ARGUMENT", "The lines were only tried");
-
-const MS_NS = 1_000_000n;
 
 export interface WriteLines {
   readonly database: string;
@@ -291,5 +290,3 @@ function oldestOf({ duration }: RetentionPolicy, now: number): PointTime | undef
   const nanos = ((ns % SECOND_NS) + SECOND_NS) % SECOND_NS;
   return { seconds: Number((ns - nanos) / SECOND_NS), nanos: Number(nanos) };
 }
-
-const SECOND_NS = 1_000_000_000n;

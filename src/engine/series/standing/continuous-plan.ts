@@ -12,7 +12,7 @@ import { QueryError } from "../../../influxql/select/compile/query-error.ts";
 import { isUniform, longestNs, windowOf } from "../../../influxql/select/compile/windows.ts";
 import type { TimeInterval } from "../../../influxql/select/compile/windows.ts";
 import type { Catalog } from "../../../models/series/catalog/catalog.ts";
-import { TIME_MIN } from "../../../models/series/catalog/series-time.ts";
+import { DAY_NS, TIME_MIN } from "../../../models/series/catalog/series-time.ts";
 import type { Removal } from "../../../models/series/points/removal-note.ts";
 import type { ContinuousIntervals, TimeSpan } from "./continuous-schedule.ts";
 import { comesBack } from "./copy-circles.ts";
@@ -25,8 +25,6 @@ import { fieldsRead } from "./statement-fields.ts";
 import { windowsBefore } from "./windows-before.ts";
 import { keptFrom, measurementsIn, statementReads } from "../results/statement-places.ts";
 import type { Reads, StatementPlace } from "../results/statement-places.ts";
-
-const DAY_NS = 86_400_000_000_000n;
 
 /** A query as it is run. */
 export interface ContinuousPlan extends LateReads {

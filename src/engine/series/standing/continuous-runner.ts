@@ -18,6 +18,7 @@ import type { ErrorKind } from "../../../base/errors.ts";
 import type { LogIndex } from "../../../base/ids.ts";
 import { getOrCreate } from "../../../base/maps.ts";
 import type { Defined } from "../../../models/series/catalog/definitions.ts";
+import { MS_NS } from "../../../models/series/catalog/series-time.ts";
 import type { WriteBatch } from "../../../models/series/lines/write-batch.ts";
 import { batchOfRemoval } from "../../../models/series/points/removal-note.ts";
 import type { Removal } from "../../../models/series/points/removal-note.ts";
@@ -55,7 +56,6 @@ export const REJECTED_RETRY_MS = 60_000;
 /** Groups that one run computes at most: those after have to wait for other queries. */
 export const RUN_GROUPS_MAX = 10_000n;
 const KEPT = "groups keep their results when retention has removed some of their points";
-const NS_PER_MS = 1_000_000n;
 
 export interface ContinuousRunnerOptions extends FeedWorkOptions<ContinuousContent> {
   /** Throws if the query cannot be run as things are: it is tried again at its next time. */
@@ -188,7 +188,7 @@ export class ContinuousRunner {
     const since = [due, runs.failingSince, runs.lateSince, runs.rejectedSince];
     const lagMs = now - Math.min(now, ...since.map((time) => time ?? now));
     if (content.ran === "") return { lagMs, error: problem };
-    return { lastRun: Number(BigInt(content.ran) / NS_PER_MS), lagMs, error: problem };
+    return { lastRun: Number(BigInt(content.ran) / MS_NS), lagMs, error: problem };
   }
 
   /** Resolves when nothing runs. */
@@ -206,7 +206,7 @@ export class ContinuousRunner {
   }
 
   #now(): bigint {
-    return BigInt(this.#options.clock.now()) * NS_PER_MS;
+    return BigInt(this.#options.clock.now()) * MS_NS;
   }
 
   #runsOf(query: Query): QueryRuns {
@@ -247,7 +247,7 @@ export class ContinuousRunner {
     try {
       const { intervals } = this.#plan(query, content);
       if (content.ran === "") return this.#options.clock.now();
-      return Number((nextRun(intervals, BigInt(content.ran)) + NS_PER_MS - 1n) / NS_PER_MS);
+      return Number((nextRun(intervals, BigInt(content.ran)) + MS_NS - 1n) / MS_NS);
     } catch {
       return undefined;
     }
@@ -278,7 +278,7 @@ export class ContinuousRunner {
     let retryMs = 60_000;
     const failure = await this.#guarded(query, async () => {
       const plan = this.#plan(query, content);
-      retryMs = Number((nextRun(plan.intervals, now) - now + NS_PER_MS - 1n) / NS_PER_MS);
+      retryMs = Number((nextRun(plan.intervals, now) - now + MS_NS - 1n) / MS_NS);
       const span = await this.#spanOf(plan, content, now);
       if (done === "") done = String(span.from);
       const from = runs.reached ?? span.from;
@@ -296,10 +296,10 @@ export class ContinuousRunner {
     });
     if (failure === "retry") retryMs = Math.min(retryMs, RETRY_MS);
     // Until the row says that it ran it is due: not at once again if that cannot be written.
-    runs.retryAt = Number(now / NS_PER_MS) + retryMs;
+    runs.retryAt = Number(now / MS_NS) + retryMs;
     await this.#keep(query, { text: content.text, ran, done });
     if (failure === undefined) runs.retryAt = undefined;
-    runs.failingSince = failure && (runs.failingSince ?? Number(now / NS_PER_MS));
+    runs.failingSince = failure && (runs.failingSince ?? Number(now / MS_NS));
     if (runs.reached === undefined) runs.underWay = undefined;
   }
 

@@ -8,7 +8,7 @@
  * (RESAMPLE FOR; default: the longer of interval and every).
  */
 import { must } from "../../../base/assert.ts";
-import { maxOf, minOf } from "../../../base/bigints.ts";
+import { floorRemainder, maxOf, minOf } from "../../../base/bigints.ts";
 
 /** The intervals of a continuous query, ns; `every` and `for` 0: not said. */
 export interface ContinuousIntervals {
@@ -110,6 +110,5 @@ function lookBack(intervals: ContinuousIntervals): bigint {
 
 /** The last multiple of `step` plus `offset` that is not after `time`. */
 function floorTo(time: bigint, step: bigint, offset: bigint): bigint {
-  const past = (time - offset) % step;
-  return time - (past < 0n ? past + step : past);
+  return time - floorRemainder(time - offset, step);
 }

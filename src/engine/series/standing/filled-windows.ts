@@ -16,13 +16,13 @@ import type { Expression, SelectStatement } from "../../../influxql/ast.ts";
 import type { SeriesChunk } from "../../../influxql/result.ts";
 import type { SelectPlan } from "../../../influxql/select/plan/plan.ts";
 import { havingTest } from "../../../influxql/select/run/row-filter.ts";
+import { HOUR_NS_BIG } from "../../../models/series/catalog/series-time.ts";
 import type { TimeSpan } from "./continuous-schedule.ts";
 
 /** Groups of one stream. */
 export const GROUPS_MAX = 100_000;
 /** A group is filled for so many hours after its last point, or windows if those are longer. */
 const KEPT_UNITS = 24n;
-const HOUR_NS = 3_600_000_000_000n;
 
 interface KnownGroup {
   /** Start of the last window, or of an earlier one, from which on it had no points. */
@@ -44,7 +44,7 @@ export interface FilledOptions {
 export class FilledWindows {
   readonly #options: FilledOptions;
   readonly #groups = new Map<string, KnownGroup>();
-  #unitNs = HOUR_NS;
+  #unitNs = HOUR_NS_BIG;
 
   constructor(options: FilledOptions) {
     this.#options = options;
@@ -53,7 +53,7 @@ export class FilledWindows {
   /** Finds the groups that had points before a window: the first one, or one after a gap. */
   async begin({ from, to }: TimeSpan): Promise<void> {
     const length = to - from;
-    this.#unitNs = length > HOUR_NS ? length : HOUR_NS;
+    this.#unitNs = length > HOUR_NS_BIG ? length : HOUR_NS_BIG;
     const before = { from: from - KEPT_UNITS * this.#unitNs, to: from };
     for await (const chunk of this.#options.count(before, this.#unitNs)) {
       const last = chunk.rows.at(-1)?.[0];

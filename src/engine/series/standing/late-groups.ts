@@ -2,6 +2,7 @@
  * The groups of continuous queries that points touched after they were computed. They are in memory
  * while the database is open, and in the rows of the queries (`late`) for the next time.
  */
+import { SECOND_NS } from "../../../models/series/catalog/series-time.ts";
 import type { WriteBatch } from "../../../models/series/lines/write-batch.ts";
 import type { StoredSpan } from "../state/definition-contents.ts";
 import { groupsTouched, mergeSpans } from "./continuous-schedule.ts";
@@ -9,7 +10,6 @@ import type { ContinuousIntervals, TimeSpan } from "./continuous-schedule.ts";
 
 /** Spans kept apart for a query; more become one. */
 const SPANS_MAX = 1000;
-const NS_PER_S = 1_000_000_000n;
 
 /** What a query says about the points that it reads. */
 export interface LateReads {
@@ -62,13 +62,13 @@ export function readSpans(stored: readonly StoredSpan[] = []): TimeSpan[] {
 /** The groups before `before` that have points of the batch. */
 export function lateSpans(batch: WriteBatch, reads: LateReads, before: bigint): TimeSpan[] {
   const { intervals } = reads;
-  const lastSecond = Number(before / NS_PER_S) + 1;
+  const lastSecond = Number(before / SECOND_NS) + 1;
   const spans: TimeSpan[] = [];
   let known: TimeSpan = { from: 0n, to: 0n };
   for (let row = 0; row < batch.rows; row++) {
     const second = batch.seconds[row] as number;
     if (second > lastSecond || !reads.readsPoint(batch, row)) continue;
-    const time = BigInt(second) * NS_PER_S + BigInt(batch.nanos[row] as number);
+    const time = BigInt(second) * SECOND_NS + BigInt(batch.nanos[row] as number);
     if (time >= before || (time >= known.from && time < known.to)) continue;
     known = groupsTouched(intervals, { from: time, to: time + 1n });
     spans.push(known);
@@ -80,5 +80,5 @@ export function lateSpans(batch: WriteBatch, reads: LateReads, before: bigint): 
 export function firstSecond({ seconds, rows }: WriteBatch): bigint {
   let first = Number.POSITIVE_INFINITY;
   for (let row = 0; row < rows; row++) first = Math.min(first, seconds[row] as number);
-  return rows === 0 ? 0n : BigInt(first) * NS_PER_S;
+  return rows === 0 ? 0n : BigInt(first) * SECOND_NS;
 }

@@ -8,11 +8,11 @@
  *              events that were due before this object was made, or were forgotten
  */
 import type { DecodedEvent } from "../../../models/events/messages/stored-event.ts";
+import { MS_NS } from "../../../models/series/catalog/series-time.ts";
 
 /** Series and milliseconds that are remembered. */
 const COUNTS_MAX = 10_000;
 const HALF_MS = 500_000;
-const NS_PER_MS = 1_000_000n;
 
 export type EventPlace = Pick<DecodedEvent, "at" | "partition" | "offset">;
 
@@ -29,7 +29,7 @@ export class PointTimes {
 
   /** ns since 1970. `partitions`: how many the topic has. */
   timeOf({ at, partition, offset }: EventPlace, series: string, partitions: number): bigint {
-    const start = BigInt(at) * NS_PER_MS;
+    const start = BigInt(at) * MS_NS;
     const key = `${at} ${series}`;
     const known = this.#counts.get(key);
     if (known !== undefined && known.count < HALF_MS) return start + BigInt(known.count++);

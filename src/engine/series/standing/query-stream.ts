@@ -14,6 +14,7 @@
 import { logIndex } from "../../../base/ids.ts";
 import type { LogIndex } from "../../../base/ids.ts";
 import type { SeriesChunk } from "../../../influxql/result.ts";
+import { MS_NS, SECOND_NS } from "../../../models/series/catalog/series-time.ts";
 import type { WriteBatch } from "../../../models/series/lines/write-batch.ts";
 import type { Clock, Timer } from "../../../ports/clock.ts";
 import type { TimeSpan } from "./continuous-schedule.ts";
@@ -28,8 +29,6 @@ const OPEN_WINDOWS_MAX = 10_000;
 export const FILL_WAIT_MS = 1000;
 /** Windows that a stream with fill() has missed; more are a gap. */
 const MISSED_WINDOWS_MAX = 10_000n;
-const NS_PER_MS = 1_000_000n;
-const NS_PER_S = 1_000_000_000n;
 
 export interface StreamWindow {
   readonly start: bigint;
@@ -151,7 +150,7 @@ class WindowStream {
     this.#last = token?.index ?? 0;
     this.#filled = source.fill?.();
     if (this.#filled === undefined) return;
-    this.#next = this.#windowOf(token?.time ?? BigInt(clock.now()) * NS_PER_MS);
+    this.#next = this.#windowOf(token?.time ?? BigInt(clock.now()) * MS_NS);
   }
 
   async *items(): AsyncGenerator<StreamItem, undefined> {
@@ -190,7 +189,7 @@ class WindowStream {
     let next = this.#next;
     const filled = this.#filled;
     if (next === undefined || filled === undefined) return undefined;
-    const time = BigInt(now) * NS_PER_MS;
+    const time = BigInt(now) * MS_NS;
     const first = this.#windowOf(time - MISSED_WINDOWS_MAX * (next.end - next.start));
     if (first.start > next.start) {
       this.#next = next = first;
@@ -242,7 +241,7 @@ class WindowStream {
       for (let row = 0; row < batch.rows; row++) {
         if (!reads(batch.policyId, batch.measurementIds[row] as number)) continue;
         const seconds = BigInt(batch.seconds[row] as number);
-        const time = seconds * NS_PER_S + BigInt(batch.nanos[row] as number);
+        const time = seconds * SECOND_NS + BigInt(batch.nanos[row] as number);
         if (window !== undefined && time >= window.start && time < window.end) continue;
         this.#touch((window = this.#windowOf(time)));
       }
@@ -273,5 +272,5 @@ function spanOf({ start, end }: StreamWindow): TimeSpan {
 
 /** Unix ms at which a window is given with fill(): most points on their way are there then. */
 function filledAt({ end }: StreamWindow): number {
-  return Number(end / NS_PER_MS) + FILL_WAIT_MS;
+  return Number(end / MS_NS) + FILL_WAIT_MS;
 }

@@ -21,6 +21,7 @@ import type { MeasurementInfo, SelectData } from "../../../influxql/select-data.
 import { paceOn } from "../../../influxql/select/plan/pacer.ts";
 import type { SelectPlan } from "../../../influxql/select/plan/plan.ts";
 import { findSeries } from "../../../influxql/select/plan/series-finder.ts";
+import { MS_NS } from "../../../models/series/catalog/series-time.ts";
 import type { WriteBatch } from "../../../models/series/lines/write-batch.ts";
 import { batchOfRemoval } from "../../../models/series/points/removal-note.ts";
 import type { Removal } from "../../../models/series/points/removal-note.ts";
@@ -45,7 +46,6 @@ const limits: SelectLimits = {
   heldMax: 0,
   chunkRows: 5000,
 };
-const NS_PER_MS = 1_000_000n;
 
 export interface SelectRunnerOptions {
   readonly shard: Shard;
@@ -214,7 +214,7 @@ export class SelectRunner {
       data,
       database,
       policy,
-      now: BigInt(clock.now()) * NS_PER_MS,
+      now: BigInt(clock.now()) * MS_NS,
       limits,
       memory: queryMemory,
       random: () => random.next(),

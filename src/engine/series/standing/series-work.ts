@@ -11,6 +11,7 @@ import type { EventsModel } from "../../../models/events/events-model.ts";
 import type { Defined, Definitions } from "../../../models/series/catalog/definitions.ts";
 import { seriesError } from "../../../models/series/catalog/series-error.ts";
 import type { SeriesDatabase } from "../../../models/series/catalog/catalog.ts";
+import { MS_NS } from "../../../models/series/catalog/series-time.ts";
 import type { EngineStats } from "../../common/metrics.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { WorkKind, WorkPermissions } from "../results/work-users.ts";
@@ -38,8 +39,6 @@ import { measurementsIn } from "../results/statement-places.ts";
 import { WorkUsers } from "../results/work-users.ts";
 import type { SeriesWriteService } from "../results/write-service.ts";
 import { FeedBypass } from "./feed-bypass.ts";
-
-const NS_PER_MS = 1_000_000n;
 
 export interface SeriesWorkOptions extends SelectRunnerOptions {
   readonly writes: SeriesWriteService;
@@ -213,7 +212,7 @@ export class SeriesWork {
   }
 
   #now(): bigint {
-    return BigInt(this.#options.clock.now()) * NS_PER_MS;
+    return BigInt(this.#options.clock.now()) * MS_NS;
   }
 
   #continuousPlan(databaseId: number, text: string): ContinuousPlan {

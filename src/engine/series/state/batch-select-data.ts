@@ -6,6 +6,7 @@
 import { getOrCreate, pushTo } from "../../../base/maps.ts";
 import type { MeasurementInfo, SelectData, Tags } from "../../../influxql/select-data.ts";
 import type { TagValue, TypeRange } from "../../../influxql/select-data.ts";
+import { SECOND_NS } from "../../../models/series/catalog/series-time.ts";
 import { viewOfBatches } from "../../../models/series/points/batch-view.ts";
 import { noSeries } from "../../../models/series/index/series-ids.ts";
 import type {
@@ -15,8 +16,6 @@ import type {
   SeriesView,
 } from "../../../models/series/columns/series-scan.ts";
 import type { WriteBatch } from "../../../models/series/lines/write-batch.ts";
-
-const SECOND_NS = 1_000_000_000n;
 
 /** By tag key, by value: series, ascending. */
 type TagIndex = ReadonlyMap<string, ReadonlyMap<string, Uint32Array>>;

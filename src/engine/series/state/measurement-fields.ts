@@ -4,11 +4,10 @@
  */
 import type { FieldInfo, TypeRange } from "../../../influxql/select-data.ts";
 import type { Field, Measurement } from "../../../models/series/catalog/measurement.ts";
+import { secondOf } from "../../../models/series/catalog/series-time.ts";
 import { allSeconds, GroupSpan } from "../../../models/series/catalog/shard-groups.ts";
 import { strongestType } from "../../../models/series/columns/field-type.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
-
-const SECOND_NS = 1_000_000_000n;
 
 export interface TypedSpan extends TypeRange {
   readonly policyIds: readonly number[];
@@ -49,9 +48,4 @@ export function formsOf(measurement: Measurement, span: GroupSpan): readonly Fie
     if (isPlain(field)) return [field];
     return measurement.formsOf(field.name).filter(({ id }) => there?.has(id) ?? true);
   });
-}
-
-function secondOf(time: bigint): number {
-  const nanos = ((time % SECOND_NS) + SECOND_NS) % SECOND_NS;
-  return Number((time - nanos) / SECOND_NS);
 }

@@ -5,11 +5,10 @@
 import type { SelectData, TypeRange } from "../../../influxql/select-data.ts";
 import type { Catalog } from "../../../models/series/catalog/catalog.ts";
 import type { Measurement } from "../../../models/series/catalog/measurement.ts";
+import { SECOND_NS } from "../../../models/series/catalog/series-time.ts";
 import { fieldsIn, groupsBetween } from "../../../models/series/catalog/shard-groups.ts";
 import type { WriteBatch } from "../../../models/series/lines/write-batch.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
-
-const SECOND_NS = 1_000_000_000n;
 
 /** Nanoseconds, both included. */
 export interface TypeSpan {

@@ -8,7 +8,7 @@
 import { toCronosError } from "../../../base/errors.ts";
 import { expiryOf } from "../../../models/series/catalog/retention-grace.ts";
 import type { RetentionPolicy } from "../../../models/series/catalog/retention-policy.ts";
-import { HOUR_NS_BIG } from "../../../models/series/catalog/series-time.ts";
+import { HOUR_NS_BIG, MS_NS } from "../../../models/series/catalog/series-time.ts";
 import type { Clock, Timer } from "../../../ports/clock.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import { InOrder } from "../../common/in-order.ts";
@@ -20,8 +20,6 @@ import { finishChange, unfinishedMeasurements } from "./pending-changes.ts";
 /** Between two checks, and from the start or a changed policy to the next one. */
 export const RETENTION_CHECK_MS = 30 * 60_000;
 export const RETENTION_SOON_MS = 1000;
-
-const NS_PER_MS = 1_000_000n;
 
 export interface RetentionKeeperOptions {
   readonly shard: Shard;
@@ -141,7 +139,7 @@ export class RetentionKeeper {
 
   #isExpired(policy: RetentionPolicy, startHour: number): boolean {
     const expiry = expiryOf(policy, endOf(policy, startHour));
-    return expiry !== undefined && expiry <= BigInt(this.#options.clock.now()) * NS_PER_MS;
+    return expiry !== undefined && expiry <= BigInt(this.#options.clock.now()) * MS_NS;
   }
 }
 

@@ -1,12 +1,12 @@
 /** Reads the windows of time from GROUP BY, and checks its other parts. */
+import { floorRemainder } from "../../../base/bigints.ts";
+import { DAY_NS } from "../../../models/series/catalog/series-time.ts";
 import type { Call, Expression, SelectStatement } from "../../ast.ts";
 import { QueryError } from "./query-error.ts";
 import { reduceConstants } from "./reduce.ts";
 import { parseTime } from "./time-condition.ts";
 import type { TimeInterval } from "./windows.ts";
-import { floorRemainder } from "./zone-time.ts";
 
-const DAY_NS = 86_400_000_000_000n;
 /** In the order in which weeks can start: the first one of all, in 1970, is a Thursday. */
 const weekdays = ["thursday", "friday", "saturday", "sunday", "monday", "tuesday", "wednesday"];
 

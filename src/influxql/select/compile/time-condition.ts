@@ -2,12 +2,13 @@
  * Takes the bounds of time out of a WHERE condition. As in 1.x bounds are joined by intersection
  * wherever they stand, under OR too; what remains is the condition on tags and fields.
  */
+import { floorDivide } from "../../../base/bigints.ts";
 import { daysInMonth, daysOf } from "../../../base/calendar.ts";
 import type { BinaryOperator, Expression } from "../../ast.ts";
 import { TIME_MAX, TIME_MIN } from "../../../models/series/catalog/series-time.ts";
 import { unreachable } from "../../../base/assert.ts";
 import { QueryError } from "./query-error.ts";
-import { floorDivide, instantOf, zoneOffset } from "./zone-time.ts";
+import { instantOf, zoneOffset } from "./zone-time.ts";
 
 /** Both included; undefined: not bounded. */
 export interface TimeRange {

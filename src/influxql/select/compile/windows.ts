@@ -3,9 +3,10 @@
  * UTC, shifted by an offset; with a zone on a grid of local time, so that a day may have 23 hours;
  * or they are months of the calendar.
  */
+import { floorDivide, floorRemainder } from "../../../base/bigints.ts";
 import { TIME_MAX, TIME_MIN } from "../../../models/series/catalog/series-time.ts";
 import type { ZoneOffset } from "./zone-time.ts";
-import { floorDivide, floorRemainder, instantOf, monthOf, monthStart } from "./zone-time.ts";
+import { instantOf, monthOf, monthStart } from "./zone-time.ts";
 import { zoneOffset } from "./zone-time.ts";
 
 export interface TimeInterval {

@@ -1,10 +1,9 @@
 /** Time zones and months for times in nanoseconds. */
 import { must } from "../../../base/assert.ts";
+import { floorDivide } from "../../../base/bigints.ts";
 import { dayOf, daysOf } from "../../../base/calendar.ts";
 import { namedZone } from "../../../base/time-zone.ts";
-
-const MS_NS = 1_000_000n;
-const DAY_NS = 86_400_000_000_000n;
+import { DAY_NS, MS_NS } from "../../../models/series/catalog/series-time.ts";
 
 /** Returns the offset of local time from UTC, ns, at an instant. */
 export type ZoneOffset = (time: bigint) => bigint;
@@ -30,16 +29,6 @@ export function zoneOffset(name: string): ZoneOffset {
 /** The instant of a local time. Repeated and skipped times are resolved as in InfluxDB. */
 export function instantOf(local: bigint, zone: ZoneOffset | undefined): bigint {
   return zone === undefined ? local : local - zone(local - zone(local));
-}
-
-export function floorDivide(value: bigint, by: bigint): bigint {
-  const quotient = value / by;
-  return value % by < 0n ? quotient - 1n : quotient;
-}
-
-/** Remainder of floorDivide: 0 or more. */
-export function floorRemainder(value: bigint, by: bigint): bigint {
-  return value - floorDivide(value, by) * by;
 }
 
 /** Months since 1970-01 of the month that a local time lies in. */

@@ -5,12 +5,12 @@
  *
  * locate() is called once per span of points in one window: it also sets where the window ends.
  */
+import { floorDivide } from "../../../base/bigints.ts";
 import { HOUR_NS_BIG, timeAt } from "../../../models/series/catalog/series-time.ts";
 import { QueryError } from "../compile/query-error.ts";
 import type { TimeBounds } from "../compile/time-bounds.ts";
 import type { TimeInterval } from "../compile/windows.ts";
 import { isUniform, windowCount, windowOf } from "../compile/windows.ts";
-import { floorDivide } from "../compile/zone-time.ts";
 
 /** Windows that are numbered by their place without a look-up. */
 const DENSE_MAX = 100_000;

@@ -1,4 +1,5 @@
 /** Chooses the function of points of a call. */
+import { SECOND_NS } from "../../../models/series/catalog/series-time.ts";
 import type { Call } from "../../ast.ts";
 import { makeHoltWinters } from "../../functions/holt-winters.ts";
 import { makeIntegral } from "../../functions/integral.ts";
@@ -28,8 +29,6 @@ export interface PointFunctionOptions {
   readonly bounds: TimeBounds;
   readonly bucketsMax: number;
 }
-
-const SECOND_NS = 1_000_000_000n;
 
 export function makePointFunction(call: Call, options: PointFunctionOptions): PointFunction {
   const { isAscending, isInteger, isUnsigned = false, interval } = options;

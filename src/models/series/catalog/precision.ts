@@ -1,7 +1,7 @@
 /** The units that timestamps are written in, and times made of them. */
 import { INT64_MAX, isInt64 } from "../../../base/bigints.ts";
 import { seriesError } from "./series-error.ts";
-import { TIME_MAX, TIME_MIN } from "./series-time.ts";
+import { SECOND_NS, TIME_MAX, TIME_MIN } from "./series-time.ts";
 
 export interface Precision {
   /** Nanoseconds of a unit. */
@@ -88,11 +88,9 @@ export function timeOfCount(count: bigint, { ns }: Precision): PointTime {
   if (time < TIME_MIN || time > TIME_MAX) {
     throw seriesError("OUT_OF_RANGE", `time outside range ${TIME_MIN} - ${TIME_MAX}`);
   }
-  const nanos = Number(((time % SECOND) + SECOND) % SECOND);
-  return { seconds: Number((time - BigInt(nanos)) / SECOND), nanos };
+  const nanos = Number(((time % SECOND_NS) + SECOND_NS) % SECOND_NS);
+  return { seconds: Number((time - BigInt(nanos)) / SECOND_NS), nanos };
 }
-
-const SECOND = 1_000_000_000n;
 
 /** The time `ms` (since 1970), cut down to whole units. */
 export function timeOfMs(ms: number, { digits, secondsEach }: Precision): PointTime {

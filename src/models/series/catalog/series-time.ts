@@ -7,12 +7,16 @@
  * A window starts at a whole multiple of its length in hours, counted from 1970. Its number is the
  * hour it starts at, from -2,562,048 (year 1677) to 2,562,047 (2262).
  */
+import { floorDivide } from "../../../base/bigints.ts";
 
 /** Nanoseconds of an hour. */
 export const HOUR_NS = 3_600_000_000_000;
 export const HOUR_NS_BIG = 3_600_000_000_000n;
 /** Seconds of an hour. */
 export const HOUR_S = 3600;
+export const MS_NS = 1_000_000n;
+export const SECOND_NS = 1_000_000_000n;
+export const DAY_NS = 24n * HOUR_NS_BIG;
 /** Longest window. */
 export const WINDOW_HOURS_MAX = 168;
 /** No offset is behind the longest window. */
@@ -28,12 +32,8 @@ export function windowStart(seconds: number, windowHours: number): number {
 
 /** The hour at which the window of `time` starts. */
 export function windowStartOf(time: bigint, windowHours: number): number {
-  // Floor, not truncation: times before 1970 are negative.
-  const seconds = Number((time - ((time % SECOND_NS) + SECOND_NS) % SECOND_NS) / SECOND_NS);
-  return windowStart(seconds, windowHours);
+  return windowStart(secondOf(time), windowHours);
 }
-
-const SECOND_NS = 1_000_000_000n;
 
 /** Offset in a window, ns, of a time given as whole seconds and nanoseconds (0 … 999,999,999). */
 export function offsetIn(startHour: number, seconds: number, nanos: number): number {
@@ -48,4 +48,9 @@ export function offsetOf(startHour: number, time: bigint): number {
 /** The time at an offset of a window. */
 export function timeAt(startHour: number, offset: number): bigint {
   return BigInt(startHour) * HOUR_NS_BIG + BigInt(offset);
+}
+
+/** Whole seconds since 1970. Floor, not truncation: earlier times are negative. */
+export function secondOf(time: bigint): number {
+  return Number(floorDivide(time, SECOND_NS));
 }

@@ -23,7 +23,7 @@ import type { Counters } from "./catalog-rows.ts";
 import type { Measurement } from "./measurement.ts";
 import type { RetentionPolicy } from "./retention-policy.ts";
 import type { WindowPlace } from "./rows.ts";
-import { HOUR_S } from "./series-time.ts";
+import { HOUR_S, SECOND_NS } from "./series-time.ts";
 
 const groupPrefix: Key = catalogPrefix + keyU8(4);
 const fieldsPrefix: Key = catalogPrefix + keyU8(5);
@@ -32,7 +32,6 @@ const fieldsPrefix: Key = catalogPrefix + keyU8(5);
 const ORIGIN_S = 62_135_596_800;
 /** Makes all seconds positive in keys. */
 const SECOND_BIAS = 2 ** 40;
-const SECOND_NS = 1_000_000_000n;
 /** More than points can have. */
 export const allSeconds = { from: 1 - SECOND_BIAS, to: SECOND_BIAS - 1 };
 /** Of more groups, all fields are taken to be there. */

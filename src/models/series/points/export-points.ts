@@ -1,5 +1,5 @@
 /** Reads stored points as a write, for another shard that is to have them. */
-import { TIME_MAX, TIME_MIN, timeAt } from "../catalog/series-time.ts";
+import { HOUR_S, TIME_MAX, TIME_MIN, timeAt } from "../catalog/series-time.ts";
 import type { PointBatch, SeriesView } from "../columns/series-scan.ts";
 import { BatchBuilder } from "../lines/batch-builder.ts";
 import type { WriteBatch } from "../lines/write-batch.ts";
@@ -9,7 +9,6 @@ const PIECE_ROWS = 10_000;
 const PIECE_BYTES = 1024 * 1024;
 const VALUE_BYTES = 16;
 const SECOND_NS = 1e9;
-const HOUR_S = 3_600;
 
 export interface ExportRequest {
   readonly policy: { readonly id: number; readonly windowHours: number };

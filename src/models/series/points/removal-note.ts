@@ -8,10 +8,8 @@
 import type { Transaction } from "../../../shard/transaction.ts";
 import { jsonBytes, readJson } from "../catalog/catalog-rows.ts";
 import { removalKey } from "../catalog/rows.ts";
-import { WINDOW_HOURS_MAX } from "../catalog/series-time.ts";
+import { SECOND_NS, WINDOW_HOURS_MAX } from "../catalog/series-time.ts";
 import type { WriteBatch } from "../lines/write-batch.ts";
-
-const SECOND_NS = 1_000_000_000n;
 
 /** Points of one time. */
 export interface Removal {

@@ -2,9 +2,10 @@
  * Writes MessagePack as Go's encoder does, byte for byte: numbers are floats or integers by their
  * column and not by their value, and integers are signed and as short as possible.
  */
+import { SECOND_NS } from "../../../models/series/catalog/series-time.ts";
+
 /** There is a writer for each series of a result, maybe with one row. */
 const BYTES_AT_FIRST = 64;
-const SECOND_NS = 1_000_000_000n;
 /** The extension of times: seconds i64, nanoseconds i32. */
 const TIME_TYPE = 5;
 const TIME_BYTES = 12;

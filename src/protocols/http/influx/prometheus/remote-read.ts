@@ -3,6 +3,7 @@ import { CronosError } from "../../../../base/errors.ts";
 import { bytesField } from "../../../../base/protobuf.ts";
 import type { QueryEvent, ResultSeries } from "../../../../engine/series/results/query-result.ts";
 import { quoteName, quoteString } from "../../../../influxql/quote.ts";
+import { MS_NS } from "../../../../models/series/catalog/series-time.ts";
 import type { Label, Matcher, Query, Sample } from "./messages.ts";
 import { readRequest, timeSeries } from "./messages.ts";
 import { staleSample } from "./stale-marker.ts";
@@ -14,7 +15,6 @@ const RESPONSE_BYTES_MAX = 100_000_000;
 
 const nameLabel = "__name__";
 const operators = ["=", "!=", "=~", "!~"];
-const NS_PER_MS = 1_000_000n;
 
 export interface ReadSelect {
   readonly text: string;
@@ -114,7 +114,7 @@ function samplesOf({ rows }: ResultSeries): Buffer[] {
   };
   for (const [time, value, isStale] of rows) {
     if (typeof time !== "bigint") continue;
-    const timestamp = Number(time / NS_PER_MS);
+    const timestamp = Number(time / MS_NS);
     if (typeof value === "number" || typeof value === "bigint") {
       samples.push({ value: Number(value), timestamp });
     } else if (isStale === true) {
