@@ -6,9 +6,7 @@ import { readBackup } from "../../engine/backup/read-backup.ts";
 import type { BackupSummary } from "../../engine/backup/read-backup.ts";
 import { saveBackup } from "../../engine/backup/save-backup.ts";
 import type { Disk } from "../../ports/disk.ts";
-
-/** The status that a shell reports for a process that a signal ended. */
-const signals = { SIGINT: 130, SIGTERM: 143, SIGHUP: 129 } as const;
+import { exitOnSignal } from "../exit-on-signal.ts";
 
 export type Chunks = AsyncIterable<Uint8Array>;
 
@@ -16,12 +14,8 @@ export type Chunks = AsyncIterable<Uint8Array>;
 export async function saveToFile(chunks: Chunks, path: string, disk: Disk): Promise<BackupSummary> {
   const [directory, name] = [dirname(resolve(path)), basename(path)];
   const partName = `${name}.${process.pid}.part`;
-  const stopWatching = removeWhenInterrupted(join(directory, partName));
-  try {
-    return await saveBackup(chunks, { directory, name, partName }, disk);
-  } finally {
-    stopWatching();
-  }
+  const removePart = (): void => rmSync(join(directory, partName), { force: true });
+  return exitOnSignal(removePart, () => saveBackup(chunks, { directory, name, partName }, disk));
 }
 
 /** What the other program gets may be incomplete when this rejects. */
@@ -35,18 +29,4 @@ export function saveToStream(chunks: Chunks, output: Writable): Promise<BackupSu
     }
   }
   return readBackup({ name: "<stdout>", chunks: written() });
-}
-
-function removeWhenInterrupted(path: string): () => void {
-  const watched = Object.entries(signals).map(([signal, status]) => {
-    const end = (): void => {
-      rmSync(path, { force: true });
-      process.exit(status);
-    };
-    process.on(signal, end);
-    return [signal, end] as const;
-  });
-  return () => {
-    for (const [signal, end] of watched) process.off(signal, end);
-  };
 }

@@ -3,6 +3,7 @@ import { statSync } from "node:fs";
 import { isCronosError, toCronosError } from "../../base/errors.ts";
 import { orUndefined } from "../../base/or-undefined.ts";
 import { exitCodes } from "../../server/exit-codes.ts";
+import { exitOnSignal } from "../exit-on-signal.ts";
 import { checkpointDirectory, CheckpointFile } from "./checkpoint-file.ts";
 import type { CheckpointParts, ImportRun } from "./checkpoint-file.ts";
 import type { TransferGiven } from "./transfer-options.ts";
@@ -10,8 +11,6 @@ import { terminalProgress, TransferTally } from "./transfer-tally.ts";
 import { noteUncheckedLimits } from "./unchecked-limits.ts";
 import type { QuotaScope } from "./unchecked-limits.ts";
 
-/** The status that a shell reports for a process that a signal ended. */
-const signals = { SIGINT: 130, SIGTERM: 143, SIGHUP: 129 } as const;
 const resumeText = "To go on from here, run the same command with --resume\n";
 const refusedText = "The interrupted run has refused data: run without --resume to list it";
 
@@ -66,20 +65,11 @@ export async function runImport(
     tally.note(checkpoint.wasFound ? found : none);
     if (checkpoint.hadRefusals) tally.note(refusedText);
   }
-  const watched = Object.entries(signals).map(([signal, status]) => {
-    const end = (): void => {
-      tally.end();
-      tell(tally.summary() + (checkpoint.save() ? resumeText : ""));
-      process.exit(status);
-    };
-    process.on(signal, end);
-    return [signal, end] as const;
-  });
-  try {
-    return await runAndReport(tally, run, { tell, checkpoint });
-  } finally {
-    for (const [signal, end] of watched) process.off(signal, end);
-  }
+  const saveProgress = (): void => {
+    tally.end();
+    tell(tally.summary() + (checkpoint.save() ? resumeText : ""));
+  };
+  return exitOnSignal(saveProgress, () => runAndReport(tally, run, { tell, checkpoint }));
 }
 
 function ownParts() {
