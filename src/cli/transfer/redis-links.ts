@@ -2,7 +2,7 @@
 import { CronosError } from "../../base/errors.ts";
 import { shownTarget, targetUrl } from "../http-target.ts";
 import { RespLink } from "./resp-link.ts";
-import type { RespCommand, RespPlace } from "./resp-link.ts";
+import type { RespPlace } from "./resp-link.ts";
 import { serverLogin, serverUrl } from "./server-link.ts";
 import type { TransferGiven } from "./transfer-options.ts";
 
@@ -31,7 +31,7 @@ export async function openRedis(url: string, db?: string): Promise<RespLink> {
   }
   const database = databaseOf(url, db);
   const link = await RespLink.open(placeOf(targetUrl(url), 6379));
-  if (database > 0) await orClosed(link, ["SELECT", database]);
+  if (database > 0) await link.askOrClose(["SELECT", database]);
   return link;
 }
 
@@ -49,18 +49,8 @@ export async function openOwnResp(
   if (namespace === undefined) return link;
   // If it exists, that is an error. The next command tells all others.
   if (createsNamespace) await link.run([["NAMESPACE", "CREATE", namespace]]);
-  await orClosed(link, ["NAMESPACE", "USE", namespace]);
+  await link.askOrClose(["NAMESPACE", "USE", namespace]);
   return link;
-}
-
-/** An open connection would keep the process alive. */
-async function orClosed(link: RespLink, command: RespCommand): Promise<void> {
-  try {
-    await link.ask(command);
-  } catch (error) {
-    link.close();
-    throw error;
-  }
 }
 
 export function placeOf(url: URL, port: number): RespPlace {

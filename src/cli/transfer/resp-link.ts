@@ -67,10 +67,7 @@ export class RespLink {
     }
     if (password === undefined) return link;
     const login = user === undefined ? ["AUTH", password] : ["AUTH", user, password];
-    await link.ask(login).catch((error: unknown) => {
-      link.close();
-      throw error;
-    });
+    await link.askOrClose(login);
     return link;
   }
 
@@ -83,6 +80,14 @@ export class RespLink {
     const [reply = null] = await this.run([command]);
     if (!(reply instanceof RespError)) return reply;
     throw this.refusal(reply);
+  }
+
+  /** For setup commands: after a failure, an open connection would keep the process alive. */
+  async askOrClose(command: RespCommand): Promise<void> {
+    await this.ask(command).catch((error: unknown) => {
+      this.close();
+      throw error;
+    });
   }
 
   refusal({ message }: RespError): CronosError {
