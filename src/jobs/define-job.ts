@@ -13,7 +13,7 @@ const jobOptions = fields<JobOptions<unknown>>({
 });
 
 /** Defines a type of job, whose events are in `topic`. A definition belongs to no database. */
-export function defineJob<In = void, Out = void>(
+export function defineJob<In = unknown, Out = void>(
   topic: string,
   options: JobOptions<In> = {},
 ): Job<In, Out> {

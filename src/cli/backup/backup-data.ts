@@ -15,20 +15,17 @@ import { beginCopy, finishCopy, unfinishedLog } from "../../engine/backup/unfini
 import { findLogDirectory } from "../../log/segments/log-directory.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Disk } from "../../ports/disk.ts";
-import type { Random } from "../../ports/random.ts";
+import { readFrom } from "../../ports/whole-file.ts";
 import { runNames } from "../../store/runs/run-tree.ts";
 import { backupNode } from "./backup-node.ts";
 import { copyFile } from "./copy-file.ts";
 import { FollowedLog } from "./followed-log.ts";
+import type { RestoreParts } from "../../engine/backup/restore-backup.ts";
 
-export interface BackupParts {
-  readonly disk: Disk;
+export interface BackupParts extends RestoreParts {
   readonly clock: Clock;
-  readonly random: Random;
   /** Copies the newest commit of the base tree; resolves with its applied index. */
   readonly copyTree: (from: string, to: string) => Promise<number>;
-  /** Removes what a failed copy has left; absent: it stays. */
-  readonly empty?: (directory: string) => Promise<void>;
 }
 
 /** How often runs are looked for again that a merge has replaced. */
@@ -105,7 +102,7 @@ async function copyRuns(disk: Disk, from: string, to: string): Promise<void> {
   if (!(await disk.exists(`${from}/manifest`))) return;
   const copied = new Set<string>();
   for (let time = 0; time < MANIFESTS_MAX; time++) {
-    await copyNamed(disk, `${from}/manifest`, `${to}/manifest`);
+    await readFrom(disk, `${from}/manifest`, (file) => copyFile(disk, file, `${to}/manifest`));
     const names = await runNames(disk, to);
     if (await copyMissing(names)) {
       const known = new Set(names);
@@ -120,7 +117,7 @@ async function copyRuns(disk: Disk, from: string, to: string): Promise<void> {
     for (const name of names) {
       if (copied.has(name)) continue;
       try {
-        await copyNamed(disk, `${from}/${name}`, `${to}/${name}`);
+        await readFrom(disk, `${from}/${name}`, (file) => copyFile(disk, file, `${to}/${name}`));
       } catch (error) {
         if (systemCode(error) === "ENOENT") return false;
         throw error;
@@ -128,14 +125,5 @@ async function copyRuns(disk: Disk, from: string, to: string): Promise<void> {
       copied.add(name);
     }
     return true;
-  }
-}
-
-async function copyNamed(disk: Disk, from: string, to: string): Promise<void> {
-  const file = await disk.open(from, { mode: "read" });
-  try {
-    await copyFile(disk, file, to);
-  } finally {
-    await file.close();
   }
 }

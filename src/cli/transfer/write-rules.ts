@@ -3,7 +3,9 @@
  * one type in each shard group: the stored one, or else that of the first value that is written.
  */
 import { CronosError, isCronosError } from "../../base/errors.ts";
+import { getOrCreate } from "../../base/maps.ts";
 import type { Statement } from "../../influxql/ast.ts";
+import { SECOND_NS } from "../../models/series/catalog/series-time.ts";
 import { beyondRetention } from "../../models/series/lines/write-report.ts";
 import { autogen, PlannedDatabase, policyOf } from "./planned-database.ts";
 import type { Policy } from "./planned-database.ts";
@@ -15,7 +17,6 @@ import type { TransferTally } from "./transfer-tally.ts";
 import { writtenTypes } from "./written-types.ts";
 import type { WrittenTypes } from "./written-types.ts";
 
-const SECOND_NS = 1_000_000_000n;
 /** Shard groups are counted from the year 1. */
 const ORIGIN_SECONDS = 62_135_596_800;
 
@@ -197,9 +198,7 @@ export class MeasurementRules {
 
   #group(second: number): Map<string, FieldKind> {
     const number = Math.floor((second + ORIGIN_SECONDS) / this.#groupSeconds);
-    let group = this.#groups.get(number);
-    if (group === undefined) this.#groups.set(number, (group = new Map()));
-    return group;
+    return getOrCreate(this.#groups, number, () => new Map());
   }
 }
 

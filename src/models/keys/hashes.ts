@@ -2,20 +2,22 @@
  * Hashes, as Redis 7 has them: a header with the count of fields, and a row per field, so that a
  * hash may have any number of them. Field order is that of their bytes.
  */
+import { asBuffer } from "../../base/as-buffer.ts";
+import { isInt64 } from "../../base/bigints.ts";
 import type { Key } from "../../base/key.ts";
 import { keyAfterPrefix } from "../../base/key.ts";
 import { must } from "../../base/assert.ts";
 import type { Assumption, Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import { isRowThere } from "./damaged-key.ts";
-import { asBuffer, hashCount, headerExpiry, keyTypes } from "./header.ts";
+import { hashCount, headerExpiry, keyTypes } from "./header.ts";
 import { KeyError, hashNotFloat, hashNotInteger, incrementOverflow } from "./key-error.ts";
 import type { KeyContext } from "./keys.ts";
 import { changed, findForChange, findForWrite, readHeader, putHeader } from "./keys.ts";
 import { removeKey, requireType } from "./keys.ts";
 import { parseLongDouble, sumText } from "./long-double.ts";
 import type { LongDouble } from "./long-double.ts";
-import { isInt64, parseInt64 } from "./numbers.ts";
+import { parseInt64 } from "./numbers.ts";
 import { isLong, shortened } from "./rows.ts";
 
 const LONG = 0x80;

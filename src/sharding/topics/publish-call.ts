@@ -1,10 +1,11 @@
 /** A publish as plain data, whatever its form, and how it is divided among shards. */
+import { asBuffer } from "../../base/as-buffer.ts";
+import { pushTo } from "../../base/maps.ts";
 import { allEnded } from "../../engine/common/all-ended.ts";
 import { encodePublishOptions, isReplacing } from "../../engine/events/publish-options.ts";
 import { EventList } from "../../models/events/messages/event-list.ts";
 import { FieldReader } from "../../models/events/messages/field-reader.ts";
 import { withScheduleTime } from "../../models/events/messages/schedule-time.ts";
-import { asBuffer } from "../../models/keys/header.ts";
 import { encodedParts, joinReceipts } from "../../engine/events/batch-parts.ts";
 import type {
   BatchReceipt,
@@ -92,9 +93,7 @@ export function sharesOf<Target>(
 ): Share<Target>[] {
   const all = new Map<Target, number[]>();
   for (const [at, target] of targets.entries()) {
-    const positions = all.get(target);
-    if (positions === undefined) all.set(target, [at]);
-    else positions.push(at);
+    pushTo(all, target, at);
   }
   return Array.from(all, ([target, positions]) => {
     const part = all.size === 1 ? request : cut(request, events, positions);

@@ -2,17 +2,18 @@
  * The plan of a continuous query, from its statement: when it runs, what it reads and what a run
  * does.
  */
+import { maxOf, minOf } from "../../../base/bigints.ts";
 import type { CreateContinuousQuery, SelectStatement } from "../../../influxql/ast.ts";
 import { parseQuery } from "../../../influxql/parse.ts";
 import { periodOf, seamsOf } from "../../../influxql/seams.ts";
+import { selectAll } from "../../../influxql/select-all.ts";
 import { compileInterval } from "../../../influxql/select/compile/compile-interval.ts";
 import { QueryError } from "../../../influxql/select/compile/query-error.ts";
 import { isUniform, longestNs, windowOf } from "../../../influxql/select/compile/windows.ts";
 import type { TimeInterval } from "../../../influxql/select/compile/windows.ts";
 import type { Catalog } from "../../../models/series/catalog/catalog.ts";
-import { TIME_MIN } from "../../../models/series/catalog/series-time.ts";
+import { DAY_NS, TIME_MIN } from "../../../models/series/catalog/series-time.ts";
 import type { Removal } from "../../../models/series/points/removal-note.ts";
-import { maxOf, minOf } from "./continuous-schedule.ts";
 import type { ContinuousIntervals, TimeSpan } from "./continuous-schedule.ts";
 import { comesBack } from "./copy-circles.ts";
 import { runGroups } from "./continuous-run.ts";
@@ -20,13 +21,10 @@ import type { ContinuousParts } from "./continuous-parts.ts";
 import type { LateReads } from "./late-groups.ts";
 import { rejectionOf } from "./rejection.ts";
 import type { Rejection } from "./rejection.ts";
-import { selectAll } from "./select-all.ts";
 import { fieldsRead } from "./statement-fields.ts";
 import { windowsBefore } from "./windows-before.ts";
 import { keptFrom, measurementsIn, statementReads } from "../results/statement-places.ts";
 import type { Reads, StatementPlace } from "../results/statement-places.ts";
-
-const DAY_NS = 86_400_000_000_000n;
 
 /** A query as it is run. */
 export interface ContinuousPlan extends LateReads {

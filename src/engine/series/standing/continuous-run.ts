@@ -7,18 +7,16 @@
  * Each ring is longer than the one before, and is computed only for the groups that reach into it:
  * one host that comes back after an hour does not make all others compute that hour again.
  */
+import { maxOf, minOf } from "../../../base/bigints.ts";
 import type { SelectStatement } from "../../../influxql/ast.ts";
 import type { NamedGroup } from "../../../influxql/result.ts";
 import { gapOf, seamsOf } from "../../../influxql/seams.ts";
 import { longestNs, windowOf } from "../../../influxql/select/compile/windows.ts";
 import type { TimeInterval, TimeWindow } from "../../../influxql/select/compile/windows.ts";
 import type { Removal } from "../../../models/series/points/removal-note.ts";
-import type { StatementPlace } from "../results/statement-places.ts";
-import type { ContinuousParts } from "./continuous-parts.ts";
-import { maxOf, minOf } from "./continuous-schedule.ts";
 import type { TimeSpan } from "./continuous-schedule.ts";
 import { groupWriter } from "./group-writer.ts";
-import type { GroupRows } from "./group-writer.ts";
+import type { GroupRows, RunParts } from "./group-writer.ts";
 import { fieldTester } from "./statement-fields.ts";
 import { withinSpan } from "./statement-span.ts";
 import { widened } from "./widened.ts";
@@ -35,12 +33,6 @@ export interface RunRequest {
   readonly known: bigint;
   /** Points of the sources that were taken back. */
   readonly removals: readonly Removal[];
-}
-
-export interface RunParts {
-  readonly place: StatementPlace;
-  readonly interval: TimeInterval;
-  readonly parts: ContinuousParts;
 }
 
 /** Resolves with what could not be written. */

@@ -8,6 +8,7 @@
  * (RESAMPLE FOR; default: the longer of interval and every).
  */
 import { must } from "../../../base/assert.ts";
+import { floorRemainder, maxOf, minOf } from "../../../base/bigints.ts";
 
 /** The intervals of a continuous query, ns; `every` and `for` 0: not said. */
 export interface ContinuousIntervals {
@@ -101,14 +102,6 @@ export function spanAround(times: Iterable<bigint>): TimeSpan {
   return must(span);
 }
 
-export function minOf(a: bigint, b: bigint): bigint {
-  return a < b ? a : b;
-}
-
-export function maxOf(a: bigint, b: bigint): bigint {
-  return a > b ? a : b;
-}
-
 function lookBack(intervals: ContinuousIntervals): bigint {
   if (intervals.for !== 0n) return intervals.for;
   const every = runEvery(intervals);
@@ -117,6 +110,5 @@ function lookBack(intervals: ContinuousIntervals): bigint {
 
 /** The last multiple of `step` plus `offset` that is not after `time`. */
 function floorTo(time: bigint, step: bigint, offset: bigint): bigint {
-  const past = (time - offset) % step;
-  return time - (past < 0n ? past + step : past);
+  return time - floorRemainder(time - offset, step);
 }

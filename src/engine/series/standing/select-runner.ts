@@ -2,6 +2,7 @@
  * Runs SELECT for background work: continuous queries, streams, subscriptions. It reads everything
  * that is stored, or only some written batches.
  */
+import { getOrCreate } from "../../../base/maps.ts";
 import { executeSelect } from "../../../influxql/execute-select.ts";
 import { planAlone } from "../../../influxql/plan-alone.ts";
 import { listGroups, reachOf } from "../../../influxql/survey-select.ts";
@@ -20,6 +21,7 @@ import type { MeasurementInfo, SelectData } from "../../../influxql/select-data.
 import { paceOn } from "../../../influxql/select/plan/pacer.ts";
 import type { SelectPlan } from "../../../influxql/select/plan/plan.ts";
 import { findSeries } from "../../../influxql/select/plan/series-finder.ts";
+import { MS_NS } from "../../../models/series/catalog/series-time.ts";
 import type { WriteBatch } from "../../../models/series/lines/write-batch.ts";
 import { batchOfRemoval } from "../../../models/series/points/removal-note.ts";
 import type { Removal } from "../../../models/series/points/removal-note.ts";
@@ -44,7 +46,6 @@ const limits: SelectLimits = {
   heldMax: 0,
   chunkRows: 5000,
 };
-const NS_PER_MS = 1_000_000n;
 
 export interface SelectRunnerOptions {
   readonly shard: Shard;
@@ -166,18 +167,14 @@ export class SelectRunner {
   }
 
   #spansOf(batches: readonly WriteBatch[]): readonly TypeSpan[] {
-    const known = this.#spans.get(batches);
-    if (known !== undefined) return known;
-    const { shard, models } = this.#options;
-    const spans = typeSpansOf(batches, { view: shard.tip, catalog: models.catalog });
-    this.#spans.set(batches, spans);
-    return spans;
+    return getOrCreate(this.#spans, batches, () => {
+      const { shard, models } = this.#options;
+      return typeSpansOf(batches, { view: shard.tip, catalog: models.catalog });
+    });
   }
 
   #dataOf(batches: readonly WriteBatch[]): BatchSelectData {
-    let data = this.#batches.get(batches);
-    if (data === undefined) this.#batches.set(batches, (data = this.#batchData(batches)));
-    return data;
+    return getOrCreate(this.#batches, batches, () => this.#batchData(batches));
   }
 
   #measurementsOf(
@@ -217,7 +214,7 @@ export class SelectRunner {
       data,
       database,
       policy,
-      now: BigInt(clock.now()) * NS_PER_MS,
+      now: BigInt(clock.now()) * MS_NS,
       limits,
       memory: queryMemory,
       random: () => random.next(),

@@ -2,6 +2,7 @@
  * The background work of time series: continuous queries, streams, subscriptions and bindings. All
  * but streams are started and stopped when their definitions change.
  */
+import { getOrCreate } from "../../../base/maps.ts";
 import type { SelectStatement, StatementOf } from "../../../influxql/ast.ts";
 import { parseQuery } from "../../../influxql/parse.ts";
 import { QueryError } from "../../../influxql/select/compile/query-error.ts";
@@ -10,6 +11,7 @@ import type { EventsModel } from "../../../models/events/events-model.ts";
 import type { Defined, Definitions } from "../../../models/series/catalog/definitions.ts";
 import { seriesError } from "../../../models/series/catalog/series-error.ts";
 import type { SeriesDatabase } from "../../../models/series/catalog/catalog.ts";
+import { MS_NS } from "../../../models/series/catalog/series-time.ts";
 import type { EngineStats } from "../../common/metrics.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { WorkKind, WorkPermissions } from "../results/work-users.ts";
@@ -37,8 +39,6 @@ import { measurementsIn } from "../results/statement-places.ts";
 import { WorkUsers } from "../results/work-users.ts";
 import type { SeriesWriteService } from "../results/write-service.ts";
 import { FeedBypass } from "./feed-bypass.ts";
-
-const NS_PER_MS = 1_000_000n;
 
 export interface SeriesWorkOptions extends SelectRunnerOptions {
   readonly writes: SeriesWriteService;
@@ -212,14 +212,12 @@ export class SeriesWork {
   }
 
   #now(): bigint {
-    return BigInt(this.#options.clock.now()) * NS_PER_MS;
+    return BigInt(this.#options.clock.now()) * MS_NS;
   }
 
   #continuousPlan(databaseId: number, text: string): ContinuousPlan {
     const key = `${databaseId} ${text}`;
-    let plan = this.#plans.get(key);
-    if (plan === undefined) this.#plans.set(key, (plan = continuousPlan(text, this.#parts())));
-    return plan;
+    return getOrCreate(this.#plans, key, () => continuousPlan(text, this.#parts()));
   }
 
   #parts(): ContinuousParts {

@@ -1,6 +1,7 @@
 /** The units that timestamps are written in, and times made of them. */
+import { INT64_MAX, isInt64 } from "../../../base/bigints.ts";
 import { seriesError } from "./series-error.ts";
-import { TIME_MAX, TIME_MIN } from "./series-time.ts";
+import { SECOND_NS, TIME_MAX, TIME_MIN } from "./series-time.ts";
 
 export interface Precision {
   /** Nanoseconds of a unit. */
@@ -70,14 +71,13 @@ export function precisionOf(name: string): Precision {
 }
 
 const INTEGER_DIGITS_MAX = 19;
-const INT64_MAX = 2n ** 63n - 1n;
 
 /** The time of a timestamp's text: a minus and digits, not checked otherwise. Throws as 1.x. */
 export function timeOfText(text: string, precision: Precision): PointTime {
   const digits = text.replace(/^-?0*/, "");
   if (!/\d/.test(text)) throw parseFault(text, "invalid syntax");
   const value = digits.length > INTEGER_DIGITS_MAX ? INT64_MAX + 1n : BigInt(text);
-  if (value > INT64_MAX || value < -INT64_MAX - 1n) throw parseFault(text, "value out of range");
+  if (!isInt64(value)) throw parseFault(text, "value out of range");
   if (precision.isAuto !== true) return timeOfCount(value, precision);
   return timeOfCount(value, precisionBySize(digits.length, digits.charCodeAt(0)));
 }
@@ -88,11 +88,9 @@ export function timeOfCount(count: bigint, { ns }: Precision): PointTime {
   if (time < TIME_MIN || time > TIME_MAX) {
     throw seriesError("OUT_OF_RANGE", `time outside range ${TIME_MIN} - ${TIME_MAX}`);
   }
-  const nanos = Number(((time % SECOND) + SECOND) % SECOND);
-  return { seconds: Number((time - BigInt(nanos)) / SECOND), nanos };
+  const nanos = Number(((time % SECOND_NS) + SECOND_NS) % SECOND_NS);
+  return { seconds: Number((time - BigInt(nanos)) / SECOND_NS), nanos };
 }
-
-const SECOND = 1_000_000_000n;
 
 /** The time `ms` (since 1970), cut down to whole units. */
 export function timeOfMs(ms: number, { digits, secondsEach }: Precision): PointTime {

@@ -2,17 +2,16 @@
  * Why a value is not what a $jsonSchema asks for, in the form that MongoDB's clients know: a
  * document for each keyword that is not satisfied.
  */
+import { getOrCreate } from "../../../base/maps.ts";
 import { Elements, readValue } from "../../../bson/read.ts";
 import type { RawValue } from "../../../bson/read.ts";
-import { bsonTypes, isArray, isDocument, nameOfType } from "../../../bson/types.ts";
-import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
+import { bsonTypes, documentOf, isArray, isDocument, nameOfType } from "../../../bson/types.ts";
+import type { BsonDocument, BsonValue, NamedValues } from "../../../bson/types.ts";
 import { canonicalKey } from "../schema/canonical.ts";
 import { fieldsOf, nameTest } from "../schema/nested-keywords.ts";
 import { keywordTest, schemaTest } from "../schema/schema-test.ts";
 import type { ValueTest } from "../value-test.ts";
 import { always } from "../value-test.ts";
-
-type Fields = Readonly<Record<string, BsonValue | undefined>>;
 
 /** A keyword that a value does not satisfy. */
 interface Failure {
@@ -21,14 +20,6 @@ interface Failure {
   readonly wanted: BsonValue;
   readonly schema: BsonDocument;
   readonly value: RawValue;
-}
-
-export function documentOf(fields: Fields): BsonDocument {
-  const document = new Map<string, BsonValue>();
-  for (const [name, value] of Object.entries(fields)) {
-    if (value !== undefined) document.set(name, value);
-  }
-  return document;
 }
 
 /** The reasons of all keywords that are not satisfied, in the order that MongoDB has. */
@@ -47,7 +38,7 @@ export function schemaReasons(schema: BsonDocument, value: RawValue): readonly B
 }
 
 /** What a schema is called by those who wrote it. */
-export function namesOf(schema: BsonDocument): Fields {
+export function namesOf(schema: BsonDocument): NamedValues {
   return { title: schema.get("title"), description: schema.get("description") };
 }
 
@@ -56,21 +47,18 @@ const schemaTests = new WeakMap<BsonDocument, ValueTest>();
 const keywordTests = new WeakMap<BsonDocument, Map<string, ValueTest>>();
 
 function isValid(schema: BsonDocument, { bytes, type, at }: RawValue): boolean {
-  let test = schemaTests.get(schema);
-  if (test === undefined) schemaTests.set(schema, (test = schemaTest(schema)));
+  const test = getOrCreate(schemaTests, schema, () => schemaTest(schema));
   return test(bytes, type, at);
 }
 
 function isSatisfied(schema: BsonDocument, name: string, { bytes, type, at }: RawValue): boolean {
   if (!schema.has(name)) return true;
-  let tests = keywordTests.get(schema);
-  if (tests === undefined) keywordTests.set(schema, (tests = new Map()));
-  let test = tests.get(name);
-  if (test === undefined) tests.set(name, (test = keywordTest(schema, name) ?? always));
+  const tests = getOrCreate(keywordTests, schema, () => new Map());
+  const test = getOrCreate(tests, name, () => keywordTest(schema, name) ?? always);
   return test(bytes, type, at);
 }
 
-type Describe = (failure: Failure) => Fields;
+type Describe = (failure: Failure) => NamedValues;
 
 function specified({ name, wanted }: Failure): BsonDocument {
   return new Map([[name, wanted]]);
@@ -196,7 +184,7 @@ const dependencies: Describe = ({ wanted, value }) => {
 };
 
 /** The first item that a schema does not allow. */
-function badItem(reason: string, schema: BsonDocument, parts: readonly Part[]): Fields {
+function badItem(reason: string, schema: BsonDocument, parts: readonly Part[]): NamedValues {
   const itemIndex = parts.findIndex((part) => !isValid(schema, part));
   const details = schemaReasons(schema, parts[itemIndex] as Part);
   return { ...namesOf(schema), reason, itemIndex, details };

@@ -1,11 +1,12 @@
 /** Collections: create, drop, renameCollection, collMod, listCollections. */
 import { areEqual } from "../../../bson/compare.ts";
-import { Binary, isDocument } from "../../../bson/types.ts";
+import { Binary, documentOf, isDocument } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { encodeDocument } from "../../../bson/write.ts";
-import type { BucketInfo, BucketOptions, Soon } from "../../../engine/documents/documents-api.ts";
+import type { BucketInfo, BucketOptions } from "../../../engine/documents/documents-api.ts";
+import type { MaybePromise } from "../../../engine/documents/documents-api.ts";
 import { documentOperations } from "../../../engine/operations/document-operations.ts";
-import { mqlError } from "../../../mql/mql-error.ts";
+import { invalidChoice, mqlError } from "../../../mql/mql-error.ts";
 import { afterwards } from "../../../engine/documents/soon.ts";
 import { onCollection, onDatabase } from "../access.ts";
 import { cappedOptions } from "../capped.ts";
@@ -15,7 +16,6 @@ import { createOperations, isViewInfo, viewOptions } from "../view-options.ts";
 import type { Call, CommandRows, OperationCall } from "../command.ts";
 import { answerWithCursor } from "../cursors/answer-with-cursor.ts";
 import { ListedDocuments } from "../cursors/batch-source.ts";
-import { documentOf } from "../request/answer.ts";
 import type { Answer } from "../request/answer.ts";
 import { Fields } from "../request/fields.ts";
 import { collectionIn, splitNamespace } from "../request/names.ts";
@@ -52,8 +52,7 @@ function optionsIn(args: Fields): BucketOptions {
 function oneOf<T extends string>(text: string, values: readonly T[], field: string): T {
   const found = values.find((each) => each === text);
   if (found !== undefined) return found;
-  const name = `'create.${field}'`;
-  throw mqlError("BadValue", `Enumeration value '${text}' for field ${name} is not a valid value.`);
+  throw invalidChoice(`create.${field}`, text);
 }
 
 /** Documents are always in the order of their _id: such a collection is like all others. */
@@ -78,7 +77,7 @@ function clusteredIndexOf(args: Fields): BsonDocument {
   return documentOf({ v: 2, key, name: fields.text("name") ?? "_id_", unique });
 }
 
-function create({ args, client, session }: Call): Soon<Answer> {
+function create({ args, client, session }: Call): MaybePromise<Answer> {
   const bucket = collectionIn(args);
   const { options: expiring, expiry } = expiringOptions(args);
   for (const kind of missingKinds) {
@@ -151,7 +150,7 @@ function rename(call: Call): BsonDocument {
   return new Map();
 }
 
-function collMod(call: Call): Soon<Answer> {
+function collMod(call: Call): MaybePromise<Answer> {
   const { args, client, session } = call;
   const bucket = collectionIn(args);
   const { documents } = client.server;
@@ -178,7 +177,7 @@ function withImages({ options }: BucketInfo, args: Fields): BsonDocument | undef
   return given && new Map([...(options.others ?? []), [images, given]]);
 }
 
-function listCollections(call: Call): Soon<Answer> {
+function listCollections(call: Call): MaybePromise<Answer> {
   const { args, client, session } = call;
   const isNameOnly = args.flag("nameOnly") === true;
   const matches = matcher(args.document("filter"));

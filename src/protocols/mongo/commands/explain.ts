@@ -1,14 +1,14 @@
 /** explain: how a query is done. */
-import { BsonDate, isDocument } from "../../../bson/types.ts";
+import { BsonDate, documentOf, isDocument } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import type { ExplainRequest, FindRequest } from "../../../engine/documents/documents-api.ts";
-import type { Explanation, Soon } from "../../../engine/documents/documents-api.ts";
+import type { Explanation, MaybePromise } from "../../../engine/documents/documents-api.ts";
 import { documentOperations } from "../../../engine/operations/document-operations.ts";
-import { mqlError } from "../../../mql/mql-error.ts";
+import { invalidChoice, mqlError } from "../../../mql/mql-error.ts";
 import { afterwards } from "../../../engine/documents/soon.ts";
 import type { Call, CommandRows } from "../command.ts";
 import { aggregateRequest } from "../request/aggregate-request.ts";
-import { documentOf, wholeNumber } from "../request/answer.ts";
+import { wholeNumber } from "../request/answer.ts";
 import type { Answer } from "../request/answer.ts";
 import { CommandArguments } from "../request/arguments.ts";
 import { countedPart, countRequest, findRequest } from "../request/find-request.ts";
@@ -51,14 +51,12 @@ function statementOf(args: CommandArguments, name: "updates" | "deletes"): FindR
   return { bucket: collectionIn(args), filter: isDocument(filter) ? filter : undefined };
 }
 
-function explain(call: Call): Soon<Answer> {
+function explain(call: Call): MaybePromise<Answer> {
   const { args } = call;
   const command = args.document(args.name) ?? args.missing(args.name);
   const verbosity = args.text("verbosity") ?? "allPlansExecution";
   if (!(verbosities as readonly string[]).includes(verbosity)) {
-    const field = "'explain.verbosity'";
-    const text = `Enumeration value '${verbosity}' for field ${field} is not a valid value.`;
-    throw mqlError("BadValue", text);
+    throw invalidChoice("explain.verbosity", verbosity);
   }
   const query = queryOf(CommandArguments.within(command, args.database));
   return explained(call, query, { command, verbosity });
@@ -74,7 +72,7 @@ export function explained(
   { args, client, session }: Call,
   request: ExplainRequest,
   { command, verbosity = "queryPlanner" }: ExplainOptions = {},
-): Soon<Answer> {
+): MaybePromise<Answer> {
   const isRun = verbosity !== "queryPlanner";
   const namespace = `${args.database}.${request.bucket}`;
   const filter = "filter" in request ? request.filter : undefined;

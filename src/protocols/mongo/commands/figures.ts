@@ -1,7 +1,7 @@
 /** Sizes of collections and databases: collStats, dbStats, dataSize; and validate. */
-import { Binary, Double } from "../../../bson/types.ts";
+import { Binary, documentOf, Double } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
-import type { BucketStats, Soon } from "../../../engine/documents/documents-api.ts";
+import type { BucketStats, MaybePromise } from "../../../engine/documents/documents-api.ts";
 import { afterwards } from "../../../engine/documents/soon.ts";
 import { documentOperations } from "../../../engine/operations/document-operations.ts";
 import type { BucketCheck } from "../../../models/documents/check-bucket.ts";
@@ -10,7 +10,7 @@ import { mqlError } from "../../../mql/mql-error.ts";
 import { onCollection, onDatabase } from "../access.ts";
 import { cappedLimits } from "../capped.ts";
 import type { Call, CommandRows } from "../command.ts";
-import { documentOf, wholeNumber } from "../request/answer.ts";
+import { wholeNumber } from "../request/answer.ts";
 import { collectionIn, splitNamespace } from "../request/names.ts";
 import { isViewInfo } from "../view-options.ts";
 
@@ -120,7 +120,7 @@ function dataSize(call: Call): BsonDocument {
 }
 
 /** Reads everything: what an operator does who does not trust an index. */
-function validate(call: Call): Soon<BsonDocument> {
+function validate(call: Call): MaybePromise<BsonDocument> {
   const { args, client, session } = call;
   const bucket = collectionIn(args);
   const ns = `${args.database}.${bucket}`;

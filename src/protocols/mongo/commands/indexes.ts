@@ -1,8 +1,9 @@
 /** createIndexes, listIndexes and dropIndexes. */
 import { encodeDocument } from "../../../bson/write.ts";
-import { isArray, isDocument } from "../../../bson/types.ts";
+import { documentOf, isArray, isDocument } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
-import type { BucketInfo, IndexRequest, Soon } from "../../../engine/documents/documents-api.ts";
+import type { BucketInfo, IndexRequest } from "../../../engine/documents/documents-api.ts";
+import type { MaybePromise } from "../../../engine/documents/documents-api.ts";
 import { documentOperations } from "../../../engine/operations/document-operations.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
 import type { MongoCodeName } from "../../../mql/mql-error.ts";
@@ -12,7 +13,6 @@ import { onCollection } from "../access.ts";
 import type { Call, CommandRows } from "../command.ts";
 import { answerWithCursor } from "../cursors/answer-with-cursor.ts";
 import { ListedDocuments } from "../cursors/batch-source.ts";
-import { documentOf } from "../request/answer.ts";
 import type { Answer } from "../request/answer.ts";
 import { Fields } from "../request/fields.ts";
 import { describeIdIndex, describeIndex } from "../describe-definitions.ts";
@@ -69,7 +69,7 @@ function indexRequest(spec: BsonDocument, ignoresUnknown: boolean): IndexRequest
   };
 }
 
-function createIndexes({ args, client, session }: Call): Soon<Answer> {
+function createIndexes({ args, client, session }: Call): MaybePromise<Answer> {
   const bucket = collectionIn(args);
   const ignoresUnknown = args.flag("ignoreUnknownIndexOptions") === true;
   const specs = args.array("indexes") ?? args.missing("indexes");
@@ -88,7 +88,7 @@ function createIndexes({ args, client, session }: Call): Soon<Answer> {
   }));
 }
 
-function listIndexes(call: Call): Soon<Answer> {
+function listIndexes(call: Call): MaybePromise<Answer> {
   const { args, client, session } = call;
   const bucket = collectionIn(args);
   const ns = `${args.database}.${bucket}`;
