@@ -1,6 +1,8 @@
 /** Events, topics, groups and schedules. A topic counts as a key. */
-import { inTransaction } from "./operation.ts";
+import { encodePublish } from "../../src/client/encode-publish.ts";
+import { inCall, inTransaction } from "./operation.ts";
 import type { Operation } from "./operation.ts";
+import type { Names } from "./words.ts";
 
 const event = { message_id: "new", schedule_ts: 4e12, payload: "x", topic: "{topic}" };
 
@@ -118,22 +120,25 @@ const consuming: readonly Operation[] = [
     needs: "@event @write, reads or writes the topic",
     resp: [
       "EVENT.EXTEND {deliveryId} 30000",
+      "EVENT.PROGRESS {deliveryId} half",
       "EVENT.POSTPONE {deliveryId} 1",
       "EVENT.NACK {deliveryId} broken",
       "EVENT.ACK {deliveryId}",
     ],
     http: [
       ["POST /api/v1/deliveries/{deliveryId}/extend", { ms: 30_000 }],
+      ["POST /api/v1/deliveries/{deliveryId}/progress", { progress: "half" }],
       ["POST /api/v1/deliveries/{deliveryId}/postpone", { delayMs: 1 }],
       ["POST /api/v1/deliveries/{deliveryId}/nack", { error: "broken" }],
       "POST /api/v1/deliveries/{deliveryId}/ack",
       ["POST /api/v1/deliveries/ack", { deliveryIds: ["{deliveryId}"] }],
     ],
     grpc: [
+      inCall("events.reportProgress", "{deliveryId}", "half"),
       ["EventService.Ack", { delivery_id: "{deliveryId}", success: true }],
       inTransaction("events.ack", "{deliveryId}"),
     ],
-    events: ["settleEncoded", "extendEncoded"],
+    events: ["settleEncoded", "extendEncoded", "reportProgress"],
   },
 ];
 
@@ -285,9 +290,53 @@ const topics: readonly Operation[] = [
   },
 ];
 
+/** An argument of startBatch. Its topic is inside the bytes, so it is encoded for each place. */
+const encodedEvent = (id: string) => ({
+  bytes: ({ topic = "" }: Names) => {
+    return Buffer.from(encodePublish([{ topic, id, at: 4e12, payload: "x" }], { now: 0 }));
+  },
+});
+
+const startBatch = {
+  operation: "events.startBatch",
+  namespace: "{namespace}",
+  arguments: [{ text: "new" }, encodedEvent("child"), encodedEvent("join"), { text: "continue" }],
+};
+
+const results: readonly Operation[] = [
+  {
+    does: "read the result of an event",
+    needs: "@event @read, reads the topic",
+    resp: ["EVENT.RESULT {topic} later", "EVENT.RESULT {topic} later BLOCK 1"],
+    http: ["GET /api/v1/topics/{topic}/events/{id}/result?waitMs=1"],
+    grpc: [inCall("events.result", "{topic}", "later")],
+    events: ["result"],
+  },
+  {
+    does: "set the failure policy",
+    needs: "@event @write, writes the topic",
+    http: [["PUT /api/v1/topics/{topic}/failure-policy", { deadLetterTopic: "{prefix}failed" }]],
+    grpc: [inCall("events.setFailurePolicy", "{topic}", {})],
+    events: ["setFailurePolicy"],
+  },
+  {
+    does: "start a batch",
+    needs: "@event @write, writes the topic",
+    grpc: [["DataService.Transact", startBatch]],
+  },
+  {
+    does: "read a batch (result-routes.test.ts has one that exists)",
+    needs: "@event @read, of readable topics",
+    http: ["GET /api/v1/batches/{id}", "GET /api/v1/batches/{id}/children"],
+    grpc: [inCall("events.getBatch", "{id}"), inCall("events.listBatchChildren", { id: "{id}" })],
+    events: ["getBatch", "listBatchChildren"],
+  },
+];
+
 export const eventOperations: readonly Operation[] = [
   ...publishing,
   ...reading,
   ...consuming,
+  ...results,
   ...topics,
 ];

@@ -43,6 +43,15 @@ export type DataArgument =
   | Uint8Array
   | Readonly<Record<string, string | number | boolean>>;
 
+/** The rpc that runs an operation on events that has no rpc of its own. */
+export function inCall(
+  operation: string,
+  ...values: readonly DataArgument[]
+): readonly [string, object] {
+  const [, request] = inTransaction(operation, ...values);
+  return ["DataService.Call", request];
+}
+
 /** The rpc that does an operation of DataService, or one on events, within a transaction. */
 export function inTransaction(
   operation: string,

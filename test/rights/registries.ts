@@ -18,6 +18,7 @@ const engineMembers: ReadonlySet<string> = new Set([
   "inNamespace",
   "counts",
   "close",
+  "stopWorkers",
   "withTopics",
   "topicOfDelivery",
   "countsOfTopics",

@@ -1,6 +1,6 @@
 /** Requests of the rows, with the names of a place in them. */
 
-type Names = Readonly<Record<string, string>>;
+export type Names = Readonly<Record<string, string>>;
 
 /** The words of a command: divided by blanks, which may be within quotes. */
 export function wordsOf(line: string): readonly string[] {
@@ -14,9 +14,10 @@ export function withNames(text: string, names: Names): string {
   });
 }
 
-/** The same for all texts within a value. */
+/** The same for all texts within a value. A function computes its value from the names. */
 export function valueWithNames(value: unknown, names: Names): unknown {
   if (typeof value === "string") return withNames(value, names);
+  if (typeof value === "function") return value(names);
   if (Array.isArray(value)) return value.map((each) => valueWithNames(each, names));
   if (typeof value !== "object" || value === null || value instanceof Uint8Array) return value;
   const entries = Object.entries(value).map(([field, each]: [string, unknown]) => {
