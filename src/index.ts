@@ -123,6 +123,7 @@ export type {
   ResultOptions,
   Retry,
 } from "./engine/events/results-api.ts";
+export type { BlockedKey, BlockedKeysQuery } from "./engine/events/key-order-api.ts";
 export type {
   AddOptions,
   BatchOptions,

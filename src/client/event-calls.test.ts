@@ -47,6 +47,7 @@ const calls: Readonly<Record<Exclude<keyof EventCalls, keyof ResultsApi>, Ask>> 
   deleteGroup: (events) => events.deleteGroup("g", "orders"),
   pauseGroup: (events) => events.pauseGroup("g", "orders", true),
   limitGroup: (events) => events.limitGroup("g", "orders", { concurrency: 2 }),
+  listBlockedKeys: (events) => events.listBlockedKeys({ topic: "orders", group: "g" }),
   seekGroup: (events) => events.seekGroup("g", "orders", { partition: 0, position: { time: 5 } }),
   listPartitions: (events) => events.listPartitions("orders"),
   schedulerStatus: async (events) => {

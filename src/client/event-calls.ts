@@ -34,6 +34,7 @@ import type {
   DeleteTopicResponse,
   GetEventRequest,
   ListConsumerGroupsResponse,
+  ListBlockedKeysResponse,
   ListDeadLettersResponse,
   ListPartitionsResponse,
   ListPendingResponse,
@@ -191,6 +192,14 @@ const rows: Rows = {
       return { group_id: group, topic, limits: groupLimitsMessage(limits) };
     },
     groupInfo,
+  ),
+  listBlockedKeys: groups(
+    "ListBlockedKeys",
+    ({ topic, group, limit, after }) => ({ topic, group_id: group, limit, page_token: after }),
+    (answer: ListBlockedKeysResponse) => {
+      const keys = answer.keys.map(({ key, message_id: id, waiting }) => ({ key, id, waiting }));
+      return pageOf(keys, answer);
+    },
   ),
   seekGroup: groups(
     "SeekGroup",

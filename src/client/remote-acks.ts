@@ -26,6 +26,7 @@ export type AckMessage =
       readonly stack?: string;
       readonly delayMs?: number;
       readonly isPostponed?: boolean;
+      readonly postponesKey?: boolean;
       readonly isFinal?: boolean;
     }
   /** Extends the time to acknowledge, in ms; 0: by the topic's ack timeout. */
@@ -109,6 +110,7 @@ function fieldsOf(message: AckMessage): readonly Buffer[] {
     ...(isPostponed === true ? [varintField(7, 1)] : []),
     ...(stack === undefined ? [] : [bytesField(9, stack)]),
     ...(isFinal === true ? [varintField(11, 1)] : []),
+    ...(message.postponesKey === true ? [varintField(12, 1)] : []),
   ];
 }
 

@@ -147,6 +147,18 @@ export class RemoteEvent implements TakenEvent {
     await this.#answer({ isAck: false, error: "", delayMs, isPostponed: true });
   }
 
+  async postponeKey(delayMs: number): Promise<void> {
+    checkDelay("Postpone delayMs", delayMs);
+    const postponed = { isAck: false, error: "", delayMs, isPostponed: true } as const;
+    try {
+      await this.#answer({ ...postponed, postponesKey: true });
+    } catch (error) {
+      // The group has no perKey limit, so the event still needs an answer.
+      if (isCronosError(error, "INVALID_ARGUMENT")) this.#isAnswered = false;
+      throw error;
+    }
+  }
+
   async extend(ms?: number): Promise<void> {
     if (ms !== undefined) checkDelay("Extend ms", ms);
     if (!this.#isOnItsOwn) await this.#parts.acks.send(this.deliveryId, { extendMs: ms ?? 0 });

@@ -80,6 +80,7 @@ const events: Readonly<Record<string, Cases>> = {
   runSchedule: [[["t"], "name undefined: expected text"]],
   deleteSchedule: [[["t"], "name undefined: expected text"]],
   previewSchedule: [[[{ cron: "* * * * *" }, { limit: 5 }], "options.limit 5: expected one of"]],
+  listBlockedKeys: [[[{ topic: "t", group: 7 }], "query.group 7"]],
   listDeadLetters: [[[{ topic: "t", gruop: "g" }], 'query.gruop "g": expected one of']],
   redriveDeadLetters: [[[{ topic: "t", id: "a" }], 'selector.id "a": expected one of']],
   purgeDeadLetters: [[[{}], "selector.topic undefined: expected text"]],

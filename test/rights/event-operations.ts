@@ -103,6 +103,13 @@ const reading: readonly Operation[] = [
     grpc: [["EventService.ListDeadLetters", { topic: "{topic}" }]],
     events: ["listDeadLetters"],
   },
+  {
+    does: "list blocked keys",
+    needs: "@event @read, reads the topic",
+    http: ["GET /api/v1/topics/{topic}/groups/{group}/blocked-keys"],
+    grpc: [["ConsumerGroupService.ListBlockedKeys", { topic: "{topic}", group_id: "{group}" }]],
+    events: ["listBlockedKeys"],
+  },
 ];
 
 const consuming: readonly Operation[] = [

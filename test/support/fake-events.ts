@@ -118,6 +118,7 @@ export class FakeEvents
   readonly getBatch = async (id: string) => {
     return { total: 0, done: 0, dead: 0, cancelled: 0, join: { topic: "orders", id } };
   };
+  readonly listBlockedKeys = async () => ({ items: [] });
   readonly listBatchChildren = async () => ({ items: [] });
 
   async stats(): Promise<EngineStats> {

@@ -135,6 +135,8 @@ export type EncodedOutcome =
       readonly delayMs?: number;
       /** No failure: it comes again after delayMs as the same attempt. */
       readonly isPostponed?: boolean;
+      /** The other events of its key wait for delayMs, too. */
+      readonly postponesKey?: boolean;
       /** The event becomes a dead letter at once. */
       readonly isFinal?: boolean | undefined;
     };

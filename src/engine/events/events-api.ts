@@ -12,6 +12,7 @@ import type { ErrorCode } from "../../base/errors.ts";
 import type { Page } from "./page.ts";
 import type { AnyEventInput, DelayedEventInput } from "./publish-api.ts";
 import type { EventInput, PublishOptions } from "./publish-api.ts";
+import type { BlockedKey, BlockedKeysQuery } from "./key-order-api.ts";
 
 export type { AnyEventInput, DelayedEventInput, EventInput, Page, PublishOptions };
 
@@ -155,6 +156,11 @@ export interface EventDelivery extends StoredEvent {
   nack(error?: string, options?: NackOptions): Promise<void>;
   /** Postpones the event: it is delivered again after `delayMs`, as the same attempt. */
   postpone(delayMs: number): Promise<void>;
+  /**
+   * Like postpone(), and no other event of its key starts within `delayMs`. INVALID_ARGUMENT if the
+   * group has no `perKey` limit.
+   */
+  postponeKey(delayMs: number): Promise<void>;
   /** Extends the acknowledgement deadline to `ms` from now; default: ackTimeoutMs. */
   extend(ms?: number): Promise<void>;
 }
@@ -376,6 +382,10 @@ export interface GroupLimits {
    */
   readonly perKey?: {
     readonly tag: string;
+    /** Events of a key run one at a time in due-time order, and wait for each other's retries. */
+    readonly ordered?: boolean;
+    /** With `ordered`: whether a dead letter holds up the rest of its key. Default "block". */
+    readonly onDead?: "block" | "continue";
     readonly concurrency?: number;
     readonly rate?: RateLimit;
   };
@@ -539,6 +549,8 @@ export interface EventsApi extends ResultsApi {
   pauseGroup(group: string, topic: string, paused: boolean): Promise<GroupInfo>;
   /** Sets all limits of the group; {} removes them. Creates the group as pauseGroup() does. */
   limitGroup(group: string, topic: string, limits: GroupLimits): Promise<GroupInfo>;
+  /** Lists the keys of an ordered group that wait until a dead letter is redriven or purged. */
+  listBlockedKeys(query: BlockedKeysQuery): Promise<Page<BlockedKey>>;
   /** Moves the group's position in one partition or all. Deliveries in progress are revoked. */
   seekGroup(
     group: string,

@@ -82,6 +82,7 @@ import { LocalSubscription } from "./subscription.ts";
 import { TopicAdmin } from "./topic-admin.ts";
 import type { IsVisible } from "./topic-admin.ts";
 import { Worker } from "./worker.ts";
+import type { BlockedKey, BlockedKeysQuery } from "./key-order-api.ts";
 
 /** Of a loop in this process, which fetches no more ahead than it needs. */
 const CREDITS_DEFAULT = 1000;
@@ -409,6 +410,10 @@ export class EventsService implements ScopedEvents {
   async limitGroup(group: string, topic: string, limits: GroupLimits): Promise<GroupInfo> {
     this.#parts.topics.refuseMistyped(this.#topic(topic), this.#isVisible);
     return this.#parts.groups.limit(group, this.#topic(topic), limits);
+  }
+
+  async listBlockedKeys(query: BlockedKeysQuery): Promise<Page<BlockedKey>> {
+    return this.#parts.groups.listBlockedKeys(this.#topic(query.topic), query);
   }
 
   async seekGroup(

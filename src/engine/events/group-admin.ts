@@ -14,10 +14,12 @@ import type { Topic } from "../../models/events/topics/topic.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { Transaction } from "../../shard/transaction.ts";
+import { blockedKeys } from "./blocked-keys.ts";
 import { refuseToChange, refuseToJoin } from "./bound-groups.ts";
 import { noBindings } from "./bound-groups.ts";
 import type { KnownBindings } from "./bound-groups.ts";
-import type { GroupInfo, GroupLimits, SeekPosition } from "./events-api.ts";
+import type { GroupInfo, GroupLimits, Page, SeekPosition } from "./events-api.ts";
+import type { BlockedKey, BlockedKeysQuery } from "./key-order-api.ts";
 
 export class GroupAdmin {
   readonly #shard: Shard;
@@ -71,6 +73,14 @@ export class GroupAdmin {
       await this.#shard.execute((tx) => this.#model.groups.storeRates(tx, group));
     }
     return groupInfo(group);
+  }
+
+  async listBlockedKeys(topicName: TopicRef, query: BlockedKeysQuery): Promise<Page<BlockedKey>> {
+    const { catalog, groups } = this.#model;
+    const group = groups.get(catalog.get(topicName), query.group);
+    const page = blockedKeys(this.#shard.tip, group, query);
+    await this.#shard.tipDurable();
+    return page;
   }
 
   /** Likewise for groups: see TopicAdmin.refuseMistyped(). */

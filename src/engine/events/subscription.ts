@@ -20,6 +20,7 @@ import { checkDelay } from "./check-delay.ts";
 import type { HandlerTurns } from "./handler-turns.ts";
 import { ackOutcome, nackOutcome } from "./nack-options.ts";
 import type { AckOptions } from "./results-api.ts";
+import { outcomeError } from "../../models/events/deliveries/settler.ts";
 
 /** Events are fetched ahead for so long: the pause between two fetches is a small part of it. */
 const AHEAD_MS = 10;
@@ -300,6 +301,14 @@ class LocalEvent implements TakenEvent {
   async postpone(delayMs: number): Promise<void> {
     checkDelay("Postpone delayMs", delayMs);
     await this.#settle(() => ({ ok: false, error: "", delayMs, isPostponed: true }));
+  }
+
+  async postponeKey(delayMs: number): Promise<void> {
+    checkDelay("Postpone delayMs", delayMs);
+    const outcome = { ok: false, error: "", delayMs, isPostponed: true, postponesKey: true };
+    const invalid = outcomeError(this.#delivery, outcome);
+    if (invalid !== undefined) throw invalid;
+    await this.#settle(() => outcome);
   }
 
   async extend(ms?: number): Promise<void> {

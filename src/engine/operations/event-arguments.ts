@@ -21,6 +21,7 @@ import type {
   TopicSettings,
   WorkOptions,
 } from "../events/events-api.ts";
+import type { BlockedKeysQuery } from "../events/key-order-api.ts";
 import type { BatchChildrenQuery, BatchInput, ResultOptions } from "../events/results-api.ts";
 import type { RetentionOptions } from "../events/retention-api.ts";
 import { fields, flag, func, listOf, number } from "../common/shape.ts";
@@ -171,9 +172,22 @@ const limits = {
   concurrency: optional(number),
   rate: optional(fields<RateLimit>({ events: number, perMs: number })),
 };
+const keyLimits = fields<NonNullable<GroupLimits["perKey"]>>({
+  tag: text,
+  ...limits,
+  ordered: optional(flag),
+  onDead: optional(oneOf(["block", "continue"])),
+});
 export const groupLimits = fields<GroupLimits>({
   ...limits,
-  perKey: optional(fields<NonNullable<GroupLimits["perKey"]>>({ tag: text, ...limits })),
+  perKey: optional(keyLimits),
+});
+
+export const blockedKeysQuery = fields<BlockedKeysQuery>({
+  topic: text,
+  group: text,
+  limit: page.limit,
+  after: page.after,
 });
 
 export const seekTarget = fields<Parameters<EventsApi["seekGroup"]>[2]>({

@@ -262,6 +262,10 @@ const groups = {
       return { operation: "limited the group", topic, group, detail: fieldsText(limits) };
     }),
   }),
+  listBlockedKeys: row(look("listblockedkeys"), selected, {
+    ...atTopic,
+    takes: takes({ query: shapes.blockedKeysQuery }),
+  }),
   seekGroup: row(seek, named(1), {
     ...atTopic,
     takes: takes({ ...ofGroup, to: shapes.seekTarget }),

@@ -209,7 +209,9 @@ export class EventsModel implements DerivedState {
       open: this.dispatcher.open,
       revoke: (delivery) => this.dispatcher.cancelled(delivery, cancelledReason),
       onChanging: (...args) => this.results.changing(...args),
-      publish: (tx, topic, events) => this.#publishAgain(tx, topic, events),
+      publish: (tx, { topic, number: partition }, events) => {
+        return this.#publishAgain(tx, { topic: topic.ref, partition }, events);
+      },
     });
   }
 
@@ -220,7 +222,7 @@ export class EventsModel implements DerivedState {
       clock,
       alarm: this.#alarm,
       groups: this.groups,
-      republish: (tx, topic, events) => this.#publishAgain(tx, topic, events),
+      republish: (tx, topic, events) => this.#publishAgain(tx, { topic }, events),
       warn: (message) => listener.warn(message),
     });
   }
@@ -548,13 +550,18 @@ export class EventsModel implements DerivedState {
   }
 
   /** Publishes events that were taken out of their places; returns their new offsets. */
-  #publishAgain(tx: Transaction, topic: TopicRef, events: readonly Uint8Array[]): number[] {
+  #publishAgain(
+    tx: Transaction,
+    { topic, ...place }: { readonly topic: TopicRef; readonly partition?: number },
+    events: readonly Uint8Array[],
+  ): number[] {
     const list = new EventList();
     list.scanBatch(Buffer.concat(events.map((event) => bytesField(1, event))));
     // They were valid when they were first published, maybe under older rules.
     list.error.fill(0);
     const namespaceId = namespaceOf(topic);
-    const outcome = this.#publisher.publish(tx, list, { namespaceId, knownIds: "replace" });
+    const how = { namespaceId, knownIds: "replace", ...place } as const;
+    const outcome = this.#publisher.publish(tx, list, how);
     const { pending } = outcome;
     if (pending > 0) this.onStored?.({ view: tx, namespaceId, pending, bytes: 0, isMoved: true });
     return events.map((_, i) => outcome.offset[i] as number);

@@ -80,6 +80,7 @@ const samples: Readonly<Record<string, Sample>> = {
   limitGroup: { body: { rate: { events: 5, perMs: 1000 }, perKey: { tag: "k", concurrency: 1 } } },
   getTopicGroup: {},
   deleteGroup: {},
+  listBlockedKeys: {},
   seekGroup: { body: { partition: 0, position: { time: "2100-01-01T00:00:00Z" } } },
   getTimeline: { query: "?scale=log&bins=5&to=9000" },
   searchEvents: { query: "?state=unfinished&meta.a=b&payloadBytesMax=1" },

@@ -111,6 +111,11 @@ export class DividedTopic {
     });
   }
 
+  /** A divided topic has no limits, so one shard can check the query and return nothing. */
+  listBlockedKeys(...args: ArgumentsOf<"listBlockedKeys">) {
+    return this.#parts.on(shardOf(this.#topic), "listBlockedKeys", args);
+  }
+
   async createGroup(...args: ArgumentsOf<"createGroup">) {
     refuseToJoin(args[0], this.#topic.ref);
     await this.#parts.groups.ensure(this.#topic, args[0]);

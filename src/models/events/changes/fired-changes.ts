@@ -23,7 +23,6 @@ import { putCheckpoint } from "../topics/partition-checkpoint.ts";
 import type { FiredListener } from "../topics/fired-listener.ts";
 import type { Partition } from "../topics/partition.ts";
 import { scheduleTime, withScheduleTime } from "../messages/schedule-time.ts";
-import type { TopicRef } from "../messages/topic-ref.ts";
 import type { Notes } from "../topics/note.ts";
 import { changeNote } from "../topics/note.ts";
 
@@ -35,7 +34,7 @@ export interface FiredChangeHooks {
   /** The event is gone for good: that is durable. `block` is as it was. */
   onCancelled(place: Place, block: Block): void;
   /** Publishes Event messages, whatever is known of their ids; returns their offsets. */
-  publish(tx: Transaction, topic: TopicRef, events: readonly Uint8Array[]): number[];
+  publish(tx: Transaction, partition: Partition, events: readonly Uint8Array[]): number[];
   readonly history: Notes;
 }
 
@@ -92,7 +91,7 @@ export class FiredChanges {
       this.#cancel(partition, changes);
       if (at === undefined || moves.length === 0) continue;
       const events = moves.map(({ event }) => withScheduleTime(event, at));
-      const offsets = this.#hooks.publish(this.#tx, partition.topic.ref, events);
+      const offsets = this.#hooks.publish(this.#tx, partition, events);
       for (const [i, { change, doneIn }] of moves.entries()) {
         for (const group of doneIn) group.leaveOut(this.#tx, change, offsets[i] as number);
       }

@@ -16,6 +16,7 @@ import type { GroupPartition } from "../groups/group-partition.ts";
 import { Delivery } from "../groups/group.ts";
 import type { DeliveryContent, DeliveryHooks, Group, Member } from "../groups/group.ts";
 import type { TakenRetry, TakenSpan } from "../groups/group.ts";
+import { KeyOrder } from "../groups/key-order.ts";
 import { Limiter } from "../groups/limiter.ts";
 import type { OpenDeliveries } from "./open-deliveries.ts";
 import { wronglyStarted } from "./overtaking.ts";
@@ -357,10 +358,13 @@ export class Dispatcher {
   limit(group: Group): void {
     const parked = Array.from(group.partitions.values()).flatMap((at) => [...at.parked.keys]);
     const isNeeded = group.isLimited || parked.length > 0;
+    if (group.limiter?.limits.perKey?.tag !== group.limits.perKey?.tag) group.order?.invalidate();
     group.limiter = isNeeded ? (group.limiter ?? this.#newLimiter(group)) : undefined;
     group.limiter?.change(group.limits);
     group.limiter?.forgetWork();
-    for (const key of parked) group.limiter?.ready.add(key);
+    group.order = this.#orderOf(group);
+    group.order?.wakeAll();
+    if (group.order === undefined) for (const key of parked) group.limiter?.ready.add(key);
     for (const delivery of this.open) if (delivery.group === group) this.count(delivery);
     this.cancelledWork.countAgain(group);
     for (const member of group.members.values()) member.queueUp();
@@ -373,6 +377,14 @@ export class Dispatcher {
     delivery.keys = limiter && delivery.events.map(({ bytes }) => limiter.adopt(bytes));
   }
 
+  #orderOf(group: Group): KeyOrder | undefined {
+    const { limiter, limits, order, topic, id: groupId } = group;
+    if (limiter === undefined || limits.perKey?.ordered !== true) return undefined;
+    if (order !== undefined) return order;
+    const onWork = (): void => this.requestPump(group);
+    return new KeyOrder({ topicId: topic.id, groupId, shard: this.#shard, limiter, onWork });
+  }
+
   #newLimiter(group: Group): Limiter {
     const { partitions } = group;
     return new Limiter(group.limits, {
@@ -380,6 +392,8 @@ export class Dispatcher {
       wakeAt: (sleeper, at) => this.#timeouts.set(sleeper, Math.ceil(at)),
       isParked: (key) => Array.from(partitions.values()).some((at) => at.parked.hasKey(key)),
       onOpen: () => this.requestPump(group),
+      onKeyOpen: (key) => group.order?.wake(key),
+      postponedUntil: (key) => group.postponedKeys.until(key),
     });
   }
 

@@ -8,8 +8,11 @@
 import type { Clock } from "../../../ports/clock.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import { Draft } from "../groups/draft.ts";
+import type { Selection } from "../groups/draft.ts";
 import type { GroupPartition } from "../groups/group-partition.ts";
 import type { Delivery, DeliveryContent, Group, Member } from "../groups/group.ts";
+import { OrderedDraft } from "../groups/ordered-draft.ts";
+import type { OrderedSources } from "../groups/ordered-draft.ts";
 import { park } from "../groups/park.ts";
 import type { Alarm } from "../timing/alarm.ts";
 import { Balancer } from "./balancer.ts";
@@ -21,6 +24,8 @@ import type { HeldDeliveries } from "./start-records.ts";
 const WRITE_AGAIN_MS = 1000;
 /** Deliveries of one run before the event loop gets its turn. */
 const DELIVERIES_PER_RUN = 64;
+/** Pause before an ordered group checks again whether overdue events have fired. */
+const FIRING_WAIT_MS = 10;
 
 /** See Dispatcher. */
 export interface Deliveries extends HeldDeliveries {
@@ -100,7 +105,11 @@ export class Pump {
         ? member.partitions.filter((at) => !group.isServed(at))
         : member.partitions;
       const draft = this.#compose(member, partitions, { now, room });
-      if (draft.hasParked && !this.#park(group, draft)) return;
+      if (draft.hasParked && !this.#park(group, draft)) {
+        // The other events have left their queues, and nothing else would return them.
+        if (!draft.isEmpty) this.#handOut(member, draft);
+        return;
+      }
       if (!draft.isEmpty) {
         this.#handOut(member, draft);
         hasMore = ++made >= DELIVERIES_PER_RUN;
@@ -141,7 +150,7 @@ export class Pump {
     this.request(group);
   }
 
-  #handOut(member: Member, draft: Draft): void {
+  #handOut(member: Member, draft: Selection): void {
     const delivery = this.#deliveries.assign(member, draft);
     if (!holdBack(delivery, member)) this.#deliveries.send(delivery, member);
   }
@@ -154,8 +163,11 @@ export class Pump {
     member: Member,
     partitions: readonly GroupPartition[],
     at: { readonly now: number; readonly room: number },
-  ): Draft {
+  ): Selection {
     const { now, room } = at;
+    const { group } = member;
+    const { order } = group;
+    if (order !== undefined) return this.#composeOrdered(group, { order, own: partitions, now });
     const draft = new Draft(this.#shard, Math.min(member.pace.batch, room), member.group.limiter);
     // Of partitions with the same priority each is looked at first in turn.
     const { turns } = member;
@@ -174,11 +186,7 @@ export class Pump {
   /** Takes what the places have for the draft: first what has waited already, then the earliest. */
   #fill(draft: Draft, places: readonly GroupPartition[], now: number): void {
     for (const place of places) {
-      const { retries } = place;
-      retries.readDue(this.#shard.tip, now);
-      if (retries.nextAt > now && retries.nextAt < Number.POSITIVE_INFINITY) {
-        this.#alarm.set(place, retries.nextAt);
-      }
+      this.#readRetries(place, now);
       draft.addRetry(place);
       draft.addParked(place);
       if (!draft.hasRoom) return;
@@ -187,8 +195,31 @@ export class Pump {
     draft.addSpans(places);
   }
 
+  #composeOrdered(group: Group, sources: Omit<OrderedSources, "shard" | "all">): Selection {
+    const all = Array.from(group.partitions.values());
+    for (const place of all) {
+      this.#readRetries(place, sources.now);
+      place.fill(this.#shard.durable);
+    }
+    const draft = new OrderedDraft({ shard: this.#shard, all, ...sources });
+    draft.fill();
+    const { awaited } = draft;
+    if (awaited?.isBehind === true) this.request(group);
+    // Firing wakes the group, unless the overdue events turn out to be cancelled.
+    else if (awaited !== undefined) this.#alarm.setAfter(awaited, FIRING_WAIT_MS);
+    return draft;
+  }
+
+  #readRetries(place: GroupPartition, now: number): void {
+    const { retries } = place;
+    retries.readDue(this.#shard.tip, now);
+    if (retries.nextAt > now && retries.nextAt < Number.POSITIVE_INFINITY) {
+      this.#alarm.set(place, retries.nextAt);
+    }
+  }
+
   /** False when nothing can be written now: the group is looked at again later. */
-  #park(group: Group, { parked }: Draft): boolean {
+  #park(group: Group, { parked }: Selection): boolean {
     try {
       park(this.#shard, group, parked);
       return true;

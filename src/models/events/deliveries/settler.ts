@@ -53,6 +53,8 @@ export interface Failed {
   readonly delayMs?: number;
   /** It was no failure: the event comes again as the same attempt. Needs delayMs. */
   readonly isPostponed?: boolean;
+  /** No other event of its key starts before the delay is over. Needs a perKey limit. */
+  readonly postponesKey?: boolean;
   /** The event becomes a dead letter, however many attempts are left. */
   readonly isFinal?: boolean | undefined;
   /** Lengthens the backoff. */
@@ -131,8 +133,15 @@ export class Settler {
    */
   settle(delivery: Delivery, outcome: Outcome): Promise<number> {
     if (!delivery.isOut || delivery.isSettling) return Promise.reject(notOut());
-    const invalid = resultError(delivery, outcome);
-    if (invalid !== undefined) return Promise.reject(invalid);
+    const invalid = outcomeError(delivery, outcome);
+    // A late answer takes its event out of the queue.
+    const isRecalled = delivery.member === undefined && delivery.startedAt === undefined;
+    if (invalid !== undefined) {
+      if (isRecalled) this.#dispatcher.giveBack(delivery);
+      return Promise.reject(invalid);
+    }
+    // Its key must stay occupied until the outcome is stored.
+    if (isRecalled && delivery.group.order !== undefined) this.#dispatcher.lease(delivery);
     delivery.isSettling = true;
     delivery.isAcknowledged = outcome.ok;
     const at = delivery.spans[0]?.at ?? delivery.retries[0]?.at;
@@ -151,7 +160,7 @@ export class Settler {
    */
   settleIn(tx: Transaction, delivery: Delivery, outcome: Outcome): void {
     if (!delivery.isOut || delivery.isSettling) throw notOut();
-    const invalid = resultError(delivery, outcome);
+    const invalid = outcomeError(delivery, outcome);
     if (invalid !== undefined) throw invalid;
     delivery.isSettling = delivery.isStored = true;
     delivery.isAcknowledged = outcome.ok;
@@ -344,6 +353,10 @@ export class Settler {
     const { delayMs = backoffOf(policy, { failures, defaultMs }, this.#random) } = outcome;
     // By the wall clock: shard time may be ahead of it after a clock step.
     const retryAt = this.#clock.now() + Math.floor(delayMs * backoffFactor);
+    const postponed = outcome.postponesKey ? group.limiter?.keyOf(failure.event) : undefined;
+    if (postponed !== undefined) {
+      group.postponedKeys.postpone(tx, postponed, { now: this.#clock.now(), until: retryAt });
+    }
     const key = at.retries.keyAt(retryAt, failure.offset);
     tx.put(key, encodeFailed({ ...failure, failures, error, deadAt: 0 }));
     const end = isPostponed ? { kind: "postponed" as const } : { kind: "failed" as const, error };
@@ -382,7 +395,15 @@ function freesSpace({ outcome }: Settlement): boolean {
   return outcome.ok && outcome.result === undefined;
 }
 
-function resultError({ events }: Delivery, outcome: Outcome): CronosError | undefined {
+/** Why the delivery cannot have this outcome; undefined if it can. */
+export function outcomeError(delivery: Delivery, outcome: Outcome): CronosError | undefined {
+  const { events, group } = delivery;
+  if (!outcome.ok && outcome.postponesKey === true && group.limits.perKey === undefined) {
+    return new CronosError(
+      "INVALID_ARGUMENT",
+      `Cannot postpone a key: group ${group.name} has no perKey limit. Set one with limitGroup()`,
+    );
+  }
   if (!outcome.ok || outcome.result === undefined || events.length <= 1) return undefined;
   const text = `A result needs a delivery of one event: this one has ${events.length}`;
   return new CronosError("INVALID_ARGUMENT", text);

@@ -11,6 +11,7 @@
  * A crash before that loses it, which errs on the safe side of the limit.
  */
 import type { Shard } from "../../../shard/shard.ts";
+import { limitsPerKey } from "../groups/group-limits.ts";
 import type { Delivery, Group, Member } from "../groups/group.ts";
 import { ratesPrefix } from "../topics/rows.ts";
 import { isSingle, putLease } from "./lease-row.ts";
@@ -26,7 +27,9 @@ export interface HeldDeliveries {
 export function holdBack(delivery: Delivery, member: Member): boolean {
   const { group, events } = delivery;
   if (group.limiter === undefined || events.length === 0) return false;
-  if (!group.limiter.storesStarts && !needsLease(delivery)) return false;
+  // The end of the key's previous event must be durable, or a crash would repeat it after this one.
+  const isOrdered = group.order !== undefined;
+  if (!isOrdered && !group.limiter.storesStarts && !needsLease(delivery)) return false;
   delivery.heldBackEvents = events.length;
   member.heldBackEvents += events.length;
   group.heldBack.push(delivery);
@@ -90,7 +93,7 @@ export function storeRefunds(shard: Shard, groups: Iterable<Group>): void {
 
 /** Whether the delivery takes a slot of a concurrency, and its handler would outlive a crash. */
 export function needsLease(delivery: Delivery): boolean {
-  const { concurrency, perKey } = delivery.group.limits;
-  const hasSlot = concurrency !== undefined || perKey?.concurrency !== undefined;
+  const { limits } = delivery.group;
+  const hasSlot = (limits.concurrency ?? limitsPerKey(limits).concurrency) !== undefined;
   return hasSlot && delivery.member?.isReturning === true && isSingle(delivery);
 }

@@ -12,6 +12,7 @@ import { keyU16, keyU48, readKeyU16, readKeyU48 } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { Row } from "../../../store/base-tree.ts";
 import { deadLetterKey, deadTimesPrefix } from "../topics/rows.ts";
+import { deleteBlocker, putBlocker } from "./blockers.ts";
 import type { DeadEntry } from "./dead-counts.ts";
 import { PATTERN_CHARACTERS_MAX } from "./error-pattern.ts";
 import type { Group } from "./group.ts";
@@ -36,10 +37,13 @@ export function putDeadLetter(tx: Transaction, group: Group, letter: DeadLetterA
   else deleteEntry(tx, group, { ...letter, failed: decodeFailed(before) });
   tx.put(key, encodeFailed(letter.failed));
   putEntry(tx, group, letter);
+  putBlocker(tx, group, { row: key, event: letter.failed.event });
 }
 
 export function deleteDeadLetter(tx: Transaction, group: Group, letter: DeadLetterAt): void {
-  tx.delete(deadLetterKey(group.topic.id, group.id, letter));
+  const key = deadLetterKey(group.topic.id, group.id, letter);
+  tx.delete(key);
+  deleteBlocker(tx, group, key);
   deleteEntry(tx, group, letter);
   tx.onApplied(() => group.deadLetters--);
 }

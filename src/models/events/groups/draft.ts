@@ -12,6 +12,7 @@ import type { Shard } from "../../../shard/shard.ts";
 import type { GroupPartition } from "./group-partition.ts";
 import type { DeliveryContent, TakenRetry, TakenSpan } from "./group.ts";
 import type { Limiter } from "./limiter.ts";
+import type { Parked } from "./park.ts";
 import { readRetry } from "./retry-queue.ts";
 import type { Retry } from "./retry-queue.ts";
 import type { GroupSpan } from "./span-list.ts";
@@ -20,10 +21,17 @@ import type { EventSource } from "../messages/stored-event.ts";
 /** A delivery of several events has at most this many bytes. */
 const DELIVERY_BYTES = 512 * 1024;
 /** What is parked at once: written anew by one operation. */
-const PARKED_EVENTS = 1000;
-const PARKED_BYTES = 4 * 1024 * 1024;
+export const PARKED_EVENTS = 1000;
+export const PARKED_BYTES = 4 * 1024 * 1024;
 
-export class Draft implements DeliveryContent {
+/** The events that were taken out of the queues: to be delivered, or to be parked. */
+export interface Selection extends DeliveryContent {
+  readonly parked: Parked;
+  readonly isEmpty: boolean;
+  readonly hasParked: boolean;
+}
+
+export class Draft implements Selection {
   readonly events: EventSource[] = [];
   readonly spans: TakenSpan[] = [];
   readonly retries: TakenRetry[] = [];
@@ -72,7 +80,7 @@ export class Draft implements DeliveryContent {
   /** Takes an event that was parked and whose key is below its limit, if nothing was taken yet. */
   addParked(at: GroupPartition): void {
     const limiter = this.#limiter;
-    if (limiter === undefined) return;
+    if (limiter === undefined || at.parked.waiting === 0) return;
     for (const key of limiter.ready) {
       if (!this.isEmpty || !this.#canPark) return;
       if (!limiter.admits(key)) continue;

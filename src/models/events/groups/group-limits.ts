@@ -19,6 +19,18 @@ export interface GroupLimits extends Limits {
 
 export interface KeyLimits extends Limits {
   readonly tag: string;
+  readonly ordered?: boolean;
+  readonly onDead?: "block" | "continue";
+}
+
+/** The tag whose values are blocked by dead letters; undefined if dead letters block nothing. */
+export function blockingTag({ perKey }: GroupLimits): string | undefined {
+  return perKey?.ordered === true && perKey.onDead !== "continue" ? perKey.tag : undefined;
+}
+
+/** The limits of each key, with the concurrency that `ordered` implies. */
+export function limitsPerKey({ perKey }: GroupLimits): Limits {
+  return perKey?.ordered === true ? { ...perKey, concurrency: 1 } : (perKey ?? {});
 }
 
 const EVENTS_MAX = 1_000_000_000;
@@ -31,13 +43,27 @@ export function checkLimits(limits: unknown): asserts limits is GroupLimits {
   const { perKey, ...whole } = fieldsOf("limits", limits, ["concurrency", "rate", "perKey"]);
   checkPart("limits", whole);
   if (perKey === undefined) return;
-  const { tag, ...each } = fieldsOf("perKey", perKey, ["tag", "concurrency", "rate"]);
+  const known = ["tag", "concurrency", "rate", "ordered", "onDead"];
+  const { tag, ordered, onDead, ...each } = fieldsOf("perKey", perKey, known);
   if (typeof tag !== "string" || tag.length < 1 || tag.length > TAG_CHARACTERS_MAX) {
     refuse("perKey.tag", `the name of a meta tag, 1 to ${TAG_CHARACTERS_MAX} characters`, tag);
   }
   checkPart("perKey", each);
-  if (Object.values(each).every((value) => value === undefined)) {
-    refuse("perKey", "a concurrency or a rate in addition to its tag", perKey);
+  checkOrder({ ordered, onDead, ...each });
+  if (ordered !== true && Object.values(each).every((value) => value === undefined)) {
+    refuse("perKey", "a concurrency or a rate in addition to its tag, or ordered", perKey);
+  }
+}
+
+function checkOrder({ ordered = false, onDead, concurrency = 1 }: Record<string, unknown>): void {
+  if (typeof ordered !== "boolean") refuse("perKey.ordered", "true or false", ordered);
+  if (ordered && concurrency !== 1) {
+    refuse("perKey.concurrency", "1 or absent if perKey.ordered is set", concurrency);
+  }
+  if (onDead === undefined) return;
+  if (!ordered) refuse("perKey.onDead", "absent unless perKey.ordered is set", onDead);
+  if (onDead !== "block" && onDead !== "continue") {
+    refuse("perKey.onDead", '"block" or "continue"', onDead);
   }
 }
 

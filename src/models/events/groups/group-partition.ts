@@ -24,6 +24,7 @@ import type { BlockHolder, HeldBlocks } from "./held-blocks.ts";
 import type { FiredSpan } from "../topics/due-span.ts";
 import { SpanList } from "./span-list.ts";
 import type { GroupSpan } from "./span-list.ts";
+import type { Watched } from "./row-watcher.ts";
 
 /** Events read ahead of the deliveries; more stay in the store. */
 export const QUEUED_EVENTS_MAX = 4096;
@@ -52,6 +53,8 @@ export class GroupPartition implements Sleeper, FiredListener, BlockHolder {
   #dueMinEnd = Number.POSITIVE_INFINITY;
   /** Queued events that were cancelled: they are passed over when their turn comes. */
   #cancelled = 0;
+  /** The sequence after the last event that was settled or got a row. */
+  #settledEnd = 0;
   #block: Block | undefined;
   /** The partition's `rewrites` when it was read. */
   #blockRewrites = 0;
@@ -59,7 +62,7 @@ export class GroupPartition implements Sleeper, FiredListener, BlockHolder {
   readonly #blocks: HeldBlocks;
 
   constructor(
-    group: { readonly id: number; readonly ephemeral: boolean },
+    group: Watched & { readonly id: number; readonly ephemeral: boolean },
     partition: Partition,
     { onWork, blocks }: GroupPartitionHooks,
   ) {
@@ -73,6 +76,7 @@ export class GroupPartition implements Sleeper, FiredListener, BlockHolder {
     this.key = positionKey(topicId, group.id, partition.number);
     this.retries = new RetryQueue(topicId, group.id, partition.number);
     this.parked = new ParkedQueue(topicId, group.id, partition.number);
+    this.retries.group = this.parked.group = group;
     this.#leftOut = new LeftOut(topicId, group.id, partition.number);
   }
 
@@ -90,6 +94,7 @@ export class GroupPartition implements Sleeper, FiredListener, BlockHolder {
     this.#dueMin = position.dueMin;
     this.#dueMinEnd = position.dueMinEnd ?? Number.POSITIVE_INFINITY;
     this.#cancelled = 0;
+    this.#settledEnd = position.sequence;
     for (const [i, gap] of gaps.entries()) {
       const end = gap.sequence + gap.count;
       while (spans.read < end) this.#readTo(view, end);
@@ -170,6 +175,18 @@ export class GroupPartition implements Sleeper, FiredListener, BlockHolder {
   /** Offset of that event; Infinity when none is queued. */
   get nextOffset(): number {
     return this.#spans.firstQueued()?.offset ?? Number.POSITIVE_INFINITY;
+  }
+
+  /** An event is back in the queue, and one that fired after it is settled or has a row. */
+  get hasQueuedGap(): boolean {
+    return (this.#spans.firstQueued()?.sequence ?? Number.POSITIVE_INFINITY) < this.#settledEnd;
+  }
+
+  /** The queue is empty, but events due by `due` may yet have to fire, be stored or be read. */
+  mayStillQueue(due: number): boolean {
+    const { queuedEvents, read } = this.#spans;
+    const { nextSequence, nextDue } = this.partition;
+    return queuedEvents === 0 && (read < nextSequence || nextDue <= due);
   }
 
   /** The next queued events, at most `countMax`, as one span that is now out. */
@@ -272,6 +289,7 @@ export class GroupPartition implements Sleeper, FiredListener, BlockHolder {
 
   markSettled(tx: Transaction, span: GroupSpan): void {
     this.#spans.markSettled(span);
+    this.#settledEnd = Math.max(this.#settledEnd, span.sequence + span.count);
     tx.onUndone(() => this.#spans.unmarkSettled(span));
     this.#leftOut.remove(tx, span.offset, span.count);
   }

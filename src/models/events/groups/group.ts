@@ -30,6 +30,8 @@ import type { Topic } from "../topics/topic.ts";
 import type { PlacedMark } from "./work-mark.ts";
 import type { RowTally } from "../topics/row-tally.ts";
 import type { DeadCounts, DeadEntry } from "./dead-counts.ts";
+import type { KeyOrder } from "./key-order.ts";
+import { PostponedKeys } from "./postponed-keys.ts";
 
 /** The value of a group's row. */
 export interface GroupRow {
@@ -333,6 +335,9 @@ export class Group {
   limits: GroupLimits;
   /** Keeps it to the limits; undefined when it has none and nothing is parked. */
   limiter: Limiter | undefined;
+  /** Undefined unless its limits have `perKey.ordered`. */
+  order: KeyOrder | undefined;
+  readonly postponedKeys: PostponedKeys;
   /** A pump of this group is scheduled. */
   pumpScheduled = false;
   /** Deliveries that wait until their starts are stored. */
@@ -352,6 +357,7 @@ export class Group {
     this.moves = row.moves ?? 0;
     this.isPaused = row.paused ?? false;
     this.limits = row.limits ?? {};
+    this.postponedKeys = new PostponedKeys(topic.id, row.id);
     this.isIndexed = row.indexed ?? false;
   }
 

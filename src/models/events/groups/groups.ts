@@ -5,8 +5,10 @@ import { CronosError } from "../../../base/errors.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import type { Catalog } from "../topics/catalog.ts";
+import { deleteBlockers } from "./blockers.ts";
 import { countDeadLetters } from "./dead-letters.ts";
 import { readFired } from "../topics/fired.ts";
+import { blockingTag } from "./group-limits.ts";
 import type { GroupLimits } from "./group-limits.ts";
 import { GroupPartition } from "./group-partition.ts";
 import type { GroupRow } from "./group.ts";
@@ -16,6 +18,7 @@ import type { Position } from "../topics/position.ts";
 import { decodePosition, encodePosition } from "../topics/position.ts";
 import type { SentPlace } from "./resume-id.ts";
 import {
+  blockersPrefix,
   deadLettersPrefix,
   deadTimesPrefix,
   groupKey,
@@ -27,6 +30,7 @@ import {
   parkedPrefix,
   positionKey,
   positionsPrefix,
+  postponedKeysPrefix,
   prefixEnd,
   ratesPrefix,
   readJson,
@@ -168,7 +172,9 @@ export class Groups {
   ): void {
     const { at, target } = move;
     const place = [at.topicId, at.groupId, at.partition.number] as const;
-    for (const prefixOf of [retriesPrefix, parkedPrefix, leasesPrefix, leftOutPrefix]) {
+    group.postponedKeys.clear(tx);
+    const kinds = [retriesPrefix, parkedPrefix, leasesPrefix, leftOutPrefix, blockersPrefix];
+    for (const prefixOf of kinds) {
       const prefix = prefixOf(...place);
       tx.deleteRange(prefix, prefixEnd(prefix));
     }
@@ -214,6 +220,9 @@ export class Groups {
     tx.onUndone(() => {
       group.limits = before;
     });
+    tx.onApplied(() => this.#noteOrder(group.topic));
+    if (blockingTag(limits) !== blockingTag(before)) deleteBlockers(tx, group);
+    if (limits.perKey?.tag !== before.perKey?.tag) group.postponedKeys.clear(tx);
     const rates = ratesPrefix(group.topic.id, group.id);
     // What has been used of a rate stays for as long as the rate does. Rows of keys follow that of
     // the whole group.
@@ -261,10 +270,13 @@ export class Groups {
       leftOutPrefix(topic.id, id),
       parkedPrefix(topic.id, id),
       ratesPrefix(topic.id, id),
+      blockersPrefix(topic.id, id),
+      postponedKeysPrefix(topic.id, id),
     ]) {
       tx.deleteRange(prefix, prefixEnd(prefix));
     }
     this.of(topic).delete(group.name);
+    if (group.isLimited) tx.onApplied(() => this.#noteOrder(topic));
     for (const at of group.partitions.values()) {
       at.partition.positions.delete(at);
       at.close();
@@ -294,12 +306,19 @@ export class Groups {
       group.deadTally = undefined;
       group.limits = row.limits ?? {};
       group.deadLetters = countDeadLetters(view, topic, group.id);
+      group.postponedKeys.load(view);
       this.#loadPositions(view, group);
     }
+    this.#noteOrder(topic);
     for (const gone of known.values()) {
       for (const at of gone.partitions.values()) at.partition.positions.delete(at);
     }
     return [...known.values()];
+  }
+
+  #noteOrder(topic: Topic): void {
+    const groups = Array.from(this.of(topic).values());
+    topic.hasOrderedGroup = groups.some(({ limits }) => limits.perKey?.ordered === true);
   }
 
   #loadPositions(view: ReadView, group: Group): void {

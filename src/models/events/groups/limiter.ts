@@ -10,6 +10,7 @@ import type { ReadView } from "../../../store/base-tree.ts";
 import type { Sleeper } from "../timing/alarm.ts";
 import { hashId1, hashId2 } from "../messages/event-list.ts";
 import { Gate, isStoredRate } from "./gate.ts";
+import { limitsPerKey } from "./group-limits.ts";
 import type { GroupLimits } from "./group-limits.ts";
 import type { Times } from "./rate-window.ts";
 import { prefixEnd } from "../topics/rows.ts";
@@ -28,6 +29,10 @@ export interface LimiterHooks {
   isParked(key: string): boolean;
   /** Something can be delivered again. */
   onOpen(): void;
+  /** In an ordered group, called instead of adding the key to `ready`. */
+  onKeyOpen?(key: string): void;
+  /** The time of the wall clock before which no event of the key may start. */
+  postponedUntil?(key: string): number | undefined;
 }
 
 export class Limiter {
@@ -70,7 +75,7 @@ export class Limiter {
     this.#limits = limits;
     this.#tag = tagBytes(limits);
     this.#whole.change(limits, now);
-    for (const gate of this.#gates.values()) gate.change(limits.perKey ?? {}, now);
+    for (const gate of this.#gates.values()) gate.change(limitsPerKey(limits), now);
   }
 
   /** What the event counts under besides the group; undefined: nothing. */
@@ -98,7 +103,7 @@ export class Limiter {
   /** Whether an event with this key may begin now; if not, the key is ready when one may. */
   admits(key: string | undefined): boolean {
     if (key === undefined || this.#tag === undefined) return true;
-    if (this.#roomOf(this.#gate(key)) > 0) return true;
+    if (!this.#isPostponed(key) && this.#roomOf(this.#gate(key)) > 0) return true;
     this.ready.delete(key);
     return false;
   }
@@ -146,6 +151,10 @@ export class Limiter {
 
   /** Something changed for the parked events with this key: there may be some, or room, or none. */
   lookAgain(key: string): void {
+    if (this.#limits.perKey?.ordered === true) {
+      this.#hooks.onKeyOpen?.(key);
+      return;
+    }
     if (!this.#hooks.isParked(key)) {
       this.ready.delete(key);
       return;
@@ -183,6 +192,15 @@ export class Limiter {
     return stale;
   }
 
+  #isPostponed(key: string): boolean {
+    const until = this.#hooks.postponedUntil?.(key);
+    if (until === undefined) return false;
+    const { now, wall } = this.#hooks.time();
+    if (until <= wall) return false;
+    this.#hooks.wakeAt(this.#gate(key), now + until - wall);
+    return true;
+  }
+
   #roomOf(gate: Gate): number {
     const { now } = this.#hooks.time();
     const room = gate.room(now);
@@ -195,7 +213,7 @@ export class Limiter {
     let gate = this.#gates.get(key);
     if (gate !== undefined) return gate;
     if (this.#gates.size >= this.#gatesMax) this.#sweep();
-    gate = new Gate(this.limits.perKey ?? {}, () => this.lookAgain(key));
+    gate = new Gate(limitsPerKey(this.#limits), () => this.lookAgain(key));
     this.#gates.set(key, gate);
     return gate;
   }

@@ -9,8 +9,11 @@ import type { ReadView } from "../../../store/base-tree.ts";
 import { OffsetMap } from "./offset-map.ts";
 import type { Retry, RetryOwner } from "./retry-queue.ts";
 import { parkedPrefix, prefixEnd } from "../topics/rows.ts";
+import type { Watched } from "./row-watcher.ts";
 
 export class ParkedQueue implements RetryOwner {
+  /** Set by the GroupPartition that owns the queue. */
+  group: Watched = {};
   readonly #prefix: Key;
   readonly #end: Key;
   /** Rows that are not delivered, by the key of their events. */
@@ -47,6 +50,7 @@ export class ParkedQueue implements RetryOwner {
 
   /** Starts with what the rows say; nothing is delivered. */
   reset(view: ReadView): void {
+    this.group.order?.invalidate();
     this.#waiting.clear();
     this.#out.clear();
     this.#places.clear();
@@ -63,7 +67,7 @@ export class ParkedQueue implements RetryOwner {
     if (!this.#waiting.has(key)) return undefined;
     const prefix = this.#prefix + keyText(key);
     for (const [row] of view.range(prefix, prefixEnd(prefix))) {
-      if (!this.#out.has(row)) return this.#take(row);
+      if (!this.#out.has(row)) return this.takeRow(row);
     }
     return undefined;
   }
@@ -79,7 +83,7 @@ export class ParkedQueue implements RetryOwner {
   pick(view: ReadView, offset: number): Retry | undefined {
     const row = this.find(offset);
     if (row === undefined || this.#out.has(row) || view.get(row) === undefined) return undefined;
-    return this.#take(row);
+    return this.takeRow(row);
   }
 
   *rows(view: ReadView): Generator<{ readonly offset: number; readonly value: Uint8Array }> {
@@ -91,14 +95,18 @@ export class ParkedQueue implements RetryOwner {
 
   /** A row was written. */
   added(row: Key): void {
+    // After a seek, an event may come both from its queue and as a redriven dead letter.
+    if (this.find(offsetOf(row)) === row) return;
     this.#rows++;
     this.#places.set(offsetOf(row), row);
     this.#count(row, 1);
+    this.group.order?.added(row, "parked");
   }
 
   giveBack(retry: Retry): void {
     this.#out.delete(retry.key);
     this.#count(retry.key, 1);
+    this.group.order?.returned(retry.key);
   }
 
   settled(retry: Retry): void {
@@ -111,7 +119,8 @@ export class ParkedQueue implements RetryOwner {
     this.#gone(row);
   }
 
-  #take(row: Key): Retry {
+  /** The row must exist, and must not be out. */
+  takeRow(row: Key): Retry {
     const retry = { key: row, offset: offsetOf(row), owner: this };
     this.#out.set(row, retry);
     this.#count(row, -1);
@@ -121,6 +130,7 @@ export class ParkedQueue implements RetryOwner {
   #gone(row: Key): void {
     this.#rows--;
     this.#places.delete(offsetOf(row));
+    this.group.order?.removed(row);
   }
 
   #count(row: Key, change: number): void {

@@ -8,6 +8,7 @@ import { OffsetMap } from "./offset-map.ts";
 import { decodeFailed } from "./retry.ts";
 import type { FailedEvent } from "./retry.ts";
 import { prefixEnd, readRetryKey, retriesPrefix, retryKey } from "../topics/rows.ts";
+import type { Watched } from "./row-watcher.ts";
 
 /**
  * Retries read ahead of the deliveries: no more at once than so many, or so many bytes. Kept are
@@ -48,6 +49,8 @@ export interface RetryOwner {
 }
 
 export class RetryQueue implements RetryOwner {
+  /** Set by the GroupPartition that owns the queue. */
+  group: Watched = {};
   readonly #prefix: Key;
   readonly #end: Key;
   readonly #queue: Retry[] = [];
@@ -85,6 +88,7 @@ export class RetryQueue implements RetryOwner {
 
   /** Starts with what the rows say; nothing is delivered. */
   reset(view: ReadView): void {
+    this.group.order?.invalidate();
     this.#queue.length = 0;
     this.#held.clear();
     this.#times.clear();
@@ -171,6 +175,7 @@ export class RetryQueue implements RetryOwner {
   }
 
   settled(retry: Retry): void {
+    this.group.order?.removed(retry.key);
     this.#held.delete(retry.key);
     if (this.find(retry.offset) === retry.key) this.#times.delete(retry.offset);
     this.#rows--;
@@ -180,6 +185,7 @@ export class RetryQueue implements RetryOwner {
   removed(key: Key): void {
     const retry = this.#held.get(key);
     if (retry === undefined) {
+      this.group.order?.removed(key);
       this.#times.delete(readRetryKey(key).offset);
       this.#rows--;
       return;
@@ -197,6 +203,7 @@ export class RetryQueue implements RetryOwner {
     const { retryAt, offset } = readRetryKey(key);
     this.#times.set(offset, retryAt);
     this.#rows++;
+    this.group.order?.added(key, "retry");
     if (retryAt >= this.nextAt) return false;
     this.nextAt = retryAt;
     return true;

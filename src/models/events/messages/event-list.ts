@@ -70,6 +70,7 @@ export class EventList {
   hash1 = new Uint32Array(128);
   hash2 = new Uint32Array(128);
   placement = new Uint32Array(128);
+  hasPartitionKey = new Uint8Array(128);
   priority = new Int8Array(128);
   error = new Uint8Array(128);
 
@@ -239,6 +240,7 @@ export class EventList {
     const hash = hashId1(this.bytes, idStart, idEnd);
     this.hash1[i] = hash;
     this.hash2[i] = hashId2(this.bytes, idStart, idEnd);
+    this.hasPartitionKey[i] = this.#partitionKeyStart >= 0 ? 1 : 0;
     this.placement[i] =
       this.#partitionKeyStart >= 0
         ? hashId1(this.bytes, this.#partitionKeyStart, this.#partitionKeyEnd)
@@ -310,6 +312,7 @@ export class EventList {
     this.hash1 = grow(new Uint32Array(size), this.hash1);
     this.hash2 = grow(new Uint32Array(size), this.hash2);
     this.placement = grow(new Uint32Array(size), this.placement);
+    this.hasPartitionKey = grow(new Uint8Array(size), this.hasPartitionKey);
     this.priority = grow(new Int8Array(size), this.priority);
     this.error = grow(new Uint8Array(size), this.error);
   }

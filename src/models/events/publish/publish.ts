@@ -49,6 +49,8 @@ export interface PublishHow {
   readonly namespaceId: number;
   /** Default: "refuse". */
   readonly knownIds?: KnownIds;
+  /** For events that are published again and must stay in their partition. */
+  readonly partition?: number;
 }
 
 /** The outcome for each event of a list; refilled by every publish. */
@@ -173,6 +175,8 @@ export class Publisher {
   readonly #spareShares: Share[] = [];
   readonly #hooks: PublishHooks;
   #wallNow = 0;
+  /** See PublishHow.partition. */
+  #fixedPartition: number | undefined;
   /** An event with the id that the look-up met, and that no longer makes others duplicates. */
   #expired: StoredAt | undefined;
 
@@ -189,6 +193,7 @@ export class Publisher {
   publish(tx: Transaction, list: EventList, how: PublishHow): PublishOutcome {
     const { outcome } = this;
     outcome.reset(list.count);
+    this.#fixedPartition = how.partition;
     // The clock moves during an operation. An event that fired before its due time, by the time in
     // the fired log, would not be found there.
     this.#wallNow = Math.min(this.#hooks.wallNow(), tx.now);
@@ -247,9 +252,14 @@ export class Publisher {
     const { outcome } = this;
     const priority = list.priority[i] as number;
     const first = priority === 0 ? 0 : this.#catalog.ensurePriority(tx, topic, priority);
-    const number = first + ((list.placement[i] as number) % topic.settings.partitions);
+    const { partitions } = topic.settings;
+    // Only offsets record the order within a millisecond. The last partition is used because it
+    // sorts after the events that were spread before the group became ordered.
+    const isGathered = topic.hasOrderedGroup && list.hasPartitionKey[i] === 0;
+    const placement = isGathered ? partitions - 1 : (list.placement[i] as number);
+    const number = this.#fixedPartition ?? first + (placement % partitions);
     const partition = topic.partition(number);
-    if (topic.isKeyless && list.placement[i] !== list.hash1[i]) this.#catalog.setKeyed(tx, topic);
+    if (topic.isKeyless && placement !== list.hash1[i]) this.#catalog.setKeyed(tx, topic);
     let share = this.#shares.get(partition);
     if (share === undefined) {
       share = this.#spareShares.pop() ?? new Share();

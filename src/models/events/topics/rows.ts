@@ -36,6 +36,8 @@
  *   29 result          topic id, partition, offset u48                      JSON (result-row.ts)
  *   30 batch           part u8, …                                           JSON (batch-rows.ts)
  *   31 batch child     topic id, id text                                    JSON (batch-rows.ts)
+ *   32 blocker         topic id, group id, partition, offset u48            — (blockers.ts)
+ *   33 postponed key   topic id, group id, key text                         postponed-keys.ts
  *
  * Topics of the namespace "global" are rows of kind 1, those of others of kind 14.
  *
@@ -99,6 +101,8 @@ export const idsKeptKey: Key = kind(28);
 const resultsKind = kind(29);
 export const batchPrefix: Key = kind(30);
 export const batchChildPrefix: Key = kind(31);
+const blockerKind = kind(32);
+const postponedKeyKind = kind(33);
 
 /** Kinds whose keys continue with the topic id: what deleting a topic removes. */
 export const perTopicPrefixes: readonly Key[] = [
@@ -125,6 +129,8 @@ export const perTopicPrefixes: readonly Key[] = [
   idChecksKind,
   resultsKind,
   batchChildPrefix,
+  blockerKind,
+  postponedKeyKind,
 ];
 
 /** Of these, the kinds that belong to a partition: with where its number is in their keys. */
@@ -374,6 +380,24 @@ export function parkedPrefix(topicId: number, groupId: number, partition?: numbe
 /** Prefix of what the group's limits remember. */
 export function ratesPrefix(topicId: number, groupId: number): Key {
   return ratePrefix + keyU32(topicId) + keyU32(groupId);
+}
+
+/** Prefix of the marks of dead letters that block their keys: in all partitions, or in one. */
+export function blockersPrefix(topicId: number, groupId: number, partition?: number): Key {
+  const prefix = blockerKind + keyU32(topicId) + keyU32(groupId);
+  return partition === undefined ? prefix : prefix + keyU16(partition);
+}
+
+export function blockerOfDeadLetter(letter: Key): Key {
+  return blockerKind + letter.slice(deadLetterPrefix.length);
+}
+
+export function deadLetterOfBlocker(blocker: Key): Key {
+  return deadLetterPrefix + blocker.slice(blockerKind.length);
+}
+
+export function postponedKeysPrefix(topicId: number, groupId: number): Key {
+  return postponedKeyKind + keyU32(topicId) + keyU32(groupId);
 }
 
 export function readLeftOutOffset(key: Key): number {

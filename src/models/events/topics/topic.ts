@@ -137,6 +137,8 @@ export class Topic {
   readonly held: readonly number[] | undefined;
   /** It has several partitions, and each event is in that of its id: none had a partition_key. */
   isKeyless: boolean;
+  /** One of its groups has `perKey.ordered`. Groups keeps this up to date. */
+  hasOrderedGroup = false;
   /** It was opened after a move: its counters did not begin here. */
   hasArrived = false;
   /** Nothing is delivered, since it is about to move. */

@@ -42,16 +42,25 @@ export function groupLimitsMessage(limits: GroupLimits): GroupLimitsMessage {
     all: limitsMessage(limits),
     per_key: perKey === undefined ? null : limitsMessage(perKey),
     tag: perKey?.tag ?? "",
+    ordered: perKey?.ordered ?? false,
+    on_dead: perKey?.onDead ?? "",
   };
 }
 
 /** What is 0, empty or not set is no limit. */
 export function groupLimits(message: GroupLimitsMessage | null): GroupLimits {
   if (message === null) return {};
-  const { all, per_key: perKey, tag } = message;
+  const { all, per_key: perKey, tag, ordered, on_dead: onDead } = message;
+  if (perKey === null && tag === "" && !ordered && onDead === "") return limitsOf(all);
   return {
     ...limitsOf(all),
-    ...(perKey === null && tag === "" ? {} : { perKey: { tag, ...limitsOf(perKey) } }),
+    perKey: {
+      tag,
+      ...limitsOf(perKey),
+      ...(ordered ? { ordered } : {}),
+      // limitGroup() rejects other values.
+      ...(onDead === "" ? {} : { onDead: onDead as "block" | "continue" }),
+    },
   };
 }
 

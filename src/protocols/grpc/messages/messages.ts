@@ -208,6 +208,8 @@ export interface GroupLimitsMessage {
   readonly all: LimitsMessage | null;
   readonly per_key: LimitsMessage | null;
   readonly tag: string;
+  readonly ordered: boolean;
+  readonly on_dead: string;
 }
 
 export interface LimitsMessage {
@@ -220,6 +222,24 @@ export interface PauseGroupRequest {
   readonly group_id: string;
   readonly topic: string;
   readonly resume: boolean;
+}
+
+export interface ListBlockedKeysRequest {
+  readonly group_id: string;
+  readonly topic: string;
+  readonly limit: number;
+  readonly page_token: string;
+}
+
+export interface ListBlockedKeysResponse {
+  readonly keys: readonly BlockedKeyMessage[];
+  readonly next_page_token: string;
+}
+
+export interface BlockedKeyMessage {
+  readonly key: string;
+  readonly message_id: string;
+  readonly waiting: number;
 }
 
 export interface LimitGroupRequest {

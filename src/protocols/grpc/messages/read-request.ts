@@ -17,6 +17,7 @@ const ackExtendTag = 8 << 3;
 const ackStackTag = (9 << 3) | 2;
 const ackResultTag = (10 << 3) | 2;
 const ackFinalTag = 11 << 3;
+const ackPostponeKeyTag = 12 << 3;
 
 const noBytes = new Uint8Array(0);
 
@@ -64,6 +65,7 @@ export interface AckRequestParts {
   readonly extendMs: number | undefined;
   readonly result: string | undefined;
   readonly isFinal: boolean;
+  readonly postponesKey: boolean;
 }
 
 /** Takes an AckRequest apart. */
@@ -78,6 +80,7 @@ export function readAckRequest(bytes: Uint8Array): AckRequestParts {
   let extendMs: number | undefined;
   let result: string | undefined;
   let isFinal = false;
+  let postponesKey = false;
   for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
     if (tag === ackDeliveryIdTag) deliveryId = reader.text();
     else if (tag === ackSuccessTag) success = reader.bool();
@@ -88,7 +91,19 @@ export function readAckRequest(bytes: Uint8Array): AckRequestParts {
     else if (tag === ackExtendTag) extendMs = reader.varint();
     else if (tag === ackResultTag) result = reader.text();
     else if (tag === ackFinalTag) isFinal = reader.bool();
+    else if (tag === ackPostponeKeyTag) postponesKey = reader.bool();
     else reader.skip(tag);
   }
-  return { deliveryId, success, error, stack, delayMs, isPostponed, extendMs, result, isFinal };
+  return {
+    deliveryId,
+    success,
+    error,
+    stack,
+    delayMs,
+    isPostponed,
+    extendMs,
+    result,
+    isFinal,
+    postponesKey,
+  };
 }

@@ -38,6 +38,7 @@ export const rpcOperations: Readonly<Record<string, RpcFacts>> = {
   DeleteGroup: events.deleteGroup,
   PauseGroup: events.pauseGroup,
   LimitGroup: events.limitGroup,
+  ListBlockedKeys: events.listBlockedKeys,
   GetPartition: events.listPartitions,
   ListPartitions: events.listPartitions,
   GetWALStatus: reading,

@@ -51,14 +51,16 @@ async function settle(events: AckEvents, request: Buffer): Promise<Buffer> {
 }
 
 function outcomeOf(parts: AckRequestParts): EncodedOutcome {
-  const { success, error, stack, delayMs, isPostponed } = parts;
+  const { success, error, stack, delayMs, isPostponed, postponesKey } = parts;
   if (success) return ackOutcome(parts);
   const failed = { ok: false, error, ...(stack === "" ? {} : { stack }) } as const;
   if (parts.isFinal) return { ...failed, isFinal: true };
   if (delayMs !== undefined) {
     checkDelay("delay_ms", delayMs);
+    if (postponesKey) return { ...failed, delayMs, isPostponed: true, postponesKey };
     return { ...failed, delayMs, isPostponed };
   }
+  if (postponesKey) throw new CronosError("INVALID_ARGUMENT", "postpone_key needs delay_ms");
   if (!isPostponed) return failed;
   throw new CronosError("INVALID_ARGUMENT", "postpone needs delay_ms");
 }

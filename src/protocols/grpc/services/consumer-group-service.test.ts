@@ -17,6 +17,8 @@ const stored = {
     all: { concurrency: 0, rate_events: 0, rate_per_ms: 0 },
     per_key: null,
     tag: "",
+    ordered: false,
+    on_dead: "",
   },
 };
 

@@ -13,6 +13,7 @@ import type {
   DeleteGroupRequest,
   GetConsumerGroupRequest,
   LimitGroupRequest,
+  ListBlockedKeysRequest,
   ListConsumerGroupsRequest,
   PauseGroupRequest,
   RebalanceConsumerGroupRequest,
@@ -47,6 +48,16 @@ export function consumerGroupServiceHandlers(events: EventsApi): UntypedServiceI
     LimitGroup: unary(async ({ group_id, topic, limits }: LimitGroupRequest) =>
       groupMessage(await events.limitGroup(group_id, topic, groupLimits(limits))),
     ),
+    ListBlockedKeys: unary(async (request: ListBlockedKeysRequest) => {
+      const { items, next = "" } = await events.listBlockedKeys({
+        topic: request.topic,
+        group: request.group_id,
+        limit: request.limit || undefined,
+        after: request.page_token || undefined,
+      });
+      const keys = items.map(({ key, id, waiting }) => ({ key, message_id: id, waiting }));
+      return { keys, next_page_token: next };
+    }),
     DeleteGroup: unary(async (request: DeleteGroupRequest) => ({
       deleted: await events.deleteGroup(request.group_id, request.topic),
     })),

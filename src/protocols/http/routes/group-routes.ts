@@ -25,12 +25,23 @@ const limitFields = {
   ),
 };
 
+const orderFields = {
+  ordered: optional(
+    boolean({ description: "Events of a key run one at a time and in order, also across retries" }),
+  ),
+  onDead: optional(
+    oneOf(["block", "continue"], {
+      description: "With ordered: whether a dead letter holds up its key; default block",
+    }),
+  ),
+};
+
 const Limits = object(
   {
     ...limitFields,
     perKey: optional(
       object(
-        { tag: string({ minLength: 1 }), ...limitFields },
+        { tag: string({ minLength: 1 }), ...limitFields, ...orderFields },
         { description: "Limits for the events that share a value of a meta tag" },
       ),
     ),
@@ -179,6 +190,33 @@ const limitGroup = route({
   },
 });
 
+const BlockedKey = object(
+  {
+    key: string({ description: "The value of the tag" }),
+    id: string({ description: "The id of the dead letter" }),
+    waiting: integer({ description: "Events behind it, as far as the group has read the topic" }),
+  },
+  { title: "BlockedKey" },
+);
+
+const listBlockedKeys = route({
+  method: "GET",
+  path: "/api/v1/topics/{topic}/groups/{group}/blocked-keys",
+  operation: eventOperations.listBlockedKeys,
+  summary: "The keys of an ordered group that wait until a dead letter is redriven or purged",
+  params,
+  query: object({
+    limit: optional(integer({ description: "Default 100", minimum: 1, maximum: 10_000 })),
+    after: optional(string({ description: "The next of the previous page" })),
+  }),
+  responses: {
+    200: json("A page of keys", object({ items: array(BlockedKey), next: optional(string()) })),
+  },
+  async handle({ params: name, query }, { events }) {
+    return ok(await events.listBlockedKeys({ ...name, ...query }));
+  },
+});
+
 const seekGroup = route({
   method: "POST",
   path: "/api/v1/topics/{topic}/groups/{group}/seek",
@@ -203,6 +241,7 @@ export const groupRoutes = routeGroup("Groups", {
   pauseGroup: pauseRoute("pause", "Pause deliveries to a group"),
   resumeGroup: pauseRoute("resume", "Resume deliveries to a paused group"),
   limitGroup,
+  listBlockedKeys,
   seekGroup,
 });
 

@@ -1,0 +1,44 @@
+/** Lists the keys that dead letters block, by partition and offset of the dead letter. */
+import { must } from "../../base/assert.ts";
+import { invalid } from "../../base/invalid-argument.ts";
+import { blockingTag } from "../../models/events/groups/group-limits.ts";
+import type { Group } from "../../models/events/groups/group.ts";
+import { decodeFailed } from "../../models/events/groups/retry.ts";
+import { idOf } from "../../models/events/messages/stored-event.ts";
+import { tagOf } from "../../models/events/messages/tag-of.ts";
+import { blockersPrefix, deadLetterOfBlocker, prefixEnd } from "../../models/events/topics/rows.ts";
+import type { ReadView } from "../../store/base-tree.ts";
+import type { BlockedKey, BlockedKeysQuery } from "./key-order-api.ts";
+import type { Page } from "./page.ts";
+
+const LIMIT_MAX = 10_000;
+/** A page ends when this much of its dead letters has been read. */
+const READ_BYTES_MAX = 4 * 1024 * 1024;
+
+export function blockedKeys(
+  tip: ReadView,
+  group: Group,
+  { limit = 100, after = "" }: BlockedKeysQuery,
+): Page<BlockedKey> {
+  if (!Number.isInteger(limit) || limit < 1 || limit > LIMIT_MAX) {
+    throw invalid("limit", limit, `an integer from 1 to ${LIMIT_MAX}`);
+  }
+  if (!/^([0-9a-f]{16})?$/.test(after)) throw invalid("after", after, "the next of a page");
+  const items: BlockedKey[] = [];
+  const tag = Buffer.from(blockingTag(group.limits) ?? "");
+  const prefix = blockersPrefix(group.topic.id, group.id);
+  const start = prefix + Buffer.from(after, "hex").toString("latin1");
+  let bytes = 0;
+  for (const [blocker] of tip.range(start, prefixEnd(prefix))) {
+    const row = deadLetterOfBlocker(blocker);
+    const waiting = group.order?.countBehind(row);
+    if (waiting === undefined) continue;
+    if (items.length === limit || bytes >= READ_BYTES_MAX) {
+      return { items, next: Buffer.from(blocker.slice(prefix.length), "latin1").toString("hex") };
+    }
+    const { event } = decodeFailed(must(tip.get(row), "Blocker has a dead letter"));
+    items.push({ key: tagOf(event, tag) ?? "", id: idOf(event), waiting });
+    bytes += event.length;
+  }
+  return { items };
+}

@@ -1,0 +1,35 @@
+/**
+ * Marks the dead letters that block their keys. The mark is a row of its own, because a seek or a
+ * change of the limits releases the key but keeps the dead letter.
+ */
+import type { Key } from "../../../base/key.ts";
+import type { Transaction } from "../../../shard/transaction.ts";
+import { tagOf } from "../messages/tag-of.ts";
+import { blockerOfDeadLetter, blockersPrefix, prefixEnd } from "../topics/rows.ts";
+import { blockingTag } from "./group-limits.ts";
+import type { Group } from "./group.ts";
+
+const mark = Buffer.alloc(1);
+
+export function putBlocker(
+  tx: Transaction,
+  group: Group,
+  letter: { readonly row: Key; readonly event: Uint8Array },
+): void {
+  const tag = blockingTag(group.limits);
+  if (tag === undefined || tagOf(letter.event, Buffer.from(tag)) === undefined) return;
+  tx.put(blockerOfDeadLetter(letter.row), mark);
+  tx.onApplied(() => group.order?.added(letter.row, "dead"));
+}
+
+export function deleteBlocker(tx: Transaction, group: Group, letterRow: Key): void {
+  if (blockingTag(group.limits) === undefined) return;
+  tx.delete(blockerOfDeadLetter(letterRow));
+  tx.onApplied(() => group.order?.removed(letterRow));
+}
+
+export function deleteBlockers(tx: Transaction, group: Group): void {
+  const prefix = blockersPrefix(group.topic.id, group.id);
+  tx.deleteRange(prefix, prefixEnd(prefix));
+  tx.onApplied(() => group.order?.invalidate());
+}

@@ -1,0 +1,180 @@
+/**
+ * The index of an ordered group: for each key, a queue of the events that have rows of their own.
+ * These are retries, parked events and blocking dead letters. Only the first event of a queue may
+ * start, so a key is released by whatever removes that row.
+ *
+ * The index is only in memory. After a start, a rollback or a seek it is rebuilt on first use. Keys
+ * are read from the events, because rows may have been parked under another tag.
+ */
+import type { Key } from "../../../base/key.ts";
+import { readKeyU16 } from "../../../base/key.ts";
+import type { ReadView } from "../../../store/base-tree.ts";
+import { blockersPrefix, deadLetterOfBlocker, GROUP_PREFIX_LENGTH } from "../topics/rows.ts";
+import { parkedPrefix, prefixEnd, readLastOffset, retriesPrefix } from "../topics/rows.ts";
+import type { GroupPartition } from "./group-partition.ts";
+import type { Limiter } from "./limiter.ts";
+import { precedes, RankHeap } from "./rank-heap.ts";
+import type { Rank } from "./rank-heap.ts";
+import { decodeFailed } from "./retry.ts";
+import type { RowKind, RowWatcher } from "./row-watcher.ts";
+
+interface Entry extends Rank {
+  readonly row: Key;
+  readonly kind: RowKind;
+  /** Undefined: the event lacks the tag, and waits for no other event. */
+  readonly key: string | undefined;
+  /** Heaps drop removed entries lazily. */
+  isRemoved: boolean;
+  isCandidate: boolean;
+}
+
+interface KeyQueue {
+  readonly entries: RankHeap<Entry>;
+  /** Entries that are not removed. */
+  size: number;
+}
+
+export interface KeyOrderParts {
+  readonly topicId: number;
+  readonly groupId: number;
+  readonly shard: { readonly tip: ReadView };
+  readonly limiter: Limiter;
+  /** There may be something to deliver. */
+  readonly onWork: () => void;
+}
+
+export class KeyOrder implements RowWatcher {
+  readonly limiter: Limiter;
+  readonly #parts: KeyOrderParts;
+  readonly #entries = new Map<Key, Entry>();
+  readonly #queues = new Map<string, KeyQueue>();
+  /** By partition: parked events that may be able to start. nextParked() checks them. */
+  readonly #candidates = new Map<number, RankHeap<Entry>>();
+  #isStale = true;
+
+  constructor(parts: KeyOrderParts) {
+    this.#parts = parts;
+    this.limiter = parts.limiter;
+  }
+
+  added(row: Key, kind: RowKind): void {
+    if (this.#isStale) return;
+    this.#add(row, kind, this.#parts.shard.tip.get(row));
+    this.returned(row);
+  }
+
+  removed(row: Key): void {
+    const entry = this.#entries.get(row);
+    if (entry === undefined) return;
+    this.#entries.delete(row);
+    entry.isRemoved = true;
+    if (entry.key === undefined) return;
+    const queue = this.#queues.get(entry.key) as KeyQueue;
+    const { entries } = queue;
+    if (--queue.size === 0) this.#queues.delete(entry.key);
+    if (entries.size > 2 * queue.size) entries.retain(({ isRemoved }) => !isRemoved);
+    while (entries.first?.isRemoved === true) entries.removeFirst();
+    this.wake(entry.key);
+  }
+
+  returned(row: Key): void {
+    this.#propose(this.#entries.get(row));
+  }
+
+  invalidate(): void {
+    this.#isStale = true;
+    this.#entries.clear();
+    this.#queues.clear();
+    this.#candidates.clear();
+    this.#parts.onWork();
+  }
+
+  /** The limits of the key may allow a start again. */
+  wake(key: string): void {
+    this.#propose(this.#firstOf(key));
+  }
+
+  wakeAll(): void {
+    for (const key of this.#queues.keys()) this.wake(key);
+  }
+
+  /** Whether no row of the key precedes the event, and the key's limits allow a start. */
+  admits(key: string, event: Rank): boolean {
+    this.#refresh();
+    const first = this.#firstOf(key);
+    return (first === undefined || !precedes(first, event)) && this.limiter.admits(key);
+  }
+
+  /** The earliest parked event of the partition that its key admits. */
+  nextParked(at: GroupPartition): (Rank & { readonly row: Key }) | undefined {
+    this.#refresh();
+    const candidates = this.#candidates.get(at.partition.number);
+    if (candidates === undefined) return undefined;
+    while (candidates.first !== undefined) {
+      const entry = candidates.first;
+      const isWaiting = this.#isFirst(entry) && !at.parked.isOut(entry.row);
+      if (isWaiting && this.limiter.admits(entry.key)) return entry;
+      entry.isCandidate = false;
+      candidates.removeFirst();
+    }
+    return undefined;
+  }
+
+  /** The number of events behind the row; undefined unless it is the first of its key. */
+  countBehind(row: Key): number | undefined {
+    this.#refresh();
+    const entry = this.#entries.get(row);
+    if (entry?.key === undefined || !this.#isFirst(entry)) return undefined;
+    return (this.#queues.get(entry.key) as KeyQueue).size - 1;
+  }
+
+  #firstOf(key: string): Entry | undefined {
+    return this.#queues.get(key)?.entries.first;
+  }
+
+  #isFirst(entry: Entry): boolean {
+    return entry.key === undefined ? !entry.isRemoved : this.#firstOf(entry.key) === entry;
+  }
+
+  #propose(entry: Entry | undefined): void {
+    if (entry?.kind !== "parked" || !this.#isFirst(entry)) return;
+    this.#parts.onWork();
+    if (entry.isCandidate) return;
+    entry.isCandidate = true;
+    const candidates = this.#candidates.get(entry.partition) ?? new RankHeap<Entry>();
+    this.#candidates.set(entry.partition, candidates);
+    candidates.push(entry);
+  }
+
+  #add(row: Key, kind: RowKind, value: Uint8Array | undefined): void {
+    if (value === undefined || this.#entries.has(row)) return;
+    const { due, event } = decodeFailed(value);
+    const key = this.limiter.keyOf(event);
+    const partition = readKeyU16(row, GROUP_PREFIX_LENGTH);
+    const offset = readLastOffset(row);
+    const entry = { due, partition, offset, row, kind, key, isRemoved: false, isCandidate: false };
+    this.#entries.set(row, entry);
+    if (key === undefined) return;
+    const queue = this.#queues.get(key) ?? { entries: new RankHeap<Entry>(), size: 0 };
+    this.#queues.set(key, queue);
+    queue.entries.push(entry);
+    queue.size++;
+  }
+
+  #refresh(): void {
+    if (!this.#isStale) return;
+    const { topicId, groupId, shard } = this.#parts;
+    const rowsOf = (prefixOf: typeof blockersPrefix) => {
+      const prefix = prefixOf(topicId, groupId);
+      return shard.tip.range(prefix, prefixEnd(prefix));
+    };
+    for (const [row, value] of rowsOf(retriesPrefix)) this.#add(row, "retry", value);
+    for (const [row, value] of rowsOf(parkedPrefix)) this.#add(row, "parked", value);
+    for (const [blocker] of rowsOf(blockersPrefix)) {
+      const row = deadLetterOfBlocker(blocker);
+      this.#add(row, "dead", shard.tip.get(row));
+    }
+    this.#isStale = false;
+    for (const entry of this.#entries.values()) this.#propose(entry);
+  }
+}

@@ -1,0 +1,180 @@
+/**
+ * Selects the next delivery of an ordered group: one event, the earliest that may start.
+ *
+ * The queues of all partitions are merged by due time, whatever their priorities and whichever of
+ * them the member takes, because any of them may hold an earlier event of a key. An event that
+ * cannot start is parked, which puts it into the index of its key (key-order.ts).
+ */
+import { must } from "../../../base/assert.ts";
+import type { Shard } from "../../../shard/shard.ts";
+import type { EventSource } from "../messages/stored-event.ts";
+import { PARKED_BYTES, PARKED_EVENTS } from "./draft.ts";
+import type { Selection } from "./draft.ts";
+import type { GroupPartition } from "./group-partition.ts";
+import type { TakenRetry, TakenSpan } from "./group.ts";
+import type { KeyOrder } from "./key-order.ts";
+import { precedes } from "./rank-heap.ts";
+import type { Rank } from "./rank-heap.ts";
+import { readRetry } from "./retry-queue.ts";
+import type { FailedEvent } from "./retry.ts";
+
+export interface OrderedSources {
+  readonly shard: Shard;
+  readonly order: KeyOrder;
+  /** The partitions of the group, and those that the member takes. */
+  readonly all: readonly GroupPartition[];
+  readonly own: readonly GroupPartition[];
+  /** Wall clock. */
+  readonly now: number;
+}
+
+interface Queued extends Rank {
+  readonly at: GroupPartition;
+}
+
+export class OrderedDraft implements Selection {
+  readonly events: EventSource[] = [];
+  readonly spans: TakenSpan[] = [];
+  readonly retries: TakenRetry[] = [];
+  readonly keys: (string | undefined)[] = [];
+  readonly parked: { spans: TakenSpan[]; retries: TakenRetry[] } = { spans: [], retries: [] };
+  attempt = 1;
+  /** A partition that may have earlier events, which are not in its queue yet. */
+  awaited: GroupPartition | undefined;
+  readonly #sources: OrderedSources;
+  /** The index learns of these keys' events only when they have been parked. */
+  readonly #parkedKeys = new Set<string | undefined>();
+  #parkedBytes = 0;
+
+  constructor(sources: OrderedSources) {
+    this.#sources = sources;
+  }
+
+  get isEmpty(): boolean {
+    return this.spans.length + this.retries.length === 0;
+  }
+
+  get hasParked(): boolean {
+    return this.#parkedKeys.size > 0;
+  }
+
+  fill(): void {
+    const { all, own, now } = this.#sources;
+    for (const at of own) this.#addRetries(at);
+    const parked = this.#nextParked();
+    while (this.#hasRoom) {
+      if (parked !== undefined && !this.#mayFollowQueued(parked.event)) {
+        if (this.hasParked || !this.isEmpty) return;
+        const retry = parked.at.parked.takeRow(parked.event.row);
+        const failed = must(readRetry(this.#sources.shard.tip, retry), "Parked event has a row");
+        this.#addRow({ at: parked.at, retry }, failed);
+        return;
+      }
+      if (parked === undefined && !own.some((at) => at.hasWork)) return;
+      const queued = this.#nextQueued();
+      this.awaited = all.find((at) => at.mayStillQueue(Math.min(queued?.due ?? now, now)));
+      if (queued === undefined || this.awaited !== undefined || !this.#addQueued(queued)) return;
+    }
+  }
+
+  get #hasRoom(): boolean {
+    const taken = this.spans.length + this.parked.spans.length + this.parked.retries.length;
+    return this.events.length === 0 && taken < PARKED_EVENTS && this.#parkedBytes < PARKED_BYTES;
+  }
+
+  #nextParked() {
+    let next;
+    for (const at of this.#sources.own) {
+      const event = this.#sources.order.nextParked(at);
+      if (event === undefined) continue;
+      if (next === undefined || precedes(event, next.event)) next = { at, event };
+    }
+    return next;
+  }
+
+  #nextQueued(): Queued | undefined {
+    let next: Queued | undefined;
+    for (const at of this.#sources.all) {
+      const due = at.nextDue;
+      if (due === Number.POSITIVE_INFINITY) continue;
+      const queued = { at, due, partition: at.partition.number, offset: at.nextOffset };
+      if (next === undefined || precedes(queued, next)) next = queued;
+    }
+    return next;
+  }
+
+  /** Whether an earlier event of its key may be in a queue, for example after a restart. */
+  #mayFollowQueued(event: Rank): boolean {
+    if (this.#sources.all.some((at) => at.hasQueuedGap || at.isBehind)) return true;
+    const queued = this.#nextQueued();
+    return queued !== undefined && precedes(queued, event);
+  }
+
+  #addRetries(at: GroupPartition): void {
+    while (this.#hasRoom) {
+      const retry = at.retries.take();
+      if (retry === undefined) return;
+      const failed = readRetry(this.#sources.shard.tip, retry);
+      if (failed === undefined) {
+        retry.owner.settled(retry);
+        continue;
+      }
+      const rank = { due: failed.due, partition: at.partition.number, offset: retry.offset };
+      const key = this.#sources.order.limiter.keyOf(failed.event);
+      if (this.#admits(key, rank) && !this.#mayFollowQueued(rank)) {
+        this.#addRow({ at, retry }, failed);
+      } else {
+        this.parked.retries.push({ at, retry });
+        this.#countParked(key, failed.event);
+      }
+    }
+  }
+
+  /** False: the event stays in its queue. */
+  #addQueued(queued: Queued): boolean {
+    const { shard, order, own } = this.#sources;
+    const { at, partition, offset } = queued;
+    const block = at.block(shard.tip, offset);
+    if (block === undefined || at.isPassedOver(block, offset)) {
+      at.passOver();
+      this.spans.push({ at, span: must(at.take(1)) });
+      return true;
+    }
+    // Together with the spans of cancelled events it would be a batch, which has no lease.
+    if (!this.isEmpty) return false;
+    const bytes = block.event(offset - block.firstOffset);
+    const key = order.limiter.keyOf(bytes);
+    const taken = { at, span: must(at.take(1)) };
+    if (own.includes(at) && this.#admits(key, queued)) {
+      this.spans.push(taken);
+      this.#begin({ bytes, partition, offset, createdAt: block.createdAt }, key);
+    } else {
+      this.parked.spans.push(taken);
+      this.#countParked(key, bytes);
+    }
+    return true;
+  }
+
+  #admits(key: string | undefined, event: Rank): boolean {
+    if (key === undefined) return true;
+    return !this.#parkedKeys.has(key) && this.#sources.order.admits(key, event);
+  }
+
+  #countParked(key: string | undefined, event: Uint8Array): void {
+    this.#parkedKeys.add(key);
+    this.#parkedBytes += event.length;
+  }
+
+  #addRow(taken: TakenRetry, { event: bytes, createdAt, failures }: FailedEvent): void {
+    this.attempt = failures + 1;
+    this.retries.push(taken);
+    const place = { partition: taken.at.partition.number, offset: taken.retry.offset };
+    this.#begin({ bytes, ...place, createdAt }, this.#sources.order.limiter.keyOf(bytes));
+  }
+
+  #begin(event: EventSource, key: string | undefined): void {
+    this.events.push(event);
+    this.keys.push(key);
+    this.#sources.order.limiter.begin(key);
+  }
+}

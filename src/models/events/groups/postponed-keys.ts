@@ -1,0 +1,70 @@
+/**
+ * The keys of a group whose events must not start before a time of the wall clock. Each has a row
+ * with that time as JSON. Expired rows are deleted whenever the number of rows has doubled.
+ */
+import type { Key } from "../../../base/key.ts";
+import { keyText, readKeyText } from "../../../base/key.ts";
+import type { Transaction } from "../../../shard/transaction.ts";
+import type { ReadView } from "../../../store/base-tree.ts";
+import { jsonValue, postponedKeysPrefix, prefixEnd, readJson } from "../topics/rows.ts";
+
+const SWEEP_ROWS_MIN = 64;
+const SWEEP_DELETES_MAX = 1000;
+
+export class PostponedKeys {
+  readonly #prefix: Key;
+  readonly #times = new Map<string, number>();
+  #sweepAt = SWEEP_ROWS_MIN;
+
+  constructor(topicId: number, groupId: number) {
+    this.#prefix = postponedKeysPrefix(topicId, groupId);
+  }
+
+  load(view: ReadView): void {
+    this.#times.clear();
+    for (const [row, value] of view.range(this.#prefix, prefixEnd(this.#prefix))) {
+      this.#times.set(readKeyText(row, this.#prefix.length).text, readJson<number>(value));
+    }
+  }
+
+  until(key: string): number | undefined {
+    return this.#times.get(key);
+  }
+
+  /** Never shortens a wait: several handlers of a key may postpone it. */
+  postpone(tx: Transaction, key: string, time: { now: number; until: number }): void {
+    if (this.#times.size >= this.#sweepAt) this.#sweep(tx, time.now);
+    if (time.until > (this.until(key) ?? time.now)) this.#set(tx, key, time.until);
+  }
+
+  clear(tx: Transaction): void {
+    if (this.#times.size === 0) return;
+    tx.deleteRange(this.#prefix, prefixEnd(this.#prefix));
+    tx.onApplied(() => this.#times.clear());
+  }
+
+  #sweep(tx: Transaction, now: number): void {
+    let deleted = 0;
+    for (const [key, until] of this.#times) {
+      if (until > now) continue;
+      this.#set(tx, key, undefined);
+      // The next call continues.
+      if (++deleted === SWEEP_DELETES_MAX) return;
+    }
+    this.#sweepAt = Math.max(SWEEP_ROWS_MIN, 2 * this.#times.size);
+  }
+
+  #set(tx: Transaction, key: string, until: number | undefined): void {
+    const row = this.#prefix + keyText(key);
+    if (until === undefined) tx.delete(row);
+    else tx.put(row, jsonValue(until));
+    const before = this.until(key);
+    this.#remember(key, until);
+    tx.onUndone(() => this.#remember(key, before));
+  }
+
+  #remember(key: string, until: number | undefined): void {
+    if (until === undefined) this.#times.delete(key);
+    else this.#times.set(key, until);
+  }
+}

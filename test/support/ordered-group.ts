@@ -1,0 +1,40 @@
+/** Group "g" of topic "t" with strict order. The key of an event is the first letter of its id. */
+import type { TestContext } from "node:test";
+import type { GroupLimits } from "../../src/index.ts";
+import { EngineFixture } from "./engine-fixture.ts";
+import type { Inbox } from "./engine-fixture.ts";
+
+export const ordered = { perKey: { tag: "k", ordered: true } } as const;
+export const ofGroup = { topic: "t", group: "g" } as const;
+
+export async function startOrdered(t: TestContext, limits: GroupLimits = ordered) {
+  const topic = { partitions: 4, maxAttempts: 2, ackTimeoutMs: 5000 };
+  const db = await EngineFixture.start(t, { topic });
+  await db.events.limitGroup("g", "t", limits);
+  return db;
+}
+
+/** One batch; the ids are separated by spaces. */
+export async function publishKeyed(db: EngineFixture, ids: string, at = db.now): Promise<void> {
+  const events = ids.split(" ").map((id) => db.event(id, at, { meta: { k: id.charAt(0) } }));
+  await db.events.publishBatch(events);
+  await db.quiet();
+}
+
+/** Acknowledges until nothing more arrives, and returns the ids. */
+export async function drain(db: EngineFixture, inbox: Inbox): Promise<string> {
+  const ids: string[] = [];
+  await db.quiet();
+  while (inbox.ids.length > 0) {
+    ids.push(...inbox.ids);
+    await inbox.ackAll();
+  }
+  return ids.join(" ");
+}
+
+/** Makes dead letters of the events in the inbox. */
+export async function failTwice(db: EngineFixture, inbox: Inbox): Promise<void> {
+  await inbox.nackAll("First");
+  await db.advance(2000);
+  await inbox.nackAll("Second");
+}
