@@ -10,16 +10,19 @@ import { ServerCluster } from "../support/server-cluster.ts";
 import { runCommand } from "../support/server-process.ts";
 import { shardedServers } from "../support/sharded-server.ts";
 import { jobScenarios } from "./jobs-contract.ts";
+import { keyOrderScenario } from "./key-order-contract.ts";
 
 /** `interrupt` takes the server away, and brings it or another one back. */
 async function runAll(t: TestContext, db: Database, interrupt?: () => Promise<unknown>) {
   try {
     for (const [name, run] of Object.entries(jobScenarios)) await t.test(name, () => run(db));
+    const finishKeyOrder = await keyOrderScenario(db);
     const job = defineJob<void, string>("patient");
     const result = (await db.jobs.add(job, undefined)).result();
     await interrupt?.();
     db.jobs.work(job, {}, () => "still here");
     assert.equal(await result, "still here");
+    await t.test("keys stay in order, blocked and postponed", finishKeyOrder);
     const unanswered = (await db.jobs.add(defineJob("unanswered"), undefined)).result();
     await Promise.all([assert.rejects(unanswered, { code: "CLOSED" }), db.close()]);
   } finally {
@@ -44,7 +47,7 @@ test("jobs and workflows over connect(), and through kill -9", async (t) => {
 test("jobs and workflows with several processes", async (t) => {
   const server = await shardedServers(t).start(["--processes", "2"]);
   const db = await connect(String(server.ready.grpc));
-  for (const topic of ["export", "uncharged", "reindex", "usage", "workflow.sum"]) {
+  for (const topic of ["export", "uncharged", "reindex", "usage", "ordered", "workflow.sum"]) {
     await db.events.configureTopic(topic, {});
     const move = ["cluster", "move", "--shard", "1", "--topic", topic];
     const { code, stderr } = await runCommand([...move, server.url("")]);
