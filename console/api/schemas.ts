@@ -97,7 +97,8 @@ export interface DeadLetterError { topic: string; group: string; pattern: string
     firstAt: number; lastAt: number; example: string }
 
 export interface Webhook { topic: string; group: string; url: string; secret?: string | undefined;
-    concurrency: number; timeoutMs: number; user?: string | undefined; status: string }
+    concurrency: number; timeoutMs: number; headerNames?: readonly string[] | undefined;
+    user?: string | undefined; status: string }
 
 export interface Job { id: number; action: "cancel" | "move" | "retry" | "purge" | "delete-keys";
     filter: JobFilter; dryRun?: boolean | undefined; perSecond?: number | undefined;
@@ -225,4 +226,5 @@ export interface ScheduleRun { at: number;
 
 export interface GroupLimits { concurrency?: number | undefined; rate?: { events: number;
     perMs: number } | undefined; perKey?: { tag: string; concurrency?: number | undefined; rate?: {
-    events: number; perMs: number } | undefined } | undefined }
+    events: number; perMs: number } | undefined; ordered?: boolean | undefined;
+    onDead?: "block" | "continue" | undefined } | undefined }

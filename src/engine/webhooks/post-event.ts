@@ -18,9 +18,13 @@ export interface Posting {
   readonly clock: Clock;
   /** Told the error of each attempt that fails. */
   readonly onFailure: (error: string) => void;
+  /** The tag of the group's perKey limit, which may change while the webhook runs. */
+  readonly keyTag: () => string | undefined;
+  /** Stops the webhook. */
+  readonly onGone: () => Promise<void>;
 }
 
-/** Rejects the event unless the answer is 2xx; then its worker acknowledges it. */
+/** Rejects or postpones the event unless the answer is 2xx; then its worker acknowledges it. */
 export async function postEvent(event: EventDelivery, posting: Posting): Promise<void> {
   const { namespace, group, row, outbound, clock } = posting;
   const { topic, id, at, meta, createdAt, attempt, partition, offset, signal } = event;
@@ -34,13 +38,15 @@ export async function postEvent(event: EventDelivery, posting: Posting): Promise
   const { secret, before, timeoutMs } = row;
   const secrets = before !== undefined && before.until > now ? [secret, before.secret] : [secret];
   const message = messageId([namespace, topic, group, partition, offset, createdAt]);
-  const headers = signedHeaders({ id: message, now, body }, secrets);
+  const headers = { ...row.headers, ...signedHeaders({ id: message, now, body }, secrets) };
   let error: string;
+  let status: number | undefined;
   let delayMs: number | undefined;
   try {
     const post = { url: new URL(row.url), headers, body, timeoutMs, signal };
     const answer = await tracedPost(outbound, post, meta);
     if (answer.status >= 200 && answer.status < 300) return;
+    status = answer.status;
     error = errorOf(answer);
     delayMs = delayOf(answer, clock.now());
   } catch (thrown) {
@@ -49,7 +55,16 @@ export async function postEvent(event: EventDelivery, posting: Posting): Promise
     error = toCronosError(thrown).message;
   }
   posting.onFailure(error);
-  await event.nack(error, delayMs === undefined ? {} : { delayMs });
+  const tag = posting.keyTag();
+  const hasKey = tag !== undefined && Object.hasOwn(meta, tag);
+  if (status === 410) {
+    await posting.onGone();
+    await event.postpone(0);
+  } else if (status === 429 && delayMs !== undefined && hasKey) {
+    await event.postponeKey(delayMs);
+  } else {
+    await event.nack(error, delayMs === undefined ? {} : { delayMs });
+  }
 }
 
 function errorOf({ status, text }: PostAnswer): string {

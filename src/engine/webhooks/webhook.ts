@@ -10,6 +10,7 @@ export interface WebhookRequest {
   readonly secret?: string | undefined;
   readonly concurrency?: number | undefined;
   readonly timeoutMs?: number | undefined;
+  readonly headers?: Readonly<Record<string, string>> | undefined;
 }
 
 /** The value of its row, as JSON. */
@@ -20,13 +21,18 @@ export interface WebhookRow {
   readonly before?: { readonly secret: string; readonly until: number } | undefined;
   readonly concurrency: number;
   readonly timeoutMs: number;
+  readonly headers?: Readonly<Record<string, string>> | undefined;
+  /** The receiver answered 410, so nothing is posted until the webhook is set again. */
+  readonly gone?: true;
   /** In whose name it runs, binary; absent: the server. */
   readonly user?: string | undefined;
 }
 
-export interface WebhookInfo extends Omit<WebhookRow, "secret" | "before"> {
+export interface WebhookInfo extends Omit<WebhookRow, "secret" | "before" | "headers" | "gone"> {
   readonly topic: string;
   readonly group: string;
+  /** Of its custom headers, whose values may be secrets. */
+  readonly headerNames?: readonly string[];
   /** "running", or "stopped: " and why. */
   readonly status: string;
   /** Only when it is new. */

@@ -1,57 +1,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { TestContext } from "node:test";
-import { EngineFixture } from "../../../test/support/engine-fixture.ts";
 import { memoryEngine } from "../../../test/support/memory-engine.ts";
 import { caller, failureOf } from "../../../test/support/recorded-spans.ts";
 import { RecordedSpans, traceparentOf } from "../../../test/support/recorded-spans.ts";
+import { everybody, name, Receiver, setUp, url } from "../../../test/support/webhook-fixture.ts";
 import { CronosError } from "../../base/errors.ts";
 import { signedHeaders } from "./signature.ts";
-import type { Outbound, Post, PostAnswer, WebhookRequest } from "./webhook.ts";
 
-const everybody = { namespace: "global", account: undefined };
-const name = { topic: "t", group: "g" };
-const url = "https://a.example/hook/7?token=x";
 const names = { isCommand: () => true, isCategory: () => true };
-
-class Receiver implements Outbound {
-  readonly posts: Post[] = [];
-  /** For the next posts; then 204. */
-  readonly answers: (Partial<PostAnswer> | Error | "none")[] = [];
-  host = "a.example";
-
-  refusalOf({ host }: URL): string | undefined {
-    return host === this.host ? undefined : `${host} is not allowed`;
-  }
-
-  async post(post: Post): Promise<PostAnswer> {
-    this.posts.push(post);
-    const answer = this.answers.shift();
-    if (answer instanceof Error) throw answer;
-    if (answer !== "none") return { status: 204, text: "", retryAfter: undefined, ...answer };
-    return new Promise((_, reject) => post.signal.addEventListener("abort", reject));
-  }
-
-  /** "id/attempt" of what has come since the last call. */
-  take(): string[] {
-    const bodies = this.posts.splice(0).map(({ body }) => JSON.parse(body.toString()));
-    return bodies.map(({ id, attempt }) => `${id}/${attempt}`);
-  }
-}
-
-async function setUp(t: TestContext) {
-  const db = await EngineFixture.start(t, { topic: { maxAttempts: 4 } });
-  const receiver = new Receiver();
-  db.engine.webhooks.start(receiver);
-  const put = (more: Partial<WebhookRequest> = {}) => {
-    return db.engine.webhooks.put(everybody, name, { url, ...more });
-  };
-  const publish = async (id: string): Promise<void> => {
-    await db.publish(id);
-    await db.advance(100);
-  };
-  return { db, receiver, put, publish };
-}
 
 test("signatures are those of the example of Standard Webhooks", () => {
   const body = Buffer.from('{"test": 2432232314}');

@@ -21,7 +21,9 @@ import type { Account, Users } from "../auth/users.ts";
 import type { RareWarnings } from "../common/rare-warnings.ts";
 import type { EventsApi, EventWorker } from "../events/events-api.ts";
 import { Viewer } from "../monitor/viewer.ts";
+import { customHeaders } from "./custom-headers.ts";
 import { postEvent } from "./post-event.ts";
+import type { Posting } from "./post-event.ts";
 import { checkSecret, newSecret } from "./signature.ts";
 import { urlOf } from "./webhook.ts";
 import type { Outbound, WebhookInfo, WebhookRequest, WebhookRow } from "./webhook.ts";
@@ -119,6 +121,7 @@ export class Webhooks {
     const refusal = this.#hostRefusal(urlOf(request.url));
     if (refusal !== undefined) throw new CronosError("PERMISSION_DENIED", `Webhook: ${refusal}`);
     if (request.secret !== undefined) checkSecret(request.secret);
+    const headers = request.headers && customHeaders(request.headers);
     await this.#parts.eventsOf(namespace).createGroup(name.group, name.topic);
     await model.consumers.claim(viewer.topic(name.topic));
     return shard.execute((tx) => {
@@ -137,6 +140,7 @@ export class Webhooks {
         before: old?.secret === secret ? old.before : replaced,
         concurrency: request.concurrency ?? defaults.concurrency,
         timeoutMs: request.timeoutMs ?? defaults.timeoutMs,
+        headers,
         user: bindingUser(account),
       };
       tx.put(webhookKey(topic.id, group.name), jsonValue(row));
@@ -194,12 +198,14 @@ export class Webhooks {
       url: maskedUrl(url),
       concurrency,
       timeoutMs,
+      ...(row.headers && { headerNames: Object.keys(row.headers) }),
       user: user && Buffer.from(user, "latin1").toString("utf8"),
       status: refusal === undefined ? "running" : `stopped: ${refusal}`,
     };
   }
 
   #refusalOf({ group, namespace, row }: Stored): string | undefined {
+    if (row.gone === true) return "the receiver answered 410 Gone; set the webhook again to resume";
     const needs = consumerRequests(group.topic.name, namespace);
     return this.#hostRefusal(new URL(row.url)) ?? workRefusal(this.#parts.users, row.user, needs);
   }
@@ -239,12 +245,32 @@ export class Webhooks {
   #work({ group, namespace, row }: Stored, outbound: Outbound): EventWorker {
     const { clock, eventsOf } = this.#parts;
     const onFailure = (error: string): void => this.#warn(group, `failed: ${error}`);
-    const posting = { namespace, group: group.name, row, outbound, clock, onFailure };
+    const posting: Posting = {
+      namespace,
+      group: group.name,
+      row,
+      outbound,
+      clock,
+      keyTag: () => group.limits.perKey?.tag,
+      onFailure,
+      onGone: () => this.#markGone(group, row),
+    };
     const { concurrency } = row;
     const options = { topic: group.topic.name, group: group.name, concurrency, onFailure() {} };
     const worker = eventsOf(namespace).work(options, (event) => postEvent(event, posting));
     worker.done.catch((error: unknown) => this.#warn(group, `has ended: ${String(error)}`));
     return worker;
+  }
+
+  async #markGone(group: Group, row: WebhookRow): Promise<void> {
+    const key = webhookKey(group.topic.id, group.name);
+    await this.#parts.shard.execute((tx) => {
+      const stored = tx.get(key);
+      // The answer says nothing about a webhook that was changed meanwhile.
+      if (stored === undefined || !jsonValue(row).equals(stored)) return;
+      tx.put(key, jsonValue({ ...row, gone: true }));
+    });
+    this.#look();
   }
 
   #end(key: string): void {

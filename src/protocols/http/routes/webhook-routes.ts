@@ -5,7 +5,7 @@ import { eventOperations } from "../../../engine/operations/event-operations.ts"
 import { topicName } from "../event-json.ts";
 import type { HttpBackend } from "../route.ts";
 import { json, ok, route, routeGroup } from "../route.ts";
-import { array, boolean, integer, object, optional, string } from "../schema.ts";
+import { array, boolean, integer, object, optional, record, string } from "../schema.ts";
 import { groupName } from "./group-routes.ts";
 
 const path = "/api/v1/topics/{topic}/groups/{group}/webhook";
@@ -19,6 +19,7 @@ const Webhook = object(
     secret: optional(string({ description: "Only in the response that created it" })),
     concurrency: integer(),
     timeoutMs: integer(),
+    headerNames: optional(array(string(), { description: "Custom headers, without values" })),
     user: optional(string({
       description: "The user whose permissions apply; absent: the server's",
     })),
@@ -43,6 +44,7 @@ const putWebhook = route({
     timeoutMs: optional(
       integer({ description: "Per request; default 15000", minimum: 1, maximum: 600_000 }),
     ),
+    headers: optional(record(string(), { description: "Sent with each request; default none" })),
   }),
   responses: { 200: json("The webhook", Webhook) },
   async handle({ params: name, body }, backend) {

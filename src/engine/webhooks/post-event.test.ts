@@ -1,0 +1,52 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { ordered, publishKeyed } from "../../../test/support/ordered-group.ts";
+import { everybody, setUp } from "../../../test/support/webhook-fixture.ts";
+
+test("an ordered webhook keeps its order, and 429 postpones only the key", async (t) => {
+  const { db, receiver, put } = await setUp(t);
+  await db.events.limitGroup("g", "t", ordered);
+  await put();
+  receiver.answers.push({ status: 429, retryAfter: "60" }, { status: 500 });
+  await publishKeyed(db, "a1 a2 b1 b2");
+  await db.advance(59_000);
+  assert.deepEqual(receiver.take(), ["a1/1", "b1/1", "b1/2", "b2/1"]);
+  await db.advance(2000);
+  assert.deepEqual(receiver.take(), ["a1/1", "a2/1"]);
+});
+
+test("410 stops a webhook until it is set again, and loses no event", async (t) => {
+  const { db, receiver, put, publish } = await setUp(t);
+  await put();
+  receiver.answers.push({ status: 410 });
+  await publish("a");
+  await db.kill();
+  db.engine.webhooks.start(receiver);
+  await publish("b");
+  assert.deepEqual(receiver.take(), ["a/1"]);
+  assert.match(db.engine.webhooks.list(everybody)[0]?.status ?? "", /^stopped: .*410/);
+  await put();
+  await db.advance(100);
+  assert.deepEqual(receiver.take(), ["a/1", "b/1"]);
+});
+
+test("custom headers are validated and sent, and their values are not shown", async (t) => {
+  const { db, receiver, put, publish } = await setUp(t);
+  const info = await put({ headers: { Authorization: "Bearer hush" } });
+  await publish("a");
+  assert.equal(receiver.posts[0]?.headers["authorization"], "Bearer hush");
+  assert.deepEqual(info.headerNames, ["authorization"]);
+  assert.doesNotMatch(JSON.stringify([info, db.engine.webhooks.list(everybody)]), /hush/);
+  const wrong: Record<string, string>[] = [
+    { Host: "hush" },
+    { "Webhook-Id": "hush" },
+    { "a: hush": "" },
+    { a: "hush\r\nb: c" },
+    { a: "hush", A: "hush" },
+    { a: "hush".repeat(3000) },
+  ];
+  for (const headers of wrong) {
+    await assert.rejects(put({ headers }), { code: "INVALID_ARGUMENT", message: /^(?!.*hush)/s });
+  }
+  assert.equal((await put()).headerNames, undefined);
+});

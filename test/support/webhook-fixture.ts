@@ -1,0 +1,48 @@
+/** A database whose webhooks post to a fake receiver. */
+import type { TestContext } from "node:test";
+import type { Outbound, Post, PostAnswer } from "../../src/engine/webhooks/webhook.ts";
+import type { WebhookRequest } from "../../src/engine/webhooks/webhook.ts";
+import { EngineFixture } from "./engine-fixture.ts";
+
+export const everybody = { namespace: "global", account: undefined };
+export const name = { topic: "t", group: "g" };
+export const url = "https://a.example/hook/7?token=x";
+
+export class Receiver implements Outbound {
+  readonly posts: Post[] = [];
+  /** For the next posts; then 204. */
+  readonly answers: (Partial<PostAnswer> | Error | "none")[] = [];
+  host = "a.example";
+
+  refusalOf({ host }: URL): string | undefined {
+    return host === this.host ? undefined : `${host} is not allowed`;
+  }
+
+  async post(post: Post): Promise<PostAnswer> {
+    this.posts.push(post);
+    const answer = this.answers.shift();
+    if (answer instanceof Error) throw answer;
+    if (answer !== "none") return { status: 204, text: "", retryAfter: undefined, ...answer };
+    return new Promise((_, reject) => post.signal.addEventListener("abort", reject));
+  }
+
+  /** "id/attempt" of what has come since the last call. */
+  take(): string[] {
+    const bodies = this.posts.splice(0).map(({ body }) => JSON.parse(body.toString()));
+    return bodies.map(({ id, attempt }) => `${id}/${attempt}`);
+  }
+}
+
+export async function setUp(t: TestContext) {
+  const db = await EngineFixture.start(t, { topic: { maxAttempts: 4 } });
+  const receiver = new Receiver();
+  db.engine.webhooks.start(receiver);
+  const put = (more: Partial<WebhookRequest> = {}) => {
+    return db.engine.webhooks.put(everybody, name, { url, ...more });
+  };
+  const publish = async (id: string): Promise<void> => {
+    await db.publish(id);
+    await db.advance(100);
+  };
+  return { db, receiver, put, publish };
+}
