@@ -154,10 +154,13 @@ const postponeDelivery = route({
   operation: answers.postpone,
   summary: "Postpone a delivery: it is redelivered after a delay, as the same attempt",
   params: deliveryParams,
-  body: object({ delayMs: waitMs("Time until it is delivered again") }),
+  body: object({
+    delayMs: waitMs("Time until it is delivered again"),
+    key: optional(boolean({ description: "Postpone all events of its key; needs a perKey limit" })),
+  }),
   responses: { 200: json("Postponed", Settled) },
-  async handle({ params, body: { delayMs } }, { encoded }) {
-    const outcome = { ok: false, error: "", delayMs, isPostponed: true } as const;
+  async handle({ params, body: { delayMs, key: postponesKey = false } }, { encoded }) {
+    const outcome = { ok: false, error: "", delayMs, isPostponed: true, postponesKey } as const;
     return ok({ committedOffset: await encoded.settleEncoded(params.deliveryId, outcome) });
   },
 });
