@@ -7,6 +7,7 @@ import type { Database, MemoryDatabase } from "./engine/library/database-api.ts"
 import { withUsersClock } from "./engine/library/database-clock.ts";
 import { libraryDatabase } from "./jobs/with-jobs.ts";
 import { openEmbedded } from "./sharding/open-embedded.ts";
+import type { ListeningDatabase, ListenOptions } from "./engine/open/listen-options.ts";
 import type { InRealTime, OpenOptions, Simulated } from "./engine/open/open.ts";
 
 export { CronosError } from "./base/errors.ts";
@@ -196,9 +197,24 @@ export type {
   StreamedRows,
 } from "./engine/series/statements/series-api.ts";
 export type { SeriesResult, SeriesRow, SeriesTimes } from "./engine/series/results/series-rows.ts";
+export type {
+  ListenAddresses,
+  ListeningDatabase,
+  ListenOptions,
+} from "./engine/open/listen-options.ts";
 export type { OpenOptions } from "./engine/open/open.ts";
 export type { EngineSettings } from "./engine/common/settings.ts";
 
+/** Opens a database, and serves it to other processes until it is closed. */
+export function open<Listen extends ListenOptions>(
+  path: string,
+  options: OpenOptions & { readonly listen: Listen },
+): Promise<ListeningDatabase<Listen>>;
+/** The same in memory, where `listen` needs `clock: "real"`. */
+export function open<Listen extends ListenOptions>(
+  path: ":memory:",
+  options: InRealTime & { readonly listen: Listen },
+): Promise<ListeningDatabase<Listen>>;
 /** Opens an in-memory database that uses the system clock. */
 export function open(path: ":memory:", options: InRealTime): Promise<Database>;
 /** Opens an in-memory database for tests. Its clock is simulated: see `db.clock.advance()`. */
@@ -212,7 +228,13 @@ export function open(path: string, options: Simulated): Promise<MemoryDatabase>;
 export function open(path: string, options?: OpenOptions): Promise<Database>;
 export async function open(path: string, options?: OpenOptions): Promise<Database> {
   checkOpen(path, options);
-  return libraryDatabase(withUsersClock(await openEmbedded(path, options)));
+  if (options?.listen === undefined) {
+    return libraryDatabase(withUsersClock(await openEmbedded(path, options)));
+  }
+  // Loaded on demand: the server's code is larger than the database's.
+  const { openListening } = await import("./server/open-listening.ts");
+  const { engine, addresses } = await openListening(path, options);
+  return Object.assign(libraryDatabase(engine), { addresses });
 }
 
 /**

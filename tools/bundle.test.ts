@@ -44,6 +44,16 @@ test("the library does not contain OpenTelemetry's SDK", () => {
   assert.ok(files.length > 3);
 });
 
+test("importing the library loads few files, and no code of the server", () => {
+  const loaded = new Set(["index.js"]);
+  for (const file of loaded) {
+    const code = readFileSync(join(projectRoot, "dist/lib", file), "utf8");
+    assert.ok(!/^\/\/ (?:src\/server|node_modules\/(?:fastify|@grpc))\//m.test(code), file);
+    for (const [, next = ""] of code.matchAll(/(?:from|import) "\.\/(.+)";$/gm)) loaded.add(next);
+  }
+  assert.ok(loaded.size > 1 && loaded.size <= 16, `${loaded.size} files`);
+});
+
 test("in the program, nothing but the start of tracing loads OpenTelemetry's SDK", () => {
   const code = readFileSync(join(projectRoot, "dist/lib/cronosdb.cjs"), "utf8");
   // The bundle wraps each module in a function, init_NAME, that runs it on the first call.

@@ -18,12 +18,14 @@ import { build } from "esbuild";
 import type { BuildOptions, Plugin } from "esbuild";
 import { recordBundled } from "./bundled-packages.ts";
 import { fastSpreads } from "./fast-spreads.ts";
+import { consoleFolderModule, libraryServer } from "./library-server.ts";
 import { withoutNeedlessImports } from "./needless-imports.ts";
 
 const launcher = "dist/src/cli/main.js";
 const program = "dist/lib/cronosdb.cjs";
 const leaseThread = "dist/lib/lease-thread.cjs";
-export const bundleFiles = [launcher, program, leaseThread, "dist/lib/index.js"];
+const consoleFolder = "dist/lib/console-folder.cjs";
+export const bundleFiles = [launcher, program, leaseThread, consoleFolder, "dist/lib/index.js"];
 /** Everything in it that this build did not write is removed. */
 const libraryFolder = "dist/lib";
 
@@ -67,7 +69,7 @@ export async function bundle(root: string): Promise<void> {
       chunkNames: "[name]-[hash]",
       splitting: true,
       format: "esm",
-      plugins: [nodeModules, fastSpreads(root)],
+      plugins: [nodeModules, libraryServer, fastSpreads(root)],
     }),
     build({
       ...common,
@@ -87,12 +89,13 @@ export async function bundle(root: string): Promise<void> {
     writeFileSync(join(root, file), withoutNeedlessImports(file, text, library));
   }
   writeFileSync(join(root, program), asAscii(readFileSync(join(root, program), "utf8")));
+  writeFileSync(join(root, consoleFolder), consoleFolderModule);
   chmodSync(join(root, launcher), 0o755);
   const inputs = results.flatMap(({ metafile }) => Object.keys(metafile.inputs));
   const outputs = results.flatMap(({ metafile }) => Object.keys(metafile.outputs));
   const licenses = `${libraryFolder}/LICENSES.txt`;
   writeFileSync(join(root, licenses), recordBundled(root, "lib", inputs));
-  removeOthers(root, new Set([...outputs, licenses]));
+  removeOthers(root, new Set([...outputs, consoleFolder, licenses]));
 }
 
 /**

@@ -106,7 +106,7 @@ export const layers: readonly Layer[] = [
   },
   {
     name: "index.ts",
-    mayImport: ["base", "engine", "sharding", "jobs", "client"],
+    mayImport: ["base", "engine", "sharding", "jobs", "client", "server"],
     holds: "what users of the package import",
   },
 ];

@@ -3,7 +3,6 @@
  *
  * Opened by open.ts, which chooses the parts (files or memory, real or simulated time).
  */
-import { toCronosError } from "../base/errors.ts";
 import type { EventsModel } from "../models/events/events-model.ts";
 import { topicRef } from "../models/events/messages/topic-ref.ts";
 import { livePaths } from "../models/namespaces/namespaces.ts";
@@ -60,7 +59,6 @@ import { localSeries } from "./series/statements/local-series.ts";
 import { seriesApi } from "./series/statements/series-api.ts";
 import type { SeriesApi } from "./series/statements/series-api.ts";
 import { SeriesWork } from "./series/standing/series-work.ts";
-import { openSeriesModels } from "./series/state/series-models.ts";
 import type { SeriesModels } from "./series/state/series-models.ts";
 import { SeriesWriteService } from "./series/results/write-service.ts";
 import { queryLimits, seriesMaxima, topicDefaults } from "./common/settings.ts";
@@ -78,6 +76,7 @@ import type { MonitorsParts } from "./monitor/monitors.ts";
 import { Webhooks } from "./webhooks/webhooks.ts";
 import type { WebhooksParts } from "./webhooks/webhooks.ts";
 import { openQueries } from "./parts/open-queries.ts";
+import { openSeries } from "./parts/open-series.ts";
 import { shardFigures } from "./parts/shard-figures.ts";
 import type { OtherShards } from "./parts/other-shards.ts";
 
@@ -125,6 +124,8 @@ export class Engine implements EmbeddedDatabase, StatsSource {
   readonly limits: Limits;
   /** Set while this is one of several shards. */
   shards: OtherShards | undefined;
+  /** Set by open() with `listen`. Runs after the handlers, which may depend on remote clients. */
+  closeListeners: (() => Promise<void>) | undefined;
   readonly #retention: RetentionKeeper;
   readonly #namespaces: NamespacesService;
   readonly #zmapWatches: ZMapWatches;
@@ -189,7 +190,7 @@ export class Engine implements EmbeddedDatabase, StatsSource {
       writes: callWrites,
     });
     const { clock, warn } = parts;
-    this.seriesModels = this.#openSeriesModels(running.shard);
+    this.seriesModels = openSeries(running.shard, parts);
     this.seriesWrites = new SeriesWriteService({
       shard: running.shard,
       clock,
@@ -258,14 +259,6 @@ export class Engine implements EmbeddedDatabase, StatsSource {
     };
     const { tracking } = this.keyspaceEvents;
     return new NamespacesService(this.#keysShard, purge, () => tracking.allChanged());
-  }
-
-  #openSeriesModels(shard: Shard): SeriesModels {
-    const { clock, warn, settings } = this.#parts;
-    const onError = (error: unknown): void => {
-      warn(`Time series could not be compacted: ${toCronosError(error).message}`);
-    };
-    return openSeriesModels(shard, { clock, onError, headBytesMax: settings.seriesHeadBytes });
   }
 
   #openSeriesWork({ shard, model }: RunningParts, queryMemory: QueryMemory): SeriesWork {
@@ -572,6 +565,7 @@ export class Engine implements EmbeddedDatabase, StatsSource {
     // Handlers and transactions in progress may use every kind of data.
     const busy = [this.#events.stopWorkers(timeoutMs), this.#transactions.finished(timeoutMs)];
     if (busy.some((each) => each !== undefined)) await Promise.all(busy);
+    if (this.closeListeners !== undefined) await this.closeListeners();
     // At once: what is left to do may take long, and a read must not depend on that.
     this.shards?.close();
     this.seriesModels.spread.close();

@@ -154,6 +154,8 @@ export interface ServerParts {
   /** The built files of the console. Absent: there are no pages. */
   readonly consoleFolder?: string | undefined;
   readonly leaseProgram?: string | undefined;
+  /** The process belongs to an application. */
+  readonly isEmbedded?: boolean;
   /** Absent: they cannot be reloaded. */
   readonly settings?: RunningSettings | undefined;
   /** Answers health probes until the server is ready. */
@@ -238,7 +240,7 @@ export class Server {
 
   /** Opens the database and every listener that is not off. Rejects with a CronosError. */
   static async start(given: ServerConfig, parts: ServerParts): Promise<Server> {
-    const metrics = new ServerMetrics();
+    const metrics = new ServerMetrics({ observesProcess: parts.isEmbedded !== true });
     const warn = (message: string): void => parts.log.warn({}, message);
     // A start that fails has one line, which says why.
     const started: string[] = [];
@@ -420,13 +422,18 @@ export class Server {
   }
 
   async #stop(): Promise<void> {
+    await this.stopListening();
+    await this.#engine.close();
+  }
+
+  /** Like stop(), for a caller that closes the database itself. */
+  async stopListening(): Promise<void> {
     this.#state = "stopping";
     this.#ignoreReloads?.();
     this.#delay.stop();
     const isOwn = this.#parts.node?.backups === undefined;
     const closed = this.#closeListeners();
     await Promise.all([this.#shards?.drain(closed) ?? closed, isOwn && this.#backups.stop()]);
-    await this.#engine.close();
   }
 
   async #closeListeners(): Promise<void> {

@@ -63,6 +63,21 @@ test("the package is imported, and required", () => {
   runsIn("program.cjs");
 });
 
+test("the package serves the console, and the process ends after close()", () => {
+  const program = `
+    import { open } from "cronosdb";
+    const before = process.eventNames().map(String).join();
+    const listen = { http: ":0", grpc: ":0", resp: ":0", mongo: ":0" };
+    const db = await open("listening", { listen });
+    const isUnchanged = process.eventNames().map(String).join() === before;
+    const page = await fetch("http://" + db.addresses.http + "/console/");
+    console.log(page.status, (await page.text()).includes("<html"), isUnchanged);
+    await db.close();
+  `;
+  writeFileSync(join(folder, "listening.mjs"), program);
+  assert.equal(run(process.execPath, ["listening.mjs"], folder), "200 true true\n");
+});
+
 for (const format of ["esm", "cjs"] as const) {
   test(`the package works inside a bundle (${format})`, async () => {
     const entry = join(folder, `entry-${format}.mjs`);

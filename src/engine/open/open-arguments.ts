@@ -1,8 +1,10 @@
 /** The arguments of open(). */
+import type { ListenOptions } from "./listen-options.ts";
 import type { OpenOptions } from "./open.ts";
 import { defaultEngineSettings, fsyncModes } from "../common/settings.ts";
 import type { EngineSettings } from "../common/settings.ts";
 import {
+  anything,
   checkShape,
   fields,
   func,
@@ -27,8 +29,20 @@ const settings = fields<EngineSettings>({
   ...others,
 });
 
+const address = optional({ ...text, expected: '"host:port", or ":port" for loopback' });
+const listen = fields<ListenOptions>({
+  http: address,
+  grpc: address,
+  resp: address,
+  mongo: address,
+  // Checked by listenConfig(), whose error does not contain the value.
+  password: anything,
+  insecure: optional({ expected: "true or false", accepts: (value) => typeof value === "boolean" }),
+});
+
 const options = optional(
   fields<OpenOptions>({
+    listen: optional(listen),
     settings: orNull(settings),
     metrics: orNull(object),
     warn: orNull(func),

@@ -27,6 +27,7 @@ import { openMemoryTree } from "../../store/memory/memory-tree.ts";
 import { DamageReports } from "./damage-reports.ts";
 import { closeToOthers } from "./close-to-others.ts";
 import { inDirectory, spaceOf } from "../common/data-directory.ts";
+import type { ListenOptions } from "./listen-options.ts";
 import { openFileTree } from "./open-file-tree.ts";
 import { Engine } from "../engine.ts";
 import type { EngineMetrics } from "../common/metrics.ts";
@@ -45,6 +46,8 @@ export interface OpenOptions {
    * "simulated" in memory, "real" in a directory.
    */
   readonly clock?: "real" | "simulated";
+  /** Serves the console and the listed protocols from this process. Needs the system clock. */
+  readonly listen?: ListenOptions | undefined;
   /** Overrides of the default settings. */
   readonly settings?: Partial<EngineSettings>;
   readonly metrics?: EngineMetrics;

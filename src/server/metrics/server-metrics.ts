@@ -142,7 +142,8 @@ export class ServerMetrics implements EngineMetrics {
   readonly #grpcCalls: Counter<"method" | "code">;
   readonly #grpcDurations: Histogram<"method">;
 
-  constructor() {
+  /** The observers of the process, such as that of garbage collection, cannot be removed again. */
+  constructor({ observesProcess = true } = {}) {
     const registers = [this.#registry];
     this.#timings = timings();
     this.#counters("", engineCounters, (name) => this.countOf(name));
@@ -189,6 +190,7 @@ export class ServerMetrics implements EngineMetrics {
     });
     this.#registerSources();
     this.#limitMetrics = new LimitMetrics(this.#registry);
+    if (!observesProcess) return;
     collectDefaultMetrics({
       register: this.#registry,
       eventLoopMonitoringPrecision: eventLoopPrecisionMs,

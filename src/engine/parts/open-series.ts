@@ -1,0 +1,13 @@
+/** Opens the time series of a shard with the engine's settings. */
+import { toCronosError } from "../../base/errors.ts";
+import type { Shard } from "../../shard/shard.ts";
+import { openSeriesModels } from "../series/state/series-models.ts";
+import type { SeriesModels } from "../series/state/series-models.ts";
+import type { EngineParts } from "./engine-parts.ts";
+
+export function openSeries(shard: Shard, { clock, warn, settings }: EngineParts): SeriesModels {
+  const onError = (error: unknown): void => {
+    warn(`Time series could not be compacted: ${toCronosError(error).message}`);
+  };
+  return openSeriesModels(shard, { clock, onError, headBytesMax: settings.seriesHeadBytes });
+}

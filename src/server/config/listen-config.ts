@@ -1,0 +1,47 @@
+/** Turns the `listen` option of open() into the configuration of a server. */
+import { invalid, invalidArgument } from "../../base/invalid-argument.ts";
+import { someText } from "../../engine/common/shape.ts";
+import type { ListenOptions } from "../../engine/open/listen-options.ts";
+import { isLoopback, listenerNames, parseListenAddress } from "./listen-address.ts";
+import { readSettings } from "./read-settings.ts";
+import { serverConfig } from "./server-config.ts";
+import type { ServerConfig } from "./server-config.ts";
+
+export const libraryListeners = ["http", "grpc", "resp", "mongo"] as const;
+
+/** Uses the defaults of `serve`, but not the environment, which belongs to the application. */
+export function listenConfig(listen: ListenOptions): ServerConfig {
+  if (listen.password !== undefined && !someText.accepts(listen.password)) {
+    throw invalid("open() options.listen.password", undefined, someText.expected);
+  }
+  const flags: Record<string, unknown> = {
+    requirepass: listen.password,
+    insecure: listen.insecure,
+  };
+  for (const name of listenerNames) flags[`${name}-addr`] = "off";
+  for (const name of libraryListeners) {
+    const address = listen[name];
+    if (address === undefined) continue;
+    checkAddress(`open() options.listen.${name}`, address, listen);
+    flags[`${name}-addr`] = address;
+  }
+  return serverConfig(readSettings({ flags, environment: {} }).values);
+}
+
+function checkAddress(field: string, text: string, { password, insecure }: ListenOptions): void {
+  const address = parseListenAddress(text);
+  if (typeof address !== "object") {
+    throw invalidArgument(field, text, '"host:port", or ":port" for loopback');
+  }
+  if (isLoopback(address.host) || password !== undefined || insecure === true) return;
+  const expected = "a loopback address, unless listen.password or listen.insecure is set";
+  throw invalidArgument(field, text, expected);
+}
+
+/** Replaces the names of the server's settings in a message with those of the library. */
+export function withOptionNames(message: string): string {
+  return message
+    .replaceAll(/--(\w+)-addr\b/g, "listen.$1")
+    .replaceAll("--insecure", "listen.insecure")
+    .replaceAll("CRONOS_REQUIREPASS", "listen.password");
+}

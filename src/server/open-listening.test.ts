@@ -1,0 +1,34 @@
+import assert from "node:assert/strict";
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { after, test } from "node:test";
+import { listenConfig } from "./config/listen-config.ts";
+import { openListening } from "./open-listening.ts";
+
+const folder = mkdtempSync(join(tmpdir(), "cronosdb-listen-"));
+after(() => rmSync(folder, { recursive: true }));
+
+test("a password applies to network clients, and cannot be dropped by accident", async (t) => {
+  const path = join(folder, "password");
+  const listen = { http: ":0", password: "secret" };
+  const { engine: db, addresses } = await openListening(path, { listen });
+  t.after(() => db.close());
+  await db.keys.set("a", "1");
+  const url = `http://${addresses.http}/api/v1/topics`;
+  const headers = { authorization: `Basic ${btoa("default:secret")}` };
+  assert.equal((await fetch(url)).status, 401);
+  assert.equal((await fetch(url, { headers })).status, 200);
+  await db.close();
+
+  const unprotected = openListening(path, { listen: { http: ":0" } });
+  await assert.rejects(unprotected, /listen.password.*listen.insecure/);
+  await (await openListening(path, { listen: { http: ":0", insecure: true } })).engine.close();
+});
+
+test("an address other than loopback needs a password or insecure", () => {
+  const http = "0.0.0.0:0";
+  assert.throws(() => listenConfig({ http }), /listen.http "0.0.0.0:0": expected a loopback/);
+  assert.equal(listenConfig({ http, password: "secret" }).http?.host, "0.0.0.0");
+  assert.equal(listenConfig({ http, insecure: true }).grpc, undefined);
+});

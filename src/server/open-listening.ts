@@ -1,0 +1,108 @@
+/**
+ * `open(path, { listen })`: a server in the application's process. Unlike run-server.ts, it leaves
+ * signals, output and the exit status to the application.
+ */
+import { inspect } from "node:util";
+import { must } from "../base/assert.ts";
+import { CronosError, isCronosError } from "../base/errors.ts";
+import { invalidArgument } from "../base/invalid-argument.ts";
+import type { EngineMetrics } from "../engine/common/metrics.ts";
+import { engineSettings } from "../engine/common/settings.ts";
+import type { Engine } from "../engine/engine.ts";
+import type { ListenAddresses } from "../engine/open/listen-options.ts";
+import { reporting } from "../engine/open/open.ts";
+import type { OpenOptions } from "../engine/open/open.ts";
+import { RealClock } from "../ports/real-clock.ts";
+import { untraced } from "../ports/tracing.ts";
+import { openEmbedded } from "../sharding/open-embedded.ts";
+import { isLoopback } from "./config/listen-address.ts";
+import { libraryListeners, listenConfig, withOptionNames } from "./config/listen-config.ts";
+import type { ServerConfig } from "./config/server-config.ts";
+import { consoleFolder } from "./console-folder.ts";
+import { listeners } from "./listeners.ts";
+import { Server } from "./server.ts";
+import type { ServerLog, ServerParts } from "./server.ts";
+
+export interface ListeningEngine {
+  /** Its close() also closes the listeners. */
+  readonly engine: Engine;
+  readonly addresses: ListenAddresses;
+}
+
+export async function openListening(path: string, options: OpenOptions): Promise<ListeningEngine> {
+  checkClock(path, options);
+  const settings = engineSettings(options.settings);
+  const config = { ...listenConfig(must(options.listen)), dataDir: path, engine: settings };
+  const { metrics, warn } = reporting(options);
+  let opened: Engine | undefined;
+  const parts: ServerParts = {
+    clock: new RealClock(),
+    log: logTo(warn),
+    listeners,
+    consoleFolder,
+    isEmbedded: true,
+    openEngine: async (_config, reports) => {
+      opened = await openEmbedded(path, { ...options, metrics: both(reports.metrics, metrics) });
+      return opened;
+    },
+  };
+  const server = await untraced(() => Server.start(config, parts))().catch((error: unknown) => {
+    throw libraryError(error);
+  });
+  const engine = must(opened);
+  engine.closeListeners = () => server.stopListening();
+  warnOfLimitations(config, warn);
+  const addresses = libraryListeners.flatMap((name) => {
+    const address = server.readyLine[name];
+    return address === null ? [] : [[name, address] as const];
+  });
+  return { engine, addresses: Object.fromEntries(addresses) };
+}
+
+/** Network timeouts, including those of close(), would never expire on a simulated clock. */
+function checkClock(path: string, { clock }: OpenOptions): void {
+  const isReal = path === ":memory:" ? clock === "real" : clock !== "simulated";
+  if (!isReal) throw invalidArgument("open() options.clock", clock, '"real" together with listen');
+}
+
+function warnOfLimitations(config: ServerConfig, warn: (message: string) => void): void {
+  if (config.http !== undefined && consoleFolder === undefined) {
+    warn("The console is not available inside a bundle: mark the package cronosdb as external");
+  }
+  if (config.respPassword === undefined) return;
+  for (const name of libraryListeners) {
+    const address = config[name];
+    if (address === undefined || isLoopback(address.host)) continue;
+    warn(`Passwords are sent in plain text to listen.${name}: for TLS, use cronosdb serve`);
+  }
+}
+
+function logTo(warn: (message: string) => void): ServerLog {
+  const report = (details: object, text: string): void => {
+    const suffix = Object.keys(details).length === 0 ? "" : `: ${inspect(details)}`;
+    warn(withOptionNames(text) + suffix);
+  };
+  return { info: () => {}, warn: report, error: report };
+}
+
+function both(first: EngineMetrics, second: EngineMetrics): EngineMetrics {
+  return {
+    count(counter, by) {
+      first.count(counter, by);
+      second.count(counter, by);
+    },
+    observe(timing, durationMs, times) {
+      first.observe(timing, durationMs, times);
+      second.observe(timing, durationMs, times);
+    },
+  };
+}
+
+function libraryError(error: unknown): unknown {
+  if (!isCronosError(error)) return error;
+  const message = withOptionNames(error.message);
+  if (message === error.message) return error;
+  const name = libraryListeners.find((each) => error.details?.["field"] === `${each}-addr`);
+  const details = { ...error.details, ...(name && { field: `open() options.listen.${name}` }) };
+  return new CronosError(error.code, message, { cause: error.cause, details });
+}
