@@ -371,8 +371,8 @@ export class Engine implements EmbeddedDatabase, StatsSource {
     return this.events;
   }
 
-  /** Keys, ordered maps and namespaces. */
-  get data(): Pick<Engine, "namespace" | "namespaces" | "namespacesFor" | "documentsIn"> {
+  /** Keys, ordered maps, namespaces, and what workflows are built on. */
+  get data(): Engine {
     return this;
   }
 

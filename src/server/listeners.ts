@@ -202,16 +202,18 @@ async function listen(
   address: ListenAddress,
   context: ListenContext,
 ): Promise<Listener> {
-  const [{ listenHttp }, { HttpDocuments }] = await Promise.all([
+  const [{ listenHttp }, { HttpDocuments }, { libraryDatabase }] = await Promise.all([
     import("../protocols/http/http-server.ts"),
     import("../protocols/http/documents/http-documents.ts"),
+    import("../jobs/with-jobs.ts"),
   ]);
   const { engine, clock } = context;
   const documents = new HttpDocuments({ engine, clock, random: new RealRandom() });
+  const library = engine.data && libraryDatabase(engine.data);
   const listener = await listenHttp({
     ...address,
     ...served,
-    backend: { ...backend(context), documents },
+    backend: { ...backend(context), documents, library },
     tls: context.tls,
     openPort: context.openPort,
     leader: context.leader,

@@ -16,7 +16,7 @@ import type { AdminApi } from "../engine/admin/admin-api.ts";
 import type { KeyOperations } from "../engine/operations/guarded-series-keys.ts";
 import type { SeriesAccess } from "../engine/operations/series-access.ts";
 import type { DocumentBindings } from "../engine/documents/bindings/document-bindings.ts";
-import type { CoreDatabase } from "../engine/library/database-api.ts";
+import type { EmbeddedDatabase } from "../engine/library/checked-database.ts";
 import type { DocumentSource } from "../engine/documents/library/document-source.ts";
 import type { EventsApi } from "../engine/events/events-api.ts";
 import type { Limits } from "../engine/limits/limits.ts";
@@ -64,8 +64,8 @@ export interface ServerEngine extends StatsSource, RespEngine {
   readonly admin?: AdminApi & Pick<AdminService, "databaseId" | "readAllRows">;
   readonly monitors?: Pick<Monitors, "of" | "recordRates">;
   readonly webhooks?: Pick<Webhooks, "start" | "list" | "put" | "delete">;
-  /** Keys, ordered maps and namespaces. */
-  readonly data?: Pick<CoreDatabase, "namespace" | "namespaces"> & DocumentsOfNamespaces;
+  /** Keys, ordered maps, namespaces, and what workflows are built on. */
+  readonly data?: EmbeddedDatabase & DocumentsOfNamespaces;
   namespaceNames?(): Iterable<string>;
   /** Where points go. */
   readonly seriesWrites?: Pick<SeriesWriteService, "write">;

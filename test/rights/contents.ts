@@ -26,6 +26,7 @@ const filling: Requests = {
     ["PUT /api/v1/bindings/{name}", { topic: "{prefix}quiet", bucket: "{bucket}" }],
     ["PUT /api/v1/topics/{topic}", { ackTimeoutMs: 600_000, retryBackoffMs: 600_000 }],
     "PUT /api/v1/topics/{topic}/groups/{group}",
+    ["POST /api/v1/workflows/{workflow}/runs", { id: "{id}" }],
     ["PUT /api/v1/topics/{topic}/schedules/{name}", { cron: "0 0 1 1 *", payload: "x" }],
   ],
 };
@@ -46,6 +47,7 @@ const lookingAtPlace: Requests = {
     "EVENT.PENDING {topic}",
     "EVENT.STATE {topic} due",
     "BUCKET.QUERY {bucket} {}",
+    "BUCKET.QUERY workflow.{workflow} {}",
     "BUCKET.INDEX LIST {bucket}",
   ],
 };

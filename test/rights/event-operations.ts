@@ -168,6 +168,7 @@ const topics: readonly Operation[] = [
       "GET /api/v1/timeline",
       "GET /api/v1/rates",
       "GET /api/v1/webhooks",
+      "GET /api/v1/workflows",
       "GET /api/v1/dead-letters",
       "GET /api/v1/dead-letters/errors",
     ],
@@ -340,10 +341,29 @@ const results: readonly Operation[] = [
   },
 ];
 
+const workflows: readonly Operation[] = [
+  {
+    does: "read the runs of a workflow",
+    needs: "@read, reads the workflow",
+    http: ["GET /api/v1/workflows/{workflow}/runs", "GET /api/v1/workflows/{workflow}/runs/{id}"],
+  },
+  {
+    does: "start and change a run",
+    needs: "@write, reads and writes the workflow",
+    http: [
+      ["POST /api/v1/workflows/{workflow}/runs", { id: "new" }],
+      ["POST /api/v1/workflows/{workflow}/runs/{id}/signal", { name: "paid" }],
+      "POST /api/v1/workflows/{workflow}/runs/{id}/retry",
+      "POST /api/v1/workflows/{workflow}/runs/{id}/cancel",
+    ],
+  },
+];
+
 export const eventOperations: readonly Operation[] = [
   ...publishing,
   ...reading,
   ...consuming,
   ...results,
+  ...workflows,
   ...topics,
 ];

@@ -16,6 +16,8 @@ export interface Need {
   readonly namespace?: "itself" | "below";
   /** What is done with the key that the request names. Topics are keys. */
   readonly key?: "read" | "write" | "read and write" | "read or write";
+  /** What the server puts before the name in the request to form that key. */
+  readonly keyPrefix?: string;
   /** The request names a channel, or all of a pattern. */
   readonly channel?: "one" | "pattern";
   /** The answer is about those topics alone that the user may read. */
@@ -107,6 +109,14 @@ const allNeeds = {
     ...inside,
     categories: ["event", "write", "admin", "dangerous"],
     key: "write",
+  },
+
+  // Workflows.
+  "@read, reads the workflow": { ...reading, key: "read", keyPrefix: "workflow." },
+  "@write, reads and writes the workflow": {
+    ...writing,
+    key: "read and write",
+    keyPrefix: "workflow.",
   },
 
   // Time series: what CREATE USER and GRANT give, and API keys.

@@ -30,10 +30,10 @@ const ordinary = `on ${all}`;
 export const users: readonly TestUser[] = [
   // A user whose rules allow everything is also an administrator of time series.
   named("administrator", "on +@all ~* &* allnamespaces", "administrator"),
-  named("team", `${ordinary} resetnamespaces ns:team ~team:* &team:*`),
+  named("team", `${ordinary} resetnamespaces ns:team ~team:* ~workflow.team:* &team:*`),
   named("dashboard", "on +@read +@connection +@transaction -@dangerous ~* &*", "READ"),
-  named("reader-of-pub", `${ordinary} %R~pub:*`),
-  named("writer-of-pub", `${ordinary} %W~pub:*`),
+  named("reader-of-pub", `${ordinary} %R~pub:* %R~workflow.pub:*`),
+  named("writer-of-pub", `${ordinary} %W~pub:* %W~workflow.pub:*`),
   // Its own rules have all keys and channels, but no command to use them with.
   named("selectors", `on ~* &* (${all} ~pub:* &pub:*) (+@read -@dangerous %R~team:*)`),
   named("selector-in-team", `on resetnamespaces ns:team (${all} ~* &*)`),
@@ -87,7 +87,7 @@ function obeysRules(text: string, need: Need, { namespace, prefix }: Place): boo
   const own = rules.includes("ns:team") ? "team" : "global";
   const isOwn = need.namespace === "itself" && namespace === own;
   if (need.namespace !== undefined && !isOwn && !rules.includes("allnamespaces")) return false;
-  return sets.some((set) => obeysSet(set, need, prefix));
+  return sets.some((set) => obeysSet(set, need, (need.keyPrefix ?? "") + prefix));
 }
 
 function obeysSet(rules: readonly string[], need: Need, prefix: string): boolean {

@@ -1,6 +1,7 @@
 /** An HTTP server in memory, with users, for tests of results, batches and workflows. */
 import assert from "node:assert/strict";
 import type { TestContext } from "node:test";
+import { libraryDatabase } from "../../src/jobs/with-jobs.ts";
 import { RealClock } from "../../src/ports/real-clock.ts";
 import { listenHttp } from "../../src/protocols/http/http-server.ts";
 import type { HttpBackend } from "../../src/protocols/http/route.ts";
@@ -13,6 +14,7 @@ export async function httpJobs(t: TestContext) {
   const clock = new RealClock();
   const { engine } = await memoryEngine(clock);
   const { events, encoded, users, monitors } = engine;
+  const db = libraryDatabase(engine);
   const backend: HttpBackend = {
     events,
     encoded,
@@ -22,12 +24,13 @@ export async function httpJobs(t: TestContext) {
     eventsOf: (namespace) => engine.eventsOf(namespace),
     commands: async () => loneCommands(engine),
     stats: engine,
+    library: db,
     notReady: () => undefined,
     metrics: async () => ({ contentType: "text/plain", text: "" }),
   };
   const onFault = (fault: Error): never => assert.fail(fault);
   const listener = await listenHttp({ host: "127.0.0.1", port: 0, routes, backend, onFault });
-  t.after(() => listener.close().then(() => engine.close()));
+  t.after(() => listener.close().then(() => db.close()));
   const origin = `http://127.0.0.1:${listener.port}`;
   const ask = asker(new Page(origin, {}));
   /** Creates or changes a user, and returns ask() for that user. */
@@ -36,7 +39,7 @@ export async function httpJobs(t: TestContext) {
     assert.equal((await ask("POST command", { command }))[0], 200);
     return asker(new Page(origin, basic(name, "any")));
   };
-  return { engine, listener, origin, ask, user };
+  return { engine, db, listener, origin, ask, user };
 }
 
 /** `line` is a method and a path below /api/v1/. Returns the status and the parsed body. */

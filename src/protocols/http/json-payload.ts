@@ -9,13 +9,18 @@ const levelsMax = 500;
 
 /** The text of a value that came as JSON. INVALID_ARGUMENT names the field. */
 export function jsonPayload(value: unknown, field: string): string {
-  checkExact(value, field, levelsMax);
+  checkExactJson(value, field);
   return JSON.stringify(value);
 }
 
 /** Text is stored as it is, any other value as JSON. */
 export function storedText(value: unknown, field: string): string {
   return typeof value === "string" ? value : jsonPayload(value, field);
+}
+
+/** Throws INVALID_ARGUMENT if parsing may have rounded a number in the value. */
+export function checkExactJson(value: unknown, field: string): void {
+  checkExact(value, field, levelsMax);
 }
 
 function checkExact(value: unknown, field: string, levels: number): void {

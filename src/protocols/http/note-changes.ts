@@ -7,6 +7,7 @@ import { hiddenText } from "../../engine/operations/payload-rights.ts";
 import { seriesCredentials } from "../../engine/series/access/series-credentials.ts";
 import { defaultUser } from "../../engine/auth/users.ts";
 import type { Job } from "../../engine/monitor/job.ts";
+import { homeOf } from "../../jobs/workflows/run-record.ts";
 import { isFromConsole } from "./console/page-site.ts";
 import type { HttpBackend, Route, RouteAnswer, RouteRequest } from "./route.ts";
 
@@ -28,12 +29,26 @@ function jobEntry(verb: string, states: readonly Job["state"][] | undefined): Wo
   };
 }
 
+/** `verb` is also the field of the response that says whether the run was changed. */
+function runEntry(verb: string): Words {
+  return (params, body, answer) => {
+    if (Reflect.get(answer, verb) !== true) return false;
+    const { workflow = "", id = String((body as Names)["id"]) } = params;
+    const detail = verb === "signalled" ? `${id}: ${(body as Names)["name"]}` : id;
+    return { operation: `${verb} the run`, topic: homeOf({ workflow }), ids: [id], detail };
+  };
+}
+
 /** By the name of the route. Operations on events have theirs in their rows. */
 const entries: Readonly<Record<string, Words>> = {
   startJob: jobEntry("started a", undefined),
   pauseJob: jobEntry("paused the", ["paused"]),
   resumeJob: jobEntry("resumed the", ["running"]),
   stopJob: jobEntry("stopped the", ["stopped"]),
+  startWorkflowRun: runEntry("started"),
+  signalWorkflowRun: runEntry("signalled"),
+  cancelWorkflowRun: runEntry("cancelled"),
+  retryWorkflowRun: runEntry("retried"),
   putWebhook: ({ topic, group }, _body, answer) => {
     // The path of many a receiver is its secret.
     const { origin } = new URL((answer as { readonly url: string }).url);

@@ -19,6 +19,7 @@ import type { Users } from "../../engine/auth/users.ts";
 import type { BackupEnd } from "../../engine/backup/increment.ts";
 import type { EncodedEventsApi } from "../../engine/events/encoded-events.ts";
 import type { EventsApi } from "../../engine/events/events-api.ts";
+import type { Database } from "../../engine/library/database-api.ts";
 import type { Limits } from "../../engine/limits/limits.ts";
 import type { QueryAsker } from "../../engine/series/results/query-asker.ts";
 import type { QueryRegistry } from "../../engine/series/results/query-registry.ts";
@@ -71,6 +72,8 @@ export interface HttpBackend {
   commands?(): Promise<LoneCommands>;
   /** Buckets of documents; absent: there are none. */
   readonly documents?: HttpDocuments;
+  /** For workflows; absent: there are none. It checks no permissions. */
+  readonly library?: Database | undefined;
   /** Whose request it is; absent: it may do everything, in the namespace "global". */
   readonly caller?: Caller;
   /** Absent: nothing is limited. */

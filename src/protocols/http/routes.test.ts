@@ -11,6 +11,8 @@ import { encoded } from "../../../test/support/documents-fixture.ts";
 import { FakeEvents } from "../../../test/support/fake-events.ts";
 import { memoryEngine } from "../../../test/support/memory-engine.ts";
 import { OpenApiValidator } from "../../../test/support/openapi-validator.ts";
+import { libraryDatabase } from "../../jobs/with-jobs.ts";
+import { defineWorkflow } from "../../jobs/workflows/define-workflow.ts";
 import { RealClock } from "../../ports/real-clock.ts";
 import { RealRandom } from "../../ports/real-random.ts";
 import { SimulatedClock } from "../../ports/simulated-clock.ts";
@@ -54,6 +56,13 @@ const samples: Readonly<Record<string, Sample>> = {
   setFailurePolicy: { body: { retry: { backoffMs: [1, 2], jitter: 0.5 }, deadLetterTopic: "d" } },
   getBatch: { path: { id: "b" } },
   listBatchChildren: { path: { id: "b" }, query: "?limit=5" },
+  listWorkflows: {},
+  listWorkflowRuns: { query: "?state=running&limit=5" },
+  getWorkflowRun: { path: { id: "r" } },
+  startWorkflowRun: { body: { id: "new", input: { a: 1 }, retentionMs: 5 }, status: 201 },
+  signalWorkflowRun: { path: { id: "r" }, body: { name: "paid", data: 1 } },
+  cancelWorkflowRun: { path: { id: "r" } },
+  retryWorkflowRun: { path: { id: "r" } },
   replayEvents: { query: "?partition=0&speed=0.5&count=10" },
   putSchedule: { path: { name: "s" }, body: schedule },
   listSchedules: { query: "?topic=orders" },
@@ -183,7 +192,7 @@ const control: ServerControl = {
 const ends: (() => Promise<void>)[] = [];
 after(() => Promise.all(ends.map((end) => end())));
 
-async function backend() {
+async function backend({ hasWorkflows = false } = {}) {
   const events = new FakeEvents();
   await events.publish({ topic: "orders", id: "old", at: 5, payload: new Uint8Array([255]) });
   await events.schedule({ topic: "orders", name: "known", cron: "* * * * *", payload: "x" });
@@ -215,9 +224,11 @@ async function backend() {
   const status = async () => ({ isMoving: true, drainedNodes: [], shards: [shard] });
   const shards = { status, change: async () => {} };
   const parts = { seriesKeys, documents, webhooks, users, limits: engine.limits, shards };
+  const library = hasWorkflows ? libraryDatabase(engine) : undefined;
+  await library?.workflows.start(defineWorkflow("w", async () => {}), "r", undefined);
   const queries = engine.queries.registry;
   const own = { ...cluster, clock, notReady, metrics, backup, monitors, commands, server: control };
-  return { events, encoded: events, stats: events, queries, ...parts, ...own };
+  return { events, encoded: events, stats: events, queries, library, ...parts, ...own };
 }
 
 async function serve(parts?: HttpBackend): Promise<FastifyInstance> {
@@ -245,9 +256,9 @@ test("every operation of the document answers as it says", async () => {
   assert.deepEqual(names.toSorted(), Object.keys(samples).toSorted());
   for (const { path, method, operation } of validator.operations) {
     // Each operation gets new data. A new server would compile its validators again.
-    Object.assign(parts, await backend());
+    Object.assign(parts, await backend({ hasWorkflows: path.includes("/workflows") }));
     const sample = samples[operation.operationId] ?? {};
-    const usual = { topic: "orders", group: "g", bucket: "b" };
+    const usual = { topic: "orders", group: "g", bucket: "b", workflow: "w" };
     const values: Record<string, string> = { ...usual, ...sample.path };
     const url = path.replaceAll(/\{(\w+)\}/g, (_, name) => encodeURIComponent(values[name] ?? ""));
     const isEndless = /^(?:subscribe|watch)/.test(operation.operationId);

@@ -31,6 +31,7 @@ import { limitRoutes } from "./routes/limit-routes.ts";
 import { monitorRoutes } from "./routes/monitor-routes.ts";
 import { shardRoutes } from "./routes/shard-routes.ts";
 import { webhookRoutes } from "./routes/webhook-routes.ts";
+import { workflowRoutes } from "./routes/workflow-routes.ts";
 
 const getOpenApi: UnnamedRoute = route({
   method: "GET",
@@ -49,6 +50,7 @@ export const routes: readonly Route[] = [
   ...eventRoutes,
   ...subscribeRoutes,
   ...resultRoutes,
+  ...workflowRoutes,
   ...replayRoutes,
   ...scheduleRoutes,
   ...deadLetterRoutes,

@@ -20,6 +20,8 @@ import type { Account } from "../../../engine/auth/users.ts";
 import { operationOf } from "../../../engine/monitor/job.ts";
 import { isChanging } from "../route.ts";
 import type { Route } from "../route.ts";
+import { exampleWorkflowTopics, workflowNeeds } from "../workflows/workflow-needs.ts";
+import type { WorkflowAction } from "../workflows/workflow-needs.ts";
 
 export const seriesLevels = ["none", "read", "write", "admin"] as const;
 export type SeriesLevel = (typeof seriesLevels)[number];
@@ -84,6 +86,13 @@ function binding(isUpdate: boolean): Need {
   };
 }
 
+function onWorkflow(action: WorkflowAction): Need {
+  return ({ allows, account, namespace }) => {
+    const topics = account === undefined ? [] : exampleWorkflowTopics(account.access);
+    return topics.some((topic) => allows(...workflowNeeds(action, topic, namespace)));
+  };
+}
+
 const listing: Need = ({ allows, namespace }) => allows(listKeysRequest(namespace));
 const deleting: Need = ({ allows, name, namespace }) => allows(deleteKeysRequest(name, namespace));
 
@@ -115,6 +124,11 @@ const table: readonly (readonly [names: string, need: Need])[] = [
   ["putWebhook", all(onTopic(eventOperations.createGroup), consuming)],
   ...jobs,
   ["startJob pauseJob resumeJob stopJob", any(...jobs.map(([, need]) => need))],
+  ["listWorkflowRuns getWorkflowRun", onWorkflow("read")],
+  ["startWorkflowRun", onWorkflow("start")],
+  ["signalWorkflowRun", onWorkflow("signal")],
+  ["cancelWorkflowRun", onWorkflow("cancel")],
+  ["retryWorkflowRun", onWorkflow("retry")],
   ["runCommand", ({ hasCommands }) => hasCommands],
   ["deleteBinding", listed(documentOperations.put, true)],
   ["putBinding", any(binding(false), binding(true))],

@@ -1,0 +1,255 @@
+/** Workflows and their runs. The server changes a run as the library does, but executes none. */
+import { CronosError } from "../../../base/errors.ts";
+import { requireAccess } from "../../../engine/auth/request-auth.ts";
+import { globalNamespace } from "../../../engine/common/session-namespace.ts";
+import { DELAY_MS_MAX } from "../../../engine/events/check-delay.ts";
+import type { WorkflowRun } from "../../../engine/library/workflows-api.ts";
+import { eventOperations } from "../../../engine/operations/event-operations.ts";
+import { hiddenText, showsPayloads } from "../../../engine/operations/payload-rights.ts";
+import { checkWorkflowName, homeOf, runName } from "../../../jobs/workflows/run-record.ts";
+import { WORKFLOW_PREFIX } from "../../../jobs/workflows/run-record.ts";
+import { workflowsApi, workflowWrites } from "../../../jobs/workflows/workflows.ts";
+import { admitEvents } from "../admit-request.ts";
+import { eventIdCharsMax } from "../event-json.ts";
+import { checkExactJson } from "../json-payload.ts";
+import { findMonitor } from "../monitor/monitor-of.ts";
+import type { HttpBackend } from "../route.ts";
+import { json, ok, route, routeGroup } from "../route.ts";
+import { anything, array, boolean, integer, object, oneOf, optional, string } from "../schema.ts";
+import { guardedStore } from "../workflows/guarded-store.ts";
+import { workflowNeeds } from "../workflows/workflow-needs.ts";
+import type { WorkflowAction } from "../workflows/workflow-needs.ts";
+import { after, limit, next } from "./event-routes.ts";
+import { publishBytesMax } from "./publish-routes.ts";
+
+const runsPath = "/api/v1/workflows/{workflow}/runs";
+const runPath = `${runsPath}/{id}`;
+
+const workflowName = string({ description: "Name of the workflow", minLength: 1 });
+const runId = string({ description: "Id of the run", minLength: 1, maxLength: eventIdCharsMax });
+const workflowParams = object({ workflow: workflowName });
+const runParams = object({ workflow: workflowName, id: runId });
+const runState = oneOf(["running", "waiting", "completed", "failed", "cancelled"]);
+const RunRef = object({ workflow: string(), id: string() });
+
+export const Workflow = object(
+  {
+    workflow: string(),
+    running: integer({ description: "Runs that a worker has, or that wait for a worker" }),
+    waiting: integer({ description: "Runs that wait for a time, a signal or a child" }),
+    failed: integer({ description: "Dead letters of failed runs" }),
+    paused: boolean({ description: "Whether its topic is paused" }),
+  },
+  { title: "Workflow", description: "The counts are those of the events in the workflow's topic" },
+);
+
+const summaryFields = {
+  workflow: string(),
+  id: string(),
+  state: runState,
+  createdAt: integer(),
+  finishedAt: optional(integer()),
+  error: optional(string()),
+};
+const RunSummary = object(summaryFields, { title: "WorkflowRunSummary" });
+
+const Step = object(
+  {
+    name: string(),
+    kind: oneOf(["step", "transact", "sleep", "signal", "child"]),
+    state: oneOf(["running", "waiting", "done", "failed"]),
+    startedAt: integer(),
+    finishedAt: optional(integer()),
+    failures: integer({ description: "The number of failed attempts" }),
+    until: optional(integer({ description: "The end of a sleep or a wait, or the next attempt" })),
+    signal: optional(string({ description: "The signal that it waits for" })),
+    child: optional(RunRef),
+    result: optional(anything()),
+    error: optional(string()),
+    stack: optional(string()),
+  },
+  { title: "WorkflowStep" },
+);
+
+const Run = object(
+  {
+    ...summaryFields,
+    input: anything(),
+    result: optional(anything()),
+    stack: optional(string()),
+    parent: optional(RunRef),
+    steps: array(Step),
+    signals: array(object({ name: string(), data: anything(), at: integer() })),
+  },
+  { title: "WorkflowRun" },
+);
+
+const Started = object({ started: boolean() });
+
+const listWorkflows = route({
+  method: "GET",
+  path: "/api/v1/workflows",
+  operation: eventOperations.listTopics,
+  summary: "The workflows that have had a run or a worker",
+  responses: { 200: json("The workflows", object({ workflows: array(Workflow) })) },
+  async handle(_request, backend) {
+    const topics = (await backend.events.listTopics()).filter(({ topic }) => {
+      return topic.startsWith(WORKFLOW_PREFIX) && topic !== WORKFLOW_PREFIX;
+    });
+    const standings = await findMonitor(backend)?.topics(topics.map(({ topic }) => topic));
+    const workflows = topics.map(({ topic, pending, paused }, at) => {
+      const { waiting = 0, out = 0, dead = 0 } = standings?.[at] ?? {};
+      const workflow = topic.slice(WORKFLOW_PREFIX.length);
+      return { workflow, running: waiting + out, waiting: pending, failed: dead, paused };
+    });
+    return ok({ workflows });
+  },
+});
+
+const listWorkflowRuns = route({
+  method: "GET",
+  path: runsPath,
+  summary: "The runs of a workflow, ordered by id",
+  params: workflowParams,
+  query: object({ state: optional(runState), limit: optional(limit), after: optional(after) }),
+  responses: { 200: json("A page", object({ items: array(RunSummary), next: optional(next) })) },
+  async handle({ params: { workflow }, query }, backend) {
+    return ok(await authorize(backend, "read", workflow).workflows.list(workflow, query));
+  },
+});
+
+const getWorkflowRun = route({
+  method: "GET",
+  path: runPath,
+  summary: "A run with its input, result, steps and signals",
+  params: runParams,
+  responses: { 200: json("The run", Run) },
+  async handle({ params: { workflow, id } }, backend) {
+    const run = await authorize(backend, "read", workflow).workflows.get(workflow, id);
+    if (run === undefined) {
+      const text = `${runName({ workflow, id })} does not exist, or has expired`;
+      throw new CronosError("NOT_FOUND", text, { details: { workflow, id } });
+    }
+    const access = backend.caller?.account?.access;
+    const isShown = access === undefined || showsPayloads(access, "result", homeOf(run));
+    return ok(isShown ? run : withoutPayloads(run));
+  },
+});
+
+const startWorkflowRun = route({
+  method: "POST",
+  path: runsPath,
+  summary: "Start a run, unless there is one with this id",
+  params: workflowParams,
+  body: object({
+    id: runId,
+    input: optional(anything({ description: "Any JSON value of up to 1 MiB; default null" })),
+    retentionMs: optional(
+      integer({
+        description: "How long the history is kept after the run's end; default 7 days",
+        minimum: 0,
+        maximum: DELAY_MS_MAX,
+      }),
+    ),
+  }),
+  bodyBytesMax: publishBytesMax,
+  responses: {
+    200: json("A run with this id exists: nothing was changed", Started),
+    201: json("Started", Started),
+  },
+  async handle({ params: { workflow }, body: { id, input, retentionMs } }, backend) {
+    const { store, namespace } = authorize(backend, "start", workflow);
+    checkExactJson(input, "body.input");
+    admitEvents(backend, 1);
+    // Only workers have the workflow's function and schema.
+    const definition = { name: workflow, retentionMs, run: async () => {} };
+    const started = await store.transact(async (writer, tx) => {
+      if ((await tx.bucket(homeOf({ workflow }), namespace).count({ _id: id })) > 0) return false;
+      await workflowWrites.start(store, writer, definition, id, input);
+      return true;
+    });
+    return { status: started ? 201 : 200, body: { started } };
+  },
+});
+
+const signalWorkflowRun = route({
+  method: "POST",
+  path: `${runPath}/signal`,
+  summary: "Send a signal to a run; it is kept until the run waits for it",
+  params: runParams,
+  body: object({
+    name: string({ description: "Name of the signal", minLength: 1, maxLength: eventIdCharsMax }),
+    data: optional(anything({ description: "Any JSON value of up to 1 MiB; default null" })),
+  }),
+  bodyBytesMax: publishBytesMax,
+  responses: {
+    200: json("False if the run is completed or cancelled", object({ signalled: boolean() })),
+  },
+  async handle({ params: { workflow, id }, body: { name, data } }, backend) {
+    const { workflows } = authorize(backend, "signal", workflow);
+    checkExactJson(data, "body.data");
+    admitEvents(backend, 1);
+    return ok({ signalled: await workflows.signal(workflow, id, name, data) });
+  },
+});
+
+const cancelWorkflowRun = route({
+  method: "POST",
+  path: `${runPath}/cancel`,
+  summary: "Cancel a run and its children",
+  params: runParams,
+  responses: {
+    200: json("False if the run is unknown or has ended", object({ cancelled: boolean() })),
+  },
+  async handle({ params: { workflow, id } }, backend) {
+    const { workflows } = authorize(backend, "cancel", workflow);
+    return ok({ cancelled: await workflows.cancel(workflow, id) });
+  },
+});
+
+const retryWorkflowRun = route({
+  method: "POST",
+  path: `${runPath}/retry`,
+  summary: "Continue a failed run at the step that failed",
+  params: runParams,
+  responses: { 200: json("False if the run has not failed", object({ retried: boolean() })) },
+  async handle({ params: { workflow, id } }, backend) {
+    const { workflows } = authorize(backend, "retry", workflow);
+    return ok({ retried: await workflows.retry(workflow, id) });
+  },
+});
+
+export const workflowRoutes = routeGroup("Workflows", {
+  listWorkflows,
+  listWorkflowRuns,
+  getWorkflowRun,
+  startWorkflowRun,
+  signalWorkflowRun,
+  cancelWorkflowRun,
+  retryWorkflowRun,
+});
+
+/** Checks the whole action first: a retry has several commits, and must not be denied halfway. */
+function authorize({ library, caller }: HttpBackend, action: WorkflowAction, workflow: string) {
+  const { account, namespace = globalNamespace.name } = caller ?? {};
+  checkWorkflowName(workflow);
+  if (account !== undefined) {
+    const needs = workflowNeeds(action, homeOf({ workflow }), namespace);
+    for (const request of needs) requireAccess(account, request);
+  }
+  if (library === undefined) throw new CronosError("NOT_FOUND", "This server has no workflows");
+  const store = guardedStore(library, { account, namespace });
+  return { store, namespace, workflows: workflowsApi(store) };
+}
+
+function withoutPayloads(run: WorkflowRun): WorkflowRun {
+  const withoutResult = <Item extends { readonly result?: unknown }>(item: Item): Item => {
+    return item.result === undefined ? item : { ...item, result: hiddenText };
+  };
+  return {
+    ...withoutResult(run),
+    input: hiddenText,
+    steps: run.steps.map(withoutResult),
+    signals: run.signals.map((signal) => ({ ...signal, data: hiddenText })),
+  };
+}

@@ -1,0 +1,58 @@
+/**
+ * The store of the workflow library, limited to a user's permissions. Each call is checked, because
+ * a cancellation also changes the run's children and its parent, which belong to other workflows.
+ */
+import { must } from "../../../base/assert.ts";
+import type { Database } from "../../../engine/library/database-api.ts";
+import { documentOperations } from "../../../engine/operations/document-operations.ts";
+import { eventOperations } from "../../../engine/operations/event-operations.ts";
+import { gate } from "../../../engine/operations/gate.ts";
+import type { Caller } from "../../../engine/operations/gate.ts";
+import type { Arguments, Operation } from "../../../engine/operations/operation.ts";
+import type { JobStore, Writer } from "../../../jobs/job-store.ts";
+
+/** Concurrent signals to one run conflict with each other; one of them always commits. */
+const TRIES = 1000;
+
+export function guardedStore(db: Database, caller: Caller): JobStore {
+  const { namespace } = caller;
+  const guardBucket = <Api extends object>(api: Api, bucket: string): Api => {
+    return guarded(api, documentOperations, { ...caller, bucket });
+  };
+  const data = db.namespace(namespace);
+  return {
+    clock: db.clock,
+    onClosing: new Set(),
+    data: () => ({
+      events: guarded(data.events, eventOperations, caller),
+      bucket: <T extends object>(name: string) => guardBucket(data.bucket<T>(name), name),
+    }),
+    transact: (run) => db.transact(async (tx) => {
+      const writer: Writer = {
+        now: db.clock.now(),
+        isSync: false,
+        events: guarded(tx.eventsIn(namespace), eventOperations, caller),
+        bucket: <T extends object>(name: string) => {
+          return guardBucket(tx.bucket<T>(name, namespace), name);
+        },
+      };
+      return run(writer, tx);
+    }, { tries: TRIES }),
+  };
+}
+
+type Operations = Readonly<Record<string, Operation>>;
+
+function guarded<Api extends object>(api: Api, operations: Operations, caller: Caller): Api {
+  return new Proxy(api, {
+    get: (_api, name: string) => (...args: Arguments): unknown => {
+      const operation = must(operations[name]);
+      const call = (): unknown => {
+        gate(caller, operation, args);
+        return Reflect.apply(Reflect.get(api, name) as () => unknown, api, args);
+      };
+      // A write rejects instead of throwing, so that writes started before it are still awaited.
+      return operation.writes(args) ? (async () => call())() : call();
+    },
+  });
+}

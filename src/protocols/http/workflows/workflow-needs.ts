@@ -1,0 +1,49 @@
+/** The permissions for an action on a run: those of the calls that the library makes for it. */
+import type { AccessRequest } from "../../../engine/auth/access-request.ts";
+import { ruleSetsOf } from "../../../engine/auth/access.ts";
+import type { Access } from "../../../engine/auth/access.ts";
+import { exampleOf } from "../../../engine/auth/example-names.ts";
+import { documentOperations } from "../../../engine/operations/document-operations.ts";
+import { eventOperations } from "../../../engine/operations/event-operations.ts";
+import { WORKFLOW_PREFIX } from "../../../jobs/workflows/run-record.ts";
+
+const EXAMPLES_MAX = 64;
+
+export type WorkflowAction = "read" | "start" | "signal" | "cancel" | "retry";
+
+/** `topic` is the name of the workflow's topic and bucket. */
+export function workflowNeeds(
+  action: WorkflowAction,
+  topic: string,
+  namespace: string,
+): readonly AccessRequest[] {
+  const place = { namespace, bucket: topic };
+  const read = documentOperations.findOne.needs([], place);
+  const update = documentOperations.updateOne.needs([], place);
+  const publish = eventOperations.publish.needs([{ topic }, { replace: true }], place);
+  switch (action) {
+    case "read":
+      return read;
+    case "start":
+      return [...update, ...publish];
+    case "signal":
+      return [...read, ...update, ...publish];
+    case "cancel":
+      return [...read, ...update, ...eventOperations.cancel.needs([{ topic }], place)];
+    case "retry": {
+      const result = eventOperations.result.needs([topic], place);
+      const redrive = eventOperations.redriveDeadLetters.needs([{ topic }], place);
+      return [...read, ...update, ...publish, ...result, ...redrive];
+    }
+  }
+}
+
+/** Topics to try in order to learn whether a user may act on any workflow. */
+export function exampleWorkflowTopics({ state }: Access): readonly string[] {
+  const patterns = ruleSetsOf(state).flatMap(({ keys }) => keys.map(({ pattern }) => pattern));
+  const names = patterns
+    .map((pattern) => exampleOf(pattern.startsWith("*") ? WORKFLOW_PREFIX + pattern : pattern))
+    .filter((name) => name.startsWith(WORKFLOW_PREFIX))
+    .slice(0, EXAMPLES_MAX);
+  return [`${WORKFLOW_PREFIX}x`, ...names].map((name) => Buffer.from(name, "latin1").toString());
+}
