@@ -5,6 +5,7 @@ import type { Group } from "../../protocols/http/routes/group-routes.ts";
 import type { JobBody } from "../../protocols/http/routes/job-routes.ts";
 import type { DeadError } from "../../protocols/http/routes/monitor-routes.ts";
 import type { Topic } from "../../protocols/http/routes/topic-routes.ts";
+import type { Workflow } from "../../protocols/http/routes/workflow-routes.ts";
 import type { ValueOf } from "../../protocols/http/schema.ts";
 
 /** The response of a schema, of which the shell relies only on the fields `Needed`. */
@@ -20,6 +21,7 @@ export type ScheduleAnswer = Pick<
 > & { readonly lastRun?: { readonly outcome: string } };
 export type ErrorAnswer = Omit<ValueOf<typeof DeadError>, "example">;
 export type JobAnswer = ValueOf<typeof JobBody>;
+export type WorkflowAnswer = ValueOf<typeof Workflow>;
 export type Backlog = Pick<TopicAnswer, "waiting" | "retrying" | "out" | "dead" | "oldestDueAt">;
 
 export interface EventAnswer {

@@ -6,7 +6,7 @@ test("completeArguments() knows commands, flags, files and the names of the serv
   const { output, api } = await shellFixture(t);
   await api("PUT", "topics/emails");
   const cases = {
-    sche: "schedules",
+    sche: "schedules\nschedule",
     cand: "",
     "import cs": "csv",
     "serve --data-d": "--data-dir",

@@ -19,7 +19,8 @@ test("completeLine() offers commands, keywords and the names of the server", asy
   const session = new Session(machine(), { db: "home" });
   t.after(() => session.close());
   const cases = {
-    sched: ["schedules "],
+    sched: ["schedules", "schedule"],
+    timel: ["timeline "],
     HGETA: ["HGETALL "],
     "\\t": ["\\t", "\\timing", "\\tz"],
     "\\tz Berl": ["Berlin "],

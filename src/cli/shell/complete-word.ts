@@ -19,6 +19,7 @@ export interface WordBegun {
 
 const usual: Readonly<Partial<Record<ParameterName, readonly string[]>>> = {
   state: ["pending", "waiting", "retrying", "running", "done", "dead"],
+  missed: ["skip", "fire-once", "fire-all"],
   at: ["now", "today", "tomorrow"],
   from: ["now", "today", "tomorrow", "yesterday"],
   to: ["now", "today", "tomorrow", "yesterday"],

@@ -50,3 +50,9 @@ export function statusOf(error: unknown): number {
 export function suggestion(meant: string | undefined): string {
   return meant === undefined ? "" : `: did you mean ${meant}?`;
 }
+
+/** For optional details: ignores that they do not exist, or that the user may not read them. */
+export function noneIfUnavailable(error: unknown): undefined {
+  if (error instanceof Refusal && (error.status === 403 || error.status === 404)) return undefined;
+  throw error;
+}

@@ -1,4 +1,5 @@
 /** Numbers and times as people read them. */
+import { HELD_AT } from "../../models/events/messages/schedule-time.ts";
 import { TIME_MAX } from "./typed-time.ts";
 import type { Zone } from "./zone.ts";
 
@@ -46,6 +47,11 @@ export function spanText(ms: number): string {
   return parts.filter((part) => part !== "").join(" ");
 }
 
+/** The server gives such a due time to an event that waits for something other than the clock. */
+export function isHeld(time: number): boolean {
+  return time >= HELD_AT;
+}
+
 /** "in 2h", "5m ago" */
 export function distanceText(time: number, now: number): string {
   if (Math.abs(time - now) < 1000) return "now";
@@ -55,6 +61,7 @@ export function distanceText(time: number, now: number): string {
 /** "16:30:52" today, otherwise "2030-01-31 16:30:52". */
 export function timeText(time: number, zone: Zone): string {
   if (Math.abs(time) > TIME_MAX) return String(time);
+  if (isHeld(time)) return "held";
   const [day, rest = ""] = new Date(zone.wallOf(time)).toISOString().split("T");
   const isToday = zone.midnightOf(time) === zone.midnightOf(Date.now());
   return isToday ? rest.slice(0, 8) : `${day} ${rest.slice(0, 8)}`;
@@ -62,5 +69,6 @@ export function timeText(time: number, zone: Zone): string {
 
 /** "18:00:00 (in 2h)" */
 export function momentText(time: number, zone: Zone): string {
+  if (isHeld(time)) return "held";
   return `${timeText(time, zone)} (${distanceText(time, Date.now())})`;
 }

@@ -8,6 +8,7 @@ import { askOverHttp } from "./redis-commands.ts";
 import type { Run } from "./session.ts";
 import { readJobs } from "./words/jobs.ts";
 import { readGroups, readSchedules, readTopics } from "./words/lists.ts";
+import { readWorkflows } from "./words/workflows.ts";
 
 /** Of the kinds that can have millions. */
 export const NAMES_MAX = 50;
@@ -26,6 +27,8 @@ export async function valuesOf(
       return (await readGroups(run, topic)).map((each) => each.group);
     case "schedule":
       return (await readSchedules(run, topic)).map((each) => each.name);
+    case "workflow":
+      return (await readWorkflows(run)).map((each) => each.workflow);
     case "job":
       return (await readJobs(run)).map((each) => String(each.id));
     case "name":

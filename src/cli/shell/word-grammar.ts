@@ -5,6 +5,7 @@ import type { Word } from "./words.ts";
 
 /** More would push the summaries of the help off the screen. */
 const CHOICES_SHOWN_MAX = 3;
+const PLACES_WITH_CHOICES_MAX = 3;
 
 export interface Place {
   readonly name: ParameterName;
@@ -29,12 +30,15 @@ export function keywordsOf(word: Word): ParameterName[] {
   return [...named.map(({ name }) => name), ...word.clauses];
 }
 
+function fitsUsage({ places }: Word, choices: readonly string[]): boolean {
+  return choices.length <= CHOICES_SHOWN_MAX && places.length <= PLACES_WITH_CHOICES_MAX;
+}
+
 /** "TOPIC [GROUP]" */
 export function placesText(word: Word): string {
   const forms = placesOf(word).map(({ name, isOptional }) => {
     const { form, choices } = parameterOf(name);
-    const text =
-      choices !== undefined && choices.length <= CHOICES_SHOWN_MAX ? choices.join("|") : form;
+    const text = choices !== undefined && fitsUsage(word, choices) ? choices.join("|") : form;
     return isOptional ? `[${text}]` : text;
   });
   return forms.join(" ");
@@ -54,7 +58,8 @@ export function clauseLines(word: Word): string[] {
   });
   for (const { name } of placesOf(word).toReversed()) {
     const { form = "", choices = [] } = parameterOf(name);
-    if (choices.length > CHOICES_SHOWN_MAX) rows.unshift([form, `One of ${choices.join(", ")}`]);
+    if (choices.length === 0 || fitsUsage(word, choices)) continue;
+    rows.unshift([form, `One of ${choices.join(", ")}`]);
   }
   if (word.hasTags) rows.push(["NAME=VALUE", "A tag"]);
   if (word.hasQuery) rows.push(["SELECT …", "Instead of a topic: new rows of this query"]);

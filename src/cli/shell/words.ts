@@ -35,6 +35,8 @@ const searches = () => import("./words/searches.ts");
 const changes = () => import("./words/bulk-changes.ts");
 const jobs = () => import("./words/jobs.ts");
 const pauses = () => import("./words/pauses.ts");
+const results = () => import("./words/results.ts");
+const workflows = () => import("./words/workflows.ts");
 
 export const words: readonly Word[] = [
   {
@@ -78,6 +80,16 @@ export const words: readonly Word[] = [
     load: async () => (await lists()).schedules,
   },
   {
+    name: "schedule",
+    summary: "Create or replace a recurring schedule",
+    places: ["topic", "schedule", "cron", "payload?"],
+    clauses: ["file", "priority", "jitter", "missed", "overlap"],
+    hasTags: true,
+    isChange: true,
+    example: 'schedule emails digest "0 9 * * 1" {"kind":"weekly"}',
+    load: async () => (await import("./words/schedule.ts")).schedule,
+  },
+  {
     name: "publish",
     summary: "Publish an event, due now or later",
     places: ["topic", "id?", "payload?"],
@@ -114,6 +126,22 @@ export const words: readonly Word[] = [
     load: async () => (await import("./words/show.ts")).show,
   },
   {
+    name: "result",
+    summary: "Show or wait for the result of an event",
+    places: ["topic", "id"],
+    clauses: ["wait"],
+    example: "result exports a1 wait 1m",
+    load: async () => (await results()).result,
+  },
+  {
+    name: "batch",
+    summary: "Show the counts and children of a batch",
+    places: ["batch"],
+    clauses: ["count", "limit"],
+    example: "batch nightly-7",
+    load: async () => (await results()).batch,
+  },
+  {
     name: "timeline",
     summary: "Count events by due time",
     places: ["topic?"],
@@ -132,7 +160,7 @@ export const words: readonly Word[] = [
   },
   {
     name: "dead",
-    summary: "List dead letters, or count them by error",
+    summary: "List dead letters or count them by error",
     places: ["topic?", "group?"],
     clauses: ["by", ...ofLetters, "order", "limit"],
     hasTags: true,
@@ -181,7 +209,7 @@ export const words: readonly Word[] = [
   },
   {
     name: "jobs",
-    summary: "List the jobs: retry, purge, cancel, move",
+    summary: "List jobs: retry, purge, cancel, move",
     places: [],
     clauses: [],
     example: "jobs",
@@ -194,6 +222,48 @@ export const words: readonly Word[] = [
     clauses: [],
     example: "job stop 7",
     load: async () => (await jobs()).job,
+  },
+  {
+    name: "workflows",
+    summary: "List the workflows",
+    places: [],
+    clauses: [],
+    example: "workflows",
+    load: async () => (await workflows()).workflows,
+  },
+  {
+    name: "runs",
+    summary: "List the runs of a workflow",
+    places: ["workflow", "runState?"],
+    clauses: ["limit"],
+    example: "runs trial failed",
+    load: async () => (await workflows()).runs,
+  },
+  {
+    name: "steps",
+    summary: "Show a workflow run and its steps",
+    places: ["workflow", "run"],
+    clauses: [],
+    example: "steps trial ann",
+    load: async () => (await workflows()).steps,
+  },
+  {
+    name: "workflow",
+    summary: "Start, cancel or retry a workflow run",
+    places: ["runAction", "workflow", "run", "payload?"],
+    clauses: ["file"],
+    isChange: true,
+    example: 'workflow start trial ann {"user":"ann"}',
+    load: async () => (await workflows()).workflow,
+  },
+  {
+    name: "signal",
+    summary: "Send a signal to a workflow run",
+    places: ["workflow", "run", "signal", "payload?"],
+    clauses: ["file"],
+    isChange: true,
+    example: 'signal trial ann paid {"plan":"pro"}',
+    load: async () => (await workflows()).signal,
   },
   {
     name: "pause",

@@ -14,7 +14,7 @@ const GROUPS_PER_PAGE = 50;
 /** Three of the server's usual intervals. */
 const PACE_MS = 30_000;
 
-const pausedColumn: Column<{ readonly paused: boolean }> = {
+export const pausedColumn: Column<{ readonly paused: boolean }> = {
   name: "state",
   value: ({ paused }) => (paused ? "paused" : "active"),
 };

@@ -21,12 +21,8 @@ interface Receipt {
 }
 
 export async function publish(run: Run, given: Arguments): Promise<void> {
-  const [topic, id = randomUUID(), file] = [
-    given.needed("topic"),
-    given.text("id"),
-    given.text("file"),
-  ];
-  const payload = file === undefined ? given.bytes("payload") : await payloadIn(run, file);
+  const [topic, id = randomUUID()] = [given.needed("topic"), given.text("id")];
+  const payload = await givenPayload(run, given);
   if (payload === undefined) {
     const example = `publish ${typedAs(topic)} ${typedAs(given.text("id") ?? "a1")} hello`;
     throw wrongUse(`PAYLOAD is missing, as in: ${example} (PUBLISH in capitals is for channels)`);
@@ -50,6 +46,12 @@ export async function publish(run: Run, given: Arguments): Promise<void> {
     ? `${topic} has ${id} already, ${due}: nothing was stored`
     : `${verb} ${id} in ${topic}, ${due}`;
   await printOutcome(run, { topic, id, ...receipt }, sentence);
+}
+
+/** The payload that was typed, or the content of `file`. */
+export async function givenPayload(run: Run, given: Arguments): Promise<Buffer | undefined> {
+  const file = given.text("file");
+  return file === undefined ? given.bytes("payload") : payloadIn(run, file);
 }
 
 async function payloadIn({ session, signal }: Run, file: string): Promise<Buffer> {

@@ -1,15 +1,18 @@
 /** `show`: where an event is, and why. */
+import type { BatchInfo, EventResult } from "../../../engine/events/results-api.ts";
+import { BATCH_TAG } from "../../../jobs/add-job.ts";
 import type { EventAnswer, LifeAnswer, SearchAnswer } from "../answers.ts";
 import type { Arguments } from "../arguments.ts";
 import { payloadText, printList, tagsText, textColumn, textIf, timeColumn } from "../columns.ts";
-import { Refusal, suggestion } from "../failures.ts";
+import { noneIfUnavailable, Refusal, suggestion } from "../failures.ts";
 import { apiPath } from "../http-link.ts";
-import { counted, momentText, sizeText, timeText } from "../people-text.ts";
+import { counted, isHeld, momentText, sizeText, timeText } from "../people-text.ts";
 import { safeLine } from "../safe-text.ts";
 import type { Run } from "../session.ts";
 import { pairLines } from "../table.ts";
 import type { Zone } from "../zone.ts";
 import { noteText } from "./note-text.ts";
+import { batchText } from "./results.ts";
 
 const PAYLOAD_CHARS_MAX = 64 * 1024;
 const SIMILAR_IDS_MAX = 3;
@@ -42,9 +45,11 @@ export async function show(run: Run, given: Arguments): Promise<void> {
     });
   }
   const { screen, zone } = run;
-  const state = stateTexts[life.state] ?? `is ${life.state}`;
+  const stateName = life.state === "pending" && isHeld(life.dueAt ?? 0) ? "held" : life.state;
+  const state = stateTexts[stateName] ?? `is ${stateName}`;
+  const facts = [...factsOf(life, zone), ...(await jobFacts(run, life))];
   await screen.print([safeLine(`${life.id} in ${life.topic} ${state}`)], "bold");
-  await screen.print(pairLines(factsOf(life, zone).filter(([, value]) => value !== "")));
+  await screen.print(pairLines(facts.filter(([, value]) => value !== "")));
   if (life.history.length === 0) return;
   await screen.print([""]);
   // Not a table: errors are to be read whole here.
@@ -56,10 +61,27 @@ export async function show(run: Run, given: Arguments): Promise<void> {
   await screen.print(pairLines(history));
 }
 
+/** The beginning of a text that is too long for a terminal. `command` prints all of it. */
+export function shortened(text: string, command = "--json"): string {
+  if (text.length <= PAYLOAD_CHARS_MAX) return text;
+  const size = sizeText(Buffer.byteLength(text));
+  return `${text.slice(0, PAYLOAD_CHARS_MAX)}… of ${size}; ${command} has all`;
+}
+
+async function jobFacts(run: Run, life: LifeAnswer): Promise<(readonly [string, string])[]> {
+  const read = <Body>(path: string) => run.get<Body>(path).catch(noneIfUnavailable);
+  const outcome = await read<EventResult>(apiPath`topics/${life.topic}/events/${life.id}/result`);
+  const batchId = life.meta?.[BATCH_TAG];
+  const batch = batchId ? await read<BatchInfo>(apiPath`batches/${batchId}`) : undefined;
+  return [
+    ["progress", outcome?.progress ?? ""],
+    ["result", shortened(outcome?.result ?? "", "the command result")],
+    ["stack", outcome?.stack ?? ""],
+    ["batch", textIf(batch, batchText)],
+  ];
+}
+
 function factsOf(life: LifeAnswer, zone: Zone): (readonly [string, string])[] {
-  const payload = payloadText(life);
-  const isCut = payload.length > PAYLOAD_CHARS_MAX;
-  const rest = isCut ? `… of ${sizeText(Buffer.byteLength(payload))}; --json has all` : "";
   const groups = life.groups.map(({ group, state, failures = 0, nextAt, lastError }) => {
     const failed = failures === 0 ? "" : ` after ${counted(failures, "failure")}`;
     const next = textIf(nextAt, (time) => {
@@ -75,7 +97,7 @@ function factsOf(life: LifeAnswer, zone: Zone): (readonly [string, string])[] {
     ["published", textIf(life.createdAt, (time) => momentText(time, zone))],
     ["priority", textIf(life.priority || undefined, String)],
     ["tags", tagsText(life.meta)],
-    ["payload", payload.slice(0, PAYLOAD_CHARS_MAX) + rest],
+    ["payload", shortened(payloadText(life))],
     ...groups,
   ];
 }

@@ -1,0 +1,38 @@
+/** `schedule`. */
+import type { ScheduleAnswer } from "../answers.ts";
+import type { Arguments } from "../arguments.ts";
+import { printOutcome, textIf } from "../columns.ts";
+import { noneIfUnavailable } from "../failures.ts";
+import { apiPath } from "../http-link.ts";
+import { momentText } from "../people-text.ts";
+import type { Run } from "../session.ts";
+import { readSchedules } from "./lists.ts";
+import { givenPayload } from "./publish.ts";
+
+export async function schedule(run: Run, given: Arguments): Promise<void> {
+  const [topic, name] = [given.needed("topic"), given.needed("schedule")];
+  // Typed jobs and workflows need a payload that is JSON.
+  const payload = (await givenPayload(run, given)) ?? Buffer.from("null");
+  const existing = await readSchedules(run, topic).catch(noneIfUnavailable);
+  const old = existing?.find((each) => each.name === name);
+  if (old !== undefined) {
+    await run.confirm(`The schedule ${name} of ${topic} (${old.cron}) will be replaced.`);
+  }
+  const stored = await run.ask<ScheduleAnswer>({
+    method: "PUT",
+    path: apiPath`topics/${topic}/schedules/${name}`,
+    body: {
+      cron: given.needed("cron"),
+      timeZone: run.zone.name,
+      payloadBase64: payload.toString("base64"),
+      meta: Object.fromEntries(given.tags),
+      priority: given.number("priority"),
+      jitterMs: given.number("jitter"),
+      missed: given.text("missed"),
+      overlap: given.text("overlap"),
+    },
+  });
+  const next = textIf(stored.nextAt, (time) => `, next run ${momentText(time, run.zone)}`);
+  const when = `${stored.cron} in ${stored.timeZone}${stored.paused ? ", paused" : next}`;
+  await printOutcome(run, stored, `Scheduled ${name} of ${topic}: ${when}`);
+}
