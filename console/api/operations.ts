@@ -7,6 +7,16 @@ export const routes = {
   getEvent: "GET /api/v1/topics/{topic}/events/{id} namespace",
   cancelEvents: "POST /api/v1/topics/{topic}/cancel namespace",
   rescheduleEvents: "POST /api/v1/topics/{topic}/reschedule namespace",
+  getEventResult: "GET /api/v1/topics/{topic}/events/{id}/result namespace",
+  getBatch: "GET /api/v1/batches/{id} namespace",
+  listBatchChildren: "GET /api/v1/batches/{id}/children namespace",
+  listWorkflows: "GET /api/v1/workflows namespace",
+  listWorkflowRuns: "GET /api/v1/workflows/{workflow}/runs namespace",
+  startWorkflowRun: "POST /api/v1/workflows/{workflow}/runs namespace",
+  getWorkflowRun: "GET /api/v1/workflows/{workflow}/runs/{id} namespace",
+  signalWorkflowRun: "POST /api/v1/workflows/{workflow}/runs/{id}/signal namespace",
+  cancelWorkflowRun: "POST /api/v1/workflows/{workflow}/runs/{id}/cancel namespace",
+  retryWorkflowRun: "POST /api/v1/workflows/{workflow}/runs/{id}/retry namespace",
   putSchedule: "PUT /api/v1/topics/{topic}/schedules/{name} namespace",
   deleteSchedule: "DELETE /api/v1/topics/{topic}/schedules/{name} namespace",
   listSchedules: "GET /api/v1/schedules namespace",
@@ -84,6 +94,24 @@ export interface Operations {
     at?: number | string | undefined; delayMs?: number | undefined } }; answer: {
     rescheduled: number; pending: number; ready: number; retrying: number; running: number;
     finished: number; unknown: number } };
+  getEventResult: { given: { topic: string; id: string; waitMs?: number | undefined;
+    knownUpdates?: number | undefined }; answer: S.EventResult };
+  getBatch: { given: { id: string }; answer: S.Batch };
+  listBatchChildren: { given: { id: string; limit?: number | undefined;
+    after?: string | undefined }; answer: { items: readonly S.BatchChild[];
+    next?: string | undefined } };
+  listWorkflows: { given: Record<string, never>; answer: { workflows: readonly S.Workflow[] } };
+  listWorkflowRuns: { given: { workflow: string;
+    state?: "running" | "waiting" | "completed" | "failed" | "cancelled" | undefined;
+    limit?: number | undefined; after?: string | undefined }; answer: {
+    items: readonly S.WorkflowRunSummary[]; next?: string | undefined } };
+  startWorkflowRun: { given: { workflow: string; body: { id: string; input?: unknown | undefined;
+    retentionMs?: number | undefined } }; answer: { started: boolean } };
+  getWorkflowRun: { given: { workflow: string; id: string }; answer: S.WorkflowRun };
+  signalWorkflowRun: { given: { workflow: string; id: string; body: { name: string;
+    data?: unknown | undefined } }; answer: { signalled: boolean } };
+  cancelWorkflowRun: { given: { workflow: string; id: string }; answer: { cancelled: boolean } };
+  retryWorkflowRun: { given: { workflow: string; id: string }; answer: { retried: boolean } };
   putSchedule: { given: { topic: string; name: string; body: S.Schedule };
     answer: S.StoredSchedule };
   deleteSchedule: { given: { topic: string; name: string }; answer: { deleted: boolean } };

@@ -32,6 +32,32 @@ export interface EventHistory { topic: string; id: string; state: "pending" | "r
 export interface EventSelector { ids?: readonly string[] | undefined; prefix?: string | undefined;
     meta?: Readonly<Record<string, string>> | undefined }
 
+export interface EventResult {
+    state: "pending" | "ready" | "retrying" | "running" | "acknowledged" | "dead";
+    result?: string | undefined; progress?: string | undefined; updates: number;
+    error?: string | undefined; stack?: string | undefined }
+
+export interface Batch { total: number; done: number; dead: number; cancelled: number; join: {
+    topic: string; id: string } }
+
+export interface BatchChild { topic: string; id: string;
+    state: "unfinished" | "done" | "dead" | "cancelled"; result?: string | undefined;
+    error?: string | undefined }
+
+export interface Workflow { workflow: string; running: number; waiting: number; failed: number;
+    paused: boolean }
+
+export interface WorkflowRunSummary { workflow: string; id: string;
+    state: "running" | "waiting" | "completed" | "failed" | "cancelled"; createdAt: number;
+    finishedAt?: number | undefined; error?: string | undefined }
+
+export interface WorkflowRun { workflow: string; id: string;
+    state: "running" | "waiting" | "completed" | "failed" | "cancelled"; createdAt: number;
+    finishedAt?: number | undefined; error?: string | undefined; input: unknown;
+    result?: unknown | undefined; stack?: string | undefined; parent?: { workflow: string;
+    id: string } | undefined; steps: readonly WorkflowStep[]; signals: readonly { name: string;
+    data: unknown; at: number }[] }
+
 export interface StoredSchedule { topic: string; name: string; cron: string; timeZone: string;
     payload?: string | undefined; payloadBase64?: string | undefined;
     meta: Readonly<Record<string, string>>; startAt?: number | undefined;
@@ -219,6 +245,13 @@ export interface Note { time: number; kind: "acknowledged" | "failed" | "postpon
     attempt?: number | undefined; startedAt?: number | undefined; member?: string | undefined;
     error?: string | undefined; nextAt?: number | undefined; from?: number | undefined;
     to?: number | undefined }
+
+export interface WorkflowStep { name: string;
+    kind: "step" | "transact" | "sleep" | "signal" | "child";
+    state: "running" | "waiting" | "done" | "failed"; startedAt: number;
+    finishedAt?: number | undefined; failures: number; until?: number | undefined;
+    signal?: string | undefined; child?: { workflow: string; id: string } | undefined;
+    result?: unknown | undefined; error?: string | undefined; stack?: string | undefined }
 
 export interface ScheduleRun { at: number;
     outcome: "ran" | "late" | "missed" | "skipped" | "refused" | "planned"; id?: string | undefined;

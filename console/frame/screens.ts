@@ -16,6 +16,9 @@ import { Queries } from "../pages/server/queries.tsx";
 import { TopicPage } from "../pages/topics/topic.tsx";
 import { Topics } from "../pages/topics/topics.tsx";
 import { Users } from "../pages/users/users.tsx";
+import { RunPage } from "../pages/workflows/run.tsx";
+import { WorkflowPage } from "../pages/workflows/workflow.tsx";
+import { Workflows } from "../pages/workflows/workflows.tsx";
 import { lazy } from "../parts/lazy.tsx";
 import { may, mayRun, maySeries } from "../state/session.ts";
 
@@ -47,6 +50,7 @@ export const screens: ReadonlyMap<string, Screen> = new Map([
     screen("Events", ["d", "Dead letters", DeadLetters], () => may("listDeadLetterErrors")),
   ],
   ["schedules", screen("Events", ["s", "Schedules", Schedules], () => may("listSchedules"))],
+  ["workflows", screen("Events", ["w", "Workflows", Workflows], () => may("listWorkflowRuns"))],
   ["series", screen("Data", ["i", "Time series", SeriesPage], () => maySeries("read"))],
   ["keys", screen("Data", ["k", "Keys", Keys], () => may("listKeys"))],
   ["maps", screen("Data", ["m", "Maps", Maps], () => mayRun("zgetrange"))],
@@ -69,6 +73,8 @@ export const innerPages: ReadonlyMap<string, readonly [FunctionComponent, string
   ["event", [EventPage, "topics"]],
   ["search", [Search, "topics"]],
   ["group", [GroupPage, "groups"]],
+  ["workflow", [WorkflowPage, "workflows"]],
+  ["run", [RunPage, "workflows"]],
 ]);
 
 export function allowedScreens(): [string, Screen][] {

@@ -1,7 +1,7 @@
 /** Times in the viewer's zone, with UTC under the pointer. */
 import { now, tick } from "../state/clock.ts";
 import { duration } from "../text/figures.ts";
-import { distance, moment, written } from "../text/times.ts";
+import { distance, isHeld, moment, written } from "../text/times.ts";
 import { LATE_MS } from "../pages/groups/diagnosis.ts";
 
 interface TimeProps {
@@ -33,5 +33,6 @@ export function None() {
 }
 
 function titleOf(at: number): string {
+  if (isHeld(at)) return "Waits for a batch, a signal or another run, not for a time";
   return `${written(at, "full")}\n${new Date(at).toISOString()}`;
 }

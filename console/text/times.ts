@@ -2,6 +2,7 @@
 import { duration } from "./figures.ts";
 
 const DAY_MS = 86_400_000;
+const HELD_AT = Date.UTC(9999, 11, 31);
 const styles = {
   day: { year: "numeric", month: "numeric", day: "numeric" },
   year: { year: "numeric" },
@@ -32,8 +33,14 @@ export function written(time: number, style: keyof typeof styles, timeZone?: str
   return format.format(time).replace(",", "");
 }
 
+/** The server gives such a due time to an event that waits for something other than the clock. */
+export function isHeld(time: number): boolean {
+  return time >= HELD_AT;
+}
+
 /** With no more of the date than is needed beside `now`. */
 export function moment(time: number, now: number, zone?: string): string {
+  if (isHeld(time)) return "held";
   const isSame = (style: "day" | "year"): boolean =>
     written(time, style, zone) === written(now, style, zone);
   if (isSame("day")) return written(time, "clock", zone);
@@ -53,6 +60,7 @@ export function tickLabel(time: number, stepMs: number, zone?: string): string {
 
 /** "in 18 min", "5 s ago". */
 export function distance(time: number, now: number): string {
+  if (isHeld(time)) return "held";
   const ms = Math.round(Math.abs(time - now) / 1000) * 1000;
   if (ms === 0) return "now";
   return time > now ? `in ${duration(ms)}` : `${duration(ms)} ago`;

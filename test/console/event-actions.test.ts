@@ -2,6 +2,8 @@
 import assert from "node:assert/strict";
 import { after, before, describe, test } from "node:test";
 import type { Browser } from "playwright-core";
+import { PermanentError } from "../../src/base/permanent-error.ts";
+import { defineWorkflow } from "../../src/jobs/workflows/define-workflow.ts";
 import { untilEqual } from "../support/until.ts";
 import { consoleServer } from "./console-server.ts";
 import type { ConsoleServer } from "./console-server.ts";
@@ -279,5 +281,42 @@ describe("the console and events", { skip }, () => {
     await visitor.press("Delete…");
     await visitor.complete("Delete the schedule");
     assert.equal(await schedule(), undefined);
+  });
+
+  test("a run is started, signalled and retried, and its texts stay text", async () => {
+    const { visitor, db } = own;
+    const markup = "<img src=x>";
+    let attempts = 0;
+    const trial = defineWorkflow("trial", async (flow) => {
+      const plan = await flow.waitFor<string>("paid");
+      return flow.step(markup, () => {
+        if (attempts++ === 0) throw new PermanentError(markup);
+        return plan;
+      });
+    });
+    db.workflows.work(trial, { onFailure: () => {} });
+    const reaches = (id: string, state: string) =>
+      untilEqual(async () => (await db.workflows.get(trial, id))?.state, state);
+    await db.workflows.start(trial, "a/b", undefined);
+    await reaches("a/b", "waiting");
+    await visitor.open("event?topic=workflow.trial&id=a/b");
+    await visitor.sees("Held.");
+    await visitor.follow("Workflow run");
+    await visitor.press("Send a signal…");
+    await visitor.complete("Send", { Data: '"pro"' });
+    await visitor.follow(markup);
+    assert.equal(await visitor.page.locator("main img").count(), 0);
+    await visitor.press("Retry from the failed step");
+    await reaches("a/b", "completed");
+    await visitor.follow("workflow.trial / a/b");
+    await visitor.sees("Copy as curl");
+    await visitor.sees('"pro"');
+    await visitor.follow("Workflows");
+    await visitor.follow("trial");
+    await visitor.press("Start a run…");
+    await visitor.complete("Start", { Id: "c" });
+    await visitor.press("Cancel run…");
+    await visitor.complete("Cancel the run");
+    await reaches("c", "cancelled");
   });
 });

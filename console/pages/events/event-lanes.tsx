@@ -1,14 +1,14 @@
 /** A lane for each group: how long the event waited, was with a worker, and paused. */
 import type { EventHistory, Note } from "../../api/schemas.ts";
+import { ElapsedTicks } from "../../parts/elapsed-ticks.tsx";
 import { Section } from "../../parts/layout.tsx";
 import { Legend } from "../../parts/legend.tsx";
 import { Table } from "../../parts/table.tsx";
 import type { Column } from "../../parts/table.tsx";
 import { Time } from "../../parts/time.tsx";
 import { link } from "../../state/address.ts";
-import { now, tick } from "../../state/clock.ts";
+import { tick } from "../../state/clock.ts";
 import { duration } from "../../text/figures.ts";
-import { moment } from "../../text/times.ts";
 import { noteText, stateNames, stretchesOf } from "./life.ts";
 import type { Stretch } from "./life.ts";
 
@@ -36,16 +36,7 @@ export function EventLanes({ life }: { readonly life: EventHistory }) {
   const from = Math.min(...all.map((each) => each.from));
   const length = Math.max(...all.map(({ to }) => to - from), 100) * 1.04;
   const percent = (ms: number): string => `${(ms / length) * 100}%`;
-  const ticks = (
-    <div class="ticks">
-      <b class="first">{moment(from, now())}</b>
-      {[0.3, 0.6, 0.9].map((share) => (
-        <span aria-hidden="true" style={{ left: `${share * 100}%` }}>
-          +{duration(share * length)}
-        </span>
-      ))}
-    </div>
-  );
+  const ticks = <ElapsedTicks from={from} length={length} />;
   const lane = ({ stretches }: Row) => (
     <svg class="life" height="40" aria-hidden="true">
       {stretches.toSorted(attemptsLast).map(({ kind, from: begin, to, note }) => (

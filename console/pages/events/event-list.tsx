@@ -17,6 +17,7 @@ import { may } from "../../state/session.ts";
 import { escaped, payloadOf } from "../../text/bytes.ts";
 import { count, size } from "../../text/figures.ts";
 import { parseFilterLine } from "../../text/filter-line.ts";
+import { isHeld } from "../../text/times.ts";
 import { ChangeButtons } from "./change-events.tsx";
 import { DownloadButton } from "./download.tsx";
 import { stateNames } from "./life.ts";
@@ -127,14 +128,16 @@ function columnsOf(
       isSpare: true,
       cell: ({ dueAt }) => (
         <span class="dim">
-          <Distance at={dueAt} />
+          <Distance at={isHeld(dueAt) ? undefined : dueAt} />
         </span>
       ),
     },
     state !== "pending" && {
       title: "State",
       cell: (event) => (
-        <span class={event.state === "dead" ? "bad" : undefined}>{stateNames[event.state]}</span>
+        <span class={event.state === "dead" ? "bad" : undefined}>
+          {isHeld(event.dueAt) ? "held" : stateNames[event.state]}
+        </span>
       ),
     },
     ...tags.map((tag) => ({

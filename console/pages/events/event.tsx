@@ -15,10 +15,13 @@ import { copy } from "../../state/take-away.ts";
 import { payloadOf } from "../../text/bytes.ts";
 import { count, plural } from "../../text/figures.ts";
 import { filterLine } from "../../text/filter-line.ts";
+import { BATCH_TAG, workflowOfTopic } from "../../text/job-names.ts";
 import { shellWord } from "../../text/quoting.ts";
 import { Changes } from "../server/changes.tsx";
+import { BatchSection } from "./batch.tsx";
 import { ChangeButtons } from "./change-events.tsx";
 import { EventLanes, Notes } from "./event-lanes.tsx";
+import { JobResult } from "./job-result.tsx";
 import { sentences } from "./life.ts";
 import { MissingEvent } from "./missing-event.tsx";
 import { neighbour } from "./neighbours.ts";
@@ -48,12 +51,14 @@ export function EventPage() {
       : [];
   });
   useShortcuts(steps);
+  const workflow = may("getWorkflowRun") && workflowOfTopic(topic);
   return (
     <>
       <p class="crumbs">
         <a href={link("topic", { topic })}>{topic}</a> / event
       </p>
       <Head title={<span class="mono">{id}</span>} name={id}>
+        {workflow && <a href={link("run", { workflow, id })}>Workflow run</a>}
         <Button shortcut={["c", "copy link"]} onClick={() => copyLink()}>
           Copy link
         </Button>
@@ -107,6 +112,7 @@ function asCurl({ topic, id, payload, payloadBase64, meta }: EventLife): string 
 }
 
 function Details({ life }: { readonly life: Life }) {
+  const batch = "meta" in life ? life.meta[BATCH_TAG] : undefined;
   return (
     <>
       <State life={life} />
@@ -116,6 +122,7 @@ function Details({ life }: { readonly life: Life }) {
           {"meta" in life && may("payloads") && (
             <Value title="Payload" name={life.id} value={payloadOf(life)} />
           )}
+          {may("payloads") && <JobResult topic={life.topic} id={life.id} />}
           <Notes notes={life.history} />
         </div>
         <div>
@@ -124,6 +131,7 @@ function Details({ life }: { readonly life: Life }) {
           <Changes topic={life.topic} id={life.id} />
         </div>
       </div>
+      {batch && <BatchSection id={batch} />}
     </>
   );
 }

@@ -1,7 +1,8 @@
 /** The life of an event, in words and as stretches of time. */
-import type { EventHistory, Note, Notice } from "../../api/schemas.ts";
+import type { EventHistory, EventLife, Note, Notice } from "../../api/schemas.ts";
 import { duration, plural } from "../../text/figures.ts";
-import { distance, moment } from "../../text/times.ts";
+import { BATCH_TAG, workflowOfTopic } from "../../text/job-names.ts";
+import { distance, isHeld, moment } from "../../text/times.ts";
 
 export const stateNames = {
   pending: "due later",
@@ -28,6 +29,7 @@ export interface Stretch {
 /** Where it is: the groups in which it is worst off come first. */
 export function sentences(life: EventHistory, now: number): string[] {
   const { state, dueAt = now, groups, history } = life;
+  if (state === "pending" && isHeld(dueAt)) return ["Held.", reasonForHold(life)];
   if (state === "pending")
     return [`Due ${distance(Math.max(dueAt, now), now)}, at ${moment(dueAt, now)}.`];
   if (state === "removed") return ["Finished, and removed by the topic's retention."];
@@ -48,6 +50,12 @@ export function sentences(life: EventHistory, now: number): string[] {
       ? `Purged from the dead letters of ${inGroup.group}.`
       : sentenceOf(inGroup, dueAt, now);
   });
+}
+
+function reasonForHold({ topic, meta }: EventHistory & Partial<Pick<EventLife, "meta">>): string {
+  if (meta?.[BATCH_TAG] !== undefined) return "It is due when its batch has no unfinished child.";
+  if (workflowOfTopic(topic) !== undefined) return "Its run waits for a signal or a child run.";
+  return "It is due when the running event with this id, or the batch that it joins, has ended.";
 }
 
 function sentenceOf(inGroup: InGroup, dueAt: number, now: number): string {
@@ -75,7 +83,9 @@ export function noteText(note: Note | Notice): string {
     failed: `Attempt ${attempt} failed${took}${why}`,
     postponed: `Postponed by its worker${took}`,
     dead: `Dead letter; attempt ${attempt} failed${took}${why}`,
-    moved: `Moved from ${moment(from, time)} to ${moment(to, time)}`,
+    moved: isHeld(from)
+      ? `Released, due ${moment(to, time)}`
+      : `Moved from ${moment(from, time)} to ${moment(to, time)}`,
     cancelled: "Cancelled",
     redriven: "Queued for redelivery",
     purged: "Purged",
@@ -86,7 +96,9 @@ export function noteText(note: Note | Notice): string {
 /** Of one group, in their order. */
 export function stretchesOf(life: EventHistory, inGroup: InGroup, now: number): Stretch[] {
   const stretches: Stretch[] = [];
-  let cursor = life.dueAt ?? now;
+  const { dueAt = now } = life;
+  // The attempts of a held event were made before it was held.
+  let cursor = isHeld(dueAt) ? (life.history[0]?.startedAt ?? inGroup.startedAt ?? now) : dueAt;
   const add = (kind: Stretch["kind"], to: number, note?: Note): void => {
     if (to > cursor || note !== undefined)
       stretches.push({ kind, from: Math.min(cursor, to), to, ...(note && { note }) });

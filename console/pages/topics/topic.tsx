@@ -14,6 +14,7 @@ import { act } from "../../state/notices.ts";
 import { useAnswer } from "../../state/poll.ts";
 import { may } from "../../state/session.ts";
 import { DeadErrors } from "../dead-letters/dead-letters.tsx";
+import { isHeld } from "../../text/times.ts";
 import { EventList } from "../events/event-list.tsx";
 import { PublishButton } from "../events/publish.tsx";
 import { chosenSpan } from "../events/time-range.tsx";
@@ -54,7 +55,7 @@ export function TopicPage() {
 function TopicTabs({ topic }: { readonly topic: Topic }) {
   const { topic: name, pending, waiting, out, dead, groups, nextDueAt } = topic;
   const next =
-    nextDueAt === undefined ? undefined : (
+    nextDueAt === undefined || isHeld(nextDueAt) ? undefined : (
       <>
         {" "}
         The next one is due <Distance at={nextDueAt} />.

@@ -1,0 +1,83 @@
+/** The counts and children of a batch, on the page of its join. */
+import { useEffect } from "preact/hooks";
+import { call } from "../../api/call.ts";
+import type { Batch, BatchChild } from "../../api/schemas.ts";
+import { Empty, Loaded, Section } from "../../parts/layout.tsx";
+import { PagedTable } from "../../parts/paged-table.tsx";
+import type { Column } from "../../parts/table.tsx";
+import { link } from "../../state/address.ts";
+import { usePages } from "../../state/paging.ts";
+import { useAnswer } from "../../state/poll.ts";
+import { count } from "../../text/figures.ts";
+
+const PAGE_ROWS = 100;
+const CELL_CHARACTERS = 200;
+
+const columns: readonly Column<BatchChild>[] = [
+  {
+    title: "Child",
+    cell: ({ topic, id }) => (
+      <a class="mono" href={link("event", { topic, id })}>
+        {id}
+      </a>
+    ),
+  },
+  { title: "Topic", cell: ({ topic }) => topic },
+  {
+    title: "State",
+    cell: ({ state }) => (state === "dead" ? <span class="bad">dead letter</span> : state),
+  },
+  {
+    title: "Result or error",
+    kind: "wide",
+    cell: ({ result, error }) => (
+      <code class={error ? "bad" : "dim"}>{(error ?? result)?.slice(0, CELL_CHARACTERS)}</code>
+    ),
+  },
+];
+
+export function BatchSection({ id }: { readonly id: string }) {
+  const poll = useAnswer("getBatch", { id });
+  return (
+    <Section title={`Batch ${id}`}>
+      {poll.error?.code === "NOT_FOUND" ? (
+        <Empty>The batch does not exist, or has expired.</Empty>
+      ) : (
+        <Loaded poll={poll}>{(batch) => <Children id={id} batch={batch} />}</Loaded>
+      )}
+    </Section>
+  );
+}
+
+function Children({ id, batch }: { readonly id: string; readonly batch: Batch }) {
+  const { total, done, dead, cancelled } = batch;
+  const unfinished = total - done - dead - cancelled;
+  const pages = usePages(["children", id], (after, signal) =>
+    call("listBatchChildren", { id, after, limit: PAGE_ROWS }, signal),
+  );
+  useEffect(() => {
+    const { phase, items } = pages.state.peek();
+    // Reloading would take a reader who has scrolled further back to the first page.
+    if (phase === "idle" && items.length <= PAGE_ROWS) pages.restart();
+  }, [unfinished]);
+  const figures = { Unfinished: unfinished, Done: done, Dead: dead, Cancelled: cancelled };
+  return (
+    <>
+      <dl class="figures">
+        {Object.entries({ Children: total, ...figures }).map(([title, value]) => (
+          <div>
+            <dt>{title}</dt>
+            <dd class={title === "Dead" && value > 0 ? "bad" : undefined}>{count(value)}</dd>
+          </div>
+        ))}
+      </dl>
+      <PagedTable
+        label="Children"
+        pages={pages}
+        columns={columns}
+        keyOf={(child) => JSON.stringify([child.topic, child.id])}
+        empty="The batch has no children."
+      />
+    </>
+  );
+}

@@ -1,0 +1,95 @@
+/** Starts, signals, cancels and retries a run. */
+import { call, JsonText } from "../../api/call.ts";
+import type { WorkflowRun } from "../../api/schemas.ts";
+import { Button } from "../../parts/button.tsx";
+import { askFirst, Dialog, open } from "../../parts/dialog.tsx";
+import type { Form } from "../../parts/dialog.tsx";
+import { Field } from "../../parts/fields.tsx";
+import { go, link } from "../../state/address.ts";
+import { act } from "../../state/notices.ts";
+import { may } from "../../state/session.ts";
+import { isJson, objectOf } from "../../text/json-text.ts";
+import { isLive } from "./run-state.ts";
+
+const jsonHint = 'JSON, such as {"plan": "pro"} or "text". Empty is null';
+
+export function RunActions({ run }: { readonly run: WorkflowRun }) {
+  const { workflow, id, state } = run;
+  const retry = async (): Promise<void> => {
+    const { retried } = await call("retryWorkflowRun", { workflow, id });
+    if (!retried) throw new Error(`${id} is no longer failed`);
+  };
+  return (
+    <>
+      {(isLive(run) || state === "failed") && may("signalWorkflowRun") && (
+        <Button onClick={() => open(<SignalDialog run={run} />)}>Send a signal…</Button>
+      )}
+      {isLive(run) && may("cancelWorkflowRun") && (
+        <Button kind="danger" shortcut={["Delete", "cancel"]} onClick={() => askToCancel(run)}>
+          Cancel run…
+        </Button>
+      )}
+      {state === "failed" && may("retryWorkflowRun") && (
+        <Button
+          kind="primary"
+          shortcut={["r", "retry"]}
+          onClick={() => act(retry(), `Retrying ${id}`)}
+        >
+          Retry from the failed step
+        </Button>
+      )}
+    </>
+  );
+}
+
+function askToCancel({ workflow, id }: WorkflowRun): void {
+  const text = "The run and its children stop for good. Finished steps are not undone.";
+  askFirst({ title: `Cancel ${id}`, action: "Cancel the run", text }, async () => {
+    const { cancelled } = await call("cancelWorkflowRun", { workflow, id });
+    return cancelled ? `Cancelled ${id}` : `${id} had ended already`;
+  });
+}
+
+function SignalDialog({ run: { workflow, id, steps } }: { readonly run: WorkflowRun }) {
+  const awaited = steps.flatMap(({ state, signal }) => (state === "waiting" ? (signal ?? []) : []));
+  const send = async (form: Form): Promise<string> => {
+    const body = bodyOf({ name: JSON.stringify(form("name")), data: typedJson(form("data")) });
+    const { signalled } = await call("signalWorkflowRun", { workflow, id, body });
+    if (!signalled) throw new Error(`${id} has ended, so the signal was not sent`);
+    return `Sent ${form("name")} to ${id}`;
+  };
+  return (
+    <Dialog title={`Send a signal to ${id}`} action="Send" onSubmit={send}>
+      <Field label="Signal" name="name" initial={awaited[0]} suggestions={awaited} isRequired />
+      <Field label="Data" name="data" rows={5} hint={jsonHint} />
+    </Dialog>
+  );
+}
+
+export function StartDialog({ workflow }: { readonly workflow: string }) {
+  const start = async (form: Form): Promise<string> => {
+    const id = form("id");
+    const body = bodyOf({ id: JSON.stringify(id), input: typedJson(form("input")) });
+    const { started } = await call("startWorkflowRun", { workflow, body });
+    if (!started) throw new Error(`${workflow} already has a run ${id}`);
+    go(link("run", { workflow, id }));
+    return `Started ${id}`;
+  };
+  return (
+    <Dialog title={`Start a run of ${workflow}`} action="Start" onSubmit={start}>
+      <Field label="Id" name="id" isRequired />
+      <Field label="Input" name="input" rows={5} hint={jsonHint} />
+    </Dialog>
+  );
+}
+
+function typedJson(text: string): string {
+  if (text.trim() === "") return "null";
+  if (isJson(text)) return text;
+  throw new Error("The value is not valid JSON. Put text in double quotes");
+}
+
+/** The values are JSON text. */
+function bodyOf(fields: Readonly<Record<string, string>>) {
+  return JsonText.of(objectOf(Object.entries(fields)));
+}

@@ -1,0 +1,27 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { HELD_AT } from "../../../src/models/events/messages/schedule-time.ts";
+import type { WorkflowRun, WorkflowStep } from "../../api/schemas.ts";
+import { distance, isHeld, moment } from "../../text/times.ts";
+import { stepState } from "./run-state.ts";
+
+test("stepState() says what a step waits for, unless its run has ended", () => {
+  const history = { createdAt: 0, input: null, steps: [], signals: [] };
+  const run: WorkflowRun = { workflow: "w", id: "a", state: "waiting", ...history };
+  const step = { name: "s", kind: "signal", state: "waiting", startedAt: 0, failures: 0 } as const;
+  const cases: readonly (readonly [WorkflowStep, string])[] = [
+    [step, "waiting for a signal"],
+    [{ ...step, state: "done" }, "timed out"],
+    [{ ...step, state: "done", result: null }, "received"],
+    [{ ...step, kind: "sleep", until: 60_000 }, "wakes in 1 min"],
+    [{ ...step, kind: "sleep", until: 0 }, "waiting for a worker"],
+    [{ ...step, kind: "step", failures: 2, until: 5000 }, "attempt 3 in 5 s"],
+  ];
+  for (const [each, text] of cases) assert.equal(stepState(run, each, 0), text);
+  assert.equal(stepState({ ...run, state: "cancelled" }, step, 0), "not finished");
+});
+
+test("times from the server's HELD_AT on are shown as held", () => {
+  assert.deepEqual([moment(HELD_AT, 0), distance(HELD_AT + 1, 0)], ["held", "held"]);
+  assert.equal(isHeld(HELD_AT - 1), false);
+});

@@ -1,0 +1,99 @@
+/** One run of a workflow. */
+import type { WorkflowRun } from "../../api/schemas.ts";
+import { Code, Empty, Facts, Head, Loaded, Section } from "../../parts/layout.tsx";
+import { Table } from "../../parts/table.tsx";
+import type { Column } from "../../parts/table.tsx";
+import { Time } from "../../parts/time.tsx";
+import { Value } from "../../parts/value.tsx";
+import { link, param } from "../../state/address.ts";
+import { tick } from "../../state/clock.ts";
+import { useAnswer } from "../../state/poll.ts";
+import { WORKFLOW_PREFIX } from "../../text/job-names.ts";
+import { Changes } from "../server/changes.tsx";
+import { RunActions } from "./run-actions.tsx";
+import { runSentences } from "./run-state.ts";
+import { RunLink, StepLanes } from "./step-lanes.tsx";
+
+const CELL_CHARACTERS = 200;
+
+const signalColumns: readonly Column<WorkflowRun["signals"][number]>[] = [
+  { title: "Time", cell: ({ at }) => <Time at={at} /> },
+  { title: "Signal", cell: ({ name }) => name },
+  {
+    title: "Data",
+    kind: "wide",
+    cell: ({ data }) => <code class="dim">{JSON.stringify(data).slice(0, CELL_CHARACTERS)}</code>,
+  },
+];
+
+export function RunPage() {
+  const [workflow = "", id = ""] = [param("workflow"), param("id")];
+  const poll = useAnswer("getWorkflowRun", { workflow, id });
+  return (
+    <>
+      <p class="crumbs">
+        <a href={link("workflow", { workflow })}>{workflow}</a> / run
+      </p>
+      <Head title={<span class="mono">{id}</span>} name={id}>
+        {poll.value && !poll.error && <RunActions run={poll.value} />}
+      </Head>
+      {poll.error?.code === "NOT_FOUND" ? (
+        <Empty>{poll.error.message}.</Empty>
+      ) : (
+        <Loaded poll={poll}>{(run) => <Details run={run} />}</Loaded>
+      )}
+    </>
+  );
+}
+
+function Details({ run }: { readonly run: WorkflowRun }) {
+  const { id, input, result, error, stack, signals, parent, createdAt, finishedAt } = run;
+  const topic = WORKFLOW_PREFIX + run.workflow;
+  return (
+    <>
+      <State run={run} />
+      <StepLanes run={run} />
+      <div class="columns">
+        <div>
+          <Value title="Input" name={`${id}-input`} value={JSON.stringify(input)} />
+          {result !== undefined && (
+            <Value title="Result" name={`${id}-result`} value={JSON.stringify(result)} />
+          )}
+          {signals.length > 0 && (
+            <Section title="Signals">
+              <Table label="Signals" columns={signalColumns} rows={signals} />
+            </Section>
+          )}
+        </div>
+        <div>
+          {error !== undefined && (
+            <Section title="Error">
+              <Code kind="error">{error}</Code>
+              {stack !== undefined && <Code>{stack}</Code>}
+            </Section>
+          )}
+          <Section title="Details">
+            <Facts
+              facts={[
+                ["Started", <Time at={createdAt} />],
+                ["Finished", finishedAt && <Time at={finishedAt} />],
+                ["Parent run", parent && <RunLink workflow={parent.workflow} id={parent.id} />],
+                ["Event", <a href={link("event", { topic, id })}>{`${topic} / ${id}`}</a>],
+              ]}
+            />
+          </Section>
+          <Changes topic={topic} id={id} />
+        </div>
+      </div>
+    </>
+  );
+}
+
+function State({ run }: { readonly run: WorkflowRun }) {
+  const [first, ...rest] = runSentences(run, tick.value);
+  return (
+    <p class="state">
+      <b class={run.state === "failed" ? "bad" : undefined}>{first}</b> {rest.join(" ")}
+    </p>
+  );
+}
