@@ -11,6 +11,7 @@ import { runCommand } from "../support/server-process.ts";
 import { shardedServers } from "../support/sharded-server.ts";
 import { jobScenarios } from "./jobs-contract.ts";
 import { keyOrderScenario } from "./key-order-contract.ts";
+import { jobsOverHttp } from "./jobs-over-http.ts";
 
 /** `interrupt` takes the server away, and brings it or another one back. */
 async function runAll(t: TestContext, db: Database, interrupt?: () => Promise<unknown>) {
@@ -47,12 +48,14 @@ test("jobs and workflows over connect(), and through kill -9", async (t) => {
 test("jobs and workflows with several processes", async (t) => {
   const server = await shardedServers(t).start(["--processes", "2"]);
   const db = await connect(String(server.ready.grpc));
-  for (const topic of ["export", "uncharged", "reindex", "usage", "ordered", "workflow.sum"]) {
+  const topics = ["export", "uncharged", "reindex", "usage", "ordered", "workflow.sum", "http"];
+  for (const topic of topics) {
     await db.events.configureTopic(topic, {});
     const move = ["cluster", "move", "--shard", "1", "--topic", topic];
     const { code, stderr } = await runCommand([...move, server.url("")]);
     assert.equal(code, 0, stderr);
   }
+  await t.test("over HTTP", () => jobsOverHttp(db, server.url("")));
   await runAll(t, db);
 });
 
@@ -63,5 +66,7 @@ test("jobs and workflows in a cluster, and through a change of the leader", asyn
   t.after(() => cluster.close());
   const leader = await cluster.settled();
   const db = await connect(cluster.nodes.map(({ ready }) => ready.grpc));
+  const [follower = assert.fail()] = cluster.followers(leader);
+  await t.test("over HTTP, at a follower", () => jobsOverHttp(db, follower.url("")));
   await runAll(t, db, () => leader.stop("SIGTERM"));
 });

@@ -43,7 +43,7 @@ export async function httpJobs(t: TestContext) {
 }
 
 /** `line` is a method and a path below /api/v1/. Returns the status and the parsed body. */
-function asker(page: Page) {
+export function asker(page: Page) {
   return async (line: string, body?: object) => {
     const response = await page.ask(line.replace(" ", " /api/v1/"), body);
     return [response.status, response.json()] as const;

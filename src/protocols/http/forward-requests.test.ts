@@ -53,7 +53,7 @@ test("forwardRequests() answers here what is about the node or may be old", asyn
   const write = await fetch(`${http}/write?db=old&stale=true`, { method: "POST", body: "m v=1" });
   assert.equal(write.status, 503);
   const result = `${http}/api/v1/topics/t/events/a/result?stale=true`;
-  assert.equal((await fetch(result)).status, 404);
+  assert.equal((await fetch(result)).status, 503);
   assert.equal((await fetch(`${result}&waitMs=1`)).status, 503);
 });
 

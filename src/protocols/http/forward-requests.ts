@@ -13,6 +13,7 @@ import { passRequests } from "./pass-requests.ts";
 const answeredHere = /^\/(?:health(?:\/live|\/ready)?|metrics|ping|openapi\.json)$/;
 const aboutThisNode = /^\/api\/v1\/(?:cluster(?:\/\w+)?|server|reload)$/;
 const ofConsole = /^\/(?:console(?:\/[^?]*)?)?(?:\?|$)/;
+const resultPath = /^\/api\/v1\/topics\/[^/]+\/events\/[^/]+\/result$/;
 const staleParameter = /(^|&)stale=(?:true|1)(?=&|$)/;
 /** The URL without the parameter that only matters on a node that follows. */
 export function withoutStale(url: string): string {
@@ -56,7 +57,7 @@ function mayBeOld(url: string, { method, headers }: IncomingMessage): boolean {
   const [path = "", query = ""] = url.split("?", 2);
   // A stream of events takes them from others.
   if (!staleParameter.test(query) || headers.accept?.includes("text/event-stream")) return false;
-  // A follower's copy does not wake a long poll.
-  if (new URLSearchParams(query).has("waitMs")) return false;
+  // A follower can neither look up the result of a recent event nor wake a long poll.
+  if (resultPath.test(path) || new URLSearchParams(query).has("waitMs")) return false;
   return method === "GET" || method === "HEAD" || path === "/query";
 }
