@@ -1,0 +1,178 @@
+/**
+ * Workflows and batches while workers and the server are killed and the disk fails. Clients repeat
+ * each request until it is confirmed. A killed worker's functions go on, as in a paused process.
+ */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import type { TestContext } from "node:test";
+import { defineJob, defineWorkflow, PermanentError } from "../../src/index.ts";
+import type { Database, EventWorker } from "../../src/index.ts";
+import { libraryDatabase } from "../../src/jobs/with-jobs.ts";
+import { SeededRandom } from "../../src/ports/seeded-random.ts";
+import { EngineFixture, quiet } from "../support/engine-fixture.ts";
+import { quietly } from "../support/library-database.ts";
+import { replayable, seeds } from "../support/torture.ts";
+
+const RUNS = 6;
+const SIGNALS = 3;
+const BATCHES = 4;
+const FAULTY_ROUNDS = 120;
+const ROUNDS_MAX = 600;
+const retry = { attempts: 1000, backoffMs: 100, maxBackoffMs: 500 };
+const range = (length: number): number[] => Array.from({ length }, (_, n) => n);
+
+const ship = defineWorkflow<string>("ship", async (flow, id) => {
+  await flow.transact("pack", async (tx) => void (await tx.bucket("effects").insertOne({ id })));
+});
+
+const order = defineWorkflow<string, unknown[]>("order", async (flow, id) => {
+  const effect = (name: string) => {
+    return flow.transact(name, async (tx) => {
+      await tx.bucket("effects").insertOne({ id: `${id}/${name}` });
+      await quiet(2);
+    });
+  };
+  await effect("first");
+  await Promise.all([flow.step("call", () => quiet(5)), flow.sleep("nap", 700), effect("beside")]);
+  const signals: unknown[] = [];
+  for (const n of range(SIGNALS)) signals.push(await flow.waitFor("paid", { name: `paid-${n}` }));
+  await flow.child("ship", ship, `${id}/child`);
+  await effect("last");
+  return signals;
+});
+
+const part = defineJob<string, number>("part", { retry });
+const join = defineJob<string>("join", { retry });
+const fates = ["done", "flaky", "dead", "done", "cancelled", "flaky", "dead"];
+
+function startWorkers(db: Database): EventWorker[] {
+  const options = { ...quietly, concurrency: 3 };
+  return [
+    db.workflows.work(order, options),
+    db.workflows.work(ship, options),
+    db.jobs.work(part, options, async (fate, { attempt }) => {
+      await quiet(3);
+      if (fate === "dead") throw new PermanentError("Bad input");
+      if (fate === "flaky" && attempt < 3) throw new Error("Try again");
+      return 1;
+    }),
+    db.jobs.work(join, options, async (id, run) => {
+      const counts = await db.jobs.batchState(id);
+      let sum = 0;
+      for await (const { result = 0 } of run.children()) sum += Number(result);
+      await db.transact(async (tx) => {
+        await tx.bucket("joins").insertOne({ id, sum, ...counts });
+        await tx.events.ack(run.event);
+      });
+    }),
+  ];
+}
+
+type Request = (db: Database) => Promise<unknown>;
+
+function orderRequests(id: string): Request[] {
+  const signal = (n: number): Request => (db) => {
+    // A request whose reply was lost is repeated, and must not signal twice.
+    return db.transact(async (tx) => {
+      if (await tx.bucket("sent").findOne({ _id: `${id}/${n}` })) return;
+      await tx.bucket("sent").insertOne({ _id: `${id}/${n}` });
+      await tx.workflows.signal(order, id, "paid", n);
+    });
+  };
+  const result: Request = (db) => db.workflows.handle(order, id).result();
+  return [(db) => db.workflows.start(order, id, id), ...range(SIGNALS).map(signal), result];
+}
+
+function batchRequests(id: string): Request[] {
+  const children = fates.map((fate) => {
+    return part.call(fate, fate === "cancelled" ? { id: `${id}/late`, in: 1e10 } : {});
+  });
+  return [
+    (db) => db.jobs.batch(id, children, { then: join.call(id) }),
+    (db) => db.jobs.handle(part, `${id}/late`).cancel(),
+    (db) => db.jobs.handle(join, id).result(),
+  ];
+}
+
+/** Makes its requests one after the other. */
+class Client {
+  readonly requests: Request[];
+  lastError: unknown;
+  #waitsFor: Database | undefined;
+
+  constructor(requests: Request[]) {
+    this.requests = requests;
+  }
+
+  step(db: Database): void {
+    const [request] = this.requests;
+    if (request === undefined || this.#waitsFor === db) return;
+    this.#waitsFor = db;
+    const end = (error?: unknown): void => {
+      if (this.#waitsFor !== db) return;
+      this.#waitsFor = undefined;
+      this.lastError = error;
+      if (error === undefined) this.requests.shift();
+    };
+    request(db).then(() => end(), end);
+  }
+}
+
+async function simulate(t: TestContext, seed: number): Promise<void> {
+  const random = new SeededRandom(seed);
+  const fixture = await EngineFixture.start(t);
+  const runIds = range(RUNS).map((n) => `run-${n}`);
+  const batchIds = range(BATCHES).map((n) => `batch-${n}`);
+  const plans = [...runIds.map(orderRequests), ...batchIds.map(batchRequests)];
+  const clients = plans.map((requests) => new Client(requests));
+  let db = libraryDatabase(fixture.engine);
+  let processes = [startWorkers(db), startWorkers(db)];
+  const killServer = async (): Promise<void> => {
+    await fixture.kill(random.below(2000));
+    db = libraryDatabase(fixture.engine);
+    processes = [startWorkers(db), startWorkers(db)];
+  };
+  const killWorker = (): void => {
+    for (const worker of processes.shift() ?? []) worker.close({ timeoutMs: 0 }).catch(() => {});
+    processes.push(startWorkers(db));
+  };
+  const loseWrites = async (): Promise<void> => {
+    fixture.log.hold();
+    await quiet(3);
+    await killServer();
+  };
+  const faults = [killServer, loseWrites, killWorker, killWorker, () => fixture.failAppend()];
+
+  for (let round = 0; clients.some(({ requests }) => requests.length > 0); round++) {
+    const errors = clients.map(({ requests, lastError }) => `${requests.length}: ${lastError}`);
+    assert.ok(round < ROUNDS_MAX, `Requests are left: ${errors.join(", ")}`);
+    const isFaulty = round < FAULTY_ROUNDS;
+    await fixture.clock.advance(isFaulty ? random.below(1000) : 5000);
+    for (const client of clients) if (random.below(isFaulty ? 10 : 1) === 0) client.step(db);
+    await quiet(random.below(15));
+    if (isFaulty) await faults[random.below(faults.length * 4)]?.();
+  }
+  fixture.log.failNext(undefined);
+  // A second join or a repeated step would come now.
+  await killServer();
+  await fixture.advance(60_000);
+  await check(db, runIds, batchIds);
+  await fixture.stop();
+}
+
+async function check(db: Database, runIds: string[], batchIds: string[]): Promise<void> {
+  const options = { sort: { id: 1 }, projection: { _id: 0 } } as const;
+  const stored = (bucket: string) => db.bucket(bucket).find({}, options).toArray();
+  const names = ["beside", "child", "first", "last"];
+  const effects = runIds.flatMap((id) => names.map((name) => ({ id: `${id}/${name}` })));
+  assert.deepEqual(await stored("effects"), effects);
+  for (const id of runIds) {
+    assert.deepEqual((await db.workflows.get(order, id))?.result, range(SIGNALS));
+  }
+  const counts = { sum: 4, total: 7, done: 4, dead: 2, cancelled: 1 };
+  assert.deepEqual(await stored("joins"), batchIds.map((id) => ({ id, ...counts })));
+}
+
+test("transact steps and joins take effect exactly once, and no signal is lost", async (t) => {
+  for (const seed of seeds(4, 300)) await replayable(seed, () => simulate(t, seed));
+});
