@@ -13,6 +13,7 @@ const debianFolder = "/usr/lib/postgresql";
 const startTimeoutMs = 60_000;
 
 export interface Postgres {
+  readonly url: string;
   /** Runs statements. */
   run(sql: string): void;
   /** Runs pgbench with a script and returns what it prints. */
@@ -43,6 +44,7 @@ export async function withPostgres<T>(
         if (Date.now() - start > startTimeoutMs) throw new Error("PostgreSQL is not ready");
       }
       return await run({
+        url: `postgresql://bench:unused@127.0.0.1:${port}/postgres`,
         run(text) {
           if (!sql(text)) throw new Error(`PostgreSQL refused: ${text}`);
         },

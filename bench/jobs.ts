@@ -1,0 +1,97 @@
+/**
+ * Jobs, batches and workflows beside their rivals. One application process produces and works, and
+ * every write is on disk before it is confirmed.
+ *
+ *   workflows  100 callers each start a run of three steps and wait for its result; DBOS
+ *   joins      a batch of 1,000 children, whose join adds up their results; BullMQ's flows
+ *   jobs       100 callers each add a job and wait until it runs; plain events
+ *   sleepers   the memory of an embedded database with a million sleeping runs
+ *
+ *   --runs 3    the median of so many     --scale 1    of all counts     --only workflows,joins
+ */
+import { join } from "node:path";
+import { parseArgs } from "node:util";
+import { must } from "../src/base/assert.ts";
+import { withDirectory, withServer } from "./support/cronosdb.ts";
+import { figuresFrom } from "./support/figures-process.ts";
+import { formatFigure, median } from "./support/figures.ts";
+import type { Figures } from "./support/figures.ts";
+import { formatMachine, machine } from "./support/machine.ts";
+import { withPostgres } from "./support/postgres.ts";
+import { withRedis } from "./support/redis.ts";
+import { markdownTable } from "./support/results.ts";
+
+const counts = { workflows: 4000, joins: 20, jobs: 100_000, events: 100_000, sleepers: 1_000_000 };
+type LoadName = keyof typeof counts;
+type Side = () => Promise<Figures | undefined>;
+
+interface Options {
+  readonly runs: number;
+  readonly scale: number;
+  readonly only?: readonly string[] | undefined;
+}
+
+function sidesOf(load: LoadName, scale: number) {
+  const count = Math.ceil(counts[load] * scale);
+  const run = (program: string, target: string): Promise<Figures> => {
+    return figuresFrom(join(import.meta.dirname, "support", program), { load, target, count });
+  };
+  return {
+    count,
+    embedded: () => withDirectory((directory) => run("job-loads.js", directory)),
+    server: () => withServer(({ ready }) => run("job-loads.js", must(ready.grpc))),
+    dbos: () => withPostgres(({ url }) => run("job-rivals.js", url)),
+    bullmq: () => withRedis("always", (port) => run("job-rivals.js", String(port))),
+  };
+}
+
+/** The sides alternate, so that a slow minute of the machine affects all of them. */
+async function medianRates(sides: readonly Side[], runs: number): Promise<number[]> {
+  const measured = sides.map((side) => ({ side, rates: [] as number[] }));
+  for (let run = 0; run < runs; run++) {
+    for (const { side, rates } of measured) rates.push((await side())?.["perSecond"] ?? 0);
+  }
+  return measured.map(({ rates }) => median(rates));
+}
+
+export async function benchJobs({ runs, scale, only }: Options): Promise<string> {
+  const rows = [["", "CronosDB", "beside", "ratio"]];
+  const isWanted = (load: LoadName): boolean => only?.includes(load) ?? true;
+  /** `rivals` has one side for both of ours, or one for each. */
+  const compare = async (load: LoadName, rival: string, rivals: readonly Side[]): Promise<void> => {
+    if (!isWanted(load)) return;
+    const { embedded, server } = sidesOf(load, scale);
+    const rates = await medianRates([embedded, server, ...rivals], runs);
+    for (const [index, mode] of ["embedded", "server"].entries()) {
+      const [ours, theirs] = [must(rates[index]), must(rates[2 + index] ?? rates[2])];
+      const compared = [`${rival}: ${formatFigure(theirs)}`, `${(ours / theirs).toFixed(2)} ×`];
+      const cells = theirs === 0 ? [`${rival}: not installed`, ""] : compared;
+      rows.push([`${load}/s, ${mode}`, formatFigure(ours), ...cells]);
+    }
+  };
+  const plain = sidesOf("events", scale);
+  await compare("workflows", "DBOS", [sidesOf("workflows", scale).dbos]);
+  await compare("joins", "BullMQ", [sidesOf("joins", scale).bullmq]);
+  await compare("jobs", "plain events", [plain.embedded, plain.server]);
+  if (isWanted("sleepers")) {
+    const { count, embedded } = sidesOf("sleepers", scale);
+    const { own = 0, peak = 0, mapped = 0 } = await embedded();
+    const [now, most, files] = [own, peak, mapped].map(formatFigure);
+    const memory = `${now} (peak ${most}), and ${files} of mapped files`;
+    rows.push([`MB with ${formatFigure(count)} sleeping runs`, memory, "", ""]);
+  }
+  return markdownTable(rows);
+}
+
+if (process.argv[1] === import.meta.filename) {
+  const { values } = parseArgs({
+    options: {
+      runs: { type: "string", default: "3" },
+      scale: { type: "string", default: "1" },
+      only: { type: "string" },
+    },
+  });
+  const [runs, scale] = [Number(values.runs), Number(values.scale)];
+  console.log(`${formatMachine(machine())}; medians of ${runs}\n`);
+  console.log(await benchJobs({ runs, scale, only: values.only?.split(",") }));
+}

@@ -1,0 +1,37 @@
+/** What the loads of bench/jobs.ts share. */
+import type { Figures } from "./figures.ts";
+
+export interface JobLoad {
+  readonly load: string;
+  /** A directory, or the address of a server. */
+  readonly target: string;
+  readonly count: number;
+}
+
+export const CALLERS = 100;
+export const CHILDREN = 1000;
+
+/** Makes `count` calls; each caller waits for its call before it makes the next. */
+export async function callAll(
+  count: number,
+  callers: number,
+  call: (n: number) => Promise<unknown>,
+): Promise<void> {
+  let next = 0;
+  const caller = async (): Promise<void> => {
+    while (next < count) await call(next++);
+  };
+  await Promise.all(Array.from({ length: callers }, caller));
+}
+
+/** Calls per second, after a warm-up of half as many. */
+export async function rateOf(
+  count: number,
+  callers: number,
+  call: (n: number) => Promise<unknown>,
+): Promise<Figures> {
+  await callAll(count / 2, callers, (n) => call(count + n));
+  const start = performance.now();
+  await callAll(count, callers, call);
+  return { perSecond: (count * 1000) / (performance.now() - start) };
+}
