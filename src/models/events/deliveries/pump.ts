@@ -168,6 +168,7 @@ export class Pump {
     const { group } = member;
     const { order } = group;
     if (order !== undefined) return this.#composeOrdered(group, { order, own: partitions, now });
+    distributeReadyKeys(group);
     const draft = new Draft(this.#shard, Math.min(member.pace.batch, room), member.group.limiter);
     // Of partitions with the same priority each is looked at first in turn.
     const { turns } = member;
@@ -236,6 +237,15 @@ export class Pump {
       this.request(group);
     });
   }
+}
+
+/** With a list of its own, a partition does not search through the keys of the others. */
+function distributeReadyKeys({ limiter, partitions }: Group): void {
+  if (limiter === undefined || limiter.ready.size === 0) return;
+  for (const { parked } of partitions.values()) {
+    for (const key of limiter.ready) parked.markReady(key);
+  }
+  limiter.ready.clear();
 }
 
 export function isPaused(group: Group): boolean {

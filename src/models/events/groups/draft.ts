@@ -80,12 +80,13 @@ export class Draft implements Selection {
   /** Takes an event that was parked and whose key is below its limit, if nothing was taken yet. */
   addParked(at: GroupPartition): void {
     const limiter = this.#limiter;
-    if (limiter === undefined || at.parked.waiting === 0) return;
-    for (const key of limiter.ready) {
-      if (!this.isEmpty || !this.#canPark) return;
-      if (!limiter.admits(key)) continue;
+    if (limiter === undefined) return;
+    while (this.isEmpty && this.#canPark) {
+      const key = at.parked.nextReady(limiter);
+      if (key === undefined) return;
       const retry = at.parked.take(this.#shard.tip, key);
-      if (retry !== undefined && this.#followsQueued(at, retry)) {
+      if (retry === undefined) return;
+      if (this.#followsQueued(at, retry)) {
         at.parked.giveBack(retry);
         // Only this one: the events after it in the queue are later than the parked one.
         const span = must(at.take(1));
@@ -93,8 +94,7 @@ export class Draft implements Selection {
         this.#isFull = true;
         return;
       }
-      if (retry !== undefined) this.#addAlone(at, retry);
-      if (!at.parked.hasKey(key)) limiter.lookAgain(key);
+      this.#addAlone(at, retry);
     }
   }
 

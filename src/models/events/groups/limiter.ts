@@ -36,7 +36,7 @@ export interface LimiterHooks {
 }
 
 export class Limiter {
-  /** Keys with parked events, as far as it is not known that they are at their limits. */
+  /** Keys with parked events that may have room again. The pump moves them to the partitions. */
   readonly ready = new Set<string>();
   readonly #hooks: LimiterHooks;
   readonly #whole: Gate;

@@ -57,3 +57,13 @@ test("reset() counts what the rows say", () => {
   queue.reset(store);
   assert.deepEqual([queue.waiting, queue.out, [...queue.keys].sort()], [10, 0, ["k0", "k1", "k2"]]);
 });
+
+test("nextReady() checks a key once, and only if its events are in this partition", (t) => {
+  const { queue, put } = newQueue();
+  put("full", 1);
+  put("free", 2);
+  for (const key of ["elsewhere", "full", "full", "free"]) queue.markReady(key);
+  const admits = t.mock.fn((key: string) => key === "free");
+  assert.deepEqual([queue.nextReady({ admits }), queue.nextReady({ admits })], ["free", "free"]);
+  assert.deepEqual(admits.mock.calls.flatMap((call) => call.arguments), ["full", "free", "free"]);
+});

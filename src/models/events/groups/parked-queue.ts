@@ -3,6 +3,7 @@
  * own, by key and offset, so that the others can continue and each key's events stay in their
  * order. The row holds what a retry's does (retry.ts).
  */
+import { Fifo } from "../../../base/fifo.ts";
 import type { Key } from "../../../base/key.ts";
 import { keyText, keyU48, readKeyText, readKeyU48 } from "../../../base/key.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
@@ -23,6 +24,9 @@ export class ParkedQueue implements RetryOwner {
   readonly #out = new Map<Key, Retry>();
   /** Key of each row by the event's offset. */
   readonly #places = new OffsetMap<Key>();
+  /** Keys that may be below their limits, each once. */
+  readonly #ready = new Fifo<string>();
+  readonly #readySet = new Set<string>();
 
   constructor(topicId: number, groupId: number, partition: number) {
     this.#prefix = parkedPrefix(topicId, groupId, partition);
@@ -46,6 +50,23 @@ export class ParkedQueue implements RetryOwner {
 
   hasKey(key: string): boolean {
     return this.#waiting.has(key);
+  }
+
+  /** The key may be below its limit again. */
+  markReady(key: string): void {
+    if (!this.hasKey(key) || this.#readySet.has(key)) return;
+    this.#readySet.add(key);
+    this.#ready.push(key);
+  }
+
+  /** The first marked key that has events and is admitted. Keys before it lose their marks. */
+  nextReady(limiter: { admits(key: string): boolean }): string | undefined {
+    for (let key = this.#ready.peek(); key !== undefined; key = this.#ready.peek()) {
+      if (this.hasKey(key) && limiter.admits(key)) return key;
+      this.#ready.shift();
+      this.#readySet.delete(key);
+    }
+    return undefined;
   }
 
   /** Starts with what the rows say; nothing is delivered. */
@@ -106,6 +127,7 @@ export class ParkedQueue implements RetryOwner {
   giveBack(retry: Retry): void {
     this.#out.delete(retry.key);
     this.#count(retry.key, 1);
+    if (this.group.order === undefined) this.markReady(this.#keyOf(retry.key));
     this.group.order?.returned(retry.key);
   }
 
@@ -133,8 +155,12 @@ export class ParkedQueue implements RetryOwner {
     this.group.order?.removed(row);
   }
 
+  #keyOf(row: Key): string {
+    return readKeyText(row, this.#prefix.length).text;
+  }
+
   #count(row: Key, change: number): void {
-    const key = readKeyText(row, this.#prefix.length).text;
+    const key = this.#keyOf(row);
     const waiting = (this.#waiting.get(key) ?? 0) + change;
     if (waiting > 0) this.#waiting.set(key, waiting);
     else this.#waiting.delete(key);
