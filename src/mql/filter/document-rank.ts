@@ -64,6 +64,12 @@ export function conjunctsOf(node: FilterNode): readonly FilterNode[] {
 
 /** A node and all within it. */
 function nodesIn(node: FilterNode): readonly FilterNode[] {
-  if ("filters" in node) return [node, ...node.filters.flatMap(nodesIn)];
-  return "filter" in node ? [node, ...nodesIn(node.filter)] : [node];
+  const nodes: FilterNode[] = [];
+  const visit = (each: FilterNode): void => {
+    nodes.push(each);
+    if ("filters" in each) each.filters.forEach(visit);
+    else if ("filter" in each) visit(each.filter);
+  };
+  visit(node);
+  return nodes;
 }

@@ -10,6 +10,9 @@ export interface FieldTest {
 
 /** Fields that one walk looks for: as many as a number has bits to remember them. */
 const FIELDS_MAX = 30;
+/** The low bits of a byte, which tell the letters apart. */
+const LETTER_MASK = 31;
+const NO_CANDIDATES: readonly number[] = Array.from({ length: LETTER_MASK + 1 }, () => 0);
 
 /** Whether the tests hold for the first fields of their names, which must differ. */
 export function fieldsTest(fields: readonly FieldTest[]): DocumentTest {
@@ -50,9 +53,10 @@ function severalFields(fields: readonly FieldTest[]): DocumentTest {
   const tests = fields.map(({ test }) => test);
   const all = 2 ** fields.length - 1;
   // Fields by the first byte of their name, as bits: nearly always there is one or none.
-  const candidates = new Int32Array(256);
+  // Not a typed array: allocating one costs more than testing the one document of most requests.
+  const candidates = NO_CANDIDATES.slice();
   for (const [at, name] of names.entries()) {
-    const first = name[0] as number;
+    const first = (name[0] as number) & LETTER_MASK;
     candidates[first] = (candidates[first] as number) | (1 << at);
   }
   return (bytes, at) => {
@@ -61,7 +65,7 @@ function severalFields(fields: readonly FieldTest[]): DocumentTest {
     for (;;) {
       const type = bytes[next++] as number;
       if (type === 0) break;
-      let open = (candidates[bytes[next] as number] as number) & wanted;
+      let open = (candidates[(bytes[next] as number) & LETTER_MASK] as number) & wanted;
       const valueAt = afterName(bytes, next);
       while (open !== 0) {
         const each = 31 - Math.clz32(open);
