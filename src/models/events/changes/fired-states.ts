@@ -36,8 +36,9 @@ export function isPending(view: ReadView, { partition, offset }: Place): boolean
 export class FiredStates {
   readonly #view: ReadView;
   readonly #open: Iterable<Delivery>;
-  /** What has the events that are out, by group and offset; made when it is first needed. */
+  /** What has the events that are out, by group and offset; made for the second request. */
   #holders: Map<FiredListener, Map<number, Delivery>> | undefined;
+  #holderRequests = 0;
   /** Many events are requested in the order of their offsets. */
   #last: Omit<FiredEvent, "offset"> | undefined;
 
@@ -87,6 +88,7 @@ export class FiredStates {
 
   /** The delivery that has the event, if it is out in this group. */
   holderOf(group: FiredListener, offset: number): Delivery | undefined {
+    if (this.#holderRequests++ === 0) return findHolder(this.#open, group, offset);
     this.#holders ??= holdersOf(this.#open);
     return this.#holders.get(group)?.get(offset);
   }
@@ -94,6 +96,21 @@ export class FiredStates {
 
 function isIn(block: Block | undefined, offset: number): boolean {
   return block !== undefined && offset >= block.firstOffset && offset < block.endOffset;
+}
+
+/** Like holdersOf(), it takes the last of several. */
+function findHolder(open: Iterable<Delivery>, group: FiredListener, offset: number) {
+  let holder: Delivery | undefined;
+  for (const delivery of open) {
+    for (const { at, retry } of delivery.retries) {
+      if (at === group && retry.offset === offset) holder = delivery;
+    }
+    for (const { at, span } of delivery.spans) {
+      const position = offset - span.offset;
+      if (at === group && position >= 0 && position < span.count) holder = delivery;
+    }
+  }
+  return holder;
 }
 
 function holdersOf(open: Iterable<Delivery>): Map<FiredListener, Map<number, Delivery>> {

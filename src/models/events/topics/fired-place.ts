@@ -12,6 +12,7 @@ import type { FiredSpan } from "./due-span.ts";
 
 /** Rows that are read in sequence before the search skips ahead. */
 const ROWS_BEFORE_SKIP = 2;
+const FIRST_REACH = 16;
 
 type FiredEventKey = Pick<FiredSpan, "due" | "offset">;
 
@@ -90,8 +91,9 @@ export function firstSequenceSince(
 ): number {
   const { time } = search;
   let { low, high } = search;
-  while (low < high) {
-    const middle = Math.floor((low + high) / 2);
+  // Most searches are for recent events, so the first probes are near the end.
+  for (let reach = FIRST_REACH; low < high; reach *= FIRST_REACH) {
+    const middle = Math.max(Math.floor((low + high) / 2), high - reach);
     const row = rowUpTo(view, partition, middle);
     if (row !== undefined && firedRowTime(row) >= time) high = firedKeySequence(row[0]);
     else low = Math.max(middle + 1, row === undefined ? 0 : firedRowEnd(row));
