@@ -8,7 +8,7 @@
  *   EVENT.ACK delivery …
  *   EVENT.ACK delivery RESULT text
  *   EVENT.NACK delivery [error] [DELAY ms | FINAL]
- *   EVENT.POSTPONE delivery ms
+ *   EVENT.POSTPONE delivery ms [KEY]
  *   EVENT.EXTEND delivery [ms]
  *
  * Inside MULTI and BEGIN ACK, NACK and POSTPONE are part of the transaction, which fails if a
@@ -58,7 +58,7 @@ export const consumerCommands = family({ group: "event", since: "0.1.0" }, {
     run: refuse,
   },
   "EVENT.POSTPONE": {
-    arity: 3,
+    arity: -3,
     flags: ["write"],
     summary: "Delivers an event again after a delay in ms, as the same attempt",
     run: postpone,
@@ -142,10 +142,19 @@ function postpone(
   args: readonly Buffer[],
   reply: ReplyWriter,
 ): void | Promise<void> {
-  const words = new Words(args);
-  const id = words.text();
+  const postponesKey = args.length === 3 && isWord(args[2] as Buffer, "KEY");
+  const words = new Words(postponesKey ? args.slice(0, 2) : args);
+  const ids = [words.text()];
   const outcome = { ok: false, error: "", delayMs: msOf(words), isPostponed: true } as const;
-  return settle(client, { ids: [id], outcome }, reply);
+  if (!postponesKey) return settle(client, { ids, outcome }, reply);
+  if (isInTransaction(client)) {
+    throw new ReplyError("ERR EVENT.POSTPONE with KEY is not allowed in a transaction");
+  }
+  return settleAndWait(client, { ids, outcome: { ...outcome, postponesKey } }, reply);
+}
+
+function isInTransaction({ session }: RespClient): boolean {
+  return session.isAtomic || session.transaction !== undefined;
 }
 
 /** The new time to acknowledge the delivery; 0 when it is no longer in progress. */
@@ -172,8 +181,7 @@ interface Answer {
  */
 function settle(client: RespClient, wanted: Answer, reply: ReplyWriter): void | Promise<void> {
   const { session } = client;
-  const isInside = session.isAtomic || session.transaction !== undefined;
-  if (isInside) return settleInside(client, wanted, reply);
+  if (isInTransaction(client)) return settleInside(client, wanted, reply);
   const ids = new Set(wanted.ids);
   const isAtHand = wanted.ids.every((id) => client.server.engine.isOpenDelivery(id));
   if (!isAtHand) return settleAndWait(client, wanted, reply);

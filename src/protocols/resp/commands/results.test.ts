@@ -48,3 +48,20 @@ test("EVENT.PUBLISH debounces without revoking the running delivery", async (t) 
   await fixture.advance(100);
   assert.match(await result(), /^state,ready,/);
 });
+
+
+test("EVENT.POSTPONE with KEY also holds the other events of the key", async (t) => {
+  const { fixture, worker } = await start(t);
+  await fixture.events.limitGroup("workers", "t", { perKey: { tag: "user", concurrency: 1 } });
+  for (const id of ["b", "c"]) await fixture.publish(id, fixture.now, { meta: { user: "ann" } });
+  const take = async () => {
+    await fixture.quiet();
+    return (await worker.call("EVENT.TAKE", "t", "GROUP", "workers"))?.[0]?.[0];
+  };
+  const delivery = String(await take());
+  assert.match(String(await worker.call("EVENT.POSTPONE", delivery, "1", "KY")), /syntax error/);
+  assert.equal(await worker.call("EVENT.POSTPONE", delivery, "500", "KEY"), "1");
+  assert.equal(await take(), undefined);
+  await fixture.advance(500);
+  assert.notEqual(await take(), undefined);
+});
