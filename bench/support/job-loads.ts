@@ -4,8 +4,8 @@ import { randomUUID } from "node:crypto";
 import { isAbsolute } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { must } from "../../src/base/assert.ts";
-import { connect, defineJob, defineWorkflow, open } from "../../src/index.ts";
 import type { Database } from "../../src/index.ts";
+import { libraryOf, thisCheckout } from "./checkout.ts";
 import { giveFigures } from "./figures-process.ts";
 import type { Figures } from "./figures.ts";
 import { callAll, CALLERS, CHILDREN, rateOf } from "./job-rates.ts";
@@ -15,6 +15,7 @@ import { residentMb } from "./process-usage.ts";
 type Db = Pick<Database, "jobs" | "workflows" | "events">;
 type Load = (db: Db, count: number) => Promise<Figures>;
 
+const { connect, defineJob, defineWorkflow, open } = await libraryOf(thisCheckout);
 const concurrency = CALLERS;
 const MONTH_MS = 30 * 86_400_000;
 const SLEEPERS_AT_ONCE = 500;
@@ -43,6 +44,7 @@ const joins: Load = (db, count) => {
   });
   return rateOf(count, 1, async (n) => {
     const children = Array.from({ length: CHILDREN }, (_, data) => part.call(data));
+    // oxlint-disable-next-line unicorn/no-thenable -- it is not a function
     const join = await db.jobs.batch(`batch-${n}`, children, { then: sum.call(null) });
     assert.equal(await join.result(), CHILDREN);
   });

@@ -88,6 +88,7 @@ function batchRequests(id: string): Request[] {
     return part.call(fate, fate === "cancelled" ? { id: `${id}/late`, in: 1e10 } : {});
   });
   return [
+    // oxlint-disable-next-line unicorn/no-thenable -- it is not a function
     (db) => db.jobs.batch(id, children, { then: join.call(id) }),
     (db) => db.jobs.handle(part, `${id}/late`).cancel(),
     (db) => db.jobs.handle(join, id).result(),
