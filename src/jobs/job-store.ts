@@ -15,6 +15,8 @@ export interface JobStore {
   /** Requested for each call: the database reports when it may not be used. */
   data(): Pick<Namespace, "events" | "bucket">;
   transact<T>(run: (writer: Writer, tx: RemoteTransaction) => Promise<T>): Promise<T>;
+  /** A transaction of the cheapest kind that the database has. */
+  write<T>(run: (writer: Writer) => Awaitable<T>): Promise<T>;
   /** Called when the database begins to close. */
   readonly onClosing: Set<() => void>;
 }

@@ -17,6 +17,8 @@ import type {
 } from "../engine/library/database-api.ts";
 import type { TransactForms } from "../engine/library/either-transact.ts";
 import { eitherTransact } from "../engine/library/either-transact.ts";
+import { checkNamespace } from "../engine/library/transact-arguments.ts";
+import { isInAsyncTransaction } from "../engine/library/transaction-slots.ts";
 import { addBatch, addJob } from "./add-job.ts";
 import type { JobStore, Writer } from "./job-store.ts";
 import { jobsApi } from "./jobs.ts";
@@ -40,6 +42,13 @@ export function withJobs(db: Members, core: TransactForms<CoreScope, CoreTransac
     transact: (run) => {
       const place = { clock, namespace, isSync: false };
       return forms.async((tx) => run(writerOf(tx, place), tx), { tries: OWN_TRIES });
+    },
+    write: async (run) => {
+      // A nested call must fail in an embedded database as it does over the network.
+      const sync = isInAsyncTransaction() ? undefined : core.sync;
+      const place = { clock, namespace, isSync: sync !== undefined };
+      if (sync !== undefined) return sync((tx) => run(writerOf(tx, place)));
+      return core.async(async (tx) => run(writerOf(tx, place)), { tries: OWN_TRIES });
     },
   });
   const forms = transactWithJobs(core, storeOf);
@@ -99,7 +108,16 @@ function extend(tx: CoreScope | CoreTransaction, storeOf: StoreOf, calls?: Await
     signal: bind("workflows.signal", namespace, workflowWrites.signal),
     cancel: bind("workflows.cancel", namespace, workflowWrites.cancel),
   });
-  return Object.assign(tx, { jobs: jobsIn(), workflows: workflowsIn(), jobsIn, workflowsIn });
+  const checked = (name: string, apiIn: (namespace: string) => object) => (namespace: string) => {
+    checkNamespace(namespace, name);
+    return apiIn(namespace);
+  };
+  return Object.assign(tx, {
+    jobs: jobsIn(),
+    workflows: workflowsIn(),
+    jobsIn: checked("jobsIn", jobsIn),
+    workflowsIn: checked("workflowsIn", workflowsIn),
+  });
 }
 
 function writerOf(

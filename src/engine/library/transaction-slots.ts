@@ -21,6 +21,11 @@ interface Running {
 
 const running = new AsyncLocalStorage<Running>();
 
+/** Whether the caller runs in the function of an async transaction. */
+export function isInAsyncTransaction(): boolean {
+  return running.getStore()?.isOver === false;
+}
+
 export class TransactionSlots {
   #free: number;
   readonly #waiting = new Fifo<() => void>();

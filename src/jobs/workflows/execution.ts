@@ -12,7 +12,8 @@ import type { EventDelivery } from "../../engine/events/events-api.ts";
 import type { DatabaseClock } from "../../engine/library/database-api.ts";
 import { HELD_AT } from "../../models/events/messages/schedule-time.ts";
 import { afterPromises } from "../../ports/machine-time.ts";
-import type { JobStore } from "../job-store.ts";
+import type { Awaitable, JobStore, Writer } from "../job-store.ts";
+import { allOf, andThen } from "../job-store.ts";
 import { fromJson } from "../json-values.ts";
 import type { Flow } from "./flow-api.ts";
 import type { FlowHost, StepPlan } from "./flow.ts";
@@ -194,16 +195,20 @@ export class Execution {
   async #suspend(mayAdvance: boolean): Promise<boolean> {
     const { store, history, event } = this.#parts;
     const runner = this.#runner;
-    return store.transact(async (tx) => {
-      if (runner.awaitsOthers) await history.refresh(tx);
+    const suspend = (tx: Writer): Awaitable<boolean> => {
       if (runner.hasNews && mayAdvance) return false;
       const at = runner.hasNews ? tx.now : Math.min(Math.max(runner.nextAt, tx.now), HELD_AT);
-      await Promise.all([
+      const changes = allOf<unknown>([
         history.write(tx, { state: at > tx.now ? "waiting" : "running" }),
         tx.events.ack(event),
         tx.events.publish(resumeEvent(history.run, at), { replace: true }),
       ]);
-      return true;
+      return andThen(changes, () => true);
+    };
+    if (!runner.awaitsOthers) return store.write(suspend);
+    return store.transact(async (tx) => {
+      await history.refresh(tx);
+      return suspend(tx);
     });
   }
 }

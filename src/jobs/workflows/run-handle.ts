@@ -27,7 +27,8 @@ export class RunHandle<Out> extends JobHandle<Out> {
       return runs.findOne({ _id: this.id }, { projection });
     };
     for (let previous: number | undefined; ; ) {
-      await this.wait(options);
+      const ended = await this.wait(options);
+      if (ended?.result !== undefined) return fromJson(ended.result) as Out;
       const record = await untilAvailable(read, options.signal);
       if (record === undefined) {
         throw new JobError("cancelled", `${name} has expired, or was never started`);
@@ -45,6 +46,6 @@ export class RunHandle<Out> extends JobHandle<Out> {
   }
 
   override cancel(): Promise<boolean> {
-    return this.#store.transact(async (tx) => cancelRun(tx, this.#run));
+    return this.#store.write((tx) => cancelRun(tx, this.#run));
   }
 }

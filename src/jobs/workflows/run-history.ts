@@ -8,7 +8,8 @@
 import { must } from "../../base/assert.ts";
 import { PermanentError } from "../../base/permanent-error.ts";
 import type { AnyDocument } from "../../engine/documents/library/document-types.ts";
-import type { JobStore, Writer } from "../job-store.ts";
+import type { Awaitable, JobStore, Writer } from "../job-store.ts";
+import { andThen } from "../job-store.ts";
 import type { RunRecord, RunRef, SignalRecord, StepRecord } from "./run-record.ts";
 import { historyLimits, homeOf, isLive, runName } from "./run-record.ts";
 
@@ -76,10 +77,8 @@ export class RunHistory {
 
   /** Throws PermanentError if the result does not fit into the history. */
   end(index: number, end: StepEnd, now: number): void {
-    const step = { ...this.at(index) };
-    // Those of an earlier attempt.
-    delete step.error;
-    delete step.stack;
+    // Without the error of an earlier attempt.
+    const { error: _error, stack: _stack, ...step } = this.at(index);
     if (this.#resultBytes + Buffer.byteLength(end.result ?? "") > historyLimits.bytes) {
       const limit = `${historyLimits.bytes} bytes in total`;
       throw new PermanentError(`The step results of a run must have at most ${limit}`);
@@ -94,7 +93,7 @@ export class RunHistory {
   }
 
   /** Writes the changed steps and the fields. In a transaction, call committed() afterwards. */
-  async write(source: Source, fields: Fields = {}): Promise<void> {
+  write(source: Source, fields: Fields = {}): Awaitable<void> {
     const $set: Record<string, unknown> = { ...fields, revision: this.#revision + 1 };
     for (const index of this.#unsaved) $set[`steps.${index}`] = this.at(index);
     const hasEnded = [...this.#unsaved].some((index) => this.at(index).sequence !== undefined);
@@ -103,7 +102,9 @@ export class RunHistory {
     const { createdAt } = this.record;
     const unchanged = { _id: this.run.id, revision: this.#revision, createdAt };
     const runs = source.bucket<AnyDocument>(homeOf(this.run));
-    if ((await runs.updateOne(unchanged, { $set })).matched === 0) throw this.#taken();
+    return andThen(runs.updateOne(unchanged, { $set }), ({ matched }) => {
+      if (matched === 0) throw this.#taken();
+    });
   }
 
   committed(): void {

@@ -7,6 +7,7 @@ import type { Workflow } from "../../engine/library/workflows-api.ts";
 import type { Filter } from "../../engine/documents/library/document-types.ts";
 import { fieldOf } from "../../engine/operations/operation.ts";
 import type { JobStore } from "../job-store.ts";
+import { allOf } from "../job-store.ts";
 import { parseInput, payloadText, resultToJson } from "../json-values.ts";
 import { preparedWorker } from "../prepared-worker.ts";
 import { Execution } from "./execution.ts";
@@ -99,8 +100,8 @@ async function finish({ store, history, event }: ExecutionParts, outcome: RunOut
   const { record } = history;
   const end = endOf(outcome, history, event);
   const { result, error, stack } = end;
-  await store.transact(async (tx) => {
-    await Promise.all([
+  await store.write((tx) => {
+    return allOf<unknown>([
       history.write(tx, { ...end, ...endTimes(record, tx.now) }),
       end.state === "failed"
         ? tx.events.nack(event, error, { stack, final: true })

@@ -71,9 +71,14 @@ export const workflowWrites = {
 
 export function workflowsApi(store: JobStore): WorkflowsApi {
   return {
-    start: (...args) => store.transact(async (tx) => workflowWrites.start(store, tx, ...args)),
-    signal: (...args) => store.transact(async (tx) => workflowWrites.signal(store, tx, ...args)),
-    cancel: (...args) => store.transact(async (tx) => workflowWrites.cancel(store, tx, ...args)),
+    start: async (...args) => {
+      const start = (tx: Writer) => workflowWrites.start(store, tx, ...args);
+      // A schema may be asynchronous.
+      const hasSchema = fieldOf(args[0], "schema") !== undefined;
+      return hasSchema ? store.transact(async (tx) => start(tx)) : store.write(start);
+    },
+    signal: (...args) => store.write((tx) => workflowWrites.signal(store, tx, ...args)),
+    cancel: (...args) => store.write((tx) => workflowWrites.cancel(store, tx, ...args)),
     retry: async (workflow, id) => retryRun(store, runRef(workflow, id)),
     handle: (workflow, id) => new RunHandle(store, runRef(workflow, id)),
     work: (workflow, options = {}) => {

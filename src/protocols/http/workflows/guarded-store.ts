@@ -20,7 +20,7 @@ export function guardedStore(db: Database, caller: Caller): JobStore {
     return guarded(api, documentOperations, { ...caller, bucket });
   };
   const data = db.namespace(namespace);
-  return {
+  const store: JobStore = {
     clock: db.clock,
     onClosing: new Set(),
     data: () => ({
@@ -38,7 +38,9 @@ export function guardedStore(db: Database, caller: Caller): JobStore {
       };
       return run(writer, tx);
     }, { tries: TRIES }),
+    write: (run) => store.transact(async (writer) => run(writer)),
   };
+  return store;
 }
 
 type Operations = Readonly<Record<string, Operation>>;
