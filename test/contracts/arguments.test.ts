@@ -32,7 +32,7 @@ const publish: Cases = [
   ],
   [
     [{ id: "a", topic: "t", at: 1, payload: "x" }, { allowDuplicates: true }],
-    "options.allowDuplicates true: expected one of allowDuplicate, replace; did you mean",
+    "options.allowDuplicates true: expected one of allowDuplicate, replace, maxWaitMs, keepTime; did",
   ],
 ];
 const selector: Cases = [
@@ -80,6 +80,11 @@ const events: Readonly<Record<string, Cases>> = {
   runSchedule: [[["t"], "name undefined: expected text"]],
   deleteSchedule: [[["t"], "name undefined: expected text"]],
   previewSchedule: [[[{ cron: "* * * * *" }, { limit: 5 }], "options.limit 5: expected one of"]],
+  result: [[["t"], "id undefined: expected text"]],
+  reportProgress: [[[5], "5: expected"]],
+  setFailurePolicy: [[["t", { retries: 1 }], "retries 1: expected one of retry, deadLetterTopic"]],
+  getBatch: [[[5], "id 5: expected text"]],
+  listBatchChildren: [[[{ id: "a", max: 5 }], "query.max 5: expected one of"]],
   listBlockedKeys: [[[{ topic: "t", group: 7 }], "query.group 7"]],
   listDeadLetters: [[[{ topic: "t", gruop: "g" }], 'query.gruop "g": expected one of']],
   redriveDeadLetters: [[[{ topic: "t", id: "a" }], 'selector.id "a": expected one of']],
@@ -218,8 +223,22 @@ interface Table {
 /** Its own tests say what it takes. */
 const clock: Table = new Proxy({}, { get: () => nothing });
 
+const noJob: Cases = [[["mail"], 'job "mail": expected']];
+const noWorkflow: Cases = [[["trial"], 'workflow "trial": expected']];
+const noRun: Cases = [[["trial", 5, "paid"], "Run id 5: expected"]];
+const noId: Cases = [[[5], "id 5: expected"]];
+const jobWrites = { add: noJob, batch: noId };
+const workflowWrites = { start: noWorkflow, signal: noRun, cancel: noRun };
+const jobs = { ...jobWrites, batchState: noId, handle: noJob, work: noJob, workMany: noJob };
+const workflows = {
+  ...workflowWrites, retry: noRun, handle: noRun, get: noRun, work: noWorkflow,
+  list: [[["trial", { state: "done" }], 'query.state "done": expected one of running']],
+} satisfies Table;
+
 const database: Table = {
   clock,
+  jobs,
+  workflows,
   events,
   keys,
   namespaces: {
@@ -244,13 +263,18 @@ const series: Table = {
 const inTransactions = {
   publish, cancel: selector, reschedule: moved,
   ack: delivery, nack: delivery, postpone: delivery,
-};
+  startBatch: [[[5], "batch 5: expected an object with id"]],
+} satisfies Table;
 
 const inNamespace: Cases = [
   [[""], 'namespace "": expected the name of a namespace'],
   [[5], "namespace 5: expected the name of a namespace"],
 ];
 const inBoth = {
+  jobs: jobWrites,
+  workflows: workflowWrites,
+  jobsIn: inNamespace,
+  workflowsIn: inNamespace,
   eventsIn: inNamespace,
   keys: inNamespace,
   zmap: inNamespace,
@@ -329,7 +353,7 @@ test("open() gives a database that refuses wrong arguments, and says why", async
   await checkAll(db, database, "db");
   await db.namespaces.create("shop");
   const shop = db.namespace("shop");
-  const data = { events, keys, zmap: { ...zmap, watch }, bucket: bucketName };
+  const data = { events, jobs, workflows, keys, zmap: { ...zmap, watch }, bucket: bucketName };
   await checkAll(shop, data, "namespace()");
   await checkAll(db.zmap(), { ...zmap, watch }, "zmap()");
   await checkAll(db.bucket("b"), watched, "bucket()");

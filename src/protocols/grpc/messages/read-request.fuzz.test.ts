@@ -58,6 +58,9 @@ test("readAckRequest reads what protobuf writes", () => {
     delayMs: ms,
     isPostponed: fc.boolean(),
     extendMs: ms,
+    result: fc.option(fc.string(), { nil: undefined }),
+    isFinal: fc.boolean(),
+    postponesKey: fc.boolean(),
   });
   fc.assert(
     fc.property(record, fc.maxSafeInteger(), (parts, next) => {
@@ -71,6 +74,9 @@ test("readAckRequest reads what protobuf writes", () => {
         delay_ms: delayMs,
         postpone: isPostponed,
         extend_ms: extendMs,
+        result: parts.result,
+        final: parts.isFinal,
+        postpone_key: parts.postponesKey,
       };
       assert.deepEqual(readAckRequest(codec.serialize(request)), { ...parts });
     }),
