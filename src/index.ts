@@ -18,6 +18,7 @@ export type { ConnectTls } from "./client/connect-tls.ts";
 export type {
   RemoteTransaction,
   RemoteTransactionEvents,
+  RemoteTransactionSeries,
 } from "./engine/library/async-transaction-api.ts";
 export { transact } from "./client/redis-transact.ts";
 export type { RedisTransactOptions, TransactOptions } from "./engine/library/run-transaction.ts";

@@ -157,13 +157,13 @@ class Consumers {
   }
 }
 
-function transactOver(calls: RemoteCalls, consumers: Consumers): AsyncTransact {
+function transactOver(calls: RemoteCalls, consumers: Consumers, clock: Clock): AsyncTransact {
   const onAnswered = (deliveryIds: readonly string[]): void => consumers.answered(deliveryIds);
   return asyncTransact(() => {
     let stream: RemoteTransactionStream | undefined;
     const connected = async (): Promise<RemoteTransactionStream> => {
       if (stream === undefined || stream.isLost) {
-        stream = new RemoteTransactionStream(calls, onAnswered);
+        stream = new RemoteTransactionStream(calls, onAnswered, clock);
       }
       return stream;
     };
@@ -222,5 +222,5 @@ export async function connect(
     close,
     [Symbol.asyncDispose]: close,
   });
-  return withJobs(members, { async: transactOver(calls, consumers) });
+  return withJobs(members, { async: transactOver(calls, consumers, clock) });
 }

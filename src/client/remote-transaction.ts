@@ -13,6 +13,7 @@ import type { DeliveryRef } from "../engine/events/events-scope-api.ts";
 import type { AnyEventInput } from "../engine/events/events-api.ts";
 import type { TransactionData } from "../engine/library/async-transaction.ts";
 import { checkedTransaction, transactionEnded } from "../engine/library/async-transaction.ts";
+import type { Clock } from "../ports/clock.ts";
 import { wallTime } from "../ports/machine-time.ts";
 import { encodeData } from "../protocols/grpc/messages/data-values.ts";
 import type { DataValue } from "../protocols/grpc/messages/data-values.ts";
@@ -42,10 +43,12 @@ export class RemoteTransactionStream implements TransactionConnection<CoreTransa
   readonly #calls: RemoteCalls;
   readonly #stream: ClientDuplexStream<object, object>;
   readonly #onAnswered: OnAnswered;
+  readonly #clock: Clock;
   readonly #waiting = new Fifo<Waiting>();
   #lost: CronosError | undefined;
 
-  constructor(calls: RemoteCalls, onAnswered: OnAnswered) {
+  constructor(calls: RemoteCalls, onAnswered: OnAnswered, clock: Clock) {
+    this.#clock = clock;
     this.#calls = calls;
     this.#onAnswered = onAnswered;
     this.#stream = calls.converse("DataService", "Transact");
@@ -69,7 +72,7 @@ export class RemoteTransactionStream implements TransactionConnection<CoreTransa
       throw transactionEnded(request.operation);
     };
     return {
-      lent: checkedTransaction(dataOver(ask, answered), operations),
+      lent: checkedTransaction(dataOver(ask, answered, this.#clock.now()), operations),
       allDone: () => operations.allDone(),
       end: () => void (isOver = true),
       onCommitted: () => this.#onAnswered(answered),
@@ -141,13 +144,14 @@ function requestOf(operation: string, args: readonly DataValue[] = [], namespace
 }
 
 /** `answered` collects the deliveries that the transaction settles. */
-function dataOver(ask: Ask, answered: string[]): TransactionData {
+function dataOver(ask: Ask, answered: string[], now: number): TransactionData {
   const calls = {
     call: async <Answer>(_service: string, _name: string, request: object = {}) => {
       return (await ask(request as Request)) as Answer;
     },
   };
   return {
+    now,
     events: (namespace = homeNamespace) => {
       const change = async (operation: string, args: readonly DataValue[]): Promise<void> => {
         await ask(requestOf(`events.${operation}`, args, namespace));
@@ -157,6 +161,9 @@ function dataOver(ask: Ask, answered: string[]): TransactionData {
     keys: (namespace = homeNamespace) => remoteNamespace(calls, namespace).keys,
     zmap: (namespace = homeNamespace) => remoteNamespace(calls, namespace).zmap,
     documents: (namespace = homeNamespace) => documentsInTransaction(calls, namespace),
+    writeSeries: async ({ database, lines, policy, precision }) => {
+      await ask(requestOf("series.write", [database, lines, { policy, precision }]));
+    },
   };
 }
 

@@ -405,6 +405,7 @@ export class Engine implements EmbeddedDatabase, StatsSource {
       keys: this.#keyParts,
       zmap: { shard, namespaces, watches },
       documents: this.documents,
+      series: this.seriesWrites,
       eventsIn: (tx, namespaceId) => this.eventsIn(tx, namespaceId),
       checkEvent: (event) => this.checkEvent(event),
     });

@@ -26,6 +26,35 @@ export const jobScenarios: Readonly<Record<string, (db: Database) => Promise<voi
     assert.equal(String(await db.keys.get("added")), "5");
   },
 
+  "points are written with their transaction, once or not at all": async (db) => {
+    const meter = db.series("meter");
+    await meter.createDatabase();
+    const before = db.clock.now();
+    let attempts = 0;
+    const time = await db.transact(async (tx) => {
+      await tx.keys().get("meter");
+      if (++attempts === 1) await db.keys.set("meter", "conflict");
+      const lines = Buffer.from(`usage n=${attempts} ${attempts}`);
+      await tx.series("meter").write(lines, { precision: "s" });
+      lines.fill(0);
+      await tx.series("meter").write([{ measurement: "usage", fields: { n: 7 }, time: tx.now }]);
+      await assert.rejects(async () => tx.series("none").write("a n=1"), { code: "NOT_FOUND" });
+      return tx.now;
+    });
+    assert.ok(time >= before && time <= db.clock.now());
+
+    const keys = numbers(8).map((n) => `meter:${n}`);
+    const refused = db.transact(async (tx) => {
+      for (const key of keys) await tx.keys().set(key, "written");
+      await tx.series("meter").write("usage,new=tag n=3");
+      await tx.series("meter").write('usage n="text"');
+    });
+    await assert.rejects(refused, { code: "INVALID_ARGUMENT", message: /field type conflict/ });
+    for (const key of keys) assert.equal(await db.keys.get(key), undefined);
+    const rows = await itemsOf(meter.rows("SELECT * FROM usage"));
+    assert.deepEqual(rows, [{ time: 2000, n: 2 }, { time, n: 7 }]);
+  },
+
   "the producer gets progress and the result": async (db) => {
     const job = defineJob<{ user: string }, { url: string }>("export");
     const seen = latch();

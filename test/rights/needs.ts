@@ -123,6 +123,7 @@ const allNeeds = {
   "an account": { series: "account" },
   READ: { series: "READ" },
   WRITE: { series: "WRITE" },
+  "@transaction, WRITE": { categories: ["transaction"], series: "WRITE", isCommand: true },
   "READ and WRITE": { series: "READ and WRITE" },
   "WRITE, or an API key for the measurement": { series: "points" },
   "WRITE, or an API key for writing": { series: "all points" },

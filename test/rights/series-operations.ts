@@ -7,6 +7,7 @@ import {
   writeRequest,
 } from "../../src/protocols/http/influx/prometheus/messages.ts";
 import { packSnappy } from "../../src/base/snappy.ts";
+import { inTransaction } from "./operation.ts";
 import type { Operation } from "./operation.ts";
 
 const labels = [{ name: "__name__", value: "boiler" }];
@@ -39,6 +40,11 @@ const points: readonly Operation[] = [
       ["POST /v1/metrics?db={db}", { resourceMetrics: [{ scopeMetrics: [{ metrics }] }] }],
     ],
     grpc: [["DataService.WriteSeries", { database: "{db}", lines: "boiler v=1" }]],
+  },
+  {
+    does: "write points in a transaction",
+    needs: "@transaction, WRITE",
+    grpc: [inTransaction("series.write", "{db}", "boiler v=1")],
   },
   {
     does: "query points",

@@ -11,6 +11,7 @@ import type { AnyDocument } from "../documents/library/document-types.ts";
 import type { AckOptions, BatchInput } from "../events/results-api.ts";
 import type { KeysApi } from "../keys/keys-api.ts";
 import type { ZMapApi } from "../keys/zmap-api.ts";
+import type { SeriesInput, SeriesWriteOptions } from "../series/statements/series-api.ts";
 import type { TransactionJobs } from "./jobs-api.ts";
 import type { TransactionWorkflows } from "./workflows-api.ts";
 
@@ -38,8 +39,19 @@ export interface RemoteTransactionEvents {
   postpone(delivery: DeliveryRef, delayMs: number): Promise<void>;
 }
 
+/** A time series database in an async transaction. */
+export interface RemoteTransactionSeries {
+  /**
+   * Writes points at commit. Rejects with NOT_FOUND for an unknown database or policy. If a point
+   * cannot be stored, the whole transaction fails with INVALID_ARGUMENT.
+   */
+  write(input: SeriesInput, options?: SeriesWriteOptions): Promise<void>;
+}
+
 /** The operations of an async transaction. It is atomic and reads its own writes. */
 export interface RemoteTransaction {
+  /** `db.clock.now()` at the start of this attempt. */
+  readonly now: number;
   /** Events in the user's home namespace, "global" by default. */
   readonly events: RemoteTransactionEvents;
   /** Returns the event operations of a namespace. */
@@ -61,6 +73,8 @@ export interface RemoteTransaction {
     name: string,
     namespace?: string,
   ): Omit<BucketApi<T>, "watch">;
+  /** The time series database with this name. */
+  series(database: string): RemoteTransactionSeries;
 }
 
 /** The members that jobs/ adds to what the engine and the client implement. */

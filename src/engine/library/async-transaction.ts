@@ -1,5 +1,6 @@
 /** transact() with an async function: what the embedded database and the remote client share. */
 import { CronosError } from "../../base/errors.ts";
+import { checkShape, text } from "../common/shape.ts";
 import type { BucketApi } from "../documents/library/bucket-api.ts";
 import { bucketApi } from "../documents/library/bucket.ts";
 import type { DocumentSource } from "../documents/library/document-source.ts";
@@ -8,6 +9,9 @@ import type { ZMapApi } from "../keys/zmap-api.ts";
 import { checkedBy } from "../operations/check-calls.ts";
 import { checkedRemoteBucket } from "../operations/document-operations.ts";
 import { remoteEventScopeRows } from "../operations/event-operations.ts";
+import { checkedSeriesWrites } from "../operations/series-operations.ts";
+import type { WriteLines } from "../series/results/write-service.ts";
+import { requestOf } from "../series/statements/series-api.ts";
 import type { CoreTransaction, RemoteTransactionEvents } from "./async-transaction-api.ts";
 import type { AwaitedCalls } from "./awaited-calls.ts";
 import type { Lane, TransactOptions } from "./run-transaction.ts";
@@ -27,10 +31,12 @@ const checkedEventChanges = checkedBy<RemoteTransactionEvents>("tx.events", remo
 
 /** The data that a transaction works on. Without a namespace, the default one is meant. */
 export interface TransactionData {
+  readonly now: number;
   events(namespace?: string): RemoteTransactionEvents;
   keys(namespace?: string): KeysApi;
   zmap(namespace?: string): Omit<ZMapApi, "watch">;
   documents(namespace?: string): DocumentSource;
+  writeSeries(request: WriteLines): Promise<void>;
 }
 
 export type AsyncTransact = <T>(
@@ -66,6 +72,7 @@ export function checkedTransaction(data: TransactionData, calls: AwaitedCalls): 
     return calls.watched(checkedEventChanges(data.events(namespace)), "events.");
   };
   return {
+    now: data.now,
     events: eventsIn(),
     eventsIn: (namespace) => {
       checkNamespace(namespace, "eventsIn");
@@ -84,6 +91,17 @@ export function checkedTransaction(data: TransactionData, calls: AwaitedCalls): 
       if (namespace !== undefined) checkNamespace(namespace, "bucket");
       const checked = checkedRemoteBucket(bucketApi(data.documents(namespace), name));
       return calls.watched(checked, "bucket.") as Omit<BucketApi<T>, "watch">;
+    },
+    series: (database) => {
+      checkShape(text, database, "tx.series() database");
+      const checked = checkedSeriesWrites({
+        write: async (input, options) => {
+          const request = requestOf(database, input, options);
+          // Copied, because the caller may reuse its buffer before the commit.
+          await data.writeSeries({ ...request, lines: Buffer.from(request.lines) });
+        },
+      });
+      return calls.watched(checked, "series.");
     },
   };
 }

@@ -22,6 +22,8 @@ import { LocalDocuments } from "../documents/library/local-documents.ts";
 import { callWrites } from "../operations/document-operations.ts";
 import type { RemoteTransactionEvents } from "./async-transaction-api.ts";
 import { deferredEvents } from "./deferred-events.ts";
+import { writeAtCommit } from "./deferred-series.ts";
+import type { SeriesWriteService, WriteLines } from "../series/results/write-service.ts";
 import { namespaceKeys } from "./namespace-keys.ts";
 import type { NamespaceKeysOptions } from "./namespace-keys.ts";
 import type { KeysApi } from "../keys/keys-api.ts";
@@ -48,6 +50,7 @@ export interface ConversationParts {
   readonly keys: Omit<NamespaceKeysOptions, "shard">;
   readonly zmap: NamespaceZMapOptions;
   readonly documents: Documents;
+  readonly series: SeriesWriteService;
   /** The operations on events in a running operation. */
   readonly eventsIn: (tx: Transaction, namespaceId: number) => EventsScope;
   /** Throws INVALID_ARGUMENT unless the event can be published. */
@@ -151,6 +154,14 @@ export class Conversation {
         return spread?.claim({ topic: topicRef(this.#sessionIn(name).namespace.id, target.topic) });
       },
     });
+  }
+
+  /** Writes points at commit. Throws NOT_FOUND for an unknown database or policy. */
+  writeSeries(request: WriteLines): void {
+    const { session, spread, series } = this.#parts;
+    this.#checkBegun();
+    spread?.useOwn();
+    writeAtCommit(session, series, request);
   }
 
   #checkBegun(): void {

@@ -4,6 +4,7 @@
  * may take several turns of the event loop.
  */
 import { CronosError } from "../../base/errors.ts";
+import type { Clock } from "../../ports/clock.ts";
 import { globalNamespace } from "../common/session-namespace.ts";
 import type { DocumentSource } from "../documents/library/document-source.ts";
 import type { KeysApi } from "../keys/keys-api.ts";
@@ -24,10 +25,14 @@ interface Target {
   readonly enqueue: <T>(name: string, call: () => T | Promise<T>) => Promise<T>;
 }
 
-export function localTransact(converse: () => Conversation, track: Track): AsyncTransact {
+export function localTransact(
+  converse: () => Conversation,
+  clock: Clock,
+  track: Track,
+): AsyncTransact {
   const openLane = () => {
     const conversation = converse();
-    const connection = new LocalConnection(conversation);
+    const connection = new LocalConnection(conversation, clock);
     return { connected: async () => connection, close: () => conversation.close() };
   };
   return asyncTransact(openLane, track);
@@ -36,10 +41,12 @@ export function localTransact(converse: () => Conversation, track: Track): Async
 class LocalConnection implements TransactionConnection<CoreTransaction> {
   readonly isLost = false;
   readonly #conversation: Conversation;
+  readonly #clock: Clock;
   #lastCall: Promise<unknown> = Promise.resolve();
 
-  constructor(conversation: Conversation) {
+  constructor(conversation: Conversation, clock: Clock) {
     this.#conversation = conversation;
+    this.#clock = clock;
   }
 
   lend(): Loan<CoreTransaction> {
@@ -52,10 +59,14 @@ class LocalConnection implements TransactionConnection<CoreTransaction> {
       return { conversation: this.#conversation, namespace, enqueue };
     };
     const data: TransactionData = {
+      now: this.#clock.now(),
       events: (namespace) => queuedEvents(target(namespace)),
       keys: (namespace) => queuedKeys(target(namespace)),
       zmap: (namespace) => queuedMap(target(namespace)),
       documents: (namespace) => queuedDocuments(target(namespace)),
+      writeSeries: (request) => {
+        return enqueue("series.write", () => this.#conversation.writeSeries(request));
+      },
     };
     return {
       lent: checkedTransaction(data, calls),

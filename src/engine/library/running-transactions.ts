@@ -13,7 +13,7 @@ export class RunningTransactions {
 
   constructor(clock: Clock, converse: () => Conversation) {
     this.#clock = clock;
-    this.run = localTransact(converse, (transact) => this.#track(transact));
+    this.run = localTransact(converse, clock, (transact) => this.#track(transact));
   }
 
   #track<T>(transact: () => Promise<T>): Promise<T> {

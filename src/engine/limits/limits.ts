@@ -173,13 +173,17 @@ export class Limits {
   }
 
   /** The same as admit() for the points of a request, which the sender may write. */
-  admitPoints(sender: Sender, database: string, lines: Uint8Array): void {
+  admitPoints(
+    sender: Sender & Pick<LimitedRequest, "batch">,
+    database: string,
+    lines: Uint8Array,
+  ): void {
     if (!this.isOn) return;
     this.checkRoom(database);
     const place = { account: sender.account, key: sender.key, database };
     const counts = this.#subjectsOf(place).some(({ max }) => max.pointsPerSecond !== undefined);
     const amounts = { databaseBytes: lines.length, points: counts ? countLines(lines) : 0 };
-    this.admit({ ...place, amounts });
+    this.admit({ ...place, amounts, batch: sender.batch });
   }
 
   /** Throws LIMIT_EXCEEDED if a database of time series has used up its storage. */

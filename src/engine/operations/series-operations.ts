@@ -79,6 +79,7 @@ export const checkedSeries = checkedBy<SeriesApi>("series()", {
   },
 });
 
+export const checkedSeriesWrites = checkedBy<Pick<SeriesApi, "write">>("tx.series()", { write });
 export const checkedSeriesScope = checkedBy<SeriesScope>("tx.series()", { write }, "values");
 
 /** Whether a query writes. KILL QUERY does not: operators need it during a pause. */

@@ -10,6 +10,7 @@
 import { logVerbosity, ServerInterceptingCall, setLogVerbosity } from "@grpc/grpc-js";
 import type { Server, ServerInterceptor, ServerOptions, ServiceDefinition } from "@grpc/grpc-js";
 import type { UntypedServiceImplementation } from "@grpc/grpc-js";
+import { withoutUndefined } from "../../base/without-undefined.ts";
 import type { Clock } from "../../ports/clock.ts";
 import { isTracing } from "../../ports/tracing.ts";
 import { traceCalls } from "./call-spans.ts";
@@ -171,9 +172,9 @@ function addServices(
   add("PartitionService", partitionServiceHandlers);
   add("TopicService", ({ events }) => topicServiceHandlers(events));
   add("ScheduleService", ({ events }) => scheduleServiceHandlers(events));
-  const { data } = engine;
+  const { data, seriesAccess, limits } = engine;
   if (data === undefined) return;
-  const parts = { ...engineParts(engine), data };
+  const parts = { ...engineParts(engine), ...withoutUndefined({ seriesAccess, limits }), data };
   const handlers = {
     ...dataServiceHandlers(parts, live),
     ...documentHandlers(parts, live),

@@ -221,6 +221,18 @@ export class SeriesWriteService {
     return source.report;
   }
 
+  /**
+   * Like writeIn(), for a later operation. The database is looked up now, so the lines cannot reach
+   * one that was created after the caller's permissions were checked.
+   */
+  prepare(request: WriteLines): (tx: Transaction) => WriteReport {
+    const target = this.#source(request);
+    return (tx) => {
+      this.#checkStillThere(target);
+      return this.writeIn(tx, request);
+    };
+  }
+
   #writeSlice(
     tx: Transaction,
     { source, batch, isOver, isStrict }: OpenBody,

@@ -265,7 +265,7 @@ export function seriesScope(
   };
 }
 
-function requestOf(
+export function requestOf(
   database: string,
   input: SeriesInput,
   options: SeriesWriteOptions = {},
@@ -275,7 +275,7 @@ function requestOf(
   return { database, ...options, precision: "n", lines: Buffer.from(linesOfPoints(input)) };
 }
 
-function refuseDropped({ message, stored, dropped, unreadable }: WriteOutcome): void {
+export function refuseDropped({ message, stored, dropped, unreadable }: WriteOutcome): void {
   if (message === undefined) return;
   throw new CronosError("INVALID_ARGUMENT", message, { details: { stored, dropped, unreadable } });
 }

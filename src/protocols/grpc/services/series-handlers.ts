@@ -60,12 +60,22 @@ export function seriesHandlers(engine: GrpcEngine, live: LiveCalls): UntypedServ
 
 type AnyCall = Pick<ServerUnaryCall<object, object>, "metadata" | "getPeer" | "request">;
 
-/** Rejects with UNAUTHENTICATED and LIMIT_EXCEEDED. */
-async function callerOf({ access }: SeriesParts, call: AnyCall): Promise<SeriesCaller> {
+export type SeriesCall = Omit<AnyCall, "request">;
+
+/** Rejects with UNAUTHENTICATED. */
+export async function authenticateCall(
+  access: SeriesAccess,
+  call: SeriesCall,
+): Promise<SeriesCaller> {
   const [header] = call.metadata.get("authorization");
   const credentials = seriesCredentials(new Map(), header === undefined ? header : String(header));
   await access.verify(credentials, call.getPeer());
-  const sender = access.authenticate(credentials, call.getPeer());
+  return access.authenticate(credentials, call.getPeer());
+}
+
+/** Rejects with UNAUTHENTICATED and LIMIT_EXCEEDED. */
+async function callerOf({ access }: SeriesParts, call: AnyCall): Promise<SeriesCaller> {
+  const sender = await authenticateCall(access, call);
   if (sender !== "nobody") admitIn(call.metadata, call.request, { sender });
   return sender;
 }

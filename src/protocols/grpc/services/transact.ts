@@ -3,7 +3,7 @@
  * before the next one is read; the end of the stream rolls back.
  *
  * Operations are begin, commit (with a token), rollback, those of data-operations.ts about keys and
- * ordered maps, and those of transaction-events.ts.
+ * ordered maps, and those of transaction-events.ts and transaction-series.ts.
  */
 import type { ServerDuplexStream } from "@grpc/grpc-js";
 import { status } from "@grpc/grpc-js";
@@ -29,6 +29,7 @@ import { callerOf } from "./namespace-handlers.ts";
 import { holdsTransaction } from "./open-call.ts";
 import { TransactionCursors } from "./transaction-documents.ts";
 import { changeEvents } from "./transaction-events.ts";
+import { writeSeries } from "./transaction-series.ts";
 
 type TransactCall = ServerDuplexStream<DataRequest, DataValueMessage>;
 
@@ -95,7 +96,7 @@ async function answerTo(engine: GrpcEngine, step: Step): Promise<DataValueMessag
   try {
     const account = callerOf(engine, step.call);
     admit(step);
-    return encodeData({ value: (await run(step, account)) ?? undefined });
+    return encodeData({ value: (await run(engine, step, account)) ?? undefined });
   } catch (thrown) {
     const { code, message } = toCronosError(thrown);
     return encodeData({ code, message });
@@ -122,7 +123,8 @@ function publishedBy({ operation, arguments: args }: DataRequest): number {
 }
 
 async function run(
-  { conversation, cursors, request, topicOfDelivery }: Step,
+  engine: GrpcEngine,
+  { call, conversation, cursors, request, topicOfDelivery }: Step,
   account: Account | undefined,
 ): Promise<DataValue | void> {
   const values = request.arguments.map((each) => decodeData(each));
@@ -146,6 +148,9 @@ async function run(
       cursors.close();
       return conversation.commit(token);
     }
+    case "series.write":
+      if (account !== undefined) requireAccess(account, beginRequest);
+      return writeSeries(engine, { call, conversation, args });
     default:
   }
   if (request.operation.startsWith("events.")) {

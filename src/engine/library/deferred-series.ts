@@ -1,0 +1,16 @@
+/** Points in an interactive transaction. Their lines are parsed and stored at commit. */
+import type { Session } from "../sessions/session.ts";
+import type { SeriesWriteService, WriteLines } from "../series/results/write-service.ts";
+import { refuseDropped } from "../series/statements/series-api.ts";
+
+/** About what is kept for a write beside its lines. */
+const WRITE_BYTES = 256;
+
+export function writeAtCommit(
+  session: Session,
+  series: SeriesWriteService,
+  request: WriteLines,
+): void {
+  const write = series.prepare(request);
+  session.blindly((tx) => refuseDropped(write(tx)), WRITE_BYTES + request.lines.length);
+}

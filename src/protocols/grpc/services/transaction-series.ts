@@ -1,0 +1,43 @@
+/** The operation series.write of Transact: database, lines, { policy, precision }. */
+import { must } from "../../../base/assert.ts";
+import { isCronosError } from "../../../base/errors.ts";
+import { bytesOf } from "../../../engine/keys/zmap-scope.ts";
+import type { Conversation } from "../../../engine/library/conversation.ts";
+import type { DataArguments } from "../messages/data-arguments.ts";
+import type { GrpcEngine } from "./grpc-engine.ts";
+import { authenticateCall } from "./series-handlers.ts";
+import type { SeriesCall } from "./series-handlers.ts";
+
+interface SeriesStep {
+  readonly call: SeriesCall;
+  readonly conversation: Conversation;
+  readonly args: DataArguments;
+}
+
+/** Needs the same grants as WriteSeries, and counts toward the same limits. */
+export async function writeSeries(
+  engine: GrpcEngine,
+  { call, conversation, args }: SeriesStep,
+): Promise<void> {
+  const database = args.text(0);
+  const lines = bytesOf(args.bytes(1));
+  const options = args.options(2, { policy: "text", precision: "text" });
+  const access = must(engine.seriesAccess);
+  const caller = await authenticateCall(access, call);
+  const write = { database, lines, client: call.getPeer() };
+  access.authorizeWrite(caller, write);
+  const { transaction } = conversation;
+  if (caller !== "nobody") {
+    const sender = { account: caller.account, key: caller.key, batch: transaction };
+    try {
+      engine.limits?.admitPoints(sender, database, lines);
+    } catch (error) {
+      // As with other limits, nothing of a refused transaction is kept.
+      if (isCronosError(error)) transaction?.end(error);
+      throw error;
+    }
+  }
+  conversation.writeSeries({ ...options, database, lines });
+  // Unlike a change of the user's rules, REVOKE does not end open transactions.
+  transaction?.checkAtCommit(() => access.authorizeWrite(caller, write));
+}
