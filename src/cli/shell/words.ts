@@ -72,6 +72,14 @@ export const words: readonly Word[] = [
     load: async () => (await lists()).groups,
   },
   {
+    name: "group",
+    summary: "Show a group's limits and blocked keys",
+    places: ["topic", "group"],
+    clauses: ["limit"],
+    example: "group emails mailer",
+    load: async () => (await import("./words/group.ts")).group,
+  },
+  {
     name: "schedules",
     summary: "List the recurring schedules",
     places: ["topic?"],

@@ -1,0 +1,38 @@
+/** `group`: the limits, the webhook and the blocked keys of a group. */
+import type { BlockedKey } from "../../../engine/events/key-order-api.ts";
+import type { Page } from "../../../engine/events/page.ts";
+import type { WebhookInfo } from "../../../engine/webhooks/webhook.ts";
+import type { GroupAnswer } from "../answers.ts";
+import type { Arguments } from "../arguments.ts";
+import { countColumn, printList, textColumn, textIf } from "../columns.ts";
+import { noneIfUnavailable } from "../failures.ts";
+import { apiPath } from "../http-link.ts";
+import { pagesOf } from "../pages-of.ts";
+import type { Run } from "../session.ts";
+import { pairLines } from "../table.ts";
+
+export async function group(run: Run, given: Arguments): Promise<void> {
+  const path = apiPath`topics/${given.needed("topic")}/groups/${given.needed("group")}`;
+  if (run.format === "table") await printSettings(run, await run.get<GroupAnswer>(path));
+  await printList<BlockedKey>(run, {
+    pages: pagesOf(given, (query) => run.get<Page<BlockedKey>>(`${path}/blocked-keys`, query)),
+    columns: [
+      textColumn("blocked key", (row) => row.key),
+      textColumn("dead letter", (row) => row.id),
+      countColumn("waiting", (row) => row.waiting),
+    ],
+    empty: "No key is blocked",
+  });
+}
+
+async function printSettings(run: Run, { topic, group: name, limits = {} }: GroupAnswer) {
+  const listing = run.get<{ webhooks: WebhookInfo[] }>(apiPath`webhooks`);
+  const { webhooks = [] } = (await listing.catch(noneIfUnavailable)) ?? {};
+  const webhook = webhooks.find((each) => each.topic === topic && each.group === name);
+  const facts = [
+    ["limits", Object.keys(limits).length === 0 ? "none" : JSON.stringify(limits)],
+    ["webhook", textIf(webhook, ({ url, status }) => `${url}, ${status}`)],
+    ["headers", webhook?.headerNames?.join(", ") ?? ""],
+  ] as const;
+  await run.screen.print([...pairLines(facts.filter(([, text]) => text !== "")), ""]);
+}
