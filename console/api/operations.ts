@@ -36,6 +36,7 @@ export const routes = {
   deleteGroup: "DELETE /api/v1/topics/{topic}/groups/{group} namespace",
   pauseGroup: "POST /api/v1/topics/{topic}/groups/{group}/pause namespace",
   resumeGroup: "POST /api/v1/topics/{topic}/groups/{group}/resume namespace",
+  listBlockedKeys: "GET /api/v1/topics/{topic}/groups/{group}/blocked-keys namespace",
   seekGroup: "POST /api/v1/topics/{topic}/groups/{group}/seek namespace",
   getTimeline: "GET /api/v1/timeline namespace",
   searchEvents: "GET /api/v1/events namespace",
@@ -142,6 +143,9 @@ export interface Operations {
   deleteGroup: { given: { topic: string; group: string }; answer: { deleted: boolean } };
   pauseGroup: { given: { topic: string; group: string }; answer: S.Group };
   resumeGroup: { given: { topic: string; group: string }; answer: S.Group };
+  listBlockedKeys: { given: { topic: string; group: string; limit?: number | undefined;
+    after?: string | undefined }; answer: { items: readonly S.BlockedKey[];
+    next?: string | undefined } };
   seekGroup: { given: { topic: string; group: string; body: { partition?: number | undefined;
     position: "earliest" | "latest" | { offset: number } | { time: number | string } } };
     answer: S.Group };

@@ -107,6 +107,8 @@ export interface Group { group: string; topic: string; partitions: readonly numb
     id: string; protocol: string; address?: string | undefined; credits: number; out: number;
     lastAckAt?: number | undefined })[] | undefined }
 
+export interface BlockedKey { key: string; id: string; waiting: number }
+
 export interface FoundEvent { topic: string; id: string; at: number; payload?: string | undefined;
     payloadBase64?: string | undefined; meta: Readonly<Record<string, string>>;
     priority?: number | undefined; createdAt: number; partition: number; offset: number;

@@ -27,6 +27,11 @@ export interface Case {
   readonly error: string | undefined;
 }
 
+/** Whether a dead letter holds up the later events of its key. */
+export function blocksKeys({ perKey }: Group["limits"]): boolean {
+  return perKey?.ordered === true && perKey.onDead !== "continue";
+}
+
 export function outlook(
   { waiting = 0, out = 0, oldestDueAt }: Standing,
   pace: Pace | undefined,
@@ -64,6 +69,8 @@ export function reason({ group, pace, now, isTopicPaused, error }: Case): string
     return `${plural(retrying, "failed event waits", "failed events wait")} for the next attempt.`;
   if (waiting === 0)
     return `No events are waiting, but workers have not acknowledged ${plural(out, "event")} yet.`;
+  if (limits.perKey?.ordered === true)
+    return "Events wait for earlier events of their key, or for the group's limits.";
   if (Object.keys(limits).length > 0) return "The group's limits are throttling delivery.";
   if (members.every(({ credits }) => credits === 0)) {
     const next =

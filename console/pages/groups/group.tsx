@@ -17,7 +17,8 @@ import { parseDuration } from "../../text/typed-times.ts";
 import { useRates } from "../overview/figures.tsx";
 import { Changes } from "../server/changes.tsx";
 import { OpenJobs } from "../server/jobs.tsx";
-import { reason } from "./diagnosis.ts";
+import { BlockedKeys } from "./blocked-keys.tsx";
+import { blocksKeys, reason } from "./diagnosis.ts";
 import { GroupActions } from "./group-actions.tsx";
 import { groupColumns } from "./groups.tsx";
 import { useGroups } from "./paces.ts";
@@ -89,6 +90,9 @@ function Details({ group }: Props) {
               <Empty>No workers are connected.</Empty>
             )}
           </Section>
+          {blocksKeys(group.limits) && may("listBlockedKeys") && (
+            <BlockedKeys topic={group.topic} group={group.group} />
+          )}
           <Changes topic={group.topic} group={group.group} />
         </div>
         <Section title="By partition">
@@ -162,6 +166,7 @@ function Why({ group }: Props) {
     [of.concurrency && `${count(of.concurrency)} at a time`, rate(of.rate)]
       .filter(Boolean)
       .join(", ");
+  const onDead = blocksKeys(limits) ? "a dead letter blocks its key" : "dead letters are skipped";
   return (
     <Section title="Diagnosis">
       <p class="state">
@@ -177,7 +182,9 @@ function Why({ group }: Props) {
           ["To be retried", count(group.retrying ?? 0)],
           ["Limits", told(limits)],
           [`For each ${limits.perKey?.tag}`, limits.perKey && told(limits.perKey)],
+          ["Order", limits.perKey?.ordered && `strict for each ${limits.perKey.tag}; ${onDead}`],
           ["Webhook", webhook && `${webhook.url}, ${webhook.status}`],
+          ["Webhook headers", webhook?.headerNames?.join(", ")],
         ]}
       />
     </Section>
