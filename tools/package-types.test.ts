@@ -19,15 +19,22 @@ test("the library's declarations need no package", () => {
   assert.deepEqual(names.filter((name) => !/^(?:\.|node:)/.test(name)), []);
 });
 
+/** Follows the name through files that only pass it on. */
+function isDocumented(name: string, file: string): boolean {
+  const text = declarations.get(posix.normalize(file.replace(/\.js$/, ".d.ts"))) ?? "";
+  const kind = "(?:declare )?(?:interface|type|class|function|const)";
+  if (new RegExp(`\\*/\\nexport ${kind} ${name}\\b`).test(text)) return true;
+  const source = new RegExp(`\\{.*\\b${name}\\b.*\\} from "(.+)"`).exec(text)?.[1];
+  return source !== undefined && isDocumented(name, posix.join(posix.dirname(file), source));
+}
+
 test("every export of the library has a text for editors to show", () => {
   const index = declarations.get("index.d.ts") ?? "";
   const missing: string[] = [];
   const exported = index.matchAll(/^export (?:type )?\{(.+)\} from "(.+)"/gm);
   for (const [, names = "", file = ""] of exported) {
-    const text = declarations.get(posix.normalize(file.replace(/\.js$/, ".d.ts"))) ?? "";
     for (const name of names.split(",").map((each) => each.trim()).filter((each) => each !== "")) {
-      const kind = "(?:declare )?(?:interface|type|class|function|const)";
-      if (!new RegExp(`\\*/\\nexport ${kind} ${name}\\b`).test(text)) missing.push(name);
+      if (!isDocumented(name, file)) missing.push(name);
     }
   }
   assert.deepEqual(missing, []);

@@ -1,5 +1,7 @@
-/** Thrown by a handler or a workflow step when a retry cannot help: the work fails at once. */
+/** Failures that are not retried. */
 import { isError } from "./any-realm.ts";
+
+/** Thrown by a handler or a workflow step when a retry cannot help: the work fails at once. */
 export class PermanentError extends Error {
   override name = "PermanentError";
 }
