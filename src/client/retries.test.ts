@@ -9,7 +9,8 @@ import type { ServerChannel } from "./server-channel.ts";
 test("isReading() knows which operations on data only read", () => {
   for (const [operation, { operation: row }] of dataOperations) {
     const isKnown = isReading("Call", { operation });
-    assert.equal(isKnown, !row.writes([]), operation);
+    // A wait for a result is repeated by remote-result.ts, with the time that is left.
+    assert.equal(isKnown, !row.writes([]) && operation !== "events.result", operation);
   }
 });
 

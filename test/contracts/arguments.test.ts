@@ -32,7 +32,7 @@ const publish: Cases = [
   ],
   [
     [{ id: "a", topic: "t", at: 1, payload: "x" }, { allowDuplicates: true }],
-    "options.allowDuplicates true: expected one of allowDuplicate, replace, maxWaitMs, keepTime; did",
+    "options.allowDuplicates true: expected one of allowDuplicate, replace, maxWaitMs, keepTime;",
   ],
 ];
 const selector: Cases = [

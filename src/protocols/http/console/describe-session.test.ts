@@ -54,7 +54,8 @@ test("@observe looks at everything but payloads and values, and changes nothing"
   assert.deepEqual(may.filter((name) => !looks.test(name)), []);
   const reading = routes.filter(({ name }) => /^(?:list|get|search)/.test(name));
   const refused = reading.map(({ name }) => name).filter((name) => !may.includes(name));
-  assert.equal(String(refused), "getDocument,listSeriesKeys,getBackup");
+  const documents = "listWorkflowRuns,getWorkflowRun,getDocument";
+  assert.equal(String(refused), `${documents},listSeriesKeys,getBackup`);
   assert.match(String(commands), /^(?:(?:event|bucket)\.[\w|]+,?)+$/);
   for (const { name, path } of reading) {
     const url = path.replace("{topic}", "t").replaceAll(/\{\w+\}/g, "a");

@@ -91,7 +91,7 @@ test("EVENT.NACK: DELAY and ms are the last two words, all others are the error"
     await other.check(["EVENT.NACK", delivery, ...words], ":1\r\n");
     // Only a repeated answer goes through settleEncoded(), where its delay can be seen.
     await other.check(["EVENT.NACK", delivery, ...words], ":0\r\n");
-    assert.deepEqual(settled.pop(), { ok: false, ...outcome });
+    assert.deepEqual(settled.pop(), { ok: false, isFinal: false, ...outcome });
   }
   const { items } = await database.engine.events.listDeadLetters({ topic: "t" });
   const errors = cases.map(([, outcome]) => Reflect.get(outcome, "error"));
