@@ -33,12 +33,17 @@ interface Options {
 
 function sidesOf(load: LoadName, scale: number) {
   const count = Math.ceil(counts[load] * scale);
-  const run = (program: string, target: string): Promise<Figures> => {
-    return figuresFrom(join(import.meta.dirname, "support", program), { load, target, count });
+  const run = (program: string, target: string, name: string = load): Promise<Figures> => {
+    const options = { load: name, target, count };
+    return figuresFrom(join(import.meta.dirname, "support", program), options);
   };
   return {
     count,
     embedded: () => withDirectory((directory) => run("job-loads.js", directory)),
+    restarted: () => withDirectory(async (directory) => {
+      const filled = await run("job-loads.js", directory);
+      return { ...filled, ...(await run("job-loads.js", directory, "asleep")) };
+    }),
     server: () => withServer(({ ready }) => run("job-loads.js", must(ready.grpc))),
     dbos: () => withPostgres(({ url }) => run("job-rivals.js", url)),
     bullmq: () => withRedis("always", (port) => run("job-rivals.js", String(port))),
@@ -74,10 +79,10 @@ export async function benchJobs({ runs, scale, only }: Options): Promise<string>
   await compare("joins", "BullMQ", [sidesOf("joins", scale).bullmq]);
   await compare("jobs", "plain events", [plain.embedded, plain.server]);
   if (isWanted("sleepers")) {
-    const { count, embedded } = sidesOf("sleepers", scale);
-    const { own = 0, peak = 0, mapped = 0 } = await embedded();
+    const { count, restarted } = sidesOf("sleepers", scale);
+    const { own = 0, peak = 0, mapped = 0 } = await restarted();
     const [now, most, files] = [own, peak, mapped].map(formatFigure);
-    const memory = `${now} (peak ${most}), and ${files} of mapped files`;
+    const memory = `${now} and ${files} mapped after a restart; at most ${most} while they start`;
     rows.push([`MB with ${formatFigure(count)} sleeping runs`, memory, "", ""]);
   }
   return markdownTable(rows);

@@ -82,12 +82,16 @@ const events: Load = (db, count) => {
   });
 };
 
-const sleepers: Load = async (db, count) => {
-  const { of, arrive } = arrivals();
-  const trial = defineWorkflow<number>("trial", async (flow, n) => {
-    void arrive({ n });
+function trialWorkflow(onStart: (n: number) => unknown) {
+  return defineWorkflow<number>("trial", async (flow, n) => {
+    onStart(n);
     await flow.sleep("month", MONTH_MS);
   });
+}
+
+const sleepers: Load = async (db, count) => {
+  const { of, arrive } = arrivals();
+  const trial = trialWorkflow((n) => arrive({ n }));
   const worker = db.workflows.work(trial, { concurrency: SLEEPERS_AT_ONCE });
   let peak = 0;
   const sample = (): number => (peak = Math.max(peak, residentMb(process.pid).own));
@@ -97,10 +101,18 @@ const sleepers: Load = async (db, count) => {
   });
   while (worker.running > 0) await sleep(10);
   assert.equal((await db.workflows.get(trial, `run-${count - 1}`))?.state, "waiting");
-  return { ...residentMb(process.pid), peak: sample() };
+  return { peak: sample() };
 };
 
-const loads: Readonly<Record<string, Load>> = { workflows, joins, jobs, events, sleepers };
+/** Opens what `sleepers` has left, and gives the background work time to begin. */
+const asleep: Load = async (db, count) => {
+  db.workflows.work(trialWorkflow(() => assert.fail("No run is due")));
+  await sleep(count / 50);
+  assert.equal((await db.workflows.get("trial", `run-${count - 1}`))?.state, "waiting");
+  return residentMb(process.pid);
+};
+
+const loads: Readonly<Record<string, Load>> = { workflows, joins, jobs, events, sleepers, asleep };
 
 await giveFigures(async ({ load, target, count }: JobLoad) => {
   const db = await (isAbsolute(target) ? open(target) : connect(target));
