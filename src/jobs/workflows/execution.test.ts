@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { busyFor, dayMs, openLibrary } from "../../../test/support/library-database.ts";
+import { busyFor, dayMs, latch, openLibrary } from "../../../test/support/library-database.ts";
 import { scenarioPause } from "../../../test/support/scenario-pause.ts";
 import { defineWorkflow } from "./define-workflow.ts";
 
@@ -47,4 +47,23 @@ test("simulated time waits for a step that does real work", async (t) => {
   const handle = await db.workflows.start(workflow, "a", undefined);
   await db.clock.advance(dayMs);
   assert.equal(await handle.result(), "work");
+});
+
+
+test("a step that is reached after the run began to wait causes a warning", async (t) => {
+  const db = await openLibrary(t);
+  const warn = t.mock.method(process, "emitWarning", () => {});
+  const outside = latch();
+  const workflow = defineWorkflow("late", async (flow) => {
+    const approval = flow.waitFor("approved");
+    await outside.opened;
+    await flow.step("ask", () => 1);
+    await approval;
+  });
+  db.workflows.work(workflow);
+  await db.workflows.start(workflow, "a", undefined);
+  await db.clock.advance(0);
+  outside.open();
+  await db.clock.advance(0);
+  assert.match(String(warn.mock.calls[0]?.arguments[0]), /step "ask".*promise that is no step/);
 });

@@ -19,8 +19,8 @@ import type { Flow } from "./flow-api.ts";
 import type { FlowHost, StepPlan } from "./flow.ts";
 import { flowOf } from "./flow.ts";
 import type { RunHistory } from "./run-history.ts";
-import type { StepRecord } from "./run-record.ts";
-import { historyLimits, resumeEvent } from "./run-record.ts";
+import type { RunRef, StepRecord } from "./run-record.ts";
+import { historyLimits, resumeEvent, runName } from "./run-record.ts";
 import { StepError } from "./step-error.ts";
 import { StepRunner } from "./step-runner.ts";
 
@@ -54,6 +54,8 @@ export class Execution {
   #outcome: RunOutcome | undefined;
   #lastSettled = 0;
   #hasChanged = false;
+  /** The run is being removed from this worker, or has been. */
+  #isSuspended = false;
   #wake = (): void => {};
 
   constructor(parts: ExecutionParts) {
@@ -114,7 +116,9 @@ export class Execution {
       }
       if (this.#outcome !== undefined) return;
       try {
-        this.#requested.set(this.#register(planOf()), { resolve, reject });
+        const plan = planOf();
+        if (this.#isSuspended) warnOfLateStep(this.#history.run, plan);
+        this.#requested.set(this.#register(plan), { resolve, reject });
         this.#changed();
       } catch (error) {
         // Not a rejection: a catch block for failed steps would hide the mistake.
@@ -196,7 +200,8 @@ export class Execution {
     const { store, history, event } = this.#parts;
     const runner = this.#runner;
     const suspend = (tx: Writer): Awaitable<boolean> => {
-      if (runner.hasNews && mayAdvance) return false;
+      this.#isSuspended = !(runner.hasNews && mayAdvance);
+      if (!this.#isSuspended) return false;
       const at = runner.hasNews ? tx.now : Math.min(Math.max(runner.nextAt, tx.now), HELD_AT);
       const changes = allOf<unknown>([
         history.write(tx, { state: at > tx.now ? "waiting" : "running" }),
@@ -211,6 +216,12 @@ export class Execution {
       return suspend(tx);
     });
   }
+}
+
+function warnOfLateStep(run: RunRef, { name }: StepPlan): void {
+  const effect = `${runName(run)} began to wait before it reached step "${name}"`;
+  const cause = "its function awaits a promise that is no step. Move that work into flow.step()";
+  process.emitWarning(`${effect}, which does not run now: ${cause}`, "CronosDB");
 }
 
 function isStepFailure(outcome: RunOutcome): boolean {
