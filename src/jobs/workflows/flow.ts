@@ -15,7 +15,6 @@ import type { Validation } from "../json-values.ts";
 import { toJson } from "../json-values.ts";
 import type { Flow, StepRun, WaitOptions } from "./flow-api.ts";
 import type { NewRun } from "./run-changes.ts";
-import { RETENTION_MS_DEFAULT } from "./run-record.ts";
 import type { RunRef } from "./run-record.ts";
 
 /** What the workflow's code says about a step. */
@@ -69,8 +68,7 @@ export function flowOf(parent: RunRef, { now, request }: FlowHost): Flow {
           workflow: workflow.name,
           id: stepKey(parent, name),
           input: toJson(inputCheck(workflow).field, input, RESULT_BYTES_MAX) ?? "null",
-          // The parent reads the result only when one of its workers is available.
-          retentionMs: Math.max(workflow.retentionMs ?? 0, RETENTION_MS_DEFAULT),
+          retentionMs: workflow.retentionMs,
           parent,
         };
         return { kind: "child", name, child };

@@ -1,5 +1,6 @@
 /** What others do to a run: start, signal, wake, cancel and retry it. */
 import { CronosError, isCronosError } from "../../base/errors.ts";
+import { pushTo } from "../../base/maps.ts";
 import { isUnfinished } from "../../models/events/changes/event-state.ts";
 import type { Awaitable, JobStore, Writer } from "../job-store.ts";
 import { allOf, andThen } from "../job-store.ts";
@@ -31,14 +32,51 @@ export function newRecord(run: NewRun, now: number): Omit<RunRecord, "_id"> {
   return { state: "running", input, createdAt: now, retentionMs, ...history };
 }
 
-export function startRun(tx: Writer, run: NewRun): Awaitable<unknown> {
+/** Returns false if a run with the id exists. */
+export function startRun(tx: Writer, run: NewRun): Awaitable<boolean> {
   const { parent } = run;
-  const update = { $setOnInsert: newRecord(run, tx.now), ...(parent && { $set: { parent } }) };
-  const stored = runsIn(tx, run).updateOne({ _id: run.id }, update, { upsert: true });
-  return andThen(stored, ({ matched }): unknown => {
+  const $setOnInsert = { ...newRecord(run, tx.now), ...(parent && { parent }) };
+  const stored = runsIn(tx, run).updateOne({ _id: run.id }, { $setOnInsert }, { upsert: true });
+  return andThen(stored, ({ matched }) => {
+    if (matched > 0) return false;
     // The document decides whether the run is new, whatever ids the topic remembers.
-    return matched === 0 && tx.events.publish(resumeEvent(run), { replace: true });
+    const published: unknown = tx.events.publish(resumeEvent(run), { replace: true });
+    return andThen(published, () => true);
   });
+}
+
+/** A step starts its child once, so a run with this id belongs to an expired parent. */
+export async function startChild(tx: Writer, child: NewRun): Promise<void> {
+  if (await startRun(tx, child)) return;
+  await cancelRun(tx, child);
+  await runsIn(tx, child).deleteOne({ _id: child.id });
+  await startRun(tx, child);
+}
+
+/**
+ * Tells the parent and the children that the run has ended. A parent may need the history of its
+ * child at any time, so the child's retention time begins only when both have ended.
+ */
+export function notifyRelatives(
+  tx: Writer,
+  run: RunRef,
+  { parent, steps }: Pick<RunRecord, "parent" | "steps">,
+): Awaitable<unknown> {
+  const children = new Map<string, string[]>();
+  for (const { child } of steps) if (child) pushTo(children, child.workflow, child.id);
+  const changes = Array.from(children, ([workflow, ids]): unknown => {
+    const ended = { _id: { $in: ids }, finishedAt: { $exists: true } };
+    const expiresAt = { $add: [new Date(tx.now), "$retentionMs"] };
+    return runsIn(tx, { workflow }).updateMany(ended, [{ $set: { expiresAt } }]);
+  });
+  if (parent === undefined) return allOf(changes);
+  const found = runsIn(tx, parent).findOne({ _id: parent.id }, { projection: { state: 1 } });
+  const notified = andThen(found, (record): unknown => {
+    if (record === undefined || !isLive(record)) return undefined;
+    const kept = runsIn(tx, run).updateOne({ _id: run.id }, { $unset: { expiresAt: "" } });
+    return allOf([kept, wakeRun(tx, parent)]);
+  });
+  return allOf([...changes, notified]);
 }
 
 export function signalRun(tx: Writer, run: RunRef, signal: SignalRecord): Awaitable<boolean> {
@@ -56,7 +94,7 @@ export function signalRun(tx: Writer, run: RunRef, signal: SignalRecord): Awaita
 }
 
 /** A running run needs nothing: it looks for news in the transaction that makes it wait. */
-export function wakeRun(tx: Writer, run: RunRef): Awaitable<unknown> {
+function wakeRun(tx: Writer, run: RunRef): Awaitable<unknown> {
   const waiting = { _id: run.id, state: "waiting" } as const;
   const woken = runsIn(tx, run).updateOne(waiting, { $set: { state: "running" } });
   return andThen(woken, ({ matched }): unknown => {
@@ -77,7 +115,7 @@ export function cancelRun(tx: Writer, run: RunRef): Awaitable<boolean> {
       runs.updateOne({ _id: run.id }, { $set, $inc: { revision: 1 } }),
       tx.events.cancel({ topic: homeOf(run), ids: [run.id] }),
       ...children.map((child) => cancelRun(tx, child)),
-      record.parent && wakeRun(tx, record.parent),
+      notifyRelatives(tx, run, record),
     ]);
     return andThen(changes, () => true);
   });

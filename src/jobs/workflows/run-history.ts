@@ -50,7 +50,8 @@ export class RunHistory {
     for (const [index, { name, kind, after, child, result = "" }] of this.steps.entries()) {
       this.#resultBytes += Buffer.byteLength(result);
       if (record.retrySteps?.includes(name) !== true) continue;
-      const fresh = { state: "running", failures: 0, startedAt: store.clock.now() } as const;
+      const state = child === undefined ? "running" : "waiting";
+      const fresh = { state, failures: 0, startedAt: store.clock.now() } as const;
       this.put(index, { name, kind, after, ...(child && { child }), ...fresh });
     }
   }

@@ -11,14 +11,15 @@ import type { Retry } from "../../engine/events/results-api.ts";
 import { backoffOf } from "../../models/events/messages/retry-policy.ts";
 import { RealRandom } from "../../ports/real-random.ts";
 import { JobRun } from "../job-run.ts";
-import type { JobStore } from "../job-store.ts";
+import type { JobStore, Writer } from "../job-store.ts";
 import { resultToJson } from "../json-values.ts";
 import type { StepPlan } from "./flow.ts";
 import { stepKey } from "./flow.ts";
-import { noneIfMissing, retryRun, startRun } from "./run-changes.ts";
+import type { NewRun } from "./run-changes.ts";
+import { startChild } from "./run-changes.ts";
 import type { RunHistory, StepEnd } from "./run-history.ts";
 import { RunTakenError } from "./run-history.ts";
-import { errorFields } from "./run-record.ts";
+import { errorFields, RETENTION_MS_DEFAULT } from "./run-record.ts";
 
 const ATTEMPTS_DEFAULT = 6;
 const BACKOFF_MS_DEFAULT = 1000;
@@ -199,14 +200,14 @@ export class StepRunner {
 
   async #startChildren(children: readonly [number, PlanOf<"child">][]): Promise<void> {
     const { store, history } = this.#parts;
-    for (const [index, { child }] of children) {
-      const isRetried = history.record.retrySteps !== undefined;
-      if (isRetried) await retryRun(store, child).catch(noneIfMissing);
-      history.put(index, { ...history.at(index), state: "waiting" });
-    }
+    for (const [index] of children) history.put(index, { ...history.at(index), state: "waiting" });
+    const start = (tx: Writer, child: NewRun): Promise<void> => {
+      const own = child.retentionMs ?? RETENTION_MS_DEFAULT;
+      return startChild(tx, { ...child, retentionMs: Math.max(own, history.record.retentionMs) });
+    };
     await store.transact(async (tx) => {
       await history.write(tx);
-      await Promise.all(children.map(async ([, { child }]) => startRun(tx, child)));
+      await Promise.all(children.map(([, { child }]) => start(tx, child)));
     });
     history.committed();
   }

@@ -13,7 +13,7 @@ import { preparedWorker } from "../prepared-worker.ts";
 import { Execution } from "./execution.ts";
 import type { ExecutionParts, RunOutcome } from "./execution.ts";
 import { inputCheck } from "./flow.ts";
-import { newRecord, wakeRun } from "./run-changes.ts";
+import { newRecord, noneIfMissing, notifyRelatives, retryRun } from "./run-changes.ts";
 import { RunHistory } from "./run-history.ts";
 import { endTimes, errorFields, failureFields, homeOf, isLive, RESUME_TAG } from "./run-record.ts";
 import type { RunRecord, StepRecord } from "./run-record.ts";
@@ -49,6 +49,7 @@ export function workflowWorker(
       const record = await claim(store, workflow, event);
       // A second event of a run that has ended.
       if (record === undefined || !isLive(record)) return record?.result;
+      if (record.retrySteps !== undefined) await retryChildren(store, record);
       const history = new RunHistory(store, { workflow: workflow.name, id: event.id }, record);
       const parts = { store, history, event, after, isClosing: () => isClosing };
       const outcome = await execute(parts, workflow);
@@ -84,6 +85,13 @@ async function claim(
   return record !== undefined && isLive(record) ? claim(store, workflow, event) : record;
 }
 
+/** An expired child is not started again: its steps would take effect twice. */
+async function retryChildren(store: JobStore, { steps, retrySteps }: RunRecord): Promise<void> {
+  for (const { name, child } of steps) {
+    if (child && retrySteps?.includes(name)) await retryRun(store, child).catch(noneIfMissing);
+  }
+}
+
 async function execute(parts: ExecutionParts, workflow: AnyWorkflow) {
   const { input, claims } = parts.history.record;
   if (claims > CLAIMS_MAX) {
@@ -106,7 +114,7 @@ async function finish({ store, history, event }: ExecutionParts, outcome: RunOut
       end.state === "failed"
         ? tx.events.nack(event, error, { stack, final: true })
         : tx.events.ack(event, { result }),
-      record.parent && wakeRun(tx, record.parent),
+      notifyRelatives(tx, history.run, { ...record, steps: history.steps }),
     ]);
   });
   // The event is settled, so this only reaches onFailure or the log.
@@ -129,7 +137,9 @@ function endOf(outcome: RunOutcome, history: RunHistory, event: EventDelivery): 
 function stepsToRetry(steps: readonly StepRecord[], error: unknown): string[] {
   const thrown = [error, fieldOf(error, "cause")].find((each) => each instanceof StepError);
   const lastSeen = Math.max(0, ...steps.map(({ after = 0 }) => after));
-  const failed = steps.filter(({ state, name, sequence = 0 }) => {
+  const failed = steps.filter(({ state, name, child, sequence = 0 }) => {
+    // It may fail after its parent.
+    if (child !== undefined && state === "waiting") return true;
     return state === "failed" && (name === thrown?.step || sequence > lastSeen);
   });
   return failed.map(({ name }) => name);
