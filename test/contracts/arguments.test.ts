@@ -273,6 +273,7 @@ const inNamespace: Cases = [
 const inBoth = {
   jobs: jobWrites,
   workflows: workflowWrites,
+  series: [[[5], "database 5: expected text"]],
   jobsIn: inNamespace,
   workflowsIn: inNamespace,
   eventsIn: inNamespace,
@@ -284,7 +285,6 @@ const remoteScope: Table = { ...inBoth, events: inTransactions };
 const scope: Table = {
   ...inBoth,
   events: { ...inTransactions, cancelEvents: selector, rescheduleEvents: moved },
-  series: [[[5], "database 5: expected text"]],
 };
 
 /** One call with wrong arguments. */
