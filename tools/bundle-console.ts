@@ -7,7 +7,7 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync
 import { basename, join } from "node:path";
 import { brotliCompressSync, gzipSync } from "node:zlib";
 import { build } from "esbuild";
-import type { Metafile } from "esbuild";
+import type { Metafile, Plugin } from "esbuild";
 import { recordBundled } from "./bundled-packages.ts";
 
 export const consoleFolder = "dist/console";
@@ -19,6 +19,22 @@ const entries = {
   "icon.svg": "console/icon.svg",
 };
 
+/**
+ * The query editor has its own tokenizer. CodeMirror's parser framework, about 12 kB, would only be
+ * bundled for CompletionContext.tokenBefore(), which the console does not call. Remove this plugin
+ * before using an extension that needs syntax trees or indentation.
+ */
+const withoutParsers: Plugin = {
+  name: "without-parsers",
+  setup(bundler) {
+    // In a namespace of its own, the empty module is CommonJS, from which any name can be imported.
+    const namespace = "omitted";
+    const filter = /^@codemirror\/language$|^@lezer\//;
+    bundler.onResolve({ filter }, () => ({ path: "parsers", namespace }));
+    bundler.onLoad({ filter: /./, namespace }, () => ({ contents: "module.exports = {};" }));
+  },
+};
+
 export async function bundleConsole(root: string): Promise<void> {
   const { outputFiles, metafile } = await build({
     absWorkingDir: root,
@@ -27,6 +43,7 @@ export async function bundleConsole(root: string): Promise<void> {
     entryNames: "[name]-[hash]",
     chunkNames: "[name]-[hash]",
     loader: { ".svg": "copy" },
+    plugins: [withoutParsers],
     bundle: true,
     splitting: true,
     minify: true,
