@@ -52,3 +52,14 @@ test("SpanList.find() and pick() know only what is between head and read", () =>
   assert.equal(spans.queuedEvents, 99);
   assert.equal(spans.pick(50), undefined);
 });
+
+
+test("a span that has left the list does not keep later spans in memory", () => {
+  const spans = hundred();
+  const take = () => spans.take(1) ?? assert.fail();
+  const [passed, , kept, merged] = [take(), take(), take(), take()];
+  for (const span of [passed, kept, merged]) spans.markSettled(span);
+  spans.advance();
+  assert.deepEqual([passed.next, merged.next], [undefined, undefined]);
+  assert.deepEqual(Array.from(spans, ({ count }) => count), [1, 2, 96]);
+});

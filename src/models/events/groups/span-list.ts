@@ -195,6 +195,8 @@ export class SpanList {
       this.#offset = span.endOffset;
       if (this.#queued === span) this.#queued = span.next;
       this.#head = span.next;
+      // Whoever still has its delivery, such as an idle handler, would keep all later spans alive.
+      span.next = undefined;
     }
     if (this.#head === undefined) this.#tail = this.#queued = undefined;
   }
@@ -281,6 +283,7 @@ export class SpanList {
       span.next = next.next;
       if (this.#tail === next) this.#tail = span;
       if (this.#queued === next) this.#queued = next.next;
+      next.next = undefined;
       merged++;
       this.#settledSpans--;
     }
