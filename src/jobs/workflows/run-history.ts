@@ -78,8 +78,10 @@ export class RunHistory {
 
   /** Throws PermanentError if the result does not fit into the history. */
   end(index: number, end: StepEnd, now: number): void {
-    // Without the error of an earlier attempt.
-    const { error: _error, stack: _stack, ...step } = this.at(index);
+    const step = { ...this.at(index) };
+    // Those of an earlier attempt.
+    delete step.error;
+    delete step.stack;
     if (this.#resultBytes + Buffer.byteLength(end.result ?? "") > historyLimits.bytes) {
       const limit = `${historyLimits.bytes} bytes in total`;
       throw new PermanentError(`The step results of a run must have at most ${limit}`);
