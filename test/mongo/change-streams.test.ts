@@ -1,7 +1,7 @@
 /** Change streams, as the official driver opens and resumes them. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { ChangeStream, ChangeStreamDocument } from "mongodb";
+import type { ChangeStream, ChangeStreamDocument, Timestamp } from "mongodb";
 import { freshDatabase, MongoDatabase } from "../support/mongo-database.ts";
 
 interface Item {
@@ -116,7 +116,6 @@ test("a pipeline may not change the token of an event", async () => {
 
 test("a stream can begin at the time of a write, and has that", async () => {
   const items = freshDatabase(client).collection<Item>("items");
-  await opened(items.watch()).then((stream) => stream.close());
   await client.withSession(async (session) => {
     await items.insertOne({ _id: 1 }, { session });
     const { operationTime } = session;
@@ -127,6 +126,23 @@ test("a stream can begin at the time of a write, and has that", async () => {
     assert.equal(event.documentKey._id, 1);
     await stream.close();
   });
+});
+
+test("a stream from the past has the changes that nobody watched, or fails", async () => {
+  const db = freshDatabase(client);
+  const startAtOperationTime = (await db.command({ ping: 1 }))["operationTime"] as Timestamp;
+  const [items, large] = [db.collection<Item>("items"), db.collection("large")];
+  for (const _id of [1, 2, 3]) await items.insertOne({ _id });
+  await large.insertOne({ text: "x".repeat(3_000_000) });
+  const stream = items.watch([], { startAtOperationTime });
+  for (const _id of [1, 2, 3]) {
+    const event = await stream.next();
+    assert.deepEqual(event.operationType === "insert" && event.fullDocument, { _id });
+  }
+  await stream.close();
+  for (const watched of [large, db, client]) {
+    await assert.rejects(watched.watch([], { startAtOperationTime }).next(), { code: 286 });
+  }
 });
 
 test("a stream with stages loses no event when they are more than an answer holds", async () => {

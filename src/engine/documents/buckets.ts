@@ -8,7 +8,9 @@ import { BucketCatalog } from "../../models/documents/catalog.ts";
 import type { Bucket, Index } from "../../models/documents/bucket.ts";
 import { BucketWriter, idName } from "../../models/documents/bucket-writer.ts";
 import type { WrittenDocument } from "../../models/documents/bucket-writer.ts";
-import type { ChangeLog, DefinitionKind, StoredChange } from "../../models/documents/changes.ts";
+import type { ChangeLog } from "../../models/documents/change-log.ts";
+import type { DefinitionKind, StoredChange } from "../../models/documents/changes.ts";
+import { UnwatchedWrites } from "../../models/documents/recent-changes.ts";
 import { bucketKey } from "../../models/documents/rows.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Random } from "../../ports/random.ts";
@@ -162,8 +164,7 @@ export class Buckets {
 
   /** Keeps a change for those who watch. */
   note(tx: Transaction, change: StoredChange): void {
-    const { changes } = this.#parts;
-    if (checked(tx, () => changes.keeps(tx, change))) changes.add(tx, [change]);
+    checked(tx, () => this.#parts.changes.note(tx, change));
   }
 
   /** Writes documents of one bucket. What is watched is noted when `work` has ended. */
@@ -180,8 +181,9 @@ export class Buckets {
     const noted: StoredChange[] = [];
     const vectors: VectorChange[] = [];
     const place = placeOf({ namespace, bucket });
-    const isWatched = changes.keeps(tx, place);
+    const unwatched = changes.keeps(tx, place) ? undefined : new UnwatchedWrites();
     const note = (written: WrittenDocument): void => {
+      if (unwatched !== undefined) return unwatched.add(written);
       const change = { ...place, ...changeOf(written) };
       // Kept as it was, a deleted document would take as much space as before.
       const isShort = change.kind === "delete" && this.#parts.isDiskFull();
@@ -193,14 +195,15 @@ export class Buckets {
       bucket,
       fullName: `${namespace.name}.${bucket.name}`,
       skipsValidator,
-      onWritten: isWatched ? note : undefined,
+      onWritten: note,
       onVector: (change) => vectors.push(change),
     });
     // Entries are those of the indexes that the bucket has at commit.
     tx.checkRow?.(bucketKey(bucket.namespaceId, bucket.name));
     const result = work(writer);
     writer.finish();
-    changes.add(tx, noted);
+    if (unwatched === undefined) changes.add(tx, noted);
+    else changes.addUnwatched(tx, place, unwatched);
     tx.onDurable(() => {
       this.#count(writer.counts);
       this.#parts.onWritten?.();

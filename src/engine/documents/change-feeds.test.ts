@@ -3,7 +3,12 @@ import { test } from "node:test";
 import { isCronosError } from "../../base/errors.ts";
 import { documentOf } from "../../../test/support/documents-fixture.ts";
 import { documentsDatabase, isCode, numbered } from "../../../test/support/documents-database.ts";
+import { quiet } from "../../../test/support/engine-fixture.ts";
+import { readField } from "../../bson/read.ts";
+import { KEPT_MS } from "../../models/documents/change-log.ts";
 import { writeSession } from "../../models/documents/receipts.ts";
+import { RING_BYTES } from "../../models/documents/recent-changes.ts";
+import { SimulatedClock } from "../../ports/simulated-clock.ts";
 import type { ChangeFeed, DocumentChange } from "./documents-api.ts";
 
 /** So many changes, one by one. */
@@ -155,5 +160,92 @@ test("an index that is built in the background is told of when it is ready", asy
   const told = changes.map(({ kind, is }) => [kind, is?.index?.name]);
   assert.deepEqual(told, [["createIndexes", "b_1"]]);
   feed.close();
+  await engine.close();
+});
+
+test("watch() from a time has updates and deletes that nobody watched", async () => {
+  const { engine, documents, session, insert, update, remove } = await documentsDatabase();
+  const from = documents.startTimeOf("write");
+  await insert({ _id: 1, a: 1, b: "x".repeat(200) }, { _id: 2, a: 1 });
+  await update({ _id: 1 }, { $inc: { a: 1 } });
+  await update({ _id: 2 }, { $unset: { a: 1 }, $set: { c: 3 } });
+  await remove({ _id: 1 });
+  const changes = await take(documents.watch(session, { bucket: "b", from }), 5);
+  const shown = changes.map(({ kind, id, description }) => {
+    return [kind, id, description?.updatedFields, description?.removedFields];
+  });
+  assert.deepEqual(shown.slice(1), [
+    ["insert", 2, undefined, undefined],
+    ["update", 1, documentOf({ a: 2 }), []],
+    ["update", 2, documentOf({ c: 3 }), ["a"]],
+    ["delete", 1, undefined, undefined],
+  ]);
+  await engine.close();
+});
+
+test("watch() from a time fails only if a change of its bucket has left memory", async () => {
+  const clock = new SimulatedClock();
+  const { engine, documents, session, insert } = await documentsDatabase(clock);
+  const from = clock.now();
+  await insert({ _id: "first" });
+  await clock.advance(1);
+  for (let id = 0; id < 12; id++) await insert({ _id: id, text: `${id}`.repeat(RING_BYTES / 16) });
+  await clock.advance(1);
+  for (const _id of ["a", "b", "c"]) await insert({ _id, text: _id.repeat(RING_BYTES / 4) });
+  assert.throws(() => documents.watch(session, { bucket: "b", from }), isCode(286));
+  documents.watch(session, { bucket: "other", from }).close();
+  const changes = await take(documents.watch(session, { bucket: "b", from: from + 2 }), 3);
+  const texts = changes.map(({ document }) => document && readField(document, "text"));
+  assert.ok(texts.every((text, at) => text === "abc".charAt(at).repeat(RING_BYTES / 4)));
+  await engine.close();
+});
+
+test("a feed that was not read for a day fails, and one that waits loses nothing", async () => {
+  const clock = new SimulatedClock();
+  const { engine, documents, session, insert } = await documentsDatabase(clock);
+  const idle = documents.watch(session, { bucket: "other" });
+  const waiting = documents.watch(session, { bucket: "b" }).next(1, 3 * KEPT_MS);
+  for (let hours = 0; hours < 26; hours++) {
+    await clock.advance(60 * 60 * 1000);
+    await quiet();
+  }
+  await insert({ _id: 1 });
+  assert.deepEqual((await waiting).map(({ id }) => id), [1]);
+  await assert.rejects(idle.next(1, 0), isCode(286));
+  await engine.close();
+});
+
+test("a token ahead of the newest change is refused", async () => {
+  const { engine, documents, session } = await documentsDatabase();
+  documents.watch(session, { bucket: "b" }).close();
+  const ahead = { bucket: "b", after: "00000000010000" };
+  assert.throws(() => documents.watch(session, ahead), isCode(286));
+  await engine.close();
+});
+
+test("watch() reports a bucket that is renamed into its namespace", async () => {
+  const { engine, documents, session, insert } = await documentsDatabase();
+  await insert({ _id: 0 });
+  const other = engine.openSession();
+  other.enterNamespace("other");
+  const feed = documents.watch(other, {});
+  documents.renameBucket(session, "b", { namespace: "other", bucket: "c", dropsTarget: false });
+  assert.deepEqual((await take(feed, 1)).map(({ kind }) => kind), ["rename"]);
+  await engine.close();
+});
+
+test("the start time of a read is not after a change that is not durable", async () => {
+  const clock = new SimulatedClock();
+  const { engine, documents, session, insert } = await documentsDatabase(clock);
+  await insert({ _id: 0 });
+  await session.settled();
+  const began = clock.now();
+  const inserted = insert({ _id: 1 });
+  clock.step(5);
+  const times = () => [documents.startTimeOf("read"), documents.startTimeOf("write")];
+  assert.deepEqual(times(), [began, began + 5]);
+  await inserted;
+  await session.settled();
+  assert.deepEqual(times(), [began + 5, began + 5]);
   await engine.close();
 });

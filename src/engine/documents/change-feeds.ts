@@ -1,11 +1,17 @@
-/** Watching documents: changes as they become durable, from now on or from a token on. */
+/**
+ * Watching documents: changes as they become durable, from now on, from a time or after a token. A
+ * feed returns all changes from its start, or throws ChangeStreamHistoryLost.
+ */
+import { must } from "../../base/assert.ts";
 import { CronosError } from "../../base/errors.ts";
 import { mqlError } from "../../mql/mql-error.ts";
 import type { Bucket } from "../../models/documents/bucket.ts";
-import { changesFrom, nextNumber, numberAt, oldestNumber } from "../../models/documents/changes.ts";
-import { isOfDefinition, scopeOf } from "../../models/documents/changes.ts";
-import type { BucketPlace, ChangeLog, NumberedChange } from "../../models/documents/changes.ts";
-import type { WatchedScope } from "../../models/documents/changes.ts";
+import type { ChangeLog } from "../../models/documents/change-log.ts";
+import { scopeOf } from "../../models/documents/change-scope.ts";
+import type { BucketPlace, WatchedScope } from "../../models/documents/change-scope.ts";
+import { changesFrom, isOfDefinition, nextNumber } from "../../models/documents/changes.ts";
+import { numberAt, oldestNumber } from "../../models/documents/changes.ts";
+import type { NumberedChange } from "../../models/documents/changes.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { Session } from "../sessions/session.ts";
@@ -25,7 +31,10 @@ export interface FeedParts {
   readonly clock: Clock;
   readonly changes: ChangeLog;
   readonly use: DocumentUse;
+  readonly isDiskFull: () => boolean;
 }
+
+type WantedChange = NumberedChange & { readonly kind: DocumentChange["kind"] };
 
 /** Wakes those who wait for changes. */
 export class ChangeSignal {
@@ -79,6 +88,8 @@ export class BucketFeed implements ChangeFeed {
   readonly #scope: WatchedScope;
   /** The next change to be read. */
   #next: number;
+  /** Of its scope when it began. A later one means that the scope has expired meanwhile. */
+  readonly #since: number;
   #token: string;
   #renewedAt: number;
   /** The bucket is gone: this comes last. */
@@ -99,16 +110,21 @@ export class BucketFeed implements ChangeFeed {
     const { bucket, isEverywhere = false } = request;
     this.#scope = isEverywhere ? scopeOf() : scopeOf(this.#namespace, bucket);
     const { after, from } = request;
-    const known = this.#keptSince();
-    this.#next = after === undefined ? 0 : numberOf(after) + 1;
+    const resumed = after === undefined ? undefined : numberOf(after) + 1;
     this.#renewedAt = parts.clock.monotonic();
+    // Also for a start that is refused: the client's next attempt will find its changes.
     this.#keep();
-    const { shard } = parts;
-    const newest = nextNumber(shard.tip);
-    const since = Math.max(known ?? newest, oldestNumber(shard.tip));
-    if (after === undefined) {
-      this.#next = from === undefined ? newest : Math.max(numberAt(shard.tip, from), since);
-    } else if (known === undefined || this.#next < since) throw historyLost();
+    const { tip } = parts.shard;
+    const kept = must(parts.changes.kept(this.#scope));
+    const newest = nextNumber(tip);
+    this.#since = kept.since;
+    this.#next = resumed ?? (from === undefined ? newest : numberAt(tip, from));
+    // A token ahead of the newest change is from another database, or from before a restore.
+    const isLost =
+      resumed === undefined
+        ? from !== undefined && from < kept.from
+        : resumed < Math.max(kept.since, oldestNumber(tip)) || resumed > newest;
+    if (isLost) throw historyLost();
     this.#token = after ?? tokenOf(this.#next - 1);
     parts.use.watches.add(this);
   }
@@ -129,17 +145,17 @@ export class BucketFeed implements ChangeFeed {
   async next(count: number, waitMs: number): Promise<readonly DocumentChange[]> {
     const { clock } = this.#parts;
     const deadline = clock.monotonic() + waitMs;
-    if (clock.monotonic() - this.#renewedAt > RENEW_MS) this.#keep();
     for (;;) {
       if (this.#isClosed || this.#parts.signal.isClosed) {
         throw new CronosError("CLOSED", "The change feed was closed");
       }
+      if (clock.monotonic() - this.#renewedAt >= RENEW_MS) this.#keep();
       const found = this.#read(count);
       if (found.length > 0 || this.#isEnded) return found;
       const left = deadline - clock.monotonic();
       if (this.#hasMore()) await new Promise<void>((resolve) => clock.soon(resolve));
       else if (left <= 0) return [];
-      else await this.#wait(left);
+      else await this.#wait(Math.min(left, RENEW_MS));
     }
   }
 
@@ -150,19 +166,10 @@ export class BucketFeed implements ChangeFeed {
   }
 
   #keep(): void {
-    const { changes, clock } = this.#parts;
+    const { changes, clock, isDiskFull } = this.#parts;
     this.#renewedAt = clock.monotonic();
-    this.#session.writeApart((tx) => changes.watch(tx, this.#scope));
-  }
-
-  /** Since which change all that is watched was kept. */
-  #keptSince(): number | undefined {
-    const { changes } = this.#parts;
-    const scopes = new Set([scopeOf(), scopeOf(this.#namespace), this.#scope]);
-    if (this.#request.isEverywhere === true) return changes.keptSince(scopeOf());
-    const known = [...scopes].map((scope) => changes.keptSince(scope));
-    const numbers = known.filter((each) => each !== undefined);
-    return numbers.length === 0 ? undefined : Math.min(...numbers);
+    const options = { storesRecent: !isDiskFull() };
+    this.#session.writeApart((tx) => changes.watch(tx, this.#scope, options));
   }
 
   #hasMore(): boolean {
@@ -179,7 +186,8 @@ export class BucketFeed implements ChangeFeed {
       return found;
     }
     const view = this.#parts.shard.current;
-    if (this.#next < oldestNumber(view)) throw historyLost();
+    const since = this.#parts.changes.kept(this.#scope)?.since ?? Number.POSITIVE_INFINITY;
+    if (since > this.#since || this.#next < oldestNumber(view)) throw historyLost();
     let [steps, bytes] = [0, 0];
     for (const change of changesFrom(view, this.#next)) {
       this.#next = change.number + 1;
@@ -194,7 +202,10 @@ export class BucketFeed implements ChangeFeed {
     return found;
   }
 
-  #isWanted({ kind, namespace, bucket, to }: NumberedChange): boolean {
+  #isWanted(change: NumberedChange): change is WantedChange {
+    const { kind, namespace, bucket, to, time } = change;
+    const { after, from = time } = this.#request;
+    if (kind === "watch" || (after === undefined && time < from)) return false;
     const { isEverywhere = false, bucket: own, showsDefinitions = false } = this.#request;
     if (!showsDefinitions && isOfDefinition(kind)) return false;
     if (isEverywhere) return true;
@@ -236,7 +247,7 @@ export class BucketFeed implements ChangeFeed {
   }
 }
 
-function documentChange({ number, after, was, is, ...change }: NumberedChange): DocumentChange {
+function documentChange({ number, after, was, is, ...change }: WantedChange): DocumentChange {
   const { id, before, description } = change;
   const definitions = { was: was && definitionOf(was), is: is && definitionOf(is) };
   const token = tokenOf(number);

@@ -6,7 +6,7 @@ import { toCronosError } from "../../base/errors.ts";
 import { BsonDate } from "../../bson/types.ts";
 import type { Bucket, Index } from "../../models/documents/bucket.ts";
 import { documentAt } from "../../models/documents/bucket-writer.ts";
-import type { ChangeLog } from "../../models/documents/changes.ts";
+import type { ChangeLog } from "../../models/documents/change-log.ts";
 import { inverted, keyRangesOf } from "../../models/documents/plan/key-ranges.ts";
 import { entriesHead, idKeyAt } from "../../models/documents/rows.ts";
 import type { Timer } from "../../ports/clock.ts";

@@ -9,7 +9,7 @@
  * that fail are in its result.
  */
 import type { BsonArray, BsonDocument } from "../../bson/types.ts";
-import { ChangeLog } from "../../models/documents/changes.ts";
+import { ChangeLog } from "../../models/documents/change-log.ts";
 import type { BucketCheck } from "../../models/documents/check-bucket.ts";
 import { figuresOf } from "../../models/documents/figures.ts";
 import type { WriteName } from "../../models/documents/receipts.ts";
@@ -61,6 +61,7 @@ import { dropUnfinished } from "./write-results.ts";
 
 export interface DocumentsParts extends DocumentUseParts {
   readonly shard: Shard;
+  readonly log: { readonly headTime: number };
   readonly random: Random;
   readonly warn: (message: string) => void;
   /** Undefined: it does not exist any more. */
@@ -94,7 +95,7 @@ export class Documents extends BucketDefinitions {
     this.#rebuilds = new IndexRebuilds(parts, builder);
     this.#keeper = new DocumentsKeeper(parts);
     const rebuild = (tip: ReadView): void => {
-      changes.rebuild(tip);
+      changes.rebuild(tip, given.log.headTime);
       receipts.rebuild(tip);
       images.clear();
       this.#keeper.changed();
@@ -290,6 +291,15 @@ export class Documents extends BucketDefinitions {
   }
 
   /** Changes from now on, or from where the request says. */
+  /**
+   * A feed from this time, Unix ms, has all changes that are made from now on; for a `"read"`, also
+   * those that a read does not see because they are not durable yet.
+   */
+  startTimeOf(operation: "read" | "write"): number {
+    const { changes, shard } = this.#parts;
+    return (operation === "read" ? changes.pendingSince : undefined) ?? shard.now;
+  }
+
   watch(session: Session, request: WatchRequest): ChangeFeed {
     return new BucketFeed(this.#parts, session, request);
   }

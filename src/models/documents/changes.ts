@@ -1,8 +1,6 @@
 /**
  * The changes of documents, in the order of their commits, for clients that watch: rows of kind 5.
- * A change is only stored while its bucket, its namespace or everything is watched, and for KEPT_MS
- * after that, so that a client can resume. Row 7 has the watched scopes: since which change, and
- * until when.
+ * change-log.ts decides which changes are stored, and for how long.
  */
 import { asBuffer } from "../../base/as-buffer.ts";
 import { Elements, readDocument, readField } from "../../bson/read.ts";
@@ -15,11 +13,8 @@ import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import { decodeBucket, encodeBucket } from "./bucket.ts";
 import type { Bucket } from "./bucket.ts";
-import { changeKey, changes, nextChangeKey, readChangeKey, watchedKey } from "./rows.ts";
-
-/** How long changes are kept, as long as nobody has more of them. */
-export const KEPT_MS = 24 * 60 * 60 * 1000;
-export const KEPT_MAX = 1_000_000;
+import type { BucketPlace } from "./change-scope.ts";
+import { changeKey, changes, nextChangeKey, readChangeKey } from "./rows.ts";
 
 /** Of a change beside its documents. */
 const CHANGE_BYTES = 200;
@@ -49,7 +44,8 @@ export type StoredKind =
   | "dropDatabase";
 
 export interface StoredChange {
-  readonly kind: StoredKind;
+  /** "watch" is no change: it separates the tokens from before and after a scope is watched. */
+  readonly kind: StoredKind | "watch";
   readonly namespace: string;
   readonly bucket: string;
   readonly id?: BsonValue | undefined;
@@ -65,141 +61,41 @@ export interface StoredChange {
   /** The bucket before and after a change of its definition, with only the index concerned. */
   readonly was?: Bucket | undefined;
   readonly is?: Bucket | undefined;
+  /** Unix ms of the commit, if the change is stored later: see recent-changes.ts. */
+  readonly happenedAt?: number | undefined;
 }
 
 export interface NumberedChange extends StoredChange {
   readonly number: number;
-  /** Unix ms. */
+  /** Of the commit, Unix ms. */
   readonly time: number;
 }
 
-export type BucketPlace = Pick<StoredChange, "namespace" | "bucket">;
+export type ChangedPlace = Pick<StoredChange, "namespace" | "bucket" | "uuid">;
 
-/** "": everything; a namespace; a namespace, "\0", and a bucket. */
-export type WatchedScope = string;
-
-export function scopeOf(namespace?: string, bucket?: string): WatchedScope {
-  if (namespace === undefined) return "";
-  return bucket === undefined ? namespace : `${namespace}\0${bucket}`;
+/** About the size of its row. */
+export function bytesOfChange({ before, after, was, is }: StoredChange): number {
+  const definitions = (was ? encodeBucket(was).length : 0) + (is ? encodeBucket(is).length : 0);
+  return CHANGE_BYTES + (before?.length ?? 0) + (after?.length ?? 0) + definitions;
 }
 
-interface Watched {
-  /** All changes from this number on were kept. */
-  readonly since: number;
-  /** Unix ms. */
-  readonly until: number;
-}
-
-export class ChangeLog {
-  readonly #onDurable: () => void;
-  #watched: ReadonlyMap<WatchedScope, Watched> = new Map();
-
-  constructor(onDurable: () => void) {
-    this.#onDurable = onDurable;
+/** Writes changes with the next numbers. */
+export function appendChanges(tx: Transaction, added: Iterable<StoredChange>): void {
+  let number = nextNumber(tx);
+  for (const change of added) {
+    const row = encode(change, tx.now);
+    tx.put(changeKey(number++), row);
+    // Watching must not keep a full disk from getting emptier.
+    if (change.kind === "delete" && change.before === undefined) tx.useReserve(row.length);
   }
-
-  rebuild(tip: ReadView): void {
-    this.#watched = readWatched(tip);
-  }
-
-  /**
-   * Whether changes of the bucket are kept. If not, who begins to watch it before the transaction
-   * ends would miss what it has written: then that is a conflict.
-   */
-  keeps(tx: Transaction, { namespace, bucket }: BucketPlace): boolean {
-    const scopes = [scopeOf(), scopeOf(namespace), scopeOf(namespace, bucket)];
-    if (scopes.some((scope) => this.#watched.has(scope))) return true;
-    if (tx.assume === undefined) return false;
-    tx.get(watchedKey);
-    tx.assume(watchedKey, {
-      holds: (row) => row === undefined || !scopes.some((scope) => decodeWatched(row).has(scope)),
-    });
-    return false;
-  }
-
-  /** Keeps changes of the scope from now on, or for longer. */
-  watch(tx: Transaction, scope: WatchedScope): void {
-    const watched = new Map(readWatched(tx));
-    const { since = nextNumber(tx) } = watched.get(scope) ?? {};
-    watched.set(scope, { since, until: tx.now + KEPT_MS });
-    this.#save(tx, watched);
-  }
-
-  /** From which change on all of the scope were kept; undefined: none are. */
-  keptSince(scope: WatchedScope): number | undefined {
-    return this.#watched.get(scope)?.since;
-  }
-
-  /** Writes changes when the transaction commits, so that their numbers are in its order. */
-  add(tx: Transaction, changed: readonly StoredChange[]): void {
-    if (changed.length === 0) return;
-    const added = changed.map(withinRoom);
-    let bytes = 0;
-    for (const { before, after, was, is } of added) {
-      bytes += CHANGE_BYTES + (before?.length ?? 0) + (after?.length ?? 0);
-      if (was !== undefined) bytes += encodeBucket(was).length;
-      if (is !== undefined) bytes += encodeBucket(is).length;
-    }
-    tx.atCommit((own) => {
-      let number = nextNumber(own);
-      for (const change of added) {
-        const row = encode(change, own.now);
-        own.put(changeKey(number++), row);
-        // Watching must not keep a full disk from getting emptier.
-        if (change.kind === "delete" && change.before === undefined) own.useReserve(row.length);
-      }
-      own.reserve(nextChangeKey, NUMBER_BYTES).writeUIntLE(number, 0, NUMBER_BYTES);
-      own.onDurable(this.#onDurable);
-    }, bytes);
-  }
-
-  /** Whether prune() may have something to do. */
-  get isKeeping(): boolean {
-    return this.#watched.size > 0;
-  }
-
-  /**
-   * Deletes some of what was kept for long enough, or is before `readBefore`. True: there is more.
-   */
-  prune(tx: Transaction, readBefore = 0): boolean {
-    const { now } = tx;
-    const watched = new Map(readWatched(tx));
-    const before = watched.size;
-    for (const [scope, { until }] of watched) if (until < now) watched.delete(scope);
-    if (watched.size !== before) this.#save(tx, watched);
-    const next = nextNumber(tx);
-    let end: number | undefined;
-    let count = 0;
-    for (const [row, value] of tx.range(changes.start, changes.end, { limit: PRUNED_MAX })) {
-      const number = readChangeKey(row);
-      const isKept = watched.size > 0 && number + KEPT_MAX >= next;
-      if (number >= readBefore && isKept && timeOf(asBuffer(value)) + KEPT_MS > now) break;
-      end = number + 1;
-      count++;
-    }
-    if (end === undefined) return false;
-    tx.deleteRange(changes.start, changeKey(end));
-    tx.useReserve();
-    return count === PRUNED_MAX;
-  }
-
-  #save(tx: Transaction, watched: ReadonlyMap<WatchedScope, Watched>): void {
-    const row = new Map<string, BsonValue>();
-    let at = 0;
-    for (const [scope, { since, until }] of watched) {
-      row.set(String(at++), [new Binary(0, Buffer.from(scope)), BigInt(since), BigInt(until)]);
-    }
-    tx.put(watchedKey, encodeDocument(row));
-    tx.useReserve(RESERVE_BYTES);
-    tx.onApplied(() => (this.#watched = watched));
-  }
+  tx.reserve(nextChangeKey, NUMBER_BYTES).writeUIntLE(number, 0, NUMBER_BYTES);
 }
 
 /**
  * Watching must not keep a large document from being written. Where there is no room, the change is
  * kept without the old document, and if that is not enough without the new one.
  */
-function withinRoom(change: StoredChange): StoredChange {
+export function withinRoom(change: StoredChange): StoredChange {
   const { before, after, description } = change;
   if (after === undefined) return change;
   // The receipt of a write has the _id once more.
@@ -220,24 +116,7 @@ function longIdBytes(document: Buffer | undefined): number {
   return first.end > SHORT_ID_BYTES ? first.end : 0;
 }
 
-const PRUNED_MAX = 10_000;
-/** For watching on a full disk: a few rows. */
-const RESERVE_BYTES = 64 * 1024;
 const NUMBER_BYTES = 6;
-
-function readWatched(view: ReadView): ReadonlyMap<WatchedScope, Watched> {
-  const bytes = view.get(watchedKey);
-  return bytes === undefined ? new Map() : decodeWatched(bytes);
-}
-
-function decodeWatched(bytes: Uint8Array): ReadonlyMap<WatchedScope, Watched> {
-  const watched = new Map<WatchedScope, Watched>();
-  for (const entry of readDocument(asBuffer(bytes)).values()) {
-    const [scope, since, until] = entry as readonly [Binary, bigint, bigint];
-    watched.set(scope.bytes.toString(), { since: Number(since), until: Number(until) });
-  }
-  return watched;
-}
 
 /** The number that the next change gets. */
 export function nextNumber(view: ReadView): number {
@@ -258,7 +137,7 @@ export function oldestNumber(view: ReadView): number {
   return first === undefined ? nextNumber(view) : readChangeKey(first[0]);
 }
 
-/** The number of the first change at or after a time. */
+/** The number of the first change that was stored at or after a time. */
 export function numberAt(view: ReadView, time: number): number {
   let [low, high] = [oldestNumber(view), nextNumber(view)];
   while (low < high) {
@@ -270,9 +149,23 @@ export function numberAt(view: ReadView, time: number): number {
   return low;
 }
 
-/** Its time is first in a change: see encode(). */
-function timeOf(bytes: Buffer): number {
+/** When the newest change was stored; -1 if there is none. */
+export function lastStoredAt(view: ReadView): number {
+  const row = view.get(changeKey(nextNumber(view) - 1));
+  return row === undefined ? -1 : timeOf(asBuffer(row));
+}
+
+/** When a change was stored. That is its first field: see encode(). */
+export function timeOf(bytes: Buffer): number {
   return Number(bytes.readBigInt64LE(TIME_AT));
+}
+
+/** The places of a stored change, without decoding its documents. */
+export function placesOf(bytes: Buffer): readonly BucketPlace[] {
+  if (readField(bytes, "k") === "watch") return [];
+  const [namespace, bucket] = [readField(bytes, "n") as string, readField(bytes, "b") as string];
+  const to = readField(bytes, "r") as readonly [string, string] | undefined;
+  return [{ namespace, bucket }, ...(to ? [{ namespace: to[0], bucket: to[1] }] : [])];
 }
 
 /** Behind the length, the type and the name "t". */
@@ -290,6 +183,7 @@ function encode(change: StoredChange, now: number): Buffer {
   const setBytes = (name: string, bytes: Buffer | undefined): void => {
     if (bytes !== undefined) fields.set(name, new Binary(0, bytes));
   };
+  if (change.happenedAt !== undefined) fields.set("h", new BsonDate(change.happenedAt));
   setBytes("o", before);
   setBytes("d", after);
   setBytes("c", change.uuid);
@@ -320,8 +214,8 @@ function decode(number: number, bytes: Buffer): NumberedChange {
   };
   return {
     number,
-    time: timeOf(bytes),
-    kind: fields.get("k") as StoredKind,
+    time: fields.has("h") ? (fields.get("h") as BsonDate).ms : timeOf(bytes),
+    kind: fields.get("k") as StoredChange["kind"],
     namespace: fields.get("n") as string,
     bucket,
     id: fields.has("i") ? fields.get("i") : document && readField(document, "_id"),

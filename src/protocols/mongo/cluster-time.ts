@@ -7,6 +7,7 @@
 import { Binary, Timestamp } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import { encodeDocument } from "../../bson/write.ts";
+import type { Documents } from "../../engine/documents/documents.ts";
 import type { Clock } from "../../ports/clock.ts";
 
 const noSignature: ReadonlyMap<string, BsonValue> = new Map<string, BsonValue>([
@@ -23,15 +24,19 @@ export function timeOf({ seconds, increment }: Timestamp): number {
   return seconds * 1000 + Math.min(999, Math.max(0, increment - 1));
 }
 
+type ChangeTimes = Pick<Documents, "startTimeOf">;
+
 export class ClusterTime {
   readonly #clock: Clock;
+  readonly #changes: ChangeTimes | undefined;
   /** The newest time that was told, and the fields that told it. */
   #newest = 0;
   #at = 0;
   #fields: Buffer = Buffer.alloc(0);
 
-  constructor(clock: Clock) {
+  constructor(clock: Clock, changes?: ChangeTimes) {
     this.#clock = clock;
+    this.#changes = changes;
   }
 
   /** It never goes back, whatever the clock does. */
@@ -40,10 +45,15 @@ export class ClusterTime {
   }
 
   /**
-   * Both fields as elements of a document. The time of a write is that when it began: a change
-   * stream that begins at this time has it.
+   * The time of an operation that begins now. A change stream that starts at this time has the
+   * changes of a write, and all changes that a read does not see.
    */
-  fields(at = this.now): Buffer {
+  of(operation: "read" | "write"): number {
+    return this.#changes?.startTimeOf(operation) ?? this.now;
+  }
+
+  /** Both fields as elements of a document. */
+  fields(at = this.of("read")): Buffer {
     if (at === this.#at) return this.#fields;
     this.#at = at;
     this.#newest = Math.max(this.#newest, at);

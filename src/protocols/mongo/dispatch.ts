@@ -262,15 +262,16 @@ function perform(call: Call, command: MongoCommand): MaybePromise<Done> {
   const { limits } = server.engine;
   if (limits?.isOn === true) admitCall(call, { command, operations }, limits);
   const admitted = server.clients.pause.holds(writes) ?? (writes ? session.room() : undefined);
+  const isWrite = writes || command.endsTransaction === true;
   let begunAt: number | undefined;
   const run = (): MaybePromise<Answer> => {
-    if (writes) begunAt = server.time.now;
+    // A getMore may wait for changes, and its time is not before them.
+    if (command.name !== "getMore") begunAt = server.time.of(isWrite ? "write" : "read");
     return command.run(call);
   };
   return afterwards(admitted === undefined ? run() : admitted.then(run), (fields) => {
     // As in MongoDB, a statement that fails ends its transaction.
     if (typeof fields !== "function" && fields.has("writeErrors")) transaction?.abort();
-    const isWrite = writes || command.endsTransaction === true;
     const hasConcern = isWrite && args.has("writeConcern");
     const unmet = hasConcern ? writeConcernError(args, server.nodeCount) : undefined;
     const answer = unmet === undefined ? fields : withField(fields, ["writeConcernError", unmet]);

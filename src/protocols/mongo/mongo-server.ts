@@ -96,7 +96,7 @@ export class MongoServer {
     this.leader = options.leader;
     this.cluster = options.cluster;
     this.clientsMax = options.clientsMax ?? CLIENTS_MAX;
-    this.time = new ClusterTime(clock);
+    this.time = new ClusterTime(clock, engine.documents);
     this.cursors = new Cursors(clock, random);
     this.sessions = new ClientSessions(clock, () => engine.openSession());
     this.snapshots = new Snapshots(this.time, () => engine.openSession());

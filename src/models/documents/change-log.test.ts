@@ -1,0 +1,81 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { Binary } from "../../bson/types.ts";
+import { encodeDocument } from "../../bson/write.ts";
+import { openTestShard } from "../../../test/support/test-shard.ts";
+import { ChangeLog, KEPT_MS } from "./change-log.ts";
+import { scopeOf } from "./change-scope.ts";
+import { nextNumber, numberAt, oldestNumber } from "./changes.ts";
+import type { StoredChange } from "./changes.ts";
+import { watchedKey } from "./rows.ts";
+
+const place = { namespace: "n", bucket: "b" };
+
+async function fixture() {
+  const { shard, clock } = await openTestShard();
+  const log = new ChangeLog(() => {});
+  const add = (...changes: readonly StoredChange[]) => shard.run((tx) => log.add(tx, changes));
+  const keeps = (bucket: string) => shard.run((tx) => log.keeps(tx, { ...place, bucket }));
+  return { shard, clock, log, add, keeps };
+}
+
+test("changes are kept for the scopes that are watched, for a day", async () => {
+  const { shard, clock, log, add, keeps } = await fixture();
+  assert.equal(keeps("b"), false);
+  shard.run((tx) => log.watch(tx, scopeOf("n", "b")));
+  assert.deepEqual([keeps("b"), keeps("c")], [true, false]);
+  const began = clock.now();
+  add({ kind: "insert", ...place, id: 1 });
+  await clock.advance(KEPT_MS / 2);
+  add({ kind: "insert", ...place, id: 2 });
+  assert.deepEqual([numberAt(shard.tip, began), numberAt(shard.tip, began + 1)], [1, 3]);
+  await clock.advance(KEPT_MS / 2 + 1);
+  assert.equal(shard.run((tx) => log.prune(tx)), false);
+  // Nobody watches any more: nothing is kept for them.
+  assert.deepEqual([log.isKeeping, oldestNumber(shard.tip), nextNumber(shard.tip)], [false, 4, 4]);
+  await shard.close();
+});
+
+test("prune() deletes younger changes only if they were read", async () => {
+  const { shard, log, add } = await fixture();
+  shard.run((tx) => log.watch(tx, scopeOf()));
+  for (const id of [1, 2, 3]) add({ kind: "insert", ...place, id });
+  assert.equal(shard.run((tx) => log.prune(tx)), false);
+  assert.equal(oldestNumber(shard.tip), 1);
+  shard.run((tx) => log.prune(tx, 3));
+  assert.deepEqual([oldestNumber(shard.tip), log.isKeeping], [3, true]);
+  await shard.close();
+});
+
+test("a scope that an earlier version stored is complete from its oldest change", async () => {
+  const { shard, clock, log, add } = await fixture();
+  const began = clock.now();
+  add({ kind: "insert", ...place, id: 1 });
+  await clock.advance(1000);
+  const entry = [new Binary(0, Buffer.alloc(0)), 1n, BigInt(clock.now() + KEPT_MS)];
+  shard.run((tx) => tx.put(watchedKey, encodeDocument(new Map([["0", entry]]))));
+  log.rebuild(shard.tip, shard.now);
+  assert.deepEqual(log.kept(scopeOf("n", "b")), { since: 1, from: began });
+  await shard.close();
+});
+
+test("pruning shortens the history only of the scopes that lose a change", async () => {
+  const { shard, clock, log, add } = await fixture();
+  const scopes = [scopeOf("n", "b"), scopeOf("n", "c"), scopeOf("n")];
+  for (const scope of scopes) shard.run((tx) => log.watch(tx, scope));
+  add({ kind: "insert", ...place, id: 1 });
+  shard.run((tx) => log.prune(tx, Number.POSITIVE_INFINITY));
+  const after = clock.now() + 1;
+  assert.deepEqual(scopes.map((scope) => log.kept(scope)?.from), [after, 0, after]);
+  await shard.close();
+});
+
+test("what is watched is known again after a restart", async () => {
+  const { shard, log } = await fixture();
+  shard.run((tx) => log.watch(tx, scopeOf()));
+  const other = new ChangeLog(() => {});
+  other.rebuild(shard.tip, shard.now);
+  assert.deepEqual(other.kept("")?.since, log.kept("")?.since ?? assert.fail());
+  assert.equal(shard.run((tx) => other.keeps(tx, place)), true);
+  await shard.close();
+});

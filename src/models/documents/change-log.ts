@@ -1,0 +1,264 @@
+/**
+ * Decides which changes are stored, and knows from where on the history of a scope is complete. A
+ * change is stored while its bucket, its namespace or everything is watched, and for KEPT_MS after
+ * that, so that a client can resume. Row 7 has the watched scopes. Other changes are in memory for
+ * a short time (recent-changes.ts), and are stored when their scope becomes watched.
+ */
+import { asBuffer } from "../../base/as-buffer.ts";
+import { readDocument } from "../../bson/read.ts";
+import { Binary } from "../../bson/types.ts";
+import type { BsonValue } from "../../bson/types.ts";
+import { encodeDocument } from "../../bson/write.ts";
+import type { Transaction } from "../../shard/transaction.ts";
+import type { ReadView } from "../../store/base-tree.ts";
+import { concerns, containsScope, scopeOf, scopesAround } from "./change-scope.ts";
+import type { BucketPlace, WatchedScope } from "./change-scope.ts";
+import { appendChanges, bytesOfChange, nextNumber, numberAt, placesOf } from "./changes.ts";
+import { lastStoredAt, timeOf, withinRoom } from "./changes.ts";
+import type { ChangedPlace, StoredChange } from "./changes.ts";
+import { RecentChanges } from "./recent-changes.ts";
+import type { UnwatchedWrites } from "./recent-changes.ts";
+import { changeKey, changes, nextIdKey, readChangeKey, watchedKey } from "./rows.ts";
+
+/** How long changes are kept, as long as nobody has more of them. */
+export const KEPT_MS = 24 * 60 * 60 * 1000;
+export const KEPT_MAX = 1_000_000;
+
+const PRUNED_MAX = 10_000;
+/** For watching on a full disk: a few rows. */
+const RESERVE_BYTES = 64 * 1024;
+
+/** Where the complete history of a scope begins. */
+export interface KeptHistory {
+  /** All changes from this number on were stored; the oldest may have been pruned. */
+  readonly since: number;
+  /** All changes from this time on are there, in the order of their commits. Unix ms. */
+  readonly from: number;
+}
+
+interface Watched extends KeptHistory {
+  /** Unix ms. */
+  readonly until: number;
+}
+
+type WatchedScopes = ReadonlyMap<WatchedScope, Watched>;
+
+export class ChangeLog {
+  readonly #onDurable: () => void;
+  readonly #recent = new RecentChanges();
+  #watched: WatchedScopes = new Map();
+  /** For each time with changes that are not durable, the number of their operations. */
+  #pending = new Map<number, number>();
+
+  constructor(onDurable: () => void) {
+    this.#onDurable = onDurable;
+  }
+
+  /** `newestAt` is the time of the last record: nothing was changed later. */
+  rebuild(tip: ReadView, newestAt: number): void {
+    this.#watched = readWatched(tip);
+    this.#pending = new Map();
+    // A database that never had a bucket has no history to lose.
+    this.#recent.reset(tip.get(nextIdKey) === undefined ? -1 : newestAt);
+  }
+
+  /** The time of the oldest change that is not durable yet. */
+  get pendingSince(): number | undefined {
+    return this.#pending.keys().next().value;
+  }
+
+  /**
+   * Whether changes of the bucket are kept. If not, who begins to watch it before the transaction
+   * ends would miss what it has written: then that is a conflict.
+   */
+  keeps(tx: Transaction, place: BucketPlace): boolean {
+    if (isWatched(this.#watched, place)) return true;
+    if (tx.assume === undefined) return false;
+    tx.get(watchedKey);
+    tx.assume(watchedKey, {
+      holds: (row) => row === undefined || !isWatched(decodeWatched(row), place),
+    });
+    return false;
+  }
+
+  /** Keeps changes of the scope from now on, or for longer. */
+  watch(tx: Transaction, scope: WatchedScope, { storesRecent = true } = {}): void {
+    const watched = new Map(readWatched(tx));
+    const kept = keptOf(watched, scope) ?? this.#begin(tx, scope, storesRecent);
+    watched.set(scope, { ...kept, until: tx.now + KEPT_MS });
+    this.#save(tx, watched);
+  }
+
+  /** Undefined: the scope is not watched. */
+  kept(scope: WatchedScope): KeptHistory | undefined {
+    return keptOf(this.#watched, scope);
+  }
+
+  /** Writes changes when the transaction commits, so that their numbers are in its order. */
+  add(tx: Transaction, changed: readonly StoredChange[]): void {
+    if (changed.length === 0) return;
+    const added = changed.map(withinRoom);
+    const bytes = added.reduce((sum, change) => sum + bytesOfChange(change), 0);
+    tx.atCommit((own) => {
+      appendChanges(own, added);
+      own.onDurable(this.#onDurable);
+      this.#whenApplied(own, () => {});
+    }, bytes);
+  }
+
+  /** Documents that were written although keeps() is false. */
+  addUnwatched(tx: Transaction, place: ChangedPlace, writes: UnwatchedWrites): void {
+    if (writes.count === 0) return;
+    tx.atCommit((own) => {
+      this.#whenApplied(own, (time) => this.#recent.addWrites(place, writes, time));
+    }, 0);
+  }
+
+  /** A change that has no documents, whether it is watched or not. */
+  note(tx: Transaction, change: StoredChange): void {
+    const places = change.to === undefined ? [change] : [change, change.to];
+    const isKept = places.some((place) => this.keeps(tx, place));
+    if (isKept) this.add(tx, [change]);
+    const isOfOneBucket = change.to === undefined && change.bucket !== "";
+    if (isKept && isOfOneBucket) return;
+    const remember = (time: number): void => {
+      if (isOfOneBucket) return this.#recent.addOther(change, time, bytesOfChange(change));
+      // Stored for one of its buckets, it would come before the recent changes of another one.
+      for (const place of places) this.#recent.lose(scopeOf(place.namespace, place.bucket), time);
+    };
+    tx.atCommit((own) => this.#whenApplied(own, remember), 0);
+  }
+
+  /** Whether prune() may have something to do. */
+  get isKeeping(): boolean {
+    return this.#watched.size > 0;
+  }
+
+  /**
+   * Deletes some of what was kept for long enough, or is before `readBefore`. True: there is more.
+   */
+  prune(tx: Transaction, readBefore = 0): boolean {
+    const { now } = tx;
+    const watched = new Map(readWatched(tx));
+    const expired = [...watched].filter(([, { until }]) => until < now).map(([scope]) => scope);
+    for (const scope of expired) watched.delete(scope);
+    tx.onApplied(() => expired.forEach((scope) => this.#expire(scope, now)));
+    const next = nextNumber(tx);
+    const prunedAt = new Map<WatchedScope, number>();
+    let end: number | undefined;
+    let count = 0;
+    for (const [row, value] of tx.range(changes.start, changes.end, { limit: PRUNED_MAX })) {
+      const [number, bytes] = [readChangeKey(row), asBuffer(value)];
+      const isKept = watched.size > 0 && number + KEPT_MAX >= next;
+      if (number >= readBefore && isKept && timeOf(bytes) + KEPT_MS > now) break;
+      for (const { namespace, bucket } of placesOf(bytes)) {
+        prunedAt.set(scopeOf(namespace, bucket), timeOf(bytes));
+      }
+      end = number + 1;
+      count++;
+    }
+    for (const [changed, time] of prunedAt) shorten(watched, changed, time);
+    if (expired.length > 0 || end !== undefined) this.#save(tx, watched);
+    if (end === undefined) return false;
+    tx.deleteRange(changes.start, changeKey(end));
+    tx.useReserve();
+    return count === PRUNED_MAX;
+  }
+
+  /** Stores what memory has of a scope that was not watched. */
+  #begin(tx: Transaction, scope: WatchedScope, storesRecent: boolean): KeptHistory {
+    const recent = this.#recent;
+    const parts = [...readWatched(tx)].filter(([part]) => containsScope(scope, part));
+    const newestAt = recent.newestAt(scope);
+    // Behind the stored changes of a part of the scope, older ones would be out of order.
+    const tooOldAt = parts.length === 0 ? -1 : recent.newestAt(scope, lastStoredAt(tx));
+    let from = Math.max(recent.lostAt(scope), storesRecent ? tooOldAt : newestAt) + 1;
+    for (const [, part] of parts) from = Math.max(from, part.from);
+    // No token that was given out until now is valid, unless it is newer than all lost changes.
+    const since = Math.min(numberAt(tx, from), nextNumber(tx)) + 1;
+    appendChanges(tx, [{ kind: "watch", namespace: "", bucket: "" }, ...recent.from(scope, from)]);
+    tx.onDurable(this.#onDurable);
+    tx.onApplied(() => {
+      recent.remove(scope);
+      // For the same reason, a wider scope cannot have them.
+      const wider = scopesAround(scope)[1];
+      if (wider !== undefined) recent.lose(wider, newestAt);
+    });
+    return { since, from };
+  }
+
+  /** The stored changes of the scope may be pruned without a trace from now on. */
+  #expire(scope: WatchedScope, now: number): void {
+    if (scope === scopeOf()) this.#recent.loseAll(now);
+    else this.#recent.lose(scope.includes("\0") ? scope : scopeOf(scope, ""), now);
+  }
+
+  /** Runs `run` with the time of the commit, which counts as pending until it is durable. */
+  #whenApplied(tx: Transaction, run: (time: number) => void): void {
+    const [time, pending] = [tx.now, this.#pending];
+    tx.onApplied(() => {
+      pending.set(time, (pending.get(time) ?? 0) + 1);
+      run(time);
+    });
+    tx.onDurable(() => {
+      const left = (pending.get(time) ?? 0) - 1;
+      if (left > 0) pending.set(time, left);
+      else pending.delete(time);
+    });
+  }
+
+  #save(tx: Transaction, watched: WatchedScopes): void {
+    const row = new Map<string, BsonValue>();
+    for (const [scope, { since, until, from }] of watched) {
+      const numbers = [since, until, from].map(BigInt);
+      row.set(String(row.size), [new Binary(0, Buffer.from(scope)), ...numbers]);
+    }
+    tx.put(watchedKey, encodeDocument(row));
+    tx.useReserve(RESERVE_BYTES);
+    tx.onApplied(() => (this.#watched = watched));
+  }
+}
+
+function isWatched(watched: WatchedScopes, { namespace, bucket }: BucketPlace): boolean {
+  if (watched.size === 0) return false;
+  const changed = scopeOf(namespace, bucket);
+  if (bucket === "") return [...watched.keys()].some((scope) => concerns(scope, changed));
+  return watched.has(changed) || watched.has(scopeOf(namespace)) || watched.has(scopeOf());
+}
+
+/** The longest history among the watched scopes that contain this one. */
+function keptOf(watched: WatchedScopes, scope: WatchedScope): KeptHistory | undefined {
+  const around = scopesAround(scope).flatMap((each) => watched.get(each) ?? []);
+  if (around.length === 0) return undefined;
+  const since = Math.min(...around.map((each) => each.since));
+  return { since, from: Math.min(...around.map((each) => each.from)) };
+}
+
+/** A change of this time was pruned. */
+function shorten(watched: Map<WatchedScope, Watched>, changed: WatchedScope, time: number): void {
+  const scopes = changed.endsWith("\0") ? [...watched.keys()] : scopesAround(changed);
+  for (const scope of scopes) {
+    const old = watched.get(scope);
+    if (old === undefined || !concerns(scope, changed)) continue;
+    watched.set(scope, { ...old, from: Math.max(old.from, time + 1) });
+  }
+}
+
+function readWatched(view: ReadView): WatchedScopes {
+  const bytes = view.get(watchedKey);
+  return bytes === undefined ? new Map() : decodeWatched(bytes, view);
+}
+
+function decodeWatched(bytes: Uint8Array, view?: ReadView): WatchedScopes {
+  const watched = new Map<WatchedScope, Watched>();
+  for (const entry of readDocument(asBuffer(bytes)).values()) {
+    const [scope, first, last, time] = entry as readonly [Binary, bigint, bigint, bigint?];
+    const [since, until] = [Number(first), Number(last)];
+    // Earlier versions have no time: it is that of the oldest change, or of the last watch.
+    const oldest = time === undefined && view?.range(changeKey(since), changes.end, { limit: 1 });
+    const [row] = oldest || [];
+    const from = Number(time ?? (row ? timeOf(asBuffer(row[1])) : until - KEPT_MS));
+    watched.set(scope.bytes.toString(), { since, until, from });
+  }
+  return watched;
+}

@@ -1,0 +1,194 @@
+/**
+ * The latest changes of buckets that nobody watches, in memory, so that a feed can start a moment
+ * in the past although its changes were not stored. For older changes, only the time of the newest
+ * one of each bucket is known: a feed that starts at or before that time has lost history.
+ *
+ * Documents are copied into one ring of bytes, because references would keep whole messages and
+ * memtables alive. Each takes: kind u8, length before u32, length after u32, both documents.
+ */
+import { Elements, readField, readValue } from "../../bson/read.ts";
+import type { BsonValue } from "../../bson/types.ts";
+import { describeDifference } from "../../mql/update/describe-difference.ts";
+import type { UpdateDescription } from "../../mql/update/update.ts";
+import type { WrittenDocument } from "./bucket-writer.ts";
+import { concerns, scopeOf } from "./change-scope.ts";
+import type { WatchedScope } from "./change-scope.ts";
+import type { ChangedPlace, StoredChange } from "./changes.ts";
+
+export const RING_BYTES = 4 * 1024 * 1024;
+/** They are stored in one operation, which must be short. */
+export const RECENT_MAX = 5_000;
+/** Buckets whose time is known; beyond that one time stands for all. */
+const LOST_MAX = 10_000;
+const HEADER_BYTES = 9;
+const kinds = ["insert", "update", "replace", "delete"] as const;
+
+/** What one operation wrote to a bucket, as long as the ring has room for it. */
+export class UnwatchedWrites {
+  readonly written: WrittenDocument[] = [];
+  count = 0;
+  bytes = 0;
+
+  get fits(): boolean {
+    return this.bytes <= RING_BYTES / 2 && this.count <= RECENT_MAX;
+  }
+
+  add(written: WrittenDocument): void {
+    this.count++;
+    this.bytes += HEADER_BYTES + (written.before?.length ?? 0) + (written.after?.length ?? 0);
+    if (this.fits) this.written.push(written);
+    else this.written.length = 0;
+  }
+}
+
+interface Entry {
+  readonly place: ChangedPlace;
+  readonly time: number;
+  readonly count: number;
+  /** Counts all bytes that the ring has ever taken. */
+  readonly start: number;
+  /** A change that has no documents. */
+  readonly other: StoredChange | undefined;
+}
+
+export class RecentChanges {
+  #ring: Buffer | undefined;
+  #end = 0;
+  #entries: Entry[] = [];
+  /** Entries before it were evicted. */
+  #first = 0;
+  #count = 0;
+  readonly #lost = new Map<WatchedScope, number>();
+  #allLostAt = -1;
+
+  /** Forgets everything: any bucket may have been changed at or before this time. */
+  reset(time: number): void {
+    this.#entries = [];
+    this.#first = this.#count = 0;
+    this.#lost.clear();
+    this.#allLostAt = time;
+  }
+
+  addWrites(place: ChangedPlace, writes: UnwatchedWrites, time: number): void {
+    if (!writes.fits) return this.lose(scopeOf(place.namespace, place.bucket), time);
+    const ring = (this.#ring ??= Buffer.allocUnsafeSlow(RING_BYTES));
+    const left = RING_BYTES - (this.#end % RING_BYTES);
+    const start = writes.bytes > left ? this.#end + left : this.#end;
+    this.#end = start + writes.bytes;
+    this.#add({ place, time, count: writes.count, start, other: undefined });
+    let at = start % RING_BYTES;
+    for (const { kind, before, after } of writes.written) {
+      ring[at] = kinds.indexOf(kind);
+      ring.writeUInt32LE(before?.length ?? 0, at + 1);
+      ring.writeUInt32LE(after?.length ?? 0, at + 5);
+      at += HEADER_BYTES;
+      if (before !== undefined) ring.set(before, at);
+      at += before?.length ?? 0;
+      if (after !== undefined) ring.set(after, at);
+      at += after?.length ?? 0;
+    }
+  }
+
+  /** A change without documents. Its `bytes` count against the ring, to limit its memory. */
+  addOther(change: StoredChange, time: number, bytes: number): void {
+    const start = this.#end;
+    this.#end += bytes;
+    this.#add({ place: change, time, count: 1, start, other: change });
+  }
+
+  /** Feeds that `changed` concerns cannot start at or before this time. */
+  lose(changed: WatchedScope, time: number): void {
+    if (time > (this.#lost.get(changed) ?? this.#allLostAt)) this.#lost.set(changed, time);
+    if (this.#lost.size <= LOST_MAX) return;
+    this.loseAll(this.lostAt(scopeOf()));
+    this.#lost.clear();
+  }
+
+  loseAll(time: number): void {
+    this.#allLostAt = Math.max(this.#allLostAt, time);
+  }
+
+  /** The time of the newest change in the scope that is not here; or -1. */
+  lostAt(scope: WatchedScope): number {
+    let newest = this.#allLostAt;
+    for (const [changed, time] of this.#lost) {
+      if (time > newest && concerns(scope, changed)) newest = time;
+    }
+    return newest;
+  }
+
+  /** The time of the newest change in the scope that is here and not after `until`; or -1. */
+  newestAt(scope: WatchedScope, until = Number.POSITIVE_INFINITY): number {
+    return this.#within(scope).findLast(({ time }) => time <= until)?.time ?? -1;
+  }
+
+  /** The changes in the scope from a time on. Their documents are valid until the next write. */
+  *from(scope: WatchedScope, time: number): Iterable<StoredChange> {
+    for (const entry of this.#within(scope)) {
+      if (entry.time < time) continue;
+      if (entry.other === undefined) yield* this.#read(entry);
+      else yield { ...entry.other, happenedAt: entry.time };
+    }
+  }
+
+  /** The scope is watched: its changes were stored, or are known to be lost. */
+  remove(scope: WatchedScope): void {
+    const removed = new Set(this.#within(scope));
+    for (const { count } of removed) this.#count -= count;
+    this.#entries = this.#entries.slice(this.#first).filter((entry) => !removed.has(entry));
+    this.#first = 0;
+  }
+
+  #within(scope: WatchedScope): readonly Entry[] {
+    return this.#entries
+      .slice(this.#first)
+      .filter(({ place }) => concerns(scope, scopeOf(place.namespace, place.bucket)));
+  }
+
+  #add(entry: Entry): void {
+    const entries = this.#entries;
+    entries.push(entry);
+    this.#count += entry.count;
+    for (let old = entries[this.#first]; old !== undefined; old = entries[++this.#first]) {
+      if (this.#count <= RECENT_MAX && old.start >= this.#end - RING_BYTES) break;
+      this.#count -= old.count;
+      this.lose(scopeOf(old.place.namespace, old.place.bucket), old.time);
+    }
+    if (this.#first < RECENT_MAX / 8) return;
+    entries.splice(0, this.#first);
+    this.#first = 0;
+  }
+
+  *#read({ place, time, count, start }: Entry): Iterable<StoredChange> {
+    const ring = this.#ring as Buffer;
+    let at = start % RING_BYTES;
+    const next = (length: number): Buffer | undefined => {
+      return length === 0 ? undefined : ring.subarray(at, (at += length));
+    };
+    for (let left = count; left > 0; left--) {
+      const kind = kinds[ring[at] as number] as WrittenDocument["kind"];
+      const [old, fresh] = [ring.readUInt32LE(at + 1), ring.readUInt32LE(at + 5)];
+      at += HEADER_BYTES;
+      const [before, after] = [next(old), next(fresh)];
+      const id = readField((after ?? before) as Buffer, "_id") ?? null;
+      const description = kind === "update" && before && after ? compare(before, after) : undefined;
+      yield { ...place, kind, id, before, after, description, happenedAt: time };
+    }
+  }
+}
+
+/** The description of an update is not kept, since few of them are ever needed. */
+function compare(before: Buffer, after: Buffer): UpdateDescription {
+  const described = describeDifference(before, after);
+  if (described !== undefined) return described;
+  const old = new Map<string, Buffer>();
+  const valueOf = (field: Elements): Buffer => field.bytes.subarray(field.nameAt - 1, field.end);
+  for (const field = new Elements(before); field.next(); ) old.set(field.name, valueOf(field));
+  const updatedFields = new Map<string, BsonValue>();
+  for (const field = new Elements(after); field.next(); ) {
+    const { name } = field;
+    if (old.get(name)?.equals(valueOf(field)) !== true) updatedFields.set(name, readValue(field));
+    old.delete(name);
+  }
+  return { updatedFields, removedFields: [...old.keys()], truncatedArrays: [] };
+}
