@@ -1,0 +1,113 @@
+/** Takes apart keys that are joined from several ordered keys (ordered-key.ts). */
+import type { Key } from "../base/key.ts";
+import { readKeyText, readKeyU32 } from "../base/key.ts";
+import { typeClasses } from "./ordered-key.ts";
+import type { BsonValue } from "./types.ts";
+
+const OBJECT_ID_BYTES = 12;
+const NUMBER_BYTES = 8;
+
+/** Where the key that begins at `at` ends. `isInverted`: it went through invertedKey(). */
+export function endOfKey(key: Key, at: number, isInverted: boolean): number {
+  const reader = new KeyReader(key, isInverted);
+  return reader.afterValue(reader.byteAt(at), at + 1);
+}
+
+class KeyReader {
+  readonly #key: Key;
+  readonly #mask: number;
+
+  constructor(key: Key, isInverted: boolean) {
+    this.#key = key;
+    this.#mask = isInverted ? 0xff : 0;
+  }
+
+  /** 0 beyond the end, which ends every loop. */
+  byteAt(at: number): number {
+    return at < this.#key.length ? this.#key.charCodeAt(at) ^ this.#mask : 0;
+  }
+
+  /** `at` is behind the byte of the class. */
+  afterValue(typeClass: number, at: number): number {
+    switch (typeClass) {
+      case typeClasses.number:
+        return this.#afterNumber(at + NUMBER_BYTES);
+      case typeClasses.string:
+      case typeClasses.code:
+        return this.#afterText(at);
+      case typeClasses.document:
+        return this.#afterItems(at, true);
+      case typeClasses.array:
+        return this.#afterItems(at, false);
+      case typeClasses.binary:
+        return at + 5 + ((readKeyU32(this.#key, at) ^ (this.#mask === 0 ? 0 : -1)) >>> 0);
+      case typeClasses.objectId:
+        return at + OBJECT_ID_BYTES;
+      case typeClasses.boolean:
+        return at + 1;
+      case typeClasses.date:
+      case typeClasses.timestamp:
+        return at + NUMBER_BYTES;
+      case typeClasses.regex:
+        return this.#afterText(this.#afterText(at));
+      case typeClasses.dbPointer:
+        return this.#afterText(at) + 1 + OBJECT_ID_BYTES;
+      case typeClasses.codeWithScope:
+        return this.#afterItems(this.#afterText(at), true);
+      default:
+        return at;
+    }
+  }
+
+  /** The digits of a negative number are inverted, so they end with ff instead of 00. */
+  #afterNumber(at: number): number {
+    if (this.byteAt(at) === 0) return at + 1;
+    let next = at + 3;
+    while (this.byteAt(next) !== 0 && this.byteAt(next) !== 0xff) next++;
+    return next + 1;
+  }
+
+  #afterText(at: number): number {
+    let next = at;
+    while (this.byteAt(next) !== 0 || this.byteAt(next + 1) === 0xff) next++;
+    return next + 2;
+  }
+
+  #afterItems(at: number, hasNames: boolean): number {
+    let next = at;
+    while (this.byteAt(next) !== 0) {
+      next = this.afterValue(this.byteAt(next), hasNames ? this.#afterText(next + 1) : next + 1);
+    }
+    return next + 1;
+  }
+}
+
+const scratch = new DataView(new ArrayBuffer(NUMBER_BYTES));
+
+/**
+ * A value that has this key, if it is null, a string, a boolean or a number that a double holds.
+ * Its type may differ from the original: a key does not distinguish 5 from 5.0.
+ */
+export function valueOfKey(key: Key): BsonValue | undefined {
+  switch (key.charCodeAt(0)) {
+    case typeClasses.null:
+      return null;
+    case typeClasses.string:
+      return readKeyText(key, 1).text;
+    case typeClasses.boolean:
+      return key.charCodeAt(1) === 1;
+    case typeClasses.number:
+      return key.length === NUMBER_BYTES + 2 ? doubleAt(key, 1) : undefined;
+    default:
+      return undefined;
+  }
+}
+
+function doubleAt(key: Key, at: number): number {
+  const high = readKeyU32(key, at);
+  const low = readKeyU32(key, at + 4);
+  const isNegative = high < 0x80000000;
+  scratch.setUint32(0, isNegative ? ~high : high - 0x80000000);
+  scratch.setUint32(4, isNegative ? ~low : low);
+  return scratch.getFloat64(0);
+}
