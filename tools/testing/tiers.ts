@@ -90,6 +90,7 @@ export const tierByPath: ByPath<Tier> = {
   ...all([
     "src/engine/backup/create-backup.fuzz.test.ts",
     "src/engine/documents/index-entries.fuzz.test.ts",
+    "src/engine/documents/plans.fuzz.test.ts",
     "src/engine/monitor/monitor.fuzz.test.ts",
     "src/sharding/topics/",
     "src/engine/series/points/point-views.test.ts",

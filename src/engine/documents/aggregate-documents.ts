@@ -137,7 +137,7 @@ class PipelineRun {
         }
         if (bucket === undefined) return [];
         const { collation } = context;
-        const { read } = choosePlan({ bucket, view, filter: node, collation });
+        const { read } = choosePlan({ bucket, filter: node, collation });
         const counts = context.examined ?? { keys: 0, documents: 0 };
         return documentsOf(read, { view, bucketId: bucket.id, filter, counts });
       },

@@ -245,6 +245,8 @@ export type ExplainRequest = (FindRequest | AggregateRequest) & {
   readonly isRun?: boolean | undefined;
   /** It is about count(), not find(). */
   readonly isCount?: boolean | undefined;
+  /** It is about distinct() of this path. */
+  readonly distinctPath?: string | undefined;
 };
 
 export interface Explanation {

@@ -51,8 +51,8 @@ test("a count reads only the index that has all of its conditions", async () => 
     [{ a: 3, b: { $gte: 0 } }, {}, "COUNT COUNT_SCAN 10 0 10"],
     [{ _id: { $lt: 7 } }, {}, "COUNT COUNT_SCAN 7 0 7"],
     [{ list: { $in: [5, 6] } }, {}, "COUNT COUNT_SCAN 4 0 3"],
-    // Different elements may meet the two conditions.
-    [{ list: { $gt: 98, $lt: 99 } }, {}, "COUNT FETCH IXSCAN 3 2 1"],
+    // Different elements may meet the two conditions, so each is a source of its own.
+    [{ list: { $gt: 98, $lt: 99 } }, {}, "COUNT FETCH IXSCAN 11 2 1"],
     [{ a: 3, c: null }, {}, "COUNT FETCH IXSCAN 10 10 10"],
   ] as const;
   for (const [filter, more, expected] of cases) {

@@ -2,6 +2,10 @@
 import type { BsonArray, BsonDocument, BsonValue } from "../../bson/types.ts";
 import type { AccessPath } from "../../models/documents/plan/access-path.ts";
 import type { Plan } from "../../models/documents/plan/choose-plan.ts";
+import { sourceOf } from "../../models/documents/plan/find-sources.ts";
+import { isInOrder } from "../../models/documents/plan/source.ts";
+import type { Source } from "../../models/documents/plan/source.ts";
+import type { Steps } from "../../mql/steps.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import type { Session } from "../sessions/session.ts";
 import { compileAggregate, onlyCounts } from "./aggregate-documents.ts";
@@ -19,12 +23,17 @@ export function explain(
   // So that it has counts of its own.
   const query = queryOf({ ...parts, use: undefined }, session, request);
   const { selection, isCount } = query;
-  const plans = (isCount ? countPlans : findPlans)(query, session.view());
+  const { distinctPath } = request;
+  const plans = (distinctPath === undefined ? undefined : distinctPlans(query, distinctPath)) ??
+    (isCount ? countPlans : findPlans)(query, session.view());
   if (request.isRun !== true) return plans;
   const { clock } = parts;
   const began = clock.monotonic();
   let documentsReturned = 0;
-  const open = (view: ReadView) => (isCount ? selection.matches(view) : selection.documents(view));
+  const open = (view: ReadView): Steps<Buffer> => {
+    if (distinctPath !== undefined) return selection.withDistinct(view, distinctPath);
+    return isCount ? selection.matches(view) : selection.documents(view);
+  };
   const reader = new StepReader<Buffer>({ ...parts, session, open });
   const reading = reader.read({
     take: () => {
@@ -65,41 +74,76 @@ function queryOf(parts: ReadParts, session: Session, request: ExplainRequest): Q
 }
 
 function findPlans({ selection, asked }: Query, view: ReadView): Explanation {
-  const plan = selection.plan(view);
-  let winningPlan = readStages(plan);
-  if (asked.sort !== undefined && selection.order !== undefined && plan?.isSorted === false) {
+  const { winner, rejectedPlans, isSorted } = readStages(selection, selection.plan(), view);
+  let winningPlan = winner;
+  if (asked.sort !== undefined && selection.order !== undefined && !isSorted) {
     winningPlan = stage("SORT", { sortPattern: asked.sort, inputStage: winningPlan });
   }
   if (asked.skip) winningPlan = stage("SKIP", { skipAmount: asked.skip, inputStage: winningPlan });
   if (asked.limit) {
     winningPlan = stage("LIMIT", { limitAmount: asked.limit, inputStage: winningPlan });
   }
-  return { winningPlan, rejectedPlans: rejectedStages(plan) };
+  return { winningPlan, rejectedPlans };
 }
 
 function countPlans({ selection }: Query, view: ReadView): Explanation {
-  const count = selection.countPlan(view);
+  const count = selection.countPlan();
   if (count.kind === "figures") {
     return { winningPlan: stage("RECORD_STORE_FAST_COUNT"), rejectedPlans: [] };
   }
-  const inputStage = count.kind === "index"
-    ? stage("COUNT_SCAN", indexFields(count.path))
-    : readStages(count.plan);
-  return { winningPlan: stage("COUNT", { inputStage }), rejectedPlans: rejectedStages(count.plan) };
+  const { winner, rejectedPlans } = readStages(selection, count.plan, view);
+  const inputStage = count.kind === "index" && count.source.kind === "path"
+    ? stage("COUNT_SCAN", indexFields(count.source.path))
+    : winner;
+  return { winningPlan: stage("COUNT", { inputStage }), rejectedPlans };
 }
 
-function readStages(plan: Plan | undefined): BsonDocument {
-  if (plan === undefined) return stage("EOF");
+function distinctPlans({ selection }: Query, path: string): Explanation | undefined {
+  const plan = selection.distinctPlan(path);
+  if (plan === undefined) return undefined;
+  const inputStage = stage("DISTINCT_SCAN", indexFields(plan.path));
+  return { winningPlan: stage("FETCH", { inputStage }), rejectedPlans: [] };
+}
+
+interface ReadStages {
+  readonly winner: BsonDocument;
+  readonly rejectedPlans: BsonArray;
+  readonly isSorted: boolean;
+}
+
+function readStages(selection: Selection, plan: Plan | undefined, view: ReadView): ReadStages {
+  const only = (winner: BsonDocument): ReadStages => {
+    return { winner, rejectedPlans: [], isSorted: plan?.isSorted ?? true };
+  };
+  if (plan === undefined) return only(stage("EOF"));
   const { read } = plan;
-  if (read.kind === "document") return stage("IDHACK", { indexName: "_id_" });
-  if (read.kind === "path") return pathStages(read.path);
-  if (read.kind === "union") return stage("OR", { inputStages: read.paths.map(pathStages) });
-  const inputStages = read.paths.map((path) => pathStages(path).get("inputStage") ?? null);
-  return stage("FETCH", { inputStage: stage("AND_HASH", { inputStages }) });
+  if (read.kind === "document") return only(stage("IDHACK", { indexName: "_id_" }));
+  if (read.kind !== "race") return only(sourceStages(read));
+  // The choice is made while the query runs: this is where it is headed.
+  const { sources, inOrder } = read;
+  const all = inOrder === undefined ? sources : [...sources, sourceOf(inOrder)];
+  const best = selection.shortestSource(plan, view) ?? all.find(isInOrder) ?? onlyOf(all);
+  if (best === undefined) {
+    const inputStages = sources.map(sourceStages).map((each) => each.get("inputStage") ?? each);
+    const winner = stage("FETCH", { inputStage: stage("AND_HASH", { inputStages }) });
+    return { winner, rejectedPlans: [], isSorted: false };
+  }
+  const rejectedPlans = all.filter((each) => each !== best).map(sourceStages);
+  return { winner: sourceStages(best), rejectedPlans, isSorted: isInOrder(best) };
 }
 
-function rejectedStages(plan: Plan | undefined): BsonArray {
-  return plan?.rejected.map(pathStages) ?? [];
+function onlyOf<T>(items: readonly T[]): T | undefined {
+  return items.length === 1 ? items[0] : undefined;
+}
+
+function sourceStages(source: Source): BsonDocument {
+  if (source.kind === "path") return pathStages(source.path);
+  if (source.kind === "merge") {
+    return stage("SORT_MERGE", { inputStages: source.paths.map(pathStages) });
+  }
+  const inputStages = source.parts.map(sourceStages);
+  const [first = stage("EOF")] = inputStages;
+  return source.kind === "union" && inputStages.length > 0 ? stage("OR", { inputStages }) : first;
 }
 
 function stage(name: string, fields: Readonly<Record<string, BsonValue>> = {}): BsonDocument {

@@ -220,7 +220,7 @@ class LongModification {
       const bucket = this.#parts.buckets.findIn(view, namespace, name);
       if (bucket === undefined) return [];
       const { selection } = prepare(bucket);
-      const read = selection.plan(view)?.read;
+      const read = selection.plan()?.read;
       isInOrder = read?.kind === "path" && read.path.rules === undefined;
       return selection.documents(view);
     };

@@ -1,7 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import * as fc from "fast-check";
+import { orderedKey } from "../../bson/ordered-key.ts";
 import { readDocument } from "../../bson/read.ts";
+import { BsonDate } from "../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../bson/types.ts";
 import { encodeDocument } from "../../bson/write.ts";
 import { isCronosError } from "../../base/errors.ts";
@@ -14,18 +16,23 @@ import type { IndexRequest } from "./documents-api.ts";
 const names = fc.constantFrom("a", "b", "c");
 const scalars: fc.Arbitrary<BsonValue> = fc.oneof(
   { arbitrary: fc.constantFrom<BsonValue[]>(0, 1, 2, 3, "x", "y", "Y", null, true), weight: 12 },
+  // Their keys end with ff, which has no successor.
+  { arbitrary: fc.constantFrom(new BsonDate(255), new BsonDate(511), Number.NaN), weight: 1 },
   // Keys of these have a hash in place of their end.
   { arbitrary: fc.constantFrom("a", "b", "").map((end) => `x${"y".repeat(960)}${end}`), weight: 1 },
 );
-const inner = fc.dictionary(names, scalars, { maxKeys: 2 }).map(documentOf);
+const lists = fc.array(scalars, { maxLength: 2 });
+const innerValues = fc.oneof(scalars, scalars, lists);
+const inner = fc.dictionary(names, innerValues, { maxKeys: 2 }).map(documentOf);
 const values: fc.Arbitrary<BsonValue> = fc.oneof(
   { arbitrary: scalars, weight: 5 },
   { arbitrary: inner, weight: 1 },
-  { arbitrary: fc.array(fc.oneof(scalars, inner), { maxLength: 3 }), weight: 2 },
+  { arbitrary: fc.array(fc.oneof(scalars, inner, lists), { maxLength: 3 }), weight: 2 },
 );
-const documents = fc.array(fc.dictionary(names, values, { maxKeys: 3 }), {
-  minLength: 5,
-  maxLength: 40,
+// One array anywhere changes what an index can do, so some buckets have none.
+const documents = fc.constantFrom(values, scalars).chain((each) => {
+  const size = { minLength: 5, maxLength: 80, size: "max" } as const;
+  return fc.array(fc.dictionary(names, each, { maxKeys: 3 }), size);
 });
 
 const paths = fc.constantFrom("a", "b", "c", "a.a", "a.b", "b.c", "a.0", "_id");
@@ -46,6 +53,8 @@ const indexes: fc.Arbitrary<IndexRequest> = fc.record({
     undefined,
     documentOf({ a: { $gt: 0 } }),
     documentOf({ b: { $exists: true } }),
+    documentOf({ b: { $type: "number" } }),
+    documentOf({ $or: [{ a: { $in: [1, "x"] } }, { c: { $lte: 2 } }] }),
   ),
 });
 
@@ -63,22 +72,45 @@ const comparisons = fc.oneof(
   fc.constant(documentOf({ $type: "string" })),
   fc.constant(documentOf({ $regex: "^x" })),
   fc.constant(documentOf({ $not: { $gt: 1 } })),
+  fc.constantFrom(
+    { $elemMatch: { a: { $gt: 0, $lt: 3 } } },
+    { $elemMatch: { a: { $ne: 1 }, b: 2 } },
+    { $elemMatch: { $or: [{ a: null }, { b: 2 }] } },
+    { $elemMatch: { $elemMatch: { $gte: 1 } } },
+    { $elemMatch: { $ne: null } },
+    { $not: { $gte: 1, $lte: 2 } },
+    { $not: { $regex: "y" } },
+    { $regex: "y", $options: "i" },
+    { $mod: [2, 1] },
+    { $all: [1, 2] },
+    { $eq: [] },
+    { $ne: [1] },
+  ).map(documentOf),
 );
+const expressions = fc
+  .tuple(fc.constantFrom("$eq", "$gt", "$gte", "$lt", "$lte"), paths, scalars, fc.boolean())
+  .map(([operator, path, value, isExchanged]) => {
+    const operands = isExchanged ? [value, `$${path}`] : [`$${path}`, value];
+    return documentOf({ $expr: { [operator]: operands } });
+  });
 const conditions = fc.oneof(
+  expressions,
   fc.tuple(paths, fc.oneof(scalars, comparisons)).map((field) => new Map([field]) as BsonDocument),
   fc.dictionary(fc.constantFrom("a", "b", "c"), fc.oneof(scalars, comparisons), { maxKeys: 2 }).map(
     (fields) => new Map(Object.entries(fields)) as BsonDocument,
   ),
 );
-const filters: fc.Arbitrary<BsonDocument> = fc.oneof(
-  { arbitrary: conditions, weight: 4 },
-  fc.array(conditions, { minLength: 1, maxLength: 3 }).map((list) => new Map([["$or", list]])),
-  fc.array(conditions, { minLength: 1, maxLength: 3 }).map((list) => new Map([["$and", list]])),
-);
+const joined = (parts: fc.Arbitrary<BsonDocument>): fc.Arbitrary<BsonDocument> => {
+  const operators = fc.constantFrom("$or", "$or", "$and", "$and", "$nor");
+  const list = fc.array(parts, { minLength: 1, maxLength: 3 });
+  return fc.oneof(parts, fc.tuple(operators, list).map((field) => new Map([field])));
+};
+const filters = joined(joined(conditions));
 
 const requests = fc.record({
   filter: filters,
   sort: fc.option(keys, { nil: undefined }),
+  path: paths,
   skip: fc.constantFrom(0, 0, 2),
   limit: fc.constantFrom(undefined, undefined, 1, 4),
 });
@@ -88,7 +120,7 @@ const isRefused = (error: unknown): boolean => isCronosError(error, "INVALID_ARG
 test("queries with indexes have the results of a plain scan, in order", async () => {
   const run = fc.asyncProperty(
     documents,
-    fc.array(indexes, { maxLength: 3 }),
+    fc.array(indexes, { maxLength: 5, size: "max" }),
     fc.array(requests, { minLength: 1, maxLength: 6 }),
     fc.boolean(),
     async (given, wanted, queries, isIndexedFirst) => {
@@ -110,7 +142,7 @@ test("queries with indexes have the results of a plain scan, in order", async ()
       });
       await engine.documents.insert(session, { bucket: "b", documents: rows, isOrdered: false });
       if (!isIndexedFirst) add();
-      for (const { sort, ...query } of queries) {
+      for (const { sort, path, ...query } of queries) {
         const read = async (hint?: BsonDocument): Promise<readonly Buffer[]> => {
           const request = { bucket: "b", ...query, sort, hint };
           const cursor = await engine.documents.find(session, request);
@@ -136,6 +168,11 @@ test("queries with indexes have the results of a plain scan, in order", async ()
         else assert.equal(found.length, expected.length);
         const count = await engine.documents.count(session, { bucket: "b", ...query });
         assert.equal(count, expected.length);
+        const distinct = async (hint?: BsonDocument): Promise<readonly string[]> => {
+          const request = { bucket: "b", filter: query.filter, path, hint };
+          return (await engine.documents.distinct(session, request)).map(orderedKey).toSorted();
+        };
+        assert.deepEqual(await distinct(), await distinct(documentOf({ $natural: 1 })));
       }
       await engine.close();
     },

@@ -180,7 +180,7 @@ export function distinctValues(
   const selectionIn = selections(parts, request, compiled);
   const values = new DistinctValues(request.path, compiled.context.collation);
   return reduce<Buffer, BsonArray>({ ...parts, session, maxTimeMs: request.maxTimeMs }, {
-    open: (view) => selectionIn(view).documents(view),
+    open: (view) => selectionIn(view).withDistinct(view, request.path),
     add: (document) => values.add(document),
     clear: () => values.clear(),
     result: () => values.all,

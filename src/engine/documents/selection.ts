@@ -20,11 +20,14 @@ import { rulesOf } from "../../models/documents/bucket-rules.ts";
 import type { IndexRules } from "../../models/documents/bucket-rules.ts";
 import type { Bucket } from "../../models/documents/bucket.ts";
 import { figuresOf } from "../../models/documents/figures.ts";
-import type { AccessPath } from "../../models/documents/plan/access-path.ts";
 import { choosePlan } from "../../models/documents/plan/choose-plan.ts";
-import type { Plan } from "../../models/documents/plan/choose-plan.ts";
-import { documentsOf, idKeysOn } from "../../models/documents/plan/scan.ts";
-import type { ReadCounts } from "../../models/documents/plan/scan.ts";
+import type { Plan, PlanRequest } from "../../models/documents/plan/choose-plan.ts";
+import { distinctDocuments, distinctPlan } from "../../models/documents/plan/distinct-scan.ts";
+import type { DistinctPlan } from "../../models/documents/plan/distinct-scan.ts";
+import { documentsOf, idKeysOf, raceOf } from "../../models/documents/plan/scan.ts";
+import type { ReadCounts, Scan } from "../../models/documents/plan/scan.ts";
+import { isCovered } from "../../models/documents/plan/source.ts";
+import type { Source } from "../../models/documents/plan/source.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Random } from "../../ports/random.ts";
 import type { ReadView } from "../../store/base-tree.ts";
@@ -75,8 +78,11 @@ export type SelectionRequest = Pick<FindRequest, "filter" | "sort" | "skip" | "l
 /** How documents are counted: by the figures of their bucket, by an index alone, or by reading. */
 export type CountPlan =
   | { readonly kind: "figures" }
-  | { readonly kind: "index"; readonly path: AccessPath; readonly plan: Plan }
+  | { readonly kind: "index"; readonly source: Source; readonly plan: Plan }
   | { readonly kind: "documents"; readonly plan: Plan | undefined };
+
+/** Entries of each source that explain reads to name the best one. */
+const EXPLAINED_ENTRIES = 200;
 
 const everything: BsonDocument = new Map();
 const blank = encodeDocument(everything);
@@ -117,55 +123,80 @@ export class Selection {
     return this.filter.distance === undefined ? undefined : byDistance;
   }
 
-  plan(view: ReadView, { isCount = false } = {}): Plan | undefined {
-    if (this.#bucket === undefined) return undefined;
-    const { limit } = this.#request;
-    return choosePlan({
-      bucket: this.#bucket,
-      view,
+  plan({ isCount = false } = {}): Plan | undefined {
+    return this.#bucket && choosePlan(this.#planRequest(this.#bucket, isCount));
+  }
+
+  #planRequest(bucket: Bucket, isCount: boolean): PlanRequest {
+    return {
+      bucket,
       filter: this.filter.node,
       collation: this.#context.collation,
+      context: this.#context,
       sort: this.#sortFields,
-      limit: limit && limit + (this.#request.skip ?? 0),
+      limit: this.#request.limit,
       hint: this.#hint.index,
       isReversed: this.#hint.isReversed,
       isCount,
-    });
+    };
+  }
+
+  #scan(view: ReadView, { id }: Bucket, sort?: Scan["sort"]): Scan {
+    const { filter, counts } = this;
+    const isOfAll = filter.node.kind === "always" && !this.#hint.rebuilt;
+    return { view, bucketId: id, filter: isOfAll ? undefined : filter, counts, sort };
   }
 
   /** The documents, without what is to be skipped and at most as many as are wanted. */
   documents(view: ReadView): Steps<Buffer> {
-    const plan = this.plan(view);
+    const plan = this.plan();
     const bucket = this.#bucket;
     if (plan === undefined || bucket === undefined) return [];
-    const { filter, counts, order } = this;
-    const scan = {
-      view,
-      bucketId: bucket.id,
-      filter: filter.node.kind === "always" && !this.#hint.rebuilt ? undefined : filter,
-      counts,
-    };
-    let documents = documentsOf(plan.read, scan);
+    const { order } = this;
     const { skip = 0, limit } = this.#request;
-    if (order !== undefined && !plan.isSorted) {
+    const sort = order && ((unsorted: Steps<Buffer>): Steps<Buffer> => {
       const count = limit && limit + skip;
       const { memory } = this.#context;
-      documents = sortDocuments(documents, order, { count, memory });
-    }
+      return sortDocuments(unsorted, order, { count, memory });
+    });
+    let documents = documentsOf(plan.read, this.#scan(view, bucket, sort));
+    if (sort !== undefined && !plan.isSorted) documents = sort(documents);
     return skip === 0 && limit === undefined ? documents : part(documents, skip, limit);
   }
 
-  countPlan(view: ReadView): CountPlan {
+  /** Of a plan with several sources, the one that ends first; undefined: all are long. */
+  shortestSource({ read }: Plan, view: ReadView): Source | undefined {
+    if (read.kind !== "race" || this.#bucket === undefined) return undefined;
+    const scan = { ...this.#scan(view, this.#bucket), counts: { keys: 0, documents: 0 } };
+    return raceOf(read, scan).shortestWithin(EXPLAINED_ENTRIES);
+  }
+
+  distinctPlan(path: string): DistinctPlan | undefined {
+    const { skip, limit } = this.#request;
+    if (this.#bucket === undefined || skip || limit !== undefined || this.order) return undefined;
+    return distinctPlan(this.#planRequest(this.#bucket, false), path);
+  }
+
+  /** Some of the documents, which together have all values that the documents have at a path. */
+  withDistinct(view: ReadView, path: string): Steps<Buffer> {
+    const plan = this.distinctPlan(path);
+    if (plan === undefined || this.#bucket === undefined) return this.documents(view);
+    return distinctDocuments(plan, this.#scan(view, this.#bucket));
+  }
+
+  countPlan(): CountPlan {
     const isOfAll = this.filter.node.kind === "always" && this.#hint.mayLack !== true;
     if (isOfAll && this.#bucket !== undefined) return { kind: "figures" };
-    const plan = this.plan(view, { isCount: true });
-    const isCovered = plan?.read.kind === "path" && plan.read.path.isCovered && !this.#hint.rebuilt;
-    return isCovered ? { kind: "index", path: plan.read.path, plan } : { kind: "documents", plan };
+    const plan = this.plan({ isCount: true });
+    if (plan === undefined || this.#hint.rebuilt) return { kind: "documents", plan };
+    const { read } = plan;
+    const isOfIndex = read.kind !== "document" && read.kind !== "race" && isCovered(read);
+    return isOfIndex ? { kind: "index", source: read, plan } : { kind: "documents", plan };
   }
 
   /** How many there are. */
   *count(view: ReadView): Steps<number> {
-    const plan = this.countPlan(view);
+    const plan = this.countPlan();
     if (plan.kind === "figures") return yield this.#countByFigures(view);
     let count = 0;
     for (const match of this.#matchesBy(plan, view)) {
@@ -177,16 +208,16 @@ export class Selection {
 
   /** As many as documents() has, for who only counts them: they may be empty, in any order. */
   matches(view: ReadView): Steps<Buffer> {
-    return this.#matchesBy(this.countPlan(view), view);
+    return this.#matchesBy(this.countPlan(), view);
   }
 
   #matchesBy(plan: CountPlan, view: ReadView): Steps<Buffer> {
     if (plan.kind === "figures") return blanks(this.#countByFigures(view));
     const bucket = this.#bucket;
     if (plan.plan === undefined || bucket === undefined) return [];
-    const scan = { view, bucketId: bucket.id, filter: this.filter, counts: this.counts };
+    const scan = this.#scan(view, bucket);
     const all = plan.kind === "index"
-      ? blanksFor(idKeysOn(plan.path, scan))
+      ? blanksFor(idKeysOf(plan.source, scan))
       : documentsOf(plan.plan.read, scan);
     const { skip = 0, limit } = this.#request;
     if (limit === 0) return [];

@@ -7,7 +7,7 @@ import type { Bucket, Index } from "../bucket.ts";
 import { defaultSettings } from "../catalog.ts";
 import { defineIndex } from "../define-index.ts";
 import type { IndexDefinition } from "../define-index.ts";
-import { indexPath } from "./access-path.ts";
+import { indexPaths } from "./access-path.ts";
 import { conditionsOf } from "./conditions.ts";
 
 const place = { id: 1, namespaceId: 0, name: "b", uuid: Buffer.alloc(16) };
@@ -21,7 +21,7 @@ function pathOf(key: object, filter: object, more: Partial<IndexDefinition & Ind
   const rules = new IndexRules({ ...defined, id: 1, state: "ready", ...more } as Index);
   const conditions = conditionsOf(compileFilter(documentOf({ ...filter }), { now: 0 }).node);
   const wanted = { conditions, sort: undefined, collation: undefined, hasLongIds: false };
-  const path = indexPath(rules, wanted);
+  const [path] = indexPaths(rules, wanted);
   if (path === undefined) return "none";
   return `${path.pointFields}/${path.boundFields} ${path.ranges.length}`;
 }

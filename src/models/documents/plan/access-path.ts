@@ -1,46 +1,69 @@
 /**
- * Ways to the documents that a filter matches: through an index, or through the documents in the
- * order of their _id, which is an index, too.
+ * Access paths: the entries of one index that can lead to the documents that a filter matches. The
+ * documents themselves, in the order of their _id, are an index, too.
  *
- * Fields of an index are used from the first on: any number of single values, then one range. What
- * is found there is a superset; the filter is checked on the documents, unless `isCovered`.
+ * Ranges of entries are made of the first fields: any number of single values, then one range.
+ * Conditions on the other fields and on the _id are checked on each entry. What is found is a
+ * superset; the filter is checked on the documents, unless `isCovered`.
  */
+import type { Key } from "../../../base/key.ts";
 import { areEqual } from "../../../bson/compare.ts";
-import { isArray, isDocument } from "../../../bson/types.ts";
-import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import type { Collation } from "../../../mql/collation.ts";
-import type { FilterNode } from "../../../mql/filter/filter-node.ts";
 import type { SortField } from "../../../mql/sort-order.ts";
 import type { IndexRules } from "../bucket-rules.ts";
 import type { IndexField } from "../bucket.ts";
 import { FIELDS_BEGIN_BYTES, ID_BEGIN_BYTES } from "../rows.ts";
 import type { RowRange } from "../rows.ts";
 import type { Condition, Conditions } from "./conditions.ts";
+import { directionOf, sortPartsOf } from "./entry-order.ts";
+import type { Direction, SortPart } from "./entry-order.ts";
+import { boundsOf, keyTestOf } from "./field-bounds.ts";
+import type { FieldBounds, IndexBounds, TextRules } from "./field-bounds.ts";
 import { implies } from "./implies.ts";
-import { after, includesMissing, intersection, inverted, keyRangesOf } from "./key-ranges.ts";
-import type { KeyRanges } from "./key-ranges.ts";
+import { after, descending, includesMissing, joined } from "./key-ranges.ts";
 
-/** More ranges than this are not made: the last field is left out instead. */
+/** A field that would multiply the ranges beyond this is checked on the entries instead. */
 const RANGES_MAX = 1_000;
+
+/** A condition on one field of each entry. */
+export interface EntryCheck {
+  /** The position of the field. */
+  readonly at: number;
+  /** In the direction of the field. */
+  readonly ranges: readonly RowRange[] | undefined;
+  /** Takes the key in ascending form. */
+  readonly test: ((key: Key) => boolean) | undefined;
+}
 
 export interface AccessPath {
   /** Undefined: the documents themselves. */
   readonly rules: IndexRules | undefined;
+  /** What an entry consists of: the fields of the index, and the _id. */
+  readonly fields: readonly IndexField[];
   /** Relative to where the entries of the index begin; in order. */
   readonly ranges: readonly RowRange[];
+  /** In the order of their fields. */
+  readonly checks: readonly EntryCheck[];
   /** Fields that the ranges say something about. */
   readonly boundFields: number;
   /** Of them, those with single values. */
   readonly pointFields: number;
+  /** The conditions that the ranges come from, and those that are checked on the entries. */
+  readonly bounding: readonly Condition[];
+  readonly checked: readonly Condition[];
   /** A document can have several entries in the ranges. */
   readonly hasDoubles: boolean;
-  /** All documents in the ranges match: none has to be read to count them. */
+  /** All documents that it leads to match: none has to be read to count them. */
   readonly isCovered: boolean;
-  /** The entries are in the order that is wanted, or in the opposite one. */
-  readonly order: "forward" | "reverse" | undefined;
+  /** Where an entry has the fields of the sort; undefined: it lacks some. */
+  readonly sortParts: readonly SortPart[] | undefined;
+  /** The direction in which the entries are in the order of the sort. */
+  readonly order: Direction | undefined;
+  /** The same for the entries of each single range. */
+  readonly rangeOrder: Direction | undefined;
 }
 
-const idFields: readonly IndexField[] = [{ path: "_id", isDescending: false, isMultikey: false }];
+const idField: IndexField = { path: "_id", isDescending: false, isMultikey: false };
 const everything: readonly RowRange[] = [{ start: "", end: "\xff" }];
 
 export interface Wanted {
@@ -53,184 +76,149 @@ export interface Wanted {
   readonly isHinted?: boolean | undefined;
 }
 
-/** The way through the documents themselves. */
+/** The path through the documents themselves. */
 export function primaryPath(wanted: Wanted): AccessPath {
-  return pathThrough(idFields, undefined, wanted);
+  return pathWithin([idBoundsOf(wanted)], undefined, wanted);
 }
 
-/** The way through an index; undefined: it may lack documents that match. */
-export function indexPath(rules: IndexRules, wanted: Wanted): AccessPath | undefined {
-  const { index } = rules;
-  if (index.state !== "ready" || index.isHidden) return undefined;
-  const path = pathThrough(index.fields, rules, wanted);
-  if (wanted.isHinted === true) return path;
-  if (index.partialFilter !== undefined && !impliesPartial(index.partialFilter, wanted)) {
-    return undefined;
+/** The paths through an index; none if it may lack documents that match. */
+export function indexPaths(rules: IndexRules, wanted: Wanted): readonly AccessPath[] {
+  const { state, isHidden, fields, partialFilter, isSparse } = rules.index;
+  if (state !== "ready" || isHidden) return [];
+  const { conditions, collation, isHinted = false } = wanted;
+  const text = textRulesOf(rules.collation, collation);
+  if (!isHinted && partialFilter !== undefined && !implies(conditions, partialFilter, text)) {
+    return [];
   }
-  return index.isSparse && !demandsValue(index.fields, wanted) ? undefined : path;
+  const id = wanted.hasLongIds ? undefined : idBoundsOf(wanted);
+  return boundsOf(fields, conditions.all, text)
+    .filter((bounds) => isHinted || !isSparse || demandsValue(fields, bounds, conditions))
+    .map((bounds) => pathWithin([...bounds, id], rules, wanted));
 }
 
-function impliesPartial(partial: BsonDocument, { conditions }: Wanted): boolean {
-  return implies(conditions, partial);
+function idBoundsOf({ conditions, collation }: Wanted): FieldBounds | undefined {
+  if (!conditions.all.some(({ path }) => path === "_id")) return undefined;
+  return boundsOf([idField], conditions.all, textRulesOf(undefined, collation))[0]?.[0];
 }
 
-/** Whether the filter matches only documents that have one of the fields. */
-function demandsValue(fields: readonly IndexField[], wanted: Wanted): boolean {
-  return wanted.conditions.all.some(({ path, node }) => {
-    if (!fields.some((field) => field.path === path)) return false;
-    if (node.kind === "exists") return true;
-    const ranges = keyRangesOf(node);
-    return ranges !== undefined && !includesMissing(ranges);
+function textRulesOf(own: Collation | undefined, query: Collation | undefined): TextRules {
+  const isSame = own === query || areEqual(own?.options, query?.options);
+  return { collation: isSame ? own : undefined, skipsText: !isSame };
+}
+
+/** Whether the entries that are looked for have a value in some field, as a sparse index needs. */
+function demandsValue(
+  fields: readonly IndexField[],
+  bounds: IndexBounds,
+  { all }: Conditions,
+): boolean {
+  if (bounds.some((own) => own !== undefined && !includesMissing(own.keys))) return true;
+  const isOneElement = fields.some(({ isMultikey }, at) => isMultikey && bounds[at] !== undefined);
+  return fields.some(({ path, isMultikey }) => {
+    if (isMultikey && isOneElement) return false;
+    return all.some((each) => each.path === path && each.node.kind === "exists");
   });
 }
 
-function pathThrough(
-  fields: readonly IndexField[],
+function pathWithin(
+  bounds: IndexBounds,
   rules: IndexRules | undefined,
   wanted: Wanted,
 ): AccessPath {
-  const bounds = boundsOf(fields, rules, wanted);
-  let ranges: readonly RowRange[] = everything;
-  let bound = 0;
-  let points = 0;
-  for (const [at, each] of bounds.entries()) {
-    const own = fields[at]?.isDescending === true ? inverted(each.ranges) : each.ranges;
-    const combined = combine(at === 0 ? [""] : ranges.map(({ start }) => start), own);
-    if (combined === undefined) break;
-    ranges = combined;
-    bound++;
-    if (!each.arePoints) break;
-    points++;
-  }
-  const isMultikey = fields.some((field) => field.isMultikey);
-  const { conditions } = wanted;
+  const { conditions, sort, collation, hasLongIds } = wanted;
+  const fields = rules === undefined ? [idField] : [...rules.index.fields, idField];
+  const hasLongKeys = rules === undefined ? hasLongIds : rules.index.hasLongKeys;
   const bytesMax = rules === undefined ? ID_BEGIN_BYTES : FIELDS_BEGIN_BYTES;
-  const isCovered =
-    conditions.areAll &&
-    !hasLongKeys(rules, wanted) &&
-    // Otherwise they become larger: see cut().
-    ranges.every(({ start, end }) => start.length <= bytesMax && end.length <= bytesMax) &&
-    bounds.length === bound &&
-    conditions.all.every(({ path }) => fields.slice(0, bound).some((each) => each.path === path)) &&
-    bounds.every(({ isExact }) => isExact);
+  const usable = rules === undefined ? 1 : fields.length - 1;
+  const { ranges, boundFields, pointFields } = rangesOf(fields.slice(0, usable), bounds);
+  const isCut = ranges.some(({ start, end }) => start.length > bytesMax || end.length > bytesMax);
+  const isCollated = rules?.collation !== undefined || collation !== undefined;
+  // An entry with a hash in it cannot be taken apart.
+  const { checks, checked } = hasLongKeys || rules === undefined
+    ? { checks: [], checked: [] }
+    : checksOf(fields, bounds, { from: boundFields, tested: isCollated ? [] : conditions.all });
+  const bounding = bounds.slice(0, boundFields).flatMap((own) => own?.conditions ?? []);
+  const isSortable = sort !== undefined && !isCollated && !hasLongKeys;
+  const sortParts = isSortable
+    ? sortPartsOf(hasLongIds ? fields.slice(0, usable) : fields, bounds, sort)
+    : undefined;
+  const isFixed = (at: number): boolean => {
+    const keys = bounds[at]?.keys;
+    return keys !== undefined && keys.arePoints && keys.ranges.length === 1;
+  };
   return {
     rules,
-    ranges: ranges.map((range) => cut(range, bytesMax)),
-    boundFields: bound,
-    pointFields: points,
-    hasDoubles: isMultikey,
-    isCovered,
-    order: orderOf(fields, rules, { wanted, points: ranges.length === 1 ? points : 0 }),
+    fields,
+    ranges: isCut ? joined(ranges.map((range) => cut(range, bytesMax))) : ranges,
+    checks,
+    boundFields,
+    pointFields: isCut ? 0 : pointFields,
+    bounding,
+    checked,
+    hasDoubles: fields.some(({ isMultikey }) => isMultikey),
+    isCovered: !hasLongKeys && !isCut && areExact(bounds, conditions),
+    sortParts,
+    order: sortParts && directionOf(sortParts, isFixed),
+    rangeOrder: sortParts && directionOf(sortParts, (at) => at < pointFields || isFixed(at)),
   };
 }
 
-function hasLongKeys(rules: IndexRules | undefined, { hasLongIds }: Wanted): boolean {
-  return rules === undefined ? hasLongIds : rules.index.hasLongKeys;
+/** Whether the bounds say all that the filter says. */
+function areExact(bounds: IndexBounds, { all, choices, areAll }: Conditions): boolean {
+  return areAll && choices.length === 0 && all.every((condition) => {
+    return bounds.some((own) => own?.keys.isExact === true && own.conditions.includes(condition));
+  });
 }
 
-/** For the first fields that have conditions: the ranges of each. */
-function boundsOf(
+function rangesOf(
   fields: readonly IndexField[],
-  rules: IndexRules | undefined,
-  { conditions, collation }: Wanted,
-): readonly KeyRanges[] {
-  const bounds: KeyRanges[] = [];
-  let hasMultikey = false;
+  bounds: IndexBounds,
+): Pick<AccessPath, "ranges" | "boundFields" | "pointFields"> {
+  let ranges = everything;
+  let boundFields = 0;
   for (const field of fields) {
-    // Two conditions on arrays may hold for different elements, which have different entries.
-    const isFree = !field.isMultikey || !hasMultikey;
-    const own = conditions.all.filter(({ path }) => path === field.path);
-    const collations = { own: rules?.collation, collation };
-    const found = isFree ? fieldBounds(field, own, collations) : undefined;
-    if (found === undefined) break;
-    bounds.push(found);
-    hasMultikey ||= field.isMultikey;
-    if (!found.arePoints) break;
+    const keys = bounds[boundFields]?.keys;
+    if (keys === undefined) break;
+    const own = field.isDescending ? descending(keys) : keys.ranges;
+    const count = ranges.length * own.length;
+    if (count > Math.max(RANGES_MAX, ranges.length, own.length)) break;
+    ranges = boundFields++ === 0 ? own : combine(ranges, own);
+    if (!keys.arePoints) return { ranges, boundFields, pointFields: boundFields - 1 };
   }
-  return bounds;
+  return { ranges, boundFields, pointFields: boundFields };
 }
 
-interface Collations {
-  /** That of the index. */
-  readonly own: Collation | undefined;
-  /** That of the query. */
-  readonly collation: Collation | undefined;
-}
-
-function fieldBounds(
-  field: IndexField,
-  conditions: readonly Condition[],
-  { own, collation }: Collations,
-): KeyRanges | undefined {
-  const isSame = own === collation || areEqual(own?.options, collation?.options);
-  if (field.isMultikey && /(?:^|\.)\d+(?:\.|$)/.test(field.path)) return undefined;
-  let best: { readonly ranges: KeyRanges; readonly element: number | undefined } | undefined;
-  let met = 0;
-  for (const { node, element } of conditions) {
-    if (!isSame && hasText(node)) continue;
-    const ranges = keyRangesOf(node, isSame ? own : undefined);
-    if (ranges === undefined) continue;
-    const isSameValue = !field.isMultikey || (element !== undefined && element === best?.element);
-    if (best === undefined || isSameValue) met++;
-    if (best === undefined) best = { ranges, element };
-    else if (isSameValue) best = { ranges: intersection(best.ranges, ranges), element };
-    else if (ranges.arePoints && !best.ranges.arePoints) best = { ranges, element };
-  }
-  // One range for several conditions covers them all only where it is their intersection.
-  if (best === undefined || met === conditions.length) return best?.ranges;
-  return { ...best.ranges, isExact: false };
-}
-
-/** Whether a condition compares texts, in documents and arrays too: then the collation matters. */
-function hasText(node: FilterNode): boolean {
-  const isPlain = (value: BsonValue): boolean => {
-    return typeof value !== "string" && !isArray(value) && !isDocument(value);
-  };
-  if (node.kind === "compare") return !isPlain(node.value);
-  if (node.kind === "in") return node.regexes.length > 0 || !node.values.every(isPlain);
-  return node.kind === "regex";
-}
-
-/** Every beginning with every range; undefined: these are too many. */
-function combine(
-  starts: readonly string[],
-  ranges: readonly RowRange[],
-): readonly RowRange[] | undefined {
-  if (starts.length * ranges.length > RANGES_MAX) return undefined;
-  return starts.flatMap((begin) => {
+/** Every single value followed by every range. */
+function combine(points: readonly RowRange[], ranges: readonly RowRange[]): readonly RowRange[] {
+  return points.flatMap(({ start: begin }) => {
     return ranges.map(({ start, end }) => ({ start: begin + start, end: begin + end }));
   });
 }
 
 /** Long entries have only the beginning of their fields: the ranges must take them all. */
 function cut({ start, end }: RowRange, bytesMax: number): RowRange {
-  if (start.length <= bytesMax && end.length <= bytesMax) return { start, end };
   return {
     start: start.slice(0, bytesMax),
     end: end.length > bytesMax ? after(end.slice(0, bytesMax)) : end,
   };
 }
 
-/**
- * Whether the entries are in the order of the sort. Fields before with a single value are free.
- */
-function orderOf(
+function checksOf(
   fields: readonly IndexField[],
-  rules: IndexRules | undefined,
-  { wanted, points }: { readonly wanted: Wanted; readonly points: number },
-): AccessPath["order"] {
-  const { sort, collation } = wanted;
-  if (sort === undefined || sort.length === 0) return undefined;
-  if (rules?.collation !== undefined || collation !== undefined) return undefined;
-  if (hasLongKeys(rules, wanted)) return undefined;
-  for (let from = 0; from <= points; from++) {
-    const own = fields.slice(from, from + sort.length);
-    if (own.length < sort.length || own.some(({ isMultikey }) => isMultikey)) continue;
-    if (own.some(({ path }, at) => path !== sort[at]?.path)) continue;
-    const turned = own.map(({ isDescending }, at) => isDescending !== sort[at]?.isDescending);
-    if (turned.every((each) => !each)) return "forward";
-    if (turned.every((each) => each)) return "reverse";
+  bounds: IndexBounds,
+  { from, tested }: { readonly from: number; readonly tested: readonly Condition[] },
+): Pick<AccessPath, "checks" | "checked"> {
+  const checks: EntryCheck[] = [];
+  const checked: Condition[] = [];
+  for (const [at, { path, isDescending, isMultikey }] of fields.entries()) {
+    const own = at < from ? undefined : bounds[at];
+    const isTested = !isMultikey && at < fields.length - 1;
+    const conditions = isTested ? tested.filter((each) => each.path === path) : [];
+    const test = conditions.length === 0 ? undefined : keyTestOf(conditions);
+    if (own === undefined && test === undefined) continue;
+    const ranges = own && (isDescending ? descending(own.keys) : own.keys.ranges);
+    checks.push({ at, ranges, test });
+    checked.push(...(own?.conditions ?? conditions));
   }
-  return undefined;
+  return { checks, checked };
 }
-

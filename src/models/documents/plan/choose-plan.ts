@@ -1,38 +1,35 @@
 /**
- * Chooses how documents are found. Access paths are compared by reading: all begin at the same
- * time, and the one that ends first has the fewest entries. That costs as much as the best one, up
- * to a limit; above it, the path with more conditions is chosen.
- *
- * With a sort, a path in its order is chosen, unless there are so few documents that sorting them
- * costs less than reading on until enough have matched.
+ * Finds the sources of candidates for a query (source.ts), from the filter and the definitions of
+ * the indexes alone. There are no statistics: where several sources remain, race.ts finds the best
+ * one while it reads.
  */
 import { orderedKey } from "../../../bson/ordered-key.ts";
 import { isArray, isDocument } from "../../../bson/types.ts";
 import type { BsonValue } from "../../../bson/types.ts";
 import type { FilterNode } from "../../../mql/filter/filter-node.ts";
 import type { Collation } from "../../../mql/collation.ts";
+import type { QueryContext } from "../../../mql/query-context.ts";
 import type { SortField } from "../../../mql/sort-order.ts";
-import type { ReadView } from "../../../store/base-tree.ts";
 import { rulesOf } from "../bucket-rules.ts";
 import type { Bucket } from "../bucket.ts";
-import { documentsHead, entriesHead, ID_KEY_BYTES_MAX, shortKey } from "../rows.ts";
-import { indexPath, primaryPath } from "./access-path.ts";
+import { ID_KEY_BYTES_MAX, shortKey } from "../rows.ts";
+import { indexPaths, primaryPath } from "./access-path.ts";
 import type { AccessPath, Wanted } from "./access-path.ts";
 import { conditionsOf } from "./conditions.ts";
+import { byPromise, SourceFinder, sourceOf } from "./find-sources.ts";
 import type { ReadPlan } from "./scan.ts";
+import { hasSortKeys, isCovered, isInOrder } from "./source.ts";
+import type { Source } from "./source.ts";
 
-/** Entries of each way that are read to compare them. */
-const COMPARED_MAX = 200;
-/** So many documents are sorted rather than read in order, when only some are wanted. */
-const SORTED_MAX = 200;
-/** Parts of an "or" that are looked for one by one. */
-const PARTS_MAX = 100;
+/** More sources than this cost more to compare than they can save. */
+const SOURCES_MAX = 8;
 
 export interface PlanRequest {
   readonly bucket: Bucket;
-  readonly view: ReadView;
   readonly filter: FilterNode;
   readonly collation: Collation | undefined;
+  /** For the constants in $expr. */
+  readonly context?: QueryContext | undefined;
   readonly sort?: readonly SortField[] | undefined;
   /** How many documents are wanted, as far as that is known. */
   readonly limit?: number | undefined;
@@ -48,53 +45,33 @@ export interface Plan {
   readonly read: ReadPlan;
   /** Documents come in the order of the sort. */
   readonly isSorted: boolean;
-  /** Ways that were not taken. */
-  readonly rejected: readonly AccessPath[];
 }
 
 export function choosePlan(request: PlanRequest): Plan {
-  const { bucket, filter, sort, collation, hint } = request;
+  const { bucket, filter, collation, hint, context } = request;
   const id = hint === undefined ? idIn(filter, collation !== undefined) : undefined;
   if (id !== undefined) {
     const idKey = shortKey(orderedKey(id), ID_KEY_BYTES_MAX);
-    return { read: { kind: "document", idKey }, isSorted: true, rejected: [] };
+    return { read: { kind: "document", idKey }, isSorted: true };
   }
-  const conditions = conditionsOf(filter);
+  const conditions = conditionsOf(filter, { context });
+  const sort = request.isCount === true || request.sort?.length === 0 ? undefined : request.sort;
   const { hasLongIds } = bucket;
-  const isHinted = hint !== undefined;
-  const wanted: Wanted = { conditions, sort, collation, hasLongIds, isHinted };
-  const primary = primaryPath(wanted);
-  if (hint === "$natural") {
-    const order = request.isReversed === true ? "reverse" : undefined;
-    return { ...planOf({ ...primary, order }, []), isSorted: false };
-  }
-  if (hint === "_id_") return planOf(primary, []);
-  if (primary.pointFields === 1 && hint === undefined) return planOf(primary, []);
-  const paths = rulesOf(bucket).indexes
-    .filter(({ index }) => hint === undefined || index.name === hint)
-    .map((rules) => indexPath(rules, wanted))
-    .filter((path) => path !== undefined);
-  if (hint !== undefined) return planOf(paths[0] ?? primary, []);
-  const bound = [primary, ...paths].filter(({ boundFields }) => boundFields > 0);
-  const covered = request.isCount === true ? bound.find(({ isCovered }) => isCovered) : undefined;
-  if (covered !== undefined) return planOf(covered, bound.filter((each) => each !== covered));
-  const ordered = [primary, ...paths].filter(({ order }) => order !== undefined);
-  const union = bound.length === 0 ? unionOf(request, wanted) : undefined;
-  if (union !== undefined && ordered.length === 0) {
-    return { read: { kind: "union", paths: union }, isSorted: false, rejected: [] };
-  }
-  const short = shortestOf(bound, request);
-  const best = short ?? mostBound(bound);
-  const inOrder = bestOrdered(ordered, request);
-  const chosen = inOrder === undefined || isFew(best, request) ? best : inOrder;
-  const path = chosen ?? inOrder ?? primary;
-  const isAll = request.limit === undefined || (sort !== undefined && path.order === undefined);
-  const other = short === undefined && isAll ? otherWay(path, bound) : undefined;
-  if (other !== undefined && path.order === undefined) {
-    const read = { kind: "intersection", paths: [path, other] } as const;
-    return { read, isSorted: false, rejected: [] };
-  }
-  return planOf(path, bound.filter((each) => each !== path));
+  const wanted: Wanted = { conditions, sort, collation, hasLongIds, isHinted: hint !== undefined };
+  if (hint !== undefined) return hintedPlan(request, wanted);
+  const finder = new SourceFinder(bucket, context);
+  const sources = finder.sourcesOf(wanted).slice(0, SOURCES_MAX);
+  const best = sources.find((source) => isBest(source, wanted, request));
+  if (best !== undefined) return planOf(best);
+  const ordered = sort && !sources.some(isInOrder) ? orderedPath(request, wanted) : undefined;
+  const [first] = sources;
+  if (first === undefined) return planOf(sourceOf(ordered ?? primaryPath(wanted)));
+  const hasLimit = request.limit !== undefined;
+  const inOrder = hasLimit ? ordered : undefined;
+  const sortsEntries = hasLimit && sources.some((each) => !isInOrder(each) && hasSortKeys(each));
+  if (sources.length === 1 && inOrder === undefined && !sortsEntries) return planOf(first);
+  const isSorted = inOrder !== undefined || sortsEntries || sources.some(isInOrder);
+  return { read: { kind: "race", sources, inOrder, isSorted, hasLimit }, isSorted };
 }
 
 /** The only _id that documents can have which match. */
@@ -113,96 +90,43 @@ function idIn(filter: FilterNode, hasCollation: boolean): BsonValue | undefined 
   return isPlain && !isArray(value) ? value : undefined;
 }
 
-function planOf(path: AccessPath, rejected: readonly AccessPath[]): Plan {
-  return { read: { kind: "path", path }, isSorted: path.order !== undefined, rejected };
+function planOf(source: Source): Plan {
+  return { read: source, isSorted: isInOrder(source) };
 }
 
-/** Of the ways in order the one with the most conditions. */
-function bestOrdered(
-  paths: readonly AccessPath[],
-  { limit }: PlanRequest,
-): AccessPath | undefined {
-  const [best] = paths.toSorted((a, b) => b.boundFields - a.boundFields);
-  // Without conditions and a limit all documents are read, which is faster without an index.
-  const isUseful = best?.rules === undefined || best.boundFields > 0 || limit !== undefined;
-  return isUseful ? best : undefined;
-}
-
-/** Whether a way leads to so few documents that they can be sorted. */
-function isFew(path: AccessPath | undefined, { view, bucket }: PlanRequest): boolean {
-  if (path === undefined) return false;
-  if (path.order !== undefined) return true;
-  let count = 0;
-  for (const _ of entriesOn(path, view, bucket)) if (++count > SORTED_MAX) return false;
-  return true;
-}
-
-/** The way with the fewest entries; undefined: all have many. */
-function shortestOf(
-  paths: readonly AccessPath[],
-  { view, bucket }: PlanRequest,
-): AccessPath | undefined {
-  const unique = paths.find(({ rules, pointFields, ranges }) => {
-    const { isUnique = false, fields = [] } = rules?.index ?? {};
-    return isUnique && pointFields === fields.length && ranges.length === 1;
-  });
-  if (paths.length < 2 || unique !== undefined) return unique ?? paths[0];
-  const running = paths.map((path) => ({
-    path,
-    entries: entriesOn(path, view, bucket)[Symbol.iterator](),
-  }));
-  try {
-    for (let count = 0; count < COMPARED_MAX; count++) {
-      for (const { path, entries } of running) if (entries.next().done === true) return path;
-    }
-  } finally {
-    for (const { entries } of running) entries.return?.(undefined);
+function hintedPlan({ bucket, hint, isReversed }: PlanRequest, wanted: Wanted): Plan {
+  if (hint === "$natural") {
+    const order = isReversed === true ? "reverse" : undefined;
+    return { read: { kind: "path", path: { ...primaryPath(wanted), order } }, isSorted: false };
   }
-  return undefined;
+  const rules = rulesOf(bucket).indexes.find(({ index }) => index.name === hint);
+  const [path] = rules === undefined ? [] : indexPaths(rules, wanted).toSorted(byPromise);
+  return planOf(sourceOf(path ?? primaryPath(wanted)));
 }
 
-/** The way with the most conditions. */
-function mostBound(paths: readonly AccessPath[]): AccessPath | undefined {
-  return paths.toSorted((a, b) => {
-    return b.pointFields - a.pointFields || b.boundFields - a.boundFields;
-  })[0];
+/** Whether no other source is worth a look. */
+function isBest(source: Source, { sort }: Wanted, { isCount }: PlanRequest): boolean {
+  if (source.kind === "union" && source.parts.length === 0) return true;
+  if (source.kind === "path") {
+    const { rules, ranges, pointFields, checks } = source.path;
+    const isUnique = rules?.index.isUnique === true && pointFields === rules.index.fields.length;
+    if (ranges.length <= (isUnique ? 1 : 0)) return true;
+    // It may read many entries that fail its checks.
+    if (checks.length > 0) return false;
+  } else if (isCount !== true) return false;
+  return isCovered(source) && (sort === undefined || isInOrder(source));
 }
 
-/** An index that has a condition which the path does not use. */
-function otherWay(path: AccessPath, bound: readonly AccessPath[]): AccessPath | undefined {
-  if (path.rules === undefined) return undefined;
-  const used = path.rules.index.fields.slice(0, path.boundFields).map((field) => field.path);
-  return mostBound(bound.filter(({ rules }) => {
-    const first = rules?.index.fields[0]?.path;
-    return first !== undefined && !used.includes(first);
-  }));
-}
-
-function* entriesOn(
-  { rules, ranges }: AccessPath,
-  view: ReadView,
-  bucket: Bucket,
-): Generator<undefined> {
-  const head = rules === undefined ? documentsHead(bucket.id) : entriesHead(rules.index.id);
-  for (const { start, end } of ranges) {
-    for (const _ of view.range(head + start, head + end)) yield undefined;
-  }
-}
-
-/** A way for each part of an "or"; undefined: some part has none. */
-function unionOf(request: PlanRequest, wanted: Wanted): readonly AccessPath[] | undefined {
-  const { bucket, collation } = request;
-  for (const parts of wanted.conditions.choices) {
-    if (parts.length > PARTS_MAX) continue;
-    const paths = parts.map((part) => {
-      const own = { ...wanted, conditions: conditionsOf(part), sort: undefined, collation };
-      const indexed = rulesOf(bucket).indexes.map((each) => indexPath(each, own));
-      const all = [primaryPath(own), ...indexed];
-      const bound = all.filter((path) => path !== undefined && path.boundFields > 0);
-      const found = bound as readonly AccessPath[];
-      return shortestOf(found, request) ?? mostBound(found);
-    });
-    if (paths.every((path) => path !== undefined)) return paths;
-  }
-  return undefined;
+/** A path that has all documents in the order of the sort. */
+function orderedPath(request: PlanRequest, wanted: Wanted): AccessPath | undefined {
+  const primary = primaryPath(wanted);
+  if (primary.order !== undefined) return primary;
+  // Most documents are rejected faster by a scan than through an index.
+  if (request.limit === undefined && request.filter.kind !== "always") return undefined;
+  const [first] = wanted.sort ?? [];
+  return rulesOf(request.bucket).indexes
+    .filter(({ index }) => index.fields[0]?.path === first?.path)
+    .flatMap((rules) => indexPaths(rules, wanted))
+    .filter(({ order }) => order !== undefined)
+    .sort(byPromise)[0];
 }

@@ -1,61 +1,132 @@
 /** What a filter demands of every document, path by path. */
 import type { FilterNode } from "../../../mql/filter/filter-node.ts";
+import type { QueryContext } from "../../../mql/query-context.ts";
+import { impliedByExpression } from "./expression-conditions.ts";
+
+/** An $elemMatch: the conditions in it hold for the same element of the array at its path. */
+export interface ElementScope {
+  readonly path: string;
+}
 
 export interface Condition {
   readonly path: string;
+  /** All its leaves are on the path. */
   readonly node: FilterNode;
-  /**
-   * Conditions on one element of an array have the same number: they hold for the same element.
-   * Others hold for any.
-   */
-  readonly element: number | undefined;
+  /** The innermost $elemMatch around it. */
+  readonly element: ElementScope | undefined;
+}
+
+/** An "or": one of its branches holds. */
+export interface Choice {
+  readonly branches: readonly FilterNode[];
+  readonly element: ElementScope | undefined;
 }
 
 export interface Conditions {
   readonly all: readonly Condition[];
-  /** "or" filters, one of whose parts holds. */
-  readonly choices: readonly (readonly FilterNode[])[];
-  /** The conditions say all that the filter says. */
+  readonly choices: readonly Choice[];
+  /** The conditions and choices say all that the filter says. */
   readonly areAll: boolean;
+  /** No document can match. */
+  readonly isImpossible: boolean;
 }
 
-export function conditionsOf(filter: FilterNode): Conditions {
-  const all: Condition[] = [];
-  const choices: (readonly FilterNode[])[] = [];
-  let areAll = true;
-  let elements = 0;
-  const add = (node: FilterNode, prefix: string, element: number | undefined): void => {
+export interface ConditionsOptions {
+  /** For the constants in $expr; without it, $expr demands nothing. */
+  readonly context?: QueryContext | undefined;
+  /** The filter is a branch of a choice in this scope. */
+  readonly element?: ElementScope | undefined;
+}
+
+export function conditionsOf(filter: FilterNode, options: ConditionsOptions = {}): Conditions {
+  const collector = new Collector(options.context);
+  collector.add(filter, options.element);
+  return collector;
+}
+
+class Collector implements Conditions {
+  readonly all: Condition[] = [];
+  readonly choices: Choice[] = [];
+  areAll = true;
+  isImpossible = false;
+  readonly #context: QueryContext | undefined;
+
+  constructor(context: QueryContext | undefined) {
+    this.#context = context;
+  }
+
+  add(node: FilterNode, element: ElementScope | undefined): void {
     switch (node.kind) {
       case "always":
         return;
+      case "never":
+        this.isImpossible = true;
+        return;
       case "and":
-        for (const each of node.filters) add(each, prefix, element);
+        for (const each of node.filters) this.add(each, element);
+        return;
+      case "nor":
+        for (const filter of node.filters) this.add({ kind: "not", filter }, element);
         return;
       case "or":
-        areAll = false;
-        if (prefix === "") choices.push(node.filters);
-        return;
+        return this.#addChoice(node, element);
       case "elementDocument":
       case "elementValue":
-        areAll = false;
-        add(node.filter, joinPath(prefix, node.path), elements++);
+        this.areAll = false;
+        // The elements of an array in an array have no keys.
+        if (node.path !== "") this.add(node.filter, { path: pathIn(element, node.path) });
         return;
-      case "compare":
-      case "in":
-      case "regex":
-      case "exists":
-      case "type":
-        all.push({ path: joinPath(prefix, node.path), node, element });
-        return;
+      case "expression":
+        this.areAll = false;
+        if (this.#context === undefined) return;
+        return this.add(impliedByExpression(node.expression, this.#context), element);
       default:
-        areAll = false;
+        if (node.kind === "not" && node.filter.kind === "not") {
+          return this.add(node.filter.filter, element);
+        }
+        if (!this.#addCondition(node, element)) this.areAll = false;
     }
-  };
-  add(filter, "", undefined);
-  return { all, choices, areAll };
+  }
+
+  #addChoice(node: FilterNode & { kind: "and" | "or" | "nor" }, element?: ElementScope): void {
+    const [first] = node.filters;
+    if (first !== undefined && node.filters.length === 1) this.add(first, element);
+    else if (!this.#addCondition(node, element)) {
+      this.choices.push({ branches: node.filters, element });
+    }
+  }
+
+  #addCondition(node: FilterNode, element: ElementScope | undefined): boolean {
+    const path = onlyPathOf(node);
+    if (path !== undefined) this.all.push({ path: pathIn(element, path), node, element });
+    return path !== undefined;
+  }
 }
 
-function joinPath(prefix: string, path: string): string {
-  if (prefix === "") return path;
-  return path === "" ? prefix : `${prefix}.${path}`;
+/** The path of all leaves, if they have the same one and test a single value. */
+function onlyPathOf(node: FilterNode): string | undefined {
+  switch (node.kind) {
+    case "compare":
+    case "in":
+    case "regex":
+    case "exists":
+    case "type":
+    case "mod":
+    case "bits":
+      return node.path;
+    case "not":
+      return onlyPathOf(node.filter);
+    case "and":
+    case "or": {
+      const paths = node.filters.map(onlyPathOf);
+      return paths.every((path) => path === paths[0]) ? paths[0] : undefined;
+    }
+    default:
+      return undefined;
+  }
+}
+
+function pathIn(element: ElementScope | undefined, path: string): string {
+  if (element === undefined) return path;
+  return path === "" ? element.path : `${element.path}.${path}`;
 }

@@ -1,39 +1,71 @@
 /** Whether a filter matches only documents that a partial index has. */
 import { getOrCreate } from "../../../base/maps.ts";
-import { compareValues } from "../../../bson/compare.ts";
-import { classOfType } from "../../../bson/ordered-key.ts";
-import { isDocument, typeOf } from "../../../bson/types.ts";
+import { areEqual, compareValues } from "../../../bson/compare.ts";
+import { classOfType, typeClasses } from "../../../bson/ordered-key.ts";
+import { bsonTypes, isDocument, typeOf } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import type { FilterNode } from "../../../mql/filter/filter-node.ts";
 import { compileFilter } from "../../../mql/filter/compile-filter.ts";
 import { conditionsOf } from "./conditions.ts";
 import type { Condition, Conditions } from "./conditions.ts";
-import { includesMissing, keyRangesOf } from "./key-ranges.ts";
+import type { TextRules } from "./field-bounds.ts";
+import { includesMissing, isPlain, keyRangesOf } from "./key-ranges.ts";
 
 const parsed = new WeakMap<BsonDocument, Conditions>();
 
 /** Unsure is false: the index is not used then. */
-export function implies(query: Conditions, partialFilter: BsonDocument): boolean {
+export function implies(query: Conditions, partialFilter: BsonDocument, text: TextRules): boolean {
   const partial = getOrCreate(parsed, partialFilter, () => {
     return conditionsOf(compileFilter(partialFilter, { now: 0 }).node);
   });
-  if (!partial.areAll) return false;
-  return partial.all.every((wanted) => query.all.some((given) => impliesOne(given, wanted)));
+  return impliesAll(query, partial, text);
 }
 
-function impliesOne(given: Condition, wanted: Condition): boolean {
-  if (given.path !== wanted.path) return false;
-  const [a, b] = [given.node, wanted.node];
-  if (b.kind === "exists") {
-    if (a.kind === "exists") return true;
-    const ranges = keyRangesOf(a);
-    return ranges !== undefined && !includesMissing(ranges);
+function impliesAll(query: Conditions, partial: Conditions, text: TextRules): boolean {
+  const isImplied = (wanted: Condition): boolean => {
+    return query.all.some(({ path, node }) => {
+      return path === wanted.path && impliesNode(node, wanted.node, text);
+    });
+  };
+  return partial.areAll && !partial.isImpossible && partial.all.every(isImplied) &&
+    partial.choices.every(({ branches }) => {
+      return branches.some((branch) => impliesAll(query, conditionsOf(branch), text));
+    });
+}
+
+function impliesNode(given: FilterNode, wanted: FilterNode, text: TextRules): boolean {
+  const branches = branchesOf(given);
+  if (branches !== undefined) return branches.every((each) => impliesNode(each, wanted, text));
+  const accepted = branchesOf(wanted);
+  if (accepted !== undefined) return accepted.some((each) => impliesNode(given, each, text));
+  if (wanted.kind === "exists") {
+    const ranges = keyRangesOf(given, { isTopLevel: !wanted.path.includes(".") });
+    return given.kind === "exists" || (ranges !== undefined && !includesMissing(ranges));
   }
-  if (b.kind !== "compare") return false;
-  if (a.kind === "in") {
-    return a.regexes.length === 0 && a.values.every((value) => isIn(value, "eq", b));
-  }
-  return a.kind === "compare" && isIn(a.value, a.operator, b);
+  if (wanted.kind === "type") return hasType(given, wanted.types);
+  if (given.kind !== "compare" || wanted.kind !== "compare") return false;
+  // Under a collation, strings are known to agree only if they are the same.
+  const isEquality = given.operator === "eq" && wanted.operator === "eq";
+  const isCollated = text.skipsText === true || (text.collation !== undefined && !isEquality);
+  return (!isCollated || isPlain(given.value)) && isIn(given.value, given.operator, wanted);
+}
+
+/** The alternatives of $or and $in. */
+function branchesOf(node: FilterNode): readonly FilterNode[] | undefined {
+  if (node.kind === "or") return node.filters;
+  if (node.kind !== "in" || node.regexes.length > 0) return undefined;
+  return node.values.map((value) => ({ kind: "compare", path: node.path, operator: "eq", value }));
+}
+
+/** Comparisons hold within a class of types, and null also matches a missing value. */
+function hasType(given: FilterNode, types: ReadonlySet<number>): boolean {
+  if (given.kind === "type") return [...given.types].every((type) => types.has(type));
+  if (given.kind !== "compare") return false;
+  const typeClass = classOfType(typeOf(given.value));
+  if (typeClass <= typeClasses.null || typeClass === typeClasses.maxKey) return false;
+  return Object.values(bsonTypes).every((type) => {
+    return classOfType(type) !== typeClass || types.has(type);
+  });
 }
 
 type Compare = Extract<FilterNode, { kind: "compare" }>;
@@ -43,6 +75,8 @@ function isIn(value: BsonValue, operator: Compare["operator"], wanted: Compare):
   if (isDocument(value) || Array.isArray(value)) return false;
   if (classOfType(typeOf(value)) !== classOfType(typeOf(wanted.value))) return false;
   const order = compareValues(value, wanted.value);
+  // NaN is the smallest number in the order, but no comparison with another number matches it.
+  if (order !== 0 && [value, wanted.value].some((each) => areEqual(each, Number.NaN))) return false;
   switch (wanted.operator) {
     case "eq":
       return operator === "eq" && order === 0;

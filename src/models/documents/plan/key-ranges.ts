@@ -22,11 +22,21 @@ export interface KeyRanges {
   readonly isExact: boolean;
 }
 
-/** More values of $in than this are not looked up one by one. */
-const POINTS_MAX = 1_000;
+/** What is known about the field of an index. */
+export interface KeyField {
+  /** That of the index, if the query has the same. */
+  readonly collation?: Collation | undefined;
+  /** The query and the index compare strings differently. */
+  readonly skipsText?: boolean | undefined;
+  /** No document has an array on its path, so each has one key, which is that of its value. */
+  readonly isScalar?: boolean | undefined;
+  /** Its path has no dot. */
+  readonly isTopLevel?: boolean | undefined;
+}
 
 const undefinedKey = orderedKey(undefinedValue);
 const nanKey = orderedKey(Number.NaN);
+const allKeys: RowRange = { start: keyU8(1), end: keyU8(typeClasses.maxKey + 1) };
 
 /** The smallest key after all that begin with this one. */
 export function after(key: Key): Key {
@@ -37,62 +47,99 @@ function point(key: Key): RowRange {
   return { start: key, end: after(key) };
 }
 
-/** Undefined: the condition says nothing that an index with this collation could use. */
-export function keyRangesOf(node: FilterNode, collation?: Collation): KeyRanges | undefined {
+/**
+ * For a node whose conditions are all on one path. Undefined: it says nothing that an index on that
+ * path could use.
+ */
+export function keyRangesOf(node: FilterNode, field: KeyField = {}): KeyRanges | undefined {
   switch (node.kind) {
     case "compare":
       return node.operator === "eq"
-        ? pointsOf([node.value], collation)
-        : rangeOf(node.operator, node.value, collation);
+        ? pointsOf([node.value], field)
+        : rangeOf(node.operator, node.value, field);
     case "in":
-      return inRanges(node, collation);
+      return unionOf([
+        pointsOf(node.values, field),
+        ...node.regexes.map((regex) => regexRanges(regex, field)),
+      ]);
     case "regex":
-      return collation === undefined ? regexRanges(node.regex) : undefined;
+      return regexRanges(node.regex, field);
     case "type":
-      return typeRanges(node.types);
+      return classRanges([...node.types].map(classOfType), field);
+    case "mod":
+      return classRanges([typeClasses.number], field);
+    case "not":
+      return negatedRanges(node.filter, field);
+    case "or":
+      return unionOf(node.filters.map((each) => keyRangesOf(each, field)));
+    case "and":
+      return commonRanges(node.filters.map((each) => keyRangesOf(each, field)), field);
     default:
       return undefined;
   }
 }
 
-function pointsOf(
-  values: readonly BsonValue[],
-  collation: Collation | undefined,
-): KeyRanges | undefined {
+function pointsOf(values: readonly BsonValue[], field: KeyField): KeyRanges | undefined {
+  const { collation, skipsText = false, isScalar = false } = field;
   const keys = new Set<Key>();
   let isExact = true;
   for (const value of values) {
-    if (collation !== undefined && (isArray(value) || isDocument(value))) return undefined;
-    if (typeof value === "string" && collation !== undefined) {
+    if (!isPlain(value) && (skipsText || collation !== undefined)) {
+      if (collation === undefined || typeof value !== "string") return undefined;
       keys.add(orderedKey(collation.foldText(value)));
       isExact = false;
       continue;
     }
     keys.add(orderedKey(value));
-    // Empty arrays are entries of their own, and a whole array is found by its first element.
-    if (value === null || isArray(value)) {
+    // An empty array is an entry of its own, and a whole array is found by its first element.
+    if (isArray(value) && !isScalar) {
       isExact = false;
-      const [first] = isArray(value) ? value : [];
-      keys.add(first === undefined ? undefinedKey : orderedKey(first));
+      keys.add(value[0] === undefined ? undefinedKey : orderedKey(value[0]));
     }
+    // Below an array, an element that is no document has the key of null, but does not match.
+    if (value === null && !isScalar && field.isTopLevel !== true) isExact = false;
   }
-  const ranges = [...keys].toSorted(compareKeys).map(point);
-  return { ranges, arePoints: true, isExact };
+  return { ranges: [...keys].sort(compareKeys).map(point), arePoints: true, isExact };
 }
 
-function inRanges(
-  { values, regexes }: Extract<FilterNode, { kind: "in" }>,
-  collation: Collation | undefined,
+function unionOf(parts: readonly (KeyRanges | undefined)[]): KeyRanges | undefined {
+  if (parts.length === 1) return parts[0];
+  if (!parts.every((part) => part !== undefined)) return undefined;
+  const all = parts.flatMap(({ ranges }) => ranges);
+  const arePoints = parts.every((part) => part.arePoints);
+  const ranges = arePoints
+    ? [...new Set(all.map(({ start }) => start))].sort(compareKeys).map(point)
+    : joined(all);
+  return { ranges, arePoints, isExact: parts.every(({ isExact }) => isExact) };
+}
+
+/** With arrays, each condition may hold for another element: only one of them can be used. */
+function commonRanges(
+  parts: readonly (KeyRanges | undefined)[],
+  { isScalar = false }: KeyField,
 ): KeyRanges | undefined {
-  if (values.length > POINTS_MAX || (regexes.length > 0 && collation !== undefined)) {
-    return undefined;
+  const known = parts.filter((part) => part !== undefined);
+  const used = isScalar ? known : known.slice(0, 1);
+  if (used.length === 0) return undefined;
+  const common = used.reduce(intersection);
+  return used.length === parts.length ? common : { ...common, isExact: false };
+}
+
+/** A document that does not match has no key in exact ranges, so it has one outside of them. */
+function negatedRanges(node: FilterNode, field: KeyField): KeyRanges | undefined {
+  if (node.kind === "exists") {
+    return { ranges: [point(missingKey)], arePoints: true, isExact: false };
   }
-  const points = pointsOf(values, collation);
-  if (points === undefined || regexes.length === 0) return points;
-  const all = regexes.map(regexRanges);
-  if (all.includes(undefined)) return undefined;
-  const ranges = all.flatMap((each) => each?.ranges ?? []);
-  return { ranges: joined([...points.ranges, ...ranges]), arePoints: false, isExact: false };
+  const inner = keyRangesOf(node, field);
+  if (inner?.isExact !== true) return undefined;
+  const ranges: RowRange[] = [];
+  let { start } = allKeys;
+  for (const range of inner.ranges) {
+    if (start < range.start) ranges.push({ start, end: range.start });
+    start = range.end;
+  }
+  if (start < allKeys.end) ranges.push({ start, end: allKeys.end });
+  return { ranges, arePoints: false, isExact: field.isScalar === true };
 }
 
 /** Ranges in order; those that touch become one. */
@@ -112,17 +159,17 @@ const never: KeyRanges = { ranges: [], arePoints: true, isExact: true };
 function rangeOf(
   operator: "gt" | "gte" | "lt" | "lte",
   value: BsonValue,
-  collation: Collation | undefined,
+  field: KeyField,
 ): KeyRanges | undefined {
   const typeClass = classOfType(typeOf(value));
   const isEdge = typeClass === typeClasses.minKey || typeClass === typeClasses.maxKey;
   const isOrdered = !isArray(value) && !isEdge && typeClass !== typeClasses.undefined;
   // The order of a collation is not that of the keys.
-  if (!isOrdered || (collation !== undefined && !isPlain(value))) return undefined;
+  if (!isOrdered || (isCollated(field) && !isPlain(value))) return undefined;
   const isInclusive = operator === "gte" || operator === "lte";
-  if (value === null) return isInclusive ? pointsOf([null], collation) : never;
+  if (value === null) return isInclusive ? pointsOf([null], field) : never;
   const key = orderedKey(value);
-  if (key === nanKey) return isInclusive ? pointsOf([value], collation) : never;
+  if (key === nanKey) return isInclusive ? pointsOf([value], field) : never;
   const isNumber = typeClass === typeClasses.number;
   const first = isNumber ? after(nanKey) : keyU8(typeClass);
   const last = keyU8(typeClass + 1);
@@ -135,33 +182,49 @@ function rangeOf(
   return { ranges: [range], arePoints: false, isExact: !isDocument(value) };
 }
 
-function isPlain(value: BsonValue): boolean {
+/** Whether no collation changes how the value compares. */
+export function isPlain(value: BsonValue): boolean {
   return typeof value !== "string" && !isArray(value) && !isDocument(value);
 }
 
-/** Characters that end the literal beginning of a pattern. */
-const special = /[\\^$.|?*+()[\]{}]/;
+function isCollated({ collation, skipsText = false }: KeyField): boolean {
+  return collation !== undefined || skipsText;
+}
 
-/** Texts that begin as the pattern does; and the expression itself, which is a value, too. */
-function regexRanges({ pattern, options }: BsonRegex): KeyRanges | undefined {
-  if (!pattern.startsWith("^") || /[^s]/.test(options) || pattern.includes("|")) return undefined;
-  const rest = pattern.slice(1);
-  const end = special.exec(rest)?.index ?? rest.length;
-  // "ab*" begins with "a" only.
-  const isOptional = "?*{".includes(rest[end] ?? " ");
-  const literal = rest.slice(0, isOptional ? Math.max(end - 1, 0) : end);
-  if (literal === "" || /[\ud800-\udfff]$/.test(literal)) return undefined;
-  const text = keyBytes(Buffer.from(literal, "utf8").toString("latin1")).slice(0, -2);
+/** Strings that begin as the pattern does; and regular expressions, which are values, too. */
+function regexRanges(regex: BsonRegex, field: KeyField): KeyRanges | undefined {
+  if (isCollated(field)) return undefined;
+  const text = keyBytes(Buffer.from(literalStart(regex), "utf8").toString("latin1")).slice(0, -2);
   const start = keyU8(typeClasses.string) + text;
   const expressions = point(keyU8(typeClasses.regex));
   return { ranges: [point(start), expressions], arePoints: false, isExact: false };
 }
 
-function typeRanges(types: ReadonlySet<number>): KeyRanges | undefined {
-  const classes = new Set([...types].map(classOfType));
-  // Arrays have their elements as keys.
-  if (classes.has(typeClasses.array) || classes.has(typeClasses.undefined)) return undefined;
-  const ranges = [...classes].map((each) => point(keyU8(each)));
+/** Characters that end the literal beginning of a pattern. */
+const special = /[\\^$.|?*+()[\]{}]/;
+
+/** What every string that matches begins with. */
+function literalStart({ pattern, options }: BsonRegex): string {
+  if (!pattern.startsWith("^") || /[^su]/.test(options) || pattern.includes("|")) return "";
+  const letters: string[] = [];
+  let isEscaped = false;
+  for (const letter of pattern.slice(1)) {
+    if (isEscaped ? /[\w\s]/.test(letter) : letter !== "\\" && special.test(letter)) {
+      // "ab*" begins with "a" only; so does "ab\E*".
+      if (isEscaped || "?*{(".includes(letter)) letters.pop();
+      break;
+    }
+    isEscaped = !isEscaped && letter === "\\";
+    if (!isEscaped) letters.push(letter);
+  }
+  return letters.join("");
+}
+
+function classRanges(classes: readonly number[], field: KeyField): KeyRanges | undefined {
+  // Arrays have their elements as keys, and an empty one has that of undefined.
+  const hasArrays = classes.includes(typeClasses.array) || classes.includes(typeClasses.undefined);
+  if (hasArrays && field.isScalar !== true) return undefined;
+  const ranges = classes.map((each) => point(keyU8(each)));
   return { ranges: joined(ranges), arePoints: false, isExact: false };
 }
 
@@ -173,18 +236,17 @@ export function includesMissing({ ranges }: KeyRanges): boolean {
 /** What both allow; for conditions that hold for one value. */
 export function intersection(a: KeyRanges, b: KeyRanges): KeyRanges {
   const ranges: RowRange[] = [];
-  for (const x of a.ranges) {
-    for (const y of b.ranges) {
-      const start = x.start > y.start ? x.start : y.start;
-      const end = x.end < y.end ? x.end : y.end;
-      if (start < end) ranges.push({ start, end });
-    }
+  for (let inA = 0, inB = 0; ; ) {
+    const x = a.ranges[inA];
+    const y = b.ranges[inB];
+    if (x === undefined || y === undefined) break;
+    const start = x.start > y.start ? x.start : y.start;
+    const end = x.end < y.end ? x.end : y.end;
+    if (start < end) ranges.push({ start, end });
+    if (x.end < y.end) inA++;
+    else inB++;
   }
-  return {
-    ranges: joined(ranges),
-    arePoints: a.arePoints || b.arePoints,
-    isExact: a.isExact && b.isExact,
-  };
+  return { ranges, arePoints: a.arePoints || b.arePoints, isExact: a.isExact && b.isExact };
 }
 
 /** The same values in the order of a descending field. */
@@ -192,4 +254,10 @@ export function inverted(ranges: readonly RowRange[]): readonly RowRange[] {
   return ranges
     .map(({ start, end }) => ({ start: after(invertedKey(end)), end: after(invertedKey(start)) }))
     .toReversed();
+}
+
+/** As inverted(), but a single value still starts with its whole key, so that more can follow. */
+export function descending({ ranges, arePoints }: KeyRanges): readonly RowRange[] {
+  if (!arePoints) return inverted(ranges);
+  return ranges.map(({ start }) => point(invertedKey(start))).toReversed();
 }

@@ -5,7 +5,7 @@ import { documentsDatabase, numbered } from "../../../../test/support/documents-
 import { compileFilter } from "../../../mql/filter/compile-filter.ts";
 import { BucketCatalog } from "../catalog.ts";
 import { choosePlan } from "./choose-plan.ts";
-import { documentsOf, idKeysOn } from "./scan.ts";
+import { documentsOf, idKeysOf } from "./scan.ts";
 
 test("scans pause, and have each document once", async () => {
   const { engine, documents, session, insert } = await documentsDatabase();
@@ -21,7 +21,7 @@ test("scans pause, and have each document once", async () => {
   ] as const;
   for (const [query, expected] of cases) {
     const filter = compileFilter(documentOf(query), { now: 0 });
-    const { read } = choosePlan({ bucket, view, filter: filter.node, collation: undefined });
+    const { read } = choosePlan({ bucket, filter: filter.node, collation: undefined });
     const counts = { keys: 0, documents: 0 };
     const found = [...documentsOf(read, { view, bucketId: bucket.id, filter, counts })];
     const rows = found.filter((each) => each !== undefined);
@@ -29,7 +29,7 @@ test("scans pause, and have each document once", async () => {
     assert.equal(rows.length, expected);
     assert.equal(found.length > rows.length, expected > 100);
     if (read.kind !== "path" || !read.path.isCovered) continue;
-    const steps = [...idKeysOn(read.path, { view, bucketId: bucket.id, filter, counts })];
+    const steps = [...idKeysOf(read, { view, bucketId: bucket.id, counts })];
     assert.equal(steps.filter((each) => each !== undefined).length, expected);
   }
   await engine.close();

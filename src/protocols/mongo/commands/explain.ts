@@ -27,7 +27,7 @@ function queryOf(args: CommandArguments): ExplainRequest {
     case "count":
       return { ...countRequest(args), ...countedPart(args), isCount: true };
     case "distinct":
-      return countRequest(args);
+      return { ...countRequest(args), distinctPath: args.text("key") ?? args.missing("key") };
     case "findAndModify":
     case "findandmodify":
       return { ...countRequest(args), sort: args.document("sort"), limit: 1 };

@@ -75,7 +75,7 @@ class PlanFacts {
     }
     if (name === "IXSCAN") return this.#scan(stage, filter);
     if (name === "IDHACK") return this.#scan(new Map([...stage, ["keyPattern", idKey]]), filter);
-    if (name === "OR") return this.#union(stage, filter);
+    if (name === "OR" || name === "SORT_MERGE") return this.#union(stage, filter);
     if (name === "AND_HASH") return this.#intersection(stage, filter);
     if (isDocument(inner)) return this.of(inner, filter);
     return this.#node("FullScan", {

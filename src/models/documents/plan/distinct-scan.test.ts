@@ -1,0 +1,26 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { numbered } from "../../../../test/support/documents-database.ts";
+import { documentOf } from "../../../../test/support/documents-fixture.ts";
+import { plannedBucket } from "../../../../test/support/planned-bucket.ts";
+
+test("distinct() reads one document for each value of an indexed field", async (t) => {
+  const rows = numbered(1_000, (id) => ({ a: id % 10, b: id % 50 }));
+  const { documents, session } = await plannedBucket(t, [{ a: 1, b: -1 }], rows);
+  const cases = [["a", {}, 10], ["b", { a: 3 }, 5], ["a", { a: { $gt: 6 } }, 3]] as const;
+  for (const [path, filter, count] of cases) {
+    const request = { bucket: "b", filter: documentOf(filter), path, distinctPath: path };
+    assert.equal((await documents.distinct(session, request)).length, count);
+    const result = await documents.explain(session, { ...request, isRun: true });
+    assert.equal(result.documentsExamined, count);
+    assert.ok((result.keysExamined ?? Infinity) <= 10 * count);
+  }
+});
+
+test("distinct() through an index has null only if a document has it", async (t) => {
+  const { documents, session, insert } = await plannedBucket(t, [{ a: 1 }], [{ _id: 0 }]);
+  const distinct = () => documents.distinct(session, { bucket: "b", path: "a" });
+  assert.deepEqual(await distinct(), []);
+  await insert({ _id: 1, a: null }, { _id: 2, a: 5n });
+  assert.deepEqual(await distinct(), [null, 5n]);
+});

@@ -1,0 +1,92 @@
+/**
+ * distinct() through an index: one document for each key of the field. The document is read because
+ * a key does not say which type a number has, nor whether null was stored or the field is missing.
+ */
+import type { Key } from "../../../base/key.ts";
+import { invertedKey, typeClasses } from "../../../bson/ordered-key.ts";
+import type { Steps } from "../../../mql/steps.ts";
+import { valuesAt } from "../../../mql/values-at.ts";
+import { rulesOf } from "../bucket-rules.ts";
+import type { IndexRules } from "../bucket-rules.ts";
+import { entriesHead, idKeyAt } from "../rows.ts";
+import { indexPaths } from "./access-path.ts";
+import type { AccessPath } from "./access-path.ts";
+import { choosePlan } from "./choose-plan.ts";
+import type { PlanRequest } from "./choose-plan.ts";
+import { conditionsOf } from "./conditions.ts";
+import { after } from "./key-ranges.ts";
+import { STEP_ROWS } from "./race.ts";
+import { checkedRows, fieldStarts } from "./read-entries.ts";
+import { examine } from "./scan.ts";
+import type { Scan } from "./scan.ts";
+
+export interface DistinctPlan {
+  readonly path: AccessPath;
+  /** The position of the field in the index. */
+  readonly at: number;
+}
+
+/** Undefined: no index helps, so all documents that match are read. */
+export function distinctPlan(request: PlanRequest, field: string): DistinctPlan | undefined {
+  const { bucket, filter, collation, context, hint } = request;
+  if (collation !== undefined || hint !== undefined) return undefined;
+  const conditions = conditionsOf(filter, { context });
+  const isOfAll = filter.kind === "always";
+  const wanted = { conditions, collation, sort: undefined, hasLongIds: bucket.hasLongIds };
+  const usable = rulesOf(bucket).indexes.filter((rules) => hasValues(rules, field, isOfAll));
+  const { read } = choosePlan(request);
+  const paths = usable.flatMap((rules) => {
+    // Documents that a sparse index lacks have no value to contribute.
+    const isHinted = isOfAll && rules.index.partialFilter === undefined;
+    return indexPaths(rules, { ...wanted, isHinted }).filter(({ isCovered }) => isCovered);
+  });
+  if (read.kind === "path" && usable.includes(read.path.rules as IndexRules)) paths.push(read.path);
+  return paths
+    .map((path) => ({ path, at: path.fields.findIndex((each) => each.path === field) }))
+    .filter(({ path, at }) => (isOfAll ? at === 0 : path.boundFields > 0))
+    .sort((a, b) => a.at - a.path.pointFields - (b.at - b.path.pointFields))[0];
+}
+
+/** Whether every value of a matching document is the key of an entry that the query reads. */
+function hasValues({ index, collation }: IndexRules, field: string, isOfAll: boolean): boolean {
+  const own = index.fields.find(({ path }) => path === field);
+  if (own === undefined || collation !== undefined || index.hasLongKeys) return false;
+  return !own.isMultikey || (isOfAll && !field.includes("."));
+}
+
+/** Documents that together have all values of the field. */
+export function* distinctDocuments({ path, at }: DistinctPlan, scan: Scan): Steps<Buffer> {
+  const head = entriesHead(path.rules?.index.id ?? 0);
+  let steps = 0;
+  for (const { start, end } of path.ranges) {
+    if (++steps % STEP_ROWS === 0) yield undefined;
+    const rows = checkedRows(path, { start: head + start, end: head + end }, scan);
+    try {
+      for (let step = rows.next(); step.done !== true; ) {
+        if (++steps % STEP_ROWS === 0) yield undefined;
+        let bound: Key | undefined;
+        const row = step.value;
+        const found = row === undefined ? [] : examine(row[0].slice(idKeyAt(...row)), scan);
+        for (const document of found) {
+          yield document;
+          if (row && document) bound = boundAfter(row[0], document, { path, at });
+        }
+        step = rows.next(bound);
+      }
+    } finally {
+      rows.return();
+    }
+  }
+}
+
+/** Where the entries with the next key begin; undefined: this key's value was not found yet. */
+function boundAfter(row: Key, document: Buffer, { path, at }: DistinctPlan): Key | undefined {
+  const starts = fieldStarts(row, path);
+  const { path: field = "", isDescending = false } = path.fields[at] ?? {};
+  const first = row.charAt(starts[at] as number);
+  const typeClass = (isDescending ? invertedKey(first) : first).charCodeAt(0);
+  // A missing field and an empty array have these keys, too.
+  const isAmbiguous = typeClass === typeClasses.null || typeClass === typeClasses.undefined;
+  if (isAmbiguous && valuesAt(document, field).length === 0) return undefined;
+  return after(row.slice(0, starts[at + 1]));
+}

@@ -1,0 +1,59 @@
+/**
+ * How the entries of an index relate to a sort. The _id at the end of each entry counts as the last
+ * field of the index.
+ */
+import type { SortField } from "../../../mql/sort-order.ts";
+import type { IndexField } from "../bucket.ts";
+import type { IndexBounds } from "./field-bounds.ts";
+
+export type Direction = "forward" | "reverse";
+
+/** A field of the sort in an entry. */
+export interface SortPart {
+  /** The position of the field in the index. */
+  readonly at: number;
+  /** The index has it in the opposite direction. */
+  readonly isOpposite: boolean;
+}
+
+/** Undefined: an entry does not determine where its document is in the order. */
+export function sortPartsOf(
+  fields: readonly IndexField[],
+  bounds: IndexBounds,
+  sort: readonly SortField[],
+): readonly SortPart[] | undefined {
+  const parts: SortPart[] = [];
+  for (const { path, isDescending } of sort) {
+    const at = fields.findIndex((field) => field.path === path);
+    const field = fields[at];
+    if (field === undefined || (field.isMultikey && !hasAllElements(fields, bounds, at))) {
+      return undefined;
+    }
+    parts.push({ at, isOpposite: field.isDescending !== isDescending });
+    // No two documents have the same _id, so later fields decide nothing.
+    if (path === "_id") break;
+  }
+  return parts;
+}
+
+/** An array is sorted by its first element in the order: the first entry, if none is left out. */
+function hasAllElements(fields: readonly IndexField[], bounds: IndexBounds, at: number): boolean {
+  if (bounds[at] !== undefined || fields[at]?.path.includes(".") === true) return false;
+  return fields.every(({ isMultikey }, other) => other === at || !isMultikey);
+}
+
+/** The direction in which the entries are in the order; `isFixed`: a field has a single value. */
+export function directionOf(
+  parts: readonly SortPart[],
+  isFixed: (at: number) => boolean,
+): Direction | undefined {
+  let isReversed: boolean | undefined;
+  let next = 0;
+  for (const { at, isOpposite } of parts) {
+    if (isFixed(at)) continue;
+    while (next < at && isFixed(next)) next++;
+    isReversed ??= isOpposite;
+    if (next++ !== at || isReversed !== isOpposite) return undefined;
+  }
+  return isReversed === true ? "reverse" : "forward";
+}

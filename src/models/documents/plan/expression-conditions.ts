@@ -1,0 +1,82 @@
+/**
+ * What an index can serve of $expr: comparisons of a field with a constant, also below $and and
+ * $or. An expression compares across types and does not look into arrays, so the result is a filter
+ * for finding index entries only. The documents must still be checked.
+ */
+import { isCronosError } from "../../../base/errors.ts";
+import { compareValues } from "../../../bson/compare.ts";
+import { classOfType, typeClasses } from "../../../bson/ordered-key.ts";
+import { bsonTypes, isArray, isDocument, typeOf, undefinedValue } from "../../../bson/types.ts";
+import type { BsonValue } from "../../../bson/types.ts";
+import { compileExpression } from "../../../mql/expression/compile-expression.ts";
+import type { CompareOperator, FilterNode } from "../../../mql/filter/filter-node.ts";
+import type { QueryContext } from "../../../mql/query-context.ts";
+
+const anything: FilterNode = { kind: "always" };
+
+/** Each comparison, and what it is with its operands exchanged. */
+const comparisons: ReadonlyMap<string, readonly [CompareOperator, CompareOperator]> = new Map([
+  ["$eq", ["eq", "eq"]],
+  ["$gt", ["gt", "lt"]],
+  ["$gte", ["gte", "lte"]],
+  ["$lt", ["lt", "gt"]],
+  ["$lte", ["lte", "gte"]],
+]);
+
+export function impliedByExpression(expression: BsonValue, context: QueryContext): FilterNode {
+  if (!isDocument(expression) || expression.size !== 1) return anything;
+  const [[name, operands] = ["", null]] = expression;
+  if (!isArray(operands)) return anything;
+  if ((name === "$and" || name === "$or") && operands.length > 0) {
+    const filters = operands.map((each) => impliedByExpression(each, context));
+    return { kind: name === "$and" ? "and" : "or", filters };
+  }
+  if (operands.length !== 2) return anything;
+  const [left = null, right = null] = operands;
+  const isExchanged = pathOf(left) === undefined;
+  const path = pathOf(isExchanged ? right : left);
+  const operator = comparisons.get(name)?.[isExchanged ? 1 : 0];
+  if (path === undefined || (operator === undefined && name !== "$in")) return anything;
+  const value = constantOf(isExchanged ? left : right, context);
+  if (operator !== undefined) return isSought(value) ? comparison(path, operator, value) : anything;
+  if (isExchanged || !isArray(value) || !value.every(isSought)) return anything;
+  return { kind: "in", path, values: value, regexes: [] };
+}
+
+function comparison(path: string, operator: CompareOperator, value: BsonValue): FilterNode {
+  const ownClass: FilterNode = { kind: "compare", path, operator, value };
+  if (operator === "eq") return ownClass;
+  const isAbove = operator === "gt" || operator === "gte";
+  const typeClass = classOfType(typeOf(value));
+  const types = Object.values(bsonTypes).filter((type) => {
+    return isAbove ? classOfType(type) > typeClass : classOfType(type) < typeClass;
+  });
+  const filters: FilterNode[] = [ownClass, { kind: "type", path, types: new Set(types) }];
+  // In expressions, a missing value is below null, and NaN is the smallest number.
+  if (!isAbove) filters.push({ kind: "compare", path, operator: "eq", value: null });
+  if (typeClass === typeClasses.number) {
+    if (compareValues(value, Number.NaN) === 0) return anything;
+    if (!isAbove) filters.push({ kind: "compare", path, operator: "eq", value: Number.NaN });
+  }
+  return { kind: "or", filters };
+}
+
+/** A path through an array makes an array of what it finds, which no entry has as its key. */
+function isSought(value: BsonValue | undefined): value is BsonValue {
+  return value !== undefined && value !== undefinedValue && !isArray(value);
+}
+
+function pathOf(value: BsonValue): string | undefined {
+  return typeof value === "string" && /^\$[^$]/.test(value) ? value.slice(1) : undefined;
+}
+
+function constantOf(value: BsonValue, context: QueryContext): BsonValue | undefined {
+  try {
+    const expression = compileExpression(value, context);
+    return expression.isConstant ? expression.evaluate(new Map(), context.variables) : undefined;
+  } catch (error) {
+    // The filter reports it, if a document gets that far.
+    if (isCronosError(error) && error.code !== "INTERNAL") return undefined;
+    throw error;
+  }
+}

@@ -1,0 +1,138 @@
+/**
+ * What the conditions of a filter allow in each field of an index.
+ *
+ * With arrays, two conditions may hold for different elements, which have different entries. So
+ * they bound the same entry only if an $elemMatch ties them to one element. Otherwise each gives
+ * bounds of its own.
+ */
+import type { Key } from "../../../base/key.ts";
+import { valueOfKey } from "../../../bson/split-key.ts";
+import { encodeDocument } from "../../../bson/write.ts";
+import { filterOf } from "../../../mql/filter/compile-filter.ts";
+import type { Filter } from "../../../mql/filter/filter.ts";
+import type { FilterNode } from "../../../mql/filter/filter-node.ts";
+import type { IndexField } from "../bucket.ts";
+import type { Condition } from "./conditions.ts";
+import { intersection, keyRangesOf } from "./key-ranges.ts";
+import type { KeyField, KeyRanges } from "./key-ranges.ts";
+
+/** Of the conditions on an array, so many are tried as bounds. */
+const VARIANTS_MAX = 4;
+
+export interface FieldBounds {
+  readonly keys: KeyRanges;
+  /** The conditions that they come from. */
+  readonly conditions: readonly Condition[];
+}
+
+/** For each field of an index; undefined: any key. */
+export type IndexBounds = readonly (FieldBounds | undefined)[];
+
+export type TextRules = Pick<KeyField, "collation" | "skipsText">;
+
+/** Alternatives: every document that matches has an entry within each of them. */
+export function boundsOf(
+  fields: readonly IndexField[],
+  conditions: readonly Condition[],
+  text: TextRules,
+): readonly IndexBounds[] {
+  const options = fields.map((field) => optionsOf(field, conditions, text));
+  if (!fields.some(({ isMultikey }) => isMultikey)) return [options.map(([only]) => only)];
+  let variants: readonly IndexBounds[] = [[]];
+  for (const [at, own] of options.entries()) {
+    variants = variants.flatMap((earlier) => {
+      const fitting = own.filter((bounds) => fitsWith(earlier, { fields, at, bounds }));
+      return (fitting.length === 0 ? [undefined] : fitting).map((bounds) => [...earlier, bounds]);
+    }).slice(0, VARIANTS_MAX);
+  }
+  return variants;
+}
+
+/** The bounds that a field can have, single values first. */
+function optionsOf(
+  { path, isMultikey }: IndexField,
+  conditions: readonly Condition[],
+  { collation, skipsText }: TextRules,
+): readonly FieldBounds[] {
+  const options: FieldBounds[] = [];
+  if (isMultikey && /(?:^|\.)\d+(?:\.|$)/.test(path)) return options;
+  for (const condition of conditions) {
+    if (condition.path !== path) continue;
+    const field = { collation, skipsText, isScalar: !isMultikey, isTopLevel: !path.includes(".") };
+    const keys = keyRangesOf(condition.node, field);
+    if (keys === undefined) continue;
+    const at = isMultikey ? options.findIndex((other) => isSameValue(other, condition)) : 0;
+    const same = options[at];
+    if (same === undefined) options.push({ keys, conditions: [condition] });
+    else {
+      const both = [...same.conditions, condition];
+      options[at] = { keys: intersection(same.keys, keys), conditions: both };
+    }
+  }
+  return options.sort((a, b) => Number(b.keys.arePoints) - Number(a.keys.arePoints));
+}
+
+/** A field below the element may be an array itself, so only the element is one value. */
+function isSameValue({ conditions }: FieldBounds, { path, element }: Condition): boolean {
+  return element?.path === path && conditions[0]?.element === element;
+}
+
+interface NextField {
+  readonly fields: readonly IndexField[];
+  readonly at: number;
+  readonly bounds: FieldBounds;
+}
+
+/** Whether the bounds hold for the same entry as those of the fields before. */
+function fitsWith(earlier: IndexBounds, { fields, at, bounds }: NextField): boolean {
+  const [own] = bounds.conditions;
+  if (own === undefined || fields[at]?.isMultikey !== true) return true;
+  return earlier.every((other, otherAt) => {
+    const [condition] = other?.conditions ?? [];
+    if (condition === undefined || fields[otherAt]?.isMultikey !== true) return true;
+    const shared = sharedPath(condition.path, own.path);
+    return shared === "" || (own.element === condition.element && own.element?.path === shared);
+  });
+}
+
+function sharedPath(a: string, b: string): string {
+  const names = b.split(".");
+  const differing = a.split(".").findIndex((name, at) => name !== names[at]);
+  return differing < 0 ? a : names.slice(0, differing).join(".");
+}
+
+/**
+ * A test of keys for the conditions that ranges cannot express, such as a regular expression. It
+ * passes the keys whose value it cannot know. For fields without arrays and collation.
+ */
+export function keyTestOf(conditions: readonly Condition[]): ((key: Key) => boolean) | undefined {
+  const filters = conditions.map(({ node }) => node).filter(needsValue).filter(ignoresType);
+  if (filters.length === 0) return undefined;
+  let filter: Filter | undefined;
+  return (key) => {
+    const value = valueOfKey(key);
+    if (value === undefined) return true;
+    filter ??= filterOf(renamed({ kind: "and", filters }), { now: 0 });
+    return filter.matches(encodeDocument(new Map([["value", value]])));
+  };
+}
+
+function needsValue(node: FilterNode): boolean {
+  if ("filters" in node) return node.filters.some(needsValue);
+  if (node.kind === "not") return needsValue(node.filter);
+  if (node.kind === "in") return node.regexes.length > 0;
+  return node.kind === "regex" || node.kind === "mod" || node.kind === "bits";
+}
+
+/** A key does not distinguish types of numbers, nor null from a missing value. */
+function ignoresType(node: FilterNode): boolean {
+  if ("filters" in node) return node.filters.every(ignoresType);
+  if (node.kind === "not") return ignoresType(node.filter);
+  return node.kind !== "type" && node.kind !== "exists";
+}
+
+function renamed(node: FilterNode): FilterNode {
+  if ("filters" in node) return { ...node, filters: node.filters.map(renamed) };
+  if (node.kind === "not") return { ...node, filter: renamed(node.filter) };
+  return "path" in node ? { ...node, path: "value" } : node;
+}

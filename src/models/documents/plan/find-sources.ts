@@ -1,0 +1,150 @@
+/** The sources of candidates that a filter allows: indexes, and unions for "or". */
+import type { QueryContext } from "../../../mql/query-context.ts";
+import { rulesOf } from "../bucket-rules.ts";
+import type { IndexRules } from "../bucket-rules.ts";
+import type { Bucket } from "../bucket.ts";
+import { indexPaths, primaryPath } from "./access-path.ts";
+import type { AccessPath, Wanted } from "./access-path.ts";
+import { conditionsOf } from "./conditions.ts";
+import type { Choice, Condition, Conditions } from "./conditions.ts";
+import { hasSortKeys, isCovered, isInOrder } from "./source.ts";
+import type { Source } from "./source.ts";
+
+/** Branches of all "or"s of a filter that are planned: each takes some microseconds per index. */
+const BRANCHES_MAX = 2_000;
+/** Cursors that a merge keeps open. */
+const MERGED_MAX = 200;
+/** Sources that are compared for one branch. */
+const BRANCH_SOURCES_MAX = 4;
+
+const nothing: Source = { kind: "union", parts: [] };
+
+export class SourceFinder {
+  readonly #indexes: readonly IndexRules[];
+  readonly #context: QueryContext | undefined;
+  #branchesLeft = BRANCHES_MAX;
+
+  constructor(bucket: Bucket, context: QueryContext | undefined) {
+    this.#indexes = rulesOf(bucket).indexes;
+    this.#context = context;
+  }
+
+  /** The most promising first. With `own`, only paths that use one of these conditions. */
+  sourcesOf(wanted: Wanted, own?: readonly Condition[]): readonly Source[] {
+    const { conditions } = wanted;
+    if (conditions.isImpossible) return [nothing];
+    const paths = this.#pathsOf(wanted).filter((path) => own === undefined || uses(path, own));
+    const kept: AccessPath[] = [];
+    for (const path of paths.sort(byPromise)) {
+      if (!kept.some((other) => supersedes(other, path))) kept.push(path);
+    }
+    const unions = conditions.choices.flatMap((choice) => this.#unionsOf(choice, wanted));
+    return [...unions, ...kept.map(sourceOf)];
+  }
+
+  /** Paths that leave out some documents. */
+  #pathsOf(wanted: Wanted): AccessPath[] {
+    const { all } = wanted.conditions;
+    const paths = all.some(({ path }) => path === "_id") ? [primaryPath(wanted)] : [];
+    for (const rules of this.#indexes) {
+      const first = rules.index.fields[0]?.path;
+      if (lacksDocuments(rules) || all.some(({ path }) => path === first)) {
+        paths.push(...indexPaths(rules, wanted));
+      }
+    }
+    return paths.filter(({ boundFields, checks, rules }) => {
+      return boundFields > 0 || checks.length > 0 || lacksDocuments(rules);
+    });
+  }
+
+  /** Each branch is planned with the conditions around the choice. None if some branch has none. */
+  #unionsOf(choice: Choice, wanted: Wanted): readonly Source[] {
+    const { branches, element } = choice;
+    if (branches.length > this.#branchesLeft) return [];
+    this.#branchesLeft -= branches.length;
+    const outer = wanted.conditions;
+    const found: (readonly Source[])[] = [];
+    for (const branch of branches) {
+      const own = conditionsOf(branch, { context: this.#context, element });
+      const conditions: Conditions = {
+        all: [...own.all, ...outer.all],
+        choices: own.choices,
+        areAll: own.areAll && outer.areAll && outer.choices.length === 1,
+        isImpossible: own.isImpossible,
+      };
+      const sources = this.sourcesOf({ ...wanted, conditions }, own.all);
+      if (sources.length === 0) return [];
+      if (sources[0] !== nothing) found.push(sources);
+    }
+    return unionsOf(found);
+  }
+}
+
+/** One that is short; before it, if that differs, one that serves the sort. */
+function unionsOf(branches: readonly (readonly Source[])[]): readonly Source[] {
+  const shortest: Source = { kind: "union", parts: branches.map(shortestOf) };
+  if (branches.length === 0) return [shortest];
+  const areSingle = branches.every((sources) => sources.length === 1);
+  const ordered = branches.map((sources) => sources.find(isInOrder));
+  if (ordered.every((source) => source !== undefined)) {
+    const paths = ordered.flatMap(mergedPaths);
+    const merge: Source = { kind: "merge", paths };
+    if (paths.length <= MERGED_MAX) return areSingle ? [merge] : [merge, shortest];
+  }
+  const sortable = branches.map((sources) => sources.filter(hasSortKeys));
+  if (hasSortKeys(shortest) || sortable.some((sources) => sources.length === 0)) return [shortest];
+  return [{ kind: "union", parts: sortable.map(shortestOf) }, shortest];
+}
+
+function shortestOf(sources: readonly Source[]): Source {
+  const [first = nothing] = sources;
+  const isExact = first.kind === "path" && first.path.checks.length === 0 && isCovered(first);
+  if (sources.length === 1 || isExact) return first;
+  return { kind: "shortest", parts: sources.slice(0, BRANCH_SOURCES_MAX) };
+}
+
+function mergedPaths(source: Source): readonly AccessPath[] {
+  if (source.kind === "path") return [source.path];
+  return source.kind === "merge" ? source.paths : [];
+}
+
+/** Ranges that are each in the order of the sort, such as those of $in, are merged. */
+export function sourceOf(path: AccessPath): Source {
+  const { ranges, order, rangeOrder } = path;
+  if (order !== undefined || rangeOrder === undefined || ranges.length > MERGED_MAX) {
+    return { kind: "path", path };
+  }
+  const paths = ranges.map((range) => ({ ...path, ranges: [range], order: rangeOrder }));
+  return { kind: "merge", paths };
+}
+
+/** Paths with more single values, then with more conditions, then with fewer fields come first. */
+export function byPromise(a: AccessPath, b: AccessPath): number {
+  return b.pointFields - a.pointFields || b.boundFields - a.boundFields ||
+    b.checked.length - a.checked.length || servesSort(b) - servesSort(a) ||
+    a.fields.length - b.fields.length;
+}
+
+function servesSort({ order, rangeOrder, sortParts }: AccessPath): number {
+  return [order, rangeOrder, sortParts].filter((each) => each !== undefined).length;
+}
+
+/** Whether a path owes something to the conditions of a branch. */
+function uses({ fields, rules }: AccessPath, conditions: readonly Condition[]): boolean {
+  if (conditions.some(({ path }) => fields.some((field) => field.path === path))) return true;
+  // Conditions such as $exists select by what the index leaves out.
+  return lacksDocuments(rules) && conditions.length > 0;
+}
+
+function lacksDocuments(rules: IndexRules | undefined): boolean {
+  return rules !== undefined && (rules.index.isSparse || rules.index.partialFilter !== undefined);
+}
+
+/** Whether a path has no candidates that the other one lacks, and is as good for the sort. */
+function supersedes(path: AccessPath, other: AccessPath): boolean {
+  if (lacksDocuments(other.rules) || servesSort(other) > servesSort(path)) return false;
+  // Keys with a hash in them have wider ranges.
+  if (path.rules?.index.hasLongKeys === true) return false;
+  return [...other.bounding, ...other.checked].every((each) => path.bounding.includes(each)) &&
+    other.checks.every(({ test }) => test === undefined);
+}

@@ -1,0 +1,25 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { documentOf } from "../../../../test/support/documents-fixture.ts";
+import { conditionsIn } from "../../../../test/support/planned-bucket.ts";
+import { implies } from "./implies.ts";
+
+test("implies() holds only if every document that matches is in the partial index", () => {
+  const cases = [
+    [{ a: 6 }, { a: { $gt: 5 } }, true],
+    [{ a: { $gte: 5 } }, { a: { $gt: 5 } }, false],
+    [{ a: Number.NaN }, { a: { $lt: 5 } }, false],
+    [{ a: { $ne: null } }, { a: { $exists: true } }, true],
+    [{ a: { $ne: 1 } }, { a: { $exists: true } }, false],
+    [{ a: { $in: [1, 2] } }, { a: { $in: [1, 2, 3] } }, true],
+    [{ a: 1 }, { a: { $type: "number" } }, true],
+    [{ a: 1 }, { a: { $type: "int" } }, false],
+    [{ b: 1 }, { $or: [{ a: 1 }, { b: 1 }] }, true],
+  ] as const;
+  for (const [query, partial, expected] of cases) {
+    const shown = JSON.stringify([query, partial]);
+    assert.equal(implies(conditionsIn(query), documentOf(partial), {}), expected, shown);
+  }
+  const text = { a: "x" };
+  assert.equal(implies(conditionsIn(text), documentOf(text), { skipsText: true }), false);
+});

@@ -1,0 +1,66 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { allOf, documentOf } from "../../../../test/support/documents-fixture.ts";
+import { documentsDatabase, numbered } from "../../../../test/support/documents-database.ts";
+
+const COUNT = 3_000;
+
+async function fixture() {
+  const database = await documentsDatabase();
+  const keys = ["half", "tenth", "name", "mail", "time"].map((name) => ({ [name]: 1 }));
+  const indexes = [...keys, { group: 1, at: 1 }].map((key) => ({ key: documentOf(key) }));
+  await database.documents.createIndexes(database.session, "b", indexes);
+  await database.insert(...numbered(COUNT, (id) => ({
+    half: id % 2,
+    tenth: Math.floor(id / 7) % 10,
+    ...(id === 5 ? {} : { name: `name ${id}` }),
+    mail: `mail ${id}`,
+    time: id,
+    group: id % 30,
+    at: (id * 37) % COUNT,
+  })));
+  await database.session.settled();
+  return database;
+}
+
+test("a query reads about as many documents as its best source has", async () => {
+  const { engine, documents, session } = await fixture();
+  const many = Array.from({ length: 1_500 }, (_, at) => `mail ${at * 20}`);
+  // The filter, the sort, the limit; how many documents are found, and how many may be read.
+  const cases = [
+    [{ half: 0, $or: [{ name: "name 2" }, { mail: "mail 8" }] }, {}, undefined, 2, 2],
+    [{ $expr: { $eq: ["$name", "name 2"] } }, {}, undefined, 1, 1],
+    [{ name: { $exists: false } }, {}, undefined, 1, 1],
+    [{ name: { $regex: "999$" } }, {}, undefined, 3, 3],
+    [{ mail: { $in: many } }, {}, undefined, 150, 150],
+    [{ half: 0, tenth: 3 }, {}, undefined, 129, 360],
+    [{ group: { $gt: 2 }, at: 37 * 4 }, {}, undefined, 1, 1],
+    [{ half: 0 }, { time: -1 }, 10, 10, 20],
+    [{ time: { $lt: 300 }, tenth: 1 }, { name: -1 }, 10, 10, 150],
+    [{ group: { $in: [1, 2, 3] } }, { at: -1 }, 10, 10, 10],
+    [{ group: { $lt: 20 } }, { at: -1 }, 10, 10, 10],
+    [{ $or: [{ half: 1 }, { tenth: 1 }] }, { _id: -1 }, 10, 10, 10],
+  ] as const;
+  for (const [filter, sort, limit, found, readMax] of cases) {
+    const request = { bucket: "b", filter: documentOf(filter), sort: documentOf(sort), limit };
+    const result = await documents.explain(session, { ...request, isRun: true });
+    const shown = `${JSON.stringify(filter).slice(0, 80)} read ${result.documentsExamined}`;
+    assert.equal(result.documentsReturned, found, shown);
+    assert.ok((result.documentsExamined ?? COUNT) <= readMax, shown);
+  }
+  await engine.close();
+});
+
+test("pages fit together where a query gives up on the index of its sort", async () => {
+  const { engine, cursor } = await fixture();
+  // The first matches come early in the order, and the others late.
+  const filter = documentOf({ time: { $lt: 60 } });
+  const ids: unknown[] = [];
+  for (let skip = 0; skip < 60; skip += 7) {
+    ids.push(...await allOf(cursor({ filter, sort: documentOf({ half: 1 }), skip, limit: 7 })));
+  }
+  const found = ids as { _id: number; half: number }[];
+  assert.equal(new Set(found.map(({ _id }) => _id)).size, 60);
+  assert.deepEqual(found.map(({ half }) => half), found.map((_, at) => (at < 30 ? 0 : 1)));
+  await engine.close();
+});

@@ -1,0 +1,125 @@
+/**
+ * Sources of candidates. Every document that a filter matches is among the candidates of each of
+ * its sources; a source may have a document several times.
+ */
+import { Fifo } from "../../../base/fifo.ts";
+import { Heap } from "../../../base/heap.ts";
+import type { AccessPath } from "./access-path.ts";
+import { entriesOn } from "./read-entries.ts";
+import type { Entries, Entry, Reading } from "./read-entries.ts";
+
+/** Entries that are read ahead in each source for a document that was read in vain. */
+export const LOOK_AHEAD_ENTRIES = 6;
+/** Entries of one source that are held in memory: about 20 MB. */
+export const HELD_ENTRIES_MAX = 100_000;
+
+export type Source =
+  | { readonly kind: "path"; readonly path: AccessPath }
+  /** The branches of an "or", one after the other. */
+  | { readonly kind: "union"; readonly parts: readonly Source[] }
+  /** Paths that are each in the order of the sort, merged. */
+  | { readonly kind: "merge"; readonly paths: readonly AccessPath[] }
+  /** Several sources for one branch, the most promising first. */
+  | { readonly kind: "shortest"; readonly parts: readonly Source[] };
+
+/** Whether its entries come in the order of the sort. */
+export function isInOrder(source: Source): boolean {
+  return source.kind === "merge" || (source.kind === "path" && source.path.order !== undefined);
+}
+
+/** Whether all its entries have the fields of the sort. */
+export function hasSortKeys(source: Source): boolean {
+  if (source.kind === "path") return source.path.sortParts !== undefined;
+  return source.kind === "merge" || source.parts.every(hasSortKeys);
+}
+
+/** Whether all its candidates match. */
+export function isCovered(source: Source): boolean {
+  if (source.kind === "path") return source.path.isCovered;
+  if (source.kind === "merge") return source.paths.every((path) => path.isCovered);
+  return source.parts.every(isCovered);
+}
+
+export function hasDoubles(source: Source): boolean {
+  return source.kind !== "path" || source.path.hasDoubles;
+}
+
+export function entriesOf(source: Source, reading: Reading, withSortKeys = false): Entries {
+  if (source.kind === "path") return entriesOn(source.path, reading, withSortKeys);
+  if (source.kind === "merge") {
+    return merged(source.paths.map((path) => entriesOn(path, reading, true)));
+  }
+  const parts = source.parts.map((part) => entriesOf(part, reading, withSortKeys));
+  return source.kind === "union" ? chained(parts) : shortestOf(parts);
+}
+
+function* chained(parts: readonly Entries[]): Entries {
+  for (const part of parts) {
+    yield* part;
+    yield undefined;
+  }
+}
+
+interface MergedPart {
+  readonly rest: Iterator<Entry | undefined>;
+  readonly place: number;
+  readonly entry: Entry;
+}
+
+function* merged(parts: readonly Entries[]): Entries {
+  const iterators = parts.map((part) => part[Symbol.iterator]());
+  const heap = new Heap<MergedPart>(({ entry: a, place }, { entry: b, place: other }) => {
+    return a.sortKey === b.sortKey ? place < other : (a.sortKey ?? "") < (b.sortKey ?? "");
+  });
+  function* advance(rest: Iterator<Entry | undefined>, place: number): Entries {
+    for (let step = rest.next(); step.done !== true; step = rest.next()) {
+      if (step.value !== undefined) return heap.push({ rest, place, entry: step.value });
+      yield undefined;
+    }
+  }
+  try {
+    for (const [place, rest] of iterators.entries()) {
+      yield* advance(rest, place);
+      yield undefined;
+    }
+    for (let first = heap.pop(); first !== undefined; first = heap.pop()) {
+      yield first.entry;
+      yield* advance(first.rest, first.place);
+    }
+  } finally {
+    for (const rest of iterators) rest.return?.();
+  }
+}
+
+/**
+ * The entries of the part that ends first. Until that is known it passes on a few of the part that
+ * has found the fewest, so that a query with a limit need not wait for the end of a long race.
+ */
+function* shortestOf(parts: readonly Entries[]): Entries {
+  const racing = parts.map((part) => {
+    return { rest: part[Symbol.iterator](), held: new Fifo<Entry>(), found: 0 };
+  });
+  let [winner] = racing;
+  try {
+    race: for (let round = 1; round <= HELD_ENTRIES_MAX; round++) {
+      for (const part of racing) {
+        const step = part.rest.next();
+        if (step.done === true) {
+          winner = part;
+          break race;
+        }
+        if (step.value === undefined) continue;
+        part.held.push(step.value);
+        part.found++;
+      }
+      winner = racing.reduce((fewest, part) => (part.found < fewest.found ? part : fewest));
+      yield round % LOOK_AHEAD_ENTRIES === 0 ? winner?.held.shift() : undefined;
+    }
+    if (winner === undefined) return;
+    const { rest, held } = winner;
+    for (let entry = held.shift(); entry !== undefined; entry = held.shift()) yield entry;
+    yield* { [Symbol.iterator]: () => rest };
+  } finally {
+    for (const { rest } of racing) rest.return?.();
+  }
+}

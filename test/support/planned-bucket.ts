@@ -1,0 +1,45 @@
+/** A bucket with indexes and documents, and what the planner makes of filters on it. */
+import assert from "node:assert/strict";
+import type { TestContext } from "node:test";
+import { BucketCatalog } from "../../src/models/documents/catalog.ts";
+import { conditionsOf } from "../../src/models/documents/plan/conditions.ts";
+import type { Conditions } from "../../src/models/documents/plan/conditions.ts";
+import { parseFilter } from "../../src/mql/filter/parse-filter.ts";
+import { documentsDatabase } from "./documents-database.ts";
+import { allOf, documentOf } from "./documents-fixture.ts";
+
+type Plain = Readonly<Record<string, unknown>>;
+
+export function conditionsIn(filter: Plain): Conditions {
+  return conditionsOf(parseFilter(documentOf(filter)), { context: { now: 0 } });
+}
+
+export async function plannedBucket(
+  t: TestContext,
+  keys: readonly Plain[],
+  rows: readonly Plain[],
+) {
+  const database = await documentsDatabase();
+  const { engine, documents, session, insert, cursor } = database;
+  t.after(() => engine.close());
+  await documents.createIndexes(session, "b", keys.map((key) => ({ key: documentOf(key) })));
+  await insert(...rows);
+  await session.settled();
+  const requestOf = (filter: Plain, sort: Plain = {}, limit?: number) => {
+    return { bucket: "b", filter: documentOf(filter), sort: documentOf(sort), limit };
+  };
+  return {
+    ...database,
+    bucket: [...new BucketCatalog().list(session.view())][0] ?? assert.fail(),
+    async ids(...query: Parameters<typeof requestOf>): Promise<readonly unknown[]> {
+      const found = await allOf(cursor(requestOf(...query)));
+      return found.map((each) => (each as Plain)["_id"]);
+    },
+    /** The documents that a query returns, and the documents and keys that it reads. */
+    async cost(...query: Parameters<typeof requestOf>) {
+      const result = await documents.explain(session, { ...requestOf(...query), isRun: true });
+      const { documentsReturned = 0, documentsExamined = 0, keysExamined = 0 } = result;
+      return { returned: documentsReturned, documents: documentsExamined, keys: keysExamined };
+    },
+  };
+}
