@@ -284,7 +284,7 @@ export const packagePlaces: readonly PackagePlace[] = [
   { name: "protobufjs", layers: ["protocols"] },
   { name: "fastify", layers: ["protocols", "server"] },
   { name: "croner", layers: ["models"] },
-  { name: "re2js", layers: ["influxql", "mql"] },
+  { name: "re2js", layers: ["influxql"] },
   { name: "@msgpack/msgpack", layers: ["protocols"] },
   { name: "zod", layers: ["protocols", "server"] },
   { name: "pino", layers: ["server", "cli"] },

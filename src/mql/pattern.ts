@@ -1,148 +1,135 @@
 /**
- * Regular expressions of clients: written for PCRE, run by RE2, whose time is linear in the length
- * of the text. What RE2 cannot do is an error: references to groups, looking ahead, and atomic
- * groups.
+ * Regular expressions of clients, in the syntax of PCRE. The matchers are in regex/. A regular
+ * pattern takes time in proportion to the text. One with look-arounds, back-references or atomic
+ * groups needs backtracking, which fails with an error after a number of steps.
  */
-import { RE2JS } from "re2js";
+import { isCronosError } from "../base/errors.ts";
 import type { BsonRegex } from "../bson/types.ts";
 import { mqlError } from "./mql-error.ts";
+import { isRegular, requiredText, withoutGroups } from "./regex/analyze.ts";
+import { Backtracker } from "./regex/backtracker.ts";
+import { Dfa } from "./regex/dfa.ts";
+import { findLinearly } from "./regex/find-linearly.ts";
+import { parsePattern } from "./regex/parse-pattern.ts";
+import { compileProgram } from "./regex/program.ts";
+import type { Program } from "./regex/program.ts";
+import { Subject } from "./regex/subject.ts";
+import { invalidPattern } from "./regex/syntax.ts";
+import type { ParsedPattern } from "./regex/syntax.ts";
 
 /** Longest pattern that is accepted, as in PCRE2 of MongoDB. */
 const PATTERN_LENGTH_MAX = 16_384;
+/** From so many bytes on, it pays to ask the automaton before looking for the groups. */
+const LONG_TEXT_BYTES = 4096;
 
-const flagsByOption: Readonly<Record<string, number>> = {
-  i: RE2JS.CASE_INSENSITIVE,
-  m: RE2JS.MULTILINE,
-  s: RE2JS.DOTALL,
-  u: 0,
-  x: 0,
-};
+/** In a shorter text, the automaton is faster than a search for the required text. */
+const SHORT_TEXT_BYTES = 256;
+/** A search for a longer text could take quadratic time. */
+const REQUIRED_BYTES_MAX = 16;
 
-/** Throws an mqlError for a pattern that is not valid, or that RE2 cannot run. */
-export function compilePattern({ pattern, options }: BsonRegex): RE2JS {
+/** Queries repeat their patterns, so small ones are kept with the states of their automata. */
+const KNOWN_MAX = 32;
+const KNOWN_SIZE_MAX = 1000;
+const known = new Map<string, Pattern>();
+
+/** Throws an mqlError for a pattern that is not valid or not supported. */
+export function compilePattern({ pattern, options }: BsonRegex): Pattern {
   if (pattern.length > PATTERN_LENGTH_MAX) {
-    throw invalid(`pattern is longer than ${PATTERN_LENGTH_MAX} characters`);
+    throw invalidPattern(`pattern is longer than ${PATTERN_LENGTH_MAX} characters`);
   }
+  const details = { operator: "$regex" };
   if (pattern.includes("\0")) {
-    throw mqlError("BadValue", "Regular expression cannot contain an embedded null byte", {
-      details: { operator: "$regex" },
-    });
+    const text = "Regular expression cannot contain an embedded null byte";
+    throw mqlError("BadValue", text, { details });
   }
-  let flags = RE2JS.LOOKBEHINDS;
-  for (const option of options) {
-    const flag = flagsByOption[option];
-    if (flag === undefined) {
-      throw mqlError(51108, `invalid flag in regex options: ${option}`, {
-        details: { operator: "$regex" },
-      });
-    }
-    flags |= flag;
+  const wrong = /[^imsxu]/u.exec(options)?.[0];
+  if (wrong !== undefined) {
+    throw mqlError(51108, `invalid flag in regex options: ${wrong}`, { details });
   }
-  const start = /^\(\?([imsx]+)\)/.exec(pattern);
-  const inline = start?.[1] ?? "";
-  for (const option of inline) flags |= flagsByOption[option] as number;
-  const translated = translate(pattern.slice(start?.[0].length ?? 0), {
-    isExtended: options.includes("x") || inline.includes("x"),
-    isMultiline: (flags & RE2JS.MULTILINE) !== 0 || /\(\?[a-z]*m/.test(pattern),
-  });
-  try {
-    return RE2JS.compile(translated, flags);
-  } catch (error) {
-    throw invalid(reasonOf(error));
+  const key = `${options}/${pattern}`;
+  const compiled = known.get(key) ?? new Pattern(parsePattern(pattern, options));
+  if (known.size >= KNOWN_MAX && !known.has(key)) known.clear();
+  if (key.length + compiled.size <= KNOWN_SIZE_MAX) known.set(key, compiled);
+  return compiled;
+}
+
+/** The positions of the whole match and of each group: start, end; -1 for a group that is unset. */
+export type Bounds = readonly number[];
+
+/** Its searches throw an mqlError if they need too many steps. */
+export class Pattern {
+  readonly groupCount: number;
+  /** About the number of instructions, with repetitions written out. */
+  readonly size: number;
+  readonly #parsed: ParsedPattern;
+  readonly #program: Program;
+  readonly #required: Buffer;
+  #tester: Dfa | Program | undefined;
+
+  constructor(parsed: ParsedPattern) {
+    const program = compileProgram(parsed, "backtracking");
+    if (program === undefined) throw invalidPattern("regular expression is too large");
+    this.groupCount = parsed.groupCount;
+    this.size = 0;
+    for (const { min, max } of program.code) this.size += 1 + (max === Infinity ? min : max);
+    this.#parsed = parsed;
+    this.#program = program;
+    this.#required = Buffer.from(requiredText(parsed.root)).subarray(0, REQUIRED_BYTES_MAX);
   }
-}
 
-/** What RE2 says, in the words of PCRE where these are known. */
-const reasons: readonly (readonly [re2: RegExp, pcre: string])[] = [
-  [/missing closing \)/, "missing closing parenthesis"],
-  [/unexpected \)/, "unmatched closing parenthesis"],
-  [/missing closing \]/, "missing terminating ] for character class"],
-  [/missing argument to repetition/, "quantifier does not follow a repeatable item"],
-  [/trailing backslash/, "\\ at end of pattern"],
-  [/invalid character class range/, "range out of order in character class"],
-  [/\{\d{6,}/, "number too big in {} quantifier"],
-];
+  test(text: string): boolean {
+    return this.occursIn(new Subject(Buffer.from(text, "utf8")));
+  }
 
-function reasonOf(error: unknown): string {
-  const text = String((error as { message?: unknown }).message ?? error);
-  return reasons.find(([re2]) => re2.test(text))?.[1] ?? text;
-}
+  occursIn(subject: Subject): boolean {
+    const tester = (this.#tester ??= this.#makeTester());
+    const isShort = subject.end - subject.start < SHORT_TEXT_BYTES;
+    if (tester instanceof Dfa) return (isShort || this.#mayOccur(subject)) && tester.test(subject);
+    if (!this.#mayOccur(subject)) return false;
+    return new Backtracker(tester, subject).find(subject.start) !== undefined;
+  }
 
-function invalid(reason: string): Error {
-  return mqlError(51091, `Regular expression is invalid: ${reason}`, {
-    details: { operator: "$regex" },
-  });
-}
-
-interface Dialect {
-  /** White space and comments do not count. */
-  readonly isExtended: boolean;
-  readonly isMultiline: boolean;
-}
-
-/** Outside of [], and inside: what PCRE means by an escape that RE2 lacks or takes otherwise. */
-const escapes: ReadonlyMap<string, readonly [string, string]> = new Map([
-  ["s", [String.raw`[\s\v]`, String.raw`\s\v`]],
-  ["S", [String.raw`[^\s\v]`, String.raw`\S`]],
-  ["h", [String.raw`[ \t\x{a0}]`, String.raw` \t\x{a0}`]],
-  ["N", [String.raw`[^\n]`, "N"]],
-  ["R", [String.raw`(?:\r\n|[\n\v\f\r\x{85}\x{2028}\x{2029}])`, "R"]],
-  ["Z", [String.raw`(?:\n?\z)`, "Z"]],
-  ["e", [String.raw`\x1b`, String.raw`\x1b`]],
-]);
-
-/**
- * A part of a pattern: a quotation, an escape, a beginning of a group, a class such as [:alpha:],
- * or a sign.
- */
-const parts = /\\Q[\s\S]*?(?:\\E|$)|\\[\s\S]?|\(\?(?:#[^)]*\)|[=!>|&R(])|\[:\^?\w+:\]|[\s\S]/gu;
-
-function translate(pattern: string, { isExtended, isMultiline }: Dialect): string {
-  let result = "";
-  let isClass = false;
-  let classStart = 0;
-  let isComment = false;
-  for (const { 0: part, index } of pattern.matchAll(parts)) {
-    if (isComment) {
-      isComment = part !== "\n";
-    } else if (part.startsWith("\\Q")) {
-      result += Array.from(part.slice(2).replace(/\\E$/, ""), literally).join("");
-    } else if (part.startsWith("\\")) {
-      const escape = escapes.get(part.slice(1));
-      if (/^\\[1-9]$/.test(part) && !isClass)
-        throw invalid("references to groups are not supported");
-      result += escape === undefined ? withoutIdleEscape(part) : escape[isClass ? 1 : 0];
-    } else if (isClass) {
-      // A "]" right at the beginning is a sign of the class.
-      const isFirst = /^\[\^?$/.test(pattern.slice(classStart, index));
-      if (part === "]" && !isFirst) isClass = false;
-      result += part === "]" && isFirst ? String.raw`\]` : part === "[" ? String.raw`\[` : part;
-    } else if (part.startsWith("(?#")) {
-      continue;
-    } else if (part.startsWith("(?")) {
-      throw invalid(`${part} is not supported`);
-    } else if (part === "[") {
-      [isClass, classStart] = [true, index];
-      result += part;
-    } else if (isExtended && part === "#") {
-      isComment = true;
-    } else if (part === "$" && !isMultiline) {
-      // PCRE takes a line break at the very end for the end, too.
-      result += String.raw`(?:\n?\z)`;
-    } else if (!isExtended || !/^\s$/.test(part)) {
-      result += part;
+  /** Matches that do not overlap. Each is valid until the next one is asked for. */
+  *matchesIn(subject: Subject): Iterable<Bounds> {
+    const { start, end } = subject;
+    const parsed = this.#parsed;
+    if (!this.#mayOccur(subject)) return;
+    if (end - start >= LONG_TEXT_BYTES && isRegular(parsed.root) && !this.occursIn(subject)) return;
+    const backtracker = new Backtracker(this.#program, subject);
+    let automaton: Program | undefined;
+    const find = (from: number): Bounds | undefined => {
+      if (automaton !== undefined) return findLinearly(automaton, subject, from);
+      try {
+        return backtracker.find(from);
+      } catch (error) {
+        if (isCronosError(error) && isRegular(parsed.root)) {
+          automaton = compileProgram(parsed, "automaton");
+        }
+        if (automaton === undefined) throw error;
+        return find(from);
+      }
+    };
+    // Behind the last character nothing is looked for, unless there is none.
+    for (let from = start; from === start || from < end; ) {
+      const bounds = find(from);
+      if (bounds === undefined) return;
+      const [first = 0, last = 0] = bounds;
+      from = last > first && last > from ? last : last < end ? subject.after(last) : end + 1;
+      yield bounds;
     }
   }
-  return result;
-}
 
-/** Functions that quote a text may escape characters beyond ASCII, which RE2 refuses. */
-function withoutIdleEscape(part: string): string {
-  return part.charCodeAt(1) >= 0x80 ? literally(part.slice(1)) : part;
-}
+  #mayOccur({ bytes, start, end }: Subject): boolean {
+    return this.#required.length === 0 || bytes.subarray(start, end).includes(this.#required);
+  }
 
-function literally(character: string): string {
-  return `\\x{${character.codePointAt(0)?.toString(16)}}`;
+  #makeTester(): Dfa | Program {
+    if (this.#parsed.hasReferences) return this.#program;
+    const plain = { ...this.#parsed, root: withoutGroups(this.#parsed.root), groupCount: 0 };
+    const automaton = isRegular(plain.root) ? compileProgram(plain, "automaton") : undefined;
+    if (automaton !== undefined) return new Dfa(automaton);
+    return compileProgram(plain, "backtracking") ?? this.#program;
+  }
 }
 
 /** A pattern that is a text, perhaps bound to the beginning or the end. */

@@ -6,7 +6,7 @@ import { regexTest } from "./regex-test.ts";
 
 const texts = ["", "a", "ab", "xab", "xabx", "ab\n", "ab\n\n", "é", `${"long ".repeat(20)}ab`];
 
-test("regexTest() finds the same with and without RE2", () => {
+test("regexTest() finds the same for a plain text as for a pattern", () => {
   for (const pattern of ["", "^", "$", "ab", "^ab", "ab$", "^ab$", "é", "^ab.*", "^$"]) {
     const plain = regexTest(new BsonRegex(pattern, ""));
     // A group around it is more than a text.

@@ -1,10 +1,10 @@
-/** $regex on strings; plain texts and prefixes are looked for without RE2. */
+/** $regex on strings; plain texts and prefixes are looked for without a matcher. */
 import { endOfValue, int32At } from "../../bson/read.ts";
 import type { BsonRegex } from "../../bson/types.ts";
 import { bsonTypes } from "../../bson/types.ts";
 import { compilePattern, plainPattern } from "../pattern.ts";
 import type { PlainPattern } from "../pattern.ts";
-import { splitLookAhead } from "./look-ahead.ts";
+import { Subject } from "../regex/subject.ts";
 import { hasBytesAt, isString, valueAt } from "./value-test.ts";
 import type { ValueTest } from "./value-test.ts";
 
@@ -20,17 +20,11 @@ export function regexTest(regex: BsonRegex): ValueTest {
 }
 
 function textTest(regex: BsonRegex): ValueTest {
-  const ahead = splitLookAhead(regex);
-  if (ahead !== undefined) {
-    const [condition, rest] = [textTest(ahead.condition), textTest(ahead.rest)];
-    const wanted = !ahead.isNegative;
-    return (bytes, type, at) => condition(bytes, type, at) === wanted && rest(bytes, type, at);
-  }
   const compiled = compilePattern(regex);
   const plain = plainPattern(regex);
   if (plain !== undefined) return plainTest(plain);
   return (bytes, type, at) => {
-    return compiled.test(bytes.subarray(at + 4, endOfValue(bytes, type, at) - 1));
+    return compiled.occursIn(new Subject(bytes, at + 4, endOfValue(bytes, type, at) - 1));
   };
 }
 

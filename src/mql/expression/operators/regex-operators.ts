@@ -1,11 +1,11 @@
 /** $regexMatch, $regexFind and $regexFindAll. */
-import type { RE2JS } from "re2js";
 import { isCronosError } from "../../../base/errors.ts";
 import { BsonRegex, typeName } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { mongoCodeOf, mqlError } from "../../mql-error.ts";
 import { compilePattern } from "../../pattern.ts";
-import { countPoints } from "../code-points.ts";
+import type { Pattern } from "../../pattern.ts";
+import { Subject } from "../../regex/subject.ts";
 import { parametersOf, combined } from "../operator.ts";
 import type { Call, Operator, Operators } from "../operator.ts";
 import { isNullish } from "../scope.ts";
@@ -13,7 +13,7 @@ import type { Value } from "../scope.ts";
 import { checkElements } from "../work.ts";
 
 export const regexOperators: Operators = {
-  $regexMatch: searching(false, (text, pattern) => pattern.matcher(text).find()),
+  $regexMatch: searching(false, (text, pattern) => pattern.occursIn(text)),
   $regexFind: searching(null, (text, pattern) => {
     for (const match of matches(text, pattern)) return match;
     return null;
@@ -29,7 +29,7 @@ export const regexOperators: Operators = {
 };
 
 /** `without` is the result if there is no text or no pattern. */
-function searching(without: Value, search: (text: string, pattern: RE2JS) => Value): Operator {
+function searching(without: Value, search: (text: Subject, pattern: Pattern) => Value): Operator {
   return (argument, call) => {
     const given = parametersOf(argument, call, {
       required: ["input", "regex"],
@@ -54,7 +54,10 @@ function searching(without: Value, search: (text: string, pattern: RE2JS) => Val
       }
       if (isNullish(text) || pattern === undefined) return without;
       call.scope.work.countCopies(text.length * 16);
-      return search(text, pattern);
+      const subject = new Subject(Buffer.from(text, "utf8"));
+      const result = search(subject, pattern);
+      call.scope.work.countCopies(subject.steps);
+      return result;
     });
   };
 }
@@ -64,9 +67,9 @@ type Part = ReturnType<Call["scope"]["compile"]>;
 /** Remembers the last pattern: it is nearly always a constant. */
 class Patterns {
   #key = "";
-  #pattern: RE2JS | undefined;
+  #pattern: Pattern | undefined;
 
-  of(regex: Value, options: Value, call: Call): RE2JS | undefined {
+  of(regex: Value, options: Value, call: Call): Pattern | undefined {
     const flags = flagsOf(regex, options, call);
     if (isNullish(regex)) return undefined;
     const text = regex instanceof BsonRegex ? regex.pattern : regex;
@@ -89,7 +92,7 @@ class Patterns {
 }
 
 /** In an expression, a wrong pattern has another code than in a filter. */
-function patternOf(text: string, flags: string, { name }: Call): RE2JS {
+function patternOf(text: string, flags: string, { name }: Call): Pattern {
   try {
     return compilePattern(new BsonRegex(text, flags));
   } catch (error) {
@@ -120,21 +123,19 @@ function flagsOf(regex: Value, options: Value, { name }: Call): string {
   throw mqlError(51107, `${name}: ${text}`);
 }
 
-function* matches(text: string, pattern: RE2JS): Iterable<BsonDocument> {
-  const matcher = pattern.matcher(text);
-  let [offset, point, next] = [0, 0, 0];
-  // Behind the last character nothing is looked for, unless there is none.
-  while ((next === 0 || next < text.length) && matcher.find()) {
-    const start = matcher.start();
-    next = Math.max(matcher.end(), start + 1);
-    point += countPoints(text.slice(offset, start));
-    offset = start;
+function* matches(text: Subject, pattern: Pattern): Iterable<BsonDocument> {
+  const { bytes } = text;
+  let [offset, point] = [0, 0];
+  for (const bounds of pattern.matchesIn(text)) {
+    const textOf = (group: number): string | null => {
+      const [start = -1, end = -1] = [bounds[2 * group], bounds[2 * group + 1]];
+      return end < 0 ? null : bytes.toString("utf8", start, end);
+    };
+    for (const start = bounds[0] ?? 0; offset < start; point++) offset = text.after(offset);
     const captures: BsonValue[] = [];
-    for (let group = 1; group <= matcher.groupCount(); group++) {
-      captures.push(matcher.group(group));
-    }
+    for (let group = 1; group <= pattern.groupCount; group++) captures.push(textOf(group));
     yield new Map<string, BsonValue>([
-      ["match", matcher.group() ?? ""],
+      ["match", textOf(0)],
       ["idx", point],
       ["captures", captures],
     ]);

@@ -1,0 +1,119 @@
+/** What can be known of a pattern before it runs, to spare the matchers work. */
+import { ASCII } from "./char-set.ts";
+import type { CharSet } from "./char-set.ts";
+import { childrenOf, someNode } from "./syntax.ts";
+import type { LookNode, PatternNode } from "./syntax.ts";
+
+/** Whether a finite automaton can match it. */
+export function isRegular(root: PatternNode): boolean {
+  return !someNode(root, (node) => {
+    if (node.kind === "repeat") return node.greed === "possessive";
+    return node.kind === "look" || node.kind === "atomic" || node.kind === "reference";
+  });
+}
+
+/** Whether it matches only at the start of a text. */
+export function isAnchored(node: PatternNode): boolean {
+  if (node.kind === "assert") return node.assertion === "textStart";
+  if (node.kind === "choice") return node.parts.every(isAnchored);
+  if (node.kind === "look" || node.kind === "repeat") return false;
+  const [first] = childrenOf(node);
+  return first !== undefined && isAnchored(first);
+}
+
+type Lengths = readonly [min: number, max: number];
+const lengths = new WeakMap<PatternNode, Lengths>();
+
+/** Of its matches, in characters. */
+export function lengthsOf(node: PatternNode): Lengths {
+  const known = lengths.get(node) ?? measure(node);
+  lengths.set(node, known);
+  return known;
+}
+
+function measure(node: PatternNode): Lengths {
+  if (node.kind === "char") return [1, 1];
+  if (node.kind === "reference") return [0, Infinity];
+  if (node.kind === "look") return [0, 0];
+  const all = childrenOf(node).map(lengthsOf);
+  if (node.kind === "choice") {
+    return all.reduce((a, b) => [Math.min(a[0], b[0]), Math.max(a[1], b[1])]);
+  }
+  const [min, max] = all.reduce((a, b) => [a[0] + b[0], a[1] + b[1]], [0, 0]);
+  if (node.kind !== "repeat") return [min, max];
+  // Infinity times 0 is 0 here.
+  return [min * node.min || 0, max * node.max || 0];
+}
+
+/** For each byte: 1 if a match may begin with it. Undefined: a match may be empty. */
+export function firstBytes(node: PatternNode): Uint8Array | undefined {
+  if (lengthsOf(node)[0] === 0) return undefined;
+  const sets = new Set<CharSet | undefined>();
+  collectFirst(node, sets);
+  const table = new Uint8Array(256).fill(1, ASCII);
+  for (const set of sets) {
+    if (set === undefined) return undefined;
+    const { ascii } = set;
+    for (let byte = 0; byte < ASCII; byte++) table[byte] ||= ascii[byte] as number;
+  }
+  return table;
+}
+
+/** Undefined stands for any character. */
+function collectFirst(node: PatternNode, sets: Set<CharSet | undefined>): void {
+  if (node.kind === "char") sets.add(node.set);
+  if (node.kind === "reference") sets.add(undefined);
+  if (node.kind === "look") return;
+  for (const child of childrenOf(node)) {
+    collectFirst(child, sets);
+    if (node.kind === "sequence" && lengthsOf(child)[0] > 0) return;
+  }
+}
+
+/** The longest text that must be there for a match; perhaps "". */
+export function requiredText(node: PatternNode): string {
+  if (node.kind === "char") return node.text ?? "";
+  const isOptional = node.kind === "repeat" ? node.min === 0 : node.kind === "choice";
+  if (isOptional || (node.kind === "look" && node.isNegative)) return "";
+  let [longest, run] = ["", ""];
+  for (const child of childrenOf(node)) {
+    run = child.kind === "char" && child.text !== undefined ? run + child.text : "";
+    const text = run === "" ? requiredText(child) : run;
+    if (text.length >= longest.length) longest = text;
+  }
+  return longest;
+}
+
+/** A single character, perhaps after a look-around, as in (?!spam). */
+export interface GuardedChar {
+  readonly set: CharSet;
+  readonly guard?: LookNode;
+}
+
+export function guardedChar(node: PatternNode): GuardedChar | undefined {
+  if (node.kind === "char") return { set: node.set };
+  const [guard, char, ...rest] = node.kind === "sequence" ? node.parts : [];
+  if (guard?.kind !== "look" || char?.kind !== "char" || rest.length > 0) return undefined;
+  return isPure(guard) ? { set: char.set, guard } : undefined;
+}
+
+/** Whether its result depends on nothing but the position, and it records nothing. */
+export function isPure(node: PatternNode): boolean {
+  return !someNode(node, ({ kind }) => kind === "group" || kind === "reference" || kind === "keep");
+}
+
+/** The characters of an unlimited repetition that it begins with, such as .* or (\w+). */
+export function leadingRun(node: PatternNode): CharSet | undefined {
+  if (node.kind === "repeat") {
+    return node.body.kind === "char" && node.max === Infinity ? node.body.set : undefined;
+  }
+  const [first] = node.kind === "sequence" || node.kind === "group" ? childrenOf(node) : [];
+  return first && leadingRun(first);
+}
+
+/** The same pattern without capturing groups, for a search that only says yes or no. */
+export function withoutGroups(node: PatternNode): PatternNode {
+  if (node.kind === "group") return withoutGroups(node.body);
+  if ("parts" in node) return { ...node, parts: node.parts.map(withoutGroups) };
+  return "body" in node ? { ...node, body: withoutGroups(node.body) } : node;
+}

@@ -1,0 +1,66 @@
+/**
+ * Finds a match of a regular pattern, with its groups, in one pass over the text: all alternatives
+ * advance together, in the order in which backtracking would try them (Pike's algorithm). It is
+ * slower than backtracking for most patterns, but never exponential.
+ */
+import { spend } from "./dfa.ts";
+import { Op } from "./program.ts";
+import type { Instruction, Program } from "./program.ts";
+import type { Subject } from "./subject.ts";
+
+interface Thread {
+  readonly pc: number;
+  readonly registers: readonly number[];
+}
+
+/** The registers of the first match from a position on. */
+export function findLinearly(
+  program: Program,
+  subject: Subject,
+  from: number,
+): readonly number[] | undefined {
+  const { code, isAnchored, registerCount } = program;
+  const empty = Array<number>(registerCount).fill(-1);
+  const visitedAt = new Int32Array(code.length).fill(-1);
+  spend(subject, code.length >> 4);
+  let best: readonly number[] | undefined;
+  let threads: Thread[] = [];
+  for (let at = from; ; at = subject.after(at)) {
+    if (best === undefined && (!isAnchored || at === subject.start)) {
+      threads.push({ pc: 0, registers: empty.with(0, at) });
+    }
+    const open = threads.toReversed();
+    threads = [];
+    for (let thread = open.pop(); thread !== undefined; thread = open.pop()) {
+      const { pc, registers } = thread;
+      const each = code[pc] as Instruction;
+      spend(subject, 1 + (registerCount >> 4));
+      // Which loops have made progress differs between threads, so these must not be merged.
+      if (visitedAt[pc] === at && each.op !== Op.progress) continue;
+      visitedAt[pc] = at;
+      if (each.op === Op.accept) {
+        best = registers.with(1, at);
+        break;
+      }
+      if (each.op === Op.char) {
+        const fits = at < subject.end && each.set.has(subject.pointAt(at));
+        if (fits) threads.push({ pc: pc + 1, registers });
+      } else if (each.op !== Op.assert || subject.holds(each.assertion, at, program.word)) {
+        open.push(...successors(each, thread, at));
+      }
+    }
+    const isOver = threads.length === 0 && (best !== undefined || isAnchored);
+    if (isOver || at >= subject.end) return best;
+  }
+}
+
+/** After an instruction that takes no character; the preferred one is last. */
+function successors(each: Instruction, { pc, registers }: Thread, at: number): readonly Thread[] {
+  const { op, target, other, register } = each;
+  const saved = registers[register] as number;
+  if (op === Op.split) return [{ pc: other, registers }, { pc: target, registers }];
+  if (op === Op.jump || (op === Op.progress && saved === at)) return [{ pc: target, registers }];
+  if (op === Op.save) return [{ pc: pc + 1, registers: registers.with(register, at) }];
+  if (op !== Op.close) return [{ pc: pc + 1, registers }];
+  return [{ pc: pc + 1, registers: registers.with(2 * other, saved).with(2 * other + 1, at) }];
+}

@@ -1,0 +1,136 @@
+/** The characters of a pattern: escapes and classes in brackets, as PCRE2 reads them. */
+import { CharSet, classEscape, inAnyCase, inRanges, posixClasses } from "./char-set.ts";
+import { unicodeProperty } from "./char-set.ts";
+import type { CharTest, Range } from "./char-set.ts";
+import { invalidPattern } from "./syntax.ts";
+
+const controls: Readonly<Record<string, number>> = { a: 7, e: 27, f: 12, n: 10, r: 13, t: 9 };
+const BACKSPACE = 8;
+
+export class PatternReader {
+  readonly text: string;
+  at = 0;
+  /** After (*UCP): \d, \s, \w and \b know all scripts. */
+  isUnicode = false;
+  /** Between \Q and \E. */
+  isQuoted = false;
+
+  constructor(text: string) {
+    this.text = text;
+  }
+
+  get isAtEnd(): boolean {
+    return this.at >= this.text.length;
+  }
+
+  /** Moves behind `wanted` if that comes next. */
+  take(wanted: string): boolean {
+    if (!this.text.startsWith(wanted, this.at)) return false;
+    this.at += wanted.length;
+    return true;
+  }
+
+  /** The same for one of our own sticky expressions. */
+  match(token: RegExp): RegExpExecArray | undefined {
+    token.lastIndex = this.at;
+    const found = token.exec(this.text) ?? undefined;
+    if (found !== undefined) this.at = token.lastIndex;
+    return found;
+  }
+
+  point(): number {
+    const point = this.text.codePointAt(this.at) as number;
+    this.at += point > 0xffff ? 2 : 1;
+    return point;
+  }
+
+  /** Passes \Q and \E. */
+  skipQuotes(): void {
+    for (;;) {
+      if (this.take("\\E")) this.isQuoted = false;
+      else if (!this.isQuoted && this.take("\\Q")) this.isQuoted = true;
+      else return;
+    }
+  }
+
+  /** After a backslash: a code point, or a class such as \d. */
+  escape(ignoresCase: boolean): number | CharTest {
+    if (this.isAtEnd) throw invalidPattern("\\ at end of pattern");
+    const code = this.#code();
+    if (code !== undefined) return code;
+    const point = this.point();
+    const letter = String.fromCodePoint(point);
+    if (!/^[a-z]$/i.test(letter)) return point;
+    const small = letter.toLowerCase();
+    const test = small === "p" ? this.#property(ignoresCase) : classEscape(small, this.isUnicode);
+    if (test !== undefined) return small === letter ? test : (each) => !test(each);
+    const control = controls[letter];
+    if (control !== undefined) return control;
+    if ("FLlUuN".includes(letter)) {
+      throw invalidPattern(String.raw`PCRE2 does not support \F, \L, \l, \N{name}, \U, or \u`);
+    }
+    if ("CX".includes(letter)) throw invalidPattern(`\\${letter} is not supported`);
+    throw invalidPattern(`unrecognized character follows \\: ${letter}`);
+  }
+
+  /** After "[". */
+  bracketClass(ignoresCase: boolean): CharSet {
+    const isNegated = this.take("^");
+    const ranges: Range[] = [];
+    const tests = new Set<CharTest>();
+    for (let isFirst = true; ; isFirst = false) {
+      this.skipQuotes();
+      if (!isFirst && !this.isQuoted && this.take("]")) break;
+      const first = this.#member(ignoresCase);
+      this.skipQuotes();
+      if (typeof first !== "number") tests.add(first);
+      else if (this.isQuoted || !this.match(/-(?!\])/y)) ranges.push([first, first]);
+      else ranges.push([first, this.#rangeEnd(first)]);
+    }
+    const all = [ignoresCase ? inAnyCase(inRanges(ranges)) : inRanges(ranges), ...tests];
+    return new CharSet((point) => all.some((test) => test(point)) !== isNegated, all.length);
+  }
+
+  #rangeEnd(first: number): number {
+    this.skipQuotes();
+    const last = this.#member(false);
+    if (typeof last !== "number") throw invalidPattern("invalid range in character class");
+    if (last < first) throw invalidPattern("range out of order in character class");
+    return last;
+  }
+
+  #member(ignoresCase: boolean): number | CharTest {
+    if (this.isAtEnd) throw invalidPattern("missing terminating ] for character class");
+    if (this.isQuoted) return this.point();
+    if (this.take("\\b")) return BACKSPACE;
+    if (this.take("\\")) return this.escape(ignoresCase);
+    const [, negation, name] = this.match(/\[:(\^?)(\w{1,20}):\]/y) ?? [];
+    if (name === undefined) return this.point();
+    const isCased = name === "lower" || name === "upper";
+    const test = posixClasses.get(ignoresCase && isCased ? "alpha" : name);
+    if (test === undefined) throw invalidPattern(`unknown POSIX class name: ${name}`);
+    return negation === "" ? test : (point) => !test(point);
+  }
+
+  /** A character by its number. */
+  #code(): number | undefined {
+    const control = this.match(/c([ -~])/y)?.[1];
+    if (control !== undefined) return control.toUpperCase().charCodeAt(0) ^ 0x40;
+    const hex = this.match(/(?:x\{|N\{U\+)([\da-fA-F]+)\}|x(?!\{)([\da-fA-F]{0,2})/y);
+    const octal = hex ? undefined : this.match(/o\{([0-7]+)\}|([0-7]{1,3})/y);
+    const digits = hex ?? octal;
+    if (digits === undefined) return undefined;
+    const code = Number.parseInt(`0${digits[1] ?? digits[2]}`, hex ? 16 : 8);
+    if (code <= 0x10ffff) return code;
+    throw invalidPattern(String.raw`character code point value in \x{} or \o{} is too large`);
+  }
+
+  #property(ignoresCase: boolean): CharTest {
+    const [, negation, long, short] = this.match(/\{(\^?)([^}]{0,90})\}|([a-zA-Z])/y) ?? [];
+    const name = long ?? short;
+    if (name === undefined) throw invalidPattern(String.raw`malformed \P or \p sequence`);
+    const test = unicodeProperty(ignoresCase && /^L[lut]$/.test(name) ? "L&" : name);
+    if (test === undefined) throw invalidPattern(`unknown property after \\P or \\p: ${name}`);
+    return negation === "^" ? (point) => !test(point) : test;
+  }
+}

@@ -1,0 +1,228 @@
+/**
+ * A pattern as instructions. An instruction goes on with the next one unless it says otherwise.
+ * Registers hold positions: 2n and 2n + 1 are the bounds of group n, the others are temporary.
+ *
+ * A program for an automaton has only the instructions up to `accept`. The body of a look-around or
+ * an atomic group follows its instruction, and ends with an `accept` of its own.
+ */
+import { firstBytes, guardedChar, isAnchored, isPure, leadingRun, lengthsOf } from "./analyze.ts";
+import { anyChar } from "./char-set.ts";
+import type { CharSet } from "./char-set.ts";
+import type { Assertion, Greed, LookNode, ParsedPattern, PatternNode } from "./syntax.ts";
+import type { RepeatNode } from "./syntax.ts";
+
+/** Counted repetitions are written out, so a short pattern can be a long program. */
+export const INSTRUCTIONS_MAX = 100_000;
+
+export const Op = {
+  /** One character of `set`. */
+  char: 0,
+  /** Tries `target`, then `other`. */
+  split: 1,
+  jump: 2,
+  /** Puts the position into `register`. */
+  save: 3,
+  /** Ends group `other`, which began at the position in `register`. */
+  close: 4,
+  /** Leaves a loop for `target` if the position is still that in `register`. */
+  progress: 5,
+  assert: 6,
+  accept: 7,
+  /** `min` to `max` characters of `set`; `other` is a look-around before each, or -1. */
+  run: 8,
+  /** A look-around, then `target`. */
+  look: 9,
+  /** Its body without backtracking into it, then `target`. */
+  atomic: 10,
+  /** The text of group `other`. */
+  reference: 11,
+  /** Succeeds at the position in `register`: the end of a look-behind. */
+  reach: 12,
+} as const;
+
+/** One shape for all, which keeps the matchers' loops fast. */
+export class Instruction {
+  readonly op: number;
+  target = 0;
+  other = -1;
+  register = 0;
+  set: CharSet = anyChar;
+  assertion: Assertion = "textStart";
+  min = 0;
+  max = 0;
+  greed: Greed = "greedy";
+  /** `seek` is (?=.*x): its body is x, tried after each number of characters of `set`. */
+  look: "ahead" | "behind" | "seek" = "ahead";
+  isNegative = false;
+  ignoresCase = false;
+  /** The bytes that the body of a look-around may begin with. */
+  first: Uint8Array | undefined = undefined;
+
+  constructor(op: number) {
+    this.op = op;
+  }
+}
+
+export interface Program {
+  readonly code: readonly Instruction[];
+  readonly registerCount: number;
+  readonly word: CharSet;
+  readonly isAnchored: boolean;
+  readonly first: Uint8Array | undefined;
+  /** If there is no match at the start of a run of these characters, there is none inside it. */
+  readonly run: CharSet | undefined;
+}
+
+/** Undefined: it would be too long. */
+export function compileProgram(
+  pattern: ParsedPattern,
+  use: "automaton" | "backtracking",
+): Program | undefined {
+  const { root, word, hasReferences } = pattern;
+  const compiler = new Compiler(pattern, use === "automaton");
+  compiler.node(root);
+  compiler.emit(Op.accept);
+  if (compiler.isTooLong) return undefined;
+  const { code, registerCount } = compiler;
+  const run = hasReferences ? undefined : leadingRun(root);
+  return { code, registerCount, word, isAnchored: isAnchored(root), first: firstBytes(root), run };
+}
+
+class Compiler {
+  readonly code: Instruction[] = [];
+  registerCount: number;
+  readonly #pattern: ParsedPattern;
+  readonly #isAutomaton: boolean;
+  /** Also of those that need no instruction, as in (?:){9999}. */
+  #nodes = 0;
+  /** Copies of a look-around share what is known of it. */
+  readonly #looks = new Map<LookNode, readonly [Partial<Instruction>, PatternNode]>();
+
+  constructor(pattern: ParsedPattern, isAutomaton: boolean) {
+    this.#pattern = pattern;
+    this.#isAutomaton = isAutomaton;
+    this.registerCount = 2 * (pattern.groupCount + 1);
+  }
+
+  get isTooLong(): boolean {
+    return this.code.length > INSTRUCTIONS_MAX || this.#nodes > 2 * INSTRUCTIONS_MAX;
+  }
+
+  emit(op: number, fields?: Partial<Instruction>): Instruction {
+    const instruction = Object.assign(new Instruction(op), fields);
+    this.code.push(instruction);
+    return instruction;
+  }
+
+  node(node: PatternNode): void {
+    this.#nodes++;
+    if (this.isTooLong) return;
+    if (node.kind === "char") this.emit(Op.char, { set: node.set });
+    else if (node.kind === "sequence") for (const part of node.parts) this.node(part);
+    else if (node.kind === "choice") this.#choice(node.parts);
+    else if (node.kind === "repeat") this.#repeat(node);
+    else if (node.kind === "assert") this.emit(Op.assert, { assertion: node.assertion });
+    else if (node.kind === "keep") this.emit(Op.save, { register: 0 });
+    else if (node.kind === "look") this.#look(node);
+    else if (node.kind === "atomic") this.#enclose(this.emit(Op.atomic), node.body);
+    else if (node.kind === "group") {
+      const { register } = this.emit(Op.save, { register: this.registerCount++ });
+      this.node(node.body);
+      this.emit(Op.close, { register, other: node.group });
+    } else if (node.kind === "reference") {
+      const { group, ignoresCase } = node;
+      const other = typeof group === "number" ? group : (this.#pattern.names.get(group) as number);
+      this.emit(Op.reference, { other, ignoresCase });
+    }
+  }
+
+  #choice(parts: readonly PatternNode[]): void {
+    const ends: Instruction[] = [];
+    for (const part of parts.slice(0, -1)) {
+      const split = this.emit(Op.split, { target: this.code.length + 1 });
+      this.node(part);
+      ends.push(this.emit(Op.jump));
+      split.other = this.code.length;
+    }
+    this.node(parts.at(-1) as PatternNode);
+    for (const end of ends) end.target = this.code.length;
+  }
+
+  #repeat(node: RepeatNode): void {
+    const { body, min, max, greed } = node;
+    const char = this.#isAutomaton ? undefined : guardedChar(body);
+    if (char !== undefined) {
+      const other = char.guard === undefined ? -1 : this.code.length + 1;
+      const run = this.emit(Op.run, { set: char.set, min, max, greed, other });
+      if (char.guard !== undefined) this.#look(char.guard);
+      run.target = this.code.length;
+    } else if (greed === "possessive") {
+      this.#enclose(this.emit(Op.atomic), { ...node, greed: "greedy" });
+    } else if (max === Infinity) this.#loop(node);
+    else {
+      this.#copies(body, min);
+      const splits: number[] = [];
+      while (splits.length < max - min && !this.isTooLong) {
+        splits.push(this.code.length);
+        this.emit(Op.split);
+        this.node(body);
+      }
+      for (const at of splits) this.#branch(at, at + 1, greed);
+    }
+  }
+
+  #loop({ body, min, greed }: RepeatNode): void {
+    this.#copies(body, min - 1);
+    const entry = this.code.length;
+    if (min === 0) this.emit(Op.split);
+    const start = this.code.length;
+    const mayBeEmpty = lengthsOf(body)[0] === 0;
+    const register = mayBeEmpty ? this.registerCount++ : 0;
+    if (mayBeEmpty) this.emit(Op.save, { register });
+    this.node(body);
+    if (mayBeEmpty) this.emit(Op.progress, { register, target: this.code.length + 2 });
+    this.emit(Op.split);
+    this.#branch(this.code.length - 1, start, greed);
+    if (min === 0) this.#branch(entry, start, greed);
+  }
+
+  #copies(body: PatternNode, count: number): void {
+    for (let left = count; left > 0 && !this.isTooLong; left--) this.node(body);
+  }
+
+  /** Makes the split at `at` choose between the body and what is emitted next. */
+  #branch(at: number, body: number, greed: Greed): void {
+    const [split, end] = [this.code[at] as Instruction, this.code.length];
+    [split.target, split.other] = greed === "lazy" ? [end, body] : [body, end];
+  }
+
+  #look(node: LookNode): void {
+    const known = this.#looks.get(node) ?? describeLook(node);
+    this.#looks.set(node, known);
+    const look = this.emit(Op.look, known[0]);
+    if (node.isBehind) look.register = this.registerCount++;
+    this.#enclose(look, known[1]);
+  }
+
+  #enclose(opening: Instruction, body: PatternNode): void {
+    this.node(body);
+    if (opening.look === "behind") this.emit(Op.reach, { register: opening.register });
+    this.emit(Op.accept);
+    opening.target = this.code.length;
+  }
+}
+
+/** The fields of its instruction, and the body that follows that. */
+function describeLook(node: LookNode): readonly [Partial<Instruction>, PatternNode] {
+  const { body, isBehind, isNegative } = node;
+  if (isBehind) {
+    const [min, max] = lengthsOf(body);
+    return [{ look: "behind", isNegative, min, max }, body];
+  }
+  const [run, ...parts] = body.kind === "sequence" ? body.parts : [];
+  const isOptional = run?.kind === "repeat" && run.min === 0 && run.greed !== "possessive";
+  const set = isOptional && leadingRun(run);
+  if (!set || !isPure(body)) return [{ isNegative, first: firstBytes(body) }, body];
+  const rest = { kind: "sequence", parts } as const;
+  return [{ look: "seek", isNegative, set, first: firstBytes(rest) }, rest];
+}

@@ -1,0 +1,96 @@
+/** The text that is searched: UTF-8 in a part of a buffer. Invalid bytes are single characters. */
+import { mqlError } from "../mql-error.ts";
+import { ASCII, LINE_FEED } from "./char-set.ts";
+import type { CharSet } from "./char-set.ts";
+import type { Assertion } from "./syntax.ts";
+
+const REPLACEMENT = 0xfffd;
+
+/** What is on one side of a position. */
+export const Side = { edge: 0, lineFeed: 1, word: 2, other: 3, lastLineFeed: 4 } as const;
+
+export function sideOf(point: number, word: CharSet): number {
+  if (point === LINE_FEED) return Side.lineFeed;
+  return word.has(point) ? Side.word : Side.other;
+}
+
+export function holds(assertion: Assertion, before: number, after: number): boolean {
+  switch (assertion) {
+    case "textStart":
+      return before === Side.edge;
+    case "lineStart":
+      return before === Side.edge || (before === Side.lineFeed && after !== Side.edge);
+    case "textEnd":
+      return after === Side.edge;
+    case "lastLineEnd":
+      return after === Side.edge || after === Side.lastLineFeed;
+    case "lineEnd":
+      return after !== Side.word && after !== Side.other;
+    default:
+      return ((before === Side.word) !== (after === Side.word)) === (assertion === "boundary");
+  }
+}
+
+export class Subject {
+  readonly bytes: Buffer;
+  readonly start: number;
+  readonly end: number;
+  /** Bytes of the character that pointAt() has read. */
+  width = 1;
+  /** The work of all searches in this text. */
+  steps = 0;
+
+  constructor(bytes: Buffer, start = 0, end = bytes.length) {
+    this.bytes = bytes;
+    this.start = start;
+    this.end = end;
+  }
+
+  pointAt(at: number): number {
+    const { bytes } = this;
+    const lead = bytes[at] as number;
+    this.width = 1;
+    if (lead < ASCII) return lead;
+    const width = lead < 0xe0 ? 2 : lead < 0xf0 ? 3 : 4;
+    if (lead < 0xc2 || lead > 0xf4 || at + width > this.end) return REPLACEMENT;
+    let point = lead & (0xff >> (width + 1));
+    for (let each = 1; each < width; each++) {
+      const byte = bytes[at + each] as number;
+      if (byte >> 6 !== 2) return REPLACEMENT;
+      point = (point << 6) | (byte & 0x3f);
+    }
+    if (point < ASCII) return REPLACEMENT;
+    this.width = width;
+    return point;
+  }
+
+  /** The position of the next character. */
+  after(at: number): number {
+    this.pointAt(at);
+    return at + this.width;
+  }
+
+  /** The position of the previous character. */
+  before(at: number): number {
+    let lead = at - 1;
+    while (lead > this.start && lead > at - 4 && (this.bytes[lead] as number) >> 6 === 2) lead--;
+    return lead === at - 1 || this.after(lead) === at ? lead : at - 1;
+  }
+
+  holds(assertion: Assertion, at: number, word: CharSet): boolean {
+    const before = at === this.start ? Side.edge : sideOf(this.pointAt(this.before(at)), word);
+    const after = at === this.end ? Side.edge : sideOf(this.pointAt(at), word);
+    const isLast = after === Side.lineFeed && at === this.end - 1;
+    return holds(assertion, before, isLast ? Side.lastLineFeed : after);
+  }
+
+  /** The error for a search that has used up `limit`, such as "100 steps". */
+  exceeded(limit: string): Error {
+    const text = `Regular expression needs more than ${limit}`;
+    const advice = "anchor it, or simplify its nested repetitions and look-arounds";
+    return mqlError(51156, `${text} for a text of ${this.end - this.start} bytes: ${advice}`, {
+      kind: "TOO_LARGE",
+      details: { operator: "$regex" },
+    });
+  }
+}

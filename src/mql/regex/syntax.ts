@@ -1,0 +1,74 @@
+/** The tree of a parsed pattern, and the errors of patterns. */
+import { mqlError } from "../mql-error.ts";
+import type { CharSet } from "./char-set.ts";
+
+export type Assertion =
+  | "textStart"
+  | "lineStart"
+  | "textEnd"
+  /** At the end, or before a line feed that ends the text. */
+  | "lastLineEnd"
+  | "lineEnd"
+  | "boundary"
+  | "notBoundary";
+
+export type Greed = "greedy" | "lazy" | "possessive";
+
+export interface LookNode {
+  readonly kind: "look";
+  readonly body: PatternNode;
+  readonly isBehind: boolean;
+  readonly isNegative: boolean;
+}
+
+export interface RepeatNode {
+  readonly kind: "repeat";
+  readonly body: PatternNode;
+  readonly min: number;
+  readonly max: number;
+  readonly greed: Greed;
+}
+
+export interface ReferenceNode {
+  readonly kind: "reference";
+  /** A name is looked up when the whole pattern is known. */
+  readonly group: number | string;
+  readonly ignoresCase: boolean;
+}
+
+export type PatternNode =
+  /** `text` is the only character of the set, if it was written as such. */
+  | { readonly kind: "char"; readonly set: CharSet; readonly text?: string | undefined }
+  | { readonly kind: "sequence" | "choice"; readonly parts: readonly PatternNode[] }
+  | { readonly kind: "group"; readonly body: PatternNode; readonly group: number }
+  | { readonly kind: "atomic"; readonly body: PatternNode }
+  | { readonly kind: "assert"; readonly assertion: Assertion }
+  /** \K: the match is reported from here. */
+  | { readonly kind: "keep" }
+  | LookNode
+  | RepeatNode
+  | ReferenceNode;
+
+export interface ParsedPattern {
+  readonly root: PatternNode;
+  readonly groupCount: number;
+  readonly names: ReadonlyMap<string, number>;
+  readonly hasReferences: boolean;
+  /** The characters of words, for \b. */
+  readonly word: CharSet;
+}
+
+export function invalidPattern(reason: string): Error {
+  return mqlError(51091, `Regular expression is invalid: ${reason}`, {
+    details: { operator: "$regex" },
+  });
+}
+
+export function childrenOf(node: PatternNode): readonly PatternNode[] {
+  if ("parts" in node) return node.parts;
+  return "body" in node ? [node.body] : [];
+}
+
+export function someNode(node: PatternNode, test: (node: PatternNode) => boolean): boolean {
+  return test(node) || childrenOf(node).some((child) => someNode(child, test));
+}

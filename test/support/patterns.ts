@@ -1,0 +1,53 @@
+/** Short ways to run regular expressions in tests. */
+import * as fc from "fast-check";
+import { BsonRegex } from "../../src/bson/types.ts";
+import { compilePattern } from "../../src/mql/pattern.ts";
+import { parsePattern } from "../../src/mql/regex/parse-pattern.ts";
+import { compileProgram } from "../../src/mql/regex/program.ts";
+import type { Program } from "../../src/mql/regex/program.ts";
+import { Subject } from "../../src/mql/regex/subject.ts";
+
+export function subjectOf(text: string): Subject {
+  return new Subject(Buffer.from(text));
+}
+
+export function programOf(pattern: string, use: "automaton" | "backtracking"): Program {
+  return compileProgram(parsePattern(pattern, ""), use) as Program;
+}
+
+/** The first match and its groups; undefined: there is none. */
+export function firstMatch(pattern: string, text: string, options = "") {
+  const compiled = compilePattern(new BsonRegex(pattern, options));
+  const subject = subjectOf(text);
+  const [bounds] = compiled.matchesIn(subject);
+  return bounds && Array.from({ length: compiled.groupCount + 1 }, (_, group) => {
+    const [start = -1, end = -1] = bounds.slice(2 * group);
+    return end < 0 ? undefined : subject.bytes.toString("utf8", start, end);
+  });
+}
+
+/**
+ * Patterns that mean the same in PCRE and in JavaScript, for texts that do not end with a line
+ * feed: nothing that may be empty is repeated, and groups are not referred to.
+ */
+export function commonPatterns(isRegular: boolean): fc.Arbitrary<string> {
+  const chars = fc.constantFrom("a", "b", "é", "😀", ".", "\\w", "\\s", "[^a]", "[a-é]", "ab");
+  const counts = fc.constantFrom("", "", "*", "+", "?", "*?", "+?", "{2}", "{1,2}", "{0,2}?");
+  const looks = ["(?=", "(?!", "(?<=", "(?<!", "(?=.*", "(?!.*"];
+  return fc.letrec<{ part: string; sequence: string }>((tie) => ({
+    sequence: fc.array(tie("part"), { minLength: 1, maxLength: 3 }).map((parts) => parts.join("")),
+    part: fc.oneof(
+      { maxDepth: 2 },
+      fc.tuple(chars, counts).map((parts) => parts.join("")),
+      fc.constantFrom("^", "$", "\\b", "\\B"),
+      fc.tuple(tie("sequence"), tie("sequence")).map(([a, b]) => `(${a}|${b})`),
+      fc.tuple(tie("sequence"), chars, counts).map(([a, b, count]) => `(?:${a}${b})${count}`),
+      fc.tuple(fc.constantFrom(...(isRegular ? ["("] : looks)), tie("sequence"))
+        .map(([opening, body]) => `${opening}${body})`),
+    ),
+  })).sequence;
+}
+
+export const patternTexts = fc
+  .array(fc.constantFrom(..."aaabbAÉé \n"), { maxLength: 9 })
+  .map((chars) => chars.join("").replace(/\n$/, "\nb"));
