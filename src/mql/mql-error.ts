@@ -60,6 +60,7 @@ export const mongoCodes = {
   ShutdownInProgress: 91,
   LockBusy: 46,
   NoMatchingDocument: 47,
+  InvalidReplicaSetConfig: 93,
   OperationFailed: 96,
   UnsatisfiableWriteConcern: 100,
   WriteConflict: 112,

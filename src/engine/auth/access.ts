@@ -9,11 +9,13 @@
  *   (rule …) clearselectors                      a selector: more commands, keys and channels
  *   ns:pattern allnamespaces resetnamespaces     our own: namespaces by their full name
  *   home:name resethome                          our own: the namespace of requests that name none
+ *   role:name@database resetroles                our own: a built-in role of MongoDB (roles.ts)
  *   reset
  *
  * A request is allowed if one set of rules (rule-set.ts) allows all of it: the user's own, or a
- * selector. Namespaces belong to the user, so no selector reaches beyond them. All text is binary
- * (a character is a byte). A new user is off and may do nothing, in the namespace "global" alone.
+ * selector. Namespaces belong to the user, so no selector reaches beyond them. A role has its own
+ * namespaces, and adds to what the rules allow. All text is binary (a character is a byte). A new
+ * user is off and may do nothing, in the namespace "global" alone.
  */
 import { globMatches, globPrefix } from "../../base/glob.ts";
 import type { Key } from "../../base/key.ts";
@@ -23,6 +25,8 @@ import type { AccessRequest, Denial, RequestedCommand } from "./access-request.t
 import { covers } from "./key-range.ts";
 import type { KeyRange } from "./key-range.ts";
 import type { KeyUse } from "./key-use.ts";
+import { isSameRole, RoleRights } from "./roles.ts";
+import type { Role } from "./roles.ts";
 import { RuleSet } from "./rule-set.ts";
 import type { Obstacle, Rules } from "./rule-set.ts";
 import type { StoredKeys } from "./scram-keys.ts";
@@ -49,6 +53,8 @@ export interface AccessState extends Rules {
   readonly scram?: StoredKeys;
   /** Absent: there are none. */
   readonly selectors?: readonly Rules[];
+  /** Absent: there are none. */
+  readonly roles?: readonly Role[];
   readonly namespaces: readonly string[];
   /** The namespace of requests that name none; absent: "global". */
   readonly home?: string;
@@ -88,12 +94,14 @@ export class Access {
   readonly isUnrestricted: boolean;
   /** Unrestricted, but for rules that had no effect in earlier versions: see wasAbsent(). */
   readonly isAdministrator: boolean;
+  readonly roles: RoleRights;
   /** The user's own rules, then its selectors. */
   readonly #sets: readonly RuleSet[];
 
   constructor(state: AccessState) {
     this.state = state;
     this.#sets = ruleSetsOf(state).map((rules) => new RuleSet(rules));
+    this.roles = new RoleRights(state.roles ?? []);
     const everywhere = state.namespaces.includes("*") ? this.#sets : [];
     this.isUnrestricted = everywhere.some((set) => set.allowsAll(isAbsent));
     this.isAdministrator = everywhere.some((set) => set.allowsAll(wasAbsent));
@@ -104,7 +112,7 @@ export class Access {
    * only if no set allows it, and otherwise what stopped the set that came furthest.
    */
   denial(request: AccessRequest): Denial | undefined {
-    if (this.isUnrestricted) return undefined;
+    if (this.isUnrestricted || this.roles.allows(request)) return undefined;
     const { command, formOf } = request;
     const sets = this.#sets.filter((set) => {
       return set.mayRun(request) && (formOf === undefined || set.mayRun(formOf));
@@ -159,6 +167,8 @@ export class Access {
 
   /** The sets whose keys count for a command that is running. */
   #setsFor(command: RequestedCommand): readonly RuleSet[] {
+    // Without own namespaces, a role has allowed the command, and roles have all keys.
+    if (this.state.namespaces.length === 0 && this.state.roles) return this.roles.setsFor(command);
     return this.#sets.length === 1 ? this.#sets : this.#sets.filter((set) => set.mayRun(command));
   }
 
@@ -178,6 +188,12 @@ export class Access {
 /** The user's own rules, then its selectors. */
 export function ruleSetsOf(state: AccessState): readonly Rules[] {
   return [state, ...(state.selectors ?? [])];
+}
+
+/** The user with these roles instead of the stored ones. */
+export function withRoles({ roles: _, ...state }: AccessState, all: readonly Role[]): AccessState {
+  const roles = all.filter((role, at) => all.findIndex((each) => isSameRole(each, role)) === at);
+  return roles.length === 0 ? state : { ...state, roles };
 }
 
 export function withoutSelectors({ selectors: _, ...state }: AccessState): AccessState {

@@ -1,6 +1,7 @@
 /** The rights that a change of a user's rules takes away from what is already open. */
 import type { AccessRequest } from "./access-request.ts";
 import { Access, ruleSetsOf } from "./access.ts";
+import { isSameRole } from "./roles.ts";
 import type { Rules } from "./rule-set.ts";
 import type { UserChange } from "./users.ts";
 
@@ -22,7 +23,9 @@ export function hasLost(
 export function keepsAll({ account: { access }, before }: UserChange): boolean {
   if (access.isUnrestricted) return true;
   const sets = ruleSetsOf(access.state);
+  const { roles = [] } = access.state;
   return (
+    (before.roles ?? []).every((old) => roles.some((role) => isSameRole(role, old))) &&
     before.namespaces.every((pattern) => access.state.namespaces.includes(pattern)) &&
     ruleSetsOf(before).every((old) => sets.some((rules) => includes(rules, old)))
   );

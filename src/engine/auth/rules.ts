@@ -6,7 +6,9 @@ import { hash as digest } from "node:crypto";
 import { CronosError, toCronosError } from "../../base/errors.ts";
 import { parsePath } from "../../models/namespaces/namespace-path.ts";
 import type { AccessState } from "./access.ts";
-import { everything, newUser, ruleSetsOf, withoutSelectors } from "./access.ts";
+import { everything, newUser, ruleSetsOf, withoutSelectors, withRoles } from "./access.ts";
+import { roleNamesOf } from "./roles.ts";
+import type { Role } from "./roles.ts";
 import { isForAllKeys, smallLetters, withKeyRule } from "./rule-set.ts";
 import type { KeyRule, Rules } from "./rule-set.ts";
 import { isStoredPassword } from "./stored-password.ts";
@@ -61,7 +63,7 @@ export function applyRule(state: AccessState, rule: string, names: RuleNames): A
   try {
     const next = wordRule(state, rule.toLowerCase()) ?? prefixRule(state, rule, names);
     checkCounts(ruleSetsOf(next));
-    checkCount(Math.max(next.passwords.length, next.namespaces.length));
+    checkCount(Math.max(next.passwords.length, next.namespaces.length, next.roles?.length ?? 0));
     return next;
   } catch (error) {
     if (!(error instanceof RuleFault)) throw error;
@@ -108,6 +110,8 @@ function wordRule(state: AccessState, word: string): AccessState | undefined {
       return state;
     case "clearselectors":
       return withoutSelectors(state);
+    case "resetroles":
+      return withRoles(state, []);
     case "resethome":
       return withoutHome(state);
     case "reset":
@@ -122,6 +126,7 @@ function prefixRule(state: AccessState, rule: string, names: RuleNames): AccessS
   if (rule.startsWith("ns:")) {
     return { ...state, namespaces: withPattern(state.namespaces, rule.slice(3)) };
   }
+  if (rule.startsWith("role:")) return withRoles(state, [...(state.roles ?? []), roleOf(rule)]);
   if (rule.startsWith("home:")) return { ...state, home: checkedHome(rule.slice(5)) };
   switch (rule[0]) {
     case ">":
@@ -175,6 +180,17 @@ function selectorOf(text: string, names: RuleNames): Rules {
     checkCounts([selector]);
   }
   return selector;
+}
+
+/** Of "role:name@database". */
+function roleOf(rule: string): Role {
+  const [, name = "", database = ""] = /^role:(\w+)@([^\t-\r .\0]{1,255})$/.exec(rule) ?? [];
+  if (roleNamesOf(database).includes(name)) return { name, database };
+  throw new RuleFault("Unknown role: expected a built-in role, as in role:dbAdmin@shop");
+}
+
+export function describeRoles({ roles = [] }: AccessState): readonly string[] {
+  return roles.map(({ name, database }) => `role:${name}@${database}`);
 }
 
 function withoutHome({ home: _, ...state }: AccessState): AccessState {
@@ -310,6 +326,7 @@ export function describeAccess(state: AccessState): string {
     "resetnamespaces",
     ...namespaces.map((pattern) => `ns:${pattern}`),
     ...(home === undefined ? [] : [`home:${home}`]),
+    ...describeRoles(state),
     ...commands,
     ...selectors.map((each) => `(${[...describePatterns(each), ...each.commands].join(" ")})`),
   ].join(" ");

@@ -7,6 +7,7 @@ import type { BsonValue } from "../../bson/types.ts";
 import type { AccessRequest } from "../auth/access-request.ts";
 import { adminRequest } from "../auth/admin-request.ts";
 import { binary } from "../auth/binary.ts";
+import { moving } from "../auth/roles.ts";
 import { fields, flag, listOf, number, oneOf, optional, someText, text } from "../common/shape.ts";
 import type { Shape } from "../common/shape.ts";
 import type {
@@ -262,7 +263,8 @@ export const documentOperations = {
     ...remove,
     needs: ([to], from) => {
       const both = [...remove.needs([], from), ...create.needs([], to as Place)];
-      return both.map((request) => ({ ...request, reads: true }));
+      const includes = (to as Place).namespace === from.namespace ? [] : [moving];
+      return both.map((request) => ({ ...request, reads: true, includes }));
     },
   },
 } as const satisfies Readonly<Record<string, Operation>>;

@@ -1,6 +1,7 @@
 /** Which operation a command is (engine/operations), and the check of its permissions. */
 import type { AccessRequest } from "../../engine/auth/access-request.ts";
 import { adminRequest } from "../../engine/auth/admin-request.ts";
+import { replicaSetRule } from "../../engine/auth/roles.ts";
 import { firstDenial } from "../../engine/operations/gate.ts";
 import type { Operation, Place } from "../../engine/operations/operation.ts";
 import { mqlError } from "../../mql/mql-error.ts";
@@ -26,6 +27,19 @@ export function onServer(command: string): Decode {
   const operation = { needs: () => [adminRequest(command)], writes: () => false };
   return ({ args }) => [{ namespace: args.database, operation }];
 }
+
+/** The same operation, with more said in its own request: see engine/auth/roles.ts. */
+export function withAction(call: OperationCall, more: Partial<AccessRequest>): OperationCall {
+  const { operation } = call;
+  const needs: Operation["needs"] = (args, place) => {
+    return operation.needs(args, place).map((each, at) => (at === 0 ? { ...each, ...more } : each));
+  };
+  return { ...call, operation: { writes: operation.writes, needs } };
+}
+
+export const onReplicaSet: Decode = (call) => {
+  return onServer("info")(call).map((each) => withAction(each, { rules: [replicaSetRule] }));
+};
 
 export function operationsOf(call: Call, { operations }: MongoCommand): readonly OperationCall[] {
   return typeof operations === "string" ? [] : operations(call);

@@ -16,8 +16,10 @@ import { loginCommands } from "./commands/login.ts";
 import { operationCommands } from "./commands/operations.ts";
 import { readCommands } from "./commands/reads.ts";
 import { replicaSetCommands } from "./commands/replica-set.ts";
+import { roleCommands } from "./commands/roles.ts";
 import { serverCommands } from "./commands/server.ts";
 import { sessionCommands } from "./commands/sessions.ts";
+import { settingCommands } from "./commands/settings.ts";
 import { userCommands } from "./commands/users.ts";
 import { writeCommands } from "./commands/writes.ts";
 
@@ -38,7 +40,9 @@ const all: readonly MongoCommand[] = Object.entries({
   ...loginCommands,
   ...sessionCommands,
   ...userCommands,
+  ...roleCommands,
   ...serverCommands,
+  ...settingCommands,
   ...operationCommands,
   ...replicaSetCommands,
   ...failPointCommands,

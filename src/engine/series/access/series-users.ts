@@ -162,6 +162,7 @@ function remaining(
 
 /** Whether it may do nothing outside of time series. */
 export function isOfSeriesAlone(state: AccessState): boolean {
+  if (state.roles !== undefined) return false;
   return ruleSetsOf(state).every(({ commands }) => commands.every((rule) => rule.startsWith("-")));
 }
 

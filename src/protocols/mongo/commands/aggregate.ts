@@ -1,12 +1,13 @@
 /** aggregate: pipelines, and what begins with a stage about the server instead of documents. */
-import { isDocument } from "../../../bson/types.ts";
+import { isArray, isDocument } from "../../../bson/types.ts";
 import type { BsonArray, BsonValue } from "../../../bson/types.ts";
+import { statisticsRule } from "../../../engine/auth/roles.ts";
 import type { AggregateRequest, MaybePromise } from "../../../engine/documents/documents-api.ts";
 import { documentOperations } from "../../../engine/operations/document-operations.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
 import { afterwards } from "../../../engine/documents/soon.ts";
-import { placeOf } from "../access.ts";
-import type { Call, CommandRows } from "../command.ts";
+import { placeOf, withAction } from "../access.ts";
+import type { Call, CommandRows, OperationCall } from "../command.ts";
 import { answerWithCursor } from "../cursors/answer-with-cursor.ts";
 import { FoundDocuments } from "../cursors/batch-source.ts";
 import type { BatchSource } from "../cursors/batch-source.ts";
@@ -75,13 +76,20 @@ function sourceOf(call: Call, request: AggregateRequest): MaybePromise<BatchSour
   });
 }
 
+/** Stages that show no documents, and are allowed for roles that only monitor. */
+const statistics: ReadonlySet<string> = new Set(["$collStats", "$indexStats", "$currentOp"]);
+
+function operationsIn(call: Call): readonly OperationCall[] {
+  const pipeline = call.args.value("pipeline");
+  const own = { ...placeOf(call), operation: documentOperations.aggregate, args: [pipeline] };
+  const isStatistics = isArray(pipeline) && statistics.has(firstStage(pipeline)[0]);
+  return [isStatistics ? withAction(own, { rules: [statisticsRule] }) : own];
+}
+
 export const aggregateCommands: CommandRows = {
   aggregate: {
     takes: aggregateArguments,
-    operations: (call) => {
-      const args = [call.args.value("pipeline")];
-      return [{ ...placeOf(call), operation: documentOperations.aggregate, args }];
-    },
+    operations: operationsIn,
     inTransaction: true,
     readsSnapshots: true,
     run: aggregate,

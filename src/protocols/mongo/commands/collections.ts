@@ -182,10 +182,12 @@ function listCollections(call: Call): MaybePromise<Answer> {
   const isNameOnly = args.flag("nameOnly") === true;
   const matches = matcher(args.document("filter"));
   const { access } = client.account;
+  const needs = documentOperations.list.needs([], { namespace: args.database });
+  const seesAll = access.isUnrestricted || needs.every((each) => access.roles.allows(each));
   const found = client.server.documents.listBuckets(session).filter(({ name, isRemoved }) => {
     if (isRemoved) return false;
     const key = Buffer.from(name, "utf8").toString("latin1");
-    return access.isUnrestricted || access.mayUse({ key, reads: true, writes: false });
+    return seesAll || access.mayUse({ key, reads: true, writes: false });
   });
   const documents = found.map(describe).filter(matches).map((document) => {
     if (!isNameOnly) return encodeDocument(document);

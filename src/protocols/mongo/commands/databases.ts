@@ -2,6 +2,7 @@
 import { documentOf } from "../../../bson/types.ts";
 import type { BsonDocument } from "../../../bson/types.ts";
 import { encodeDocument } from "../../../bson/write.ts";
+import { binary } from "../../../engine/auth/binary.ts";
 import { usableNames } from "../../../engine/auth/namespace-access.ts";
 import { documentOperations } from "../../../engine/operations/document-operations.ts";
 import { compileFilter } from "../../../mql/filter/compile-filter.ts";
@@ -33,7 +34,9 @@ function databasesFor({ client, session }: Call): readonly string[] {
   });
   // As in MongoDB it is always there: clients send it commands about the server.
   const all = [...new Set(["admin", ...names])].toSorted();
-  return usableNames(all, undefined, client.account.access);
+  const { access } = client.account;
+  const usable = new Set(usableNames(all, undefined, access));
+  return all.filter((name) => usable.has(name) || access.roles.shows(binary(name)));
 }
 
 function listDatabases(call: Call): BsonDocument {

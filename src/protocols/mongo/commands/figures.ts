@@ -1,13 +1,14 @@
 /** Sizes of collections and databases: collStats, dbStats, dataSize; and validate. */
 import { Binary, documentOf, Double } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
+import { validating } from "../../../engine/auth/roles.ts";
 import type { BucketStats, MaybePromise } from "../../../engine/documents/documents-api.ts";
 import { afterwards } from "../../../engine/documents/soon.ts";
 import { documentOperations } from "../../../engine/operations/document-operations.ts";
 import type { BucketCheck } from "../../../models/documents/check-bucket.ts";
 import { isView } from "../../../engine/documents/view-definition.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
-import { onCollection, onDatabase } from "../access.ts";
+import { onCollection, onDatabase, placeOf, withAction } from "../access.ts";
 import { cappedLimits } from "../capped.ts";
 import type { Call, CommandRows } from "../command.ts";
 import { wholeNumber } from "../request/answer.ts";
@@ -193,7 +194,10 @@ export const figureCommands: CommandRows = {
   },
   validate: {
     takes: ["full", "background", "metadata", "repair", "checkBSONConformance"],
-    operations: onCollection(documentOperations.describe),
+    operations: (call) => {
+      const described = { ...placeOf(call), operation: documentOperations.describe };
+      return [withAction(described, { includes: [validating] })];
+    },
     run: validate,
   },
 };

@@ -1,7 +1,9 @@
-/** replSetGetStatus and replSetGetConfig: the replica set that hello tells of, at more length. */
-import { BsonDate, documentOf } from "../../../bson/types.ts";
+/** Commands about the replica set that hello reports. */
+import { BsonDate, documentOf, isDocument, typeName } from "../../../bson/types.ts";
 import type { BsonDocument } from "../../../bson/types.ts";
-import { onServer } from "../access.ts";
+import { mqlError } from "../../../mql/mql-error.ts";
+import { onReplicaSet } from "../access.ts";
+import { timestampOf } from "../cluster-time.ts";
 import type { Call, CommandRows } from "../command.ts";
 import { requireAdmin } from "./databases.ts";
 import { membership, setName } from "./hello.ts";
@@ -9,7 +11,7 @@ import { membership, setName } from "./hello.ts";
 const PRIMARY = 1;
 const SECONDARY = 2;
 
-function status(call: Call): BsonDocument {
+export function replicaSetStatus(call: Call): BsonDocument {
   requireAdmin(call);
   const { client } = call;
   const { server } = client;
@@ -23,6 +25,7 @@ function status(call: Call): BsonDocument {
     state: name === primary ? PRIMARY : SECONDARY,
     stateStr: name === primary ? "PRIMARY" : "SECONDARY",
     uptime: name === me ? seconds : undefined,
+    optime: name === me ? documentOf({ ts: timestampOf(date.ms), t: 1n }) : undefined,
     optimeDate: name === me ? date : undefined,
     self: name === me ? true : undefined,
   }));
@@ -38,7 +41,22 @@ function config(call: Call): BsonDocument {
   });
 }
 
+/** The set exists from the first start, and its members are the nodes of the cluster. */
+function initiate(call: Call): BsonDocument {
+  requireAdmin(call);
+  const given = call.args.value(call.args.name);
+  const name = (isDocument(given) ? given.get("_id") : undefined) ?? setName;
+  if (name === setName) {
+    const info2 = "The replica set needs no initiation: its configuration is unchanged";
+    return documentOf({ info2, me: membership(call.client).me });
+  }
+  const text = "Rejecting initiate with a set name that differs from the server's";
+  const shown = typeof name === "string" ? `'${name.slice(0, 100)}'` : typeName(name);
+  throw mqlError("InvalidReplicaSetConfig", `${text}: got ${shown}, expected '${setName}'`);
+}
+
 export const replicaSetCommands: CommandRows = {
-  replSetGetStatus: { takes: [], operations: onServer("info"), run: status },
-  replSetGetConfig: { takes: [], operations: onServer("info"), run: config },
+  replSetGetStatus: { takes: ["initialSync"], operations: onReplicaSet, run: replicaSetStatus },
+  replSetGetConfig: { takes: ["commitmentStatus"], operations: onReplicaSet, run: config },
+  replSetInitiate: { takes: [], operations: onReplicaSet, run: initiate },
 };

@@ -5,11 +5,12 @@ import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
 import { onServer } from "../access.ts";
 import type { Call, CommandRows } from "../command.ts";
-import { rolesOf } from "../login/roles.ts";
+import { describeRole, rolesOf } from "../login/roles.ts";
 import { wholeNumber } from "../request/answer.ts";
 import { countsDocument } from "../traffic.ts";
 import { DOCUMENT_BYTES_MAX, setName } from "./hello.ts";
-import { serverVersion, versionNumbers } from "./server-version.ts";
+import { replicaSetStatus } from "./replica-set.ts";
+import { compatibilityVersion, serverVersion, versionNumbers } from "./server-version.ts";
 
 const MEGABYTE = 2 ** 20;
 
@@ -58,6 +59,13 @@ function serverStatus({ client }: Call): BsonDocument {
   });
 }
 
+/** What exporters read instead of the single commands. */
+function diagnosticData(call: Call): BsonDocument {
+  const now = new BsonDate(call.client.server.clock.now());
+  const parts = { replSetGetStatus: replicaSetStatus(call), serverStatus: serverStatus(call) };
+  return documentOf({ data: documentOf({ start: now, ...parts, end: now }) });
+}
+
 function hostInfo({ client }: Call): BsonDocument {
   return documentOf({
     system: documentOf({
@@ -75,7 +83,7 @@ function hostInfo({ client }: Call): BsonDocument {
 
 /** Parameters that clients ask for. */
 const parameters: BsonDocument = documentOf({
-  featureCompatibilityVersion: documentOf({ version: "8.0" }),
+  featureCompatibilityVersion: documentOf({ version: compatibilityVersion }),
   authenticationMechanisms: ["SCRAM-SHA-256"],
   enableTestCommands: false,
 });
@@ -107,7 +115,7 @@ function connectionStatus({ args, client }: Call): BsonDocument {
   return documentOf({
     authInfo: documentOf({
       authenticatedUsers: hasProved ? [documentOf({ user, db: "admin" })] : [],
-      authenticatedUserRoles: hasProved ? rolesOf(account.access.state) : [],
+      authenticatedUserRoles: hasProved ? rolesOf(account.access.state).map(describeRole) : [],
       authenticatedUserPrivileges: args.flag("showPrivileges") === true ? [] : undefined,
     }),
   });
@@ -131,6 +139,7 @@ export const serverCommands: CommandRows = {
     operations: onServer("info"),
     run: hostInfo,
   },
+  getDiagnosticData: { takes: [], operations: onServer("info"), run: diagnosticData },
   getParameter: { operations: "user", run: getParameter },
   getLog: { takes: [], operations: onServer("info"), run: getLog },
   connectionStatus: {

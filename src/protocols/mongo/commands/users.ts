@@ -1,19 +1,22 @@
 /**
- * createUser, updateUser, dropUser, dropAllUsersFromDatabase, usersInfo: the users of all
- * protocols. They belong to the server, not to a database: a client may log in to any.
+ * Commands on the users of all protocols, and on their roles. Users belong to the server, not to a
+ * database: a client may log in to any.
  */
 import { documentOf, isArray, isDocument } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import type { AccessState } from "../../../engine/auth/access.ts";
 import { newUser } from "../../../engine/auth/access.ts";
+import { adminRequest } from "../../../engine/auth/admin-request.ts";
+import { binary } from "../../../engine/auth/binary.ts";
+import { isSameRole } from "../../../engine/auth/roles.ts";
 import { named } from "../../../engine/auth/rules.ts";
 import type { NamedPassword } from "../../../engine/auth/rules.ts";
 import type { Account } from "../../../engine/auth/users.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
-import { onServer } from "../access.ts";
-import { binary } from "../../../engine/auth/binary.ts";
 import type { Call, CommandRows } from "../command.ts";
-import { rightsOf, rolesOf } from "../login/roles.ts";
+import { describeRole, hasOnlyRoles, rolesIn, rolesOf, textOf } from "../login/roles.ts";
+import { withChangedRoles, withOnlyRoles } from "../login/roles.ts";
+import { checkDatabases, checkUser, isAdministered, onUsers } from "../login/user-admin.ts";
 
 const userArguments = ["pwd", "roles", "mechanisms", "digestPassword", "customData"] as const;
 
@@ -37,11 +40,11 @@ function passwordIn({ args }: Call): NamedPassword | undefined {
 
 function changed(call: Call, before: AccessState, password?: NamedPassword): AccessState {
   const { args } = call;
-  const roles = args.array("roles");
-  // Roles are all that a user may do: selectors would allow more.
-  const { selectors: _, ...own } = before;
+  const given = args.array("roles");
+  const roles = given && rolesIn(given, args.database);
+  checkDatabases(call, roles ?? []);
   return {
-    ...(roles === undefined ? before : { ...own, ...rightsOf(roles, args.database) }),
+    ...(roles === undefined ? before : withOnlyRoles(before, roles)),
     ...(password === undefined ? {} : { noPassword: false, passwords: [password.sha256] }),
   };
 }
@@ -50,6 +53,7 @@ async function createUser(call: Call): Promise<BsonDocument> {
   const { args, client } = call;
   const name = nameIn(call);
   if (args.value("roles") === undefined) args.missing("roles");
+  checkDatabases(call, [{ database: binary(args.database) }]);
   const password = passwordIn(call);
   if (password === undefined) {
     const text = "Must provide a 'pwd' field for all user documents, except those with '$external'";
@@ -68,8 +72,9 @@ async function updateUser(call: Call): Promise<BsonDocument> {
   const name = nameIn(call);
   const password = passwordIn(call);
   const change = (before: AccessState | undefined): AccessState => {
-    if (before !== undefined) return changed(call, before, password);
-    throw mqlError("UserNotFound", `User ${name}@${call.args.database} not found`);
+    if (before === undefined) throw noUser(call);
+    checkUser(call, before, "acl|setuser");
+    return changed(call, before, password);
   };
   const given = password === undefined ? [] : [password];
   await call.client.server.engine.users.update(binary(name), change, given);
@@ -77,9 +82,35 @@ async function updateUser(call: Call): Promise<BsonDocument> {
   return new Map();
 }
 
+/** grantRolesToUser, or revokeRolesFromUser. */
+async function changeRoles(call: Call, isGrant: boolean): Promise<BsonDocument> {
+  const { args, client } = call;
+  const name = nameIn(call);
+  const given = rolesIn(args.array("roles") ?? args.missing("roles"), args.database);
+  if (given.length === 0) {
+    throw mqlError("BadValue", `${args.name} command requires a non-empty "roles" array`);
+  }
+  const change = (before: AccessState | undefined): AccessState => {
+    checkDatabases(call, given);
+    if (before === undefined) throw noUser(call);
+    const kept = rolesOf(before).filter((role) => !given.some((each) => isSameRole(each, role)));
+    return withChangedRoles(before, isGrant ? [...kept, ...given] : kept);
+  };
+  await client.server.engine.users.update(binary(name), change, []);
+  await note(call, "changed the user", name);
+  return new Map();
+}
+
+function noUser(call: Call): Error {
+  return mqlError("UserNotFound", `User ${nameIn(call)}@${call.args.database} not found`);
+}
+
 async function dropUser(call: Call): Promise<BsonDocument> {
   const name = nameIn(call);
-  const count = await call.client.server.engine.users.delete([binary(name)]);
+  const { users } = call.client.server.engine;
+  const state = users.find(binary(name))?.access.state;
+  if (state !== undefined) checkUser(call, state, "acl|deluser");
+  const count = state === undefined ? 0 : await users.delete([binary(name)]);
   if (count > 0) return note(call, "deleted the user", name).then(() => new Map());
   throw mqlError("UserNotFound", `User '${name}@${call.args.database}' not found`);
 }
@@ -90,13 +121,19 @@ async function dropAllUsersFromDatabase(call: Call): Promise<BsonDocument> {
   const { users } = client.server.engine;
   const isOfDatabase = ({ name, access }: Account): boolean => {
     const roles = rolesOf(access.state);
-    const isElsewhere = roles.some((role) => role.get("db") !== args.database);
-    return name !== users.default.name && roles.length > 0 && !isElsewhere;
+    const isElsewhere = roles.some(({ database }) => database !== binary(args.database));
+    if (name === users.default.name || !hasOnlyRoles(access.state)) return false;
+    return roles.length > 0 && !isElsewhere && mayRun(call, access.state, "acl|deluser");
   };
   const names = users.all.filter(isOfDatabase).map(({ name }) => name);
   const n = names.length === 0 ? 0 : await users.delete(names);
   if (n > 0) await note(call, "deleted users", `${n} of ${args.database}`);
   return documentOf({ n });
+}
+
+function mayRun(call: Call, user: AccessState, command: string): boolean {
+  const { access } = call.client.account;
+  return access.denial(adminRequest(command)) === undefined || isAdministered(call, user);
 }
 
 function note({ client }: Call, operation: string, detail: string): Promise<void> {
@@ -112,41 +149,64 @@ function namesIn(value: BsonValue | undefined): readonly string[] | undefined {
 }
 
 function describe({ name, access: { state } }: Account, database: string): BsonDocument {
-  const user = Buffer.from(name, "latin1").toString("utf8");
+  const user = textOf(name);
   const canLogIn = Object.keys(state.scram ?? {}).length > 0;
   return documentOf({
     _id: `${database}.${user}`,
     user,
     db: database,
-    roles: rolesOf(state),
+    roles: rolesOf(state).map(describeRole),
     mechanisms: canLogIn ? ["SCRAM-SHA-256"] : [],
   });
 }
 
+function asksForItself({ args, client }: Call): boolean {
+  const names = namesIn(args.value(args.name)) ?? [];
+  return names.length > 0 && names.every((name) => binary(name) === client.account.name);
+}
+
+const shown = ["Credentials", "CustomData", "Privileges", "AuthenticationRestrictions"].map(
+  (part) => `show${part}`,
+);
+
 export const userCommands: CommandRows = {
   createUser: {
     takes: userArguments,
-    operations: onServer("acl|setuser"),
+    operations: onUsers("acl|setuser"),
     run: createUser,
   },
   updateUser: {
     takes: userArguments,
-    operations: onServer("acl|setuser"),
+    operations: onUsers("acl|setuser"),
     run: updateUser,
   },
-  dropUser: { takes: [], operations: onServer("acl|deluser"), run: dropUser },
+  grantRolesToUser: {
+    takes: ["roles"],
+    operations: onUsers("acl|setuser"),
+    run: (call) => changeRoles(call, true),
+  },
+  revokeRolesFromUser: {
+    takes: ["roles"],
+    operations: onUsers("acl|setuser"),
+    run: (call) => changeRoles(call, false),
+  },
+  dropUser: { takes: [], operations: onUsers("acl|deluser"), run: dropUser },
   dropAllUsersFromDatabase: {
     takes: [],
-    operations: onServer("acl|deluser"),
+    operations: onUsers("acl|deluser"),
     run: dropAllUsersFromDatabase,
   },
   usersInfo: {
-    takes: ["showCredentials", "showCustomData", "showPrivileges", "filter"],
-    operations: onServer("acl|list"),
-    run({ args, client }) {
+    takes: [...shown, "filter"],
+    operations: (call) => (asksForItself(call) ? [] : onUsers("acl|list")(call)),
+    run(call) {
+      const { args, client } = call;
       const names = namesIn(args.value(args.name))?.map(binary);
       const { users } = client.server.engine;
-      const found = users.all.filter(({ name }) => names === undefined || names.includes(name));
+      const found = users.all.filter(({ name, access }) => {
+        if (names !== undefined && !names.includes(name)) return false;
+        return name === client.account.name || mayRun(call, access.state, "acl|list");
+      });
       return documentOf({ users: found.map((account) => describe(account, args.database)) });
     },
   },

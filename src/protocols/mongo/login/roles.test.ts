@@ -3,8 +3,12 @@ import { test } from "node:test";
 import { bson, mongoFixture } from "../../../../test/support/mongo-fixture.ts";
 import type { BsonArray } from "../../../bson/types.ts";
 import { everything, newUser } from "../../../engine/auth/access.ts";
+import type { AccessState } from "../../../engine/auth/access.ts";
 import { mongoCodeOf } from "../../../mql/mql-error.ts";
-import { rightsOf, rolesOf } from "./roles.ts";
+import { describeRole, rolesIn, rolesOf, withOnlyRoles } from "./roles.ts";
+
+const userWith = (roles: BsonArray) => withOnlyRoles(newUser, rolesIn(roles, "shop"));
+const listed = (state: AccessState) => rolesOf(state).map(describeRole);
 
 const role = (name: string, db: string) => bson({ role: name, db });
 
@@ -15,36 +19,44 @@ const kept: readonly BsonArray[] = [
   [role("dbOwner", "shop")],
   [role("readAnyDatabase", "admin")],
   [role("root", "admin")],
+  [role("root", "admin"), role("backup", "admin")],
+  [role("read", "a"), role("readWrite", "bücher"), role("clusterMonitor", "admin")],
+  [role("readAnyDatabase", "admin"), role("read", "a")],
 ];
 
 for (const roles of kept) {
   const names = roles.map((each) => (each as ReadonlyMap<string, string>).get("role"));
   test(`rolesOf() gives ${JSON.stringify(names)} back`, () => {
-    assert.deepEqual(rolesOf({ ...newUser, ...rightsOf(roles, "shop") }), roles);
+    assert.deepEqual(listed(userWith(roles)), roles);
   });
 }
 
-test("rightsOf() refuses roles that do not exist, or not together", () => {
+test("rolesIn() refuses roles that do not exist", () => {
   const cases: readonly (readonly [BsonArray, number])[] = [
     [["nothing"], 31],
-    [[role("read", "a"), role("readWrite", "b")], 115],
+    [["clusterMonitor"], 31],
     [[5], 2],
   ];
   for (const [roles, code] of cases) {
-    assert.throws(() => rightsOf(roles, "shop"), (error) => mongoCodeOf(error) === code);
+    assert.throws(() => rolesIn(roles, "shop"), (error) => mongoCodeOf(error) === code);
   }
 });
 
 const selectors = [{ commands: ["+@all"], keys: everything.keys, channels: [] }];
 
 test("rolesOf() has no role for rules that allow more or less than it", () => {
-  const reader = { ...newUser, ...rightsOf(["read"], "shop") };
+  const reader = userWith(["read"]);
   const keys = [{ pattern: "a*", read: true, write: true }];
   for (const other of [{ selectors }, { keys }, { namespaces: ["shop*"] }]) {
     assert.deepEqual(rolesOf({ ...reader, ...other }), [], JSON.stringify(other));
   }
   assert.deepEqual(rolesOf({ ...everything, keys }), []);
-  assert.deepEqual(rolesOf({ ...everything, selectors }), [role("root", "admin")]);
+  assert.deepEqual(listed({ ...everything, selectors }), [role("root", "admin")]);
+});
+
+test("the rules that earlier versions gave to read are still that role", () => {
+  const commands = ["-@all", "+@read", "+@connection", "+@transaction"];
+  assert.deepEqual(listed({ ...userWith(["read"]), commands }), [role("read", "shop")]);
 });
 
 test("new roles of a user take the place of its selectors", async (t) => {
@@ -56,5 +68,5 @@ test("new roles of a user take the place of its selectors", async (t) => {
   await socket.ask({ updateUser: "ann", roles: ["read"] });
   socket.close();
   const { state } = users.all.find(({ name }) => name === "ann")?.access ?? assert.fail();
-  assert.deepEqual([state.selectors, rolesOf(state)], [undefined, [role("read", "test")]]);
+  assert.deepEqual([state.selectors, listed(state)], [undefined, [role("read", "test")]]);
 });

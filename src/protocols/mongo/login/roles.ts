@@ -1,84 +1,123 @@
 /**
- * MongoDB's roles in the words of our rules. A user here has one set of commands for all of its
- * namespaces, so that only some of the roles can be had, and not all at the same time:
- *
- *   read, readWrite, dbOwner                   of databases, all the same one
- *   readAnyDatabase, readWriteAnyDatabase      of all
- *   root                                       everything
+ * MongoDB's roles in the state of a user. If all of them are the same one of read, readWrite and
+ * dbOwner, or one is root, they become the user's own rules, which ACL SETUSER can then refine.
+ * Other roles are stored by name (engine/auth/roles.ts).
  */
 import { documentOf, isDocument } from "../../../bson/types.ts";
 import type { BsonArray, BsonDocument, BsonValue } from "../../../bson/types.ts";
 import type { AccessState } from "../../../engine/auth/access.ts";
-import { everything } from "../../../engine/auth/access.ts";
+import { everything, withoutSelectors, withRoles } from "../../../engine/auth/access.ts";
+import { binary } from "../../../engine/auth/binary.ts";
+import { ADMIN, commandsOfRole, isSameRole, roleNamesOf } from "../../../engine/auth/roles.ts";
+import type { Role } from "../../../engine/auth/roles.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
+import { checkDatabaseName } from "../request/names.ts";
 
-const commands: ReadonlyMap<string, readonly string[]> = new Map([
-  ["read", ["-@all", "+@read", "+@connection", "+@transaction"]],
-  ["readWrite", ["-@all", "+@read", "+@write", "+@connection", "+@transaction", "-@dangerous"]],
-  ["dbOwner", ["+@all", "-@admin"]],
+const ROLES_MAX = 1000;
+
+/** The roles that can be own rules, by these rules. The first is how earlier versions had read. */
+const kinds: ReadonlyMap<string, string> = new Map([
+  ["-@all +@read +@connection +@transaction", "read"],
+  ...["read", "readWrite", "dbOwner"].map((name) => {
+    return [commandsOfRole(name).join(" "), name] as const;
+  }),
 ]);
+
+/** They are accepted for any database, and belong to "admin". */
+const anywhere: ReadonlySet<string> = new Set(["root", "readAnyDatabase", "readWriteAnyDatabase"]);
 
 type Rights = Pick<AccessState, "commands" | "keys" | "channels" | "namespaces">;
 
-interface Role {
-  readonly name: string;
-  readonly database: string;
+/** A name without a database is of this one. The role may not exist. */
+export function roleIn(value: BsonValue, database: string): Role {
+  const [name, db] = isDocument(value) ? [value.get("role"), value.get("db")] : [value, database];
+  if (typeof name !== "string" || typeof db !== "string") {
+    throw mqlError("BadValue", "A role must be a name, or {role: a name, db: a database}");
+  }
+  checkDatabaseName(db);
+  return { name, database: binary(db) };
 }
 
-function roleOf(value: BsonValue, database: string): Role {
-  if (typeof value === "string") return { name: value, database };
-  const [name, db] = isDocument(value) ? [value.get("role"), value.get("db")] : [];
-  if (typeof name === "string" && typeof db === "string") return { name, database: db };
-  throw mqlError("BadValue", "A role must be a name, or {role: a name, db: a database}");
+/** Throws RoleNotFound. */
+export function rolesIn(values: BsonArray, database: string): readonly Role[] {
+  return values.map((value) => {
+    const given = roleIn(value, database);
+    const role = anywhere.has(given.name) ? { ...given, database: ADMIN } : given;
+    if (roleNamesOf(role.database).includes(role.name)) return role;
+    throw mqlError("RoleNotFound", `Could not find role: ${role.name}@${textOf(role.database)}`);
+  });
 }
 
-/** What the roles allow; names without a database are of this one. */
-export function rightsOf(roles: BsonArray, database: string): Rights {
-  const wanted = roles.map((role) => roleOf(role, database));
-  const { keys } = everything;
-  if (wanted.length === 0) return { commands: ["-@all"], keys, channels: [], namespaces: [] };
-  if (wanted.some(({ name }) => name === "root")) {
-    const { channels, namespaces } = everything;
-    return { commands: everything.commands, keys, channels, namespaces };
+/** The user with exactly these roles, in the place of all its rules. */
+export function withOnlyRoles(state: AccessState, roles: readonly Role[]): AccessState {
+  const ruled = withRoles({ ...withoutSelectors(state), ...ownRights(roles) }, []);
+  return withNamed(ruled, roles);
+}
+
+/** The user with these roles. Rules that are no role stay, unless root replaces them. */
+export function withChangedRoles(state: AccessState, roles: readonly Role[]): AccessState {
+  const isRoot = roles.some(({ name }) => name === "root");
+  const wasRoot = ruledRoles(state).some(({ name }) => name === "root");
+  if (isRoot && wasRoot) return withNamed(state, roles);
+  return isRoot || hasOnlyRoles(state) ? withOnlyRoles(state, roles) : withNamed(state, roles);
+}
+
+/** Stores by name what the own rules do not say. */
+function withNamed(state: AccessState, roles: readonly Role[]): AccessState {
+  if (roles.length > ROLES_MAX) {
+    throw mqlError("BadValue", `A user may have ${ROLES_MAX} roles: got ${roles.length}`);
   }
-  const kinds = new Set<string>();
-  const namespaces = new Set<string>();
-  for (const { name, database: of } of wanted) {
-    const kind = name.replace(/AnyDatabase$/, "");
-    if (!commands.has(kind) || name === "dbOwnerAnyDatabase") {
-      throw mqlError("RoleNotFound", `Could not find role: ${name}@${of}`);
-    }
-    kinds.add(kind);
-    namespaces.add(kind === name ? pattern(of) : "*");
+  const ruled = ruledRoles(state);
+  return withRoles(state, roles.filter((role) => !ruled.some((own) => isSameRole(own, role))));
+}
+
+function ownRights(roles: readonly Role[]): Rights {
+  const { commands, keys, channels, namespaces } = everything;
+  if (roles.some(({ name }) => name === "root")) return { commands, keys, channels, namespaces };
+  const [kind = "", ...others] = new Set(roles.map(({ name }) => name.replace("AnyDatabase", "")));
+  if (others.length > 0 || ![...kinds.values()].includes(kind)) {
+    return { commands: ["-@all"], keys, channels: [], namespaces: [] };
   }
-  const [kind = "", ...others] = kinds;
-  if (others.length > 0) {
-    const text = `A user has one role for all databases: got ${[...kinds].join(", ")}`;
-    throw mqlError("CommandNotSupported", text);
-  }
-  const patterns = namespaces.has("*") ? ["*"] : [...namespaces];
-  return { commands: commands.get(kind) ?? [], keys, channels: [], namespaces: patterns };
+  const names = [...new Set(roles.map(({ database }) => pattern(database)))];
+  const where = roles.some(({ name }) => name !== kind) ? namespaces : names;
+  return { commands: commandsOfRole(kind), keys, channels: [], namespaces: where };
 }
 
 /** A name as a pattern that matches nothing else. */
 function pattern(name: string): string {
-  return Buffer.from(name, "utf8").toString("latin1").replaceAll(/[*?[\]\\]/g, "\\$&");
+  return name.replaceAll(/[*?[\]\\]/g, "\\$&");
 }
 
-/** The roles of a user; of one whose rules allow more or less than roles do there are none. */
-export function rolesOf(state: AccessState): readonly BsonDocument[] {
-  const role = (name: string, db: string): BsonDocument => documentOf({ role: name, db });
+/** Own rules that allow more or less than a role does are not listed. */
+export function rolesOf(state: AccessState): readonly Role[] {
+  return [...ruledRoles(state), ...(state.roles ?? [])];
+}
+
+/** Whether rolesOf() says all that its rules allow. */
+export function hasOnlyRoles(state: AccessState): boolean {
+  const hasNoRules = state.commands.join(" ") === "-@all" && (state.selectors ?? []).length === 0;
+  return hasNoRules || ruledRoles(state).length > 0;
+}
+
+function ruledRoles(state: AccessState): readonly Role[] {
   if (!state.keys.some((keys) => keys.pattern === "*" && keys.read && keys.write)) return [];
   const isEverywhere = state.namespaces.includes("*");
   const own = state.commands.join(" ");
-  if (isEverywhere && own === everything.commands.join(" ")) return [role("root", "admin")];
-  if (state.selectors !== undefined && state.selectors.length > 0) return [];
-  const [name] = [...commands].find(([, rules]) => rules.join(" ") === own) ?? [];
-  if (name === undefined) return [];
-  if (isEverywhere) return [role(`${name}AnyDatabase`, "admin")];
-  const databases = state.namespaces.map((namespace) => {
-    return Buffer.from(namespace.replaceAll(/\\(.)/g, "$1"), "latin1").toString("utf8");
-  });
+  if (isEverywhere && own === "+@all") return [{ name: "root", database: ADMIN }];
+  const name = kinds.get(own);
+  if (name === undefined || (state.selectors ?? []).length > 0) return [];
+  if (isEverywhere) {
+    return name === "dbOwner" ? [] : [{ name: `${name}AnyDatabase`, database: ADMIN }];
+  }
+  const databases = state.namespaces.map((namespace) => namespace.replaceAll(/\\(.)/g, "$1"));
   const areNames = databases.every((database, at) => pattern(database) === state.namespaces[at]);
-  return areNames ? databases.map((database) => role(name, database)) : [];
+  return areNames ? databases.map((database) => ({ name, database })) : [];
+}
+
+export function describeRole({ name, database }: Role): BsonDocument {
+  return documentOf({ role: name, db: textOf(database) });
+}
+
+export function textOf(bytes: string): string {
+  return Buffer.from(bytes, "latin1").toString("utf8");
 }

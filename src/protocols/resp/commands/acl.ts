@@ -6,7 +6,7 @@ import { exclusiveRequest } from "../../../engine/auth/exclusive-request.ts";
 import { namedOperations } from "../../../engine/operations/event-operations.ts";
 import { firstDenial } from "../../../engine/operations/gate.ts";
 import type { Rules } from "../../../engine/auth/rule-set.ts";
-import { describeAccess, describeKeys } from "../../../engine/auth/rules.ts";
+import { describeAccess, describeRoles, describeKeys } from "../../../engine/auth/rules.ts";
 import type { RuleNames } from "../../../engine/auth/rules.ts";
 import type { Account } from "../../../engine/auth/users.ts";
 import { topicRequests } from "../../../engine/operations/guarded-events.ts";
@@ -146,6 +146,7 @@ function getUser({ server }: RespClient, args: readonly Buffer[], reply: ReplyWr
     namespaces: keyToBytes(state.namespaces.map((pattern) => `ns:${pattern}`).join(" ")),
     home: keyToBytes(state.home === undefined ? "" : `home:${state.home}`),
     selectors: (state.selectors ?? []).map(ruleTexts),
+    ...(state.roles && { roles: keyToBytes(describeRoles(state).join(" ")) }),
   });
 }
 

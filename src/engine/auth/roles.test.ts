@@ -1,0 +1,35 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { commandRequest } from "./access-request.ts";
+import { Access, newUser } from "./access.ts";
+import { applyRule, describeAccess } from "./rules.ts";
+
+const names = { isCommand: () => true, isCategory: () => true };
+const userOf = (rules: string) => {
+  return rules.split(" ").reduce((state, rule) => applyRule(state, rule, names), newUser);
+};
+
+test("a role applies to its namespace alone, and does not widen the user's own rules", () => {
+  const access = new Access(userOf("+set ~* role:read@a role:dbOwner@b"));
+  const may = (command: string, category: string, namespaces: readonly string[], more = {}) => {
+    const request = { ...commandRequest(command, [category]), namespaces, ...more };
+    return access.denial(request) === undefined;
+  };
+  const everywhere = [["a"], ["b"], ["global"], ["a.x"], ["b", "c"]];
+  const where = (command: string, category: string) => {
+    return everywhere.filter((namespaces) => may(command, category, namespaces)).flat();
+  };
+  assert.deepEqual([where("get", "read"), where("set", "write")], [["a", "b"], ["b", "global"]]);
+  assert.equal(may("flushall", "write", [], { inOne: "FLUSHDB" }), false);
+  assert.equal(may("namespace|remove", "write", ["b"], { below: ["b.x"] }), false);
+  assert.deepEqual([may("ping", "connection", []), may("info", "admin", [])], [true, false]);
+});
+
+test("roles are written as rules that give the same user", () => {
+  const user = userOf("role:backup@admin role:read@a role:read@a");
+  assert.deepEqual([userOf(describeAccess(user)).roles, user.roles?.length], [user.roles, 2]);
+  assert.equal(applyRule(user, "resetroles", names).roles, undefined);
+  for (const rule of ["role:backup@shop", "role:read", "role:nope@a", "(role:read@a)"]) {
+    assert.throws(() => applyRule(user, rule, names), /ACL SETUSER modifier/, rule);
+  }
+});

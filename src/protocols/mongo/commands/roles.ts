@@ -1,0 +1,47 @@
+/** rolesInfo, and the commands for user-defined roles, which do not exist here. */
+import { documentOf, isArray, isDocument } from "../../../bson/types.ts";
+import type { BsonDocument } from "../../../bson/types.ts";
+import { binary } from "../../../engine/auth/binary.ts";
+import { roleNamesOf } from "../../../engine/auth/roles.ts";
+import type { Role } from "../../../engine/auth/roles.ts";
+import { mqlError } from "../../../mql/mql-error.ts";
+import type { Call, CommandRow, CommandRows } from "../command.ts";
+import { describeRole, roleIn } from "../login/roles.ts";
+import { onUsers } from "../login/user-admin.ts";
+
+function rolesAskedFor({ args }: Call): readonly Role[] {
+  const wanted = args.value(args.name) ?? null;
+  if (typeof wanted === "string" || isDocument(wanted) || isArray(wanted)) {
+    const roles = (isArray(wanted) ? wanted : [wanted]).map((each) => roleIn(each, args.database));
+    return roles.filter(({ name, database }) => roleNamesOf(database).includes(name));
+  }
+  const database = binary(args.database);
+  const names = args.flag("showBuiltinRoles") === true ? roleNamesOf(database) : [];
+  return names.map((name) => ({ name, database }));
+}
+
+function rolesInfo(call: Call): BsonDocument {
+  const fields = documentOf({ isBuiltin: true, roles: [], inheritedRoles: [] });
+  const roles = rolesAskedFor(call).map((role) => new Map([...describeRole(role), ...fields]));
+  return documentOf({ roles });
+}
+
+const unsupported: CommandRow = {
+  operations: onUsers("acl|setuser"),
+  run() {
+    const text = "User-defined roles are not supported: use built-in roles, or ACL SETUSER";
+    throw mqlError("CommandNotSupported", text);
+  },
+};
+
+export const roleCommands: CommandRows = {
+  // The built-in roles are no secret.
+  rolesInfo: {
+    takes: ["showBuiltinRoles", "showPrivileges", "showAuthenticationRestrictions"],
+    operations: "user",
+    run: rolesInfo,
+  },
+  createRole: unsupported,
+  updateRole: unsupported,
+  dropRole: unsupported,
+};

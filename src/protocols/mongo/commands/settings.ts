@@ -1,0 +1,78 @@
+/**
+ * Commands of install scripts and exporters about settings and maintenance that this server does
+ * not need. None of them changes anything, and each answers with what is true.
+ */
+import { BsonDate, documentOf, Double } from "../../../bson/types.ts";
+import type { BsonDocument } from "../../../bson/types.ts";
+import { documentOperations } from "../../../engine/operations/document-operations.ts";
+import { mqlError } from "../../../mql/mql-error.ts";
+import { onCollection, onDatabase, onReplicaSet, onServer } from "../access.ts";
+import type { Call, CommandRow, CommandRows } from "../command.ts";
+import { collectionIn } from "../request/names.ts";
+import { requireAdmin } from "./databases.ts";
+import { compatibilityVersion } from "./server-version.ts";
+
+function setVersion({ args }: Call): BsonDocument {
+  const version = args.text(args.name);
+  if (version === compatibilityVersion) return new Map();
+  const text = `Invalid feature compatibility version value '${version?.slice(0, 20)}'`;
+  throw mqlError(4926900, `${text}; expected '${compatibilityVersion}'`);
+}
+
+/** Whatever was set: every write is on disk when it is acknowledged. */
+function defaultConcerns({ client }: Call): BsonDocument {
+  return documentOf({
+    defaultReadConcern: documentOf({ level: "local" }),
+    defaultWriteConcern: documentOf({ w: "majority", wtimeout: 0 }),
+    defaultWriteConcernSource: "implicit",
+    defaultReadConcernSource: "implicit",
+    localUpdateWallClockTime: new BsonDate(client.server.startedAt),
+  });
+}
+
+function profile({ args }: Call): BsonDocument {
+  const isWanted = (args.number(args.name) ?? 0) > 0;
+  const note = isWanted ? "There is no profiler: the level stays 0" : undefined;
+  return documentOf({ was: 0, slowms: 100, sampleRate: new Double(1), note });
+}
+
+function fsync({ args }: Call): BsonDocument {
+  if (args.flag("lock") !== true) return documentOf({ numFiles: 1 });
+  const text = "fsync with 'lock' is not supported: use cronosdb backup for a consistent copy";
+  throw mqlError("CommandNotSupported", text);
+}
+
+function compact({ args, client, session }: Call): BsonDocument {
+  const info = client.server.documents.findBucket(session, collectionIn(args));
+  if (info === undefined) throw mqlError("NamespaceNotFound", "collection does not exist");
+  return documentOf({ bytesFreed: 0 });
+}
+
+function ofAdmin(operations: CommandRow["operations"], run: CommandRow["run"]): CommandRow {
+  return {
+    operations,
+    run(call) {
+      requireAdmin(call);
+      return run(call);
+    },
+  };
+}
+
+const done = (): BsonDocument => new Map();
+const noTotals = documentOf({ note: "Times are not counted by collection" });
+
+export const settingCommands: CommandRows = {
+  setFeatureCompatibilityVersion: ofAdmin(onReplicaSet, setVersion),
+  getDefaultRWConcern: ofAdmin(onReplicaSet, defaultConcerns),
+  setDefaultRWConcern: ofAdmin(onReplicaSet, defaultConcerns),
+  fsync: ofAdmin(onServer("client|kill"), fsync),
+  logRotate: ofAdmin(onServer("client|kill"), done),
+  top: ofAdmin(onServer("info"), () => documentOf({ totals: noTotals })),
+  connPoolStats: {
+    operations: onServer("info"),
+    run: () => documentOf({ totalInUse: 0, totalAvailable: 0, totalCreated: 0, hosts: new Map() }),
+  },
+  profile: { operations: onDatabase(documentOperations.describe), run: profile },
+  compact: { operations: onCollection(documentOperations.create), run: compact },
+  planCacheClear: { operations: onCollection(documentOperations.create), run: done },
+};
