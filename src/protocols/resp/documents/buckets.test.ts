@@ -41,12 +41,27 @@ bucketScenario("BUCKET.INSERT inserts all documents or none", async (client) => 
     await insert({ n: 2 }, { _id: _id.$oid, n: 3 }),
     "-DUPLICATEKEY Duplicate key: _id '65f0a1b2c3d4e5f601234567'",
   );
-  assert.equal(await insert({ _id: 5 }), "-ERR _id field must be of type ObjectId");
+  assert.equal(await insert({ _id: [5] }), "-ERR The '_id' value cannot be of type array");
   assert.equal(await insert(), "-ERR No documents provided");
   const forgotten = await client.ask("BUCKET.INSERT", "b", { name: "Cem" });
   assert.match(String(forgotten), /^-ERR DOCS is missing: BUCKET\.INSERT bucket DOCS document/);
   assert.equal(await client.ask("BUCKET.INSERT", "b", "doc", {}), "-ERR Unknown 'DOC' argument");
   assert.equal(await client.ask("BUCKET.COUNT", "b"), 1);
+});
+
+bucketScenario("an _id of any type can be inserted and addressed", async (client) => {
+  const date = { $date: "2026-05-01T12:00:00Z" };
+  const bytes = { $binary: { base64: "AQI=", subType: "00" } };
+  const ids = [5, 1.5, "me", "", null, true, { a: 1 }, date, bytes, { $numberDecimal: "2.5" }];
+  for (const _id of ids) {
+    const [shown] = (await client.ask("BUCKET.INSERT", "b", "DOCS", { _id, n: 1 })) as unknown[];
+    assert.match(String(await client.ask("BUCKET.INSERT", "b", "DOCS", { _id })), /^-DUPLICATEKEY/);
+    await client.ask("BUCKET.UPDATE", "b", { _id }, { n: 2 });
+    await client.ask("BUCKET.FINDANDMODIFY", "b", { _id }, { $inc: { n: 1 } });
+    assert.equal(await client.ask("BUCKET.COUNT", "b", { _id, n: 3 }), 1, JSON.stringify(_id));
+    const deleted = (await client.ask("BUCKET.DELETE", "b", { _id })) as { object_ids: unknown[] };
+    assert.deepEqual(deleted.object_ids, [shown]);
+  }
 });
 
 bucketScenario("BUCKET.LOCATE and LIST are about the namespace", async (client) => {

@@ -30,11 +30,9 @@ bucketScenario("BUCKET.UPDATE inserts what it does not find, if it may", async (
   assert.equal(((await client.ask(...update)) as { object_ids: unknown[] }).object_ids.length, 1);
   assert.deepEqual(await client.ask(...update), { cursor_id: 2, object_ids: [], exhausted: true });
   assert.deepEqual(await client.find("b", {}), [{ a: { b: 1 }, c: 2 }]);
-  assert.equal(
-    await client.ask("BUCKET.UPDATE", "b", { _id: "me" }, { $set: { c: 2 } }, "UPSERT"),
-    "-ERR _id field must be of type ObjectId",
-  );
-  assert.equal(await client.ask("BUCKET.COUNT", "b"), 1);
+  const named = await client.ask("BUCKET.UPDATE", "b", { _id: "me" }, { $set: { c: 2 } }, "UPSERT");
+  assert.deepEqual((named as { object_ids: unknown[] }).object_ids, ["me"]);
+  assert.equal(await client.ask("BUCKET.COUNT", "b"), 2);
 });
 
 bucketScenario("BUCKET.DELETE deletes in batches", async (client) => {

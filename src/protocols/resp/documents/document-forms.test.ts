@@ -28,12 +28,12 @@ test("valueIn() takes a document with the names 0, 1, 2 for an array", () => {
   assert.throws(() => valueIn(Buffer.from("5"), "Pipeline"), /an object or an array, not 5/);
 });
 
-test("newDocumentIn() makes an ObjectId of its digits, and takes no other _id", () => {
+test("newDocumentIn() makes an ObjectId of its digits, and keeps any other _id", () => {
   for (const given of [Buffer.from(`{"_id": "${id}"}`), encodeDocument(new Map([["_id", id]]))]) {
     assert.deepEqual(readDocument(newDocumentIn(given)).get("_id"), new ObjectId(id));
   }
   for (const given of [Buffer.from('{"_id": 5}'), encodeDocument(new Map([["_id", 5]]))]) {
-    assert.throws(() => newDocumentIn(given), /ERR _id field must be of type ObjectId/);
+    assert.equal(readDocument(newDocumentIn(given)).get("_id"), 5);
   }
 });
 

@@ -54,7 +54,7 @@ export function valueIn(argument: Buffer, what: string): BsonDocument | BsonArra
   throw new ReplyError(`ERR ${what} must be an object or an array, not ${shown(value)}`);
 }
 
-/** A document to be stored, in BSON. Its _id, if it has one, must be an ObjectId. */
+/** A document to be stored, in BSON. For its _id, see objectIdOf(). */
 export function newDocumentIn(argument: Buffer): Buffer {
   if (!isBson(argument)) {
     const plain = isUtf8(argument) ? plainJsonDocument(argument) : undefined;
@@ -64,22 +64,13 @@ export function newDocumentIn(argument: Buffer): Buffer {
   checkDocument(argument);
   const id = findElement(argument, 0, idName);
   // A copy: the argument is a view of what arrived.
-  if (id === undefined || id.type === bsonTypes.objectId) return Buffer.from(argument);
+  if (id === undefined || id.type !== bsonTypes.string) return Buffer.from(argument);
   return encodeDocument(withObjectId(readDocument(argument)));
 }
 
 function withObjectId(document: BsonDocument): BsonDocument {
   const id = document.get("_id");
-  if (id === undefined || id instanceof ObjectId) return document;
-  const objectId = objectIdOf(id);
-  if (objectId instanceof ObjectId) return new Map(document).set("_id", objectId);
-  throw new ReplyError("ERR _id field must be of type ObjectId");
-}
-
-/** To be called before what an upsert has inserted is committed. */
-export function checkNewId(id: BsonValue | undefined): void {
-  if (id === undefined || id instanceof ObjectId) return;
-  throw new ReplyError("ERR _id field must be of type ObjectId");
+  return typeof id === "string" ? new Map(document).set("_id", objectIdOf(id)) : document;
 }
 
 /** What is given for an _id: 24 hexadecimal digits mean an ObjectId, because replies show it so. */
@@ -93,7 +84,7 @@ export function writeDocument(reply: ReplyWriter, form: ReplyForm, document: Buf
   else reply.text(printExtendedJson(document, asEntry));
 }
 
-/** The _id of a document. Those of other protocols may be no ObjectIds. */
+/** The _id of a document: a string as it is, and other types than ObjectId as JSON. */
 export function writeId(reply: ReplyWriter, form: ReplyForm, id: BsonValue): void {
   if (typeof id === "string") reply.text(id);
   else if (!(id instanceof ObjectId)) reply.text(shown(id));

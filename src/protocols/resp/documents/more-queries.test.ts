@@ -37,7 +37,6 @@ bucketScenario("BUCKET.FINDANDMODIFY changes one document and returns it", async
   assert.equal(await modify({ name: "Bob" }, older), null);
   const made = await modify({ name: "Bob" }, older, "UPSERT", "NEW", ...options);
   assert.deepEqual(made, { name: "Bob", age: 1 });
-  const wrong = await modify({ _id: 1 }, older, "UPSERT");
-  assert.equal(wrong, "-ERR _id field must be of type ObjectId");
-  assert.equal(await client.ask("BUCKET.COUNT", "b"), 3);
+  assert.deepEqual(await modify({ _id: 1 }, older, "UPSERT", "NEW"), { _id: 1, age: 1 });
+  assert.equal(await client.ask("BUCKET.COUNT", "b"), 4);
 });

@@ -14,7 +14,7 @@ import { bucketProjection } from "./bucket-projection.ts";
 import type { BucketOptions, OptionWord } from "./bucket-options.ts";
 import { bucketUpdateIn, updatesFor } from "./bucket-update.ts";
 import type { BucketUpdate } from "./bucket-update.ts";
-import { checkNewId, valueIn, writeDocument, writeValue } from "./document-forms.ts";
+import { valueIn, writeDocument, writeValue } from "./document-forms.ts";
 import { collationFor, DocumentsCursor, findRequest, queryIn, textOf } from "./find.ts";
 import type { Query } from "./find.ts";
 import { openBucket } from "./open-bucket.ts";
@@ -155,9 +155,7 @@ function modifyOne(
     const { update, arrayFilters } = given;
     const filters = arrayFilters.length === 0 ? undefined : arrayFilters;
     const inserting = { ...request, update, arrayFilters: filters, isUpsert: true, returnsNew };
-    const result = atOnce(documents.findAndModify(session, inserting));
-    checkNewId(result.upsertedId);
-    return result.document;
+    return atOnce(documents.findAndModify(session, inserting)).document;
   }
   const [group] = updatesFor([found], given, { filter, collation });
   // Nothing of the update applies to this document.

@@ -17,7 +17,6 @@ import { ChangeCursor, idsOf } from "./change-cursor.ts";
 import type { ChangeDocuments } from "./change-cursor.ts";
 import { collationFor, DocumentsCursor, findRequest, queryIn, sortedBy } from "./find.ts";
 import type { Asked, Query, Shape } from "./find.ts";
-import { checkNewId } from "./document-forms.ts";
 import { openBucket } from "./open-bucket.ts";
 import type { OpenBucket } from "./open-bucket.ts";
 import { writeAdmission } from "../command-writes.ts";
@@ -210,7 +209,6 @@ function upsert(
     isUpsert: true,
   });
   const { upsertedId, changedIds } = atOnce(result);
-  checkNewId(upsertedId);
   return upsertedId === undefined ? changedIds : [upsertedId];
 }
 
