@@ -70,6 +70,7 @@ export type {
   Update,
   UpdateOperators,
 } from "./engine/documents/library/document-types.ts";
+export type { Projected } from "./engine/documents/library/projected.ts";
 export { Decimal128, ObjectId } from "./engine/documents/library/values.ts";
 export type {
   AnyEventInput,

@@ -161,6 +161,11 @@ const indexOptions = fields<IndexOptions>({
   hidden: optional(flag),
   partialFilterExpression: optional(document),
   expireAfterSeconds: optional(number),
+  weights: optional(document),
+  default_language: optional(text),
+  language_override: optional(text),
+  min: optional(number),
+  max: optional(number),
   collation: optional(document),
 });
 

@@ -121,7 +121,9 @@ async function listRuns(store: JobStore, workflow: string, query: WorkflowRunQue
   return { items: items.slice(0, limit), next: must(items[limit - 1]).id };
 }
 
-function summaryOf(workflow: string, record: RunRecord): WorkflowRunSummary {
+type SummaryFields = Pick<RunRecord, "_id" | "state" | "createdAt" | "finishedAt" | "error">;
+
+function summaryOf(workflow: string, record: SummaryFields): WorkflowRunSummary {
   const { _id: id, state, createdAt, finishedAt, error } = record;
   return {
     workflow,

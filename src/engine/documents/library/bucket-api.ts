@@ -4,7 +4,8 @@
  */
 import type { Promised } from "../../keys/zmap-api.ts";
 import type { Filter, IdOf, NewDocument, Projection, Sort, Stored } from "./document-types.ts";
-import type { Replacement, Update } from "./document-types.ts";
+import type { FieldOrder, Replacement, Update } from "./document-types.ts";
+import type { Projected } from "./projected.ts";
 
 /** Options common to all queries. */
 export interface SearchOptions {
@@ -99,6 +100,16 @@ export interface IndexOptions {
   readonly collation?: object;
   /** The index is maintained, but queries do not use it. */
   readonly hidden?: boolean;
+  /** Text index: how much a match in each field counts. Default: 1. */
+  readonly weights?: Readonly<Record<string, number>>;
+  /** Text index: the language for stemming and stop words. Default: "english". */
+  readonly default_language?: string;
+  /** Text index: the field that has the language of a document. Default: "language". */
+  readonly language_override?: string;
+  /** 2d index: the lowest coordinate. Default: -180. */
+  readonly min?: number;
+  /** 2d index: the highest coordinate. Default: 180. */
+  readonly max?: number;
 }
 
 /** An index of a bucket. */
@@ -107,8 +118,10 @@ export interface BucketIndex extends IndexOptions {
   readonly key: Readonly<Record<string, unknown>>;
 }
 
-/** Fields of an index. A Map keeps the order of fields whose names are numbers. */
-export type IndexKey<T> = Sort<T>;
+/** Fields of an index. Each has a direction (1 or -1), or a kind of index. */
+export type IndexKey<T> =
+  | Sort<T>
+  | FieldOrder<T, 1 | -1 | "text" | "2dsphere" | "2d" | "hashed">;
 
 /** The bucket operations that are available both inside and outside a transaction. */
 export interface BucketOperations<T extends object> {
@@ -118,6 +131,11 @@ export interface BucketOperations<T extends object> {
   insertOne(document: NewDocument<T>): IdOf<T>;
   /** Inserts all documents atomically and returns their _ids. */
   insertMany(documents: readonly NewDocument<T>[]): IdOf<T>[];
+  /** With a projection, the result has only the projected fields. */
+  findOne<const P extends Projection<T>>(
+    filter: Filter<T> | undefined,
+    options: FindOneOptions<T> & { readonly projection: P },
+  ): Projected<T, P> | undefined;
   /** Returns the first matching document, or undefined if none matches. */
   findOne(filter?: Filter<T>, options?: FindOneOptions<T>): Stored<T> | undefined;
   /** Returns the number of matching documents. */
@@ -142,6 +160,12 @@ export interface BucketOperations<T extends object> {
   deleteOne(filter: Filter<T>, options?: SearchOptions): number;
   /** Deletes all matching documents and returns the number deleted. */
   deleteMany(filter: Filter<T>, options?: SearchOptions): number;
+  /** With a projection, the result has only the projected fields. */
+  findOneAndUpdate<const P extends Projection<T>>(
+    filter: Filter<T>,
+    update: Update<T>,
+    options: FindOneAndUpdateOptions<T> & { readonly projection: P },
+  ): Projected<T, P> | undefined;
   /**
    * Updates the first matching document and returns it, by default as it was before the update.
    * Returns undefined if none matches.
@@ -151,12 +175,23 @@ export interface BucketOperations<T extends object> {
     update: Update<T>,
     options?: FindOneAndUpdateOptions<T>,
   ): Stored<T> | undefined;
+  /** With a projection, the result has only the projected fields. */
+  findOneAndReplace<const P extends Projection<T>>(
+    filter: Filter<T>,
+    document: Replacement<T>,
+    options: FindOneAndReplaceOptions<T> & { readonly projection: P },
+  ): Projected<T, P> | undefined;
   /** Like findOneAndUpdate(), but replaces the document. */
   findOneAndReplace(
     filter: Filter<T>,
     document: Replacement<T>,
     options?: FindOneAndReplaceOptions<T>,
   ): Stored<T> | undefined;
+  /** With a projection, the result has only the projected fields. */
+  findOneAndDelete<const P extends Projection<T>>(
+    filter: Filter<T>,
+    options: FindOneAndDeleteOptions<T> & { readonly projection: P },
+  ): Projected<T, P> | undefined;
   /** Deletes the first matching document and returns it, or undefined if none matches. */
   findOneAndDelete(
     filter: Filter<T>,
@@ -183,6 +218,11 @@ export interface BucketScope<T extends object = Record<string, unknown>>
   extends BucketOperations<T> {
   /** Returns the distinct values of a field. Each array element counts as a separate value. */
   distinct<Value = unknown>(field: string, filter?: Filter<T>, options?: SearchOptions): Value[];
+  /** With a projection, the result has only the projected fields. */
+  find<const P extends Projection<T>>(
+    filter: Filter<T> | undefined,
+    options: FindOptions<T> & { readonly projection: P },
+  ): FoundInTransaction<Projected<T, P>>;
   /** Returns a cursor over the matching documents. */
   find(filter?: Filter<T>, options?: FindOptions<T>): FoundInTransaction<Stored<T>>;
   /** Runs a MongoDB aggregation pipeline. */
@@ -250,6 +290,55 @@ export interface BucketApi<T extends object = Record<string, unknown>>
     filter?: Filter<T>,
     options?: SearchOptions,
   ): Promise<Value[]>;
+  /** With a projection, the result has only the projected fields. */
+  findOne<const P extends Projection<T>>(
+    filter: Filter<T> | undefined,
+    options: FindOneOptions<T> & { readonly projection: P },
+  ): Promise<Projected<T, P> | undefined>;
+  /** Returns the first matching document, or undefined if none matches. */
+  findOne(
+    filter?: Filter<T>,
+    options?: FindOneOptions<T>,
+  ): Promise<Stored<T> | undefined>;
+  /** With a projection, the result has only the projected fields. */
+  findOneAndUpdate<const P extends Projection<T>>(
+    filter: Filter<T>,
+    update: Update<T>,
+    options: FindOneAndUpdateOptions<T> & { readonly projection: P },
+  ): Promise<Projected<T, P> | undefined>;
+  /** Updates the first matching document and returns it, by default as it was before. */
+  findOneAndUpdate(
+    filter: Filter<T>,
+    update: Update<T>,
+    options?: FindOneAndUpdateOptions<T>,
+  ): Promise<Stored<T> | undefined>;
+  /** With a projection, the result has only the projected fields. */
+  findOneAndReplace<const P extends Projection<T>>(
+    filter: Filter<T>,
+    document: Replacement<T>,
+    options: FindOneAndReplaceOptions<T> & { readonly projection: P },
+  ): Promise<Projected<T, P> | undefined>;
+  /** Like findOneAndUpdate(), but replaces the document. */
+  findOneAndReplace(
+    filter: Filter<T>,
+    document: Replacement<T>,
+    options?: FindOneAndReplaceOptions<T>,
+  ): Promise<Stored<T> | undefined>;
+  /** With a projection, the result has only the projected fields. */
+  findOneAndDelete<const P extends Projection<T>>(
+    filter: Filter<T>,
+    options: FindOneAndDeleteOptions<T> & { readonly projection: P },
+  ): Promise<Projected<T, P> | undefined>;
+  /** Deletes the first matching document and returns it, or undefined if none matches. */
+  findOneAndDelete(
+    filter: Filter<T>,
+    options?: FindOneAndDeleteOptions<T>,
+  ): Promise<Stored<T> | undefined>;
+  /** With a projection, the result has only the projected fields. */
+  find<const P extends Projection<T>>(
+    filter: Filter<T> | undefined,
+    options: FindOptions<T> & { readonly projection: P },
+  ): Found<Projected<T, P>>;
   /** Returns a cursor over the matching documents. It reads a snapshot of the bucket. */
   find(filter?: Filter<T>, options?: FindOptions<T>): Found<Stored<T>>;
   /** Runs a MongoDB aggregation pipeline. $out and $merge write only when the cursor is read. */

@@ -36,7 +36,9 @@ export function bucketApi<T extends object>(source: DocumentSource, bucket: stri
     return read(await source.call({ ...call, bucket }));
   });
   const others: Pick<BucketApi<T>, "find" | "aggregate" | "watch"> = {
-    find: (filter, options) => found(source, findCall(bucket, { filter, options })),
+    find: (filter?: object, options?: object) => {
+      return found<never>(source, findCall(bucket, { filter, options }));
+    },
     aggregate: (pipeline, options) => found(source, aggregateCall(bucket, { pipeline, options })),
     watch: ({ after } = {}) => changesOf<T>(source.watch(bucket, after)),
   };
@@ -53,7 +55,9 @@ export function bucketScope<T extends object>(
     return read(source.call({ ...call, bucket }));
   });
   const others: Pick<BucketScope<T>, "find" | "aggregate"> = {
-    find: (filter, options) => foundAtOnce(source, findCall(bucket, { filter, options })),
+    find: (filter?: object, options?: object) => {
+      return foundAtOnce<never>(source, findCall(bucket, { filter, options }));
+    },
     aggregate: (pipeline, options) => {
       return foundAtOnce(source, aggregateCall(bucket, { pipeline, options }));
     },

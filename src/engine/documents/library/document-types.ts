@@ -75,7 +75,21 @@ export interface Operators<V> {
   readonly $bitsAnySet?: Bits;
   readonly $bitsAllClear?: Bits;
   readonly $bitsAnyClear?: Bits;
+  /** A shape, such as `{ $geometry: polygon }` or `{ $centerSphere: [point, radians] }`. */
+  readonly $geoWithin?: object;
+  readonly $geoIntersects?: { readonly $geometry: object };
+  /** Sorts by the distance from a point. It needs a geospatial index. */
+  readonly $near?: Near;
+  readonly $nearSphere?: Near;
+  /** Limits of `$near` with a pair of coordinates. */
+  readonly $minDistance?: number;
+  readonly $maxDistance?: number;
 }
+
+/** A pair of coordinates, or a GeoJSON point with distances in meters. */
+type Near =
+  | readonly number[]
+  | { readonly $geometry: object; readonly $minDistance?: number; readonly $maxDistance?: number };
 
 type Bits = number | bigint | Uint8Array | readonly number[];
 
@@ -91,6 +105,13 @@ interface DocumentConditions<T> {
   readonly $nor?: readonly Filter<T>[];
   readonly $expr?: unknown;
   readonly $jsonSchema?: object;
+  /** Searches the fields of the bucket's text index. */
+  readonly $text?: {
+    readonly $search: string;
+    readonly $language?: string;
+    readonly $caseSensitive?: boolean;
+    readonly $diacriticSensitive?: boolean;
+  };
   readonly $comment?: string;
 }
 
@@ -136,10 +157,13 @@ export interface UpdateOperators<T> {
 /** Update operators, or a pipeline of stages such as $set, $unset and $replaceWith. */
 export type Update<T> = UpdateOperators<T> | readonly object[];
 
-/** 1: ascending, -1: descending. A Map keeps the order of fields whose names are numbers. */
-export type Sort<T> =
-  | ({ readonly [Name in keyof Stored<T>]?: 1 | -1 } & { readonly [path: string]: 1 | -1 })
-  | ReadonlyMap<string, 1 | -1>;
+/** A value for each of some fields. A Map keeps the order of fields whose names are numbers. */
+export type FieldOrder<T, V> =
+  | ({ readonly [Name in keyof Stored<T>]?: V } & { readonly [path: string]: V })
+  | ReadonlyMap<string, V>;
+
+/** 1: ascending, -1: descending. `{ $meta: "textScore" }` puts the best match of $text first. */
+export type Sort<T> = FieldOrder<T, 1 | -1 | { readonly $meta: string }>;
 
 /** Fields to include (1) or exclude (0). Any other value is an expression for a computed field. */
 export type Projection<T> = { readonly [Name in keyof Stored<T>]?: unknown } & {

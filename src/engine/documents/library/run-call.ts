@@ -88,6 +88,7 @@ const calls: Readonly<Record<CallName, Run>> = {
       partialFilter: options.document("partialFilterExpression"),
       expireAfterSeconds: options.amount("expireAfterSeconds"),
       collation: options.document("collation"),
+      others: searchOptionsIn(args.document("options")),
     };
     const created = documents.createIndexes(session, bucket, [index]);
     return afterwards(created, () => answer({ name }));
@@ -219,6 +220,14 @@ function findAndModify(
   return afterwards(documents.findAndModify(session, request), ({ document }) => document);
 }
 
+const searchOptions = ["weights", "default_language", "language_override", "min", "max"];
+
+/** Of text and geospatial indexes, which check them; undefined: there are none. */
+function searchOptionsIn(options: BsonDocument = nothing): BsonDocument | undefined {
+  const found = [...options].filter(([name]) => searchOptions.includes(name));
+  return found.length === 0 ? undefined : new Map(found);
+}
+
 function indexDocument(index: IndexInfo): BsonDocument {
   const { name, key, isUnique, isSparse, isHidden, partialFilter, collation } = index;
   const fields: readonly (readonly [string, BsonValue | undefined])[] = [
@@ -229,6 +238,7 @@ function indexDocument(index: IndexInfo): BsonDocument {
     ["hidden", isHidden || undefined],
     ["partialFilterExpression", partialFilter],
     ["expireAfterSeconds", index.expireAfterSeconds],
+    ...(searchOptionsIn(index.others) ?? []),
     ["collation", collation],
   ];
   return new Map(fields.filter((field): field is [string, BsonValue] => field[1] !== undefined));

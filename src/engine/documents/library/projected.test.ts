@@ -1,0 +1,71 @@
+/** The compiler checks the types; running checks that the values have them. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { openLibrary } from "../../../../test/support/library-database.ts";
+import type { BucketApi, FindOptions } from "./bucket-api.ts";
+import type { Projection, Stored } from "./document-types.ts";
+
+interface Shop {
+  _id: number;
+  name: string;
+  place: number[];
+  items: { sku: string; price: number }[];
+}
+
+type Same<A, B> = [A, keyof A] extends [B, keyof B] ? ([B] extends [A] ? unknown : never) : never;
+
+/** Compiles only if the found document has exactly the type of the wanted one. */
+function same<A, B>(found: A | undefined, wanted: B & Same<A, B>): void {
+  assert.deepEqual(found, wanted);
+}
+
+const shop: Shop = { _id: 1, name: "Blue bikes", place: [10, 59], items: [{ sku: "a", price: 2 }] };
+
+test("the result of a projection has the type of its fields", async (t) => {
+  const db = await openLibrary(t);
+  const shops = db.bucket<Shop>("shops");
+  await shops.insert(shop);
+  const { _id, name, place, items } = shop;
+  same(await shops.findOne({}, { projection: { name: 1 } }), { _id, name });
+  same(await shops.findOne({}, { projection: { _id: true } }), { _id });
+  same(await shops.findOne({}, { projection: { _id: 0 } }), { name, place, items });
+  const [nested] = await shops.find({}, { projection: { _id: 0, "items.sku": 1 } }).toArray();
+  same(nested, { items: [{ sku: "a" }] });
+  const without = { place: 0, "items.sku": 0 } as const;
+  same(await shops.findOne({}, { projection: without }), { _id, name, items: [{ price: 2 }] });
+  const computed = await shops.findOne({}, { projection: { count: { $size: "$items" } } });
+  same(computed, { _id, count: 1 as unknown });
+  same(await shops.findOne({}, { projection: { items: { $slice: 1 } } }), shop);
+  const deleted = await db.transact((tx) => {
+    return tx.bucket<Shop>("shops").findOneAndDelete({}, { projection: { name: 1, _id: 0 } });
+  });
+  same(deleted, { name });
+});
+
+test("a projection that is not known exactly gives the whole type", async (t) => {
+  const shops = (await openLibrary(t)).bucket<Shop>("shops");
+  await shops.insert(shop);
+  const widened = { other: 0 };
+  const declared: Projection<Shop> = {};
+  same(await shops.findOne({}, { projection: widened }), shop);
+  same(await shops.findOne({}, { projection: declared }), shop);
+  const all = <T extends object>(from: BucketApi<T>, options: FindOptions<T>) => {
+    return from.find(undefined, options).toArray() satisfies Promise<Stored<T>[]>;
+  };
+  same((await all(shops, { projection: declared }))[0], shop);
+});
+
+test("text and geospatial indexes and operators need no casts", async (t) => {
+  const shops = (await openLibrary(t)).bucket<Shop>("shops");
+  await shops.insert(shop);
+  await shops.createIndex({ name: "text" }, { weights: { name: 5 }, default_language: "english" });
+  await shops.createIndex({ place: "2dsphere" });
+  assert.deepEqual((await shops.listIndexes())[0]?.weights, { name: 5 });
+  const score = { $meta: "textScore" };
+  const options = { projection: { name: 1, score }, sort: { score } } as const;
+  const best = await shops.findOne({ $text: { $search: "bike" } }, options);
+  assert.ok(best !== undefined && best.score > 1);
+  const $geometry = { type: "Point", coordinates: [10, 59] };
+  same(await shops.findOne({ place: { $near: { $geometry, $maxDistance: 10 } } }), shop);
+  assert.equal(await shops.count({ place: { $geoWithin: { $centerSphere: [[0, 0], 0.1] } } }), 0);
+});

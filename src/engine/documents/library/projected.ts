@@ -1,0 +1,89 @@
+/** The type of a document after a projection. */
+import type { Stored } from "./document-types.ts";
+
+/**
+ * A document of type `T` after the projection `P`. Computed fields are `unknown`. It is the whole
+ * document if the bucket has no type, or if `P` is not known exactly, as in `{ name: number }`.
+ */
+export type Projected<T, P> = string extends keyof T | keyof P
+  ? Stored<T>
+  : [With<P, "vague">] extends [never]
+    ? T extends unknown
+      ? Flat<Kept<Stored<T>, P> & Added<P>>
+      : never
+    : Stored<T>;
+
+/** What a value in a projection does to its field. */
+type Effect<V> = 0 extends 1 & V
+  ? "vague"
+  : [V] extends [0 | false]
+    ? "exclude"
+    : [Extract<0 | false | undefined, V>] extends [never]
+      ? OtherEffect<V>
+      : "vague";
+
+type OtherEffect<V> = V extends number | true
+  ? "include"
+  : V extends { readonly $slice: number | readonly [number, number] }
+    ? "slice"
+    : V extends { readonly $meta: string }
+      ? "meta"
+      : V extends { readonly $elemMatch: unknown }
+        ? "element"
+        : V extends object
+          ? [Extract<keyof V, `$${string}`>] extends [never]
+            ? V extends readonly unknown[]
+              ? "compute"
+              : "vague"
+            : "compute"
+          : "compute";
+
+/** The paths that have one of these effects. */
+type With<P, Wanted> = {
+  [Path in keyof P]-?: Effect<P[Path]> extends Wanted ? Path : never;
+}[keyof P] &
+  string;
+
+type Kept<D, P> = IsInclusion<P> extends true
+  ? PickPaths<D, Exclude<"_id", With<P, "exclude" | "compute">> | With<P, "include" | "slice">> &
+      Partial<PickPaths<D, With<P, "element">>>
+  : OmitPaths<D, With<P, "exclude" | "meta">>;
+
+/** `_id: 1` makes an inclusion only if no other field is excluded. */
+type IsInclusion<P> = [Exclude<With<P, "exclude">, "_id">] extends [never]
+  ? [With<P, "include" | "compute" | "element">] extends [never]
+    ? false
+    : true
+  : false;
+
+type Added<P> = { [Path in With<P, "compute"> as Head<Path>]: unknown } & {
+  [Path in With<P, "meta">]: number;
+};
+
+type Head<Path> = Path extends `${infer Name}.${string}` ? Name : Path;
+type Tail<Path, Name> = Path extends `${Name & string}.${infer Rest}` ? Rest : never;
+
+type PickPaths<V, Path> = V extends readonly (infer Item)[]
+  ? "$" extends Path
+    ? V
+    : PickPaths<Item, Path>[]
+  : V extends object
+    ? string extends keyof V
+      ? V
+      : {
+          [Name in keyof V as Name extends Head<Path> ? Name : never]: Name extends Path
+            ? V[Name]
+            : PickPaths<V[Name], Tail<Path, Name>>;
+        }
+    : V;
+
+type OmitPaths<V, Path> = [Path] extends [never]
+  ? V
+  : V extends readonly (infer Item)[]
+    ? OmitPaths<Item, Path>[]
+    : V extends object
+      ? { [Name in keyof V as Exclude<Name, Path>]: OmitPaths<V[Name], Tail<Path, Name>> }
+      : V;
+
+/** One object type, as editors show it best. */
+type Flat<V> = { [Name in keyof V]: V[Name] };
