@@ -3,6 +3,7 @@
  * strings may be compared by a collation.
  */
 import { compareKeys } from "../base/key.ts";
+import { countWork } from "../base/work-meter.ts";
 import { classOfType, orderedKey, typeClasses } from "./ordered-key.ts";
 import { BsonSymbol, Double, isArray, isDocument, typeOf } from "./types.ts";
 import type { Binary, BsonArray, BsonDate, BsonDocument, BsonValue, ObjectId } from "./types.ts";
@@ -61,6 +62,7 @@ function compareAny(a: BsonValue, b: BsonValue, compareText: CompareText): numbe
 /** By the bytes of UTF-8, which is the order of code points and not that of JavaScript. */
 export function compareUtf8(a: string, b: string): number {
   const length = Math.min(a.length, b.length);
+  countWork(length >> 4);
   for (let at = 0; at < length; at++) {
     const [x, y] = [a.charCodeAt(at), b.charCodeAt(at)];
     if (x === y) continue;
@@ -100,6 +102,7 @@ function compareBinary(a: Binary, b: Binary): number {
 function compareDocuments(a: BsonDocument, b: BsonDocument, compareText: CompareText): number {
   const others = b.entries();
   for (const [name, value] of a) {
+    countWork(2);
     const step = others.next();
     if (step.done === true) return 1;
     const [otherName, other] = step.value;
@@ -115,6 +118,7 @@ function compareDocuments(a: BsonDocument, b: BsonDocument, compareText: Compare
 function compareArrays(a: BsonArray, b: BsonArray, compareText: CompareText): number {
   const length = Math.min(a.length, b.length);
   for (let at = 0; at < length; at++) {
+    countWork(1);
     const order = compareValues(a[at], b[at], compareText);
     if (order !== 0) return order;
   }

@@ -22,6 +22,7 @@
  */
 import type { Key } from "../base/key.ts";
 import { keyBytes, keyFromBytes, keyText, keyU32, keyU8 } from "../base/key.ts";
+import { countBytes, countWork } from "../base/work-meter.ts";
 import { readDecimal } from "./decimal.ts";
 import type { FiniteDecimal } from "./decimal.ts";
 import { readValue } from "./read.ts";
@@ -83,6 +84,8 @@ export function classOfType(type: number): number {
 const numberStart = keyU8(typeClasses.number);
 const stringStart = keyU8(typeClasses.string);
 const objectIdStart = keyU8(typeClasses.objectId);
+/** The key of an ObjectId is put together here. */
+const idBytes = Buffer.alloc(13, typeClasses.objectId);
 const arrayStart = keyU8(typeClasses.array);
 const documentStart = keyU8(typeClasses.document);
 const exact = keyU8(0);
@@ -115,6 +118,7 @@ export function orderedKey(value: BsonValue): Key {
     case "number":
       return numberStart + doubleKey(value) + exact;
     case "string":
+      countBytes(value.length);
       return stringStart + keyText(value);
     case "boolean":
       return keyU8(typeClasses.boolean) + keyU8(value ? 1 : 0);
@@ -129,7 +133,8 @@ function objectKey(value: Exclude<BsonValue, null | number | string | boolean | 
   if (isDocument(value)) return documentStart + documentKey(value);
   if (isArray(value)) return arrayStart + arrayKey(value);
   if (value instanceof ObjectId) {
-    return objectIdStart + Buffer.from(value.hex, "hex").toString("latin1");
+    idBytes.write(value.hex, 1, "hex");
+    return idBytes.toString("latin1");
   }
   if (value instanceof BsonDate) return keyU8(typeClasses.date) + dateKey(value.ms);
   if (value instanceof Double) return numberStart + doubleKey(value.value) + exact;
@@ -161,6 +166,7 @@ function rareKey(value: Binary | Timestamp | BsonRegex | Code | DbPointer): Key 
 }
 
 function documentKey(document: BsonDocument): Key {
+  countWork(8 * document.size);
   let key = "";
   for (const [name, value] of document) {
     const own = orderedKey(value);
@@ -170,6 +176,7 @@ function documentKey(document: BsonDocument): Key {
 }
 
 function arrayKey(array: BsonArray): Key {
+  countWork(4 * array.length);
   let key = "";
   for (const value of array) key += orderedKey(value);
   return key + end;

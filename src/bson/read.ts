@@ -7,6 +7,7 @@
  * Integers are little-endian. All but checkDocument() take documents that are valid.
  */
 import { CronosError } from "../base/errors.ts";
+import { countBytes, countWork } from "../base/work-meter.ts";
 import { Binary, BsonDate, BsonRegex, BsonSymbol, bsonTypes, Code, DbPointer } from "./types.ts";
 import { Decimal128, doubleOf, maxKey, minKey, ObjectId, Timestamp } from "./types.ts";
 import { undefinedValue } from "./types.ts";
@@ -117,6 +118,7 @@ export function readDocument(bytes: Buffer, at = 0): BsonDocument {
   const document = new Map<string, BsonValue>();
   const elements = new Elements(bytes, at);
   while (elements.next()) document.set(elements.name, readValue(elements));
+  countWork(4 + 4 * document.size);
   return document;
 }
 
@@ -125,6 +127,7 @@ export function readArray(bytes: Buffer, at: number): BsonValue[] {
   const array: BsonValue[] = [];
   const elements = new Elements(bytes, at);
   while (elements.next()) array.push(readValue(elements));
+  countWork(1 + array.length);
   return array;
 }
 
@@ -134,6 +137,7 @@ export function readValue({ bytes, type, at, end }: RawValue): BsonValue {
     case bsonTypes.double:
       return doubleOf(bytes.readDoubleLE(at));
     case bsonTypes.string:
+      countBytes(end - at);
       return bytes.toString("utf8", at + 4, end - 1);
     case bsonTypes.document:
       return readDocument(bytes, at);

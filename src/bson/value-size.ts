@@ -1,4 +1,5 @@
 /** How large values are in BSON, without writing them. */
+import { countWork } from "../base/work-meter.ts";
 import { Binary, BsonDate, BsonRegex, BsonSymbol, Code, Decimal128 } from "./types.ts";
 import { isArray, isDocument, isInt32 } from "./types.ts";
 import type { BsonValue } from "./types.ts";
@@ -24,6 +25,7 @@ export function sizeOf(value: BsonValue): number {
 function sizeWithin(value: BsonValue, room: number, depth: number): number {
   if (depth > DEPTH_MAX) return Number.POSITIVE_INFINITY;
   if (isArray(value)) {
+    countWork(value.length);
     let bytes = DOCUMENT_BYTES;
     for (let at = 0; at < value.length && bytes <= room; at++) {
       const element = value[at] as BsonValue;
@@ -32,6 +34,7 @@ function sizeWithin(value: BsonValue, room: number, depth: number): number {
     return bytes;
   }
   if (isDocument(value)) {
+    countWork(value.size);
     let bytes = DOCUMENT_BYTES;
     for (const [name, field] of value) {
       if (bytes > room) break;
@@ -69,6 +72,7 @@ export class ValueMeter {
     let [bytes, depth] = [DOCUMENT_BYTES, 0];
     const parts = isArray(value) ? value.entries() : value;
     for (const [name, each] of parts) {
+      countWork(2);
       const part = at > DEPTH_MAX ? { bytes: 0, depth: DEPTH_MAX } : this.#measure(each, at + 1);
       bytes += part.bytes + (typeof name === "number" ? indexBytes(name) : 2 + name.length);
       depth = Math.max(depth, part.depth + 1);

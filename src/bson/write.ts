@@ -1,5 +1,6 @@
 /** Writing BSON: element by element, from values or from the bytes of other documents. */
 import { CronosError } from "../base/errors.ts";
+import { countBytes, countWork } from "../base/work-meter.ts";
 import { int32At } from "./read.ts";
 import type { Elements, RawValue } from "./read.ts";
 import { Binary, BsonDate, BsonRegex, BsonSymbol, bsonTypes, Code, DbPointer } from "./types.ts";
@@ -87,6 +88,7 @@ export class BsonWriter {
   /** Ends the whole document and returns it; the writer can begin another one. */
   finish(): Buffer {
     this.end();
+    countBytes(this.#at);
     const document = this.#bytes.subarray(0, this.#at);
     // A large document keeps its buffer; a small one would waste most of it.
     const isSmall = 2 * this.#at < this.#bytes.length;
@@ -178,12 +180,14 @@ export class BsonWriter {
   }
 
   #document(document: BsonDocument): void {
+    countWork(2 * document.size);
     this.#begin();
     for (const [name, value] of document) this.field(name, value);
     this.end();
   }
 
   #array(array: BsonArray): void {
+    countWork(array.length);
     this.#begin();
     for (let at = 0; at < array.length; at++) this.item(at, array[at] as BsonValue);
     this.end();

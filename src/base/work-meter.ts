@@ -1,0 +1,18 @@
+/**
+ * Counts the work of this thread, so that long computations can pause without reading a clock. A
+ * unit is one simple operation, such as comparing or decoding a value: roughly 50 ns. Only the
+ * difference between two readings has a meaning.
+ */
+export const workMeter = { done: 0 };
+
+/** Characters or bytes that are copied or searched in one unit. */
+const BYTES_PER_UNIT = 32;
+
+export function countWork(units: number): void {
+  workMeter.done += units;
+}
+
+/** Counts one pass over text or bytes. */
+export function countBytes(length: number): void {
+  workMeter.done += 1 + length / BYTES_PER_UNIT;
+}
