@@ -74,6 +74,8 @@ export interface Disk {
   freeBytes(path: string): Promise<number>;
   /** Size of that file system in bytes. */
   totalBytes(path: string): Promise<number>;
+  /** Both figures at once, on the event loop: for writers that cannot wait. */
+  spaceNow(path: string): { readonly freeBytes: number; readonly totalBytes: number };
   /**
    * Removes the permissions of other accounts (neither owner nor group) from a file or directory;
    * false if there were none, or it does not exist. Rejects if this process may not change it.

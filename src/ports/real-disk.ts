@@ -108,6 +108,11 @@ export class RealDisk implements Disk {
     return blocks * bsize;
   }
 
+  spaceNow(path: string): { readonly freeBytes: number; readonly totalBytes: number } {
+    const { bavail, blocks, bsize } = fs.statfsSync(path);
+    return { freeBytes: bavail * bsize, totalBytes: blocks * bsize };
+  }
+
   takeFromOthers(path: string): Promise<boolean> {
     return takeFromOthers(path);
   }

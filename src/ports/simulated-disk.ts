@@ -256,6 +256,11 @@ export class SimulatedDisk implements Disk {
     return this.#capacity;
   }
 
+  spaceNow(path: string): { readonly freeBytes: number; readonly totalBytes: number } {
+    this.refuseIfStopped(undefined, path);
+    return { freeBytes: Math.max(0, this.#capacity - this.usedBytes), totalBytes: this.#capacity };
+  }
+
   async takeFromOthers(path: string): Promise<boolean> {
     await this.enter(undefined, path);
     return false;
