@@ -13,6 +13,10 @@ export class LargeMap<T> {
   readonly #first = new Map<string, T>();
   #later: { readonly parts: readonly Map<string, T>[]; readonly values: T[] } | undefined;
 
+  get size(): number {
+    return this.#first.size + (this.#later?.values.length ?? 0);
+  }
+
   get(key: string): T | undefined {
     const first = this.#first.get(key);
     return first === undefined ? this.#later?.parts[partOf(key)]?.get(key) : first;

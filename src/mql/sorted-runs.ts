@@ -3,12 +3,15 @@
  * and the runs are merged as they are read. Equal items stay in their order.
  */
 import { Heap } from "../base/heap.ts";
+import { countWork } from "../base/work-meter.ts";
+import { isTurnDue } from "./pauses.ts";
+import type { Working } from "./steps.ts";
 
 /** Items that are sorted in one go. */
 const RUN_ITEMS = 2048;
 
-/** After so many items others have a turn. */
-const TURN_ITEMS = 256;
+/** Comparisons that one item takes part in while it is sorted, and again while it is merged. */
+const ITEM_WORK = 12;
 
 type Compare<T> = (a: T, b: T) => number;
 
@@ -54,20 +57,22 @@ export class SortedRuns<T> {
 }
 
 /** What toSorted() returns; it yields where others may have a turn. */
-export function* sortedInSteps<T>(
-  items: readonly T[],
-  compare: Compare<T>,
-): Generator<undefined, T[]> {
-  if (items.length <= RUN_ITEMS) return items.toSorted(compare);
+export function* sortedInSteps<T>(items: readonly T[], compare: Compare<T>): Working<T[]> {
+  if (items.length <= RUN_ITEMS) {
+    countWork(ITEM_WORK * items.length);
+    return items.toSorted(compare);
+  }
   const runs = new SortedRuns(compare);
-  let count = 0;
   for (const item of items) {
     runs.add(item);
-    if (++count % TURN_ITEMS === 0) yield undefined;
+    countWork(ITEM_WORK);
+    if (isTurnDue()) yield undefined;
   }
   const sorted: T[] = [];
   for (const item of runs.sorted()) {
-    if (sorted.push(item) % TURN_ITEMS === 0) yield undefined;
+    sorted.push(item);
+    countWork(ITEM_WORK);
+    if (isTurnDue()) yield undefined;
   }
   return sorted;
 }

@@ -7,6 +7,9 @@
  */
 export type Steps<T> = Iterable<T | undefined>;
 
+/** Pauses that end with one result. */
+export type Working<T> = Generator<undefined, T, undefined>;
+
 /** All results, without giving others a turn. */
 export function* resultsOf<T>(steps: Steps<T>): Iterable<T> {
   for (const step of steps) if (step !== undefined) yield step;

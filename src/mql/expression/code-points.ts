@@ -1,16 +1,20 @@
 /** Texts by their code points: positions in JavaScript are those of UTF-16. */
+import { countWork } from "../../base/work-meter.ts";
 
-const onlyShort = /^[^\ud800-\udfff]*$/;
+const surrogate = /[\ud800-\udfff]/;
 
 /** Whether each code point is one unit of UTF-16. */
 export function hasShortPoints(text: string): boolean {
-  return onlyShort.test(text);
+  return !surrogate.test(text);
 }
 
 export function countPoints(text: string): number {
   if (hasShortPoints(text)) return text.length;
+  countWork(text.length >> 4);
   let count = 0;
-  for (const _ of text) count++;
+  for (let at = 0; at < text.length; count++) {
+    at += (text.codePointAt(at) as number) > 0xffff ? 2 : 1;
+  }
   return count;
 }
 

@@ -2,9 +2,11 @@
  * Compiles expressions: texts with "$" read fields and variables, documents with "$" are operators,
  * and all else stands for itself.
  */
+import { countWork } from "../../base/work-meter.ts";
 import { isArray, isDocument } from "../../bson/types.ts";
 import type { BsonArray, BsonDocument, BsonValue } from "../../bson/types.ts";
 import { mqlError } from "../mql-error.ts";
+import { apart, checkpoint, isResumed } from "../pauses.ts";
 import { checkFieldName } from "../pipeline/field-path.ts";
 import type { QueryContext } from "../query-context.ts";
 import { showValue } from "../show-value.ts";
@@ -18,13 +20,23 @@ import { Scope } from "./scope.ts";
 /** Throws an mqlError for an expression that is not valid. */
 export function compileExpression(value: BsonValue, context: QueryContext): Expression {
   const scope = scopeOf(context);
-  const expression = compile(value, scope);
+  let expression = scope.compile(value);
+  if (expression.isImmediate === true) return expression;
   const { work } = scope;
-  if (!work.isCounted || expression.isConstant) return expression;
+  const { nodes } = work;
+  let hasFrames = false;
+  // Frames cost time, so an expression gets them only when a document needs them.
+  const withFrames = (): void => {
+    expression = new Scope({ query: context, compile, work, hasFrames: true }).compile(value);
+    hasFrames = true;
+  };
   return {
-    isConstant: false,
+    isConstant: expression.isConstant,
     fields: expression.fields,
     evaluate(document, variables) {
+      if (!hasFrames && isResumed()) apart(withFrames);
+      countWork(nodes);
+      checkpoint();
       work.begin();
       return expression.evaluate(document, variables);
     },

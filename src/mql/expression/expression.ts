@@ -8,8 +8,12 @@ export interface Expression {
    * operators around it, by name without "$$". What $meta reads is among them, as "meta.textScore".
    */
   evaluate(document: MqlDocument, variables?: Variables): BsonValue | undefined;
+  /** Of a path: the length of its array, if that is known without decoding the elements. */
+  readonly lengthIn?: ((document: MqlDocument) => number | undefined) | undefined;
   /** The value does not depend on the document. */
   readonly isConstant: boolean;
+  /** The value is there without any work: it is a literal or a variable. */
+  readonly isImmediate?: boolean;
   /** Fields at the top of the document that it reads; undefined: perhaps all. */
   readonly fields: ReadonlySet<string> | undefined;
 }

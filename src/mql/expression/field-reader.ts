@@ -2,11 +2,15 @@
  * Reads a dotted path as expressions do: through documents, and through arrays, which give an array
  * of what their documents have. In BSON only the value itself is decoded.
  */
+import { countWork } from "../../base/work-meter.ts";
 import { Elements, findElement, readValue } from "../../bson/read.ts";
 import type { RawValue } from "../../bson/read.ts";
 import { bsonTypes, isArray, isDocument } from "../../bson/types.ts";
 import type { BsonArray, BsonDocument, BsonValue } from "../../bson/types.ts";
+import { isLargeRaw, LARGE_BYTES, readInSteps } from "../large-values.ts";
 import type { MqlDocument } from "../mql-document.ts";
+import { checkpoint, finished, isTurnDue } from "../pauses.ts";
+import type { Working } from "../steps.ts";
 import type { Value } from "./scope.ts";
 
 export class FieldReader {
@@ -19,12 +23,27 @@ export class FieldReader {
   }
 
   read(document: MqlDocument): Value {
-    if (Buffer.isBuffer(document)) return this.#inBytes(document, 0, 0);
-    return this.#inDocument(document, 0);
+    checkpoint();
+    if (!Buffer.isBuffer(document)) return this.#inDocument(document, 0);
+    if (document.length > LARGE_BYTES) return finished(this.#inLarge(document, 0, 0));
+    return this.#inBytes(document, 0, 0);
   }
 
-  /** The same in a value that need not be a document, such as that of a variable. */
+  /** For a field at the top; undefined: read() has to find out. */
+  lengthIn(document: MqlDocument): number | undefined {
+    if (!Buffer.isBuffer(document) || document.length > LARGE_BYTES) return undefined;
+    const found = findElement(document, 0, this.#keys[0] as Buffer);
+    if (found?.type !== bsonTypes.array) return undefined;
+    const elements = new Elements(document, found.at);
+    let length = 0;
+    while (elements.next()) length++;
+    countWork(length);
+    return length;
+  }
+
+  /** As read(), in a value that need not be a document, such as that of a variable. */
   readIn(value: Value): Value {
+    checkpoint();
     if (isDocument(value)) return this.#inDocument(value, 0);
     return isArray(value) ? this.#inArray(value, 0) : undefined;
   }
@@ -37,6 +56,7 @@ export class FieldReader {
   }
 
   #inArray(array: BsonArray, depth: number): BsonArray {
+    countWork(array.length);
     const values: BsonValue[] = [];
     for (const element of array) {
       const value = isDocument(element) ? this.#inDocument(element, depth) : undefined;
@@ -57,8 +77,30 @@ export class FieldReader {
     const values: BsonValue[] = [];
     const elements = new Elements(bytes, at);
     while (elements.next()) {
+      countWork(2);
       if (elements.type !== bsonTypes.document) continue;
       const value = this.#inBytes(bytes, elements.at, depth);
+      if (value !== undefined) values.push(value);
+    }
+    return values;
+  }
+
+  /** As #inBytes(), in steps. */
+  *#inLarge(bytes: Buffer, at: number, depth: number): Working<Value> {
+    const found = findElement(bytes, at, this.#keys[depth] as Buffer);
+    // It may have passed many small fields.
+    countWork(((found?.at ?? bytes.length) - at) >> 6);
+    if (found === undefined || !isLargeRaw(found)) return this.#inBytes(bytes, at, depth);
+    if (depth === this.#names.length - 1) return yield* readInSteps(found);
+    if (found.type === bsonTypes.document) return yield* this.#inLarge(bytes, found.at, depth + 1);
+    const values: BsonValue[] = [];
+    const elements = new Elements(bytes, found.at);
+    while (elements.next()) {
+      if (isTurnDue()) yield undefined;
+      if (elements.type !== bsonTypes.document) continue;
+      const value = isLargeRaw(elements)
+        ? yield* this.#inLarge(bytes, elements.at, depth + 1)
+        : this.#inBytes(bytes, elements.at, depth + 1);
       if (value !== undefined) values.push(value);
     }
     return values;

@@ -1,4 +1,5 @@
 /** Merging documents, as $mergeObjects does. */
+import { countWork } from "../../base/work-meter.ts";
 import { isDocument, typeName } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import { mqlError } from "../mql-error.ts";
@@ -13,5 +14,6 @@ export function mergeInto(result: Map<string, BsonValue>, value: Value): void {
     const text = "$mergeObjects requires object inputs, but input";
     throw mqlError(40400, `${text} ${showValue(value)} is of type ${typeName(value)}`);
   }
+  countWork(2 * value.size);
   for (const [name, field] of value) result.set(name, field);
 }

@@ -12,6 +12,7 @@ import { isCronosError } from "../../base/errors.ts";
 import { isArray, isDocument, typeName } from "../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../bson/types.ts";
 import { mqlError } from "../mql-error.ts";
+import { apart, unfinished } from "../pauses.ts";
 import type { Expression, Variables } from "./expression.ts";
 import type { MqlDocument } from "../mql-document.ts";
 import type { Scope, Value } from "./scope.ts";
@@ -31,11 +32,14 @@ export type Operators = Readonly<Record<string, Operator>>;
 
 type Evaluate = (document: MqlDocument, variables: Variables | undefined) => Value;
 
+/** Work for one constant while it is compiled, where nothing can pause. */
+const FOLDING_WORK = 1_000;
+
 const noFields: ReadonlySet<string> = new Set();
 const noDocument: BsonDocument = new Map();
 
 export function constant(value: Value): Expression {
-  return { evaluate: () => value, isConstant: true, fields: noFields };
+  return { evaluate: () => value, isConstant: true, isImmediate: true, fields: noFields };
 }
 
 /** Fields that any of the expressions reads. */
@@ -49,19 +53,19 @@ export function fieldsOf(parts: readonly Expression[]): ReadonlySet<string> | un
 }
 
 /**
- * An expression made of others. If they are constant it is evaluated here, once; an error shows
- * only when it is evaluated, as other documents may never come to it.
+ * An expression made of others. If they are constant it is evaluated here, unless that takes long.
+ * An error shows only when it is evaluated, as other documents may never come to it.
  */
 export function combined(parts: readonly Expression[], evaluate: Evaluate): Expression {
   const isConstant = parts.every((part) => part.isConstant);
-  if (isConstant) {
-    try {
-      return constant(evaluate(noDocument, undefined));
-    } catch (error) {
-      if (!isCronosError(error)) throw error;
-    }
+  if (!isConstant) return { evaluate, isConstant, fields: fieldsOf(parts) };
+  try {
+    const value = apart(() => evaluate(noDocument, undefined), FOLDING_WORK);
+    if (value !== unfinished) return constant(value);
+  } catch (error) {
+    if (!isCronosError(error)) throw error;
   }
-  return { evaluate, isConstant, fields: fieldsOf(parts) };
+  return { evaluate, isConstant, fields: noFields };
 }
 
 interface Arity {

@@ -3,6 +3,7 @@
  * found by searching the runs: sorting all at the end would keep others waiting.
  */
 import { partitionPoint } from "../../base/partition-point.ts";
+import { countWork } from "../../base/work-meter.ts";
 
 /** Numbers that are sorted in one go: about a millisecond. */
 const RUN_NUMBERS = 8192;
@@ -21,12 +22,14 @@ export class RankedNumbers {
   add(number: number): void {
     this.#sortedOpen = undefined;
     if (this.#open.push(number) < RUN_NUMBERS) return;
+    countWork(2 * RUN_NUMBERS);
     this.#runs.push(new Float64Array(this.#open).sort());
     this.#open = [];
   }
 
   /** The smallest has rank 0. There must be one of this rank. */
   at(rank: number): number {
+    countWork(64 * this.#runs.length + (this.#sortedOpen === undefined ? this.#open.length : 0));
     this.#sortedOpen ??= new Float64Array(this.#open).sort();
     if (this.#runs.length === 0) return this.#sortedOpen[rank] as number;
     return numberAt([...this.#runs, this.#sortedOpen], rank);

@@ -1,8 +1,10 @@
 /** Expressions that are texts: "$field", "$$variable", and paths in both. */
 import { BsonDate } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
-import { valuesOf } from "../mql-document.ts";
+import { LARGE_BYTES, valuesInSteps } from "../large-values.ts";
+import { hasValues, valuesOf } from "../mql-document.ts";
 import { mqlError } from "../mql-error.ts";
+import { checkpoint, finished } from "../pauses.ts";
 import { fieldPath } from "../pipeline/field-path.ts";
 import type { Expression } from "./expression.ts";
 import { FieldReader } from "./field-reader.ts";
@@ -10,6 +12,17 @@ import { constant } from "./operator.ts";
 import type { Scope, Value } from "./scope.ts";
 
 const noFields: ReadonlySet<string> = new Set();
+
+/** The document, decoded. */
+export const wholeDocument: Expression = {
+  evaluate(document) {
+    checkpoint();
+    const isLarge = !hasValues(document) && document.length > LARGE_BYTES;
+    return isLarge ? finished(valuesInSteps(document)) : valuesOf(document);
+  },
+  isConstant: false,
+  fields: undefined,
+};
 
 /** `text` begins with "$". */
 export function compileReference(text: string, scope: Scope): Expression {
@@ -30,6 +43,7 @@ function fieldReference(path: readonly string[], scope: Scope): Expression {
   const reader = new FieldReader(path);
   return {
     evaluate: (document) => reader.read(document),
+    lengthIn: path.length === 1 ? (document) => reader.lengthIn(document) : undefined,
     isConstant: false,
     fields: new Set(path.slice(0, 1)),
   };
@@ -43,6 +57,7 @@ function variableReference(name: string, path: readonly string[]): Expression {
       return reader === undefined ? value : reader.readIn(value);
     },
     isConstant: false,
+    isImmediate: reader === undefined,
     fields: noFields,
   };
 }
@@ -54,7 +69,7 @@ function valueIn(value: Value, path: readonly string[]): Value {
 function systemVariable(name: string, path: readonly string[], scope: Scope): Expression {
   if (name === "ROOT" || name === "CURRENT") {
     if (path.length > 0) return fieldReferenceOfRoot(path);
-    return { evaluate: (document) => valuesOf(document), isConstant: false, fields: undefined };
+    return wholeDocument;
   }
   return constant(valueIn(systemValue(name, scope), path));
 }

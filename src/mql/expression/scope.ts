@@ -2,6 +2,7 @@
 import { compareValues } from "../../bson/compare.ts";
 import { minKey, undefinedValue } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
+import { checkpoint, inFrame } from "../pauses.ts";
 import type { QueryContext } from "../query-context.ts";
 import type { Expression } from "./expression.ts";
 import { Work } from "./work.ts";
@@ -16,6 +17,8 @@ interface ScopeParts {
   readonly compile: Compile;
   readonly work?: Work;
   readonly names?: ReadonlySet<string>;
+  /** Its operators can be interrupted and resumed; see pauses.ts. */
+  readonly hasFrames?: boolean;
 }
 
 export class Scope {
@@ -24,8 +27,10 @@ export class Scope {
   readonly #compile: Compile;
   /** Variables whose values are known when it is evaluated. */
   readonly #names: ReadonlySet<string>;
+  readonly #hasFrames: boolean;
 
-  constructor({ query, compile, work, names }: ScopeParts) {
+  constructor({ query, compile, work, names, hasFrames = false }: ScopeParts) {
+    this.#hasFrames = hasFrames;
     this.query = query;
     this.work = work ?? new Work();
     this.#compile = compile;
@@ -34,7 +39,19 @@ export class Scope {
 
   /** Compiles an expression in this one. */
   compile(value: BsonValue): Expression {
-    return this.#compile(value, this);
+    const before = this.work.nodes++;
+    const expression = this.#compile(value, this);
+    // A folded constant costs nothing for its parts.
+    if (expression.isImmediate === true) this.work.nodes = before + 1;
+    return this.operand(expression);
+  }
+
+  /** An expression as a part of this one. */
+  operand(expression: Expression): Expression {
+    if (expression.isImmediate === true) return expression;
+    const own = this.#hasFrames ? inFrame(expression.evaluate) : expression.evaluate;
+    const evaluate = expression.isConstant ? once(own) : own;
+    return evaluate === expression.evaluate ? expression : { ...expression, evaluate };
   }
 
   has(name: string): boolean {
@@ -44,18 +61,33 @@ export class Scope {
   /** The same with more variables. */
   with(names: readonly string[]): Scope {
     const all = new Set([...this.#names, ...names]);
-    return new Scope({ query: this.query, compile: this.#compile, work: this.work, names: all });
+    const { query, work } = this;
+    const hasFrames = this.#hasFrames;
+    return new Scope({ query, compile: this.#compile, work, names: all, hasFrames });
   }
 
   /** Compares by the query's collation. Other than in filters, a missing value is before null. */
   compare(a: Value, b: Value): number {
     if (a !== undefined && b !== undefined) {
+      if (typeof a !== "number") checkpoint();
       return compareValues(a, b, this.query.collation?.compareText);
     }
     if (a === b || a === undefinedValue || b === undefinedValue) return 0;
     const isBefore = a === undefined ? b !== minKey : a === minKey;
     return isBefore ? -1 : 1;
   }
+}
+
+/** A constant that was too expensive for the compiler is computed at its first use. */
+function once(evaluate: Expression["evaluate"]): Expression["evaluate"] {
+  let known: { readonly value: Value } | undefined;
+  // A resumed call must find the same operands in its frame as before, also the finished ones.
+  const remembered = inFrame(() => known?.value);
+  return (document, variables) => {
+    if (known !== undefined) return remembered(document);
+    known = { value: evaluate(document, variables) };
+    return known.value;
+  };
 }
 
 /** Null, missing, and BSON's old "undefined": most operators answer null to all of them. */

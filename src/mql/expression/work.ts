@@ -3,26 +3,32 @@
  * value that is put into itself again and again is large, although it takes little memory until it
  * is written.
  */
+import { countWork } from "../../base/work-meter.ts";
+import { isNested } from "../../bson/compare.ts";
 import { BYTES_MAX, sizeOf, ValueMeter } from "../../bson/value-size.ts";
-import { isArray, isDocument } from "../../bson/types.ts";
+import { isArray } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import { mqlError } from "../mql-error.ts";
+import { checkpoint, isInterruptible, keepBytes } from "../pauses.ts";
 
-/** Rounds of all loops for one document: about a second. */
+/** Rounds of all loops for one document, where it cannot pause: about a second. */
 const ROUNDS_MAX = 10_000_000;
 const COPIES_PER_ROUND = 64;
 /** More null values do not fit into a document. */
 const ELEMENTS_MAX = 5_000_000;
+/** An array of scalars may be larger than BYTES_MAX: its elements are cheap to walk through. */
+const FLAT_BYTES_MAX = 4 * BYTES_MAX;
+/** Memory of a value in an array, and of a nested one by its size in BSON. */
+const SLOT_BYTES = 16;
+const NESTED_BYTES = 100;
+const NESTED_FACTOR = 3;
 
-/** Counts the rounds of one expression. */
+/** Counts the rounds of one expression, for its limit and for pauses. */
 export class Work {
+  /** Operators, references and constants that were compiled so far. */
+  nodes = 0;
   #left = ROUNDS_MAX;
   #isCounted = false;
-
-  /** Whether the expression has loops at all. */
-  get isCounted(): boolean {
-    return this.#isCounted;
-  }
 
   /** To be called when a loop is compiled. */
   expectLoop(): void {
@@ -31,6 +37,7 @@ export class Work {
 
   /** Copying elements or characters costs less than a round. */
   countCopies(length: number): void {
+    countWork(length >> 4);
     this.count(1 + Math.trunc(length / COPIES_PER_ROUND));
   }
 
@@ -39,11 +46,13 @@ export class Work {
     this.#left = ROUNDS_MAX;
   }
 
-  /** Without loops there is nothing to count: begin() is not called then. */
+  /** Without loops there is no limit. */
   count(rounds = 1): void {
+    countWork(rounds);
+    checkpoint();
     if (!this.#isCounted) return;
     this.#left -= rounds;
-    if (this.#left < 0) {
+    if (this.#left < 0 && !isInterruptible()) {
       throw mqlError("ExceededMemoryLimit", `Expression needs more than ${ROUNDS_MAX} steps`);
     }
   }
@@ -82,10 +91,33 @@ export class LimitedSteps {
   }
 }
 
+/** An array that a loop fills: it is refused as soon as it is too large. */
+export class LimitedArray {
+  readonly values: BsonValue[] = [];
+  readonly #name: string;
+  #bytes = 0;
+  #bytesMax = FLAT_BYTES_MAX;
+
+  constructor(name: string) {
+    this.#name = name;
+  }
+
+  push(value: BsonValue): void {
+    this.values.push(value);
+    if (typeof value === "number") return keepBytes(SLOT_BYTES);
+    const hasParts = isNested(value);
+    const bytes = sizeOf(value);
+    keepBytes(hasParts ? NESTED_BYTES + NESTED_FACTOR * bytes : SLOT_BYTES + bytes);
+    if (hasParts) this.#bytesMax = BYTES_MAX;
+    this.#bytes += bytes;
+    if (this.#bytes > this.#bytesMax) throw tooLarge(this.#name);
+  }
+}
+
 function isFlat(value: BsonValue): boolean {
-  if (isArray(value)) return !value.some((each) => isArray(each) || isDocument(each));
-  if (!isDocument(value)) return true;
-  for (const each of value.values()) if (isArray(each) || isDocument(each)) return false;
+  if (!isNested(value)) return true;
+  countWork((isArray(value) ? value.length : value.size) >> 1);
+  for (const each of value.values()) if (typeof each === "object" && isNested(each)) return false;
   return true;
 }
 

@@ -4,7 +4,7 @@ import type { FilterNode } from "./filter-node.ts";
 export interface Filter {
   readonly node: FilterNode;
   /** Whether it matches a document in BSON. */
-  matches(document: Buffer): boolean;
+  readonly matches: (document: Buffer) => boolean;
   /**
    * Which element of an array made a document match, for "$" in updates and projections: its index;
    * undefined: no array did. To be called for documents that match.

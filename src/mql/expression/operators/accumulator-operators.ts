@@ -1,12 +1,16 @@
 /** Accumulators as expressions: of all operands, or of the elements of one that is an array. */
+import { must } from "../../../base/assert.ts";
+import { countWork } from "../../../base/work-meter.ts";
 import { isArray } from "../../../bson/types.ts";
 import type { BsonValue } from "../../../bson/types.ts";
+import { eachIndex } from "../../pauses.ts";
 import type { Expression } from "../expression.ts";
 import { combined, variadic } from "../operator.ts";
 import type { Call, Operator, Operators } from "../operator.ts";
 import { Percentile, percentileRule } from "../percentile.ts";
 import type { Value } from "../scope.ts";
 import { valueAccumulators } from "../value-accumulators.ts";
+import type { ValueAccumulator } from "../value-accumulators.ts";
 
 export const accumulatorOperators: Operators = {
   $sum: accumulating("$sum"),
@@ -21,12 +25,11 @@ export const accumulatorOperators: Operators = {
 
 function accumulating(name: string): Operator {
   return variadic((values, { scope }) => {
-    const accumulator = valueAccumulators.get(name)?.(scope.query.collation);
+    const accumulator = must(valueAccumulators.get(name))(scope.query.collation);
     const [only] = values;
     const elements: readonly Value[] = values.length === 1 && isArray(only) ? only : values;
     scope.work.countCopies(elements.length);
-    for (const element of elements) accumulator?.add(element);
-    return accumulator?.result();
+    return accumulated(accumulator, elements);
   });
 }
 
@@ -37,8 +40,19 @@ function compilePercentile(argument: BsonValue, { name, scope }: Call): Expressi
     const value = input.evaluate(document, variables);
     const elements = isArray(value) ? value : [value];
     scope.work.count(elements.length);
-    const percentile = new Percentile(rule);
-    for (const element of elements) percentile.add(element);
-    return percentile.result();
+    return accumulated(new Percentile(rule), elements);
   });
+}
+
+/** So few values are added without preparing for a pause. */
+const SHORT_LENGTH = 64;
+
+function accumulated(accumulator: ValueAccumulator, elements: readonly Value[]): Value {
+  if (elements.length > SHORT_LENGTH) {
+    const add = (at: number): void => accumulator.add(elements[at]);
+    return eachIndex(elements.length, add, () => accumulator.result());
+  }
+  countWork(elements.length);
+  for (const element of elements) accumulator.add(element);
+  return accumulator.result();
 }

@@ -1,14 +1,22 @@
 /** Operators on arrays that take them apart, search in them and put them together. */
+import { countWork } from "../../../base/work-meter.ts";
 import { isArray, isDocument, isNumeric, typeName } from "../../../bson/types.ts";
 import type { BsonArray, BsonValue } from "../../../bson/types.ts";
 import { mqlError } from "../../mql-error.ts";
+import { eachIndex, keepBytes } from "../../pauses.ts";
 import { showValue } from "../../show-value.ts";
-import { binary, unary, variadic } from "../operator.ts";
+import type { Expression } from "../expression.ts";
+import { binary, combined, operandsOf, unary, variadic } from "../operator.ts";
 import type { Call, Operators } from "../operator.ts";
 import { isNullish } from "../scope.ts";
 import type { Value } from "../scope.ts";
 import { int32Of } from "../whole-argument.ts";
 import { checkElements } from "../work.ts";
+
+/** Arrays up to this length are searched without preparing for a pause. */
+const SHORT_LENGTH = 64;
+/** Memory of a document with two fields. */
+const ENTRY_BYTES = 200;
 
 export const arrayOperators: Operators = {
   $arrayElemAt: binary(elementAt),
@@ -23,7 +31,10 @@ export const arrayOperators: Operators = {
       );
     }
     scope.work.countCopies(array.length);
-    return array.some((element) => scope.compare(value, element) === 0);
+    const isSame = (element: Value): boolean => scope.compare(value, element) === 0;
+    if (array.length <= SHORT_LENGTH) return array.some(isSame);
+    let isFound = false;
+    return eachIndex(array.length, (at) => (isFound = isSame(array[at])), () => isFound);
   }),
   $indexOfArray: variadic(indexOf, { min: 2, max: 4 }),
   $isArray: unary((value) => isArray(value)),
@@ -37,11 +48,7 @@ export const arrayOperators: Operators = {
     scope.work.countCopies(value.length);
     return value.toReversed();
   }),
-  $size: unary((value) => {
-    if (isArray(value)) return value.length;
-    const text = "The argument to $size must be an array, but was of type";
-    throw mqlError(17124, `${text}: ${typeName(value)}`);
-  }),
+  $size: compileSize,
   $slice: variadic(slice, { min: 2, max: 3 }),
   $arrayToObject: unary(toObject),
   $objectToArray: unary((value) => {
@@ -49,15 +56,30 @@ export const arrayOperators: Operators = {
     if (!isDocument(value)) {
       throw mqlError(40390, `$objectToArray requires a document input, found: ${typeName(value)}`);
     }
-    return [...value].map(
-      ([k, v]) =>
-        new Map<string, BsonValue>([
-          ["k", k],
-          ["v", v],
-        ]),
-    );
+    const fields = value.entries();
+    const entries: BsonValue[] = [];
+    const visit = (): void => {
+      const [k, v] = fields.next().value as Entry;
+      entries.push(new Map<string, BsonValue>().set("k", k).set("v", v));
+      countWork(4);
+      keepBytes(ENTRY_BYTES);
+    };
+    return eachIndex(value.size, visit, () => entries);
   }),
 };
+
+function compileSize(argument: BsonValue, call: Call): Expression {
+  const operands = operandsOf(argument, call, { min: 1, max: 1 });
+  const [operand] = operands as [Expression];
+  return combined(operands, (document, variables) => {
+    const length = operand.lengthIn?.(document);
+    if (length !== undefined) return length;
+    const value = operand.evaluate(document, variables);
+    if (isArray(value)) return value.length;
+    const text = "The argument to $size must be an array, but was of type";
+    throw mqlError(17124, `${text}: ${typeName(value)}`);
+  });
+}
 
 function elementAt(array: Value, position: Value): Value {
   if (isNullish(array) || isNullish(position)) return null;
@@ -83,7 +105,7 @@ function endOf(value: Value, { name }: Call, at: 0 | -1): Value {
   throw mqlError(28689, `${name}'s argument must be an array, but is ${typeName(value)}`);
 }
 
-function concatenated(values: readonly Value[], { name, scope }: Call): Value {
+export function concatenated(values: readonly Value[], { name, scope }: Call): Value {
   let length = 0;
   for (const value of values) {
     if (isNullish(value)) return null;
@@ -94,7 +116,9 @@ function concatenated(values: readonly Value[], { name, scope }: Call): Value {
   }
   checkElements(length, name);
   scope.work.countCopies(length);
-  return (values as BsonArray[]).flat();
+  // concat() copies whole arrays, many times faster than flat(), but takes few arguments.
+  const arrays = values as BsonArray[];
+  return arrays.length > SHORT_LENGTH ? arrays.flat() : ([] as BsonValue[]).concat(...arrays);
 }
 
 function indexOf([array, wanted, ...bounds]: readonly Value[], { scope }: Call): Value {
@@ -105,10 +129,12 @@ function indexOf([array, wanted, ...bounds]: readonly Value[], { scope }: Call):
   }
   const [start, end] = searchBounds(bounds, "$indexOfArray");
   scope.work.countCopies(array.length);
-  for (let at = start; at < Math.min(end, array.length); at++) {
-    if (scope.compare(array[at], wanted) === 0) return at;
-  }
-  return -1;
+  let found = -1;
+  const visit = (at: number): boolean => {
+    if (scope.compare(array[start + at], wanted) === 0) found = start + at;
+    return found >= 0;
+  };
+  return eachIndex(Math.min(end, array.length) - start, visit, () => found);
 }
 
 /** Where $indexOfArray, $indexOfBytes and $indexOfCP begin and end. */
@@ -137,7 +163,8 @@ function range(values: readonly Value[], { name, scope }: Call): Value {
   const length = Math.max(0, Math.ceil((end - start) / step));
   checkElements(length, name);
   scope.work.countCopies(length);
-  return Array.from({ length }, (_, at) => start + at * step);
+  const numbers: number[] = [];
+  return eachIndex(length, (at) => void numbers.push(start + at * step), () => numbers);
 }
 
 /** `code` is for a wrong type; the next one is for a number that is not of 32 bits. */
@@ -190,14 +217,16 @@ function toObject(array: Value): Value {
   if (first !== undefined && !isArray(first) && !isDocument(first)) {
     throw mqlError(40398, `Unrecognised input type format for $arrayToObject: ${typeName(first)}`);
   }
-  for (const element of array) {
+  const visit = (at: number): void => {
+    const element = array[at] as BsonValue;
     const [key, value] = isArray(first) ? pairIn(element) : entryIn(element);
     if (key.includes("\0")) {
       throw mqlError(4940400, "Key field cannot contain an embedded null byte");
     }
     result.set(key, value);
-  }
-  return result;
+    countWork(4 + (key.length >> 5));
+  };
+  return eachIndex(array.length, visit, () => result);
 }
 
 type Entry = readonly [key: string, value: BsonValue];

@@ -172,7 +172,14 @@ function compileLet(argument: BsonValue, call: Call): Expression {
   }
   const values = [...vars].map(([name, value]) => {
     checkNewVariable(name);
-    return [name, call.scope.compile(value)] as const;
+    const own = call.scope.compile(value);
+    // As an operand, so that the value is not measured again after each pause of `in`.
+    const checked = call.scope.operand({
+      isConstant: false,
+      fields: own.fields,
+      evaluate: (document, variables) => limited(own.evaluate(document, variables), "$let"),
+    });
+    return [name, checked] as const;
   });
   const inner = call.scope.with([...vars.keys()]).compile(given.get("in") as BsonValue);
   const parts = [inner, ...values.map(([, expression]) => expression)];
@@ -182,7 +189,7 @@ function compileLet(argument: BsonValue, call: Call): Expression {
     evaluate(document, variables) {
       const all = new Map(variables);
       for (const [name, expression] of values) {
-        all.set(name, limited(expression.evaluate(document, variables), "$let"));
+        all.set(name, expression.evaluate(document, variables));
       }
       return inner.evaluate(document, all);
     },

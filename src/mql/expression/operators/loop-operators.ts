@@ -1,18 +1,21 @@
 /** $map, $filter and $reduce: expressions that are evaluated for each element of an array. */
-import { isArray, typeName } from "../../../bson/types.ts";
-import type { BsonArray, BsonValue } from "../../../bson/types.ts";
-import { valuesOf } from "../../mql-document.ts";
+import { countWork } from "../../../base/work-meter.ts";
+import { isArray, isDocument, typeName } from "../../../bson/types.ts";
+import type { BsonArray, BsonDocument, BsonValue } from "../../../bson/types.ts";
 import type { MqlDocument } from "../../mql-document.ts";
 import { mqlError } from "../../mql-error.ts";
+import { eachIndex } from "../../pauses.ts";
 import { showValue } from "../../show-value.ts";
 import type { Expression, Variables } from "../expression.ts";
+import { mentions } from "../mentions.ts";
 import { fieldsOf, parametersOf } from "../operator.ts";
 import type { Call, Operators, Parameters } from "../operator.ts";
-import { checkNewVariable } from "../references.ts";
+import { checkNewVariable, wholeDocument } from "../references.ts";
 import { isNullish } from "../scope.ts";
-import type { Value } from "../scope.ts";
+import type { Scope, Value } from "../scope.ts";
 import { int32Of } from "../whole-argument.ts";
-import { limited, LimitedSteps } from "../work.ts";
+import { checkElements, LimitedArray, LimitedSteps } from "../work.ts";
+import { concatenated } from "./array-operators.ts";
 import { isTrue } from "./condition-operators.ts";
 
 export const loopOperators: Operators = {
@@ -24,10 +27,31 @@ export const loopOperators: Operators = {
 /** What all of them do: read an array, and evaluate `body` for its elements. */
 interface Loop {
   readonly input: Expression;
-  readonly body: Expression;
+  readonly body: Body;
   readonly others?: readonly Expression[];
   /** The array is neither null nor missing. */
   run(round: Round): Value;
+}
+
+/** What is evaluated for each element. */
+interface Body extends Expression {
+  /** Counts one round. */
+  count(): void;
+}
+
+function bodyOf(value: BsonValue, scope: Scope): Body {
+  const { work } = scope;
+  work.expectLoop();
+  const before = work.nodes;
+  const expression = scope.compile(value);
+  const nodes = work.nodes - before;
+  return {
+    ...expression,
+    count() {
+      countWork(nodes);
+      work.count();
+    },
+  };
 }
 
 /** One evaluation of a loop. */
@@ -39,7 +63,8 @@ interface Round {
   readonly variables: Map<string, Value>;
 }
 
-function loopExpression({ input, body, others = [], run }: Loop): Expression {
+function loopExpression({ input, body, others = [], run }: Loop, scope: Scope): Expression {
+  const decoded = scope.operand(wholeDocument);
   const readsDocument = body.fields === undefined || body.fields.size > 0;
   return {
     isConstant: false,
@@ -49,7 +74,7 @@ function loopExpression({ input, body, others = [], run }: Loop): Expression {
       if (isNullish(array)) return null;
       return run({
         array,
-        document: readsDocument ? valuesOf(document) : document,
+        document: readsDocument ? (decoded.evaluate(document) as BsonDocument) : document,
         variables: new Map(variables),
       });
     },
@@ -77,20 +102,19 @@ function compileMap(argument: BsonValue, call: Call): Expression {
   const given = parametersOf(argument, call, parameters);
   const name = elementName(given);
   const { scope } = call;
-  scope.work.expectLoop();
-  const body = scope.with([name]).compile(given.get("in") as BsonValue);
-  return loopExpression({
-    input: scope.compile(given.get("input") as BsonValue),
-    body,
-    run({ array, document, variables }) {
-      const results = arrayFor("$map", array).map((element) => {
-        scope.work.count();
-        variables.set(name, element);
-        return body.evaluate(document, variables) ?? null;
-      });
-      return limited(results, "$map");
-    },
-  });
+  const body = bodyOf(given.get("in") as BsonValue, scope.with([name]));
+  const input = scope.compile(given.get("input") as BsonValue);
+  const run = ({ array, document, variables }: Round): Value => {
+    const elements = arrayFor("$map", array);
+    const results = new LimitedArray("$map");
+    const visit = (at: number): void => {
+      body.count();
+      variables.set(name, elements[at]);
+      results.push(body.evaluate(document, variables) ?? null);
+    };
+    return eachIndex(elements.length, visit, () => results.values);
+  };
+  return loopExpression({ input, body, run }, scope);
 }
 
 function arrayFor(name: string, value: Value): BsonArray {
@@ -109,27 +133,22 @@ function compileFilter(argument: BsonValue, call: Call): Expression {
   const given = parametersOf(argument, call, parameters);
   const name = elementName(given);
   const { scope } = call;
-  scope.work.expectLoop();
-  const body = scope.with([name]).compile(given.get("cond") as BsonValue);
+  const body = bodyOf(given.get("cond") as BsonValue, scope.with([name]));
   const limit = scope.compile(given.get("limit") ?? null);
-  return loopExpression({
-    input: scope.compile(given.get("input") as BsonValue),
-    body,
-    others: [limit],
-    run({ array, document, variables }) {
-      const found: BsonValue[] = [];
-      const elements = arrayFor("$filter", array);
-      const countMax = filterLimit(limit.evaluate(document, variables));
-      for (const element of elements) {
-        scope.work.count();
-        variables.set(name, element);
-        if (!isTrue(body.evaluate(document, variables))) continue;
-        found.push(element);
-        if (found.length === countMax) break;
-      }
-      return found;
-    },
-  });
+  const input = scope.compile(given.get("input") as BsonValue);
+  const run = ({ array, document, variables }: Round): Value => {
+    const found: BsonValue[] = [];
+    const elements = arrayFor("$filter", array);
+    const countMax = filterLimit(limit.evaluate(document, variables));
+    const visit = (at: number): boolean => {
+      const element = elements[at] as BsonValue;
+      body.count();
+      variables.set(name, element);
+      return isTrue(body.evaluate(document, variables)) && found.push(element) === countMax;
+    };
+    return eachIndex(elements.length, visit, () => found);
+  };
+  return loopExpression({ input, body, others: [limit], run }, scope);
 }
 
 function filterLimit(value: Value): number {
@@ -149,28 +168,55 @@ function compileReduce(argument: BsonValue, call: Call): Expression {
     codes: { notDocument: 40075, unknown: 40076, missing: [40077, 40078, 40079] },
   });
   const { scope } = call;
-  scope.work.expectLoop();
   const initial = scope.compile(given.get("initialValue") as BsonValue);
-  const body = scope.with(["this", "value"]).compile(given.get("in") as BsonValue);
-  return loopExpression({
-    input: scope.compile(given.get("input") as BsonValue),
-    body,
-    others: [initial],
-    run({ array, document, variables }) {
-      if (!isArray(array)) {
-        const text = "$reduce requires that 'input' be an array, found";
-        throw mqlError(40080, `${text}: ${showValue(array)}`);
-      }
-      let value = initial.evaluate(document, variables);
-      const steps = new LimitedSteps("$reduce");
-      for (const element of array) {
-        scope.work.count();
-        variables.set("this", element);
-        variables.set("value", value);
-        value = body.evaluate(document, variables);
-        steps.check(value);
-      }
-      return value;
-    },
-  });
+  const step = given.get("in") as BsonValue;
+  const appended = appendedBy(step);
+  const body = bodyOf(appended ?? step, scope.with(["this", "value"]));
+  const input = scope.compile(given.get("input") as BsonValue);
+  const run = ({ array, document, variables }: Round): Value => {
+    if (!isArray(array)) {
+      const text = "$reduce requires that 'input' be an array, found";
+      throw mqlError(40080, `${text}: ${showValue(array)}`);
+    }
+    let value = initial.evaluate(document, variables);
+    const steps = new LimitedSteps("$reduce");
+    const append = appended === undefined ? undefined : appender(scope);
+    const visit = (at: number): void => {
+      body.count();
+      variables.set("this", array[at]);
+      variables.set("value", value);
+      const result = body.evaluate(document, variables);
+      if (append === undefined) steps.check(result);
+      value = append === undefined ? result : append(value, result as BsonArray);
+    };
+    return eachIndex(array.length, visit, () => value);
+  };
+  return loopExpression({ input, body, others: [initial], run }, scope);
+}
+
+/**
+ * The other operands of {$concatArrays: ["$$value", …]}, the usual way to flatten arrays. If they
+ * do not read $$value, nothing else sees it, so it can grow in place instead of being copied.
+ */
+function appendedBy(step: BsonValue): BsonArray | undefined {
+  const operands = isDocument(step) && step.size === 1 ? step.get("$concatArrays") : undefined;
+  if (!isArray(operands) || operands[0] !== "$$value") return undefined;
+  const rest = operands.slice(1);
+  return mentions(rest, ["value"]) ? undefined : rest;
+}
+
+/** $concatArrays for one run of $reduce, which owns the array that it returns. */
+function appender(scope: Scope): (value: Value, parts: BsonArray) => Value {
+  const all = new LimitedArray("$reduce");
+  return (value, parts) => {
+    if (!isArray(value) || !parts.every(isArray)) {
+      return concatenated([value, ...parts], { name: "$concatArrays", scope });
+    }
+    for (const part of value === all.values ? parts : [value, ...parts]) {
+      checkElements(all.values.length + part.length, "$concatArrays");
+      countWork(part.length);
+      for (const element of part) all.push(element);
+    }
+    return all.values;
+  };
 }

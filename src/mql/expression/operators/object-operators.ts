@@ -1,7 +1,9 @@
 /** Reading and setting single fields, also those whose names a path cannot have. */
+import { countWork } from "../../../base/work-meter.ts";
 import { isArray, isDocument, typeName } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { mqlError } from "../../mql-error.ts";
+import { checkpoint, eachIndex } from "../../pauses.ts";
 import type { Expression } from "../expression.ts";
 import { mergeInto } from "../merge-into.ts";
 import { combined, parametersOf, variadic } from "../operator.ts";
@@ -24,8 +26,7 @@ export const objectOperators: Operators = {
   },
   $mergeObjects: variadic((values) => {
     const result = new Map<string, BsonValue>();
-    for (const value of values) mergeInto(result, value);
-    return result;
+    return eachIndex(values.length, (at) => mergeInto(result, values[at]), () => result);
   }),
 };
 
@@ -96,6 +97,8 @@ function compileSetField(given: ReadonlyMap<string, BsonValue>, call: Call): Exp
 }
 
 function withValue(document: BsonDocument, name: string, value: Value): BsonDocument {
+  countWork(2 * document.size);
+  checkpoint();
   const result = new Map(document);
   if (value === undefined) result.delete(name);
   else result.set(name, value);

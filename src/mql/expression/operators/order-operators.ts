@@ -1,38 +1,49 @@
 /** Operators that order the elements of arrays, or choose the first ones, and $zip. */
+import { countWork } from "../../../base/work-meter.ts";
 import { isArray, typeName } from "../../../bson/types.ts";
 import type { BsonArray, BsonValue } from "../../../bson/types.ts";
 import { mqlError } from "../../mql-error.ts";
+import { eachIndex, finished, isTurnDue, keepBytes } from "../../pauses.ts";
 import { showValue } from "../../show-value.ts";
+import { sortedInSteps } from "../../sorted-runs.ts";
+import type { Working } from "../../steps.ts";
 import { countOf, countParameters } from "../element-count.ts";
 import type { Expression } from "../expression.ts";
 import { combined, named, parametersOf } from "../operator.ts";
 import type { Call, Operator, Operators } from "../operator.ts";
 import { isNullish } from "../scope.ts";
+import type { Value } from "../scope.ts";
 import { sortPattern } from "../sort-pattern.ts";
+import type { CompareElements } from "../sort-pattern.ts";
 import { checkElements } from "../work.ts";
 
 export const orderOperators: Operators = {
   $firstN: chosen((array, count) => array.slice(0, count)),
   $lastN: chosen((array, count) => array.slice(-count)),
   $minN: chosen((array, count, { scope }) => {
-    return present(array)
-      .sort((a, b) => scope.compare(a, b))
-      .slice(0, count);
+    return finished(firstInOrder(array, count, (a, b) => scope.compare(a, b)));
   }),
   $maxN: chosen((array, count, { scope }) => {
-    return present(array)
-      .sort((a, b) => scope.compare(b, a))
-      .slice(0, count);
+    return finished(firstInOrder(array, count, (a, b) => scope.compare(b, a)));
   }),
   $sortArray: compileSortArray,
   $zip: compileZip,
 };
 
-function present(array: BsonArray): BsonValue[] {
-  return array.filter((value) => !isNullish(value));
+/** Memory of a short array, without its elements. */
+const ROW_BYTES = 64;
+
+/** Null does not count. */
+function* firstInOrder(array: BsonArray, count: number, compare: CompareElements): Working<Value> {
+  const present: BsonValue[] = [];
+  for (const value of array) {
+    if (!isNullish(value)) present.push(value);
+    if (isTurnDue()) yield undefined;
+  }
+  return (yield* sortedInSteps(present, compare)).slice(0, count);
 }
 
-function chosen(choose: (array: BsonArray, count: number, call: Call) => BsonArray): Operator {
+function chosen(choose: (array: BsonArray, count: number, call: Call) => Value): Operator {
   return named(countParameters, ({ n, input }, call) => {
     const count = countOf(n);
     if (!isArray(input)) {
@@ -59,7 +70,7 @@ function compileSortArray(argument: BsonValue, call: Call): Expression {
       throw mqlError(2942504, `${text}: ${typeName(array)}`);
     }
     scope.work.count(array.length);
-    return array.toSorted(compare);
+    return finished(sortedInSteps(array, compare));
   });
 }
 
@@ -98,9 +109,13 @@ function compileZip(argument: BsonValue, call: Call): Expression {
     const length = isLongest ? Math.max(...lengths) : Math.min(...lengths);
     checkElements(length * columns.length, "$zip");
     scope.work.count(length);
-    return Array.from({ length }, (_, at) => {
-      return columns.map((column, index) => column[at] ?? others[index] ?? null);
-    });
+    const rows: BsonValue[] = [];
+    const visit = (at: number): void => {
+      rows.push(columns.map((column, index) => column[at] ?? others[index] ?? null));
+      countWork(columns.length);
+      keepBytes(ROW_BYTES + 8 * columns.length);
+    };
+    return eachIndex(length, visit, () => rows);
   });
 }
 

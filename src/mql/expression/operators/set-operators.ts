@@ -1,8 +1,13 @@
 /** Arrays as sets: neither the order of their elements nor repetitions count. */
+import { countWork } from "../../../base/work-meter.ts";
 import { isArray, typeName } from "../../../bson/types.ts";
 import type { BsonArray, BsonValue } from "../../../bson/types.ts";
+import { LargeMap } from "../../large-map.ts";
 import { mqlError } from "../../mql-error.ts";
+import { eachIndex, finished, isTurnDue, keepBytes } from "../../pauses.ts";
 import { groupKey } from "../../pipeline/group-key.ts";
+import { sortedInSteps } from "../../sorted-runs.ts";
+import type { Working } from "../../steps.ts";
 import { binary, unary, variadic } from "../operator.ts";
 import type { Call, Operator, Operators } from "../operator.ts";
 import { isNullish } from "../scope.ts";
@@ -10,68 +15,120 @@ import type { Value } from "../scope.ts";
 import { isTrue } from "./condition-operators.ts";
 
 export const setOperators: Operators = {
-  $setEquals: variadic((values, call) => {
-    if (values.length < 2) {
-      throw mqlError(17045, `$setEquals needs at least two arguments had: ${values.length}`);
-    }
-    const sets = values.map((value) => setOf(operandOf(value, "$setEquals", 17044), call));
-    const [first] = sets as [ValueSet];
-    return sets.every((set) => set.size === first.size && isWithin(set, first));
-  }),
-  $setUnion: variadic((values, call) => {
-    const union: ValueSet = new Map();
-    for (const value of values) {
-      if (isNullish(value)) return null;
-      for (const [key, each] of setOf(operandOf(value, "$setUnion", 17043), call)) {
-        if (!union.has(key)) union.set(key, each);
-      }
-    }
-    return sorted(union);
-  }),
+  $setEquals: variadic((values, call) => finished(areEqual(values, counted(values, call)))),
+  $setUnion: variadic((values, call) => finished(union(values, counted(values, call)))),
   $setIntersection: variadic((values, call) => {
-    let common: ValueSet | undefined;
-    for (const value of values) {
-      if (isNullish(value)) return null;
-      const set = setOf(operandOf(value, "$setIntersection", 17047), call);
-      common = common === undefined ? set : new Map([...common].filter(([key]) => set.has(key)));
-    }
-    return sorted(common ?? new Map());
+    return finished(intersection(values, counted(values, call)));
   }),
   $setDifference: binary((a, b, call) => {
     if (isNullish(a) || isNullish(b)) return null;
-    const [from, without] = bothOf([a, b], "$setDifference", [17048, 17049]);
-    const removed = setOf(without, call);
-    return [...setOf(from, call)].filter(([key]) => !removed.has(key)).map(([, value]) => value);
+    const arrays = bothOf([a, b], "$setDifference", [17048, 17049]);
+    return finished(difference(arrays, counted(arrays, call)));
   }),
   $setIsSubset: binary((a, b, call) => {
-    const [part, whole] = bothOf([a, b], "$setIsSubset", [17046, 17042]);
-    return isWithin(setOf(part, call), setOf(whole, call));
+    const arrays = bothOf([a, b], "$setIsSubset", [17046, 17042]);
+    return finished(isSubset(arrays, counted(arrays, call)));
   }),
-  $allElementsTrue: elements(17040, (array) => array.every(isTrue)),
-  $anyElementTrue: elements(17041, (array) => array.some(isTrue)),
+  $allElementsTrue: elements(17040, false),
+  $anyElementTrue: elements(17041, true),
 };
 
-/** Values by keys that equal ones share. */
-type ValueSet = Map<string, BsonValue>;
+interface Member {
+  /** Equal values share it, and it has their order. */
+  readonly key: string;
+  readonly value: BsonValue;
+}
 
-function setOf(array: BsonArray, { scope }: Call): ValueSet {
-  scope.work.count(array.length);
-  const set: ValueSet = new Map();
+type ValueSet = LargeMap<Member>;
+
+/** Making a key and looking it up. */
+const MEMBER_WORK = 8;
+/** Memory of a member in its set, besides the text of its key. */
+const MEMBER_BYTES = 100;
+
+function counted(values: readonly Value[], call: Call): Call {
+  for (const value of values) if (isArray(value)) call.scope.work.count(value.length);
+  return call;
+}
+
+interface Adding {
+  readonly into?: ValueSet;
+  readonly isWanted?: ((key: string) => boolean) | undefined;
+}
+
+function* setOf(array: BsonArray, { scope }: Call, adding: Adding = {}): Working<ValueSet> {
+  const { into = new LargeMap<Member>(), isWanted } = adding;
   for (const value of array) {
     const key = groupKey(value, scope.query.collation);
-    if (!set.has(key)) set.set(key, value);
+    if (into.get(key) === undefined && isWanted?.(key) !== false) {
+      into.add(key, { key, value });
+      keepBytes(MEMBER_BYTES + key.length);
+    }
+    countWork(MEMBER_WORK);
+    if (isTurnDue()) yield undefined;
   }
-  return set;
+  return into;
 }
 
-/** Keys have the order of their values. */
-function sorted(set: ValueSet): BsonArray {
-  return [...set].sort(([a], [b]) => (a < b ? -1 : 1)).map(([, value]) => value);
-}
-
-function isWithin(part: ValueSet, whole: ValueSet): boolean {
-  for (const key of part.keys()) if (!whole.has(key)) return false;
+function* areEqual(values: readonly Value[], call: Call): Working<boolean> {
+  if (values.length < 2) {
+    throw mqlError(17045, `$setEquals needs at least two arguments had: ${values.length}`);
+  }
+  const [first = [], ...others] = values.map((value) => operandOf(value, "$setEquals", 17044));
+  const all = yield* setOf(first, call);
+  for (const other of others) {
+    let hasMore = false;
+    const isWanted = (key: string): boolean => !(hasMore ||= all.get(key) === undefined);
+    const common = yield* setOf(other, call, { isWanted });
+    if (hasMore || common.size !== all.size) return false;
+  }
   return true;
+}
+
+function* union(values: readonly Value[], call: Call): Working<Value> {
+  const into: ValueSet = new LargeMap();
+  for (const value of values) {
+    if (isNullish(value)) return null;
+    yield* setOf(operandOf(value, "$setUnion", 17043), call, { into });
+  }
+  return yield* sorted(into.values());
+}
+
+function* intersection(values: readonly Value[], call: Call): Working<Value> {
+  let common: readonly Member[] | undefined;
+  for (const value of values) {
+    if (isNullish(value)) return null;
+    const set = yield* setOf(operandOf(value, "$setIntersection", 17047), call);
+    common = common === undefined ? set.values() : yield* within(common, set);
+  }
+  return yield* sorted(common ?? []);
+}
+
+function* within(members: readonly Member[], set: ValueSet): Working<readonly Member[]> {
+  const found: Member[] = [];
+  for (const member of members) {
+    if (set.get(member.key) !== undefined) found.push(member);
+    countWork(MEMBER_WORK);
+    if (isTurnDue()) yield undefined;
+  }
+  return found;
+}
+
+type Pair = readonly [BsonArray, BsonArray];
+
+function* difference([from, without]: Pair, call: Call): Working<BsonArray> {
+  const removed = yield* setOf(without, call);
+  const rest = yield* setOf(from, call, { isWanted: (key) => removed.get(key) === undefined });
+  return rest.values().map(({ value }) => value);
+}
+
+function* isSubset(arrays: Pair, call: Call): Working<boolean> {
+  return (yield* difference(arrays, call)).length === 0;
+}
+
+function* sorted(members: readonly Member[]): Working<BsonArray> {
+  const inOrder = yield* sortedInSteps(members, (a, b) => (a.key < b.key ? -1 : 1));
+  return inOrder.map(({ value }) => value);
 }
 
 function operandOf(value: Value, name: string, code: number): BsonArray {
@@ -94,9 +151,14 @@ function bothOf(
   return [first as BsonArray, second as BsonArray];
 }
 
-function elements(code: number, test: (array: BsonArray) => boolean): Operator {
+/** The first element whose truth is `decisive` ends it. */
+function elements(code: number, decisive: boolean): Operator {
   return unary((value, { name }) => {
-    if (isArray(value)) return test(value);
-    throw mqlError(code, `${name}'s argument must be an array, but is ${typeName(value)}`);
+    if (!isArray(value)) {
+      throw mqlError(code, `${name}'s argument must be an array, but is ${typeName(value)}`);
+    }
+    let isDecided = false;
+    const visit = (at: number): boolean => (isDecided = isTrue(value[at]) === decisive);
+    return eachIndex(value.length, visit, () => isDecided === decisive);
   });
 }

@@ -1,9 +1,12 @@
 /** Operators on strings, apart from regular expressions. */
+import { countWork } from "../../../base/work-meter.ts";
 import { isNumeric, typeName } from "../../../bson/types.ts";
 import { toDouble } from "../../../bson/arithmetic.ts";
 import { compareUtf8 } from "../../../bson/compare.ts";
 import { mqlError } from "../../mql-error.ts";
+import { eachIndex, finished, isTurnDue, keepBytes } from "../../pauses.ts";
 import { showValue } from "../../show-value.ts";
+import type { Working } from "../../steps.ts";
 import { countPoints, offsetOfPoint } from "../code-points.ts";
 import { binary, named, unary, variadic } from "../operator.ts";
 import type { Call, Operator, Operators } from "../operator.ts";
@@ -16,11 +19,9 @@ import { searchBounds } from "./array-operators.ts";
 
 export const stringOperators: Operators = {
   $concat: variadic(concatenated),
-  $toLower: unary((value, call) => lowerCase(countedText(textOfValue(value), call))),
-  $toUpper: unary((value, call) => upperCase(countedText(textOfValue(value), call))),
-  $strcasecmp: binary((a, b) => {
-    return Math.sign(compareUtf8(upperCase(textOfValue(a)), upperCase(textOfValue(b))));
-  }),
+  $toLower: unary((value, call) => inCase(countedText(textOfValue(value), call), lowerCase)),
+  $toUpper: unary((value, call) => inCase(countedText(textOfValue(value), call), upperCase)),
+  $strcasecmp: binary((a, b) => compareWithoutCase(textOfValue(a), textOfValue(b))),
   $strLenBytes: length(34473, (text) => Buffer.byteLength(text)),
   $strLenCP: length(34471, countPoints),
   $substr: variadic(bytesWithin, { min: 3, max: 3 }),
@@ -34,15 +35,17 @@ export const stringOperators: Operators = {
   $rtrim: trimming("end"),
   $replaceOne: replacing((text, find, by) => {
     const at = text.indexOf(find);
-    return at < 0 ? text : text.slice(0, at) + by + text.slice(at + find.length);
+    if (at < 0) return text;
+    checkText(text.length - find.length + by.length, "$replaceOne");
+    return text.slice(0, at) + by + text.slice(at + find.length);
   }),
-  $replaceAll: replacing((text, find, by) => {
-    // An empty text is found before each character and at the end; split() would halve some.
-    const parts = find === "" ? ["", ...text, ""] : text.split(find);
-    checkText(text.length + (parts.length - 1) * (by.length - find.length), "$replaceAll");
-    return parts.join(by);
-  }),
+  $replaceAll: replacing((text, find, by) => finished(replacedAll(text, find, by))),
 };
+
+/** Characters that are changed between two chances to pause. */
+const PIECE_LENGTH = 8_192;
+/** Memory of a short string in an array. */
+const PART_BYTES = 40;
 
 /** The text; in a loop its length counts as work. */
 function countedText(text: string, { scope }: Call): string {
@@ -64,12 +67,62 @@ function concatenated(values: readonly Value[], { name, scope }: Call): Value {
   return text;
 }
 
+function pieceOf(text: string, at: number): string {
+  return text.slice(at * PIECE_LENGTH, (at + 1) * PIECE_LENGTH);
+}
+
+function inCase(text: string, change: (text: string) => string): Value {
+  if (text.length <= PIECE_LENGTH) return change(text);
+  let result = "";
+  const visit = (at: number): void => void (result += change(pieceOf(text, at)));
+  return eachIndex(Math.ceil(text.length / PIECE_LENGTH), visit, () => result);
+}
+
+function compareWithoutCase(a: string, b: string): Value {
+  let order = 0;
+  const visit = (at: number): boolean => {
+    order = compareUtf8(upperCase(pieceOf(a, at)), upperCase(pieceOf(b, at)));
+    return order !== 0;
+  };
+  const pieces = Math.ceil(Math.max(a.length, b.length) / PIECE_LENGTH);
+  return eachIndex(pieces, visit, () => Math.sign(order));
+}
+
+function* replacedAll(text: string, find: string, by: string): Working<string> {
+  let result = "";
+  // Joined from time to time: a string of millions of appended parts takes much more memory.
+  let parts: string[] = [];
+  let from = 0;
+  let total = text.length;
+  for (let at = text.indexOf(find); at >= 0; ) {
+    checkText((total += by.length - find.length), "$replaceAll");
+    if (parts.push(text.slice(from, at), by) >= PIECE_LENGTH) {
+      result += parts.join("");
+      parts = [];
+    }
+    from = at + find.length;
+    // An empty text is found before each character and at the end.
+    if (find !== "") at = text.indexOf(find, from);
+    else at = at < text.length ? at + pointLength(text, at) : -1;
+    countWork(2 + (by.length >> 5));
+    if (isTurnDue()) yield undefined;
+  }
+  return result + parts.join("") + text.slice(from);
+}
+
+/** Units of UTF-16 of the code point that begins here. */
+function pointLength(text: string, at: number): number {
+  return (text.codePointAt(at) ?? 0) > 0xffff ? 2 : 1;
+}
+
 /** Only ASCII has upper and lower case, as in MongoDB. */
 function lowerCase(text: string): string {
+  countWork(text.length);
   return text.replaceAll(/[A-Z]+/g, (letters) => letters.toLowerCase());
 }
 
 function upperCase(text: string): string {
+  countWork(text.length);
   return text.replaceAll(/[a-z]+/g, (letters) => letters.toUpperCase());
 }
 
@@ -183,9 +236,20 @@ function split(text: Value, separator: Value, call: Call): Value {
     throw mqlError(40086, `${message}, found: ${typeName(separator)}`);
   }
   if (separator === "") throw mqlError(40087, "$split requires a non-empty separator");
-  const parts = countedText(text, call).split(separator);
-  checkElements(parts.length, call.name);
-  return parts;
+  if (countedText(text, call).length <= PIECE_LENGTH) {
+    countWork(text.length >> 1);
+    return text.split(separator);
+  }
+  const parts: string[] = [];
+  let from = 0;
+  const visit = (): boolean => {
+    const at = text.indexOf(separator, from);
+    checkElements(parts.push(text.slice(from, at < 0 ? text.length : at)), call.name);
+    keepBytes(PART_BYTES);
+    from = at + separator.length;
+    return at < 0;
+  };
+  return eachIndex(text.length + 1, visit, () => parts);
 }
 
 /** What is trimmed unless characters are given. */
@@ -208,16 +272,28 @@ function trimming(side: "start" | "end" | "both"): Operator {
       const found = `got ${showValue(chars)} (of type ${typeName(chars)}) instead.`;
       throw mqlError(50700, `${call.name} requires 'chars' to be a string, ${found}`);
     }
+    if (typeof chars === "string") countWork(chars.length);
     const removed = typeof chars === "string" ? new Set(chars) : blanks;
-    const points = [...countedText(input, call)];
-    let [start, end] = [0, points.length];
-    if (side !== "end") while (start < end && removed.has(points[start] as string)) start++;
-    if (side !== "start") while (start < end && removed.has(points[end - 1] as string)) end--;
-    return points.slice(start, end).join("");
+    let [start, end] = [0, countedText(input, call).length];
+    let isAtStart = side !== "end";
+    const visit = (): boolean => {
+      if (start === end) return true;
+      if (isAtStart) {
+        const next = start + pointLength(input, start);
+        if (removed.has(input.slice(start, next))) start = next;
+        else isAtStart = false;
+        return !isAtStart && side === "start";
+      }
+      const last = end - pointLength(input, end - 2);
+      if (!removed.has(input.slice(last, end))) return true;
+      end = last;
+      return false;
+    };
+    return eachIndex(input.length + 1, visit, () => input.slice(start, end));
   });
 }
 
-function replacing(replace: (text: string, find: string, by: string) => string): Operator {
+function replacing(replace: (text: string, find: string, by: string) => Value): Operator {
   const parameters = {
     required: ["input", "find", "replacement"],
     codes: { notDocument: 51751, unknown: 51750, missing: [51749, 51748, 51747] },
@@ -230,9 +306,7 @@ function replacing(replace: (text: string, find: string, by: string) => string):
     ] as const;
     const [text, wanted, by] = texts;
     if (text === undefined || wanted === undefined || by === undefined) return null;
-    const result = replace(countedText(text, call), wanted, by);
-    checkText(result.length, call.name);
-    return result;
+    return replace(countedText(text, call), wanted, by);
 
     function replaceText(value: Value, name: string, code: number): string | undefined {
       if (isNullish(value)) return undefined;
