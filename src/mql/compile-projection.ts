@@ -40,6 +40,7 @@ interface ArrayChange {
 }
 
 class FindProjection implements Projection {
+  readonly hasExpressions: boolean;
   readonly #context: MetaContext;
   readonly #steps: readonly ((document: MqlDocument) => MqlDocument)[];
   readonly #changes: readonly ArrayChange[];
@@ -48,6 +49,7 @@ class FindProjection implements Projection {
 
   constructor({ type, parts }: ProjectionSpec, context: MetaContext) {
     this.#context = context;
+    this.hasExpressions = parts.some(({ kind }) => kind === "expression");
     const [listed, computed] = [newNode(), newNode()];
     const isInclusion = type === "inclusion";
     for (const part of parts) {

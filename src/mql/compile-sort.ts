@@ -1,6 +1,7 @@
 /** Sort documents such as {a: 1, "b.c": -1, score: {$meta: "textScore"}}. */
 import { isBytes } from "../base/any-realm.ts";
 import { compareValues } from "../bson/compare.ts";
+import { invertedKey } from "../bson/ordered-key.ts";
 import { isDocument, isNumeric } from "../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../bson/types.ts";
 import { encodeDocument } from "../bson/write.ts";
@@ -13,7 +14,7 @@ import { fieldPath } from "./pipeline/field-path.ts";
 import { showField, showValue } from "./show-value.ts";
 import { firstKey, keepKey, keepValue, plainKey, sortPath } from "./sort-order-keys.ts";
 import type { SortKeyReader } from "./sort-order-keys.ts";
-import type { SortField, SortOrder } from "./sort-order.ts";
+import type { SortField, SortKey, SortOrder } from "./sort-order.ts";
 import { isWhole, wholeNumber } from "./whole-number.ts";
 
 /** As many as an index may have. */
@@ -41,11 +42,25 @@ export function compileSort(spec: BsonDocument, context: MetaContext): SortOrder
     keyOf: (document) => {
       const bytes = tops === undefined ? bytesOf(document) : bytesWith(tops, document);
       const values = readFields(bytes);
-      if (tops !== undefined) return values;
+      if (tops !== undefined) return values as SortKey;
       let next = 0;
-      return parts.map(({ meta }) => (meta === undefined ? values[next++] : meta(bytes)));
+      return parts.map(({ meta }) => (meta?.(bytes) ?? values[next++]) as BsonValue);
     },
-    compare: (a, b) => compare(a as readonly unknown[], b as readonly unknown[]),
+    compare,
+    canSpill: true,
+    bytesOf: tops === undefined || context.collation !== undefined ? undefined : joiner(parts),
+  };
+}
+
+function joiner(parts: readonly Part[]): (key: SortKey) => string {
+  const descending = parts.map(({ field }) => field.isDescending);
+  return (key) => {
+    let bytes = "";
+    for (let at = 0; at < descending.length; at++) {
+      const part = key[at] as string;
+      bytes += descending[at] === true ? invertedKey(part) : part;
+    }
+    return bytes;
   };
 }
 

@@ -3,10 +3,31 @@ import type { BsonValue, Timestamp } from "../bson/types.ts";
 import type { Collation } from "./collation.ts";
 import type { SearchIndexes } from "./filter/search-indexes.ts";
 
+/** A temporary file of one sort. */
+export interface SpillFile {
+  /** Returns the position for read(). Throws DISK_FULL if the disk has no room to spare. */
+  append(block: Buffer): number;
+  /** Throws CORRUPTION if the block is not what was written. */
+  read(position: number, length: number): Buffer;
+  /** Also removes it. */
+  close(): void;
+}
+
+/** Where a query puts what does not fit into its memory. */
+export interface Spilling {
+  /** How much one sort or stage holds before it uses the disk. */
+  readonly afterBytes: number;
+  /** All queries together are near their limit: it is time for the disk, whatever a stage holds. */
+  isMemoryScarce(): boolean;
+  open(): SpillFile;
+}
+
 /** Memory that all queries share. */
 export interface SharedMemory {
   /** How much of it one sort or stage may hold; absent: MongoDB's 100 MB. */
   readonly stageBytesMax?: number | undefined;
+  /** Absent: there is no disk; "refused": the client has set allowDiskUse to false. */
+  readonly spilling?: Spilling | "refused" | undefined;
   /** Throws when all of them together would hold too much. */
   hold(bytes: number): void;
   release(bytes: number): void;

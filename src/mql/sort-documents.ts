@@ -1,136 +1,146 @@
 /**
- * Sorting documents in memory. All are sorted in runs of a few thousand, which are merged as they
- * are read, so that others have a turn in between. If only the first ones are wanted, a heap has
- * the best so far, with the worst of them on top.
+ * Sorting documents. If only the first ones are wanted, a heap has the best so far, with the worst
+ * of them on top. If all are wanted, or the heap becomes large, an external sort takes over.
  */
 import { Heap } from "../base/heap.ts";
+import type { BsonArray } from "../bson/types.ts";
 import type { MqlDocument } from "./mql-document.ts";
-import { mqlError } from "./mql-error.ts";
-import { bytesOfDocument, stageBytesMax } from "./pipeline/held-bytes.ts";
+import { bytesOfDocument, spillingOf, stageBytesMax } from "./pipeline/held-bytes.ts";
+import { exceededMemory } from "./pipeline/held-bytes.ts";
+import { isTurnAfter } from "./pipeline/stage.ts";
 import type { SharedMemory } from "./query-context.ts";
 import { SharedPart } from "./shared-part.ts";
 import type { SortKey, SortOrder } from "./sort-order.ts";
-import { SortedRuns } from "./sorted-runs.ts";
-import type { Steps } from "./steps.ts";
+import { ExternalSort } from "./spill/external-sort.ts";
+import { byteOrder, valueOrder } from "./spill/key-order.ts";
+import type { KeyOrder } from "./spill/key-order.ts";
+import type { Steps, Working } from "./steps.ts";
+import { bytesOfValue } from "./value-memory.ts";
 
 export interface SortLimits {
-  /** Only the first so many are wanted: then no more are kept. */
+  /** Only the first so many are wanted. */
   readonly count?: number | undefined;
   /** A cursor that nobody reads keeps what it has sorted: it counts here until it is closed. */
   readonly memory?: SharedMemory | undefined;
 }
 
-/** After so many documents others have a turn. */
-const TURN_DOCUMENTS = 256;
+/** An item of the heap, without its key and its document. */
+const ITEM_BYTES = 64;
 
-/** About what a key takes besides its document. */
-const KEY_BYTES = 64;
+/**
+ * All documents in this order; equal ones stay in theirs. Documents of values may come as BSON.
+ * Throws QueryExceededMemoryLimitNoDiskUseAllowed if they need a disk and there is none.
+ */
+export function sortDocuments<T extends MqlDocument>(
+  documents: Steps<T>,
+  order: SortOrder,
+  limits: SortLimits,
+): Steps<T | Buffer> {
+  const { bytesOf } = order;
+  const steps =
+    bytesOf === undefined
+      ? sorted(documents, { order, keys: valueOrder(order.compare), convert: (key) => key }, limits)
+      : sorted(documents, { order, keys: byteOrder, convert: bytesOf }, limits);
+  return steps as Steps<T | Buffer>;
+}
 
-interface Item<T> {
-  readonly document: T;
+interface Sorting<K> {
+  readonly order: SortOrder;
+  readonly keys: KeyOrder<K>;
+  readonly convert: (key: SortKey) => K;
+}
+
+function* sorted<K>(
+  documents: Steps<MqlDocument>,
+  { order, keys, convert }: Sorting<K>,
+  { count, memory }: SortLimits,
+): Steps<MqlDocument> {
+  const all = new ExternalSort("$sort", keys, memory);
+  let left = count ?? Number.POSITIVE_INFINITY;
+  const isAll = count === undefined && order.canSpill === true;
+  let first = isAll ? undefined : new First(order, left, memory);
+  try {
+    for (const document of documents) {
+      if (document === undefined || isTurnAfter(document)) yield undefined;
+      if (document === undefined) continue;
+      const key = order.keyOf(document);
+      if (first === undefined) {
+        if (all.add(convert(key), document)) yield* all.flush();
+      } else if (!first.add(key, document)) {
+        for (const item of yield* first.take()) {
+          if (all.add(convert(item.key), item.document)) yield* all.flush();
+          if (isTurnAfter(item.document)) yield undefined;
+        }
+        first.end();
+        first = undefined;
+      }
+    }
+    for (const entry of first === undefined ? all.sorted() : yield* first.take()) {
+      yield entry?.document;
+      if (entry === undefined) continue;
+      if (--left === 0) return;
+      if (first !== undefined && isTurnAfter(entry.document)) yield undefined;
+    }
+  } finally {
+    first?.end();
+    all.close();
+  }
+}
+
+interface Item {
+  readonly document: MqlDocument;
   readonly key: SortKey;
   /** Its place in the input: equal documents stay in their order. */
   readonly place: number;
+  readonly bytes: number;
 }
 
-type CompareItems = (a: Item<unknown>, b: Item<unknown>) => number;
-
-/**
- * All documents in this order; equal ones stay in theirs. Throws
- * QueryExceededMemoryLimitNoDiskUseAllowed if they are more than a stage may hold.
- */
-export function* sortDocuments<T extends MqlDocument>(
-  documents: Steps<T>,
-  order: SortOrder,
-  { count, memory }: SortLimits,
-): Steps<T> {
-  const bytesMax = stageBytesMax(memory);
-  const part = new SharedPart(memory);
-  const compare: CompareItems = (a, b) => order.compare(a.key, b.key) || a.place - b.place;
-  const held = count === undefined ? new All<T>(compare) : new First<T>(compare, count);
-  let bytes = 0;
-  let place = 0;
-  try {
-    for (const document of documents) {
-      if (document === undefined) {
-        yield undefined;
-        continue;
-      }
-      const dropped = held.add({ document, key: order.keyOf(document), place: place++ });
-      if (dropped !== document) {
-        bytes += KEY_BYTES + bytesOfDocument(document);
-        if (dropped !== undefined) bytes -= KEY_BYTES + bytesOfDocument(dropped);
-        if (bytes > bytesMax) throw tooLarge(bytesMax);
-        part.set(bytes);
-      }
-      if (place % TURN_DOCUMENTS === 0) yield undefined;
-    }
-    yield* held.sorted();
-  } finally {
-    part.end();
-  }
-}
-
-function tooLarge(bytesMax: number): Error {
-  const text =
-    `Sort exceeded memory limit of ${bytesMax} bytes, and there is no sorting on disk: ` +
-    "create an index for it, or raise --query-max-memory";
-  return mqlError("QueryExceededMemoryLimitNoDiskUseAllowed", text, { kind: "TOO_LARGE" });
-}
-
-/** What was sorted so far. */
-interface Held<T> {
-  /** Returns the document that is not wanted any more, which may be the new one. */
-  add(item: Item<T>): T | undefined;
-  sorted(): Steps<T>;
-}
-
-class All<T> implements Held<T> {
-  readonly #runs: SortedRuns<Item<T>>;
-
-  constructor(compare: CompareItems) {
-    this.#runs = new SortedRuns<Item<T>>(compare);
-  }
-
-  add(item: Item<T>): undefined {
-    this.#runs.add(item);
-  }
-
-  *sorted(): Steps<T> {
-    for (const { document } of this.#runs.sorted()) yield document;
-  }
-}
-
-class First<T> implements Held<T> {
-  readonly #compare: CompareItems;
+class First {
+  readonly #order: SortOrder;
   readonly #countMax: number;
+  readonly #bytesMax: number;
+  readonly #part: SharedPart;
   /** The worst one is on top. */
-  readonly #items: Heap<Item<T>>;
+  readonly #items: Heap<Item>;
+  #bytes = 0;
+  #place = 0;
 
-  constructor(compare: CompareItems, countMax: number) {
-    this.#compare = compare;
+  constructor(order: SortOrder, countMax: number, memory: SharedMemory | undefined) {
+    this.#order = order;
     this.#countMax = countMax;
-    this.#items = new Heap((a, b) => compare(a, b) > 0);
+    const spilling = order.canSpill === true ? spillingOf(memory) : undefined;
+    this.#bytesMax = spilling === undefined ? stageBytesMax(memory) : spilling.afterBytes / 2;
+    this.#part = new SharedPart(memory);
+    this.#items = new Heap((a, b) => (order.compare(a.key, b.key) || a.place - b.place) > 0);
   }
 
-  add(item: Item<T>): T | undefined {
+  /** False: it holds too much to go on. */
+  add(key: SortKey, document: MqlDocument): boolean {
     const items = this.#items;
-    if (items.size < this.#countMax) {
-      items.push(item);
-      return undefined;
-    }
-    const worst = items.peek();
-    if (worst === undefined || this.#compare(item, worst) > 0) return item.document;
-    items.replace(item);
-    return worst.document;
+    const isFull = items.size === this.#countMax;
+    const worst = isFull ? items.peek() : undefined;
+    if (isFull && (worst === undefined || this.#order.compare(key, worst.key) >= 0)) return true;
+    const bytes = ITEM_BYTES + bytesOfValue(key as BsonArray) + bytesOfDocument(document);
+    const item = { document, key, place: this.#place++, bytes };
+    if (isFull) items.replace(item);
+    else items.push(item);
+    this.#part.set((this.#bytes += bytes - (worst?.bytes ?? 0)));
+    if (this.#bytes <= this.#bytesMax) return true;
+    if (this.#order.canSpill !== true) throw exceededMemory("$sort", this.#bytesMax);
+    return false;
   }
 
-  *sorted(): Steps<T> {
-    const documents: T[] = [];
+  /** Empties the heap; the best item comes first. */
+  *take(): Working<readonly Item[]> {
+    const all: Item[] = [];
     for (let item = this.#items.pop(); item !== undefined; item = this.#items.pop()) {
-      documents.push(item.document);
-      if (documents.length % TURN_DOCUMENTS === 0) yield undefined;
+      all.push(item);
+      if (isTurnAfter(item.document)) yield undefined;
     }
-    while (documents.length > 0) yield documents.pop();
+    return all.toReversed();
+  }
+
+  end(): void {
+    this.#part.end();
   }
 }

@@ -1,4 +1,5 @@
 /** The order that a sort asks for. */
+import type { BsonValue } from "../bson/types.ts";
 import type { MqlDocument } from "./mql-document.ts";
 
 export interface SortField {
@@ -7,12 +8,16 @@ export interface SortField {
   readonly isDescending: boolean;
 }
 
-/** What documents are sorted by: opaque but for SortOrder.compare(). */
-export type SortKey = string | readonly unknown[];
+/** What documents are sorted by: only SortOrder knows what its values mean. */
+export type SortKey = readonly (BsonValue | undefined)[];
 
 export interface SortOrder {
   readonly fields: readonly SortField[];
   /** An array has its smallest element for an ascending field, its largest for a descending one. */
   keyOf(document: MqlDocument): SortKey;
   compare(a: SortKey, b: SortKey): number;
+  /** Sorted documents may come back as copies. Otherwise they all have to fit into memory. */
+  readonly canSpill?: boolean;
+  /** A key as bytes that have its order; absent: a collation or $meta decides the order. */
+  readonly bytesOf?: ((key: SortKey) => string) | undefined;
 }

@@ -64,21 +64,5 @@ function ruleOf(
   context: QueryContext,
   create: (key: BsonValue | undefined) => ValueAccumulator,
 ): AccumulatorRule {
-  const expression = compileExpression(argument, context);
-  return {
-    fields: expression.fields,
-    create(key) {
-      const values = create(key);
-      return {
-        add(document, variables) {
-          // What is not needed is not computed: it may not even be possible.
-          if (values.isFull !== true) values.add(expression.evaluate(document, variables));
-        },
-        result: () => values.result(),
-        get heldBytes() {
-          return values.heldBytes;
-        },
-      };
-    },
-  };
+  return { input: compileExpression(argument, context), create };
 }

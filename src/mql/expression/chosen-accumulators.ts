@@ -1,6 +1,6 @@
 /** $top, $bottom, $topN and $bottomN: what the first documents of a group have, in some order. */
 import { isDocument, typeName } from "../../bson/types.ts";
-import type { BsonValue } from "../../bson/types.ts";
+import type { BsonArray, BsonValue } from "../../bson/types.ts";
 import { compileSort } from "../compile-sort.ts";
 import { mqlError } from "../mql-error.ts";
 import type { QueryContext } from "../query-context.ts";
@@ -12,6 +12,9 @@ import { compileExpression } from "./compile-expression.ts";
 import { groupCount } from "./element-count.ts";
 
 type ChosenName = "$top" | "$bottom" | "$topN" | "$bottomN";
+
+/** What a document is sorted by, and its output. */
+type Candidate = readonly [key: BsonArray, output: BsonValue];
 
 export function chosenRule(
   name: ChosenName,
@@ -38,12 +41,22 @@ export function chosenRule(
   const tops = order.fields.map(({ path }) => path.split(".")[0] as string);
   const readsAll = expression.fields === undefined || tops.includes("$meta");
   return {
-    fields: readsAll ? undefined : new Set([...(expression.fields ?? []), ...tops]),
+    input: {
+      isConstant: false,
+      fields: readsAll ? undefined : new Set([...(expression.fields ?? []), ...tops]),
+      evaluate(document, variables): Candidate {
+        const key = order.keyOf(document) as BsonArray;
+        return [key, expression.evaluate(document, variables) ?? null];
+      },
+    },
     create(key) {
       const chosen = new FirstByKey(countOf(key), compare);
       return {
-        add(document, variables) {
-          chosen.add(order.keyOf(document), () => expression.evaluate(document, variables) ?? null);
+        needs: (document) => chosen.takes(order.keyOf(document)),
+        add(candidate) {
+          if (candidate === undefined) return;
+          const [sortKey, value] = candidate as Candidate;
+          chosen.add(sortKey, () => value);
         },
         result() {
           const values = isTop ? chosen.values.slice() : chosen.values.toReversed();

@@ -1,7 +1,8 @@
 /** Accumulators that keep the first values of a group in some order: $topN, $minN, $firstN, …. */
 import { partitionPoint } from "../../base/partition-point.ts";
+import { countWork } from "../../base/work-meter.ts";
 import type { BsonValue } from "../../bson/types.ts";
-import { bytesOfValue } from "../pipeline/held-bytes.ts";
+import { bytesOfValue } from "../value-memory.ts";
 import { checkElements } from "./work.ts";
 
 /**
@@ -25,16 +26,22 @@ export class FirstByKey<Key> {
   }
 
   get values(): readonly BsonValue[] {
+    countWork(this.#values.length >> 3);
     return this.#values;
   }
 
+  /** Whether a value with this key would be kept. */
+  takes(key: Key): boolean {
+    const keys = this.#keys;
+    return keys.length < this.#count || this.#compare(key, keys.at(-1) as Key) < 0;
+  }
+
   add(key: Key, valueOf: () => BsonValue): void {
+    if (!this.takes(key)) return;
     const [keys, values] = [this.#keys, this.#values];
-    const last = keys.at(-1);
-    const isFull = keys.length === this.#count;
-    if (isFull && last !== undefined && this.#compare(key, last) >= 0) return;
     const place = this.#placeOf(key);
     const value = valueOf();
+    countWork(16 + ((keys.length - place) >> 4));
     keys.splice(place, 0, key);
     values.splice(place, 0, value);
     this.#bytes += 2 * bytesOfValue(value);
@@ -65,7 +72,8 @@ export class LastValues {
   }
 
   get values(): readonly BsonValue[] {
-    return [...this.#ring.slice(this.#next), ...this.#ring.slice(0, this.#next)];
+    countWork(this.#ring.length >> 3);
+    return this.#ring.slice(this.#next).concat(this.#ring.slice(0, this.#next));
   }
 
   add(value: BsonValue): void {

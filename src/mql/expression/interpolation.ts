@@ -5,40 +5,41 @@ import { compareValues } from "../../bson/compare.ts";
 import type { Decimal128 } from "../../bson/types.ts";
 import { doubleOf } from "../../bson/types.ts";
 import { mqlError } from "../mql-error.ts";
+import { isTurnDue } from "../pauses.ts";
+import type { Steps } from "../steps.ts";
+
+export interface Series {
+  readonly count: number;
+  placeAt(index: number): BsonNumber;
+  valueAt(index: number): BsonNumber | null;
+}
 
 /** Each null between two numbers becomes the number on the line between them at its place. */
-export function interpolated(
-  places: readonly BsonNumber[],
-  values: readonly (BsonNumber | null)[],
-): readonly (BsonNumber | null)[] {
-  const results = values.slice();
+export function* interpolated(series: Series): Steps<BsonNumber | null> {
   let left = -1;
-  values.forEach((value, right) => {
-    if (value === null) return;
-    if (left >= 0 && right - left > 1) fill({ places, results, left, right });
+  for (let right = 0; right < series.count; right++) {
+    if (isTurnDue()) yield undefined;
+    const value = series.valueAt(right);
+    if (value === null) continue;
+    if (left >= 0 && right - left > 1) yield* between(series, left, right);
+    else for (let at = left + 1; at < right; at++) yield null;
+    yield value;
     left = right;
-  });
-  return results;
+  }
+  for (let at = left + 1; at < series.count; at++) yield null;
 }
 
-interface Gap {
-  readonly places: readonly BsonNumber[];
-  readonly results: (BsonNumber | null)[];
-  readonly left: number;
-  readonly right: number;
-}
-
-function fill({ places, results, left, right }: Gap): void {
-  const [x0, x1] = [places[left], places[right]] as [BsonNumber, BsonNumber];
-  const [y0, y1] = [results[left], results[right]] as [BsonNumber, BsonNumber];
+function* between({ placeAt, valueAt }: Series, left: number, right: number): Iterable<BsonNumber> {
+  const [x0, x1] = [placeAt(left), placeAt(right)];
+  const [y0, y1] = [valueAt(left), valueAt(right)] as [BsonNumber, BsonNumber];
   for (let at = left + 1; at <= right; at++) {
-    const place = places[at] as BsonNumber;
-    if (compareValues(place, places[at - 1]) === 0) {
+    const place = placeAt(at);
+    if (compareValues(place, placeAt(at - 1)) === 0) {
       throw mqlError(6050106, "There can be no repeated values in the sort field of $linearFill");
     }
     if (at === right) break;
     const rise = multiply(subtract(place, x0), divide(subtract(y1, y0), subtract(x1, x0)));
-    results[at] = add(y0, rise);
+    yield add(y0, rise);
   }
 }
 

@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { parseExtendedJson } from "../../bson/extended-json.ts";
 import type { BsonValue } from "../../bson/types.ts";
+import { needsInput } from "./accumulator.ts";
 import { compileAccumulator } from "./accumulators.ts";
 import { shown } from "./test-cases.ts";
 
@@ -9,9 +10,10 @@ import { shown } from "./test-cases.ts";
 function accumulated(spec: string, documents: string): string {
   return shown(() => {
     const [[name, argument]] = parseExtendedJson(spec) as unknown as [[string, BsonValue]];
-    const group = compileAccumulator(name, argument, { now: 0 }).create();
+    const { input, create } = compileAccumulator(name, argument, { now: 0 });
+    const group = create();
     for (const document of parseExtendedJson(documents) as Map<string, BsonValue>[]) {
-      group.add(document);
+      if (needsInput(group, document)) group.add(input.evaluate(document));
     }
     return group.result();
   });

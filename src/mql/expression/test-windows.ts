@@ -1,8 +1,11 @@
 /** Tests of window functions as tables. */
 import assert from "node:assert/strict";
+import { must } from "../../base/assert.ts";
 import { areEqual } from "../../bson/compare.ts";
 import { parseExtendedJson } from "../../bson/extended-json.ts";
 import type { BsonValue } from "../../bson/types.ts";
+import { documentOf } from "../../bson/types.ts";
+import { resultsOf } from "../steps.ts";
 import { shown } from "./test-cases.ts";
 import { compileWindowFunction } from "./window-functions.ts";
 
@@ -25,21 +28,17 @@ export function evaluated({ spec, points, window }: WindowCase): string {
     const pairs = parseExtendedJson(points) as BsonValue[][];
     const sortValues = pairs.map(([x]) => x);
     const [before, behind] = window ?? [Infinity, Infinity];
+    const documents = pairs.map(([x = null, y = null]) => documentOf({ x, y }));
     const results = found.evaluate({
-      documents: pairs.map(
-        ([x = null, y = null]) =>
-          new Map([
-            ["x", x],
-            ["y", y],
-          ]),
-      ),
+      count: documents.length,
+      inputAt: (index, input = 0) => found.inputs[input]?.evaluate(must(documents[index])),
       sortValues,
       isTied: (index) => index > 0 && areEqual(sortValues[index], sortValues[index - 1]),
       windowOf(index) {
         return [Math.max(0, index - before), Math.min(pairs.length, index + behind + 1)];
       },
     });
-    return Array.from(results, (value) => value ?? null);
+    return [...resultsOf(results)];
   });
 }
 

@@ -1,12 +1,14 @@
 /** Accumulators that make one value of many, whatever the values come from. */
+import { countWork } from "../../base/work-meter.ts";
 import { divide, toDouble } from "../../bson/arithmetic.ts";
 import { compareValues } from "../../bson/compare.ts";
 import { doubleOf, isDocument, isNumeric } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import type { Collation } from "../collation.ts";
 import { LargeMap } from "../large-map.ts";
+import type { MqlDocument } from "../mql-document.ts";
 import { groupKey } from "../pipeline/group-key.ts";
-import { bytesOfValue } from "../pipeline/held-bytes.ts";
+import { bytesOfValue } from "../value-memory.ts";
 import { FirstByKey, LastValues } from "./chosen-values.ts";
 import { mergeInto } from "./merge-into.ts";
 import { NumberSum } from "./number-sum.ts";
@@ -15,9 +17,13 @@ import type { Value } from "./scope.ts";
 
 export interface ValueAccumulator {
   add(value: Value): void;
+  /** Undefined: the field is missing. It may be called more than once, and before more add(). */
   result(): Value;
   /** Further values change nothing. */
   readonly isFull?: boolean;
+  /** False: the input of this document would change nothing; add() then gets undefined. */
+  needs?(document: MqlDocument): boolean;
+  /** About how much memory it holds. */
   readonly heldBytes: number;
 }
 
@@ -25,6 +31,8 @@ type CreateAccumulator = (collation: Collation | undefined) => ValueAccumulator;
 
 /** Memory of one that holds a few numbers. */
 const NUMBERS_BYTES = 100;
+/** An entry of a set, with the header of its key. */
+const MEMBER_BYTES = 56;
 
 export const valueAccumulators: ReadonlyMap<string, CreateAccumulator> = new Map<
   string,
@@ -88,6 +96,7 @@ class Extreme implements ValueAccumulator {
   readonly #sign: -1 | 1;
   readonly #collation: Collation | undefined;
   #value: BsonValue | undefined;
+  #bytes: number | undefined;
 
   constructor(sign: -1 | 1, collation: Collation | undefined) {
     this.#sign = sign;
@@ -95,7 +104,7 @@ class Extreme implements ValueAccumulator {
   }
 
   get heldBytes(): number {
-    return bytesOfValue(this.#value);
+    return (this.#bytes ??= bytesOfValue(this.#value));
   }
 
   add(value: Value): void {
@@ -104,7 +113,9 @@ class Extreme implements ValueAccumulator {
     const isBetter =
       current === undefined ||
       compareValues(value, current, this.#collation?.compareText) * this.#sign > 0;
-    if (isBetter) this.#value = value;
+    if (!isBetter) return;
+    this.#value = value;
+    this.#bytes = undefined;
   }
 
   result(): Value {
@@ -115,14 +126,16 @@ class Extreme implements ValueAccumulator {
 class First implements ValueAccumulator {
   isFull = false;
   #value: Value;
+  #bytes: number | undefined;
 
   get heldBytes(): number {
-    return bytesOfValue(this.#value);
+    return (this.#bytes ??= bytesOfValue(this.#value));
   }
 
   add(value: Value): void {
     if (this.isFull) return;
     this.#value = value;
+    this.#bytes = undefined;
     this.isFull = true;
   }
 
@@ -133,13 +146,15 @@ class First implements ValueAccumulator {
 
 class Last implements ValueAccumulator {
   #value: Value;
+  #bytes: number | undefined;
 
   get heldBytes(): number {
-    return bytesOfValue(this.#value);
+    return (this.#bytes ??= bytesOfValue(this.#value));
   }
 
   add(value: Value): void {
     this.#value = value;
+    this.#bytes = undefined;
   }
 
   result(): Value {
@@ -162,6 +177,7 @@ class Pushed implements ValueAccumulator {
   }
 
   result(): Value {
+    countWork(this.#values.length >> 3);
     return this.#values.slice();
   }
 }
@@ -184,10 +200,11 @@ class ValueSet implements ValueAccumulator {
     const key = groupKey(value, this.#collation);
     if (this.#values.get(key) !== undefined) return;
     this.#values.add(key, value);
-    this.#bytes += bytesOfValue(value) + key.length;
+    this.#bytes += MEMBER_BYTES + bytesOfValue(value) + key.length;
   }
 
   result(): Value {
+    countWork(this.#values.size);
     return this.#values.values();
   }
 }
@@ -263,6 +280,7 @@ class FirstN implements ValueAccumulator {
   }
 
   result(): Value {
+    countWork(this.#values.length >> 3);
     return this.#values.slice();
   }
 }

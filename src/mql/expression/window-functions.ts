@@ -4,6 +4,7 @@ import type { BsonNumber } from "../../bson/arithmetic.ts";
 import { BsonDate, Decimal128, isDocument, isNumeric, typeName } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import { mqlError } from "../mql-error.ts";
+import { isTurnDue } from "../pauses.ts";
 import type { QueryContext } from "../query-context.ts";
 import { showValue } from "../show-value.ts";
 import { compileExpression } from "./compile-expression.ts";
@@ -45,7 +46,7 @@ function ranking(rankOf: (index: number, partition: Partition, last: number) => 
       throw mqlError(5371603, `${name} must be specified with '{}' as the value`);
     }
     return {
-      fields: new Set(),
+      inputs: [],
       checkUse({ sortFields, hasWindow }) {
         if (hasWindow)
           throw mqlError(5371601, "Rank style window functions take no other arguments");
@@ -56,7 +57,7 @@ function ranking(rankOf: (index: number, partition: Partition, last: number) => 
       },
       *evaluate(partition) {
         let last = 0;
-        for (const index of partition.documents.keys()) {
+        for (let index = 0; index < partition.count; index++) {
           last = rankOf(index, partition, last);
           yield last;
         }
@@ -97,13 +98,13 @@ function compileShift(argument: BsonValue, context: QueryContext, name: string):
   }
   const shift = Number(distance);
   return {
-    fields: output.fields,
+    inputs: [output, fallback],
     checkUse: (use) => checkSorted(name, use),
-    *evaluate({ documents, variables }) {
-      for (const index of documents.keys()) {
-        const other = documents[index + shift];
-        const value = other === undefined ? undefined : output.evaluate(other, variables);
-        yield value === undefined ? (fallback.evaluate(new Map()) ?? null) : value;
+    *evaluate({ count, inputAt }) {
+      for (let index = 0; index < count; index++) {
+        const other = index + shift;
+        const value = other >= 0 && other < count ? inputAt(other) : undefined;
+        yield value === undefined ? (inputAt(index, 1) ?? null) : value;
       }
     },
   };
@@ -118,12 +119,12 @@ function compileMovingAverage(
   const input = compileExpression(required(given, name, "input"), context);
   const weight = weightOf(given);
   return {
-    fields: input.fields,
+    inputs: [input],
     checkUse: (use) => checkSorted(name, use),
-    *evaluate({ documents, variables }) {
+    *evaluate({ count, inputAt }) {
       let average: BsonNumber | undefined;
-      for (const document of documents) {
-        const value = input.evaluate(document, variables);
+      for (let index = 0; index < count; index++) {
+        const value = inputAt(index);
         if (isNumeric(value)) average = movingAverage(average, value, weight);
         yield average ?? null;
       }
@@ -157,12 +158,12 @@ function compileLastValue(
 ): WindowFunction {
   const input = compileExpression(argument, context);
   return {
-    fields: input.fields,
+    inputs: [input],
     checkUse: (use) => checkSorted(name, use),
-    *evaluate({ documents, variables }) {
-      let last: Value = null;
-      for (const document of documents) {
-        const value = input.evaluate(document, variables);
+    *evaluate({ count, inputAt }) {
+      let last: BsonValue = null;
+      for (let index = 0; index < count; index++) {
+        const value = inputAt(index);
         if (!isNullish(value)) last = value;
         yield last;
       }
@@ -177,17 +178,20 @@ function compileLinearFill(
 ): WindowFunction {
   const input = compileExpression(argument, context);
   return {
-    fields: input.fields,
+    inputs: [input],
     checkUse(use) {
       checkSorted(name, use);
       if (use.sortFields === 1) return;
       throw mqlError(605001, "$linearFill must be specified with a top level sortBy of one field");
     },
-    evaluate({ documents, sortValues, variables }) {
-      const places = sortValues.map(placeOf);
-      checkSameTypes(sortValues);
-      const values = documents.map((document) => numberOrNull(input.evaluate(document, variables)));
-      return interpolated(places, values);
+    *evaluate({ count, sortValues, inputAt }) {
+      for (const value of sortValues) {
+        placeOf(value);
+        checkSameType(value, sortValues[0]);
+        if (isTurnDue()) yield undefined;
+      }
+      const placeAt = (index: number) => placeOf(sortValues[index]);
+      yield* interpolated({ count, placeAt, valueAt: (index) => numberOrNull(inputAt(index)) });
     },
   };
 }
@@ -199,9 +203,8 @@ function placeOf(value: Value): BsonNumber {
   throw mqlError("TypeMismatch", `${text} ${typeName(value)}`);
 }
 
-function checkSameTypes(values: readonly Value[]): void {
-  const dates = values.filter((value) => value instanceof BsonDate).length;
-  if (dates === 0 || dates === values.length) return;
+function checkSameType(a: Value, b: Value): void {
+  if (a instanceof BsonDate === b instanceof BsonDate) return;
   const text = "$linearFill: the sortBy field must not mix dates and numbers";
   throw mqlError("TypeMismatch", text);
 }

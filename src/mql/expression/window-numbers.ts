@@ -1,14 +1,16 @@
 /** $derivative, $integral and covariances: functions of the numbers in a window. */
 import { DAY_MS, HOUR_MS, MINUTE_MS, SECOND_MS } from "../../base/calendar.ts";
+import { countWork } from "../../base/work-meter.ts";
 import { add, divide, multiply, subtract, toDouble } from "../../bson/arithmetic.ts";
 import type { BsonNumber } from "../../bson/arithmetic.ts";
 import { BsonDate, doubleOf, isArray, isNumeric, typeName } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import { mqlError } from "../mql-error.ts";
+import { isTurnDue } from "../pauses.ts";
 import type { QueryContext } from "../query-context.ts";
+import type { Steps } from "../steps.ts";
 import { compileExpression } from "./compile-expression.ts";
 import type { Expression } from "./expression.ts";
-import { fieldsOf } from "./operator.ts";
 import { isNullish } from "./scope.ts";
 import type { Value } from "./scope.ts";
 import type { Partition, WindowFunction, WindowUse } from "./window-function.ts";
@@ -62,32 +64,29 @@ export function derivative(
 ): WindowFunction {
   const { input, unit } = slopeOf(argument, context, name);
   return {
-    fields: input.fields,
+    inputs: [input],
     checkUse(use) {
       if (!use.hasWindow) {
         throw mqlError("FailedToParse", "$derivative requires explicit window bounds");
       }
       checkOneField(name, use);
     },
-    evaluate(partition) {
-      const { documents, sortValues, variables } = partition;
-      const valueAt = cached((index) => input.evaluate(documents[index] as Document, variables));
-      return documents.map((_, index) => {
-        const [start, end] = partition.windowOf(index);
+    *evaluate({ count, sortValues, inputAt, windowOf }) {
+      const slopeAt = (index: number): BsonValue => {
+        const [start, end] = windowOf(index);
         if (end - start < 2) return null;
         const [x0, x1] = [start, end - 1].map((at) => {
           return placeOf(sortValues[at], { name, unit, codes: [5624900, 5624901] });
         }) as [BsonNumber, BsonNumber];
-        const rise = riseOf(valueAt(start), valueAt(end - 1));
+        const rise = riseOf(inputAt(start), inputAt(end - 1));
         const run = subtract(x1, x0);
         if (rise === null || toDouble(run) === 0) return null;
         return divide(unit === undefined ? rise : multiply(rise, unit), run);
-      });
+      };
+      for (let index = 0; index < count; index++) yield slopeAt(index);
     },
   };
 }
-
-type Document = Partition["documents"][number];
 
 function riseOf(from: Value, to: Value): BsonNumber | null {
   if (isNullish(from) || isNullish(to)) return null;
@@ -113,15 +112,6 @@ function placeOf(value: Value, { name, unit, codes }: PlaceRule): BsonNumber {
   throw mqlError(codes[1], `${text} ${typeName(value)}`);
 }
 
-/** Remembers what was computed for each index. */
-function cached<T>(compute: (index: number) => T): (index: number) => T {
-  const known = new Map<number, T>();
-  return (index) => {
-    if (!known.has(index)) known.set(index, compute(index));
-    return known.get(index) as T;
-  };
-}
-
 /** What a window holds; documents enter it at its end and leave it at its start. */
 interface Content {
   add(index: number): void;
@@ -131,19 +121,25 @@ interface Content {
 
 /** Windows up to this are filled anew, as adding and removing many numbers is not exact. */
 const ANEW_MAX = 64;
+const ENTRY_WORK = 8;
 
-function* slide(partition: Partition, content: Content): Iterable<number> {
+/** The result of the content for each window. */
+function* slide(partition: Partition, content: Content, result: () => BsonValue): Steps<BsonValue> {
   let [start, end] = [0, 0];
-  for (let index = 0; index < partition.documents.length; index++) {
+  for (let index = 0; index < partition.count; index++) {
     const [first, last] = partition.windowOf(index);
     const isAnew = first !== start && last - first <= ANEW_MAX;
     if (isAnew || first < start || last < end || first >= end) {
       content.clear();
       start = end = first;
     }
-    while (end < last) content.add(end++);
-    while (start < first) content.remove(start++);
-    yield index;
+    while (end < last || start < first) {
+      if (end < last) content.add(end++);
+      else content.remove(start++);
+      countWork(ENTRY_WORK);
+      if (isTurnDue()) yield undefined;
+    }
+    yield result();
   }
 }
 
@@ -160,35 +156,32 @@ function areaBetween(a: Point, b: Point): BsonNumber {
 export function integral(argument: BsonValue, context: QueryContext, name: string): WindowFunction {
   const { input, unit } = slopeOf(argument, context, name);
   return {
-    fields: input.fields,
+    inputs: [input],
     checkUse: (use) => checkOneField(name, use),
     evaluate(partition) {
-      const { documents, sortValues, variables } = partition;
-      const points = documents.map((document, index): Point | undefined => {
-        const x = placeOf(sortValues[index], { name, unit, codes: [5423901, 5423902] });
-        const y = input.evaluate(document, variables);
+      const area = new Area((index) => {
+        const x = placeOf(partition.sortValues[index], { name, unit, codes: [5423901, 5423902] });
+        const y = partition.inputAt(index);
         return isNumeric(y) ? { x, y } : undefined;
       });
-      const area = new Area(points);
-      const results: Value[] = [];
-      for (const _ of slide(partition, area)) {
+      return slide(partition, area, () => {
         const { total } = area;
         const isScaled = total !== null && unit !== undefined && unit > 1;
-        results.push(isScaled ? divide(total, unit) : total);
-      }
-      return results;
+        return isScaled ? divide(total, unit) : total;
+      });
     },
   };
 }
 
 class Area implements Content {
-  readonly #points: readonly (Point | undefined)[];
-  #held: Point[] = [];
+  readonly #pointAt: (index: number) => Point | undefined;
+  /** Indexes of the points that were added; those from #first on are in the window. */
+  #held: number[] = [];
   #first = 0;
   #sum: BsonNumber = 0;
 
-  constructor(points: readonly (Point | undefined)[]) {
-    this.#points = points;
+  constructor(pointAt: (index: number) => Point | undefined) {
+    this.#pointAt = pointAt;
   }
 
   /** Null: there are no points. */
@@ -197,18 +190,23 @@ class Area implements Content {
   }
 
   add(index: number): void {
-    const point = this.#points[index];
+    const point = this.#pointAt(index);
     if (point === undefined) return;
-    const last = this.#held.length > this.#first ? this.#held.at(-1) : undefined;
+    const last = this.#held.length > this.#first ? this.#heldAt(-1) : undefined;
     if (last !== undefined) this.#sum = add(this.#sum, areaBetween(last, point));
-    this.#held.push(point);
+    this.#held.push(index);
   }
 
   remove(index: number): void {
-    const point = this.#points[index];
+    const point = this.#pointAt(index);
     if (point === undefined) return;
-    const next = this.#held[++this.#first];
+    const next = this.#heldAt(++this.#first);
     this.#sum = next === undefined ? 0 : subtract(this.#sum, areaBetween(point, next));
+  }
+
+  #heldAt(place: number): Point | undefined {
+    const index = this.#held.at(place);
+    return index === undefined ? undefined : this.#pointAt(index);
   }
 
   clear(): void {
@@ -226,18 +224,14 @@ export function covariance(missing: 0 | 1) {
     }
     const inputs = argument.map((each) => compileExpression(each, context));
     return {
-      fields: fieldsOf(inputs),
+      inputs,
       checkUse: () => undefined,
       evaluate(partition) {
-        const { documents, variables } = partition;
-        const pairs = documents.map((document) => {
-          const [x, y] = inputs.map((input) => input.evaluate(document, variables));
-          return isNumeric(x) && isNumeric(y) ? ([toDouble(x), toDouble(y)] as const) : undefined;
+        const content = new Covariance((index) => {
+          const [x, y] = [partition.inputAt(index, 0), partition.inputAt(index, 1)];
+          return isNumeric(x) && isNumeric(y) ? [toDouble(x), toDouble(y)] : undefined;
         });
-        const content = new Covariance(pairs);
-        const results: Value[] = [];
-        for (const _ of slide(partition, content)) results.push(content.result(missing));
-        return results;
+        return slide(partition, content, () => content.result(missing));
       },
     };
   };
@@ -246,18 +240,18 @@ export function covariance(missing: 0 | 1) {
 type Pair = readonly [x: number, y: number] | undefined;
 
 class Covariance implements Content {
-  readonly #pairs: readonly Pair[];
+  readonly #pairAt: (index: number) => Pair;
   #count = 0;
   #meanX = 0;
   #meanY = 0;
   #sum = 0;
 
-  constructor(pairs: readonly Pair[]) {
-    this.#pairs = pairs;
+  constructor(pairAt: (index: number) => Pair) {
+    this.#pairAt = pairAt;
   }
 
   add(index: number): void {
-    const pair = this.#pairs[index];
+    const pair = this.#pairAt(index);
     if (pair === undefined) return;
     const [x, y] = pair;
     this.#count++;
@@ -268,7 +262,7 @@ class Covariance implements Content {
   }
 
   remove(index: number): void {
-    const pair = this.#pairs[index];
+    const pair = this.#pairAt(index);
     if (pair === undefined) return;
     if (this.#count === 1) {
       this.clear();
@@ -286,7 +280,7 @@ class Covariance implements Content {
     this.#count = this.#meanX = this.#meanY = this.#sum = 0;
   }
 
-  result(missing: 0 | 1): Value {
+  result(missing: 0 | 1): BsonValue {
     const count = this.#count - missing;
     return count <= 0 ? null : doubleOf(this.#sum / count);
   }

@@ -1,12 +1,12 @@
 /** Pipelines as clients write them, made ready to run. */
 import { assert } from "../../base/assert.ts";
 import type { BsonArray } from "../../bson/types.ts";
-import { bytesOf } from "../mql-document.ts";
+import { bytesIfSmall, encodeInSteps } from "../large-values.ts";
 import type { MqlDocument } from "../mql-document.ts";
 import { mqlError } from "../mql-error.ts";
 import type { QueryContext } from "../query-context.ts";
+import type { Steps } from "../steps.ts";
 import { takeStart } from "./documents-start.ts";
-import { eachDocument } from "./each-document.ts";
 import { metadataOf } from "./metadata.ts";
 import { moveMatches } from "./move-matches.ts";
 import type { PlannedStage } from "./move-matches.ts";
@@ -27,13 +27,18 @@ export function compilePipeline(stages: BsonArray, context: QueryContext): Pipel
   const pipeline = compileAt(stages, context, { place: undefined, depth: 0 });
   return {
     ...pipeline,
-    run: (input, sources) => eachDocument(pipeline.run(input, sources), withinLimit),
+    run: (input, sources) => encoded(pipeline.run(input, sources)),
   };
 }
 
+function* encoded(documents: Steps<MqlDocument>): Steps<Buffer> {
+  for (const document of documents) {
+    yield document && withinLimit(bytesIfSmall(document) ?? (yield* encodeInSteps(document)));
+  }
+}
+
 /** Between stages documents may be larger, as those of $facet often are. */
-function withinLimit(document: MqlDocument): MqlDocument {
-  const bytes = bytesOf(document);
+function withinLimit(bytes: Buffer): Buffer {
   if (bytes.length <= DOCUMENT_BYTES_MAX) return bytes;
   const text = `BSONObj size: ${bytes.length} is invalid. Size must be between 0 and`;
   throw mqlError("BSONObjectTooLarge", `${text} ${DOCUMENT_BYTES_MAX}(16MB)`, {

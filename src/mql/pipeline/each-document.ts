@@ -1,10 +1,18 @@
 /** Stages that make one document of each. */
 import type { MqlDocument } from "../mql-document.ts";
+import { attempt, resumed, unfinished } from "../pauses.ts";
 import type { Steps } from "../steps.ts";
+import { isTurnAfter } from "./stage.ts";
 
-export function* eachDocument(
-  documents: Steps<MqlDocument>,
-  change: (document: MqlDocument) => MqlDocument,
-): Steps<MqlDocument> {
-  for (const document of documents) yield document === undefined ? undefined : change(document);
+/** `change` may be interrupted and called again; see pauses.ts. */
+export function* eachDocument<D extends MqlDocument, R>(
+  documents: Steps<D>,
+  change: (document: D) => R,
+): Steps<R> {
+  for (const document of documents) {
+    if (document === undefined || isTurnAfter(document)) yield undefined;
+    if (document === undefined) continue;
+    const result = attempt(change, document);
+    yield result === unfinished ? yield* resumed(change, document) : result;
+  }
 }

@@ -2,13 +2,14 @@
  * Dotted paths as stages have them in their arguments, and reading and setting what is there. They
  * do not go through arrays, unlike the paths of expressions and of $project and $addFields.
  */
+import { countBytes } from "../../base/work-meter.ts";
 import { findElement, readValue } from "../../bson/read.ts";
 import type { Elements } from "../../bson/read.ts";
 import { bsonTypes, isDocument } from "../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../bson/types.ts";
-import { encodeDocument, written } from "../../bson/write.ts";
+import { written } from "../../bson/write.ts";
 import type { BsonWriter } from "../../bson/write.ts";
-import { hasValues, valuesOf } from "../mql-document.ts";
+import { bytesOf, hasValues, valuesOf } from "../mql-document.ts";
 import type { MqlDocument } from "../mql-document.ts";
 import { mqlError } from "../mql-error.ts";
 
@@ -94,16 +95,33 @@ export function withDocumentsAt(
   if (hasValues(document) || path.length > 1) {
     return withValueAt(document, path, documents.map(valuesOf));
   }
-  // A writer writes one document at a time.
-  const values = documents.map((each) => (hasValues(each) ? encodeDocument(each) : each));
-  return replaced(document, name, (writer) => {
-    writer.beginArray(name);
-    values.forEach((each, at) => {
-      const bytes = each as Buffer;
-      writer.rawField(String(at), { bytes, type: bsonTypes.document, at: 0, end: bytes.length });
-    });
-    writer.end();
-  });
+  const values = documents.map(bytesOf);
+  const key = Buffer.from(name, "utf8");
+  const found = findElement(document, 0, key);
+  const last = document.length - 1;
+  const [from, to] = found === undefined ? [last, last] : [found.nameAt - 1, found.end];
+  // The size is known, so the result is written in place: this is much of the time of $lookup.
+  let arrayBytes = 5;
+  for (const [at, { length }] of values.entries()) arrayBytes += 2 + String(at).length + length;
+  const result = Buffer.allocUnsafe(document.length - (to - from) + 2 + key.length + arrayBytes);
+  countBytes(result.length);
+  document.copy(result, 0, 0, from);
+  result.writeInt32LE(result.length, 0);
+  result[from] = bsonTypes.array;
+  result.set(key, from + 1);
+  let end = from + 1 + key.length;
+  result[end] = 0;
+  end = result.writeInt32LE(arrayBytes, end + 1);
+  for (const [at, bytes] of values.entries()) {
+    result[end++] = bsonTypes.document;
+    for (const digit of String(at)) result[end++] = digit.charCodeAt(0);
+    result[end++] = 0;
+    result.set(bytes, end);
+    end += bytes.length;
+  }
+  result[end] = 0;
+  document.copy(result, end + 1, to);
+  return result;
 }
 
 function nestedValue(

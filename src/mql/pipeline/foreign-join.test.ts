@@ -5,8 +5,8 @@ import type { BsonDocument } from "../../bson/types.ts";
 import { filterOf } from "../filter/compile-filter.ts";
 import { bytesOf, fieldOf } from "../mql-document.ts";
 import { testContext } from "../../../test/support/pipeline-cases.ts";
+import type { Working } from "../steps.ts";
 import { joinAll } from "./foreign-join.ts";
-import type { Working } from "./foreign-join.ts";
 import { joinFilter, joinValues } from "./join-values.ts";
 import { matching } from "./stages/match.ts";
 

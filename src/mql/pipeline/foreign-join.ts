@@ -4,19 +4,30 @@
  * for all of them.
  */
 import { pushTo } from "../../base/maps.ts";
-import { isArray } from "../../bson/types.ts";
+import { countWork } from "../../base/work-meter.ts";
+import { orderedKeyOf } from "../../bson/ordered-key.ts";
+import { findElement } from "../../bson/read.ts";
+import { bsonTypes, isArray } from "../../bson/types.ts";
+import type { BsonValue } from "../../bson/types.ts";
 import { filterOf } from "../filter/compile-filter.ts";
 import type { FilterNode } from "../filter/filter-node.ts";
+import type { Filter } from "../filter/filter.ts";
 import type { MqlDocument } from "../mql-document.ts";
-import { bytesOf } from "../mql-document.ts";
+import { bytesOf, hasValues } from "../mql-document.ts";
+import { isTurnDue } from "../pauses.ts";
 import type { QueryContext } from "../query-context.ts";
 import type { SharedPart } from "../shared-part.ts";
-import type { Steps } from "../steps.ts";
+import type { Steps, Working } from "../steps.ts";
 import type { FieldPath } from "./field-path.ts";
 import { groupKey } from "./group-key.ts";
 import { bytesOfDocument } from "./held-bytes.ts";
 import { isPlace, joinFilter, joinValues } from "./join-values.ts";
-import { TURN_DOCUMENTS } from "./stage.ts";
+import { isTurnAfter } from "./stage.ts";
+
+/** Values that one query looks for, unless a single document has more. */
+const VALUES_MAX = 8_192;
+/** Making a key of a value, and later a range of an index. */
+const VALUE_WORK = 32;
 
 /** The documents that a filter matches. */
 export type FindForeign = (filter: FilterNode) => Steps<MqlDocument>;
@@ -27,84 +38,119 @@ export interface JoinRule {
   readonly context: QueryContext;
 }
 
-/** Steps that end with a result. */
-export type Working<T> = Generator<undefined, T, undefined>;
-
 export interface JoinSearch {
   readonly find: FindForeign;
   readonly bytesMax: number;
   readonly part?: SharedPart | undefined;
 }
 
-/** For each document what it is joined with; undefined: that is more than `bytesMax`. */
+/** For each document what it is joined with; undefined: they are too many for one search. */
 export function* joinAll(
   documents: readonly MqlDocument[],
   rule: JoinRule,
   { find, bytesMax, part }: JoinSearch,
 ): Working<readonly MqlDocument[][] | undefined> {
-  const sought = new Sought(documents, rule);
+  const sought = new Sought(rule);
+  for (const [at, document] of documents.entries()) {
+    // Planning a query cannot pause, and takes longer the more values it has.
+    if (at > 0 && sought.count > VALUES_MAX) return undefined;
+    sought.add(document, at);
+    if (isTurnDue()) yield undefined;
+  }
   const results: MqlDocument[][] = documents.map(() => []);
-  let [held, seen] = [0, 0];
+  let held = 0;
   for (const found of find(sought.filter)) {
-    if (found === undefined || ++seen % TURN_DOCUMENTS === 0) yield undefined;
+    if (found === undefined || isTurnAfter(found)) yield undefined;
     if (found === undefined) continue;
     const places = sought.placesOf(found);
     for (const at of places) results[at]?.push(found);
-    held += places.size * bytesOfDocument(found);
+    held += places.length * bytesOfDocument(found);
     if (held > bytesMax) return undefined;
     part?.set(held);
   }
   return results;
 }
 
+const nowhere: readonly number[] = [];
+
 /** What some documents are joined by. */
 class Sought {
-  readonly filter: FilterNode;
   readonly #rule: JoinRule;
+  readonly #path: string;
+  readonly #isPlain: boolean;
+  /** The foreign field, if it is at the top and its bytes say what is equal. */
+  readonly #name: Buffer | undefined;
+  readonly #values: BsonValue[] = [];
   /** Which documents have a value, by its key. */
   readonly #byKey = new Map<string, number[]>();
   /** For documents whose values match more than what is equal to them. */
-  readonly #tests: { readonly at: number; matches(document: Buffer): boolean }[] = [];
+  readonly #tests: { readonly at: number; readonly filter: Filter }[] = [];
+  /** Documents without a value share one test. */
+  readonly #withNull: number[] = [];
+  #nullFilter: Filter | undefined;
 
-  constructor(documents: readonly MqlDocument[], rule: JoinRule) {
+  constructor(rule: JoinRule) {
+    const { foreign, context } = rule;
     this.#rule = rule;
-    const path = rule.foreign.join(".");
-    const isPlain = !rule.foreign.some(isPlace);
-    const values = documents.map((document) => joinValues(document, rule.local));
-    values.forEach((own, at) => {
-      const isExact =
-        isPlain && own.length > 0 && own.every((each) => each !== null && !isArray(each));
-      if (isExact)
-        this.#add(
-          own.map((each) => groupKey(each, rule.context.collation)),
-          at,
-        );
-      else {
-        const filter = filterOf(joinFilter(path, own), rule.context);
-        this.#tests.push({ at, matches: (document) => filter.matches(document) });
+    this.#path = foreign.join(".");
+    this.#isPlain = !foreign.some(isPlace);
+    const isRaw = foreign.length === 1 && context.collation === undefined;
+    this.#name = isRaw ? Buffer.from(this.#path, "utf8") : undefined;
+  }
+
+  get count(): number {
+    return this.#values.length;
+  }
+
+  get filter(): FilterNode {
+    return joinFilter(this.#path, this.#values);
+  }
+
+  add(document: MqlDocument, at: number): void {
+    const { local, context } = this.#rule;
+    const own = joinValues(document, local);
+    countWork(VALUE_WORK * (1 + own.length));
+    if (own.every((each) => each === null)) {
+      if (this.#withNull.push(at) > 1) return;
+      this.#nullFilter = filterOf(joinFilter(this.#path, []), context);
+      this.#values.push(null);
+    } else if (this.#isPlain && own.every((each) => each !== null && !isArray(each))) {
+      for (const value of own) {
+        const key = groupKey(value, context.collation);
+        const places = this.#byKey.get(key);
+        if (places === undefined) this.#values.push(value);
+        if (places?.at(-1) !== at) pushTo(this.#byKey, key, at);
       }
-    });
-    const all = values.flatMap((own) => (own.length === 0 ? [null] : own));
-    this.filter = joinFilter(path, all);
-  }
-
-  #add(keys: readonly string[], at: number): void {
-    for (const key of keys) {
-      pushTo(this.#byKey, key, at);
+    } else {
+      this.#tests.push({ at, filter: filterOf(joinFilter(this.#path, own), context) });
+      for (const value of own) this.#values.push(value);
     }
   }
 
-  /** The documents that one of the other collection is joined with. */
-  placesOf(found: MqlDocument): ReadonlySet<number> {
-    const places = new Set<number>();
-    const { foreign, context } = this.#rule;
-    for (const value of this.#byKey.size === 0 ? [] : joinValues(found, foreign)) {
-      const same = this.#byKey.get(groupKey(value, context.collation));
-      if (same !== undefined) for (const at of same) places.add(at);
-    }
-    if (this.#tests.length === 0) return places;
+  /** The documents that one of the other collection is joined with, each once. */
+  placesOf(found: MqlDocument): readonly number[] {
+    const equal = this.#byKey.size === 0 ? nowhere : this.#withEqualValue(found);
+    countWork(equal.length);
+    if (this.#tests.length === 0 && this.#nullFilter === undefined) return equal;
     const bytes = bytesOf(found);
-    for (const test of this.#tests) if (test.matches(bytes)) places.add(test.at);
+    const places = equal.concat(this.#nullFilter?.matches(bytes) === true ? this.#withNull : []);
+    for (const { at, filter } of this.#tests) if (filter.matches(bytes)) places.push(at);
+    countWork(places.length + 4 * this.#tests.length);
     return places;
+  }
+
+  #withEqualValue(found: MqlDocument): readonly number[] {
+    if (this.#name !== undefined && !hasValues(found)) {
+      const raw = findElement(found, 0, this.#name);
+      if (raw === undefined) return nowhere;
+      if (raw.type !== bsonTypes.array) return this.#byKey.get(orderedKeyOf(raw)) ?? nowhere;
+    }
+    const { foreign, context } = this.#rule;
+    const places = new Set<number>();
+    for (const value of joinValues(found, foreign)) {
+      const same = this.#byKey.get(groupKey(value, context.collation)) ?? nowhere;
+      for (const at of same) places.add(at);
+    }
+    return [...places];
   }
 }

@@ -22,7 +22,9 @@ test("GroupFields accumulates plain fields, constants and expressions", () => {
     const document = parseExtendedDocument(text);
     for (const form of [document, encodeDocument(document)]) {
       slots.look(form);
-      held += fields.add(values, form, slots);
+      const into: (BsonValue | undefined)[] = [];
+      fields.readInputs(form, { slots, values, into });
+      held += fields.add(values, into);
     }
   }
   const result = new Map<string, BsonValue>();

@@ -1,41 +1,45 @@
 /** The fields of $group, $bucket and $bucketAuto that accumulators make. */
-import { isDocument } from "../../bson/types.ts";
-import type { BsonDocument, BsonValue } from "../../bson/types.ts";
-import type { Accumulator, AccumulatorRule } from "../expression/accumulator.ts";
+import { isArray, isDocument } from "../../bson/types.ts";
+import type { BsonArray, BsonDocument, BsonValue } from "../../bson/types.ts";
+import type { AccumulatorRule } from "../expression/accumulator.ts";
+import { needsInput } from "../expression/accumulator.ts";
 import { compileAccumulator } from "../expression/accumulators.ts";
-import { compileExpression } from "../expression/compile-expression.ts";
 import type { Variables } from "../expression/expression.ts";
-import { valueAccumulators } from "../expression/value-accumulators.ts";
+import type { Value } from "../expression/scope.ts";
 import type { ValueAccumulator } from "../expression/value-accumulators.ts";
+import { LARGE_BYTES } from "../large-values.ts";
 import type { MqlDocument } from "../mql-document.ts";
+import { hasValues } from "../mql-document.ts";
 import { mqlError } from "../mql-error.ts";
 import { FieldSlots } from "./field-slots.ts";
 import type { StageContext } from "./stage.ts";
-import { joinFields, noFields, variablesOf } from "./stage.ts";
+import { joinFields, variablesOf } from "./stage.ts";
 
 interface GroupField {
   readonly name: string;
-  /** Fields at the top that it reads; undefined: perhaps all. */
-  readonly reads: ReadonlySet<string> | undefined;
+  readonly operator: string;
+  readonly rule: AccumulatorRule;
   /** The accumulator needs the same memory however much it gets. */
   readonly isSmall: boolean;
-  readonly source:
-    | { readonly kind: "rule"; readonly rule: AccumulatorRule }
-    /** Values of a field at the top, by its slot, or always the same one. */
-    | {
-        readonly kind: "values";
-        readonly slot: number | undefined;
-        readonly constant: BsonValue | undefined;
-        create(): ValueAccumulator;
-      };
+  /** Its input is a field at the top, which is in this slot. */
+  readonly slot: number | undefined;
 }
 
 /** What one group has so far, by the places of the fields. */
-export type GroupValues = readonly (Accumulator | ValueAccumulator)[];
+export type GroupValues = ValueAccumulator[];
+
+export interface InputPlaces {
+  readonly slots: FieldSlots;
+  /** Undefined: the group is not known, so all inputs are needed. */
+  values: GroupValues | undefined;
+  readonly into: Value[];
+}
 
 export class GroupFields {
   /** Fields at the top that they read; undefined: perhaps all. */
   readonly reads: ReadonlySet<string> | undefined;
+  /** Some accumulators grow with their input, and takeOut() can empty them. */
+  readonly canTakeOut: boolean;
   readonly #fields: readonly GroupField[];
   readonly #slotNames: string[];
   readonly #variables: Variables;
@@ -45,27 +49,16 @@ export class GroupFields {
     this.#slotNames = keyField === undefined ? [] : [keyField];
     this.#variables = variablesOf(context);
     this.#fields = [...spec].map(([name, value]) => this.#compile(name, value, context));
-    this.reads = joinFields(this.#fields.map(({ reads }) => reads));
+    this.reads = joinFields(this.#fields.map(({ rule }) => rule.input.fields));
+    this.canTakeOut = this.#fields.some(({ operator }) => collecting.has(operator));
   }
 
   #compile(name: string, value: BsonValue, context: StageContext): GroupField {
     const [operator, argument] = accumulatorOf(name, value);
     const rule = compileAccumulator(operator, argument, context);
-    const isSmall = smallAccumulators.has(operator);
-    const create = valueAccumulators.get(operator);
-    if (operator !== "$count" && create === undefined) {
-      return { name, reads: undefined, isSmall, source: { kind: "rule", rule } };
-    }
-    const expression = compileExpression(operator === "$count" ? 1 : argument, context);
-    const reads = operator === "$count" ? noFields : expression.fields;
     const field = plainField(argument);
-    if (create === undefined || (field === undefined && !expression.isConstant)) {
-      return { name, reads, isSmall, source: { kind: "rule", rule } };
-    }
-    const constant = field === undefined ? expression.evaluate(new Map()) : undefined;
     const slot = field === undefined ? undefined : this.#slotOf(field);
-    const source = { slot, constant, create: () => create(context.collation) };
-    return { name, reads, isSmall, source: { kind: "values", ...source } };
+    return { name, operator, rule, slot, isSmall: smallAccumulators.has(operator) };
   }
 
   #slotOf(field: string): number {
@@ -80,28 +73,67 @@ export class GroupFields {
 
   /** `key` is that of the group, if accumulators may refer to it. */
   create(key?: BsonValue): GroupValues {
-    return this.#fields.map(({ source }) => {
-      return source.kind === "rule" ? source.rule.create(key) : source.create();
-    });
+    return this.#fields.map(({ rule }) => rule.create(key));
   }
 
-  /** Adds a document, which the slots look at; returns how many bytes more the group holds. */
-  add(values: GroupValues, document: MqlDocument, slots: FieldSlots): number {
+  /**
+   * Computes what the accumulators get of a document, which the slots look at. It changes only
+   * `into`, so it can be interrupted.
+   */
+  readInputs(document: MqlDocument, { slots, values, into }: InputPlaces): void {
+    const fields = this.#fields;
+    // Expressions decode large values in steps.
+    const hasSlots = hasValues(document) || document.length <= LARGE_BYTES;
+    for (let at = 0; at < fields.length; at++) {
+      const { slot, rule, isSmall } = fields[at] as GroupField;
+      const accumulator = isSmall ? undefined : values?.[at];
+      if (accumulator !== undefined && !needsInput(accumulator, document)) into[at] = undefined;
+      else if (slot !== undefined && hasSlots) into[at] = slots.value(slot);
+      else into[at] = rule.input.evaluate(document, this.#variables);
+    }
+  }
+
+  /** Adds the inputs of one document; returns how many bytes more the group holds. */
+  add(values: GroupValues, inputs: readonly Value[]): number {
     const fields = this.#fields;
     let more = 0;
     for (let at = 0; at < fields.length; at++) {
-      const { source, isSmall } = fields[at] as GroupField;
-      const accumulator = values[at] as Accumulator | ValueAccumulator;
+      const { isSmall } = fields[at] as GroupField;
+      const accumulator = values[at] as ValueAccumulator;
       const before = isSmall ? 0 : accumulator.heldBytes;
-      if (source.kind === "rule") {
-        (accumulator as Accumulator).add(document, this.#variables);
-      } else {
-        const value = source.slot === undefined ? source.constant : slots.value(source.slot);
-        (accumulator as ValueAccumulator).add(value);
-      }
+      accumulator.add(inputs[at]);
       if (!isSmall) more += accumulator.heldBytes - before;
     }
     return more;
+  }
+
+  /** Inputs as fields of a document, named by their places; missing ones are left out. */
+  static pack(inputs: readonly Value[]): Map<string, BsonValue> {
+    const document = new Map<string, BsonValue>();
+    for (const [at, input] of inputs.entries()) {
+      if (input !== undefined) document.set(String(at), input);
+    }
+    return document;
+  }
+
+  unpack(document: BsonDocument): readonly Value[] {
+    return this.#fields.map((_, at) => document.get(String(at)));
+  }
+
+  /**
+   * Empties the accumulators that grow. Returns their places, each with the inputs that bring an
+   * empty accumulator to the same state.
+   */
+  takeOut(values: GroupValues, key: BsonValue): readonly (readonly [number, BsonArray])[] {
+    const taken: (readonly [number, BsonArray])[] = [];
+    for (const [at, { operator, rule }] of this.#fields.entries()) {
+      const accumulator = values[at] as ValueAccumulator;
+      if (!collecting.has(operator) || accumulator.heldBytes === 0) continue;
+      const result = accumulator.result() ?? null;
+      taken.push([at, isArray(result) ? result : [result]]);
+      values[at] = rule.create(key);
+    }
+    return taken;
   }
 
   /** Adds the results of a group to a document. Those that are missing are null. */
@@ -111,6 +143,17 @@ export class GroupFields {
     });
   }
 }
+
+/** Accumulators whose result is a part of their inputs that stands for all of them. */
+const collecting: ReadonlySet<string> = new Set([
+  "$addToSet",
+  "$firstN",
+  "$lastN",
+  "$maxN",
+  "$mergeObjects",
+  "$minN",
+  "$push",
+]);
 
 const smallAccumulators: ReadonlySet<string> = new Set([
   "$avg",

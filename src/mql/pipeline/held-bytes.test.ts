@@ -17,7 +17,7 @@ const stages = [
   `{"$sort":{"k":-1}}`,
   `{"$group":{"_id":"$k","all":{"$push":"$text"}}}`,
   `{"$sample":{"size":30}}`,
-  `{"$bucketAuto":{"groupBy":"$k","buckets":3}}`,
+  `{"$bucketAuto":{"groupBy":"$k","buckets":3,"output":{"text":{"$last":"$text"}}}}`,
   `{"$densify":{"field":"k","range":{"step":1,"bounds":"full"}}}`,
   `{"$facet":{"a":[{"$sort":{"k":1}}],"b":[{"$match":{}}]}}`,
   `{"$setWindowFields":{"sortBy":{"k":1},"output":{"n":{"$sum":"$k"}}}}`,

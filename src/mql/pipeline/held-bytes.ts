@@ -1,12 +1,11 @@
-/** How much memory a stage holds. Nothing goes to the disk. */
-import type { BsonValue } from "../../bson/types.ts";
-import { Binary, isArray, isDocument } from "../../bson/types.ts";
+/** How much memory a stage holds. */
 import { hasValues } from "../mql-document.ts";
 import type { MqlDocument } from "../mql-document.ts";
 import { mqlError } from "../mql-error.ts";
-import type { QueryContext, SharedMemory } from "../query-context.ts";
+import type { QueryContext, SharedMemory, Spilling } from "../query-context.ts";
 import { SharedPart } from "../shared-part.ts";
 import type { Steps } from "../steps.ts";
+import { bytesOfValue } from "../value-memory.ts";
 
 /** What a stage of MongoDB holds before it uses the disk. */
 export const STAGE_BYTES_MAX = 100 * 1024 * 1024;
@@ -16,8 +15,28 @@ export function stageBytesMax(memory: SharedMemory | undefined): number {
   return memory?.stageBytesMax ?? STAGE_BYTES_MAX;
 }
 
-/** What a value costs besides its text or bytes: a pointer, a header, a place in a map. */
-const VALUE_BYTES = 32;
+/** Undefined: nothing may go to the disk. */
+export function spillingOf(memory: SharedMemory | undefined): Spilling | undefined {
+  return memory?.spilling === "refused" ? undefined : memory?.spilling;
+}
+
+/** The error of a stage that holds more than `bytesMax`. */
+export function exceededMemory(stage: string, bytesMax: number, isRefused = false): Error {
+  let text =
+    `Exceeded memory limit for ${stage}: it may hold ${bytesMax} bytes; ` +
+    "query less at a time, or raise --query-max-memory";
+  if (isRefused && stage === "$sort") {
+    const reason = "but did not opt in to external sorting.";
+    text = `Sort exceeded memory limit of ${bytesMax} bytes, ${reason}`;
+  } else if (isRefused) {
+    text =
+      `Exceeded memory limit for ${stage}, but didn't allow external spilling; ` +
+      "pass allowDiskUse:true to opt in";
+  }
+  return mqlError("QueryExceededMemoryLimitNoDiskUseAllowed", text, { kind: "TOO_LARGE" });
+}
+
+/** A Buffer object, without its bytes. */
 const DOCUMENT_BYTES = 96;
 
 /** Counts what one run of a stage holds, also for all queries together. */
@@ -25,25 +44,28 @@ export class HeldBytes {
   readonly #stage: string;
   readonly #part: SharedPart;
   readonly #bytesMax: number;
+  readonly #isRefused: boolean;
   #bytes = 0;
 
-  /** To be ended with end(). */
-  constructor(stage: string, memory: SharedMemory | undefined) {
+  /** To be ended with end(). `canSpill`: the stage uses the disk for whatever can wait there. */
+  constructor(stage: string, memory: SharedMemory | undefined, canSpill = false) {
     this.#stage = stage;
     this.#part = new SharedPart(memory);
-    this.#bytesMax = stageBytesMax(memory);
+    // What is left in memory then cannot be split, as one group: it may take the rest too.
+    const isSpilling = canSpill && spillingOf(memory) !== undefined;
+    this.#bytesMax = stageBytesMax(memory) * (isSpilling ? 2 : 1);
+    this.#isRefused = canSpill && memory?.spilling === "refused";
+  }
+
+  get bytes(): number {
+    return this.#bytes;
   }
 
   /** Throws when it becomes too much. A negative number is given back. */
   add(bytes: number): void {
     this.#bytes += bytes;
     if (this.#bytes > this.#bytesMax) {
-      throw mqlError(
-        "QueryExceededMemoryLimitNoDiskUseAllowed",
-        `Exceeded memory limit for ${this.#stage}: it may hold ${this.#bytesMax} bytes; ` +
-          "query less at a time, or raise --query-max-memory",
-        { kind: "TOO_LARGE" },
-      );
+      throw exceededMemory(this.#stage, this.#bytesMax, this.#isRefused);
     }
     this.#part.set(this.#bytes);
   }
@@ -71,20 +93,4 @@ export function* holding<T>(
 export function bytesOfDocument(document: MqlDocument): number {
   if (hasValues(document)) return bytesOfValue(document);
   return DOCUMENT_BYTES + document.length;
-}
-
-/** About how much memory a value takes. */
-export function bytesOfValue(value: BsonValue | undefined): number {
-  if (typeof value === "string") return VALUE_BYTES + value.length;
-  if (isDocument(value)) {
-    let bytes = DOCUMENT_BYTES;
-    for (const [name, each] of value) bytes += name.length + bytesOfValue(each);
-    return bytes;
-  }
-  if (isArray(value)) {
-    let bytes = VALUE_BYTES;
-    for (const each of value) bytes += bytesOfValue(each);
-    return bytes;
-  }
-  return value instanceof Binary ? VALUE_BYTES + value.bytes.length : VALUE_BYTES;
 }

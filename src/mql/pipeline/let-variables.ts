@@ -7,7 +7,9 @@ import { compileExpression } from "../expression/compile-expression.ts";
 import type { Expression } from "../expression/expression.ts";
 import { checkNewVariable } from "../expression/references.ts";
 import type { MqlDocument } from "../mql-document.ts";
+import { pausing } from "../pauses.ts";
 import type { QueryContext } from "../query-context.ts";
+import type { Working } from "../steps.ts";
 import { joinFields, variablesOf } from "./stage.ts";
 
 export class LetVariables {
@@ -36,14 +38,19 @@ export class LetVariables {
   }
 
   /** Sets the values for a document of the outer pipeline. */
-  set(document: MqlDocument): void {
+  *set(document: MqlDocument): Working<void> {
     const outer = variablesOf(this.#outer);
+    const values = yield* pausing(this.#evaluate, document);
     this.#values.clear();
     for (const [name, value] of outer) if (value !== undefined) this.#values.set(name, value);
-    for (const [name, expression] of this.#expressions) {
-      const value = expression.evaluate(document, outer);
-      if (value === undefined) this.#values.delete(name);
-      else this.#values.set(name, value);
+    for (const [at, [name]] of this.#expressions.entries()) {
+      if (values[at] === undefined) this.#values.delete(name);
+      else this.#values.set(name, values[at]);
     }
   }
+
+  readonly #evaluate = (document: MqlDocument): readonly (BsonValue | undefined)[] => {
+    const outer = variablesOf(this.#outer);
+    return this.#expressions.map(([, expression]) => expression.evaluate(document, outer));
+  };
 }

@@ -10,12 +10,14 @@
  * Computed fields come where the field was; new ones come last, in the order of the stage.
  */
 import { getOrCreate } from "../../base/maps.ts";
+import { countWork } from "../../base/work-meter.ts";
 import { Elements, readValue } from "../../bson/read.ts";
 import { isArray, isDocument } from "../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../bson/types.ts";
 import { written } from "../../bson/write.ts";
 import type { Expression, Variables } from "../expression/expression.ts";
-import { fieldOf, hasValues } from "../mql-document.ts";
+import { isLargeValue } from "../large-values.ts";
+import { fieldOf, hasValues, valuesOf } from "../mql-document.ts";
 import type { MqlDocument } from "../mql-document.ts";
 import { fieldPicker, PICKED_FIELDS_MAX } from "./field-picker.ts";
 import { joinFields } from "./stage.ts";
@@ -88,6 +90,18 @@ function fieldsNamed(bytes: Buffer, names: ReadonlySet<string>): BsonDocument {
   return fields;
 }
 
+function withFields(
+  document: BsonDocument,
+  fields: ReadonlyMap<string, BsonValue | undefined>,
+): BsonDocument {
+  const result = new Map(document);
+  for (const [name, value] of fields) {
+    if (value === undefined) result.delete(name);
+    else result.set(name, value);
+  }
+  return result;
+}
+
 const empty: BsonDocument = new Map();
 
 /** A tree applied to one document, which the expressions read. */
@@ -105,6 +119,7 @@ class Application {
   toDocument(node: ProjectionNode, document: BsonDocument): BsonDocument {
     const result = new Map<string, BsonValue>();
     const keepsOthers = this.#kind !== "inclusion";
+    countWork(4 + 2 * document.size);
     for (const [name, value] of document) {
       const child = node.children.get(name);
       if (child !== undefined) {
@@ -169,12 +184,17 @@ class Application {
   }
 
   /** Only the new fields are encoded. */
-  addToBytes(node: ProjectionNode, bytes: Buffer): Buffer {
+  addToBytes(node: ProjectionNode, bytes: Buffer): MqlDocument {
     const values = new Map<string, BsonValue | undefined>();
+    let isLarge = false;
     for (const name of node.order) {
       const old = node.children.has(name) ? fieldOf(bytes, name) : undefined;
-      values.set(name, this.#computed(node, name, old));
+      const value = this.#computed(node, name, old);
+      values.set(name, value);
+      isLarge ||= typeof value === "object" && isLargeValue(value);
     }
+    // Large values are encoded in steps, by whoever needs their bytes.
+    if (isLarge) return withFields(valuesOf(bytes), values);
     const elements = new Elements(bytes);
     return written((writer) => {
       let copied = 4;

@@ -1,18 +1,20 @@
 /** Running $lookup: by fields, by a pipeline, or by both. */
 import type { FilterNode } from "../filter/filter-node.ts";
+import { bytesIfSmall, encodeInSteps } from "../large-values.ts";
 import type { MqlDocument } from "../mql-document.ts";
 import { mqlError } from "../mql-error.ts";
 import type { SharedMemory } from "../query-context.ts";
 import { SharedPart } from "../shared-part.ts";
-import type { Steps } from "../steps.ts";
+import type { Steps, Working } from "../steps.ts";
 import { withDocumentsAt } from "./field-path.ts";
 import type { FieldPath } from "./field-path.ts";
 import { joinAll } from "./foreign-join.ts";
-import type { JoinRule, Working } from "./foreign-join.ts";
+import type { JoinRule } from "./foreign-join.ts";
 import { bytesOfDocument, STAGE_BYTES_MAX } from "./held-bytes.ts";
 import type { InnerPipeline } from "./inner-pipeline.ts";
 import type { LetVariables } from "./let-variables.ts";
 import type { CollectionName, PipelineSources } from "./pipeline.ts";
+import { isTurnAfter } from "./stage.ts";
 
 export interface Lookup {
   readonly as: FieldPath;
@@ -67,10 +69,11 @@ function* withFixed(
       continue;
     }
     if (found === undefined) {
-      lookup.variables.set(document);
+      yield* lookup.variables.set(document);
       found = yield* collected(pipelineOf(lookup, places.sources), lookup, places.part);
     }
     yield withDocumentsAt(document, lookup.as, found);
+    if (isTurnAfter(document)) yield undefined;
   }
 }
 
@@ -85,9 +88,10 @@ function* withOwn(
       yield undefined;
       continue;
     }
-    lookup.variables.set(document);
+    yield* lookup.variables.set(document);
     const found = yield* collected(pipelineOf(lookup, places.sources), lookup, places.part);
     yield withDocumentsAt(document, lookup.as, found);
+    if (isTurnAfter(document)) yield undefined;
   }
 }
 
@@ -103,11 +107,10 @@ function* collected(
 ): Working<readonly MqlDocument[]> {
   const all: MqlDocument[] = [];
   let bytes = 0;
-  for (const document of found) {
-    if (document === undefined) {
-      yield undefined;
-      continue;
-    }
+  for (const each of found) {
+    if (each === undefined || isTurnAfter(each)) yield undefined;
+    if (each === undefined) continue;
+    const document = bytesIfSmall(each) ?? (yield* encodeInSteps(each));
     bytes += bytesOfDocument(document);
     if (bytes > STAGE_BYTES_MAX) throw tooLarge(from);
     part?.set(bytes);
@@ -166,7 +169,9 @@ function* joinedBatch(
   for (let at = 0; at < batch.length; at++) {
     const document = batch[at] as MqlDocument;
     const own = found[at] ?? [];
-    yield withDocumentsAt(document, as, yield* piped(own, document, { lookup, sources }));
+    const all = lookup.pipeline && (yield* piped(own, document, { lookup, sources }));
+    yield withDocumentsAt(document, as, all ?? own);
+    if (isTurnAfter(document)) yield undefined;
   }
 }
 
@@ -178,6 +183,6 @@ function* piped(
 ): Working<readonly MqlDocument[]> {
   const { pipeline, variables } = lookup;
   if (pipeline === undefined) return found;
-  variables.set(document);
+  yield* variables.set(document);
   return yield* collected(pipeline.runOn(found, sources), lookup);
 }

@@ -1,10 +1,13 @@
 /** What all stages of a pipeline have in common. */
+import { countWork } from "../../base/work-meter.ts";
 import type { BsonArray, BsonDocument, BsonValue } from "../../bson/types.ts";
 import { isDocument, typeName } from "../../bson/types.ts";
 import type { Variables } from "../expression/expression.ts";
 import type { Filter } from "../filter/filter.ts";
 import type { MqlDocument } from "../mql-document.ts";
+import { hasValues } from "../mql-document.ts";
 import { mqlError } from "../mql-error.ts";
+import { isTurnDue, TURN_WORK } from "../pauses.ts";
 import type { QueryContext } from "../query-context.ts";
 import type { Steps } from "../steps.ts";
 import type { Pipeline, PipelineSources } from "./pipeline.ts";
@@ -39,6 +42,15 @@ export type StageCompiler = (
 
 /** After so many documents of its own work a stage gives others a turn. */
 export const TURN_DOCUMENTS = 256;
+
+/**
+ * Counts the handling of one document; true: the stage must yield a pause. Every stage that makes
+ * or drops documents calls it, so the work of the stages behind it is looked at too.
+ */
+export function isTurnAfter(document: MqlDocument): boolean {
+  countWork(TURN_WORK / TURN_DOCUMENTS + (hasValues(document) ? 0 : document.length >> 5));
+  return isTurnDue();
+}
 
 const noVariables: Variables = new Map();
 

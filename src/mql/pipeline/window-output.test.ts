@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { parseExtendedJson } from "../../bson/extended-json.ts";
 import { testContext } from "../../../test/support/pipeline-cases.ts";
+import { resultsOf } from "../steps.ts";
 import { windowOutput } from "./window-output.ts";
 
 const context = {
@@ -10,46 +11,37 @@ const context = {
 };
 const place = { sortBy: [{ path: "t", isDescending: false }], context };
 
-function run(spec: string, values: readonly number[]) {
+/** The values of all documents, and how often an input was read. */
+function run(spec: string, numbers: readonly number[]) {
   const output = windowOutput("a", parseExtendedJson(spec), place);
-  const documents = values.map((v) => new Map([["v", v]]));
-  return output.run({
-    documents,
-    sortValues: values,
+  let reads = 0;
+  const steps = output.run({
+    count: numbers.length,
+    inputAt(index, input = 0) {
+      reads++;
+      return output.inputs[input]?.evaluate(new Map([["v", numbers[index] as number]]));
+    },
+    sortValues: numbers,
     isTied: () => false,
-    windowOf: output.rule(values, values.length),
+    windowOf: output.rule(numbers, numbers.length),
   });
+  return { values: [...resultsOf(steps)], reads };
 }
 
 test("windowOutput() adds to what it has while a window grows", () => {
-  const values = Array.from({ length: 100 }, (_, at) => at);
-  const growing = run(`{"$sum":"$v","window":{"documents":["unbounded","current"]}}`, values);
-  assert.deepEqual(
-    values.map((at) => growing.valueAt(at)),
-    values.map((at) => (at * (at + 1)) / 2),
-  );
-  assert.equal(growing.takeWork(), 100);
-  const sliding = run(`{"$push":"$v","window":{"documents":[-1,0]}}`, values);
-  assert.deepEqual(
-    [0, 1, 2].map((at) => sliding.valueAt(at)),
-    [[0], [0, 1], [1, 2]],
-  );
-  assert.ok(sliding.takeWork() > 0);
-  assert.equal(sliding.takeWork(), 0);
+  const numbers = Array.from({ length: 100 }, (_, at) => at);
+  const growing = run(`{"$sum":"$v","window":{"documents":["unbounded","current"]}}`, numbers);
+  assert.deepEqual(growing, { values: numbers.map((at) => (at * (at + 1)) / 2), reads: 100 });
+  const sliding = run(`{"$push":"$v","window":{"documents":[-1,0]}}`, [0, 1, 2]);
+  assert.deepEqual(sliding.values, [[0], [0, 1], [1, 2]]);
 });
 
 test("windowOutput() has the functions of whole partitions", () => {
-  const shifted = run(`{"$shift":{"output":"$v","by":1}}`, [1, 2, 3]);
-  assert.deepEqual(
-    [0, 1, 2].map((at) => shifted.valueAt(at)),
-    [2, 3, null],
-  );
+  assert.deepEqual(run(`{"$shift":{"output":"$v","by":1}}`, [1, 2, 3]).values, [2, 3, null]);
 });
 
 test("$first and $last of a window look at one document", () => {
   const spec = (name: string) => `{"${name}":{"$mod":[6,"$v"]},"window":{"documents":[-1,1]}}`;
-  const last = run(spec("$last"), [0, 0, 4, 5]);
-  assert.deepEqual([1, 2, 3].map((at) => last.valueAt(at)), [2, 1, 1]);
-  const first = run(spec("$first"), [4, 0, 0]);
-  assert.deepEqual([0, 1].map((at) => first.valueAt(at)), [2, 2]);
+  assert.deepEqual(run(spec("$last"), [0, 4, 5]), { values: [2, 1, 1], reads: 3 });
+  assert.deepEqual(run(spec("$first"), [4, 5, 0]), { values: [2, 2, 1], reads: 3 });
 });

@@ -1,24 +1,24 @@
 /** The functions of $setWindowFields: those of a whole partition, and accumulators over windows. */
-import { must } from "../../base/assert.ts";
 import { isDocument } from "../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../bson/types.ts";
 import { compileAccumulator } from "../expression/accumulators.ts";
-import { compileExpression } from "../expression/compile-expression.ts";
-import type { Partition, WindowFunction } from "../expression/window-function.ts";
+import type { Expression } from "../expression/expression.ts";
+import type { Partition } from "../expression/window-function.ts";
 import { compileWindowFunction } from "../expression/window-functions.ts";
 import { mongoCodeOf, mqlError } from "../mql-error.ts";
+import type { Steps } from "../steps.ts";
 import { slidingFor } from "./sliding-values.ts";
 import { wholePartition, windowRule } from "./window-bounds.ts";
 import type { WindowPlace, WindowRule } from "./window-bounds.ts";
-import { AccumulatedValues, EndValues } from "./window-values.ts";
-import type { WindowAccumulator, WindowValues } from "./window-values.ts";
+import { accumulatedValues, endValues } from "./window-values.ts";
+import type { WindowAccumulator } from "./window-values.ts";
 
 export interface WindowOutput {
-  /** Fields at the top that it reads; undefined: perhaps all. */
-  readonly fields: ReadonlySet<string> | undefined;
+  /** What it needs of each document. */
+  readonly inputs: readonly Expression[];
   readonly rule: WindowRule;
-  /** `partition` has the windows of the rule. */
-  run(partition: Partition): WindowValues;
+  /** `partition` has the windows of the rule. One value for each of its documents. */
+  run(partition: Partition): Steps<BsonValue>;
 }
 
 /** Accumulators that are none of windows. */
@@ -35,21 +35,16 @@ export function windowOutput(name: string, spec: BsonValue, place: WindowPlace):
   if (own !== undefined) {
     checkArguments(operator, spec);
     own.checkUse({ sortFields: place.sortBy.length, hasWindow: window !== undefined });
-    return { fields: own.fields, rule, run: (partition) => wholeValues(own, partition) };
+    return { inputs: own.inputs, rule, run: own.evaluate };
   }
   if (groupOnly.has(operator)) throw unknownFunction(operator);
   const accumulator = accumulatorOf(operator, argument, place);
   checkArguments(operator, spec);
+  const inputs = [accumulator.rule.input];
   if (operator === "$first" || operator === "$last") {
-    const input = compileExpression(argument, place.context);
-    const end = operator;
-    return { fields: input.fields, rule, run: (partition) => new EndValues(end, input, partition) };
+    return { inputs, rule, run: (partition) => endValues(operator, partition) };
   }
-  return {
-    fields: accumulator.sliding?.input.fields,
-    rule,
-    run: (partition) => new AccumulatedValues(accumulator, partition),
-  };
+  return { inputs, rule, run: (partition) => accumulatedValues(accumulator, partition) };
 }
 
 function functionOf(spec: BsonDocument): readonly [string, BsonValue] {
@@ -72,13 +67,8 @@ function accumulatorOf(
 ): WindowAccumulator {
   try {
     const rule = compileAccumulator(operator, argument, context);
-    const [name, input] = operator === "$count" ? ["$sum", 1] : [operator, argument];
-    const create = () => slidingFor(name, context.collation?.compareText);
-    if (create() === undefined) return { rule, sliding: undefined };
-    return {
-      rule,
-      sliding: { create: () => must(create()), input: compileExpression(input, context) },
-    };
+    const name = operator === "$count" ? "$sum" : operator;
+    return { rule, createSliding: () => slidingFor(name, context.collation?.compareText) };
   } catch (error) {
     throw mongoCodeOf(error) === UNKNOWN_GROUP_OPERATOR ? unknownFunction(operator) : error;
   }
@@ -89,20 +79,4 @@ function checkArguments(operator: string, spec: BsonDocument): void {
     if (name === operator || name === "window") continue;
     throw mqlError("FailedToParse", `Window function found an unknown argument: ${name}`);
   }
-}
-
-function wholeValues(own: WindowFunction, partition: Partition): WindowValues {
-  const values = own.evaluate(partition)[Symbol.iterator]();
-  let work = 0;
-  return {
-    valueAt() {
-      work++;
-      return values.next().value as BsonValue | undefined;
-    },
-    takeWork() {
-      const done = work;
-      work = 0;
-      return done;
-    },
-  };
 }

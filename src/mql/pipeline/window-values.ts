@@ -1,128 +1,97 @@
 /** The values of an accumulator for one window of $setWindowFields after the other. */
+import { countWork } from "../../base/work-meter.ts";
 import type { BsonValue } from "../../bson/types.ts";
-import type { Accumulator, AccumulatorRule } from "../expression/accumulator.ts";
-import type { Expression } from "../expression/expression.ts";
+import type { AccumulatorRule } from "../expression/accumulator.ts";
 import type { Partition } from "../expression/window-function.ts";
+import { isTurnDue } from "../pauses.ts";
+import type { Steps, Working } from "../steps.ts";
 import type { Sliding } from "./sliding-values.ts";
-
-/** The values of one field for the documents of a partition; to be asked in their order. */
-export interface WindowValues {
-  valueAt(index: number): BsonValue | undefined;
-  /** Documents that were looked at since the last call: others may need a turn. */
-  takeWork(): number;
-}
 
 export interface WindowAccumulator {
   readonly rule: AccumulatorRule;
-  /** For long windows, if the accumulator has that. */
-  readonly sliding: { create(): Sliding; readonly input: Expression } | undefined;
+  /** For long windows; it returns undefined if the accumulator has no such form. */
+  createSliding(): Sliding | undefined;
 }
 
 /** Shorter windows are read anew: that is as fast, and sums of doubles are more exact. */
 const LONG_WINDOW = 64;
+/** Adding a value to a window, or removing it. */
+const VALUE_WORK = 4;
 
-/** A window that moves, with what it holds. */
-interface Moving {
-  readonly content: Sliding;
-  start: number;
-  end: number;
-  removed: number;
+export function* accumulatedValues(
+  { rule, createSliding }: WindowAccumulator,
+  { count, windowOf, inputAt }: Partition,
+): Steps<BsonValue> {
+  const moving = createSliding() && new MovingWindow(createSliding as () => Sliding, inputAt);
+  // As long as a window only grows, documents are added to this one.
+  let accumulator = rule.create();
+  let [from, to] = [0, 0];
+  let [lastStart, lastEnd] = [-1, -1];
+  let result: BsonValue | undefined;
+  for (let index = 0; index < count; index++) {
+    const [start, end] = windowOf(index);
+    if (start !== lastStart || end !== lastEnd) {
+      [lastStart, lastEnd] = [start, end];
+      const isLong = moving !== undefined && start !== from && end - start > LONG_WINDOW;
+      result = isLong ? yield* moving.moveTo(start, end) : undefined;
+    }
+    if (result === undefined) {
+      if (start !== from || end < to) [accumulator, from, to] = [rule.create(), start, start];
+      for (; to < end; to++) {
+        if (accumulator.isFull !== true) accumulator.add(inputAt(to));
+        countWork(VALUE_WORK);
+        if (isTurnDue()) yield undefined;
+      }
+      result = accumulator.result() ?? null;
+    }
+    yield result;
+  }
 }
 
-export class AccumulatedValues implements WindowValues {
-  readonly #source: WindowAccumulator;
-  readonly #partition: Partition;
-  #window: readonly [number, number] = [-1, -1];
-  #result: BsonValue | undefined;
-  #work = 0;
-  /** As long as a window only grows, documents are added to this one. */
-  #accumulator: Accumulator;
+/** A window that moves, with what it holds. */
+class MovingWindow {
+  readonly #create: () => Sliding;
+  readonly #inputAt: Partition["inputAt"];
+  #content: Sliding;
   #start = 0;
   #end = 0;
-  #moving: Moving | undefined;
+  #removed = 0;
 
-  constructor(source: WindowAccumulator, partition: Partition) {
-    this.#source = source;
-    this.#partition = partition;
-    this.#accumulator = source.rule.create();
+  constructor(create: () => Sliding, inputAt: Partition["inputAt"]) {
+    this.#create = create;
+    this.#inputAt = inputAt;
+    this.#content = create();
   }
 
-  valueAt(index: number): BsonValue | undefined {
-    const [start, end] = this.#partition.windowOf(index);
-    if (start === this.#window[0] && end === this.#window[1]) return this.#result;
-    this.#window = [start, end];
-    const isLong = start !== this.#start && end - start > LONG_WINDOW;
-    const moved = isLong ? this.#move(start, end) : undefined;
-    this.#result = moved ?? this.#accumulate(start, end);
-    return this.#result;
-  }
-
-  #accumulate(start: number, end: number): BsonValue {
-    if (start !== this.#start || end < this.#end) {
-      this.#accumulator = this.#source.rule.create();
-      [this.#start, this.#end] = [start, start];
-    }
-    const { documents, variables } = this.#partition;
-    this.#work += end - this.#end;
-    while (this.#end < end) {
-      const document = documents[this.#end++] as Partition["documents"][number];
-      this.#accumulator.add(document, variables);
-    }
-    return this.#accumulator.result() ?? null;
-  }
-
-  #move(start: number, end: number): BsonValue | undefined {
-    const { sliding } = this.#source;
-    if (sliding === undefined) return undefined;
-    let moving = this.#moving;
-    const isUsable = moving !== undefined && moving.start <= start && start < moving.end;
+  /** Undefined: the window has to be read anew. */
+  *moveTo(start: number, end: number): Working<BsonValue | undefined> {
+    const isUsable = this.#start <= start && start < this.#end && this.#end <= end;
     // Taking out doubles is not exact, so that after a while it begins anew, too.
-    if (!isUsable || moving === undefined || moving.end > end || moving.removed > end - start) {
-      moving = { content: sliding.create(), start, end: start, removed: 0 };
-      this.#moving = moving;
+    if (!isUsable || this.#removed > end - start) {
+      this.#content = this.#create();
+      [this.#start, this.#end, this.#removed] = [start, start, 0];
     }
-    const { content } = moving;
-    this.#work += end - moving.end + start - moving.start;
-    while (moving.end < end) content.add(this.#inputAt(sliding.input, moving.end), moving.end++);
-    while (moving.start < start) {
-      content.remove(this.#inputAt(sliding.input, moving.start), moving.start++);
-      moving.removed++;
+    const content = this.#content;
+    while (this.#end < end || this.#start < start) {
+      if (this.#end < end) content.add(this.#inputAt(this.#end), this.#end++);
+      else {
+        content.remove(this.#inputAt(this.#start), this.#start++);
+        this.#removed++;
+      }
+      countWork(VALUE_WORK);
+      if (isTurnDue()) yield undefined;
     }
     return content.result();
-  }
-
-  #inputAt(input: Expression, index: number): BsonValue | undefined {
-    const { documents, variables } = this.#partition;
-    return input.evaluate(documents[index] as Partition["documents"][number], variables);
-  }
-
-  takeWork(): number {
-    const done = this.#work;
-    this.#work = 0;
-    return done;
   }
 }
 
 /** $first and $last: the value of one document of each window. */
-export class EndValues implements WindowValues {
-  readonly #end: "$first" | "$last";
-  readonly #input: Expression;
-  readonly #partition: Partition;
-
-  constructor(end: "$first" | "$last", input: Expression, partition: Partition) {
-    this.#end = end;
-    this.#input = input;
-    this.#partition = partition;
-  }
-
-  valueAt(index: number): BsonValue {
-    const { documents, variables, windowOf } = this.#partition;
+export function* endValues(
+  which: "$first" | "$last",
+  { count, windowOf, inputAt }: Partition,
+): Steps<BsonValue> {
+  for (let index = 0; index < count; index++) {
     const [start, end] = windowOf(index);
-    const document = end > start ? documents[this.#end === "$first" ? start : end - 1] : undefined;
-    return (document && this.#input.evaluate(document, variables)) ?? null;
-  }
-
-  takeWork(): number {
-    return 1;
+    yield (end > start ? inputAt(which === "$first" ? start : end - 1) : undefined) ?? null;
   }
 }

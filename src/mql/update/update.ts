@@ -21,7 +21,7 @@ export interface ChangedDocument {
 
 export interface Update {
   /** The document as it is after the update; undefined: nothing changes. */
-  apply(document: Buffer): ChangedDocument | undefined;
+  readonly apply: (document: Buffer) => ChangedDocument | undefined;
   /** The document that an upsert inserts. `newId` makes an _id if neither filter nor update do. */
   insert(newId: () => BsonValue): Buffer;
 }

@@ -6,17 +6,21 @@ import { isDocument, isInt32, isNumeric, typeName } from "../../../bson/types.ts
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { compileExpression } from "../../expression/compile-expression.ts";
 import type { Expression } from "../../expression/expression.ts";
+import { valuesInSteps } from "../../large-values.ts";
 import type { MqlDocument } from "../../mql-document.ts";
 import { mqlError } from "../../mql-error.ts";
-import { sortedInSteps } from "../../sorted-runs.ts";
+import { ExternalSort } from "../../spill/external-sort.ts";
+import { valueOrder } from "../../spill/key-order.ts";
 import type { Steps } from "../../steps.ts";
+import { eachDocument } from "../each-document.ts";
 import { granularityNamed } from "../granularity.ts";
 import type { Granularity } from "../granularity.ts";
 import { GroupFields } from "../group-fields.ts";
-import { bytesOfDocument, bytesOfValue, holding } from "../held-bytes.ts";
+import type { GroupValues, InputPlaces } from "../group-fields.ts";
+import { holding } from "../held-bytes.ts";
 import type { HeldBytes } from "../held-bytes.ts";
 import type { Stage, StageContext } from "../stage.ts";
-import { joinFields, TURN_DOCUMENTS, variablesOf } from "../stage.ts";
+import { joinFields, variablesOf } from "../stage.ts";
 import { checkGroupBy, outputOf } from "./bucket.ts";
 
 interface BucketRule {
@@ -89,33 +93,35 @@ function granularityOf(name: BsonValue | undefined): Granularity | undefined {
   return granularity;
 }
 
-interface Entry {
-  readonly value: BsonValue;
-  readonly document: MqlDocument;
-}
+/** The value that a document is grouped by. */
+type Key = readonly [BsonValue];
 
 function* bucketed(
   documents: Steps<MqlDocument>,
   rule: BucketRule,
   held: HeldBytes,
 ): Steps<MqlDocument> {
-  const entries: Entry[] = [];
-  for (const document of documents) {
-    if (document === undefined) {
-      yield undefined;
-      continue;
-    }
-    const value = rule.groupBy.evaluate(document, variablesOf(rule.context)) ?? null;
+  const { groupBy, fields, context } = rule;
+  const compareText = context.collation?.compareText;
+  const order = valueOrder<Key>((a, b) => compareValues(a[0], b[0], compareText));
+  const sort = new ExternalSort("$bucketAuto", order, context.memory);
+  const inputs: InputPlaces = { slots: fields.slots(), values: undefined, into: [] };
+  const read = (document: MqlDocument): BsonValue => {
+    const value = groupBy.evaluate(document, variablesOf(context)) ?? null;
     if (rule.granularity !== undefined) checkNumber(value);
-    held.add(bytesOfDocument(document) + bytesOfValue(value));
-    entries.push({ value, document });
-    if (entries.length % TURN_DOCUMENTS === 0) yield undefined;
+    inputs.slots.look(document);
+    fields.readInputs(document, inputs);
+    return value;
+  };
+  try {
+    for (const value of eachDocument(documents, read)) {
+      if (value === undefined) yield undefined;
+      else if (sort.add([value], GroupFields.pack(inputs.into))) yield* sort.flush();
+    }
+    yield* bucketsOf(sort, rule, held);
+  } finally {
+    sort.close();
   }
-  const compareText = rule.context.collation?.compareText;
-  const byValue = (a: Entry, b: Entry) => compareValues(a.value, b.value, compareText);
-  const sorted = yield* sortedInSteps(entries, byValue);
-  yield undefined;
-  yield* new Buckets(sorted, rule, held).all();
 }
 
 function checkNumber(value: BsonValue): void {
@@ -133,84 +139,81 @@ function checkNumber(value: BsonValue): void {
   );
 }
 
-class Buckets {
-  readonly #entries: readonly Entry[];
-  readonly #rule: BucketRule;
-  readonly #held: HeldBytes;
-  #next = 0;
-
-  constructor(entries: readonly Entry[], rule: BucketRule, held: HeldBytes) {
-    this.#entries = entries;
-    this.#rule = rule;
-    this.#held = held;
-  }
-
-  *all(): Steps<BsonDocument> {
-    const { count, granularity } = this.#rule;
-    const size = Math.max(1, Math.round(this.#entries.length / count));
-    let upper: BsonValue | undefined;
-    for (let at = 0; at < count && this.#next < this.#entries.length; at++) {
-      const first = this.#valueAt(this.#next) as BsonValue;
+function* bucketsOf(
+  sort: ExternalSort<Key>,
+  rule: BucketRule,
+  held: HeldBytes,
+): Steps<BsonDocument> {
+  const { count, fields } = rule;
+  const size = Math.max(1, Math.round(sort.count / count));
+  let bucket: Bucket | undefined;
+  let made = 0;
+  for (const entry of sort.sorted()) {
+    if (entry === undefined) {
+      yield undefined;
+      continue;
+    }
+    const [value] = entry.key;
+    if (bucket?.takes(value) !== true) {
+      const upper = bucket?.upper(value);
+      if (bucket !== undefined) yield bucket.result(value);
+      held.add(-held.bytes);
       // With a granularity each bucket begins where the one before it ends.
-      const lower =
-        granularity === undefined ? first : (upper ?? granularity.down(first as BsonNumber));
-      const from = this.#next;
-      this.#next =
-        at === count - 1 ? this.#entries.length : Math.min(from + size, this.#entries.length);
-      upper = this.#upper();
-      const result = new Map<string, BsonValue>();
-      result.set(
-        "_id",
-        new Map([
-          ["min", lower],
-          ["max", upper],
-        ]),
-      );
-      yield* this.#accumulate(from, result);
-      yield result;
+      const { granularity } = rule;
+      const lower = granularity && (upper ?? granularity.down(value as BsonNumber));
+      const wanted = ++made === count ? Number.POSITIVE_INFINITY : size;
+      bucket = new Bucket(rule, lower ?? value, wanted);
+      bucket.takes(value);
     }
+    held.add(fields.add(bucket.values, fields.unpack(yield* valuesInSteps(entry.document))));
+  }
+  if (bucket !== undefined) yield bucket.result(undefined);
+}
+
+class Bucket {
+  readonly values: GroupValues;
+  readonly #rule: BucketRule;
+  readonly #lower: BsonValue;
+  /** Documents that it takes whatever their values are, and the value of the last of them. */
+  #left: number;
+  #last: BsonValue = null;
+  #rounded: BsonNumber | undefined;
+
+  constructor(rule: BucketRule, lower: BsonValue, size: number) {
+    this.values = rule.fields.create();
+    this.#rule = rule;
+    this.#lower = lower;
+    this.#left = size;
   }
 
-  #valueAt(at: number): BsonValue | undefined {
-    return this.#entries[at]?.value;
-  }
-
-  /** Takes in what belongs to the bucket by its value, too, and returns where it ends. */
-  #upper(): BsonValue {
-    const last = this.#valueAt(this.#next - 1) as BsonValue;
+  /** Whether the next document belongs to it: by their number, or by its value. */
+  takes(value: BsonValue): boolean {
+    if (this.#left > 0) {
+      this.#left--;
+      this.#last = value;
+      return true;
+    }
     const { granularity, context } = this.#rule;
-    const compareText = context.collation?.compareText;
     if (granularity === undefined) {
-      while (this.#next < this.#entries.length) {
-        if (compareValues(this.#valueAt(this.#next), last, compareText) !== 0) break;
-        this.#next++;
-      }
-      return this.#valueAt(this.#next) ?? last;
+      return compareValues(value, this.#last, context.collation?.compareText) === 0;
     }
-    const rounded = granularity.up(last as BsonNumber);
-    while (this.#next < this.#entries.length) {
-      if (compareValues(this.#valueAt(this.#next), rounded) >= 0) break;
-      this.#next++;
-    }
-    // Zero cannot be rounded up: the bucket ends below the next value.
-    const next = this.#valueAt(this.#next) as BsonNumber | undefined;
-    return toDouble(rounded) === 0 && next !== undefined ? granularity.down(next) : rounded;
+    return compareValues(value, (this.#rounded ??= granularity.up(this.#last as BsonNumber))) < 0;
   }
 
-  *#accumulate(from: number, result: Map<string, BsonValue>): Generator<undefined, void> {
-    const { fields } = this.#rule;
-    const slots = fields.slots();
-    const values = fields.create();
-    let bytes = 0;
-    for (let at = from; at < this.#next; at++) {
-      const { document } = this.#entries[at] as Entry;
-      slots.look(document);
-      const more = fields.add(values, document, slots);
-      this.#held.add(more);
-      bytes += more;
-      if (at % TURN_DOCUMENTS === 0) yield undefined;
-    }
-    fields.results(values, result);
-    this.#held.add(-bytes);
+  /** `next` is the first value that it has not taken. */
+  upper(next: BsonValue | undefined): BsonValue {
+    const { granularity } = this.#rule;
+    if (granularity === undefined) return next ?? this.#last;
+    const rounded = granularity.up(this.#last as BsonNumber);
+    // Zero cannot be rounded up: the bucket ends below the next value.
+    const isZero = toDouble(rounded) === 0 && next !== undefined;
+    return isZero ? granularity.down(next as BsonNumber) : rounded;
+  }
+
+  result(next: BsonValue | undefined): BsonDocument {
+    const id = new Map<string, BsonValue>().set("min", this.#lower).set("max", this.upper(next));
+    const result = new Map<string, BsonValue>().set("_id", id);
+    this.#rule.fields.results(this.values, result);
+    return result;
   }
 }

@@ -11,16 +11,17 @@ import { mqlError } from "../../mql-error.ts";
 import { sortDocuments } from "../../sort-documents.ts";
 import type { SortOrder } from "../../sort-order.ts";
 import type { Steps } from "../../steps.ts";
+import { bytesOfValue } from "../../value-memory.ts";
 import { isWhole } from "../../whole-number.ts";
 import { timeAdder } from "../add-time.ts";
 import { fieldPath, valueAtPath, withValueAt } from "../field-path.ts";
 import type { FieldPath } from "../field-path.ts";
 import { groupKey } from "../group-key.ts";
-import { bytesOfValue, holding } from "../held-bytes.ts";
+import { holding } from "../held-bytes.ts";
 import type { HeldBytes } from "../held-bytes.ts";
 import { StageOptions } from "../stage-options.ts";
 import type { Stage, StageContext } from "../stage.ts";
-import { documentArgument } from "../stage.ts";
+import { documentArgument, isTurnAfter } from "../stage.ts";
 
 /** Numbers or dates. */
 type Value = BsonNumber | BsonDate;
@@ -205,7 +206,10 @@ class Densifier {
   }
 
   *#rest(isWanted: (value: Value) => boolean): Steps<MqlDocument> {
-    for (const partition of this.#partitions.values()) yield* this.#fill(partition, isWanted);
+    for (const partition of this.#partitions.values()) {
+      yield* this.#fill(partition, isWanted);
+      if (isTurnAfter(partition.fields)) yield undefined;
+    }
   }
 
   *#fill(partition: Partition, isWanted: (value: Value) => boolean): Steps<MqlDocument> {
@@ -218,6 +222,7 @@ class Densifier {
       }
       checkPlace(partition.fields, field);
       yield withValueAt(partition.fields, field, partition.next);
+      if (isTurnAfter(partition.fields)) yield undefined;
       partition.next = next(partition.next);
     }
   }

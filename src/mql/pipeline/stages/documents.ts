@@ -1,18 +1,20 @@
 /** $documents: a pipeline that begins with documents of its own. */
 import { isArray, isDocument, typeName } from "../../../bson/types.ts";
-import type { BsonValue } from "../../../bson/types.ts";
+import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { compileExpression } from "../../expression/compile-expression.ts";
 import { mqlError } from "../../mql-error.ts";
+import { pausing } from "../../pauses.ts";
 import type { Stage, StageContext } from "../stage.ts";
-import { noFields, variablesOf } from "../stage.ts";
+import { isTurnAfter, noFields, variablesOf } from "../stage.ts";
 
 export function compileDocuments(argument: BsonValue, context: StageContext): Stage {
   const expression = compileExpression(argument, context);
+  const evaluate = (none: BsonDocument) => expression.evaluate(none, variablesOf(context));
   return {
     fields: noFields,
     isBound: true,
     *run() {
-      const documents = expression.evaluate(new Map(), variablesOf(context));
+      const documents = yield* pausing(evaluate, new Map());
       if (!isArray(documents)) {
         throw mqlError(5858203, `an array is expected, but $documents has: ${typeName(documents)}`);
       }
@@ -23,6 +25,7 @@ export function compileDocuments(argument: BsonValue, context: StageContext): St
           throw mqlError(40228, `${text} type '${typeName(document)}' in $documents`);
         }
         yield document;
+        if (isTurnAfter(document)) yield undefined;
       }
     },
   };

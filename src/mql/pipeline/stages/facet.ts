@@ -1,18 +1,19 @@
 /** $facet: several pipelines on the same documents; one document with the results of all. */
-import { isArray, isDocument, typeName } from "../../../bson/types.ts";
+import { bsonTypes, isArray, isDocument, typeName } from "../../../bson/types.ts";
 import type { BsonValue } from "../../../bson/types.ts";
-import { valuesOf } from "../../mql-document.ts";
+import { BsonWriter } from "../../../bson/write.ts";
+import { bytesIfSmall, encodeInSteps } from "../../large-values.ts";
 import type { MqlDocument } from "../../mql-document.ts";
 import { mqlError } from "../../mql-error.ts";
 import { showValue } from "../../show-value.ts";
-import type { Steps } from "../../steps.ts";
+import type { Steps, Working } from "../../steps.ts";
 import { checkFieldName } from "../field-path.ts";
 import { bytesOfDocument, holding } from "../held-bytes.ts";
 import type { HeldBytes } from "../held-bytes.ts";
 import { InnerPipeline } from "../inner-pipeline.ts";
 import type { PipelineSources } from "../pipeline.ts";
 import type { Stage, StageContext } from "../stage.ts";
-import { joinFields } from "../stage.ts";
+import { isTurnAfter, joinFields } from "../stage.ts";
 
 interface Facet {
   readonly name: string;
@@ -63,6 +64,7 @@ export function compileFacet(argument: BsonValue, context: StageContext): Stage 
 
 /** So many documents are given to one pipeline before the next one has them. */
 const BATCH_DOCUMENTS = 128;
+const BATCH_BYTES = 4 * 1024 * 1024;
 
 function* facetted(
   documents: Steps<MqlDocument>,
@@ -70,24 +72,31 @@ function* facetted(
   runs: readonly FacetRun[],
 ): Steps<MqlDocument> {
   let batch: MqlDocument[] = [];
+  let batchBytes = 0;
   try {
     for (const document of documents) {
-      if (document === undefined) yield undefined;
-      else batch.push(document);
-      if (batch.length < BATCH_DOCUMENTS) continue;
-      for (const run of runs) {
+      if (document === undefined) {
         yield undefined;
-        run.add(batch);
+        continue;
       }
+      batch.push(document);
+      batchBytes += bytesOfDocument(document);
+      if (batch.length < BATCH_DOCUMENTS && batchBytes < BATCH_BYTES) continue;
+      for (const run of runs) yield* run.add(batch);
       if (runs.every(({ isDone }) => isDone)) break;
-      batch = [];
+      [batch, batchBytes] = [[], 0];
     }
-    const result = new Map<string, BsonValue>();
-    for (let at = 0; at < facets.length; at++) {
-      const { name } = facets[at] as Facet;
-      result.set(name, yield* (runs[at] as FacetRun).finish(batch));
+    const writer = new BsonWriter();
+    for (const [at, { name }] of facets.entries()) {
+      writer.beginArray(name);
+      for (const [place, bytes] of (yield* (runs[at] as FacetRun).finish(batch)).entries()) {
+        const raw = { bytes, type: bsonTypes.document, at: 0, end: bytes.length };
+        writer.rawField(String(place), raw);
+        if (isTurnAfter(bytes)) yield undefined;
+      }
+      writer.end();
     }
-    yield result;
+    yield writer.finish();
   } finally {
     for (const run of runs) run.close();
   }
@@ -100,7 +109,7 @@ function* facetted(
 class FacetRun {
   readonly #steps: Iterator<MqlDocument | undefined>;
   readonly #held: HeldBytes;
-  readonly #results: BsonValue[] = [];
+  readonly #results: Buffer[] = [];
   #waiting: readonly MqlDocument[] = [];
   #next = 0;
   #isEnded = false;
@@ -123,32 +132,39 @@ class FacetRun {
 
   *#input(): Steps<MqlDocument> {
     for (;;) {
-      while (this.#next < this.#waiting.length) yield this.#waiting[this.#next++];
+      while (this.#next < this.#waiting.length) {
+        const document = this.#waiting[this.#next++] as MqlDocument;
+        if (isTurnAfter(document)) yield undefined;
+        yield document;
+      }
       if (this.#isEnded) return;
       yield undefined;
     }
   }
 
-  add(documents: readonly MqlDocument[]): void {
+  *add(documents: readonly MqlDocument[]): Working<void> {
     [this.#waiting, this.#next] = [documents, 0];
-    while (!this.#isDone && this.#next < documents.length) this.#step();
+    yield* this.#run(() => this.#next === documents.length);
   }
 
-  *finish(documents: readonly MqlDocument[]): Generator<undefined, readonly BsonValue[]> {
+  *finish(documents: readonly MqlDocument[]): Working<readonly Buffer[]> {
     [this.#waiting, this.#next] = [documents, 0];
     this.#isEnded = true;
-    while (!this.#isDone) if (!this.#step()) yield undefined;
+    yield* this.#run(() => false);
     return this.#results;
   }
 
-  /** False: there was no result. */
-  #step(): boolean {
-    const { done, value } = this.#steps.next();
-    if (done === true) this.#isDone = true;
-    else if (value !== undefined) {
-      this.#held.add(bytesOfDocument(value));
-      this.#results.push(valuesOf(value));
+  /** Collects results and passes pauses on, until the pipeline has ended or it is enough. */
+  *#run(isEnough: () => boolean): Working<void> {
+    while (!this.#isDone && !isEnough()) {
+      const { done, value } = this.#steps.next();
+      if (done === true) this.#isDone = true;
+      else if (value === undefined) yield undefined;
+      else {
+        const bytes = bytesIfSmall(value) ?? (yield* encodeInSteps(value));
+        this.#held.add(bytesOfDocument(bytes));
+        this.#results.push(bytes);
+      }
     }
-    return done === true || value !== undefined;
   }
 }

@@ -1,4 +1,5 @@
 /** $graphLookup: all documents of a collection that can be reached from each, step by step. */
+import { countWork } from "../../../base/work-meter.ts";
 import { toDouble } from "../../../bson/arithmetic.ts";
 import { isArray, isDocument, isNumeric, typeName } from "../../../bson/types.ts";
 import type { BsonValue } from "../../../bson/types.ts";
@@ -7,21 +8,24 @@ import type { Expression } from "../../expression/expression.ts";
 import { compileFilter } from "../../filter/compile-filter.ts";
 import type { Filter } from "../../filter/filter.ts";
 import type { FilterNode } from "../../filter/filter-node.ts";
-import { bytesOf, fieldOf } from "../../mql-document.ts";
+import { LargeMap } from "../../large-map.ts";
+import { fieldOf } from "../../mql-document.ts";
 import type { MqlDocument } from "../../mql-document.ts";
 import { mqlError } from "../../mql-error.ts";
-import type { Steps } from "../../steps.ts";
+import { isTurnDue, pausing } from "../../pauses.ts";
+import type { Steps, Working } from "../../steps.ts";
+import { bytesOfValue } from "../../value-memory.ts";
 import { checkCollection } from "../collection-argument.ts";
 import { fieldPath, withDocumentsAt, withValueAt } from "../field-path.ts";
 import type { FieldPath } from "../field-path.ts";
-import type { Working } from "../foreign-join.ts";
 import { groupKey } from "../group-key.ts";
-import { bytesOfDocument, bytesOfValue, HeldBytes } from "../held-bytes.ts";
+import { bytesOfDocument, HeldBytes } from "../held-bytes.ts";
 import { indexable } from "../indexable-filter.ts";
 import { joinValues } from "../join-values.ts";
 import type { CollectionName, PipelineSources } from "../pipeline.ts";
 import type { Stage, StageContext } from "../stage.ts";
-import { documentArgument, TURN_DOCUMENTS, variablesOf } from "../stage.ts";
+import { documentArgument, isTurnAfter, variablesOf } from "../stage.ts";
+import { matching } from "./match.ts";
 
 interface Graph {
   readonly from: CollectionName;
@@ -107,12 +111,11 @@ function* reached(
   graph: Graph,
   sources: PipelineSources,
 ): Steps<MqlDocument> {
+  const startOf = (each: MqlDocument) => graph.startWith.evaluate(each, variablesOf(graph.context));
   for (const document of documents) {
-    if (document === undefined) {
-      yield undefined;
-      continue;
-    }
-    const start = graph.startWith.evaluate(document, variablesOf(graph.context));
+    if (document === undefined || isTurnAfter(document)) yield undefined;
+    if (document === undefined) continue;
+    const start = yield* pausing(startOf, document);
     const values = isArray(start) ? start : start === undefined ? [] : [start];
     const held = new HeldBytes("$graphLookup", graph.context.memory);
     try {
@@ -124,14 +127,20 @@ function* reached(
   }
 }
 
-/** One search, breadth first: a query for all values of each depth. */
+/** Values of one query: planning it cannot pause. */
+const QUERY_VALUES_MAX = 4_096;
+const VALUE_WORK = 16;
+/** An entry of a map, with the header of its key. */
+const ENTRY_BYTES = 64;
+
+/** One search, breadth first: a query for many values of a depth at once. */
 class Search {
   readonly #graph: Graph;
   readonly #sources: PipelineSources;
   readonly #held: HeldBytes;
-  readonly #found = new Map<string, MqlDocument>();
+  readonly #found = new LargeMap<MqlDocument>();
   /** Values that were looked for: what they lead to is known. */
-  readonly #asked = new Set<string>();
+  readonly #asked = new LargeMap<true>();
 
   constructor(graph: Graph, sources: PipelineSources, held: HeldBytes) {
     this.#held = held;
@@ -140,48 +149,52 @@ class Search {
   }
 
   *from(start: readonly BsonValue[]): Working<readonly MqlDocument[]> {
-    let frontier = this.#newValues(start);
+    let frontier: BsonValue[] = [];
+    yield* this.#addNew(start, frontier);
     for (let depth = 0; frontier.length > 0 && depth <= this.#graph.maxDepth; depth++) {
-      frontier = this.#newValues(yield* this.#step(frontier, depth));
+      const next: BsonValue[] = [];
+      for (let at = 0; at < frontier.length; at += QUERY_VALUES_MAX) {
+        yield* this.#step(frontier.slice(at, at + QUERY_VALUES_MAX), depth, next);
+      }
+      frontier = next;
     }
-    return [...this.#found.values()];
+    return this.#found.values();
   }
 
-  #newValues(values: Iterable<BsonValue>): readonly BsonValue[] {
-    const result: BsonValue[] = [];
+  *#addNew(values: readonly BsonValue[], into: BsonValue[]): Working<void> {
     for (const value of values) {
+      countWork(VALUE_WORK);
+      if (isTurnDue()) yield undefined;
       const key = groupKey(value, this.#graph.context.collation);
-      if (this.#asked.has(key)) continue;
-      this.#asked.add(key);
-      this.#held.add(key.length + bytesOfValue(value));
-      result.push(value);
+      if (this.#asked.get(key) !== undefined) continue;
+      this.#asked.add(key, true);
+      this.#held.add(ENTRY_BYTES + key.length + bytesOfValue(value));
+      into.push(value);
     }
-    return result;
   }
 
-  /** Adds what the values lead to; returns the values of the next step. */
-  *#step(values: readonly BsonValue[], depth: number): Working<readonly BsonValue[]> {
+  /** Adds what the values lead to, and the new values of those documents to `next`. */
+  *#step(values: readonly BsonValue[], depth: number, next: BsonValue[]): Working<void> {
     const { from, connectFrom, depthField, restriction, context } = this.#graph;
-    const next: BsonValue[] = [];
-    let seen = 0;
-    for (const document of this.#sources.find(from, this.#filter(values))) {
-      if (document === undefined || ++seen % TURN_DOCUMENTS === 0) yield undefined;
+    countWork(VALUE_WORK * values.length);
+    if (isTurnDue()) yield undefined;
+    const all = this.#sources.find(from, this.#filter(values));
+    for (const document of restriction === undefined ? all : matching(all, restriction)) {
+      if (document === undefined || isTurnAfter(document)) yield undefined;
       if (document === undefined) continue;
-      if (restriction !== undefined && !restriction.matches(bytesOf(document))) continue;
       const id = fieldOf(document, "_id");
       if (id === undefined) {
         const text = `Documents in the '${from.collection}' namespace must contain an _id`;
         throw mqlError(40271, `${text} for de-duplication in $graphLookup`);
       }
       const key = groupKey(id, context.collation);
-      if (this.#found.has(key)) continue;
+      if (this.#found.get(key) !== undefined) continue;
       const result =
         depthField === undefined ? document : withValueAt(document, depthField, BigInt(depth));
-      this.#found.set(key, result);
-      this.#held.add(bytesOfDocument(result));
-      next.push(...joinValues(result, connectFrom));
+      this.#found.add(key, result);
+      this.#held.add(ENTRY_BYTES + key.length + bytesOfDocument(result));
+      yield* this.#addNew(joinValues(result, connectFrom), next);
     }
-    return next;
   }
 
   /** Documents without the field that is connected to are never reached, also not by null. */

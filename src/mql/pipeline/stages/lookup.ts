@@ -1,6 +1,7 @@
 /** $lookup: an array of the documents of another collection that belong to each. */
 import { isArray, isDocument, typeName } from "../../../bson/types.ts";
 import type { BsonArray, BsonDocument, BsonValue } from "../../../bson/types.ts";
+import { mentions } from "../../expression/mentions.ts";
 import { filterOf } from "../../filter/compile-filter.ts";
 import { mqlError } from "../../mql-error.ts";
 import { showValue } from "../../show-value.ts";
@@ -74,13 +75,6 @@ function lookupOf(
 function startsWithDocuments(pipeline: BsonArray): boolean {
   const [first] = pipeline;
   return isDocument(first) && first.has("$documents");
-}
-
-/** Whether a variable of these names may be used in a value. */
-function mentions(value: BsonValue, names: readonly string[]): boolean {
-  if (typeof value === "string") return names.some((name) => value.startsWith(`$$${name}`));
-  if (isArray(value)) return value.some((each) => mentions(each, names));
-  return isDocument(value) && [...value.values()].some((each) => mentions(each, names));
 }
 
 function failed(text: string) {

@@ -4,13 +4,14 @@ import type { BsonValue } from "../../../bson/types.ts";
 import { compileFilter } from "../../filter/compile-filter.ts";
 import type { Filter } from "../../filter/filter.ts";
 import { nearNotAllowed } from "../../filter/search-indexes.ts";
-import { bytesOf } from "../../mql-document.ts";
+import { bytesIfSmall, encodeInSteps } from "../../large-values.ts";
 import type { MqlDocument } from "../../mql-document.ts";
 import { mqlError } from "../../mql-error.ts";
+import { attempt, resumed, unfinished } from "../../pauses.ts";
 import type { Steps } from "../../steps.ts";
 import { fieldsOfFilter, hasNear } from "../filter-fields.ts";
 import type { Stage, StageContext } from "../stage.ts";
-import { TURN_DOCUMENTS } from "../stage.ts";
+import { isTurnAfter } from "../stage.ts";
 
 export function compileMatch(argument: BsonValue, context: StageContext): Stage {
   if (!isDocument(argument)) {
@@ -27,11 +28,13 @@ export function compileMatch(argument: BsonValue, context: StageContext): Stage 
 }
 
 /** Documents that do not match take time too: then others have a turn. */
-export function* matching(documents: Steps<MqlDocument>, filter: Filter): Steps<MqlDocument> {
-  let skipped = 0;
+export function* matching<D extends MqlDocument>(documents: Steps<D>, filter: Filter): Steps<D> {
+  const { matches } = filter;
   for (const document of documents) {
-    if (document === undefined) yield undefined;
-    else if (filter.matches(bytesOf(document))) yield document;
-    else if (++skipped % TURN_DOCUMENTS === 0) yield undefined;
+    if (document === undefined || isTurnAfter(document)) yield undefined;
+    if (document === undefined) continue;
+    const bytes = bytesIfSmall(document) ?? (yield* encodeInSteps(document));
+    const isMatch = attempt(matches, bytes);
+    if (isMatch === unfinished ? yield* resumed(matches, bytes) : isMatch) yield document;
   }
 }

@@ -3,12 +3,13 @@ import { isArray, isDocument, typeName } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { compileExpression } from "../../expression/compile-expression.ts";
 import type { Expression } from "../../expression/expression.ts";
-import { valuesOf } from "../../mql-document.ts";
+import { valuesInSteps } from "../../large-values.ts";
 import type { MqlDocument } from "../../mql-document.ts";
 import { mqlError } from "../../mql-error.ts";
+import { pausing } from "../../pauses.ts";
 import type { Steps } from "../../steps.ts";
 import type { Stage, StageContext } from "../stage.ts";
-import { TURN_DOCUMENTS, variablesOf } from "../stage.ts";
+import { isTurnAfter, variablesOf } from "../stage.ts";
 
 /** The values of $$KEEP, $$PRUNE and $$DESCEND. */
 const decisions: ReadonlyMap<string, BsonValue> = new Map([
@@ -39,11 +40,12 @@ interface Redaction {
 }
 
 function* redacted(documents: Steps<MqlDocument>, redaction: Redaction): Steps<MqlDocument> {
-  let pruned = 0;
+  const redact = (root: BsonDocument) => redactOne(root, redaction);
   for (const document of documents) {
-    const result = document === undefined ? undefined : redactOne(valuesOf(document), redaction);
-    if (document === undefined || result !== undefined) yield result;
-    else if (++pruned % TURN_DOCUMENTS === 0) yield undefined;
+    if (document === undefined || isTurnAfter(document)) yield undefined;
+    if (document === undefined) continue;
+    const result = yield* pausing(redact, yield* valuesInSteps(document));
+    if (result !== undefined) yield result;
   }
 }
 

@@ -2,23 +2,26 @@
 import { toDouble } from "../../../bson/arithmetic.ts";
 import { isDocument, isNumeric } from "../../../bson/types.ts";
 import type { BsonValue } from "../../../bson/types.ts";
-import type { MqlDocument } from "../../mql-document.ts";
 import { mqlError } from "../../mql-error.ts";
-import type { Steps } from "../../steps.ts";
-import { bytesOfDocument, holding } from "../held-bytes.ts";
-import type { HeldBytes } from "../held-bytes.ts";
+import { sortDocuments } from "../../sort-documents.ts";
+import type { SortOrder } from "../../sort-order.ts";
 import type { Stage, StageContext } from "../stage.ts";
-import { noFields, TURN_DOCUMENTS } from "../stage.ts";
+import { noFields } from "../stage.ts";
 
 export function compileSample(argument: BsonValue, context: StageContext): Stage {
   const size = sampleSize(argument);
   const { random } = context;
   if (random === undefined) throw mqlError("IllegalOperation", "$sample is not allowed here");
+  // The first ones in a random order: each has the same chance, and a large sample can spill.
+  const order: SortOrder = {
+    fields: [],
+    canSpill: true,
+    keyOf: () => [random()],
+    compare: (a, b) => (a[0] as number) - (b[0] as number),
+  };
   return {
     fields: noFields,
-    run: (documents) => {
-      return holding("$sample", context, (held) => sampled(documents, { size, random, held }));
-    },
+    run: (documents) => sortDocuments(documents, order, { count: size, memory: context.memory }),
   };
 }
 
@@ -35,42 +38,4 @@ function sampleSize(argument: BsonValue): number {
   const count = Math.trunc(toDouble(size));
   if (count > 0) return count;
   throw mqlError(28747, "size argument to $sample must be a positive integer");
-}
-
-interface Sampling {
-  readonly size: number;
-  readonly random: () => number;
-  readonly held: HeldBytes;
-}
-
-/** Each document has the same chance to be among those that are kept, however many come. */
-function* sampled(
-  documents: Steps<MqlDocument>,
-  { size, random, held }: Sampling,
-): Steps<MqlDocument> {
-  const kept: MqlDocument[] = [];
-  let seen = 0;
-  for (const document of documents) {
-    if (document === undefined) {
-      yield undefined;
-      continue;
-    }
-    seen++;
-    const place = kept.length < size ? kept.length : Math.floor(random() * seen);
-    if (place < size) {
-      const before = kept[place];
-      held.add(bytesOfDocument(document) - (before === undefined ? 0 : bytesOfDocument(before)));
-      kept[place] = document;
-    }
-    if (seen % TURN_DOCUMENTS === 0) yield undefined;
-  }
-  yield* shuffled(kept, random);
-}
-
-function* shuffled<T>(values: T[], random: () => number): Iterable<T> {
-  for (let left = values.length; left > 0; left--) {
-    const at = Math.floor(random() * left);
-    yield values[at] as T;
-    values[at] = values[left - 1] as T;
-  }
 }

@@ -1,38 +1,35 @@
 /** $setWindowFields: fields that are computed from the documents around each one. */
+import { keyU32, readKeyU32 } from "../../../base/key.ts";
 import { compareValues } from "../../../bson/compare.ts";
+import { orderedKey } from "../../../bson/ordered-key.ts";
 import { isArray } from "../../../bson/types.ts";
-import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
+import type { BsonArray, BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { compileSort } from "../../compile-sort.ts";
 import { compileExpression } from "../../expression/compile-expression.ts";
 import type { Expression } from "../../expression/expression.ts";
-import type { Partition } from "../../expression/window-function.ts";
 import type { MqlDocument } from "../../mql-document.ts";
 import { mqlError } from "../../mql-error.ts";
-import type { SortKey, SortOrder } from "../../sort-order.ts";
-import { sortedInSteps } from "../../sorted-runs.ts";
+import type { SortOrder } from "../../sort-order.ts";
+import { ExternalSort } from "../../spill/external-sort.ts";
+import type { Entry } from "../../spill/external-sort.ts";
+import { byteOrder, valueOrder } from "../../spill/key-order.ts";
+import type { KeyOrder } from "../../spill/key-order.ts";
 import type { Steps } from "../../steps.ts";
+import { eachDocument } from "../each-document.ts";
 import { fieldPath } from "../field-path.ts";
 import { topOf } from "../filter-fields.ts";
-import { groupKey } from "../group-key.ts";
-import { bytesOfDocument, bytesOfValue, holding } from "../held-bytes.ts";
-import type { HeldBytes } from "../held-bytes.ts";
 import { newNode, projector } from "../projection-tree.ts";
 import { StageOptions } from "../stage-options.ts";
 import type { Stage, StageContext } from "../stage.ts";
-import { documentArgument, joinFields, TURN_DOCUMENTS, variablesOf } from "../stage.ts";
+import { documentArgument, joinFields, variablesOf } from "../stage.ts";
 import { windowOutput } from "../window-output.ts";
-import type { WindowOutput } from "../window-output.ts";
+import { WindowPartition } from "../window-partition.ts";
+import type { WindowPlan } from "../window-partition.ts";
 import { placeOfAddition } from "./add-fields.ts";
 
-interface WindowStage {
+interface WindowStage extends WindowPlan {
   readonly partitionBy: Expression | undefined;
   readonly order: SortOrder | undefined;
-  /** The first field of the order. */
-  readonly sortValue: Expression | undefined;
-  readonly outputs: readonly WindowOutput[];
-  /** Puts values into a document, in the order of the outputs. */
-  withValues(document: MqlDocument, values: readonly (BsonValue | undefined)[]): MqlDocument;
-  readonly context: StageContext;
 }
 
 export function compileSetWindowFields(argument: BsonValue, context: StageContext): Stage {
@@ -52,17 +49,20 @@ export function compileSetWindowFields(argument: BsonValue, context: StageContex
     context,
   };
   const sorted = new Set(place.sortBy.map(({ path }) => topOf(path)));
-  const reads = stage.outputs.map(({ fields }) => fields);
+  const reads = stage.outputs.flatMap(({ inputs }) => inputs.map(({ fields }) => fields));
   return {
     fields: joinFields([stage.partitionBy?.fields ?? new Set(), sorted, ...reads]),
     run: (documents) => {
-      return holding("$setWindowFields", context, (held) => withWindows(documents, stage, held));
+      const keys = byteKeys(stage);
+      return keys === undefined
+        ? withWindows(documents, stage, valueKeys(stage))
+        : withWindows(documents, stage, keys);
     },
   };
 }
 
 function additionOf(output: BsonDocument): WindowStage["withValues"] {
-  let current: readonly (BsonValue | undefined)[] = [];
+  let current: readonly BsonValue[] = [];
   const root = newNode();
   [...output.keys()].forEach((name, at) => {
     const path = fieldPath(name);
@@ -85,86 +85,80 @@ function additionOf(output: BsonDocument): WindowStage["withValues"] {
   };
 }
 
-interface Entry {
-  readonly document: MqlDocument;
-  readonly key: SortKey;
+/** Documents are sorted by their partition, and then by sortBy. */
+interface Keys<K> {
+  readonly order: KeyOrder<K>;
+  keyOf(partition: BsonValue, document: MqlDocument): K;
+  isSamePartition(a: K, b: K): boolean;
 }
 
-interface Group {
-  readonly value: BsonValue;
-  readonly entries: Entry[];
+/** Bytes at the end of a key: the length of the part that the partition has in it. */
+const LENGTH_BYTES = 4;
+
+/** Undefined: bytes cannot have this order. */
+function byteKeys({ order, context }: WindowStage): Keys<string> | undefined {
+  if (context.collation !== undefined || (order && !order.bytesOf)) return undefined;
+  return {
+    order: byteOrder,
+    keyOf(partition, document) {
+      const start = orderedKey(partition);
+      return start + (order?.bytesOf?.(order.keyOf(document)) ?? "") + keyU32(start.length);
+    },
+    isSamePartition: (a, b) => b.startsWith(a.slice(0, readKeyU32(a, a.length - LENGTH_BYTES))),
+  };
 }
 
-function* withWindows(
+function valueKeys({ order, context }: WindowStage): Keys<readonly [BsonValue, BsonArray]> {
+  const compareText = context.collation?.compareText;
+  return {
+    order: valueOrder((a, b) => {
+      return compareValues(a[0], b[0], compareText) || (order?.compare(a[1], b[1]) ?? 0);
+    }),
+    keyOf: (partition, document) => [partition, (order?.keyOf(document) ?? []) as BsonArray],
+    isSamePartition: (a, b) => compareValues(a[0], b[0], compareText) === 0,
+  };
+}
+
+function* withWindows<K>(
   documents: Steps<MqlDocument>,
   stage: WindowStage,
-  held: HeldBytes,
+  keys: Keys<K>,
 ): Steps<MqlDocument> {
-  const groups = new Map<string, Group>();
-  const { context, order } = stage;
-  let count = 0;
-  for (const document of documents) {
-    if (document === undefined || ++count % TURN_DOCUMENTS === 0) yield undefined;
-    if (document === undefined) continue;
-    const value = partitionOf(document, stage);
-    const key = groupKey(value, context.collation);
-    let group = groups.get(key);
-    if (group === undefined) {
-      group = { value, entries: [] };
-      groups.set(key, group);
-      held.add(key.length + bytesOfValue(value));
+  const sort = new ExternalSort("$setWindowFields", keys.order, stage.context.memory);
+  const entryOf = (document: MqlDocument): Entry<K> => {
+    return { key: keys.keyOf(partitionOf(document, stage), document), document };
+  };
+  let partition: WindowPartition | undefined;
+  try {
+    for (const entry of eachDocument(documents, entryOf)) {
+      if (entry === undefined) yield undefined;
+      else if (sort.add(entry.key, entry.document)) yield* sort.flush();
     }
-    group.entries.push({ document, key: order?.keyOf(document) ?? "" });
-    held.add(ENTRY_BYTES + bytesOfDocument(document));
-  }
-  const compareText = context.collation?.compareText;
-  const byValue = (a: Group, b: Group) => compareValues(a.value, b.value, compareText);
-  const byKey = order && ((a: Entry, b: Entry) => order.compare(a.key, b.key));
-  for (const { entries } of yield* sortedInSteps([...groups.values()], byValue)) {
-    yield undefined;
-    yield* withValues(byKey === undefined ? entries : yield* sortedInSteps(entries, byKey), stage);
-    // Its documents are with others now.
-    entries.length = 0;
+    let last: K | undefined;
+    for (const entry of sort.sorted()) {
+      if (entry === undefined) {
+        yield undefined;
+        continue;
+      }
+      if (partition === undefined || !keys.isSamePartition(last as K, entry.key)) {
+        if (partition !== undefined) yield* partition.results();
+        partition?.close();
+        partition = new WindowPartition(stage);
+      }
+      const isTied = last !== undefined && keys.order.compare(last, entry.key) === 0;
+      yield* partition.add(entry.document, isTied);
+      last = entry.key;
+    }
+    if (partition !== undefined) yield* partition.results();
+  } finally {
+    partition?.close();
+    sort.close();
   }
 }
-
-/** About what a document costs besides itself: its key, and its place in the partition. */
-const ENTRY_BYTES = 100;
 
 function partitionOf(document: MqlDocument, { partitionBy, context }: WindowStage): BsonValue {
   const value = partitionBy?.evaluate(document, variablesOf(context)) ?? null;
   if (!isArray(value)) return value;
   const text = "An expression used to partition cannot evaluate to value of type array";
   throw mqlError("TypeMismatch", text);
-}
-
-function* withValues(entries: readonly Entry[], stage: WindowStage): Steps<MqlDocument> {
-  const { order, sortValue, outputs, context } = stage;
-  const variables = variablesOf(context);
-  const documents: MqlDocument[] = [];
-  const sortValues: (BsonValue | undefined)[] = [];
-  for (const { document } of entries) {
-    if (sortValue !== undefined) sortValues.push(sortValue.evaluate(document, variables));
-    if (documents.push(document) % TURN_DOCUMENTS === 0) yield undefined;
-  }
-  const isTied = (index: number) => {
-    const [before, own] = [entries[index - 1], entries[index]];
-    if (order === undefined || before === undefined || own === undefined) return false;
-    return order.compare(before.key, own.key) === 0;
-  };
-  const runs = outputs.map((output) => {
-    const windowOf = output.rule(sortValues, documents.length);
-    const partition: Partition = { documents, sortValues, isTied, windowOf, variables };
-    return output.run(partition);
-  });
-  let work = 0;
-  for (let at = 0; at < documents.length; at++) {
-    const values = runs.map((run) => run.valueAt(at));
-    for (const run of runs) work += run.takeWork();
-    if (work >= TURN_DOCUMENTS) {
-      yield undefined;
-      work = 0;
-    }
-    yield stage.withValues(documents[at] as MqlDocument, values);
-  }
 }

@@ -1,7 +1,9 @@
 /** $unwind: a document for each element of an array. */
+import { countWork } from "../../../base/work-meter.ts";
 import { Elements } from "../../../bson/read.ts";
 import { bsonTypes, isArray, isDocument, typeName } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
+import { LARGE_BYTES, valuesInSteps } from "../../large-values.ts";
 import { hasValues } from "../../mql-document.ts";
 import type { MqlDocument } from "../../mql-document.ts";
 import { mqlError } from "../../mql-error.ts";
@@ -9,7 +11,7 @@ import type { Steps } from "../../steps.ts";
 import { elementAtPath, fieldPath, valueAtPath, withValueAt } from "../field-path.ts";
 import type { FieldPath } from "../field-path.ts";
 import type { Stage } from "../stage.ts";
-import { TURN_DOCUMENTS } from "../stage.ts";
+import { isTurnAfter } from "../stage.ts";
 
 interface Unwinding {
   readonly path: FieldPath;
@@ -83,24 +85,26 @@ function expected(code: number, what: string, value: BsonValue) {
 }
 
 function* unwound(documents: Steps<MqlDocument>, unwinding: Unwinding): Steps<MqlDocument> {
-  let dropped = 0;
-  for (const document of documents) {
-    if (document === undefined) {
-      yield undefined;
-      continue;
-    }
-    let isEmpty = true;
-    for (const each of unwoundOne(document, unwinding)) {
-      isEmpty = false;
+  for (const given of documents) {
+    if (given === undefined || isTurnAfter(given)) yield undefined;
+    if (given === undefined) continue;
+    // Each result would be a copy of all the bytes, or would have to pass the whole array.
+    const isLarge = !hasValues(given) && given.length > LARGE_BYTES && !isPlain(unwinding);
+    for (const each of unwoundOne(isLarge ? yield* valuesInSteps(given) : given, unwinding)) {
       yield each;
+      if (hasValues(each)) countWork(2 * each.size);
+      if (isTurnAfter(each)) yield undefined;
     }
-    if (isEmpty && ++dropped % TURN_DOCUMENTS === 0) yield undefined;
   }
+}
+
+function isPlain({ path, indexPath }: Unwinding): boolean {
+  return path.length === 1 && indexPath === undefined;
 }
 
 function unwoundOne(document: MqlDocument, unwinding: Unwinding): Iterable<MqlDocument> {
   const { path, indexPath, keepsEmpty } = unwinding;
-  if (!hasValues(document) && path.length === 1 && indexPath === undefined) {
+  if (!hasValues(document) && isPlain(unwinding)) {
     const found = elementAtPath(document, path);
     if (found?.type === bsonTypes.array && hasElements(found)) {
       return unwoundBytes(document, found);

@@ -1,0 +1,127 @@
+/**
+ * One partition of $setWindowFields. Its documents wait in a spool; memory holds only what the
+ * functions need of them, as one column for each input.
+ */
+import { isCronosError } from "../../base/errors.ts";
+import type { BsonValue } from "../../bson/types.ts";
+import type { Expression } from "../expression/expression.ts";
+import type { Value } from "../expression/scope.ts";
+import type { MqlDocument } from "../mql-document.ts";
+import { attempt, resumed, unfinished } from "../pauses.ts";
+import { Spool } from "../spill/spool.ts";
+import type { Steps, Working } from "../steps.ts";
+import { bytesOfValue } from "../value-memory.ts";
+import { HeldBytes } from "./held-bytes.ts";
+import { isTurnAfter, variablesOf } from "./stage.ts";
+import type { StageContext } from "./stage.ts";
+import type { WindowOutput } from "./window-output.ts";
+
+export interface WindowPlan {
+  /** The first field of the order. */
+  readonly sortValue: Expression | undefined;
+  readonly outputs: readonly WindowOutput[];
+  /** Puts values into a document, in the order of the outputs. */
+  withValues(document: MqlDocument, values: readonly BsonValue[]): MqlDocument;
+  readonly context: StageContext;
+}
+
+/** An error counts only if a window needs the value. */
+type Cell = Value | Error;
+
+interface Column {
+  readonly evaluate: (document: MqlDocument) => Value;
+  readonly cells: Cell[];
+}
+
+const STAGE = "$setWindowFields";
+/** Whether a document is tied with the one before it. */
+const TIE_BYTES = 12;
+/** With its stack trace. */
+const ERROR_BYTES = 1_024;
+
+export class WindowPartition {
+  readonly #plan: WindowPlan;
+  readonly #spool: Spool;
+  readonly #held: HeldBytes;
+  readonly #sortValues: Value[] = [];
+  readonly #ties: boolean[] = [];
+  /** For each output, those of its inputs. */
+  readonly #columns: readonly (readonly Column[])[];
+
+  /** To be ended with close(). */
+  constructor(plan: WindowPlan) {
+    const { context, outputs } = plan;
+    this.#plan = plan;
+    this.#spool = new Spool(STAGE, context.memory);
+    this.#held = new HeldBytes(STAGE, context.memory, true);
+    const variables = variablesOf(context);
+    this.#columns = outputs.map(({ inputs }) => {
+      return inputs.map((input) => {
+        return { evaluate: (document) => input.evaluate(document, variables), cells: [] };
+      });
+    });
+  }
+
+  *add(document: MqlDocument, isTied: boolean): Working<void> {
+    const { sortValue, context } = this.#plan;
+    let bytes = TIE_BYTES;
+    this.#ties.push(isTied);
+    if (sortValue !== undefined) {
+      const value = sortValue.evaluate(document, variablesOf(context));
+      this.#sortValues.push(value);
+      bytes += bytesOfValue(value);
+    }
+    for (const columns of this.#columns) {
+      for (const { evaluate, cells } of columns) {
+        try {
+          const first = attempt(evaluate, document);
+          const value = first === unfinished ? yield* resumed(evaluate, document) : first;
+          cells.push(value);
+          bytes += bytesOfValue(value);
+        } catch (error) {
+          if (!isCronosError(error)) throw error;
+          cells.push(error);
+          bytes += ERROR_BYTES;
+        }
+      }
+    }
+    this.#held.add(bytes);
+    yield* this.#spool.add(document);
+  }
+
+  /** The documents with their new fields, after the last add(). */
+  *results(): Steps<MqlDocument> {
+    const runs = this.#plan.outputs.map((output, at) => this.#run(output, at)[Symbol.iterator]());
+    for (const document of this.#spool.documents()) {
+      const values: BsonValue[] = [];
+      for (const run of runs) {
+        let value: BsonValue | undefined;
+        while ((value = run.next().value as BsonValue | undefined) === undefined) yield undefined;
+        values.push(value);
+      }
+      yield this.#plan.withValues(document, values);
+      if (isTurnAfter(document)) yield undefined;
+    }
+  }
+
+  #run(output: WindowOutput, at: number): Steps<BsonValue> {
+    const [sortValues, ties] = [this.#sortValues, this.#ties];
+    const columns = this.#columns[at] as readonly Column[];
+    return output.run({
+      count: ties.length,
+      sortValues,
+      isTied: (index) => ties[index] === true,
+      windowOf: output.rule(sortValues, ties.length),
+      inputAt(index, input = 0) {
+        const cell = (columns[input] as Column).cells[index];
+        if (cell instanceof Error) throw cell;
+        return cell;
+      },
+    });
+  }
+
+  close(): void {
+    this.#held.end();
+    this.#spool.close();
+  }
+}

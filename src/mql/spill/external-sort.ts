@@ -1,0 +1,172 @@
+/**
+ * A stable merge sort of documents by their keys, for any number of them. A few thousand are sorted
+ * at a time and written as a run (run-store.ts); the runs are merged as the result is read. If they
+ * are too many to be read side by side, passes merge them into longer runs first. Documents that
+ * fit into one run are never encoded.
+ */
+import { Heap } from "../../base/heap.ts";
+import { countWork } from "../../base/work-meter.ts";
+import { bytesIfSmall, encodeInSteps } from "../large-values.ts";
+import type { MqlDocument } from "../mql-document.ts";
+import { isTurnDue } from "../pauses.ts";
+import { bytesOfDocument, spillingOf, stageBytesMax } from "../pipeline/held-bytes.ts";
+import { isTurnAfter } from "../pipeline/stage.ts";
+import type { SharedMemory } from "../query-context.ts";
+import { SharedPart } from "../shared-part.ts";
+import { sortedInSteps } from "../sorted-runs.ts";
+import type { Steps, Working } from "../steps.ts";
+import type { KeyOrder } from "./key-order.ts";
+import { RunReader, RunStore, RunWriter } from "./run-store.ts";
+import type { Run } from "./run-store.ts";
+
+/** A run is short, so that its objects die young and cost the garbage collector nothing. */
+const RUN_ENTRIES = 4_096;
+const RUN_BYTES_MAX = 4 * 1024 * 1024;
+/** An entry, without its key and its document. */
+const ENTRY_BYTES = 48;
+/** Comparisons for one entry in a run. */
+const ENTRY_WORK = 12;
+
+export interface Entry<K> {
+  readonly key: K;
+  readonly document: MqlDocument;
+}
+
+interface Head<K> {
+  readonly reader: RunReader;
+  /** Of equal keys, that of the earlier run comes first. */
+  readonly place: number;
+  key: K;
+}
+
+export class ExternalSort<K> {
+  readonly #stage: string;
+  readonly #order: KeyOrder<K>;
+  readonly #memory: SharedMemory | undefined;
+  /** For the open entries, and later for the blocks that are being merged. */
+  readonly #part: SharedPart;
+  readonly #budget: number;
+  /** The second one is filled from the first during a pass. */
+  #stores: RunStore[] = [];
+  #runs: Run[] = [];
+  #open: Entry<K>[] = [];
+  #openBytes = 0;
+  #count = 0;
+
+  /** To be ended with close(). `stage` is for errors. */
+  constructor(stage: string, order: KeyOrder<K>, memory: SharedMemory | undefined) {
+    this.#stage = stage;
+    this.#order = order;
+    this.#memory = memory;
+    this.#part = new SharedPart(memory);
+    this.#budget = (spillingOf(memory)?.afterBytes ?? stageBytesMax(memory)) / 2;
+  }
+
+  get count(): number {
+    return this.#count;
+  }
+
+  /** True: flush() must run before the next one is added. */
+  add(key: K, document: MqlDocument): boolean {
+    this.#count++;
+    this.#open.push({ key, document });
+    this.#openBytes += ENTRY_BYTES + this.#order.bytesOf(key) + bytesOfDocument(document);
+    this.#part.set(this.#openBytes);
+    const bytesMax = Math.min(RUN_BYTES_MAX, this.#budget);
+    return this.#open.length === RUN_ENTRIES || this.#openBytes > bytesMax;
+  }
+
+  /** Writes the open entries as a run. */
+  *flush(): Working<void> {
+    const store = (this.#stores[0] ??= new RunStore(this.#stage, this.#memory));
+    const writer = new RunWriter(store);
+    for (const { key, document } of yield* this.#takeOpen()) {
+      const bytes = bytesIfSmall(document) ?? (yield* encodeInSteps(document));
+      writer.add(this.#order.encode(key), bytes);
+      countWork(ENTRY_WORK);
+      if (isTurnDue()) yield undefined;
+    }
+    this.#runs.push(writer.finish());
+    this.#openBytes = 0;
+  }
+
+  #takeOpen(): Working<readonly Entry<K>[]> {
+    const { compare } = this.#order;
+    const open = this.#open;
+    this.#open = [];
+    return sortedInSteps(open, (a, b) => compare(a.key, b.key));
+  }
+
+  /** All entries, after the last add(). */
+  *sorted(): Steps<Entry<K>> {
+    if (this.#runs.length === 0) {
+      for (const entry of yield* this.#takeOpen()) {
+        yield entry;
+        if (isTurnAfter(entry.document)) yield undefined;
+      }
+      return;
+    }
+    if (this.#open.length > 0) yield* this.flush();
+    while (this.#mergeEnd(0) < this.#runs.length) yield* this.#pass();
+    yield* this.#merged(this.#runs);
+  }
+
+  /** Behind the last run that can be read together with those from this one on. */
+  #mergeEnd(from: number): number {
+    const runs = this.#runs;
+    // Without a disk all blocks are in memory anyway.
+    if (spillingOf(this.#memory) === undefined) return runs.length;
+    let bytes = 0;
+    for (let at = from; at < runs.length; at++) {
+      bytes += (runs[at] as Run).readerBytes;
+      if (bytes > this.#budget && at - from >= 2) return at;
+    }
+    return runs.length;
+  }
+
+  *#pass(): Working<void> {
+    const store = new RunStore(this.#stage, this.#memory);
+    this.#stores.push(store);
+    const longer: Run[] = [];
+    for (let from = 0; from < this.#runs.length; ) {
+      const end = this.#mergeEnd(from);
+      const writer = new RunWriter(store);
+      for (const entry of this.#merged(this.#runs.slice(from, end))) {
+        if (entry === undefined) yield undefined;
+        else writer.add(this.#order.encode(entry.key), entry.document as Buffer);
+      }
+      longer.push(writer.finish());
+      from = end;
+    }
+    this.#stores.shift()?.close();
+    this.#runs = longer;
+  }
+
+  *#merged(runs: readonly Run[]): Steps<Entry<K>> {
+    const { compare, decode } = this.#order;
+    const heads = new Heap<Head<K>>((a, b) => (compare(a.key, b.key) || a.place - b.place) < 0);
+    let bytes = 0;
+    for (const [place, run] of runs.entries()) {
+      const reader = new RunReader(this.#stores[0] as RunStore, run);
+      if (reader.next()) heads.push({ reader, place, key: decode(reader.key) });
+      this.#part.set((bytes += run.readerBytes));
+      if (isTurnDue()) yield undefined;
+    }
+    for (let head = heads.peek(); head !== undefined; head = heads.peek()) {
+      const { reader, key } = head;
+      const document = reader.document();
+      yield { key, document };
+      if (reader.next()) {
+        head.key = decode(reader.key);
+        heads.replace(head);
+      } else heads.pop();
+      if (isTurnAfter(document)) yield undefined;
+    }
+  }
+
+  /** Frees its memory and removes its files. */
+  close(): void {
+    this.#part.end();
+    for (const store of this.#stores.splice(0)) store.close();
+  }
+}

@@ -1,0 +1,22 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { encoded } from "../../../test/support/documents-fixture.ts";
+import { tinyMemory } from "../../../test/support/tiny-memory.ts";
+import { RunReader, RunStore, RunWriter } from "./run-store.ts";
+
+test("a run returns its records, whatever their size and wherever they are", () => {
+  const lengths = [0, 10, 32_740, 32_760, 100_000, 5, 20_000, 20_000, 1];
+  const records = lengths.map((length, at) => {
+    return ["\0\xff".repeat(at), encoded({ text: "x".repeat(length) })] as const;
+  });
+  const { memory, counts } = tinyMemory(140_000);
+  const store = new RunStore("$sort", memory);
+  const writer = new RunWriter(store);
+  for (const [key, document] of records) writer.add(key, document);
+  const reader = new RunReader(store, writer.finish());
+  const found: unknown[] = [];
+  while (reader.next()) found.push([reader.key, reader.document()]);
+  assert.deepEqual(found, records);
+  store.close();
+  assert.deepEqual([counts.opened, counts.open], [1, 0]);
+});

@@ -1,0 +1,44 @@
+/** Documents that wait to be read once more, in their order. Many of them wait on disk. */
+import { bytesIfSmall, encodeInSteps } from "../large-values.ts";
+import type { MqlDocument } from "../mql-document.ts";
+import { bytesOfDocument } from "../pipeline/held-bytes.ts";
+import type { SharedMemory } from "../query-context.ts";
+import type { Working } from "../steps.ts";
+import { RunReader, RunStore, RunWriter } from "./run-store.ts";
+
+/** The first documents stay as they are, up to so much memory. */
+const FIRST_BYTES = 256 * 1024;
+
+export class Spool {
+  readonly #store: RunStore;
+  readonly #first: MqlDocument[] = [];
+  #firstBytes = 0;
+  #writer: RunWriter | undefined;
+
+  /** To be ended with close(). `stage` is for errors. */
+  constructor(stage: string, memory: SharedMemory | undefined) {
+    this.#store = new RunStore(stage, memory);
+  }
+
+  *add(document: MqlDocument): Working<void> {
+    if (this.#firstBytes < FIRST_BYTES) {
+      this.#first.push(document);
+      this.#firstBytes += bytesOfDocument(document);
+      return;
+    }
+    const bytes = bytesIfSmall(document) ?? (yield* encodeInSteps(document));
+    (this.#writer ??= new RunWriter(this.#store)).add("", bytes);
+  }
+
+  /** All documents, after the last add(). */
+  *documents(): Iterable<MqlDocument> {
+    yield* this.#first;
+    if (this.#writer === undefined) return;
+    const reader = new RunReader(this.#store, this.#writer.finish());
+    while (reader.next()) yield reader.document();
+  }
+
+  close(): void {
+    this.#store.close();
+  }
+}

@@ -1,0 +1,22 @@
+/** Query memory that spills early, to a disk that is in memory too. */
+import type { SharedMemory, SpillFile } from "../../src/mql/query-context.ts";
+
+export function tinyMemory(afterBytes: number) {
+  const counts = { held: 0, mostHeld: 0, open: 0, opened: 0 };
+  const open = (): SpillFile => {
+    const blocks: Buffer[] = [];
+    counts.open++;
+    counts.opened++;
+    return {
+      append: (block) => blocks.push(Buffer.from(block)) - 1,
+      read: (position) => blocks[position] as Buffer,
+      close: () => void counts.open--,
+    };
+  };
+  const memory: SharedMemory = {
+    spilling: { afterBytes, isMemoryScarce: () => false, open },
+    hold: (bytes) => void (counts.mostHeld = Math.max(counts.mostHeld, (counts.held += bytes))),
+    release: (bytes) => void (counts.held -= bytes),
+  };
+  return { memory, counts };
+}
