@@ -7,6 +7,7 @@ import { bytesOf } from "../../mql/mql-document.ts";
 import { mqlError } from "../../mql/mql-error.ts";
 import { compilePipeline } from "../../mql/pipeline/compile-pipeline.ts";
 import type { Pipeline, PipelineSources } from "../../mql/pipeline/pipeline.ts";
+import { matching } from "../../mql/pipeline/stages/match.ts";
 import type { Steps } from "../../mql/steps.ts";
 import type { Bucket } from "../../models/documents/bucket.ts";
 import { figuresOf } from "../../models/documents/figures.ts";
@@ -31,7 +32,7 @@ export function aggregate(
   request: AggregateRequest,
 ): MaybePromise<DocumentCursor> {
   const { use } = given;
-  const memory = use?.memoryOfCursor();
+  const memory = use?.memoryOfCursor(request.allowDiskUse);
   const parts = { ...given, memory };
   const { maxTimeMs, pipeline: stages } = request;
   const { bucket, context, pipeline } = compileAggregate(parts, session, request);
@@ -150,9 +151,9 @@ class PipelineRun {
     const { start, run } = compilePipeline(pipeline, context);
     const isOfBucket = start.kind === "documents";
     const input = isOfBucket ? new Selection(bucket, start, context).documents(view) : [];
-    for (const document of run(input, sources)) {
-      const bytes = document && bytesOf(document);
-      if (bytes === undefined || filter === undefined || filter.matches(bytes)) yield bytes;
+    const documents = run(input, sources);
+    for (const document of filter === undefined ? documents : matching(documents, filter)) {
+      yield document && bytesOf(document);
     }
   }
 

@@ -5,17 +5,22 @@
  */
 import { mqlError } from "../../mql/mql-error.ts";
 import { STAGE_BYTES_MAX } from "../../mql/pipeline/held-bytes.ts";
-import type { SharedMemory } from "../../mql/query-context.ts";
+import type { SharedMemory, Spilling } from "../../mql/query-context.ts";
 import type { ReadCounts } from "../../models/documents/plan/scan.ts";
 import type { Clock } from "../../ports/clock.ts";
 import { noMetrics } from "../common/metrics.ts";
 import type { EngineMetrics } from "../common/metrics.ts";
 import type { EngineSettings } from "../common/settings.ts";
+import type { SpillFiles } from "../common/spill-files.ts";
 
 /** A client that reads in time is not ended for others. */
 export const UNREAD_MS = 5_000;
 /** Counts are told before they are numbers that are slow to add to. */
 const TOLD_MAX = 2 ** 30;
+/** A sort or stage uses the disk beyond this part of the memory of all queries. */
+const SPILL_PART = 1 / 8;
+/** When all queries together hold this part of it, each uses the disk as early as it can. */
+const SCARCE_PART = 1 / 2;
 
 /** A cursor between two reads. */
 export interface UnreadCursor {
@@ -28,7 +33,8 @@ export interface UnreadCursor {
 export interface DocumentUseParts {
   readonly clock: Clock;
   /** Results that wait to be read count against it. */
-  readonly memory?: SharedMemory | undefined;
+  readonly memory?: (SharedMemory & { readonly held?: number }) | undefined;
+  readonly spillFiles?: SpillFiles | undefined;
   readonly settings?: Pick<EngineSettings, "queryMemoryBytes"> | undefined;
   readonly metrics?: EngineMetrics | undefined;
 }
@@ -40,14 +46,17 @@ export class DocumentUse {
   /** Open feeds of changes. */
   readonly watches = new Set<{ readonly nextNumber: number }>();
   readonly #clock: Clock;
-  readonly #memory: SharedMemory | undefined;
+  readonly #memory: DocumentUseParts["memory"];
+  readonly #spillFiles: SpillFiles | undefined;
   #stageBytesMax = STAGE_BYTES_MAX;
+  #spilling: Spilling | undefined;
   /** Since when, monotonic ms; who waits for longest is the first. */
   readonly #unread = new Map<UnreadCursor, number>();
 
-  constructor({ clock, memory, settings, metrics = noMetrics }: DocumentUseParts) {
+  constructor({ clock, memory, spillFiles, settings, metrics = noMetrics }: DocumentUseParts) {
     this.#clock = clock;
     this.#memory = memory;
+    this.#spillFiles = spillFiles;
     if (settings !== undefined) this.changeSettings(settings);
     this.metrics = metrics;
     memory?.onFull?.(() => this.#endUnread());
@@ -55,6 +64,13 @@ export class DocumentUse {
 
   changeSettings({ queryMemoryBytes }: Pick<EngineSettings, "queryMemoryBytes">): void {
     this.#stageBytesMax = shareOfStage(queryMemoryBytes);
+    const files = this.#spillFiles;
+    const bytesMax = queryMemoryBytes || Number.POSITIVE_INFINITY;
+    this.#spilling = files && {
+      afterBytes: Math.min(STAGE_BYTES_MAX, bytesMax * SPILL_PART),
+      isMemoryScarce: () => (this.#memory?.held ?? 0) > bytesMax * SCARCE_PART,
+      open: () => files.create(),
+    };
   }
 
   get openCursors(): number {
@@ -62,8 +78,9 @@ export class DocumentUse {
   }
 
   /** Memory for one cursor, which knows how much of it is its own. */
-  memoryOfCursor(): CursorMemory | undefined {
-    return this.#memory && new CursorMemory(this.#memory, this.#stageBytesMax);
+  memoryOfCursor(allowsDisk = true): CursorMemory | undefined {
+    const spilling = allowsDisk ? this.#spilling : "refused";
+    return this.#memory && new CursorMemory(this.#memory, this.#stageBytesMax, spilling);
   }
 
   /** A client has so many documents more, and may ask for others if the cursor is given. */
@@ -101,10 +118,7 @@ export class DocumentUse {
   }
 }
 
-/**
- * Where MongoDB goes on with the disk, a stage goes on up to half of the memory of all queries: the
- * other half is left to the others.
- */
+/** Without a disk a stage may hold half of the memory of all queries. */
 function shareOfStage(queryMemoryBytes: number): number {
   if (queryMemoryBytes === 0) return Number.POSITIVE_INFINITY;
   return Math.max(STAGE_BYTES_MAX, Math.floor(queryMemoryBytes / 2));
@@ -113,9 +127,11 @@ function shareOfStage(queryMemoryBytes: number): number {
 class CursorMemory implements SharedMemory {
   heldBytes = 0;
   readonly stageBytesMax: number;
+  readonly spilling: SharedMemory["spilling"];
   readonly #whole: SharedMemory;
 
-  constructor(whole: SharedMemory, stageBytesMax: number) {
+  constructor(whole: SharedMemory, stageBytesMax: number, spilling: SharedMemory["spilling"]) {
+    this.spilling = spilling;
     this.#whole = whole;
     this.stageBytesMax = stageBytesMax;
   }

@@ -66,6 +66,8 @@ export interface BucketRequest {
   readonly hint?: string | BsonDocument | undefined;
   /** Ends with MaxTimeMSExpired after so long. */
   readonly maxTimeMs?: number | undefined;
+  /** False: a sort or group that does not fit into memory fails instead of using the disk. */
+  readonly allowDiskUse?: boolean | undefined;
 }
 
 export interface FindRequest extends BucketRequest {

@@ -7,6 +7,7 @@ import { compileProjection } from "../../mql/compile-projection.ts";
 import { compileFilter } from "../../mql/filter/compile-filter.ts";
 import { LargeMap } from "../../mql/large-map.ts";
 import { mqlError } from "../../mql/mql-error.ts";
+import { eachDocument } from "../../mql/pipeline/each-document.ts";
 import type { Projection } from "../../mql/projection.ts";
 import type { QueryContext } from "../../mql/query-context.ts";
 import type { Steps } from "../../mql/steps.ts";
@@ -89,7 +90,7 @@ function findWithFilter(
   request: FindRequest,
 ): DocumentCursor {
   // Only a sort holds memory between two batches.
-  const memory = request.sort && given.use?.memoryOfCursor();
+  const memory = request.sort && given.use?.memoryOfCursor(request.allowDiskUse);
   const parts = memory === undefined ? given : { ...given, memory };
   const compiled = compileRead(parts, session, request);
   const { context, selection } = compiled;
@@ -103,8 +104,8 @@ function findWithFilter(
     const documents = selectionIn(view).documents(view);
     return projection === undefined ? documents : projected(documents, projection);
   };
-  const { shard, clock, use } = parts;
-  const reader = new StepReader<Buffer>({ shard, clock, session, open, maxTimeMs });
+  const { use } = parts;
+  const reader = new StepReader<Buffer>({ ...parts, session, open, maxTimeMs });
   return new StepCursor(reader, { limit, use, memory });
 }
 
@@ -120,6 +121,8 @@ function findDirectly(
   const plan = bucket && directPlan(bucket, request);
   if (bucket === undefined || plan === undefined) return undefined;
   const projection = spec && spec.size > 0 ? projectionOf(parts, bucket, request) : undefined;
+  // A direct cursor cannot pause inside of a document.
+  if (projection?.hasExpressions === true) return undefined;
   const { shard, clock, use } = parts;
   const isUnchanged = unchangedSince(shard, session);
   return new DirectCursor({
@@ -149,11 +152,8 @@ function projectionOf(
   return compileProjection(projection, { ...context, filter: compileFilter(filter, context) });
 }
 
-function* projected(
-  documents: Steps<Buffer>,
-  projection: { apply(document: Buffer): Buffer },
-): Steps<Buffer> {
-  for (const document of documents) yield document && projection.apply(document);
+function projected(documents: Steps<Buffer>, projection: Projection): Steps<Buffer> {
+  return eachDocument(documents, (document) => projection.apply(document));
 }
 
 export function countDocuments(

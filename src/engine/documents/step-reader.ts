@@ -9,6 +9,8 @@
  */
 import { CronosError } from "../../base/errors.ts";
 import { mqlError } from "../../mql/mql-error.ts";
+import { withPauses } from "../../mql/pauses.ts";
+import type { SharedMemory } from "../../mql/query-context.ts";
 import type { Steps } from "../../mql/steps.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Shard } from "../../shard/shard.ts";
@@ -38,6 +40,8 @@ export interface StepReaderParts {
   readonly session: Session;
   /** Called again if reading has to begin again. */
   readonly open: (view: ReadView) => Steps<unknown>;
+  /** What large intermediate values of expressions count against. */
+  readonly memory?: SharedMemory | undefined;
   readonly maxTimeMs?: number | undefined;
   /** Whether the rest may be read in a newer state when the old one costs too much disk space. */
   readonly mayMoveOn?: (() => boolean) | undefined;
@@ -144,6 +148,11 @@ export class StepReader<T> {
 
   /** Reads for a while; false: it is to go on. */
   #slice(taker: Taker<T>, isEndless: boolean): boolean {
+    if (isEndless) return this.#take(taker, true);
+    return withPauses(this.#parts.memory, () => this.#take(taker, false));
+  }
+
+  #take(taker: Taker<T>, isEndless: boolean): boolean {
     const { clock } = this.#parts;
     const steps = (this.#steps ??= this.#open());
     const began = clock.monotonic();

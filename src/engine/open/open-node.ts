@@ -35,11 +35,10 @@ import { StopPatience } from "../../cluster/stop-patience.ts";
 import type { Clock } from "../../ports/clock.ts";
 import { RealDisk } from "../../ports/real-disk.ts";
 import { RealRandom } from "../../ports/real-random.ts";
-import type { Random } from "../../ports/random.ts";
 import type { FollowedRows } from "../../shard/following-shard.ts";
 import type { DiskSpace } from "../../shard/disk-reserve.ts";
-import type { BaseTree } from "../../store/base-tree.ts";
 import { inDirectory, spaceOf } from "../common/data-directory.ts";
+import { SpillFiles } from "../common/spill-files.ts";
 import { Engine } from "../engine.ts";
 import type { EngineParts } from "../engine.ts";
 import { databaseIdOf, enterCluster } from "./enter-cluster.ts";
@@ -117,6 +116,8 @@ export async function openNode(path: string, options: OpenNodeOptions): Promise<
   };
   try {
     await refuseUnfinishedCopy(disk, path);
+    const spillFiles = await SpillFiles.open(path, { disk, settings, warn });
+    closers.push(() => spillFiles.close());
     const openStore = (directory: string) => openFileTree(disk, directory, { warn });
     const base = await openStore(`${path}/store`);
     closers.push(() => base.close());
@@ -151,7 +152,7 @@ export async function openNode(path: string, options: OpenNodeOptions): Promise<
     const node = await ClusterNode.start({
       ...told,
       ...connection,
-      ...databases(options, { base, disk: space, random }),
+      ...databases(options, { base, disk: space, random, spillFiles }),
       name: place.node,
       databaseIdOf: (rows) => databaseIdOf(rows, shard),
       random,
@@ -266,7 +267,7 @@ function processOf(node: ClusterNode, connection: NodeConnection, options: OpenN
 /** What is opened while the node leads, and while it follows. */
 function databases(
   { clock, settings, lead, follow }: OpenNodeOptions,
-  parts: { readonly base: BaseTree; readonly disk: DiskSpace; readonly random: Random },
+  parts: Pick<EngineParts, "base" | "random" | "spillFiles"> & { readonly disk: DiskSpace },
 ): Pick<ClusterNodeOptions, "lead" | "follow"> {
   // Rows are flushed every few seconds. Without this the log would be trimmed as often, and a node
   // or a client that was away for a moment would not find its records.

@@ -4,6 +4,7 @@
  *   <path>/LOCK      the process that has it open (ports/lock-holder.ts); LOCK.* show that it runs
  *   <path>/records/  the log: segment files (log/segments)
  *   <path>/in-work   which events handlers of that process have (events/deliveries/in-work.ts)
+ *   <path>/spill-*   temporary files of queries (common/spill-files.ts)
  *   <path>/shards/N/ the same for each further shard, if there are several
  *   <path>/store/    the base tree (store/lmdb), in runs/ the rows of time series (store/runs)
  */
@@ -24,6 +25,7 @@ import { SimulatedClock } from "../../ports/simulated-clock.ts";
 import { untraced } from "../../ports/tracing.ts";
 import type { BaseTree, ReadView } from "../../store/base-tree.ts";
 import { openMemoryTree } from "../../store/memory/memory-tree.ts";
+import { SpillFiles } from "../common/spill-files.ts";
 import { DamageReports } from "./damage-reports.ts";
 import { closeToOthers } from "./close-to-others.ts";
 import { inDirectory, spaceOf } from "../common/data-directory.ts";
@@ -141,6 +143,7 @@ export async function openDirectory(
     await closeToOthers(disk, path, reporting(options).warn);
     await refuseUnfinishedCopy(disk, path);
     await refuseWithoutLog(disk, path);
+    const spillFiles = await SpillFiles.open(path, { disk, settings, ...reporting(options) });
     const logDirectory = await openLogDirectory(disk, path);
     const log = await openSegmentLog(logDirectory, { disk, clock, random }, settings);
     const { head } = log;
@@ -163,7 +166,8 @@ export async function openDirectory(
       ...reporting(options),
       sendPoints: options.sendPoints,
       ignoresQuotas: options.ignoresQuotas,
-      release: unlock,
+      release: () => spillFiles.close().finally(unlock),
+      spillFiles,
       marks: openMarks(disk, `${path}/in-work`, reporting(options).warn),
       freeBytes: () => disk.freeBytes(path),
       disk: spaceOf(disk, path, settings),

@@ -8,6 +8,7 @@ import type { FollowedRows } from "../../shard/following-shard.ts";
 import type { LeadingParts } from "../../shard/shard-options.ts";
 import type { BaseTree } from "../../store/base-tree.ts";
 import type { EngineMetrics } from "../common/metrics.ts";
+import type { SpillFiles } from "../common/spill-files.ts";
 import type { SendPoints } from "../series/standing/subscription-sender.ts";
 import type { EngineSettings } from "../common/settings.ts";
 
@@ -26,6 +27,8 @@ export interface EngineParts {
   readonly freeBytes: () => Promise<number>;
   /** The disk that log and base tree fill; absent: they are not on one. */
   readonly disk?: DiskSpace | undefined;
+  /** For sorts and groups that do not fit into memory; absent: they fail. */
+  readonly spillFiles?: SpillFiles | undefined;
   /** Sends points of subscriptions; without it they wait. */
   readonly sendPoints?: SendPoints | undefined;
   /** On a node of a cluster: what it has while it leads. The base tree stays open behind it. */
@@ -44,4 +47,5 @@ export interface EngineParts {
 export interface FollowingParts
   extends Pick<EngineParts, "base" | "clock" | "random" | "settings" | "metrics" | "warn"> {
   readonly rows: FollowedRows;
+  readonly spillFiles?: SpillFiles | undefined;
 }

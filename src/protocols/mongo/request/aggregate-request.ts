@@ -30,7 +30,8 @@ export function aggregateRequest(args: CommandArguments): AggregateRequest {
   const bucket = isAboutDatabase ? "" : collectionIn(args);
   if (isAboutDatabase) checkStart(pipeline);
   const bypassValidation = args.flag("bypassDocumentValidation");
-  return { bucket, pipeline, bypassValidation, ...queryOptions(args) };
+  const allowDiskUse = args.flag("allowDiskUse");
+  return { bucket, pipeline, bypassValidation, allowDiskUse, ...queryOptions(args) };
 }
 
 /** Stages that need no collection before them. */

@@ -45,6 +45,7 @@ export function findRequest(args: CommandArguments): FindRequest {
     skip: args.count("skip"),
     // 0: all of them.
     limit: args.count("limit") || undefined,
+    allowDiskUse: args.flag("allowDiskUse"),
     ...queryOptions(args),
   };
 }

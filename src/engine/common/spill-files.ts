@@ -1,0 +1,153 @@
+/**
+ * The temporary files of sorts and groups: `<data directory>/spill-N.tmp`. A file is removed when
+ * its query ends, and what a crash has left is removed at the next start. Nothing is synced.
+ *
+ *   block   CRC-32 of the bytes u32, bytes
+ *
+ * The files never take the space that writes need: see #checkRoom().
+ */
+import { crc32 } from "node:zlib";
+import { CronosError, toCronosError } from "../../base/errors.ts";
+import type { SpillFile } from "../../mql/query-context.ts";
+import type { Disk, FileWriter } from "../../ports/disk.ts";
+import type { EngineSettings } from "./settings.ts";
+
+const fileName = /^spill-\d+\.tmp$/;
+const CHECKSUM_BYTES = 4;
+/** Bytes that are written between two looks at the free space. */
+const LOOK_BYTES = 1024 * 1024;
+/** The most that is left to writes on a small disk. */
+const KEPT_PART_MAX = 1 / 2;
+/** Rows in memory take twice their size in the store, and their size in the log. */
+const MEMTABLE_FACTOR = 4;
+
+export interface SpillParts {
+  readonly disk: Disk;
+  readonly settings: Pick<EngineSettings, "diskReserveBytes" | "memtableBytes">;
+  readonly warn: (message: string) => void;
+}
+
+export class SpillFiles {
+  readonly #path: string;
+  readonly #parts: SpillParts;
+  readonly #open = new Set<SpillFile>();
+  readonly #removals = new Set<Promise<void>>();
+  #number = 0;
+  /** What may be written before the next look. */
+  #allowedBytes = 0;
+
+  private constructor(path: string, parts: SpillParts) {
+    this.#path = path;
+    this.#parts = parts;
+  }
+
+  /** The directory must be locked. */
+  static async open(path: string, parts: SpillParts): Promise<SpillFiles> {
+    const files = new SpillFiles(path, parts);
+    for (const name of await parts.disk.list(path)) {
+      if (fileName.test(name)) await files.#remove(`${path}/${name}`);
+    }
+    return files;
+  }
+
+  create(): SpillFile {
+    this.#allowedBytes = 0;
+    const path = `${this.#path}/spill-${++this.#number}.tmp`;
+    const writer = withCronosErrors(() => this.#parts.disk.openWriter(path));
+    let size = 0;
+    const file: SpillFile = {
+      append: (block) => {
+        const position = size;
+        const bytes = withChecksum(block);
+        withCronosErrors(() => {
+          this.#checkRoom(bytes.length);
+          writer.write(bytes, position);
+        });
+        size += bytes.length;
+        return position;
+      },
+      read: (position, length) => {
+        // Another file may have the descriptor by now.
+        if (!this.#open.has(file)) throw new CronosError("CLOSED", `File ${path} was closed`);
+        return withCronosErrors(() => readBlock(writer, { path, position, length }));
+      },
+      close: () => {
+        if (!this.#open.delete(file)) return;
+        writer.close();
+        const removal = this.#remove(path).finally(() => this.#removals.delete(removal));
+        this.#removals.add(removal);
+      },
+    };
+    this.#open.add(file);
+    return file;
+  }
+
+  /** Writes are refused below the disk reserve, so queries stop well above it. */
+  #checkRoom(bytes: number): void {
+    if (bytes > this.#allowedBytes) {
+      const { disk, settings } = this.#parts;
+      const { freeBytes, totalBytes } = disk.spaceNow(this.#path);
+      const wanted = 2 * settings.diskReserveBytes + MEMTABLE_FACTOR * settings.memtableBytes;
+      const keptBytes = Math.min(wanted, totalBytes * KEPT_PART_MAX);
+      if (freeBytes - bytes < keptBytes) throw noRoom(this.#path, freeBytes, keptBytes);
+      this.#allowedBytes = Math.min(freeBytes - keptBytes, bytes + LOOK_BYTES);
+    }
+    this.#allowedBytes -= bytes;
+  }
+
+  async #remove(path: string): Promise<void> {
+    try {
+      await this.#parts.disk.remove(path);
+    } catch (error) {
+      this.#parts.warn(`Cannot remove the temporary file ${path}: ${toCronosError(error).message}`);
+    }
+  }
+
+  /** Removes the files of cursors that are still open, and waits until all files are gone. */
+  async close(): Promise<void> {
+    for (const file of this.#open) file.close();
+    await Promise.all(this.#removals);
+  }
+}
+
+function withChecksum(block: Buffer): Buffer {
+  const bytes = Buffer.allocUnsafe(CHECKSUM_BYTES + block.length);
+  bytes.writeUInt32LE(crc32(block), 0);
+  block.copy(bytes, CHECKSUM_BYTES);
+  return bytes;
+}
+
+interface BlockPlace {
+  readonly path: string;
+  readonly position: number;
+  readonly length: number;
+}
+
+function readBlock(file: FileWriter, { path, position, length }: BlockPlace): Buffer {
+  const bytes = Buffer.allocUnsafe(CHECKSUM_BYTES + length);
+  const block = bytes.subarray(CHECKSUM_BYTES);
+  const isWhole = file.read(bytes, position) === bytes.length;
+  if (isWhole && bytes.readUInt32LE(0) === crc32(block)) return block;
+  throw new CronosError(
+    "CORRUPTION",
+    `Temporary file ${path} of a query is damaged at offset ${position}: the checksum differs`,
+    { details: { file: path, offset: position } },
+  );
+}
+
+function noRoom(path: string, freeBytes: number, keptBytes: number): CronosError {
+  const [free, kept] = [freeBytes, keptBytes].map((bytes) => Math.round(bytes / 2 ** 20));
+  return new CronosError(
+    "DISK_FULL",
+    `Query needs more temporary space in ${path}: ${free} MB are free, and ${kept} MB are ` +
+      "reserved for writes. Free some space, create an index, or query less at a time",
+  );
+}
+
+function withCronosErrors<T>(run: () => T): T {
+  try {
+    return run();
+  } catch (error) {
+    throw toCronosError(error);
+  }
+}
