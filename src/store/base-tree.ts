@@ -24,6 +24,13 @@ export interface RangeOptions {
   readonly reverse?: boolean;
   /** At most so many rows. */
   readonly limit?: number;
+  /**
+   * A view may call this for each row in turn, and leave out those that fail, which saves copying
+   * them. The value is valid only during the call, which must not read from the store.
+   */
+  readonly where?: ((value: Uint8Array) => boolean) | undefined;
+  /** For base trees: rows may be borrowed (borrowed-row.ts). */
+  readonly borrows?: boolean;
 }
 
 /** Something that can be read: a tree, a snapshot, a transaction. Reads are synchronous. */

@@ -10,6 +10,7 @@
  */
 import type { Key } from "../base/key.ts";
 import type { RangeOptions, ReadView, Row } from "./base-tree.ts";
+import { ownedRow } from "./borrowed-row.ts";
 import { MergedRows, VisibleSource } from "./merged-rows.ts";
 import type { EntrySource } from "./merged-rows.ts";
 import { emptyImage } from "./memtable.ts";
@@ -67,8 +68,7 @@ export class LayeredView implements ReadView {
   }
 
   range(start: Key, end: Key | undefined, options: RangeOptions = {}): Iterable<Row> {
-    const { reverse = false } = options;
-    return new MergedRows(() => openSources(this, { start, end }, reverse), options);
+    return new MergedRows(() => openSources(this, { start, end }, options), options);
   }
 }
 
@@ -122,9 +122,9 @@ class BaseSource implements EntrySource {
   readonly #options: RangeOptions;
   #rows: Iterator<Row> | undefined = undefined;
 
-  constructor(base: ReadView, reverse: boolean) {
+  constructor(base: ReadView, { reverse = false, where }: RangeOptions) {
     this.#base = base;
-    this.#options = { reverse };
+    this.#options = { reverse, borrows: where !== undefined };
   }
 
   /** Throws for a damaged row. */
@@ -149,6 +149,10 @@ class BaseSource implements EntrySource {
     }
   }
 
+  keep(): void {
+    if (this.key !== undefined && this.#row !== undefined) this.#row = ownedRow(this.#row);
+  }
+
   close(): void {
     this.#rows?.return?.();
     this.#rows = undefined;
@@ -156,7 +160,8 @@ class BaseSource implements EntrySource {
   }
 }
 
-function openSources(view: LayeredView, span: Span, reverse: boolean): EntrySource[] {
+function openSources(view: LayeredView, span: Span, options: RangeOptions): EntrySource[] {
+  const { reverse = false } = options;
   const sources: EntrySource[] = [];
   let hidden: HiddenRanges[] = [];
   const open = (source: EntrySource): void => {
@@ -169,6 +174,6 @@ function openSources(view: LayeredView, span: Span, reverse: boolean): EntrySour
     if (image.entryCount > 0) open(new ImageSource(image, reverse));
     if (image.hidden !== undefined) hidden = [...hidden, image.hidden];
   }
-  open(new BaseSource(view.base, reverse));
+  open(new BaseSource(view.base, options));
   return sources;
 }

@@ -15,6 +15,8 @@ export interface EntrySource {
   /** Goes to the first entry of the span in the scan's direction; advance() stays inside it. */
   seek(span: Span): void;
   advance(): void;
+  /** Makes the current value outlast further reads; absent: it always does. */
+  keep?(): void;
   close(): void;
 }
 
@@ -53,6 +55,10 @@ export class VisibleSource implements EntrySource {
     this.#skipHidden();
   }
 
+  keep(): void {
+    this.#source.keep?.();
+  }
+
   close(): void {
     this.#source.close();
   }
@@ -82,6 +88,7 @@ function isWithin(span: Span, key: Key): boolean {
 export class MergedRows implements IterableIterator<Row> {
   readonly #open: () => EntrySource[];
   readonly #reverse: boolean;
+  readonly #where: RangeOptions["where"];
   #left: number;
   #sources: EntrySource[] | undefined = undefined;
 
@@ -89,6 +96,7 @@ export class MergedRows implements IterableIterator<Row> {
   constructor(open: () => EntrySource[], options: RangeOptions) {
     this.#open = open;
     this.#reverse = options.reverse ?? false;
+    this.#where = options.where;
     this.#left = options.limit ?? Number.POSITIVE_INFINITY;
   }
 
@@ -110,9 +118,17 @@ export class MergedRows implements IterableIterator<Row> {
       } catch (error) {
         damage = error;
       }
+      if (value && this.#where !== undefined) {
+        const passes = this.#where(value);
+        if (passes) source.keep?.();
+        value = passes ? source.value : null;
+      }
       // The limit counts rows, so the last row needs no look ahead.
       if (value !== null && --this.#left <= 0) this.return();
       else this.#advancePast(this.#sources, key);
+      if (value === null) continue;
+      // Others may read before the next call.
+      if (this.#where !== undefined) for (const each of this.#sources) each.keep?.();
       if (value) return { done: false, value: [key, value] };
       if (damage !== undefined) return { done: false, value: unreadableRow(key, () => damage) };
     }

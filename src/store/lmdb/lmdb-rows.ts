@@ -7,6 +7,7 @@ import type { RangeOptions as LmdbRange } from "lmdb";
 import type { Key } from "../../base/key.ts";
 import { keyBytesMax } from "../base-tree.ts";
 import type { RangeOptions, Row } from "../base-tree.ts";
+import { borrowedRow } from "../borrowed-row.ts";
 import { unreadableRow } from "../unreadable-row.ts";
 import type { LmdbEnvironment } from "./lmdb-environment.ts";
 import { lmdbError } from "./lmdb-errors.ts";
@@ -31,11 +32,13 @@ export class LmdbRows implements IterableIterator<Row> {
   readonly #codec: RowCodec;
   readonly #file: string;
   readonly #pin: Pin | undefined;
+  readonly #borrows: boolean;
 
   constructor(environment: LmdbEnvironment, span: Span, options: ScanOptions) {
     const { rows, codec, file } = environment;
     this.#codec = codec;
     this.#file = file;
+    this.#borrows = options.borrows === true;
     this.#pin = options.pin;
     this.#pin?.scans.add(this);
     this.#entries = rows.getRange(lmdbRange(span, options))[Symbol.iterator]();
@@ -54,9 +57,12 @@ export class LmdbRows implements IterableIterator<Row> {
     const entry = this.nextStored();
     if (entry === undefined) return finished;
     const { key, size } = entry;
-    const value = this.#codec.takeIfSound(key, size);
-    if (value !== undefined) return { done: false, value: [key, value] };
-    return { done: false, value: unreadableRow(key, () => this.#codec.corruption(key)) };
+    const codec = this.#codec;
+    const value = this.#borrows ? codec.borrowIfSound(key, size) : codec.takeIfSound(key, size);
+    if (value !== undefined) {
+      return { done: false, value: this.#borrows ? borrowedRow(key, value) : [key, value] };
+    }
+    return { done: false, value: unreadableRow(key, () => codec.corruption(key)) };
   }
 
   /**

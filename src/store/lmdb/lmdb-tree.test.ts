@@ -9,6 +9,8 @@ import { isCronosError } from "../../base/errors.ts";
 import { logIndex } from "../../base/ids.ts";
 import type { Key } from "../../base/key.ts";
 import type { Mutation, ReadView } from "../base-tree.ts";
+import { LayeredView } from "../layered-view.ts";
+import { Memtable } from "../memtable.ts";
 import { openLmdbTree } from "./lmdb-tree.ts";
 
 async function freshDirectory(context: TestContext): Promise<string> {
@@ -207,5 +209,34 @@ test("LmdbTree refuses the one snapshot too many, and nothing else", async (cont
   ]);
   for (const each of held.splice(0, 2)) each.release();
   assert.equal(String(tree.snapshot().get("k00000")), "5 0");
+  await tree.close();
+});
+
+test("a scan with `where` tests each row once, and its rows outlast other reads", async (t) => {
+  const directory = await freshDirectory(t);
+  const tree = openLmdbTree(directory);
+  const long = "x".repeat(50_000);
+  const value = Buffer.from(`${long} 7`);
+  await tree.write([...puts(100, "v"), { kind: "put", key: "k00100", value }], logIndex(1));
+  const top = new Memtable();
+  top.set("k00017", null);
+  top.set("k00026", Buffer.from("new 7"));
+  const view = new LayeredView(top.image(), [], tree);
+  for (const reverse of [false, true]) {
+    let tested = 0;
+    const where = (bytes: Uint8Array): boolean => ++tested > 0 && String(bytes).endsWith("7");
+    const found = [];
+    for (const row of view.range("", undefined, { where, reverse })) {
+      tree.get("k00050");
+      found.push(row[1]);
+    }
+    const later = [2, 3, 4, 5, 6, 7, 8, 9].map((n) => `v ${n}7`);
+    const expected = ["v 7", "new 7", ...later, `${long} 7`];
+    assert.deepEqual(found.map(String), reverse ? expected.toReversed() : expected);
+    assert.equal(tested, 100);
+  }
+  await damage(join(directory, "base.mdb"), "v 42");
+  const rows = view.range("", undefined, { where: () => false });
+  assert.throws(() => Array.from(rows, (row) => row[1]), (error) => isCronosError(error, "CORRUPTION"));
   await tree.close();
 });

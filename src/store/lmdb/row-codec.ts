@@ -25,6 +25,8 @@ export const rowChecksumBytes = 4;
 /** Up to this length a loop is faster than a call that leaves JavaScript. */
 const loopBytesMax = 32;
 const checksumLoopBytesMax = 80;
+/** For longer values, making a view costs little beside their checksum. */
+const viewBytesMax = 2048;
 
 /** The table of zlib's CRC-32. */
 const crcTable = Int32Array.from({ length: 256 }, (_, byte) => {
@@ -75,6 +77,9 @@ export class RowCodec {
   readonly #nameDamage: NameDamage | undefined;
   #isNaming = false;
   #read: Uint8Array | undefined = undefined;
+  /** Beginnings of the library's buffer, by their length. */
+  readonly #views = new Map<number, Buffer>();
+  #viewed: Uint8Array | undefined = undefined;
 
   /** `file` is named in errors. */
   constructor(file: string, nameDamage?: NameDamage) {
@@ -116,13 +121,24 @@ export class RowCodec {
     const read = must(this.#read);
     const value = allocate(length);
     copyBytes(read, value, length);
-    const stored =
-      (byteAt(read, length) |
-        (byteAt(read, length + 1) << 8) |
-        (byteAt(read, length + 2) << 16) |
-        (byteAt(read, length + 3) << 24)) >>>
-      0;
-    return checksumOf(key, value) === stored ? value : undefined;
+    return checksumOf(key, value) === checksumAt(read, length) ? value : undefined;
+  }
+
+  /** As takeIfSound(), but without a copy: valid until the next read. */
+  borrowIfSound(key: Key, size: number): Buffer | undefined {
+    const length = size - rowChecksumBytes;
+    if (length < 0) return undefined;
+    const read = must(this.#read);
+    if (read !== this.#viewed) {
+      this.#viewed = read;
+      this.#views.clear();
+    }
+    let value = this.#views.get(length);
+    if (value === undefined) {
+      value = Buffer.from(read.buffer, read.byteOffset, length);
+      if (length <= viewBytesMax) this.#views.set(length, value);
+    }
+    return checksumOf(key, value) === checksumAt(read, length) ? value : undefined;
   }
 
   /** The stored bytes of the value that was read last, as they are. */
@@ -152,6 +168,11 @@ export class RowCodec {
       this.#isNaming = false;
     }
   }
+}
+
+function checksumAt(bytes: Uint8Array, at: number): number {
+  const low = byteAt(bytes, at) | (byteAt(bytes, at + 1) << 8);
+  return (low | (byteAt(bytes, at + 2) << 16) | (byteAt(bytes, at + 3) << 24)) >>> 0;
 }
 
 function byteAt(bytes: Uint8Array, at: number): number {

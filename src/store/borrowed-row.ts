@@ -1,0 +1,16 @@
+/** A row whose value lies in a buffer that the next read of its tree overwrites. */
+import { allocate } from "../base/allocate.ts";
+import type { Key } from "../base/key.ts";
+import type { Row } from "./base-tree.ts";
+
+export function borrowedRow(key: Key, value: Uint8Array): Row {
+  return [key, value, true] as unknown as Row;
+}
+
+/** The row itself, or a copy of it if it is borrowed. */
+export function ownedRow(row: Row): Row {
+  if (row.length === 2) return row;
+  const copy = allocate(row[1].length);
+  copy.set(row[1]);
+  return [row[0], copy];
+}
