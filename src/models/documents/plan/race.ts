@@ -32,11 +32,7 @@ export const STEP_ROWS = 128;
 const FIRST_ENTRIES = 16;
 /** A source is read ahead until it has so many times the rows of the shortest. */
 const LONGER_MAX = 3;
-/**
- * A source whose checks reject most of its rows is worth more look-ahead: for each entry, so many
- * rows are read if necessary, but only at its beginning.
- */
-const SPARSE_ROWS = 16;
+/** A source whose checks reject most of its rows is read so far in search of its next entries. */
 const SPARSE_ROWS_MAX = 4_096;
 /** After so many documents the source stays the same, so that no more need to be remembered. */
 const REMEMBERED_MAX = 200_000;
@@ -89,11 +85,13 @@ class Lane {
     return (this.matched + 1) / (this.missed + 1);
   }
 
-  /** Reads one entry, or so many rows without one. Returns whether it has found the end. */
-  readAhead(rowsMax = 1): boolean {
-    const last = this.rows + (this.rows < SPARSE_ROWS_MAX ? rowsMax : 1);
-    let step = this.#next();
-    while (step.done !== true && step.value === undefined && this.rows < last) step = this.#next();
+  get isSparse(): boolean {
+    return this.held.size < LOOK_AHEAD_ENTRIES && this.rows < SPARSE_ROWS_MAX;
+  }
+
+  /** Returns whether it has found the end. */
+  readAhead(): boolean {
+    const step = this.#next();
     if (step.done === true) this.rest = new Set(Array.from(this.held, ({ idKey }) => idKey));
     else if (step.value !== undefined) this.held.push(step.value);
     return step.done === true;
@@ -181,8 +179,9 @@ export class Race {
         this.#steps = 0;
         yield undefined;
       }
-      if (this.#ended.some(({ held }) => held.size === 0)) return true;
-      if (credit > 0) this.#readAhead(credit);
+      if (this.#isComplete()) return true;
+      this.#readAhead(credit);
+      if (credit > 1 && this.#lanes.some((each) => each.isSparse && this.#isInRace(each))) continue;
       const isSettled = this.#seen.size >= REMEMBERED_MAX && lane !== undefined;
       if (!isSettled && (lane === undefined || credit > 0)) {
         const sortable = needsOrder ? this.#ended.find((each) => each.isSortable) : undefined;
@@ -207,6 +206,10 @@ export class Race {
       if (isMatch) lane.matched++;
       else lane.missed++;
     }
+  }
+
+  #isComplete(): boolean {
+    return this.#ended.some(({ held }) => held.size === 0);
   }
 
   #bestLane(needsOrder: boolean): Lane | undefined {
@@ -234,9 +237,8 @@ export class Race {
     for (let count = 0; count < entries; count++) {
       for (const lane of this.#lanes) {
         if (!this.#isInRace(lane)) continue;
-        this.#steps -= lane.rows;
-        if (lane.readAhead(entries > 1 ? SPARSE_ROWS : 1)) this.#noteEnd(lane);
-        this.#steps += lane.rows;
+        this.#steps++;
+        if (lane.readAhead()) this.#noteEnd(lane);
       }
     }
   }
