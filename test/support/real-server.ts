@@ -1,8 +1,8 @@
 /**
  * Real servers that some tests run against, and clients: nats-server, redis-server, influx, … All
- * are in Debian. They are optional on a developer's machine: tests that need a missing one are
- * skipped with a line that says so. With CI=true a missing server is a failure, so that nothing is
- * skipped unseen.
+ * but mongod are in Debian. They are optional on a developer's machine: tests that need a missing
+ * one are skipped with a line that says so. With CI=true a missing server is a failure, so that
+ * nothing is skipped unseen.
  */
 import { spawnSync } from "node:child_process";
 import { accessSync, constants } from "node:fs";
@@ -14,6 +14,7 @@ export { ownPort as freePort } from "../../src/cli/cluster/own-port.ts";
 export type ServerName =
   | "beanstalkd"
   | "chromium"
+  | "mongod"
   | "nats-server"
   | "redis-server"
   | "redis-benchmark"
@@ -72,7 +73,8 @@ function required(
 
 /** The message for a server that findServer() does not find. */
 export function missingServer(name: ServerName | "python3-redis" | "python3-influxdb"): string {
-  return `${name} is not installed (tools/install-servers installs it)`;
+  const installer = name === "mongod" ? "install-current" : "install-servers";
+  return `${name} is not installed (tools/${installer} installs it)`;
 }
 
 function isExecutable(path: string): boolean {
