@@ -46,6 +46,17 @@ const nodeModules: Plugin = {
   },
 };
 
+/** Without the file's own require(), esbuild bundles the packages and evaluates them on demand. */
+const searchPackages: Plugin = {
+  name: "packages of searches",
+  setup({ onLoad }) {
+    onLoad({ filter: /[\\/]search-packages\.ts$/ }, ({ path }) => {
+      const contents = readFileSync(path, "utf8").replaceAll(/^.*\bcreateRequire\b.*$/gm, "");
+      return { contents, loader: "ts" };
+    });
+  },
+};
+
 /** Writes the bundle below `root`/dist. */
 export async function bundle(root: string): Promise<void> {
   const common = {
@@ -69,7 +80,7 @@ export async function bundle(root: string): Promise<void> {
       chunkNames: "[name]-[hash]",
       splitting: true,
       format: "esm",
-      plugins: [nodeModules, libraryServer, fastSpreads(root)],
+      plugins: [nodeModules, libraryServer, searchPackages, fastSpreads(root)],
     }),
     build({
       ...common,
@@ -78,7 +89,7 @@ export async function bundle(root: string): Promise<void> {
       format: "cjs",
       // A script from the code cache cannot call import().
       supported: { "dynamic-import": false },
-      plugins: [fastSpreads(root)],
+      plugins: [searchPackages, fastSpreads(root)],
     }),
     build({ ...common, entryPoints: ["src/cli/main.ts"], outfile: launcher, format: "esm" }),
     build({ ...common, entryPoints: ["src/server/lease-thread.ts"], outfile: leaseThread }),

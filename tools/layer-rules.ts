@@ -285,6 +285,8 @@ export const packagePlaces: readonly PackagePlace[] = [
   { name: "fastify", layers: ["protocols", "server"] },
   { name: "croner", layers: ["models"] },
   { name: "re2js", layers: ["influxql"] },
+  { name: "re2js", layers: ["influxql", "mql"] },
+  { name: "s2js", layers: ["mql"] },
   { name: "@msgpack/msgpack", layers: ["protocols"] },
   { name: "zod", layers: ["protocols", "server"] },
   { name: "pino", layers: ["server", "cli"] },

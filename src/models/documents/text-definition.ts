@@ -5,7 +5,7 @@
 import { toDouble } from "../../bson/arithmetic.ts";
 import { isDocument, isNumeric, typeName } from "../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../bson/types.ts";
-import { isLanguage } from "../../mql/filter/text/text-index.ts";
+import { isLanguage } from "../../mql/filter/text/words.ts";
 import { mqlError } from "../../mql/mql-error.ts";
 import { showValue } from "../../mql/show-value.ts";
 

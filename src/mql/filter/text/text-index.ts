@@ -5,6 +5,7 @@
 import { Elements, findElement, readValue } from "../../../bson/read.ts";
 import { bsonTypes } from "../../../bson/types.ts";
 import { mqlError } from "../../mql-error.ts";
+import { insensitive, isLanguage, WordRules } from "./words.ts";
 
 /** A string of a document that is searched. */
 export interface TextPart {
@@ -22,18 +23,6 @@ export interface TextIndexOptions {
   readonly languageField?: string | undefined;
   /** Fields before the texts: a search must say what they are equal to. */
   readonly prefix?: readonly string[] | undefined;
-}
-
-/** All languages of text indexes; the words of others than English are taken as they are. */
-const languages = new Set(
-  (
-    "none danish dutch english finnish french german hungarian italian norwegian portuguese " +
-    "romanian russian spanish swedish turkish da nl en fi fr de hu it nb pt ro ru es sv tr"
-  ).split(" "),
-);
-
-export function isLanguage(name: string): boolean {
-  return languages.has(name.toLowerCase());
 }
 
 interface Field {
@@ -77,6 +66,15 @@ export class TextIndex {
     const { language } = this;
     this.#visit(document, 0, { field: this.#root, language, isArray: false, texts });
     return texts;
+  }
+
+  /** The terms under which the index lists a document. */
+  termsOf(document: Buffer): ReadonlySet<string> {
+    const terms = new Set<string>();
+    for (const { text, language } of this.textsOf(document)) {
+      for (const term of WordRules.of(language, insensitive).termsOf(text)) terms.add(term);
+    }
+    return terms;
   }
 
   /** Throws for a document that names a language that there is not. */

@@ -10,40 +10,37 @@ import { typeName } from "../../../bson/types.ts";
 import type { BsonDocument } from "../../../bson/types.ts";
 import { mqlError } from "../../mql-error.ts";
 import type { MongoCodeName } from "../../mql-error.ts";
-import { isLanguage } from "./text-index.ts";
-import type { TextIndex } from "./text-index.ts";
-import { plainText, wordsOf } from "./words.ts";
-import type { WordRules } from "./words.ts";
+import type { TextIndex, TextPart } from "./text-index.ts";
+import { insensitive, isLanguage, WordRules } from "./words.ts";
+import type { Sensitivity } from "./words.ts";
 
 export interface TextSearch {
+  /** A document that matches has one of these terms in the index. */
+  readonly terms: ReadonlySet<string>;
   matches(document: Buffer): boolean;
   score(document: Buffer): number;
 }
 
 export function textSearch(search: BsonDocument, index: TextIndex | undefined): TextSearch {
-  const { text, language, sensitivity } = parseSearch(search);
+  const { text, language: given, sensitivity } = parseSearch(search);
   if (index === undefined) throw refuse("text index required for $text query", "IndexNotFound");
-  const english: WordRules = { ...sensitivity, language: "english" };
-  const plain: WordRules = { ...sensitivity, language: undefined };
-  const rulesFor = (name: string) => (name === "english" || name === "en" ? english : plain);
-  const query = parseQuery(text, rulesFor((language || index.language).toLowerCase()));
-  const textsOf = (document: Buffer): readonly SearchedText[] => {
-    return index.textsOf(document).map((part) => ({ ...part, rules: rulesFor(part.language) }));
-  };
+  const language = given || index.language;
+  const query = parseQuery(text, language, sensitivity);
+  const isSensitive = sensitivity.isCaseSensitive || sensitivity.isDiacriticSensitive;
+  const terms = (isSensitive ? parseQuery(text, language, insensitive) : query).wanted;
   return {
-    matches: (document) => isFound(textsOf(document), query),
+    terms,
+    matches: (document) => {
+      const texts = index.textsOf(document);
+      // A stemmer may treat the forms of a word differently, and then the index does not list it.
+      return isFound(texts, query) && (!isSensitive || texts.some((own) => hasTerm(own, terms)));
+    },
     score: (document) => {
       let score = 0;
-      for (const own of textsOf(document)) score += own.weight * scoreOf(own, query.wanted);
+      for (const own of index.textsOf(document)) score += own.weight * scoreOf(own, terms);
       return score;
     },
   };
-}
-
-interface SearchedText {
-  readonly text: string;
-  readonly weight: number;
-  readonly rules: WordRules;
 }
 
 function refuse(text: string, code: MongoCodeName = "BadValue"): Error {
@@ -61,7 +58,7 @@ interface ParsedSearch {
   readonly text: string;
   /** Empty: that of the index. */
   readonly language: string;
-  readonly sensitivity: Omit<WordRules, "language">;
+  readonly sensitivity: Sensitivity;
 }
 
 function parseSearch(search: BsonDocument): ParsedSearch {
@@ -86,58 +83,80 @@ function parseSearch(search: BsonDocument): ParsedSearch {
 }
 
 interface TextQuery {
-  readonly wanted: ReadonlySet<string>;
-  readonly unwanted: ReadonlySet<string>;
-  readonly phrases: readonly string[];
-  readonly unwantedPhrases: readonly string[];
+  readonly sensitivity: Sensitivity;
+  readonly wanted: Set<string>;
+  readonly unwanted: Set<string>;
+  readonly phrases: string[];
+  readonly unwantedPhrases: string[];
 }
 
-/** A phrase or a word; a minus counts at the beginning of one only. */
-const parts = /(?<=^|\s)(-?)"([^"]*)"?|"([^"]*)"?|(?<=^|\s)-(?=\S)([^\s"]+)|[^\s"]+/gu;
+/** White space, a minus, a phrase (whose closing quote may be missing), or other characters. */
+const tokens = /(\s+)|(-)|"([^"]*)("?)|[^\s"-]+/gu;
 
-function parseQuery(text: string, rules: WordRules): TextQuery {
-  const [wanted, unwanted] = [new Set<string>(), new Set<string>()];
-  const [phrases, unwantedPhrases]: [string[], string[]] = [[], []];
-  for (const [part, minus, first, later, negated] of text.matchAll(parts)) {
-    const phrase = first ?? later;
-    if (negated !== undefined) {
-      for (const word of wordsOf(negated, rules)) unwanted.add(word);
-    } else if (phrase === undefined) {
-      for (const word of wordsOf(part, rules)) wanted.add(word);
-    } else if (minus === "-") {
-      unwantedPhrases.push(plainText(phrase, rules));
+/** A minus after white space negates all up to the next white space, or to the end of a phrase. */
+function parseQuery(text: string, language: string, sensitivity: Sensitivity): TextQuery {
+  const rules = WordRules.of(language, sensitivity);
+  const query: TextQuery = {
+    sensitivity,
+    wanted: new Set(),
+    unwanted: new Set(),
+    phrases: [],
+    unwantedPhrases: [],
+  };
+  let [isNegated, isAfterSpace] = [false, true];
+  for (const [token, space, minus, phrase, closingQuote] of text.matchAll(tokens)) {
+    if (space !== undefined) isNegated = false;
+    else if (minus !== undefined) isNegated ||= isAfterSpace;
+    else if (phrase === undefined) {
+      for (const term of rules.termsOf(token)) query[isNegated ? "unwanted" : "wanted"].add(term);
     } else {
-      phrases.push(plainText(phrase, rules));
-      for (const word of wordsOf(phrase, rules)) wanted.add(word);
+      if (!isNegated) for (const term of rules.termsOf(phrase)) query.wanted.add(term);
+      if (closingQuote !== "") query[isNegated ? "unwantedPhrases" : "phrases"].push(phrase);
+      isNegated = false;
     }
+    isAfterSpace = space !== undefined;
   }
-  return { wanted, unwanted, phrases, unwantedPhrases };
+  return query;
 }
 
-function isFound(texts: readonly SearchedText[], query: TextQuery): boolean {
-  const { wanted, unwanted, phrases, unwantedPhrases } = query;
+function isFound(texts: readonly TextPart[], query: TextQuery): boolean {
+  const { sensitivity, wanted, unwanted, phrases, unwantedPhrases } = query;
   let hasWanted = false;
-  for (const { text, rules } of texts) {
-    for (const word of wordsOf(text, rules)) {
-      if (unwanted.has(word)) return false;
-      hasWanted ||= wanted.has(word);
+  for (const { text, language } of texts) {
+    if (hasWanted && unwanted.size === 0) break;
+    for (const term of WordRules.of(language, sensitivity).termsOf(text)) {
+      if (unwanted.has(term)) return false;
+      hasWanted ||= wanted.has(term);
     }
   }
   if (!hasWanted || phrases.length + unwantedPhrases.length === 0) return hasWanted;
-  const plain = texts.map(({ text, rules }) => plainText(text, rules));
-  const isThere = (phrase: string) => plain.some((text) => text.includes(phrase));
+  const plain = texts.map(({ text, language }) => {
+    const rules = WordRules.of(language, sensitivity);
+    return { rules, text: rules.plainText(text) };
+  });
+  const isThere = (phrase: string): boolean => {
+    return plain.some(({ rules, text }) => text.includes(rules.plainText(phrase)));
+  };
   return phrases.every(isThere) && !unwantedPhrases.some(isThere);
 }
 
-function scoreOf({ text, rules }: SearchedText, wanted: ReadonlySet<string>): number {
-  const words = wordsOf(text, rules);
+function hasTerm({ text, language }: TextPart, terms: ReadonlySet<string>): boolean {
+  return WordRules.of(language, insensitive).termsOf(text).some((term) => terms.has(term));
+}
+
+function scoreOf({ text, language }: TextPart, wanted: ReadonlySet<string>): number {
+  const terms = WordRules.of(language, insensitive).termsOf(text);
   const counts = new Map<string, number>();
-  for (const word of words) if (wanted.has(word)) counts.set(word, (counts.get(word) ?? 0) + 1);
+  for (const term of terms) if (wanted.has(term)) counts.set(term, (counts.get(term) ?? 0) + 1);
   let score = 0;
-  for (const [word, count] of counts) {
+  for (const [term, count] of counts) {
     const times = 2 - 2 ** (1 - count);
-    const isAll = plainText(text, rules) === word;
-    score += times * (0.5 + count / (2 * words.length)) * (isAll ? 1.1 : 1);
+    const isAll = text.length === term.length && asciiLowerCase(text) === term;
+    score += times * (0.5 + count / (2 * terms.length)) * (isAll ? 1.1 : 1);
   }
   return score;
+}
+
+function asciiLowerCase(text: string): string {
+  return text.replaceAll(/[A-Z]+/g, (capitals) => capitals.toLowerCase());
 }

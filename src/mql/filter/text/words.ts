@@ -1,77 +1,135 @@
-/** Texts as words that can be found: without accents, capitals, endings and very common words. */
-import { englishStem } from "./english-stem.ts";
+/**
+ * The terms of a text, as version 3 of MongoDB's text indexes finds them: split at delimiters,
+ * without stop words, folded to lower case, stemmed, and without diacritics.
+ */
+import { getOrCreate } from "../../../base/maps.ts";
+import { stemmers } from "../search-packages.ts";
+import type { Stemmer } from "../search-packages.ts";
+import { stopWords } from "./stop-words.ts";
 
-export interface WordRules {
-  /** Undefined: words are taken as they are. */
-  readonly language: "english" | undefined;
+/** Increase it when any text gets other terms: stored entries are then built again. */
+export const WORDS_VERSION = 1;
+
+export interface Sensitivity {
   readonly isCaseSensitive: boolean;
   readonly isDiacriticSensitive: boolean;
 }
 
-/** Words that are in nearly every English text. */
-const commonWords: ReadonlySet<string> = new Set(
-  (
-    "a about above after again against all am an and any are aren't as at be because been " +
-    "before being below between both but by can't cannot could couldn't did didn't do does " +
-    "doesn't doing don't down during each few for from further had hadn't has hasn't have " +
-    "haven't having he he'd he'll he's her here here's hers herself him himself his how " +
-    "how's i i'd i'll i'm i've if in into is isn't it it's its itself let's me more most " +
-    "mustn't my myself no nor not of off on once only or other ought our ours ourselves out " +
-    "over own same shan't she she'd she'll she's should shouldn't so some such than that " +
-    "that's the their theirs them themselves then there there's these they they'd they'll " +
-    "they're they've this those through to too under until up very was wasn't we we'd we'll " +
-    "we're we've were weren't what what's when when's where where's which while who who's " +
-    "whom why why's with won't would wouldn't you you'd you'll you're you've your yours " +
-    "yourself yourselves"
-  ).split(" "),
-);
+/** That of index entries. */
+export const insensitive: Sensitivity = { isCaseSensitive: false, isDiacriticSensitive: false };
 
-const words = /[\p{L}\p{N}\p{M}_]+(?:'[\p{L}\p{N}\p{M}_]+)*/gu;
+const languagesByCode: Readonly<Record<string, string>> = {
+  da: "danish",
+  de: "german",
+  en: "english",
+  es: "spanish",
+  fi: "finnish",
+  fr: "french",
+  hu: "hungarian",
+  it: "italian",
+  nb: "norwegian",
+  nl: "dutch",
+  pt: "portuguese",
+  ro: "romanian",
+  ru: "russian",
+  sv: "swedish",
+  tr: "turkish",
+};
 
-/** A text as phrases are looked for in it. */
-export function plainText(text: string, rules: WordRules): string {
-  const cased = rules.isCaseSensitive ? text : text.toLowerCase();
-  if (!hasAccents.test(cased)) return cased;
-  return rules.isDiacriticSensitive
-    ? cased.normalize("NFC")
-    : cased.normalize("NFD").replaceAll(/\p{M}/gu, "");
+const languages: ReadonlyMap<string, string> = new Map([
+  ...Object.entries(languagesByCode),
+  ...["none", ...Object.values(languagesByCode)].map((name) => [name, name] as const),
+]);
+
+export function isLanguage(name: string): boolean {
+  return languages.has(name.toLowerCase());
 }
 
-const hasAccents = /[\u0080-\uffff]/;
+const inWord = String.raw`[^\p{Dash}\p{Pattern_Syntax}\p{QMark}\p{Term}\p{White_Space}\xad\u30fb]`;
+const diacritics = String.raw`(?![\0-\x7f])\p{Diacritic}`;
+const beyondAscii = /[^\0-\x7f]/;
 
-/** The words of a text, in their order. */
-export function wordsOf(text: string, rules: WordRules): readonly string[] {
-  const found = plainText(text, rules).match(words) ?? [];
-  if (rules.language === undefined) return found;
-  const stems: string[] = [];
-  for (const word of found) {
-    const stem = stemOf(word);
-    if (stem !== "") stems.push(stem);
-  }
-  return stems;
-}
+/** Letters that case folding changes although they are in lower case. */
+const foldedLetters: Readonly<Record<string, string>> = { µ: "μ", ſ: "s", ς: "σ" };
 
-/** Stems by their words: a few thousand words are most of a language. */
-const known = new Map<string, string>();
-const KNOWN_MAX = 20_000;
-
+/** Words whose terms are cached, in all languages: a few thousand are most of a language. */
+const CACHED_MAX = 50_000;
 /** A longer part of a text would keep all of it in memory. */
-const LENGTH_MAX = 12;
+const CACHED_LENGTH_MAX = 12;
+/** Stemmers take quadratic time for some long words. */
+const STEMMED_LENGTH_MAX = 256;
 
-/** Empty for very common words. */
-function stemOf(word: string): string {
-  const before = known.get(word);
-  if (before !== undefined) return before;
-  const stem = commonWords.has(word.toLowerCase()) ? "" : casedStem(word);
-  if (known.size >= KNOWN_MAX) known.clear();
-  if (word.length <= LENGTH_MAX) known.set(word, stem);
-  return stem;
-}
+const allRules = new Map<string, WordRules>();
+let cachedCount = 0;
 
-/** With the capitals that the word has. */
-function casedStem(word: string): string {
-  const small = word.toLowerCase();
-  const stem = englishStem(small);
-  if (small === word) return stem;
-  return Array.from(stem, (letter, at) => (small[at] === letter ? word[at] : letter)).join("");
+export class WordRules {
+  readonly #sensitivity: Sensitivity;
+  readonly #isTurkish: boolean;
+  readonly #words: RegExp;
+  readonly #diacritics = new RegExp(diacritics, "gu");
+  readonly #stopWords: ReadonlySet<string>;
+  readonly #stem: Stemmer | undefined;
+  readonly #cache = new Map<string, string>();
+
+  private constructor(language: string, sensitivity: Sensitivity) {
+    this.#sensitivity = sensitivity;
+    this.#isTurkish = language === "turkish";
+    // Only English words contain apostrophes.
+    this.#words = new RegExp(`[${inWord}${language === "english" ? "'" : ""}]+`, "gv");
+    this.#stopWords = new Set(stopWords[language]?.trim().split(/\s+/));
+    this.#stem = stemmers[language]?.();
+  }
+
+  /** An unknown language has neither stop words nor stems. */
+  static of(name: string, sensitivity: Sensitivity): WordRules {
+    const language = languages.get(name.toLowerCase()) ?? "none";
+    const key = `${language} ${sensitivity.isCaseSensitive} ${sensitivity.isDiacriticSensitive}`;
+    return getOrCreate(allRules, key, () => new WordRules(language, sensitivity));
+  }
+
+  /** In the order of the words. */
+  termsOf(text: string): readonly string[] {
+    const terms: string[] = [];
+    for (const word of text.match(this.#words) ?? []) {
+      const term = this.#cache.get(word) ?? this.#remember(word, this.#termOf(word));
+      if (term !== "") terms.push(term);
+    }
+    return terms;
+  }
+
+  /** The form in which phrases and texts are compared. */
+  plainText(text: string): string {
+    return this.#unaccented(this.#sensitivity.isCaseSensitive ? text : this.#lowerCase(text));
+  }
+
+  /** Empty for a stop word. */
+  #termOf(word: string): string {
+    const lower = this.#lowerCase(word);
+    if (this.#stopWords.has(lower)) return "";
+    const cased = this.#sensitivity.isCaseSensitive ? word : lower;
+    const stem = word.length > STEMMED_LENGTH_MAX ? undefined : this.#stem?.(cased);
+    return this.#unaccented(stem ?? cased);
+  }
+
+  #remember(word: string, term: string): string {
+    if (word.length > CACHED_LENGTH_MAX) return term;
+    if (++cachedCount > CACHED_MAX) {
+      for (const rules of allRules.values()) rules.#cache.clear();
+      cachedCount = 0;
+    }
+    this.#cache.set(word, term);
+    return term;
+  }
+
+  #lowerCase(text: string): string {
+    const own = this.#isTurkish ? text.replaceAll("I", "ı").replaceAll("İ", "i") : text;
+    const lower = own.toLowerCase();
+    if (!beyondAscii.test(lower)) return lower;
+    return lower.replaceAll(/[µſς]/g, (letter) => foldedLetters[letter] as string);
+  }
+
+  #unaccented(text: string): string {
+    if (this.#sensitivity.isDiacriticSensitive || !beyondAscii.test(text)) return text;
+    return text.normalize("NFD").replaceAll(this.#diacritics, "").normalize("NFC");
+  }
 }
