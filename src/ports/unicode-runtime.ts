@@ -5,3 +5,6 @@
 const v8 = process.versions.v8.split(".", 2).join(".");
 
 export const unicodeRuntime = `icu ${process.versions["icu"] ?? "none"}, v8 ${v8}`;
+
+/** What decides the properties, cases and normal forms of characters in this process. */
+export const unicodeVersion = process.versions["unicode"] ?? "none";

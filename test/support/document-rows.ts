@@ -38,7 +38,7 @@ function expectRows(view: ReadView, bucket: Bucket, expected: Map<Key, string>):
     expected.set(row, hex(value));
     figures.documents++;
     figures.bytes += document.length;
-    for (const rules of rulesOf(bucket).indexes) {
+    for (const rules of rulesOf(bucket).withEntries) {
       const { keys, multikey } = rules.keysOf(document);
       for (const key of keys) {
         expected.set(entriesHead(rules.index.id) + key + idKey, hex(entryValue(idKey)));

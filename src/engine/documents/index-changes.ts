@@ -78,6 +78,8 @@ export class IndexChanges {
 
   /** Throws if there are duplicates. */
   async #checkEntries(session: Session, { bucket, index }: Place): Promise<void> {
+    // Text and geo indexes do not enforce uniqueness.
+    if (index.fields.length === 0) return;
     const place = { bucketId: bucket.id, indexId: index.id };
     const open = (view: ReadView) => findDuplicates(view, place);
     let groups: BsonValue[][] = [];

@@ -5,7 +5,7 @@ import { isDocument } from "../../bson/types.ts";
 import type { BsonDocument } from "../../bson/types.ts";
 import { mqlError } from "../../mql/mql-error.ts";
 import { SMALL_BYTES, SMALL_DOCUMENTS } from "../../models/documents/bucket-writer.ts";
-import { withIndex } from "../../models/documents/bucket.ts";
+import { hasEntries, withIndex } from "../../models/documents/bucket.ts";
 import type { Bucket, Index } from "../../models/documents/bucket.ts";
 import { dropEntries, takeId } from "../../models/documents/catalog.ts";
 import { defaultName, defineIndex, INDEXES_MAX } from "../../models/documents/define-index.ts";
@@ -13,7 +13,6 @@ import { isIdKey } from "../../models/documents/define-index.ts";
 import { figuresOf } from "../../models/documents/figures.ts";
 import { buildKey, CHECKING, documentsHead } from "../../models/documents/rows.ts";
 import { HEAD_BYTES, rangeOf } from "../../models/documents/rows.ts";
-import { isTextKey } from "../../models/documents/text-definition.ts";
 import { vectorIndexOf } from "../../models/documents/vector/vector-index.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
@@ -93,7 +92,9 @@ function addIndexes(
       if (there?.state === "failed") now = withoutIndex(now, there.id);
       const index = define(tx, now, request);
       if (index === undefined) {
-        if (there?.state === "building" && !isInside) ids.push(there.id);
+        // A text or geo index answers queries during its rebuild, so an application need not wait.
+        const isUsable = there?.isRebuilding === true && there.fields.length === 0;
+        if (there?.state === "building" && !isInside && !isUsable) ids.push(there.id);
         continue;
       }
       if (!isSmall && isInside) throw tooLargeInside(name);
@@ -118,9 +119,8 @@ function nameOf({ name, key }: IndexRequest): string {
   return name ?? defaultName(key);
 }
 
-/** Indexes of kinds that serve no queries have no entries; for a text index texts are checked. */
 function readsDocuments(index: Index): boolean {
-  return index.fields.length > 0 || vectorIndexOf(index) !== undefined || isTextKey(index.key);
+  return hasEntries(index) || vectorIndexOf(index) !== undefined;
 }
 
 function define(tx: Transaction, bucket: Bucket, request: IndexRequest): Index | undefined {

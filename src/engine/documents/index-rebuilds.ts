@@ -1,5 +1,5 @@
 /**
- * Rebuilds indexes whose entries another version has folded, when the database is opened or a node
+ * Rebuilds indexes whose entries another version has made, when the database is opened or a node
  * becomes the leader. The builds themselves are those of index-builder.ts.
  *
  * A unique index cannot tell whether a key is new until it has all entries again. Writes wait for
@@ -55,11 +55,14 @@ export class IndexRebuilds {
         if (index.isRebuilding === true || hasDuplicates(index)) places.push({ bucket, index });
       }
     }
-    const count = places.filter(({ index }) => index.isRebuilding).length;
-    if (count > 0) {
+    const rebuilt = places.map(({ index }) => index).filter((index) => index.isRebuilding);
+    const collated = rebuilt.filter(({ fields }) => fields.length > 0).length;
+    const report = (kind: string, count: number): void => {
       const reason = "another version of CronosDB or Node.js wrote them";
-      warn(`Rebuilding indexes with a collation in the background, because ${reason}: ${count}`);
-    }
+      if (count > 0) warn(`Rebuilding ${kind} in the background, because ${reason}: ${count}`);
+    };
+    report("indexes with a collation", collated);
+    report("text and geo indexes", rebuilt.length - collated);
     // Taken from the end: writes wait for the unique ones.
     places.sort((a, b) => Number(a.index.isUnique) - Number(b.index.isUnique));
     const queues = Math.min(RUNNING_MAX, places.length);

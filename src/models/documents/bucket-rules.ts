@@ -11,12 +11,13 @@ import { explainMismatch } from "../../mql/filter/reasons/explain-mismatch.ts";
 import type { Mismatch } from "../../mql/filter/reasons/explain-mismatch.ts";
 import { makeCollation } from "../../mql/make-collation.ts";
 import type { SearchIndexes } from "../../mql/filter/search-indexes.ts";
-import type { TextIndex } from "../../mql/filter/text/text-index.ts";
+import { hasEntries } from "./bucket.ts";
 import type { Bucket, Index } from "./bucket.ts";
 import { KeyFinder } from "./index-keys.ts";
 import type { DocumentKeys } from "./index-keys.ts";
-import { PlaceCheck } from "./place-check.ts";
-import { searchIndexesOf, textRulesOf } from "./search-definition.ts";
+import { searchIndexesOf } from "./search-definition.ts";
+import { searchKeysOf } from "./search/search-keys.ts";
+import type { SearchKeys } from "./search/search-keys.ts";
 import { VectorRows } from "./vector/vector-rows.ts";
 
 const noKeys: DocumentKeys = {
@@ -30,6 +31,8 @@ export class IndexRules {
   readonly index: Index;
   readonly finder: KeyFinder;
   readonly collation: Collation | undefined;
+  /** Of a text or geo index, which has no `fields`. */
+  readonly search: SearchKeys | undefined;
   readonly #partial: Filter | undefined;
 
   constructor(index: Index) {
@@ -38,6 +41,7 @@ export class IndexRules {
     this.collation = collation && makeCollation(collation);
     const fold = this.collation;
     this.finder = new KeyFinder(index, fold && ((text) => fold.foldText(text)));
+    this.search = searchKeysOf(index);
     // A partial filter compares as its index does.
     this.#partial = partialFilter && compileFilter(partialFilter, { now: 0, collation: fold });
   }
@@ -45,9 +49,20 @@ export class IndexRules {
   /** The keys that a document has in the index: none if the index leaves it out. */
   keysOf(document: Buffer): DocumentKeys {
     const { fields, isSparse } = this.index;
-    if (fields.length === 0 || this.#partial?.matches(document) === false) return noKeys;
+    if (this.#partial?.matches(document) === false) return noKeys;
+    if (this.search !== undefined) {
+      const keys = this.search.keysOf(document);
+      return { keys, multikey: undefined, hasLongKeys: false, isMissing: keys.length === 0 };
+    }
+    if (fields.length === 0) return noKeys;
     const found = this.finder.keysOf(document);
     return isSparse && found.isMissing ? noKeys : found;
+  }
+
+  /** A quick test, for the indexes whose keys are expensive. False: the keys may differ. */
+  hasSameKeys(a: Buffer, b: Buffer): boolean {
+    if (this.search?.hasSameSource(a, b) !== true) return false;
+    return this.#partial?.matches(a) === this.#partial?.matches(b);
   }
 
   /**
@@ -65,24 +80,27 @@ export class IndexRules {
 }
 
 export class BucketRules {
+  /** Ordinary indexes. */
   readonly indexes: readonly IndexRules[];
+  /** Text and geo indexes. */
+  readonly searches: readonly IndexRules[];
+  /** Both: all that have entries. */
+  readonly withEntries: readonly IndexRules[];
   readonly vectors: readonly VectorRows[];
   /** For $text, $near and $geoNear. */
   readonly searchIndexes: SearchIndexes;
-  readonly texts: TextIndex | undefined;
-  readonly places: readonly PlaceCheck[];
   readonly #validator: Filter | undefined;
   readonly #validatorSpec: BsonDocument;
   #plain: ReadonlyMap<string, Index> | undefined;
 
   constructor({ indexes, settings }: Bucket) {
-    this.indexes = indexes
-      .filter(({ fields, state }) => fields.length > 0 && state !== "failed")
+    this.withEntries = indexes
+      .filter((index) => hasEntries(index) && index.state !== "failed")
       .map((index) => new IndexRules(index));
+    this.indexes = this.withEntries.filter(({ search }) => search === undefined);
+    this.searches = this.withEntries.filter(({ search }) => search !== undefined);
     this.vectors = VectorRows.of(indexes);
     this.searchIndexes = searchIndexesOf(indexes);
-    this.texts = textRulesOf(indexes);
-    this.places = PlaceCheck.of(indexes);
     const { validator, validationLevel } = settings;
     const isOn = validator !== undefined && validator.size > 0 && validationLevel !== "off";
     this.#validatorSpec = validator ?? new Map();

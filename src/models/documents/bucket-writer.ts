@@ -94,7 +94,7 @@ export class BucketWriter {
         values: [value],
       });
     }
-    for (const index of this.#rules.indexes) {
+    for (const index of this.#rules.withEntries) {
       this.#change(index, { idKey, document, before: undefined });
     }
     this.#changeVectors(idKey, undefined, document);
@@ -112,7 +112,7 @@ export class BucketWriter {
     this.#check(after, before);
     const idKey = idKeyOf(before);
     this.#options.tx.checkRow?.(this.#head + idKey);
-    for (const index of this.#rules.indexes) {
+    for (const index of this.#rules.withEntries) {
       this.#change(index, { idKey, document: after, before });
     }
     this.#changeVectors(idKey, before, after);
@@ -127,7 +127,7 @@ export class BucketWriter {
     const { tx, onWritten } = this.#options;
     const idKey = idKeyOf(document);
     tx.checkRow?.(this.#head + idKey);
-    for (const rules of this.#rules.indexes) {
+    for (const rules of this.#rules.withEntries) {
       const head = entriesHead(rules.index.id);
       for (const key of rules.storedKeysOf(document)) tx.delete(head + key + idKey);
     }
@@ -140,14 +140,12 @@ export class BucketWriter {
 
   /** Adds the entries of a document to an index that did not have them; see checkEntries(). */
   addEntries(document: Buffer, indexId: number): void {
-    const rules = this.#rules.indexes.find(({ index }) => index.id === indexId);
+    const rules = this.#rules.withEntries.find(({ index }) => index.id === indexId);
     const vectors = this.#rules.vectors.find((each) => each.indexId === indexId);
     const idKey = idKeyOf(document);
     if (vectors !== undefined) this.#changeVector(vectors, idKey, { after: document });
-    if (rules === undefined) {
-      this.#rules.texts?.check(document);
-      return;
-    }
+    if (rules === undefined) return;
+    if (rules.index.isRebuilding !== true) rules.search?.check(document);
     this.#change(rules, { idKey, document, before: undefined, isOld: true });
   }
 
@@ -208,8 +206,7 @@ export class BucketWriter {
         kind: "TOO_LARGE",
       });
     }
-    for (const place of this.#rules.places) place.check(document);
-    this.#rules.texts?.check(document);
+    for (const { search } of this.#rules.searches) search?.check(document, before);
     const { bucket, skipsValidator = false } = this.#options;
     const { validationAction, validationLevel } = bucket.settings;
     if (skipsValidator || validationAction === "warn" || this.#rules.isValid(document)) return;
@@ -241,13 +238,14 @@ export class BucketWriter {
   ): void {
     const { tx } = this.#options;
     const { idKey, document, before } = change;
+    if (before !== undefined && rules.hasSameKeys(before, document)) return;
     const found = rules.keysOf(document);
     const old = before === undefined ? noKeys : rules.storedKeysOf(before);
     const head = entriesHead(rules.index.id);
     const added = without(found.keys, old);
     if (added.length > 0) {
       const { isUnique, preparesUnique } = rules.index;
-      if ((isUnique || preparesUnique) && change.isOld !== true) {
+      if ((isUnique || preparesUnique) && change.isOld !== true && rules.search === undefined) {
         this.#checkUnique(rules, { idKey, document, keys: added });
       }
       const value = entryValue(idKey);

@@ -6,6 +6,7 @@ import { readDocument } from "../../bson/read.ts";
 import { Binary, documentOf, isArray, isDocument } from "../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../bson/types.ts";
 import { encodeDocument } from "../../bson/write.ts";
+import { entriesVersionOf } from "./search/entries-version.ts";
 import { decodeCollation, encodeCollation } from "./stored-collation.ts";
 import { storedDefinition } from "./text-definition.ts";
 
@@ -24,7 +25,7 @@ export interface Index {
   readonly name: string;
   /** As it was given: paths with 1, -1 or the name of a special kind. */
   readonly key: BsonDocument;
-  /** Empty for special kinds, such as text: they have no entries and serve no queries. */
+  /** Empty for special kinds: text and geo indexes (search/), vector and wildcard indexes. */
   readonly fields: readonly IndexField[];
   readonly isUnique: boolean;
   /** New duplicates are refused, while those that are there may stay. */
@@ -46,7 +47,7 @@ export interface Index {
   readonly error: string | undefined;
   /** It is "building", but was ready before: see rebuilt-index.ts. */
   readonly isRebuilding?: boolean;
-  /** It is "building", and its entries have another folding: see stored-collation.ts. */
+  /** It is "building", and another version made its entries: see rebuilt-index.ts. */
   readonly hasStaleEntries?: boolean;
   /** Some entries have a hash in place of an end: their order is not that of the values. */
   readonly hasLongKeys: boolean;
@@ -83,6 +84,11 @@ export function fieldsOf(key: BsonDocument): readonly IndexField[] {
     fields.push({ path, isDescending: number < 0, isMultikey: false });
   }
   return fields;
+}
+
+/** Vector indexes have rows of another kind, and wildcard indexes have none. */
+export function hasEntries({ fields, key }: Index): boolean {
+  return fields.length > 0 || entriesVersionOf(key) !== undefined;
 }
 
 /** The number in a direction; a hashed index is an ascending one. Undefined: a special kind. */
@@ -145,6 +151,7 @@ function encodeIndex(index: Index): BsonDocument {
     state: state === "ready" ? undefined : state,
     error: index.error,
     long: index.hasLongKeys || undefined,
+    entries: isStale ? undefined : entriesVersionOf(index.key),
   });
 }
 
@@ -188,7 +195,7 @@ function decodeIndex(row: BsonDocument): Index {
     isHidden: row.get("hidden") === true,
     types: row.get("types") as readonly number[] | undefined,
     others,
-    ...decodeState(row, fields.length > 0),
+    ...decodeState(row, fields.length > 0, entriesVersionOf(key)),
     error: row.get("error") as string | undefined,
     hasLongKeys: row.get("long") === true,
   };
@@ -197,12 +204,14 @@ function decodeIndex(row: BsonDocument): Index {
 /** An index with stale entries is not ready, whatever its row says. */
 function decodeState(
   row: BsonDocument,
-  hasEntries: boolean,
+  hasFields: boolean,
+  entriesVersion: string | undefined,
 ): Pick<Index, "collation" | "state" | "isRebuilding" | "hasStaleEntries"> {
   const state = (row.get("state") as IndexState | typeof REBUILDING | undefined) ?? "ready";
   const stored = documentIn(row, "collation");
   const { collation, isStale = false } = (stored && decodeCollation(stored)) ?? {};
-  const hasStaleEntries = isStale && hasEntries && state !== "failed";
+  const isOther = (isStale && hasFields) || row.get("entries") !== entriesVersion;
+  const hasStaleEntries = isOther && state !== "failed";
   if (state !== REBUILDING && !hasStaleEntries) return { collation, state };
   return { collation, state: "building", isRebuilding: state !== "building", hasStaleEntries };
 }

@@ -47,7 +47,7 @@ interface Expected {
 /** The result is the last step. */
 export function* checkBucket(view: ReadView, bucket: Bucket): Steps<BucketCheck> {
   const rules = rulesOf(bucket);
-  const expected = rules.indexes
+  const expected = rules.withEntries
     .filter(({ index }) => index.state === "ready")
     .map((each): Expected => ({ rules: each, keys: 0, missing: 0 }));
   let [documents, bytes, misplaced, invalid] = [0, 0, 0, 0];

@@ -1,24 +1,22 @@
 /**
- * What documents may have at the fields of 2dsphere and 2d indexes. Such an index has no entries
- * here, but as in MongoDB it refuses documents whose places mean nothing.
+ * What documents may have at the fields of 2dsphere and 2d indexes: as in MongoDB, these indexes
+ * refuse values that are not valid places.
  */
 import { isError } from "../../base/any-realm.ts";
-import { toDouble } from "../../bson/arithmetic.ts";
+import { areEqual } from "../../bson/compare.ts";
 import { readDocument } from "../../bson/read.ts";
 import { isArray, isDocument, isNumeric } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import { FieldReader } from "../../mql/expression/field-reader.ts";
 import { compileFilter } from "../../mql/filter/compile-filter.ts";
 import type { Filter } from "../../mql/filter/filter.ts";
-import { isOnEarth, legacyPlace, parseGeometry } from "../../mql/filter/geo/geometry.ts";
+import { checkGeometry } from "../../mql/filter/geo/check-geometry.ts";
+import { isOnEarth, isStrict, legacyPlace } from "../../mql/filter/geo/geometry.ts";
+import type { Interval } from "../../mql/filter/geo/plane-cells.ts";
 import { mqlError } from "../../mql/mql-error.ts";
 import { showValue } from "../../mql/show-value.ts";
 import type { Index } from "./bucket.ts";
-
-interface Interval {
-  readonly min: number;
-  readonly max: number;
-}
+import { planeInterval } from "./search-definition.ts";
 
 /** Throws for a value that is no place; the text says why. */
 type Check = (value: BsonValue) => void;
@@ -36,25 +34,27 @@ export class PlaceCheck {
 
   static of(indexes: readonly Index[]): readonly PlaceCheck[] {
     return indexes.flatMap(({ key, others, partialFilter }) => {
-      const partial = partialFilter && compileFilter(partialFilter, { now: 0 });
       return [...key].flatMap(([path, kind]) => {
+        if (kind !== "2dsphere" && kind !== "2d") return [];
+        const partial = partialFilter && compileFilter(partialFilter, { now: 0 });
         if (kind === "2dsphere") return new PlaceCheck(path, checkOnSphere, partial);
-        if (kind !== "2d") return [];
-        const bound = (name: string, usual: number): number => {
-          const value = others?.get(name);
-          return isNumeric(value) ? toDouble(value) : usual;
-        };
-        const interval = { min: bound("min", -180), max: bound("max", 180) };
+        const interval = planeInterval(others);
         return new PlaceCheck(path, (value) => checkOnPlane(value, interval), partial);
       });
     });
   }
 
-  /** Throws if the document has something else than places. */
-  check(document: Buffer): void {
+  /**
+   * Throws if the document has something else than places. What it had `before` may stay: earlier
+   * releases accepted more.
+   */
+  check(document: Buffer, before?: Buffer): void {
     if (this.#partial?.matches(document) === false) return;
+    const value = this.#reader.read(document) ?? null;
+    const wasIndexed = before !== undefined && this.#partial?.matches(before) !== false;
+    if (wasIndexed && areEqual(value, this.#reader.read(before))) return;
     try {
-      this.#check(this.#reader.read(document) ?? null);
+      this.#check(value);
     } catch (error) {
       const reason = isError(error) ? error.message : String(error);
       const shown = showValue(readDocument(document));
@@ -85,7 +85,8 @@ function checkOnSphere(value: BsonValue): void {
   if (isArray(value) && !isNumeric(value[0])) {
     for (const each of value) checkOnSphere(each);
   } else if (isDocument(value) && typeof value.get("type") === "string") {
-    parseGeometry(value);
+    checkGeometry(value);
+    if (isStrict(value)) throw new Error("can't index geometry with strict winding order");
   } else if (isDocument(value) || isArray(value)) {
     const place = legacyPlace(value);
     if (place === undefined) throw new Error("Point must only contain numeric elements");

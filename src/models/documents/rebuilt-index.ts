@@ -1,6 +1,7 @@
 /**
  * The states of an index that is built again, because its entries have another folding
- * (stored-collation.ts). Queries treat the first two as any index that is being built.
+ * (stored-collation.ts) or version (search/entries-version.ts). In the first two states queries do
+ * not read its entries.
  *
  *   stale ──▶ rebuilding ──▶ ready
  *                        └─▶ ready, with duplicates: `error` names one. New ones are refused.
@@ -27,7 +28,8 @@ export function dropStaleEntries(tx: Transaction, catalog: BucketCatalog, bucket
 
 /** Whether an index must refuse duplicates, but does not have the entries of all documents yet. */
 export function lacksUniqueEntries(view: Pick<ReadView, "get">, index: Index): boolean {
-  if (index.isRebuilding !== true || !(index.isUnique || index.preparesUnique)) return false;
+  if (index.isRebuilding !== true || index.fields.length === 0) return false;
+  if (!index.isUnique && !index.preparesUnique) return false;
   return index.hasStaleEntries === true || reachedBy(view, index)?.startsWith(CHECKING) !== true;
 }
 

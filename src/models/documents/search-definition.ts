@@ -1,23 +1,26 @@
 /** What queries must know of the text and geo indexes of a bucket. */
+import { toDouble } from "../../bson/arithmetic.ts";
+import { isNumeric } from "../../bson/types.ts";
+import type { BsonDocument } from "../../bson/types.ts";
+import type { Interval } from "../../mql/filter/geo/plane-cells.ts";
 import type { GeoIndex, SearchIndexes } from "../../mql/filter/search-indexes.ts";
 import { TextIndex } from "../../mql/filter/text/text-index.ts";
 import type { Index } from "./bucket.ts";
 import { givenWeights, isTextKey } from "./text-definition.ts";
 
-/** The indexes that searches need. Hidden ones do not count, and those that are not ready. */
+/**
+ * The indexes that searches need. Hidden ones do not count, nor new ones before they are ready.
+ * While an index is rebuilt, its searches scan the documents.
+ */
 export function searchIndexesOf(indexes: readonly Index[]): SearchIndexes {
-  const usable = indexes.filter(({ isHidden, state }) => !isHidden && state === "ready");
+  const usable = indexes.filter(({ isHidden, state, isRebuilding }) => {
+    return !isHidden && (state === "ready" || isRebuilding === true);
+  });
   const text = usable.find(({ key }) => isTextKey(key));
   return { text: text && textIndexOf(text), geo: usable.flatMap(geoIndexesOf) };
 }
 
-/** What the texts of a document must be like, from the moment that the index is defined. */
-export function textRulesOf(indexes: readonly Index[]): TextIndex | undefined {
-  const text = indexes.find(({ key, state }) => state !== "failed" && isTextKey(key));
-  return text && textIndexOf(text);
-}
-
-function textIndexOf({ key, others }: Index): TextIndex {
+export function textIndexOf({ key, others }: Index): TextIndex {
   const paths = [...key.keys()];
   const weights = Array.from(givenWeights(others), ([path, weight]) => {
     return [path, Number(weight)] as const;
@@ -30,11 +33,20 @@ function textIndexOf({ key, others }: Index): TextIndex {
   });
 }
 
-function geoIndexesOf({ key }: Index): readonly GeoIndex[] {
+export function geoIndexesOf({ key }: Index): readonly GeoIndex[] {
   const fields = [...key];
   const first = fields.findIndex(([, kind]) => kind === "2d" || kind === "2dsphere");
   const prefix = fields.slice(0, Math.max(first, 0)).map(([path]) => path);
   return fields.flatMap(([path, kind]) => {
     return kind === "2d" || kind === "2dsphere" ? [{ path, kind, prefix }] : [];
   });
+}
+
+/** The coordinates that a 2d index with these options accepts. */
+export function planeInterval(others: BsonDocument | undefined): Interval {
+  const bound = (name: string, usual: number): number => {
+    const value = others?.get(name);
+    return isNumeric(value) ? toDouble(value) : usual;
+  };
+  return { min: bound("min", -180), max: bound("max", 180) };
 }

@@ -1,11 +1,11 @@
 /** Filters that also say which documents come first: the distance of $near, the score of $text. */
 import type { QueryContext } from "../query-context.ts";
 import type { FilterNode } from "./filter-node.ts";
+import { checkQueryGeometry } from "./geo/check-geometry.ts";
 import { refuse } from "./geo/geometry.ts";
-import { indexKindsFor, isNear, nearDistance } from "./geo/near-distance.ts";
-import { pathTest } from "./path-test.ts";
+import { indexKindsFor, isNear, parseNear } from "./geo/near-distance.ts";
+import { nearestPlace } from "./geo/nearest-place.ts";
 import { checkGeoIndex, checkTextPrefix } from "./search-indexes.ts";
-import { fieldsTest } from "./field-test.ts";
 import { textSearch } from "./text/text-search.ts";
 
 type Rank<T> = ((document: Buffer) => T) | undefined;
@@ -15,9 +15,12 @@ export function distanceOf(
   node: FilterNode,
   { searchIndexes }: QueryContext,
 ): Rank<number | undefined> {
-  const all = nodesIn(node).filter((each) => each.kind === "geo" && isNear(each.shape));
+  const geo = nodesIn(node).filter((each) => each.kind === "geo");
+  // Only in queries: a stored validator or partial filter must always compile.
+  if (searchIndexes !== undefined) for (const { shape } of geo) checkQueryGeometry(shape);
+  const all = geo.filter(({ shape }) => isNear(shape));
   const [near] = all;
-  if (near?.kind !== "geo") return undefined;
+  if (near === undefined) return undefined;
   if (all.length > 1) throw refuse("Too many geoNear expressions");
   const conjuncts = conjunctsOf(node);
   if (!conjuncts.includes(near)) throw refuse("geo $near must be top-level expr");
@@ -25,25 +28,8 @@ export function distanceOf(
   if (searchIndexes !== undefined) {
     checkGeoIndex(searchIndexes, { path, kinds: indexKindsFor(shape) }, conjuncts);
   }
-  const distance = nearDistance(near.shape);
-  let nearest: number | undefined;
-  const [name = "", ...rest] = near.path.split(".");
-  const test = pathTest(rest, {
-    // It never holds, so that all places are gone through.
-    test: (bytes, type, at) => {
-      const found = distance(bytes, type, at);
-      if (found !== undefined && !(found >= (nearest ?? Infinity))) nearest = found;
-      return false;
-    },
-    opensArrays: true,
-    place: { position: -1 },
-  });
-  const visit = fieldsTest([{ name, test }]);
-  return (document) => {
-    nearest = undefined;
-    visit(document, 0);
-    return nearest;
-  };
+  const nearest = nearestPlace(path, parseNear(shape));
+  return (document) => nearest(document)?.distance;
 }
 
 export function scoreOf(node: FilterNode, { searchIndexes }: QueryContext): Rank<number> {

@@ -19,9 +19,25 @@ import {
 import type { Geometry, Place } from "./geometry.ts";
 import { doIntersect, isWithin, isWithinAngle } from "./relations.ts";
 import { pointAt } from "./sphere.ts";
+import type { Point3 } from "./sphere.ts";
+
+/** Where the places are that a condition can match. */
+export type Area =
+  | { readonly kind: "geometry"; readonly geometry: Geometry }
+  | { readonly kind: "cap"; readonly center: Point3; readonly radius: number }
+  | { readonly kind: "box"; readonly low: Place; readonly high: Place };
+
+interface GeoCondition {
+  readonly test: ValueTest;
+  readonly area: Area;
+}
 
 /** `shape` is the operator with its argument. */
 export function geoTest(shape: BsonDocument): ValueTest {
+  return geoCondition(shape).test;
+}
+
+export function geoCondition(shape: BsonDocument): GeoCondition {
   const [[operator, argument] = ["", null]] = shape;
   if (!isDocument(argument)) throw refuse(`${operator} must be an object: ${showValue(argument)}`);
   const [name = ""] = [...argument.keys()].filter((each) => each !== "$uniqueDocs");
@@ -31,7 +47,7 @@ export function geoTest(shape: BsonDocument): ValueTest {
       throw refuse(`$geoIntersect not supported with provided geometry: ${showValue(argument)}`);
     }
     const geometry = queryGeometry(value);
-    return onSphere((own) => doIntersect(own, geometry));
+    return onSphere({ kind: "geometry", geometry }, (own) => doIntersect(own, geometry));
   }
   const make = shapes.get(name);
   if (make === undefined) throw refuse(`unknown geo specifier: ${name}: ${showValue(value)}`);
@@ -45,23 +61,28 @@ function queryGeometry(value: BsonValue): Geometry {
 
 type GeometryTest = (geometry: Geometry) => boolean;
 
-function onSphere(test: GeometryTest): ValueTest {
-  return (bytes, type, at) => {
+function onSphere(area: Area, holds: GeometryTest): GeoCondition {
+  const test: ValueTest = (bytes, type, at) => {
     if (type !== bsonTypes.document && type !== bsonTypes.array) return false;
     const geometry = storedGeometry(valueAt(bytes, type, at));
-    return geometry !== undefined && test(geometry);
+    return geometry !== undefined && holds(geometry);
   };
+  return { test, area };
 }
 
-function onPlane(test: (place: Place) => boolean): ValueTest {
-  return (bytes, type, at) => {
+/** The shape is within the bounding box of `corners`. */
+function onPlane(corners: readonly Place[], holds: (place: Place) => boolean): GeoCondition {
+  const test: ValueTest = (bytes, type, at) => {
     if (type !== bsonTypes.document && type !== bsonTypes.array) return false;
     const place = placeOf(valueAt(bytes, type, at));
-    return place !== undefined && test(place);
+    return place !== undefined && holds(place);
   };
+  const low = corners.reduce((a, b) => ({ x: Math.min(a.x, b.x), y: Math.min(a.y, b.y) }));
+  const high = corners.reduce((a, b) => ({ x: Math.max(a.x, b.x), y: Math.max(a.y, b.y) }));
+  return { test, area: { kind: "box", low, high } };
 }
 
-const shapes: ReadonlyMap<string, (value: BsonValue) => ValueTest> = new Map([
+const shapes: ReadonlyMap<string, (value: BsonValue) => GeoCondition> = new Map([
   ["$geometry", withinGeometry],
   ["$box", withinBox],
   ["$polygon", withinPolygon],
@@ -69,12 +90,13 @@ const shapes: ReadonlyMap<string, (value: BsonValue) => ValueTest> = new Map([
   ["$centerSphere", withinCap],
 ]);
 
-function withinGeometry(value: BsonValue): ValueTest {
-  const { points, lines, polygons } = queryGeometry(value);
+function withinGeometry(value: BsonValue): GeoCondition {
+  const geometry = queryGeometry(value);
+  const { points, lines, polygons } = geometry;
   if (polygons.length === 0 || points.length > 0 || lines.length > 0) {
     throw refuse(`$within not supported with provided geometry: ${showValue(value)}`);
   }
-  return onSphere((geometry) => isWithin(geometry, polygons));
+  return onSphere({ kind: "geometry", geometry }, (own) => isWithin(own, polygons));
 }
 
 /** Shapes of two points are written as an array or as a document. */
@@ -84,18 +106,18 @@ function partsOf(value: BsonValue): BsonArray {
   throw refuse(`Point must be an array or object: ${showValue(value)}`);
 }
 
-function withinBox(value: BsonValue): ValueTest {
+function withinBox(value: BsonValue): GeoCondition {
   const [a, b] = partsOf(value).map(parsePlace);
   if (a === undefined || b === undefined) throw refuse("Box must have two points");
   const [left, right] = [Math.min(a.x, b.x), Math.max(a.x, b.x)];
   const [low, high] = [Math.min(a.y, b.y), Math.max(a.y, b.y)];
-  return onPlane(({ x, y }) => x >= left && x <= right && y >= low && y <= high);
+  return onPlane([a, b], ({ x, y }) => x >= left && x <= right && y >= low && y <= high);
 }
 
-function withinPolygon(value: BsonValue): ValueTest {
+function withinPolygon(value: BsonValue): GeoCondition {
   const corners = partsOf(value).map(parsePlace);
   if (corners.length < 3) throw refuse("Polygon must have at least 3 points");
-  return onPlane((place) => isInside(place, corners));
+  return onPlane(corners, (place) => isInside(place, corners));
 }
 
 /** Places on an edge are inside. */
@@ -124,17 +146,21 @@ function circleOf(value: BsonValue): { readonly center: Place; readonly radius: 
   return { center: parsePlace(center), radius: toDouble(radius) };
 }
 
-function withinCircle(value: BsonValue): ValueTest {
+function withinCircle(value: BsonValue): GeoCondition {
   const { center, radius } = circleOf(value);
-  return onPlane(({ x, y }) => Math.hypot(x - center.x, y - center.y) <= radius);
+  const corners = [-radius, radius].map((offset) => {
+    return { x: center.x + offset, y: center.y + offset };
+  });
+  return onPlane(corners, ({ x, y }) => Math.hypot(x - center.x, y - center.y) <= radius);
 }
 
-function withinCap(value: BsonValue): ValueTest {
+function withinCap(value: BsonValue): GeoCondition {
   const { center, radius } = circleOf(value);
   if (!isOnEarth(center)) {
     const shown = `lng: ${center.x} lat: ${center.y}`;
     throw refuse(`Longitude/latitude is out of bounds, ${shown}`);
   }
   const middle = pointAt(center.x, center.y);
-  return onSphere((geometry) => isWithinAngle(geometry, middle, radius));
+  const area = { kind: "cap", center: middle, radius } as const;
+  return onSphere(area, (geometry) => isWithinAngle(geometry, middle, radius));
 }

@@ -56,14 +56,16 @@ export function isOnEarth({ x, y }: Place): boolean {
 /** The geometry that a field of a document has; undefined: it is none, or not valid. */
 export function storedGeometry(value: BsonValue | undefined): Geometry | undefined {
   if (isDocument(value) && typeof value.get("type") === "string") {
-    return orUndefined(() => parseGeometry(value));
+    const geometry = orUndefined(() => parseGeometry(value));
+    const { points = [], lines = [], polygons = [] } = geometry ?? {};
+    return points.length + lines.length + polygons.length > 0 ? geometry : undefined;
   }
   const place = legacyPlace(value);
   if (place === undefined || !isOnEarth(place)) return undefined;
   return { points: [pointAt(place.x, place.y)], lines: [], polygons: [] };
 }
 
-/** GeoJSON of any type; throws an mqlError if it is not valid. */
+/** GeoJSON of any type; throws an mqlError if it is malformed. See also checkGeometry(). */
 export function parseGeometry(value: BsonDocument): Geometry {
   const geometry: Geometry = { points: [], lines: [], polygons: [] };
   addGeometry(geometry, value);
@@ -74,7 +76,7 @@ export function parseGeometry(value: BsonDocument): Geometry {
 const strictCrs = "urn:x-mongodb:crs:strictwinding:EPSG:4326";
 const knownCrs = new Set(["EPSG:4326", "urn:ogc:def:crs:OGC:1.3:CRS84", strictCrs]);
 
-function isStrict(value: BsonDocument): boolean {
+export function isStrict(value: BsonDocument): boolean {
   const crs = value.get("crs");
   if (crs === undefined) return false;
   const properties = isDocument(crs) ? crs.get("properties") : undefined;
@@ -98,19 +100,19 @@ function addGeometry(geometry: Geometry, value: BsonDocument): void {
       points.push(parsePoint(parts));
       return;
     case "MultiPoint":
-      points.push(...parts.map(parsePoint));
+      for (const each of parts) points.push(parsePoint(each));
       return;
     case "LineString":
       lines.push(parseLine(parts));
       return;
     case "MultiLineString":
-      lines.push(...many().map(parseLine));
+      for (const each of many()) lines.push(parseLine(each));
       return;
     case "Polygon":
       polygons.push(parsePolygon(parts, isOutside));
       return;
     case "MultiPolygon":
-      polygons.push(...many().map((each) => parsePolygon(each, isOutside)));
+      for (const each of many()) polygons.push(parsePolygon(each, isOutside));
       return;
     case "GeometryCollection":
       for (const each of parts) {

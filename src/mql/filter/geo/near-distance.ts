@@ -8,8 +8,10 @@ import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { showField, showValue } from "../../show-value.ts";
 import { valueAt } from "../value-test.ts";
 import { parsePlace, parsePoint, placeOf, refuse, storedGeometry } from "./geometry.ts";
+import type { Place } from "./geometry.ts";
 import { angleTo } from "./relations.ts";
 import { EARTH_METERS } from "./sphere.ts";
+import type { Point3 } from "./sphere.ts";
 
 /** The distance of a value, or undefined if it is no place or not within the limits. */
 export type ValueDistance = (bytes: Buffer, type: number, at: number) => number | undefined;
@@ -28,18 +30,43 @@ export function indexKindsFor(conditions: BsonDocument): readonly string[] {
   return operator === "$nearSphere" ? ["2d", "2dsphere"] : ["2d"];
 }
 
+/** What distances are measured from. `unit` is the length of one radian. */
+export type Origin =
+  | { readonly kind: "plane"; readonly center: Place }
+  | { readonly kind: "sphere"; readonly center: Point3; readonly unit: number };
+
+export interface Near {
+  readonly origin: Origin;
+  readonly least: number;
+  readonly most: number;
+}
+
 /** `conditions` are all that the filter has for the field. */
-export function nearDistance(conditions: BsonDocument): ValueDistance {
+export function parseNear(conditions: BsonDocument): Near {
   const [[operator, argument] = ["", null]] = conditions;
   const limits = limitsOf(conditions, argument);
   const least = limitOf(limits, "$minDistance") ?? 0;
   const most = limitOf(limits, "$maxDistance") ?? thirdOf(argument) ?? Number.POSITIVE_INFINITY;
-  const distance = measure(operator, argument);
+  return { origin: originOf(operator, argument), least, most };
+}
+
+export function nearDistance(conditions: BsonDocument): ValueDistance {
+  const { origin, least, most } = parseNear(conditions);
   return (bytes, type, at) => {
     if (type !== bsonTypes.document && type !== bsonTypes.array) return undefined;
-    const found = distance(valueAt(bytes, type, at));
+    const found = distanceTo(valueAt(bytes, type, at), origin);
     return found !== undefined && found >= least && found <= most ? found : undefined;
   };
+}
+
+/** Undefined: the value is no place. */
+export function distanceTo(value: BsonValue | undefined, origin: Origin): number | undefined {
+  if (origin.kind === "plane") {
+    const place = placeOf(value);
+    return place && Math.hypot(place.x - origin.center.x, place.y - origin.center.y);
+  }
+  const geometry = storedGeometry(value);
+  return geometry && origin.unit * angleTo(geometry, origin.center);
 }
 
 /** The limits are in the argument with $geometry, and otherwise beside the operator. */
@@ -77,23 +104,13 @@ function limitOf(limits: BsonDocument, name: string): number | undefined {
   throw refuse(`${name} must be non-negative: ${showValue(value)}`);
 }
 
-type Measure = (value: BsonValue | undefined) => number | undefined;
-
-function measure(operator: string, argument: BsonValue): Measure {
+function originOf(operator: string, argument: BsonValue): Origin {
   const geometry = geometryOf(argument);
-  if (geometry === undefined && operator === "$near") {
-    const center = parsePlace(argument);
-    return (value) => {
-      const place = placeOf(value);
-      return place && Math.hypot(place.x - center.x, place.y - center.y);
-    };
+  if (geometry !== undefined) {
+    return { kind: "sphere", center: parsePoint(pointOf(geometry)), unit: EARTH_METERS };
   }
-  const center = parsePoint(geometry === undefined ? argument : pointOf(geometry));
-  const unit = geometry === undefined ? 1 : EARTH_METERS;
-  return (value) => {
-    const own = storedGeometry(value);
-    return own && unit * angleTo(own, center);
-  };
+  if (operator === "$near") return { kind: "plane", center: parsePlace(argument) };
+  return { kind: "sphere", center: parsePoint(argument), unit: 1 };
 }
 
 /** GeoJSON in $geometry, or as the argument itself. */

@@ -11,7 +11,7 @@ function isOnEdge(point: Point3, { shell, holes }: Polygon): boolean {
 }
 
 /** Points on the edge are inside; those on the edge of a hole, too. */
-function isInPolygon(point: Point3, polygon: Polygon): boolean {
+export function isInPolygon(point: Point3, polygon: Polygon): boolean {
   if (isOnEdge(point, polygon)) return true;
   const { shell, holes, isOutside } = polygon;
   return isInRing(point, shell) !== isOutside && !holes.some((hole) => isInRing(point, hole));
@@ -36,7 +36,7 @@ function isPathInPolygon(points: readonly Point3[], polygon: Polygon): boolean {
 }
 
 /** Whether arcs cross, other than at their ends. */
-function doPass(a: Arc, b: Arc): boolean {
+export function doPass(a: Arc, b: Arc): boolean {
   if (!doCross(a, b)) return false;
   const isEndOn = (one: Arc, other: Arc) => isOnArc(one.from, other) || isOnArc(one.to, other);
   return !isEndOn(a, b) && !isEndOn(b, a);
@@ -85,7 +85,7 @@ export function doIntersect(geometry: Geometry, query: Geometry): boolean {
   );
 }
 
-function allArcs({ lines, polygons }: Geometry): readonly Arc[] {
+export function allArcs({ lines, polygons }: Geometry): readonly Arc[] {
   const rings = polygons.flatMap(({ shell, holes }) => [shell, ...holes]);
   return [...lines.flatMap(arcsOf), ...rings.flatMap(({ edges }) => edges.arcs)];
 }
@@ -99,7 +99,7 @@ function hasPointOf(geometry: Geometry, { points, lines, polygons }: Geometry): 
   );
 }
 
-function isInside(point: Point3, { polygons }: Geometry): boolean {
+export function isInside(point: Point3, { polygons }: Geometry): boolean {
   return polygons.some((polygon) => isInPolygon(point, polygon));
 }
 

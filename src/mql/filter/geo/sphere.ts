@@ -12,7 +12,7 @@ export interface Point3 {
 /** What MongoDB takes for the radius of the earth. */
 export const EARTH_METERS = 6_378_100;
 
-const DEGREE = Math.PI / 180;
+export const DEGREE = Math.PI / 180;
 
 /** Nearer than a millimetre is the same place. */
 export const NEAR = 1e-10;
@@ -35,7 +35,7 @@ export function cross(a: Point3, b: Point3): Point3 {
 }
 
 export function length(a: Point3): number {
-  return Math.hypot(a.x, a.y, a.z);
+  return Math.sqrt(dot(a, a));
 }
 
 export function normalized(a: Point3): Point3 {

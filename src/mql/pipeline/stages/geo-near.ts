@@ -1,19 +1,18 @@
 /**
- * $geoNear: the documents in the order of their distance from a place. Without a `key`, the places
- * are those of the first field that has some.
+ * $geoNear: the documents in the order of their distance from a place. It begins the pipeline with
+ * a $near query. In an inner pipeline, where the indexes are not known, it sorts the documents
+ * itself, and without a `key` the places are those of the first field that has some.
  */
 import { toDouble } from "../../../bson/arithmetic.ts";
 import { doubleOf, isArray, isDocument, isNumeric, typeName } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
-import { encodeValue } from "../../../bson/write.ts";
 import { compileExpression } from "../../expression/compile-expression.ts";
 import { compileFilter } from "../../filter/compile-filter.ts";
-import { conjunctsOf } from "../../filter/document-rank.ts";
-import { indexKindsFor, nearDistance } from "../../filter/geo/near-distance.ts";
-import type { ValueDistance } from "../../filter/geo/near-distance.ts";
-import { checkGeoIndex } from "../../filter/search-indexes.ts";
+import { parseNear } from "../../filter/geo/near-distance.ts";
+import { nearestOf, nearestPlace } from "../../filter/geo/nearest-place.ts";
+import type { NearestPlace } from "../../filter/geo/nearest-place.ts";
 import type { SearchIndexes } from "../../filter/search-indexes.ts";
-import { valuesOf } from "../../mql-document.ts";
+import { bytesOf, valuesOf } from "../../mql-document.ts";
 import type { MqlDocument } from "../../mql-document.ts";
 import { mqlError } from "../../mql-error.ts";
 import type { SharedMemory } from "../../query-context.ts";
@@ -23,14 +22,16 @@ import type { Steps } from "../../steps.ts";
 import { fieldPath, withValueAt } from "../field-path.ts";
 import type { FieldPath } from "../field-path.ts";
 import type { PipelineStart } from "../pipeline.ts";
-import { firstPlaces, placesAt } from "../place-fields.ts";
+import { firstPlaces } from "../place-fields.ts";
 import { documentArgument, TURN_DOCUMENTS, variablesOf } from "../stage.ts";
 import type { Stage, StageContext } from "../stage.ts";
 
 interface Near {
-  readonly distance: ValueDistance;
+  /** The same as the conditions of $near. */
+  readonly conditions: BsonDocument;
+  readonly nearest: (document: MqlDocument) => NearestPlace | undefined;
   readonly multiplier: number;
-  readonly key: FieldPath | undefined;
+  readonly key: string | undefined;
   readonly distanceField: FieldPath;
   /** Where the place goes that was the nearest. */
   readonly placeField: FieldPath | undefined;
@@ -43,20 +44,18 @@ export function compileGeoNear(
 ): { readonly start: PipelineStart; readonly stage: Stage } {
   const options = documentArgument(argument, "$geoNear");
   const query = queryOf(options);
-  compileFilter(query, context);
   const near = nearOf(options, context);
-  const { key } = near;
-  const exists =
-    key === undefined ? [] : [new Map([[key.join("."), new Map([["$exists", true]])]])];
-  const filters = [...(query.size > 0 ? [query] : []), ...exists];
+  const { key, conditions } = near;
+  const isPlanned = key !== undefined && context.searchIndexes?.geo !== undefined;
+  const own = isPlanned ? conditions : new Map([["$exists", true]]);
+  const filters = [query, new Map(key === undefined ? [] : [[key, own]])].filter(({ size }) => size);
   const filter = filters.length > 1 ? new Map([["$and", filters]]) : filters[0];
-  return {
-    start: { kind: "documents", filter },
-    stage: {
-      fields: undefined,
-      run: (documents) => inOrder(documents, near, context.variables as Map<string, BsonValue>),
-    },
+  if (filter !== undefined) compileFilter(filter, context);
+  const variables = context.variables as Map<string, BsonValue>;
+  const run = (documents: Steps<MqlDocument>): Steps<MqlDocument> => {
+    return withDistances(isPlanned ? documents : inOrder(documents, near), near, variables);
   };
+  return { start: { kind: "documents", filter }, stage: { fields: undefined, run } };
 }
 
 const known: ReadonlySet<string> = new Set([
@@ -123,15 +122,12 @@ function nearOf(options: BsonDocument, context: StageContext): Near {
     $minDistance: number("minDistance"),
     $maxDistance: number("maxDistance"),
   });
-  if (key !== undefined && context.searchIndexes !== undefined) {
-    const { node } = compileFilter(queryOf(options), context);
-    const kinds = indexKindsFor(conditions);
-    checkGeoIndex(context.searchIndexes, { path: key, kinds }, conjunctsOf(node));
-  }
+  if (key !== undefined) fieldPath(key);
   return {
-    distance: nearDistance(conditions),
+    conditions,
+    nearest: nearestFinder(key, conditions),
     multiplier,
-    key: key === undefined ? undefined : fieldPath(key),
+    key,
     distanceField: fieldPath(distanceField),
     placeField: placeField === undefined ? undefined : fieldPath(placeField),
     memory: context.memory,
@@ -167,31 +163,24 @@ function onlyGeoField(indexes: SearchIndexes | undefined): string | undefined {
   throw mqlError("IndexNotFound", text);
 }
 
-interface Found {
-  readonly distance: number;
-  readonly place: BsonValue;
+function nearestFinder(key: string | undefined, conditions: BsonDocument): Near["nearest"] {
+  const near = parseNear(conditions);
+  if (key === undefined) return (document) => nearestOf(firstPlaces(valuesOf(document)), near);
+  const find = nearestPlace(key, near);
+  return (document) => find(bytesOf(document));
 }
 
-/** Documents without a place within the limits are left out. */
-function* inOrder(
+function* withDistances(
   documents: Steps<MqlDocument>,
-  near: Near,
+  { nearest, distanceField, placeField, multiplier }: Near,
   variables: Map<string, BsonValue>,
 ): Steps<MqlDocument> {
-  const found = new WeakMap<MqlDocument, Found>();
-  const order: SortOrder = {
-    fields: [],
-    keyOf: (document) => [found.get(document)?.distance],
-    compare: ([a], [b]) => (a as number) - (b as number),
-  };
-  const limits = { memory: near.memory };
-  for (const document of sortDocuments(withPlaces(documents, near, found), order, limits)) {
-    const own = document === undefined ? undefined : found.get(document);
+  for (const document of documents) {
+    const own = document && nearest(document);
     if (document === undefined || own === undefined) {
       yield undefined;
       continue;
     }
-    const { distanceField, placeField, multiplier } = near;
     const distance = doubleOf(own.distance * multiplier);
     variables.set("meta.geoNearDistance", distance).set("meta.geoNearPoint", own.place);
     const result = withValueAt(document, distanceField, distance);
@@ -199,30 +188,20 @@ function* inOrder(
   }
 }
 
-function* withPlaces(
-  documents: Steps<MqlDocument>,
-  near: Near,
-  found: WeakMap<MqlDocument, Found>,
-): Steps<MqlDocument> {
-  let dropped = 0;
-  for (const document of documents) {
-    const nearest = document === undefined ? undefined : nearestOf(document, near);
-    if (document !== undefined && nearest !== undefined) {
-      found.set(document, nearest);
-      yield document;
-    } else if (document === undefined || ++dropped % TURN_DOCUMENTS === 0) yield undefined;
-  }
+/** Documents without a place within the limits are left out. */
+function inOrder(documents: Steps<MqlDocument>, near: Near): Steps<MqlDocument> {
+  const order: SortOrder = {
+    fields: [],
+    keyOf: (document) => [near.nearest(document)?.distance],
+    compare: ([a], [b]) => (a as number) - (b as number),
+  };
+  return sortDocuments(withPlaces(documents, near), order, { memory: near.memory });
 }
 
-function nearestOf(document: MqlDocument, { key, distance }: Near): Found | undefined {
-  const values = valuesOf(document);
-  let nearest: Found | undefined;
-  for (const place of key === undefined ? firstPlaces(values) : placesAt(values, key)) {
-    const { bytes, type, at } = encodeValue(place);
-    const own = distance(bytes, type, at);
-    if (own !== undefined && !(own >= (nearest?.distance ?? Number.POSITIVE_INFINITY))) {
-      nearest = { distance: own, place };
-    }
+function* withPlaces(documents: Steps<MqlDocument>, { nearest }: Near): Steps<MqlDocument> {
+  let dropped = 0;
+  for (const document of documents) {
+    if (document === undefined || nearest(document) !== undefined) yield document;
+    else if (++dropped % TURN_DOCUMENTS === 0) yield undefined;
   }
-  return nearest;
 }

@@ -1,0 +1,97 @@
+/**
+ * The fields of a compound index before its text or geo field, as in {shop: 1, name: "text"}. They
+ * divide the entries into groups, and a search that has values for them reads only their groups.
+ *
+ *   00            all documents: for an index without such fields, and for geo searches without
+ *                 values
+ *   01            documents that have an array or `undefined` there: every search reads it
+ *   02, u32       documents whose values have this hash. Filters are checked on the documents, so a
+ *                 collision only costs time
+ */
+import type { Key } from "../../../base/key.ts";
+import { keyU32 } from "../../../base/key.ts";
+import { missingKey, orderedKey, orderedKeyOf } from "../../../bson/ordered-key.ts";
+import { findElement } from "../../../bson/read.ts";
+import { bsonTypes, isArray, isDocument, typeName } from "../../../bson/types.ts";
+import type { BsonValue } from "../../../bson/types.ts";
+import type { FilterNode } from "../../../mql/filter/filter-node.ts";
+
+export const ALL_GROUP: Key = "\x00";
+const IRREGULAR_GROUP: Key = "\x01";
+const HASHED_GROUP: Key = "\x02";
+
+/** Groups that one search reads. */
+const GROUPS_MAX = 100;
+
+/** What a filter demands of every document. */
+export interface SearchConditions {
+  readonly conjuncts: readonly FilterNode[];
+  readonly hasCollation: boolean;
+}
+
+export class EntryGroups {
+  readonly #paths: readonly string[];
+  readonly #names: readonly (readonly Buffer[])[];
+
+  constructor(paths: readonly string[]) {
+    this.#paths = paths;
+    this.#names = paths.map((path) => path.split(".").map((name) => Buffer.from(name, "utf8")));
+  }
+
+  groupOf(document: Buffer): Key {
+    if (this.#names.length === 0) return ALL_GROUP;
+    const keys = this.#names.map((names) => keyAt(document, names));
+    return keys.includes(undefined) ? IRREGULAR_GROUP : hashedGroup(keys.join(""));
+  }
+
+  /** The groups of the documents that can match; undefined: any group. */
+  groupsFor(conditions: SearchConditions): readonly Key[] | undefined {
+    if (this.#paths.length === 0) return [ALL_GROUP];
+    let keys: readonly Key[] = [""];
+    for (const path of this.#paths) {
+      const values = valuesFor(path, conditions);
+      if (values === undefined || keys.length * values.length > GROUPS_MAX) return undefined;
+      keys = keys.flatMap((key) => values.map((value) => key + orderedKey(value)));
+    }
+    return [IRREGULAR_GROUP, ...new Set(keys.map(hashedGroup))];
+  }
+}
+
+/** Undefined: the document is irregular. */
+function keyAt(document: Buffer, names: readonly Buffer[]): Key | undefined {
+  let at = 0;
+  for (const [depth, name] of names.entries()) {
+    const found = findElement(document, at, name);
+    if (found === undefined) break;
+    if (found.type === bsonTypes.array || found.type === bsonTypes.undefined) return undefined;
+    if (depth === names.length - 1) return orderedKeyOf(found);
+    if (found.type !== bsonTypes.document) break;
+    at = found.at;
+  }
+  return missingKey;
+}
+
+function valuesFor(
+  path: string,
+  { conjuncts, hasCollation }: SearchConditions,
+): readonly BsonValue[] | undefined {
+  for (const node of conjuncts) {
+    if (!("path" in node) || node.path !== path) continue;
+    let values: readonly BsonValue[] | undefined;
+    if (node.kind === "compare" && node.operator === "eq") values = [node.value];
+    else if (node.kind === "in" && node.regexes.length === 0) values = node.values;
+    if (values !== undefined && !(hasCollation && values.some(isCollated))) return values;
+  }
+  return undefined;
+}
+
+function isCollated(value: BsonValue): boolean {
+  return isDocument(value) || isArray(value) || ["string", "symbol"].includes(typeName(value));
+}
+
+/** FNV-1a with 32 bits. */
+function hashedGroup(key: Key): Key {
+  let hash = 0x81_1c_9d_c5;
+  for (let at = 0; at < key.length; at++) hash = Math.imul(hash ^ key.charCodeAt(at), 0x1_00_01_93);
+  return HASHED_GROUP + keyU32(hash >>> 0);
+}

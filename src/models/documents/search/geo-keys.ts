@@ -1,0 +1,144 @@
+/**
+ * The keys of a 2dsphere or 2d index: one for each cell of a document's places.
+ *
+ *   number of the geo field u8, group (entry-groups.ts), cell id u64, 01 if the document has
+ *   several cells in this field and otherwise 00
+ *
+ * In a compound index each cell is both in the document's own group and in that of all documents.
+ */
+import type { Key } from "../../../base/key.ts";
+import { keyU32, keyU8 } from "../../../base/key.ts";
+import type { CellId, CellSpace } from "../../../mql/filter/geo/cell-space.ts";
+import { geoCondition } from "../../../mql/filter/geo/geo-test.ts";
+import { isNear } from "../../../mql/filter/geo/near-distance.ts";
+import { placeFinder } from "../../../mql/filter/geo/nearest-place.ts";
+import { PlaneCells } from "../../../mql/filter/geo/plane-cells.ts";
+import { SphereCells } from "../../../mql/filter/geo/sphere-cells.ts";
+import { loadS2 } from "../../../mql/filter/search-packages.ts";
+import type { Index } from "../bucket.ts";
+import { PlaceCheck } from "../place-check.ts";
+import type { RowRange } from "../rows.ts";
+import { geoIndexesOf, planeInterval } from "../search-definition.ts";
+import { ALL_GROUP, EntryGroups } from "./entry-groups.ts";
+import type { SearchConditions } from "./entry-groups.ts";
+import { sameFieldsTest } from "./same-fields.ts";
+
+/** A document with more cells is listed under the roots, which every search reads. */
+const CELLS_MAX = 5_000;
+const LEAF_LEVEL = 30;
+
+export const SEVERAL_CELLS: Key = "\x01";
+const ONE_CELL: Key = "\x00";
+
+export interface GeoField {
+  readonly path: string;
+  readonly kind: "2d" | "2dsphere";
+  readonly space: CellSpace;
+  readonly head: Key;
+  readonly placesOf: ReturnType<typeof placeFinder>;
+}
+
+export class GeoKeys {
+  readonly fields: readonly GeoField[];
+  readonly hasSameSource: (a: Buffer, b: Buffer) => boolean;
+  readonly #groups: EntryGroups;
+  readonly #checks: readonly PlaceCheck[];
+
+  constructor(index: Index) {
+    const fields = geoIndexesOf(index);
+    this.fields = fields.map(({ path, kind }, at) => {
+      const space = kind === "2d" ? new PlaneCells(planeInterval(index.others)) : new SphereCells();
+      return { path, kind, space, head: keyU8(at), placesOf: placeFinder(path) };
+    });
+    const prefix = fields[0]?.prefix ?? [];
+    this.#groups = new EntryGroups(prefix);
+    this.#checks = PlaceCheck.of([index]);
+    this.hasSameSource = sameFieldsTest([...prefix, ...fields.map(({ path }) => path)]);
+  }
+
+  keysOf(document: Buffer): readonly Key[] {
+    const group = this.#groups.groupOf(document);
+    const keys: Key[] = [];
+    for (const field of this.fields) {
+      const cells = cellsOf(document, field);
+      for (const cell of cells) {
+        const end = cellKey(cell) + (cells.length > 1 ? SEVERAL_CELLS : ONE_CELL);
+        keys.push(field.head + ALL_GROUP + end);
+        if (group !== ALL_GROUP) keys.push(field.head + group + end);
+      }
+    }
+    return keys;
+  }
+
+  check(document: Buffer, before?: Buffer): void {
+    for (const each of this.#checks) each.check(document, before);
+  }
+
+  /** What the keys begin with that a search in this field must read. */
+  headsFor({ head }: GeoField, conditions: SearchConditions): readonly Key[] {
+    const groups = this.#groups.groupsFor(conditions) ?? [ALL_GROUP];
+    return groups.map((group) => head + group).sort();
+  }
+
+  /** For $geoWithin and $geoIntersects; nearest-documents.ts has $near. */
+  rangesFor(conditions: SearchConditions): readonly RowRange[] | undefined {
+    for (const node of conditions.conjuncts) {
+      if (node.kind !== "geo" || isNear(node.shape)) continue;
+      const field = this.fields.find(({ path }) => path === node.path);
+      const cells = field?.space.covering(geoCondition(node.shape).area);
+      if (field === undefined || cells === undefined) continue;
+      const ranges = overlappingRanges(cells, field.space);
+      return this.headsFor(field, conditions).flatMap((head) => {
+        return ranges.map(({ start, end }) => ({ start: head + start, end: head + end }));
+      });
+    }
+    return undefined;
+  }
+}
+
+function cellsOf(document: Buffer, { space, placesOf }: GeoField): readonly CellId[] {
+  const cells = new Set<CellId>();
+  for (const place of placesOf(document)) {
+    for (const cell of space.cellsOf(place)) cells.add(cell);
+    if (cells.size > CELLS_MAX) return space.roots;
+  }
+  return [...cells];
+}
+
+export function cellKey(cell: CellId): Key {
+  return keyU32(Number(cell >> 32n)) + keyU32(Number(BigInt.asUintN(32, cell)));
+}
+
+/** The keys of a cell itself. */
+export function ownRange(cell: CellId): RowRange {
+  return { start: cellKey(cell), end: cellKey(cell + 1n) };
+}
+
+/** The keys of a cell and of all cells within it. */
+export function innerRange(cell: CellId): RowRange {
+  const { cellid } = loadS2();
+  return { start: cellKey(cellid.rangeMin(cell)), end: cellKey(cellid.rangeMax(cell) + 1n) };
+}
+
+export function isLeaf(cell: CellId): boolean {
+  return loadS2().cellid.level(cell) === LEAF_LEVEL;
+}
+
+/** The keys of all cells that are within these cells or contain one, joined where they touch. */
+function overlappingRanges(cells: readonly CellId[], space: CellSpace): readonly RowRange[] {
+  const { cellid } = loadS2();
+  // Roots also list what is in no cell at all.
+  const larger = new Set(space.roots.length === 1 ? space.roots : []);
+  for (const cell of cells) {
+    const last = Math.min(cellid.level(cell) - 1, space.shapeLevelMax);
+    for (let level = 0; level <= last; level++) larger.add(cellid.parent(cell, level));
+  }
+  const ranges = [...Array.from(cells, innerRange), ...Array.from(larger, ownRange)];
+  const joined: RowRange[] = [];
+  for (const range of ranges.sort((a, b) => (a.start < b.start ? -1 : 1))) {
+    const last = joined.at(-1);
+    if (last === undefined || last.end < range.start) joined.push(range);
+    else if (last.end < range.end) joined[joined.length - 1] = { ...last, end: range.end };
+  }
+  return joined;
+}

@@ -1,0 +1,128 @@
+/**
+ * The documents of a geo index in the order of their distance, for $near and $geoNear.
+ *
+ * One heap holds cells, by the least distance that anything in them can have, and documents, by
+ * their distance. A document at the top is the next result. A cell at the top is replaced by its
+ * documents if they are few, and otherwise by its children. So the work depends on the number of
+ * results, whatever the density of the places, and the heap holds only the edge of the search.
+ */
+import { Heap } from "../../../base/heap.ts";
+import type { Key } from "../../../base/key.ts";
+import type { Filter } from "../../../mql/filter/filter.ts";
+import type { CellId, Reach } from "../../../mql/filter/geo/cell-space.ts";
+import type { Near } from "../../../mql/filter/geo/near-distance.ts";
+import { loadS2 } from "../../../mql/filter/search-packages.ts";
+import type { Steps } from "../../../mql/steps.ts";
+import type { ReadView, Row } from "../../../store/base-tree.ts";
+import { documentAt } from "../bucket-writer.ts";
+import { idKeyAt } from "../rows.ts";
+import type { RowRange } from "../rows.ts";
+import { innerRange, isLeaf, ownRange, SEVERAL_CELLS } from "./geo-keys.ts";
+import type { GeoField } from "./geo-keys.ts";
+
+/** A cell with more entries is divided. */
+const CELL_ENTRIES_MAX = 16;
+/** Documents that are read before others have a turn. */
+const STEP_DOCUMENTS = 16;
+
+export interface NearSearch {
+  readonly field: GeoField;
+  /** What the row keys begin with, up to the cell. */
+  readonly heads: readonly Key[];
+  readonly near: Near;
+  readonly reach: (cell: CellId) => Reach;
+}
+
+export interface NearScan {
+  readonly view: ReadView;
+  readonly bucketId: number;
+  /** It has the condition of `near`. */
+  readonly filter: Filter | undefined;
+  readonly counts: { keys: number; documents: number };
+}
+
+/** A cell with the head of its keys, or a document with its id key. */
+interface Item {
+  readonly distance: number;
+  readonly key: Key;
+  readonly cell: CellId | undefined;
+}
+
+export function nearestDocuments(search: NearSearch, scan: NearScan): Steps<Buffer> {
+  return new NearReader(search, scan).documents();
+}
+
+class NearReader {
+  readonly #search: NearSearch;
+  readonly #scan: NearScan;
+  readonly #heap = new Heap<Item>(isBefore);
+  /** Of the documents that have several cells. */
+  readonly #seen = new Set<Key>();
+
+  constructor(search: NearSearch, scan: NearScan) {
+    this.#search = search;
+    this.#scan = scan;
+  }
+
+  *documents(): Steps<Buffer> {
+    const { heads, field } = this.#search;
+    const { view, bucketId, filter } = this.#scan;
+    for (const head of heads) for (const cell of field.space.roots) this.#addCell(head, cell);
+    for (let item = this.#heap.pop(); item !== undefined; item = this.#heap.pop()) {
+      if (item.cell !== undefined) {
+        yield* this.#open(item.key, item.cell);
+        continue;
+      }
+      // The transaction that reads may have changed it since its distance was measured.
+      const document = documentAt(view, bucketId, item.key);
+      yield document !== undefined && filter?.matches(document) !== false ? document : undefined;
+    }
+  }
+
+  #addCell(head: Key, cell: CellId): void {
+    const { reach, near } = this.#search;
+    const { least, most } = reach(cell);
+    if (least <= near.most && most >= near.least) {
+      this.#heap.push({ distance: least, key: head, cell });
+    }
+  }
+
+  *#open(head: Key, cell: CellId): Steps<never> {
+    const { cellid } = loadS2();
+    const read = ({ start, end }: RowRange, limit?: number): Iterable<Row> => {
+      return this.#scan.view.range(head + start, head + end, limit ? { limit } : {});
+    };
+    let rows: Iterable<Row> = Array.from(read(innerRange(cell), CELL_ENTRIES_MAX + 1));
+    if ((rows as readonly Row[]).length > CELL_ENTRIES_MAX) {
+      if (!isLeaf(cell)) for (const child of cellid.children(cell)) this.#addCell(head, child);
+      rows = read(ownRange(cell));
+    }
+    const { counts } = this.#scan;
+    for (const [row, value] of rows) {
+      this.#addDocument(row, idKeyAt(row, value));
+      if (++counts.keys % STEP_DOCUMENTS === 0) yield undefined;
+    }
+    yield undefined;
+  }
+
+  #addDocument(row: Key, idAt: number): void {
+    const { view, bucketId, filter, counts } = this.#scan;
+    const key = row.slice(idAt);
+    if (row[idAt - 1] === SEVERAL_CELLS) {
+      if (this.#seen.has(key)) return;
+      this.#seen.add(key);
+    }
+    const document = documentAt(view, bucketId, key);
+    if (document === undefined) return;
+    counts.documents++;
+    const distance = filter?.matches(document) === true ? filter.distance?.(document) : undefined;
+    if (distance !== undefined) this.#heap.push({ distance, key, cell: undefined });
+  }
+}
+
+/** Cells first, so that documents at the same distance come in the order of their ids. */
+function isBefore(a: Item, b: Item): boolean {
+  if (a.distance !== b.distance) return a.distance < b.distance;
+  if ((a.cell === undefined) !== (b.cell === undefined)) return a.cell !== undefined;
+  return a.key < b.key;
+}

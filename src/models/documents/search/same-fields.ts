@@ -1,0 +1,22 @@
+/** Tells whether an update has left some fields alone. */
+import { findElement } from "../../../bson/read.ts";
+
+/** Compares the bytes of the top-level fields that these paths begin with. */
+export function sameFieldsTest(paths: readonly string[]): (a: Buffer, b: Buffer) => boolean {
+  if (paths.some((path) => path.includes("$**"))) return () => false;
+  const names = [...new Set(paths.map((path) => path.split(".", 1)[0] as string))];
+  const encoded = names.map((name) => Buffer.from(name, "utf8"));
+  return (a, b) => encoded.every((name) => bytesOf(a, name).equals(bytesOf(b, name)));
+}
+
+const missing = Buffer.alloc(0);
+
+/** With its type and name. A document may repeat a name: then all from the first one counts. */
+function bytesOf(document: Buffer, name: Buffer): Buffer {
+  const found = findElement(document, 0, name);
+  if (found === undefined) return missing;
+  let { end } = found;
+  const start = found.nameAt - 1;
+  while (found.next()) if (found.isNamed(name)) end = found.end;
+  return document.subarray(start, end);
+}

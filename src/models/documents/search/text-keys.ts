@@ -1,0 +1,72 @@
+/**
+ * The keys of a text index: one for each term of a document.
+ *
+ *   group (entry-groups.ts), the first 64 bytes of the term in UTF-8, escaped and ended
+ *
+ * A document with too many terms has only the empty one, which every search reads. Scores are not
+ * stored: they are computed from the documents, which are read anyway.
+ */
+import type { Key } from "../../../base/key.ts";
+import { keyBytes } from "../../../base/key.ts";
+import type { TextIndex } from "../../../mql/filter/text/text-index.ts";
+import { textSearch } from "../../../mql/filter/text/text-search.ts";
+import type { Index } from "../bucket.ts";
+import { rangeOf } from "../rows.ts";
+import type { RowRange } from "../rows.ts";
+import { textIndexOf } from "../search-definition.ts";
+import { givenWeights } from "../text-definition.ts";
+import { EntryGroups } from "./entry-groups.ts";
+import type { SearchConditions } from "./entry-groups.ts";
+import { sameFieldsTest } from "./same-fields.ts";
+
+const TERM_BYTES_MAX = 64;
+/** So that the entries of a document take a few megabytes and tens of milliseconds at most. */
+export const TERMS_MAX = 10_000;
+const TOO_MANY = "";
+
+export class TextKeys {
+  readonly hasSameSource: (a: Buffer, b: Buffer) => boolean;
+  readonly #texts: TextIndex;
+  readonly #groups: EntryGroups;
+
+  constructor(index: Index) {
+    this.#texts = textIndexOf(index);
+    const { prefix } = this.#texts;
+    this.#groups = new EntryGroups(prefix);
+    const languageField = String(index.others?.get("language_override") ?? "language");
+    const paths = [...givenWeights(index.others).keys(), ...prefix, languageField];
+    this.hasSameSource = sameFieldsTest(paths);
+  }
+
+  keysOf(document: Buffer): readonly Key[] {
+    const terms = this.#texts.termsOf(document);
+    const group = this.#groups.groupOf(document);
+    return termKeys(terms.size > TERMS_MAX ? [TOO_MANY] : terms).map((key) => group + key);
+  }
+
+  check(document: Buffer, before?: Buffer): void {
+    if (before === undefined || !this.hasSameSource(before, document)) this.#texts.check(document);
+  }
+
+  rangesFor(conditions: SearchConditions): readonly RowRange[] | undefined {
+    const node = conditions.conjuncts.find((each) => each.kind === "text");
+    const groups = node && this.#groups.groupsFor(conditions);
+    if (node === undefined || groups === undefined) return undefined;
+    const keys = termKeys([TOO_MANY, ...textSearch(node.search, this.#texts).terms]);
+    return groups.flatMap((group) => keys.map((key) => group + key)).sort().map(rangeOf);
+  }
+}
+
+const beyondAscii = /[^\0-\x7f]/;
+
+/** Different ones, although long terms may begin alike. */
+function termKeys(terms: Iterable<string>): readonly Key[] {
+  const keys: Key[] = [];
+  let isCut = false;
+  for (const term of terms) {
+    const bytes = beyondAscii.test(term) ? Buffer.from(term, "utf8").toString("latin1") : term;
+    isCut ||= bytes.length > TERM_BYTES_MAX;
+    keys.push(keyBytes(bytes.slice(0, TERM_BYTES_MAX)));
+  }
+  return isCut ? [...new Set(keys)] : keys;
+}

@@ -1,0 +1,56 @@
+/** The values of a document that geo conditions on a path look at, and the nearest of them. */
+import { bsonTypes } from "../../../bson/types.ts";
+import type { BsonValue } from "../../../bson/types.ts";
+import { fieldsTest } from "../field-test.ts";
+import { pathTest } from "../path-test.ts";
+import { valueAt } from "../value-test.ts";
+import type { ValueTest } from "../value-test.ts";
+import { distanceTo } from "./near-distance.ts";
+import type { Near } from "./near-distance.ts";
+
+export interface NearestPlace {
+  readonly distance: number;
+  readonly place: BsonValue;
+}
+
+/** Finds the documents and arrays at a path by the rules of filters. Any of them may be a place. */
+export function placeFinder(path: string): (document: Buffer) => readonly BsonValue[] {
+  let found: BsonValue[] = [];
+  // It never holds, so that all values are visited.
+  const collect: ValueTest = (bytes, type, at) => {
+    if (type !== bsonTypes.document && type !== bsonTypes.array) return false;
+    found.push(valueAt(bytes, type, at) as BsonValue);
+    return false;
+  };
+  const [name = "", ...rest] = path.split(".");
+  const test = pathTest(rest, { test: collect, opensArrays: true, place: { position: -1 } });
+  const visit = fieldsTest([{ name, test }]);
+  return (document) => {
+    visit(document, 0);
+    const values = found;
+    found = [];
+    return values;
+  };
+}
+
+export function nearestPlace(
+  path: string,
+  near: Near,
+): (document: Buffer) => NearestPlace | undefined {
+  const placesOf = placeFinder(path);
+  return (document) => nearestOf(placesOf(document), near);
+}
+
+/** Undefined: no place is within the limits. */
+export function nearestOf(
+  places: readonly BsonValue[],
+  { origin, least, most }: Near,
+): NearestPlace | undefined {
+  let nearest: NearestPlace | undefined;
+  for (const place of places) {
+    const distance = distanceTo(place, origin);
+    if (distance === undefined || distance < least || distance > most) continue;
+    if (nearest === undefined || distance < nearest.distance) nearest = { distance, place };
+  }
+  return nearest;
+}

@@ -1,0 +1,104 @@
+/**
+ * The cells of 2d indexes: the square of the index is laid over the first face of S2's cube. The
+ * root cell lists whatever is no point within the square, since every search reads it.
+ */
+import type { BsonValue } from "../../../bson/types.ts";
+import { loadS2 } from "../search-packages.ts";
+import { cover, overlapOfDisc, QUERY_CELLS, reachOf } from "./cell-space.ts";
+import type { CellId, CellSpace, Overlap, Reach } from "./cell-space.ts";
+import type { Area } from "./geo-test.ts";
+import { placeOf, storedGeometry } from "./geometry.ts";
+import type { Place } from "./geometry.ts";
+import type { Origin } from "./near-distance.ts";
+import { angleBetween, DEGREE, pointAt } from "./sphere.ts";
+import type { Point3 } from "./sphere.ts";
+
+/** The smallest and the largest coordinate. */
+export interface Interval {
+  readonly min: number;
+  readonly max: number;
+}
+
+interface Square {
+  readonly center: Place;
+  /** Half of a side. */
+  readonly half: number;
+}
+
+/** Smallest cells along a side. */
+const STEPS = 2 ** 30;
+/** A generous bound for the relative error of a few operations on doubles. */
+const ROUNDING = 1e-13;
+
+export class PlaneCells implements CellSpace {
+  readonly shapeLevelMax = 0;
+  readonly #min: number;
+  readonly #step: number;
+  readonly #margin: number;
+
+  constructor({ min, max }: Interval) {
+    const isUsable = Number.isFinite(max - min) && (max - min) / STEPS > 0;
+    // With any other square the results are the same, only slower.
+    this.#min = isUsable ? min : -180;
+    this.#step = (isUsable ? max - min : 360) / STEPS;
+    this.#margin = this.#step + Math.abs(this.#min) * ROUNDING;
+  }
+
+  get roots(): readonly CellId[] {
+    return [loadS2().cellid.fromFace(0)];
+  }
+
+  cellsOf(value: BsonValue): readonly CellId[] {
+    const place = placeOf(value);
+    if (place === undefined) return storedGeometry(value) === undefined ? [] : this.roots;
+    const i = Math.floor((place.x - this.#min) / this.#step);
+    const j = Math.floor((place.y - this.#min) / this.#step);
+    if (Math.min(i, j) < 0 || Math.max(i, j) > STEPS) return this.roots;
+    return [loadS2().cellid.fromFaceIJ(0, Math.min(i, STEPS - 1), Math.min(j, STEPS - 1))];
+  }
+
+  covering(area: Area): readonly CellId[] | undefined {
+    if (area.kind === "geometry") return undefined;
+    const overlap = ({ id }: { readonly id: CellId }): Overlap => {
+      const square = this.#squareOf(id);
+      if (area.kind === "box") return overlapOfBox(square, area);
+      return overlapOfDisc(sphericalReach(square, area.center, 1), area.radius);
+    };
+    return cover({ bound: this.roots, overlap }, { maxCells: QUERY_CELLS });
+  }
+
+  reachFrom(origin: Origin): (cell: CellId) => Reach {
+    const [root] = this.roots;
+    return (id) => {
+      if (id === root) return { least: 0, most: Number.POSITIVE_INFINITY };
+      const square = this.#squareOf(id);
+      if (origin.kind === "sphere") return sphericalReach(square, origin.center, origin.unit);
+      const { x, y } = square.center;
+      const distance = Math.hypot(x - origin.center.x, y - origin.center.y);
+      return reachOf(distance, square.half * Math.SQRT2 + distance * ROUNDING);
+    };
+  }
+
+  #squareOf(id: CellId): Square {
+    const { cellid } = loadS2();
+    const { i, j } = cellid.faceIJOrientation(id);
+    const size = cellid.sizeIJ(cellid.level(id));
+    const middle = (at: number): number => this.#min + (at - (at % size) + size / 2) * this.#step;
+    return { center: { x: middle(i), y: middle(j) }, half: (size / 2) * this.#step + this.#margin };
+  }
+}
+
+function overlapOfBox(
+  { center: { x, y }, half }: Square,
+  { low, high }: { readonly low: Place; readonly high: Place },
+): Overlap {
+  const depth = Math.min(x - low.x, high.x - x, y - low.y, high.y - y);
+  if (depth < -half) return "none";
+  return depth >= half ? "wholly" : "partly";
+}
+
+/** With coordinates as degrees. No distance is longer on the sphere than on the plane. */
+function sphericalReach({ center, half }: Square, from: Point3, unit: number): Reach {
+  const distance = angleBetween(pointAt(center.x, center.y), from);
+  return reachOf(distance, half * Math.SQRT2 * DEGREE + ROUNDING, unit);
+}
