@@ -4,8 +4,9 @@
  *   node dist/test/upgrade/make-directory.js PROJECT ARCHIVE.tar.gz [VERSION]
  *
  * VERSION `first`: PROJECT is the first release, which has less to write; `series`: definitions
- * of time series alone; `documents` and `types`: those alone; `operator`: what operators leave, and
- * a backup beside it; `format-2`: everything, by servers (server-directories.ts).
+ * of time series alone; `documents`, `searches` and `types`: those alone; `operator`: what
+ * operators leave, and a backup beside it; `format-2`: everything, by servers
+ * (server-directories.ts).
  */
 import { execFileSync, spawnSync } from "node:child_process";
 import { mkdtempSync, readdirSync, rmSync } from "node:fs";
@@ -16,6 +17,7 @@ import type { Engine } from "../../src/engine/engine.ts";
 import { write, writeLast, writeMore } from "./contents.ts";
 import { writeDocuments } from "./document-contents.ts";
 import { writeOperator } from "./operator-contents.ts";
+import { writeSearches } from "./search-contents.ts";
 import { writeSeries } from "./series-contents.ts";
 import { writeServerDirectories } from "./server-directories.ts";
 import { writeTypes } from "./type-contents.ts";
@@ -49,6 +51,7 @@ if (version === "format-2") {
   // What is opened is the engine, with all of its members.
   if (version === "documents") await writeDocuments(db as unknown as Engine);
   else if (version === "operator") await writeOperator(db as unknown as Engine);
+  else if (version === "searches") await writeSearches(db as unknown as Engine);
   else if (version === "series") await writeSeries(db);
   else if (version === "types") await writeTypes(db);
   else await write(db);

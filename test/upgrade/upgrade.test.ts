@@ -17,9 +17,12 @@ import { open as openEngine, openWith } from "../../src/engine/open/open.ts";
 import { open } from "../../src/index.ts";
 import { SimulatedClock } from "../../src/ports/simulated-clock.ts";
 import { projectRoot } from "../../tools/source-tree.ts";
+import { checkDocumentRows } from "../support/document-rows.ts";
+import { until } from "../support/until.ts";
 import { check, checkMore } from "./contents.ts";
 import { checkDocuments } from "./document-contents.ts";
 import { checkOperator } from "./operator-contents.ts";
+import { checkSearches } from "./search-contents.ts";
 import { checkSeries } from "./series-contents.ts";
 import { checkOldTypes, checkTypes } from "./type-contents.ts";
 
@@ -67,6 +70,23 @@ test("documents, their indexes, changes and bindings are there", async (t) => {
   const engine = await openEngine(unpack(t, "documents"));
   await checkDocuments(engine);
   await engine.close();
+});
+
+test("text and geo indexes without entries are built, and answer meanwhile", async (t) => {
+  const path = unpack(t, "searches");
+  const engine = await openEngine(path);
+  const states = (of: typeof engine): string => {
+    return of.documents.listIndexes(of.openSession(), "shops").map(({ state }) => state).join();
+  };
+  assert.match(states(engine), /building/);
+  await checkSearches(engine);
+  await until(() => states(engine) === "ready,ready,ready");
+  await checkSearches(engine);
+  checkDocumentRows(engine.openSession().view());
+  await engine.close();
+  const again = await openEngine(path);
+  assert.equal(states(again), "ready,ready,ready");
+  await again.close();
 });
 
 test("continuous queries, subscriptions and bindings without a user go on", async (t) => {

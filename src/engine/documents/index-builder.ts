@@ -1,6 +1,6 @@
 /**
  * Builds indexes beside all other work: first the index is defined, and writers keep its entries;
- * then those of the documents that were there before are added, a few milliseconds at a time. At
+ * then those of the documents that were there before are added in sorted batches (index-fill.ts). At
  * last the entries of a unique index are searched for duplicates, of which writers add none. How
  * far it is is stored, so that a build goes on after a restart or with another leader.
  *
@@ -14,9 +14,11 @@
 import { asBuffer } from "../../base/as-buffer.ts";
 import { CronosError, isCronosError } from "../../base/errors.ts";
 import { mongoCodeOf, mongoCodes, mqlError } from "../../mql/mql-error.ts";
-import { built, withIndex } from "../../models/documents/bucket.ts";
+import { built, hasEntries, withIndex } from "../../models/documents/bucket.ts";
 import type { Bucket, Index } from "../../models/documents/bucket.ts";
-import { dropEntries } from "../../models/documents/catalog.ts";
+import { dropBuildRows, dropEntries } from "../../models/documents/catalog.ts";
+import { IndexFill } from "../../models/documents/index-fill.ts";
+import type { FillSlice } from "../../models/documents/index-fill.ts";
 import { dropStaleEntries, hasDuplicates } from "../../models/documents/rebuilt-index.ts";
 import { lacksUniqueEntries, reachedBy } from "../../models/documents/rebuilt-index.ts";
 import { buildKey, CHECKING, documentsHead } from "../../models/documents/rows.ts";
@@ -31,6 +33,8 @@ import { WritePace } from "./write-pace.ts";
 
 /** When something else than a document was in the way, such as a full disk. */
 const RETRY_MS = 1_000;
+/** Entries that all builds together hold in memory: about two million of them. */
+const BATCH_BYTES = 64 * 1024 * 1024;
 /** Of the error about a duplicate, which is stored and has its key. */
 const ERROR_LENGTH_MAX = 1_000;
 const HAS_DUPLICATES =
@@ -66,6 +70,8 @@ interface Place {
 export class IndexBuilder {
   readonly #parts: IndexBuilderParts;
   readonly #builds = new Map<number, Build>();
+  /** The batch of each index that has one. */
+  readonly #fills = new Map<number, IndexFill>();
   /** Each ends a pause between two tries. */
   readonly #pauses = new Set<() => void>();
   #warned: string | undefined;
@@ -100,6 +106,7 @@ export class IndexBuilder {
     const done = this.#build(indexId, name).finally(() => {
       this.#tellFilled(indexId);
       this.#builds.delete(indexId);
+      this.#fills.delete(indexId);
     });
     this.#builds.set(indexId, { indexId, done, isAwaited, onFilled: [] });
     if (!isAwaited) done.catch(() => {});
@@ -190,7 +197,7 @@ export class IndexBuilder {
     try {
       const last = this.#advance(tx, place);
       if (last !== undefined) {
-        tx.put(buildKey(index.id), Buffer.from(last, "latin1"));
+        if (last !== "") tx.put(buildKey(index.id), Buffer.from(last, "latin1"));
         return false;
       }
     } catch (error) {
@@ -204,8 +211,9 @@ export class IndexBuilder {
     return true;
   }
 
-  /** Adds or checks entries. Returns where it has stopped; undefined: at the end. */
-  #advance(tx: Transaction, { bucket, index }: Place): string | undefined {
+  /** Adds or checks entries. Returns how far all is done; "": no further; undefined: to the end. */
+  #advance(tx: Transaction, place: Place): string | undefined {
+    const { bucket, index } = place;
     const { clock, buckets } = this.#parts;
     const deadline = clock.monotonic() + SLICE_MS;
     const isOver = (): boolean => clock.monotonic() > deadline;
@@ -216,13 +224,31 @@ export class IndexBuilder {
         const key = writer.checkEntries(index.id, reached.slice(CHECKING.length), isOver);
         return key === undefined ? undefined : CHECKING + key;
       }
+      if (hasEntries(index)) return this.#fill(tx, { ...place, reached }, { writer, isOver });
+      // The rows of a vector index are in the order of the documents.
       const start = reached === undefined ? head : `${head}${reached}\0`;
       for (const [row, value] of tx.range(start, rangeOf(head).end)) {
         writer.addEntries(asBuffer(value), index.id);
         if (isOver()) return row.slice(HEAD_BYTES);
       }
-      return index.isUnique ? CHECKING : undefined;
+      return undefined;
     });
+  }
+
+  #fill(
+    tx: Transaction,
+    { bucket, index, reached }: Place & { readonly reached: string | undefined },
+    slice: Omit<FillSlice, "bytesMax">,
+  ): string | undefined {
+    let fill = this.#fills.get(index.id);
+    if (fill === undefined || fill.isDone || !fill.isCurrent(tx, reached)) {
+      const before = fill?.isDone === true ? fill : undefined;
+      fill = new IndexFill({ bucketId: bucket.id, indexId: index.id, reached }, before);
+      this.#fills.set(index.id, fill);
+    }
+    fill.advance(tx, { ...slice, bytesMax: BATCH_BYTES / this.#builds.size });
+    if (!fill.isDone) return "";
+    return fill.end ?? (index.isUnique ? CHECKING : undefined);
   }
 
   #namespaceOf({ namespaceId: id }: Bucket): SessionNamespace {
@@ -269,7 +295,7 @@ export function finishBuild(
   const index = bucket.indexes.find(({ id }) => id === place.index.id) as Index;
   const ready = built(index, "ready", place.duplicate);
   catalog.save(tx, withIndex(bucket, ready));
-  tx.delete(buildKey(index.id));
+  dropBuildRows(tx, index.id);
   if (wasInUse(index)) return;
   const target = { namespace: place.namespace, bucket };
   buckets.noteDefinition(tx, target, { kind: "createIndexes", is: { index: ready } });

@@ -11,7 +11,9 @@ import { dropEntries, takeId } from "../../models/documents/catalog.ts";
 import { defaultName, defineIndex, INDEXES_MAX } from "../../models/documents/define-index.ts";
 import { isIdKey } from "../../models/documents/define-index.ts";
 import { figuresOf } from "../../models/documents/figures.ts";
-import { buildKey, CHECKING, documentsHead } from "../../models/documents/rows.ts";
+import { readByBatch } from "../../models/documents/index-fill.ts";
+import { reachedBy } from "../../models/documents/rebuilt-index.ts";
+import { CHECKING, documentsHead } from "../../models/documents/rows.ts";
 import { HEAD_BYTES, rangeOf } from "../../models/documents/rows.ts";
 import { vectorIndexOf } from "../../models/documents/vector/vector-index.ts";
 import type { Transaction } from "../../shard/transaction.ts";
@@ -196,17 +198,18 @@ export function listIndexes(
 /** Each SORTBY asks for them. A bucket never changes: another one takes its place. */
 const listed = new WeakMap<Bucket, readonly IndexInfo[]>();
 
-/** How far a build is, judged by where it is among the ids; exact enough to watch it. */
-function progressOf(view: ReadView, bucket: Bucket, { id }: Index): number {
-  const reached = view.get(buildKey(id));
-  if (reached === undefined) return 0;
+/** How far a build is, judged by the ids that it has read and written; exact enough to watch it. */
+function progressOf(view: ReadView, bucket: Bucket, index: Index): number {
+  const written = reachedBy(view, index);
+  if (written?.startsWith(CHECKING) === true) return 1;
   const { start, end } = rangeOf(documentsHead(bucket.id));
   const [first] = view.range(start, end, { limit: 1 });
   const [last] = view.range(start, end, { limit: 1, reverse: true });
   if (first === undefined || last === undefined) return 0;
-  const at = asBuffer(reached).toString("latin1");
-  if (at.startsWith(CHECKING)) return 1;
-  return shareOf(first[0].slice(HEAD_BYTES), last[0].slice(HEAD_BYTES), at);
+  const share = (at: string | undefined): number => {
+    return at === undefined ? 0 : shareOf(first[0].slice(HEAD_BYTES), last[0].slice(HEAD_BYTES), at);
+  };
+  return (share(written) + share(readByBatch(view, index.id) ?? written)) / 2;
 }
 
 const KEY_DIGITS = 6;

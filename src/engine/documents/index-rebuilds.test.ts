@@ -57,23 +57,23 @@ async function staleDatabase(t: TestContext, { count, indexes, more = [], change
 }
 
 test("a rebuild goes on after each crash, and queries are right all the time", async (t) => {
-  const stale = { count: 300, indexes: [unique] };
+  const stale = { count: 1_200, indexes: [unique] };
   const { fixture, list, rows, rebuilt } = await staleDatabase(t, stale);
   let crashes = 0;
   while (list()[0]?.state !== "ready") {
-    assert.equal(await rows().count({ name: "NAME 299" }, { collation, hint: "name_1" }), 1);
+    assert.equal(await rows().count({ name: "NAME 1199" }, { collation, hint: "name_1" }), 1);
     assert.equal(await rows().count({ name: "NAME 0" }, { collation }), 1);
     assert.ok(++crashes < 300, "The rebuild makes no progress");
     await (crashes % 4 === 0 ? fixture.restart() : fixture.kill());
   }
   assert.ok(crashes > 3);
   await rebuilt();
-  assert.equal(await rows().count({ name: "NAME 299" }, { collation }), 1);
+  assert.equal(await rows().count({ name: "NAME 1199" }, { collation }), 1);
 });
 
 test("a rebuild writes nothing to indexes without a collation, and tells no watcher", async (t) => {
   const indexes = [{ key: documentOf({ name: 1 }), name: "plain" }, { ...byName, isHidden: true }];
-  const { fixture, list, rebuilt } = await staleDatabase(t, { count: 100, indexes });
+  const { fixture, list, rebuilt } = await staleDatabase(t, { count: LARGE, indexes });
   fixture.engine.documents.watch(fixture.engine.openSession(), { bucket }).close();
   await quiet();
   const from = logIndex((await fixture.engine.stats()).logHeadIndex + 1);

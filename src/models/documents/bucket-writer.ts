@@ -26,7 +26,7 @@ import type { DocumentKeys } from "./index-keys.ts";
 import { lacksUniqueEntries, reachedBy } from "./rebuilt-index.ts";
 import type { VectorChange, VectorRows } from "./vector/vector-rows.ts";
 import { documentsHead, entriesHead, entryValue, ID_KEY_BYTES_MAX, idKeyAt } from "./rows.ts";
-import { buildKey, CHECKING, HEAD_BYTES, rangeOf, shortKey } from "./rows.ts";
+import { buildKey, CHECKING, HEAD_BYTES, rangeOf, removedHead, shortKey } from "./rows.ts";
 
 /** Largest document, in bytes, as in MongoDB. */
 export const DOCUMENT_BYTES_MAX = 16 * 1024 * 1024;
@@ -128,8 +128,7 @@ export class BucketWriter {
     const idKey = idKeyOf(document);
     tx.checkRow?.(this.#head + idKey);
     for (const rules of this.#rules.withEntries) {
-      const head = entriesHead(rules.index.id);
-      for (const key of rules.storedKeysOf(document)) tx.delete(head + key + idKey);
+      for (const key of rules.storedKeysOf(document)) this.#removeEntry(rules.index, key + idKey);
     }
     this.#changeVectors(idKey, document, undefined);
     tx.delete(this.#head + idKey);
@@ -147,6 +146,17 @@ export class BucketWriter {
     if (rules === undefined) return;
     if (rules.index.isRebuilding !== true) rules.search?.check(document);
     this.#change(rules, { idKey, document, before: undefined, isOld: true });
+  }
+
+  /** As addEntries(), for a caller that writes the entries itself: finds the keys of documents. */
+  keysToAdd(indexId: number): (document: Buffer) => readonly Key[] {
+    const rules = must(this.#rules.withEntries.find(({ index }) => index.id === indexId));
+    return (document) => {
+      if (rules.index.isRebuilding !== true) rules.search?.check(document);
+      const found = rules.keysOf(document);
+      this.#noteShape(rules, found);
+      return found.keys;
+    };
   }
 
   /**
@@ -251,8 +261,18 @@ export class BucketWriter {
       const value = entryValue(idKey);
       for (const key of added) tx.put(joinKey(head, key + idKey), value);
     }
-    for (const key of without(old, found.keys)) tx.delete(head + key + idKey);
+    for (const key of without(old, found.keys)) this.#removeEntry(rules.index, key + idKey);
     this.#noteShape(rules, found);
+  }
+
+  #removeEntry({ id, state }: Index, entry: Key): void {
+    const { tx } = this.#options;
+    tx.delete(entriesHead(id) + entry);
+    if (state !== "building") return;
+    // The build may have read the document, and be about to add the entry: see index-fill.ts.
+    const row = removedHead(id) + entry;
+    tx.put(row, noValue);
+    tx.useReserve(2 * row.length);
   }
 
   #checkUnique(
@@ -308,6 +328,7 @@ export class BucketWriter {
   }
 }
 
+const noValue = Buffer.alloc(0);
 const noKeys: readonly Key[] = [];
 const idPattern: BsonDocument = new Map([["_id", 1]]);
 

@@ -12,7 +12,7 @@ import { decodeBucket, encodeBucket } from "./bucket.ts";
 import type { Bucket, BucketSettings } from "./bucket.ts";
 import { figuresOf } from "./figures.ts";
 import { bucketKey, bucketsOf, buildKey, documentsHead, entriesHead, figuresKey } from "./rows.ts";
-import { nextIdKey, rangeOf, readBucketKey, vectorsHead } from "./rows.ts";
+import { batchKey, nextIdKey, rangeOf, readBucketKey, removedHead, vectorsHead } from "./rows.ts";
 
 const FIRST_ID = 1;
 const NAME_BYTES_MAX = 255;
@@ -110,6 +110,13 @@ export class BucketCatalog {
 export function dropEntries(tx: Transaction, indexId: number): void {
   deleteAll(tx, entriesHead(indexId));
   deleteAll(tx, vectorsHead(indexId));
+  dropBuildRows(tx, indexId);
+}
+
+/** Deletes what only the build of an index needs. */
+export function dropBuildRows(tx: Transaction, indexId: number): void {
+  deleteAll(tx, removedHead(indexId));
+  tx.delete(batchKey(indexId));
   tx.delete(buildKey(indexId));
 }
 

@@ -18,6 +18,8 @@
  *   10 binding    namespace id u32, name                          BSON (bindings.ts)
  *   11 receipt    session, 16 bytes; from the second statement    what a write did (receipts.ts)
  *                 on its place u32
+ *   14 removed    index id u32, fields, id key                    nothing (index-fill.ts)
+ *   15 batch      index id u32                                    u32, id key (index-fill.ts)
  *
  * Integers are big-endian in keys, little-endian in values; names are UTF-8. Buckets and indexes
  * take their ids from one number; an id is never used again. An id key is orderedKey() of the _id,
@@ -46,6 +48,8 @@ const buildKind: Key = `D${keyU8(8)}`;
 const vectorKind: Key = `D${keyU8(9)}`;
 export const bindingKind: Key = `D${keyU8(10)}`;
 export const receiptKind: Key = `D${keyU8(11)}`;
+const removedKind: Key = `D${keyU8(14)}`;
+const batchKind: Key = `D${keyU8(15)}`;
 
 /** Bytes before an id key, or before the fields of an entry. */
 export const HEAD_BYTES = 6;
@@ -116,7 +120,7 @@ export function rangeOf(start: Key): RowRange {
 const none = Buffer.alloc(0);
 
 /** The value of an entry: how long the id key at its end is. */
-export function entryValue(idKey: Key): Buffer {
+export function entryValue(idKey: Pick<Key, "length">): Buffer {
   if (idKey.length === USUAL_ID_BYTES) return none;
   const value = Buffer.allocUnsafe(2);
   value.writeUInt16LE(idKey.length);
@@ -149,4 +153,13 @@ export const CHECKING: Key = "\xff";
 
 export function buildKey(indexId: number): Key {
   return buildKind + keyU32(indexId);
+}
+
+/** What the rows begin with that name entries which were removed during the build of an index. */
+export function removedHead(indexId: number): Key {
+  return removedKind + keyU32(indexId);
+}
+
+export function batchKey(indexId: number): Key {
+  return batchKind + keyU32(indexId);
 }

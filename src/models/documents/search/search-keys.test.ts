@@ -1,0 +1,50 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { keyToBytes } from "../../../base/key.ts";
+import { documentOf, encoded } from "../../../../test/support/documents-fixture.ts";
+import type { Index } from "../bucket.ts";
+import { storedDefinition } from "../text-definition.ts";
+import { searchKeysOf } from "./search-keys.ts";
+import type { SearchKeys } from "./search-keys.ts";
+import { TERMS_MAX } from "./text-keys.ts";
+
+type Fields = Record<string, unknown>;
+
+function keysFor(key: Fields): SearchKeys {
+  const index = storedDefinition({ key: documentOf(key), others: undefined });
+  return searchKeysOf(index as Index) as SearchKeys;
+}
+
+function hexKeys(key: Fields, document: Fields): string {
+  return keysFor(key).keysOf(encoded(document)).map((each) => keyToBytes(each).toString("hex")).join(" ");
+}
+
+// If one of these changes, increase WORDS_VERSION or CELLS_VERSION.
+test("the keys of text and geo indexes have their stored form", () => {
+  const line = { type: "LineString", coordinates: [[1, 2], [1.1, 2]] };
+  const cases: readonly (readonly [key: Fields, document: Fields, keys: string])[] = [
+    [{ t: "text" }, { t: "The cats, the cat" }, "G1"],
+    [{ a: 1, t: "text" }, { a: 5, t: "é" }, "G2"],
+    [{ a: 1, t: "text" }, { a: [5], t: "é" }, "G3"],
+    [{ at: "2dsphere" }, { at: [13.4, 52.5] }, "G4"],
+    [{ at: "2dsphere" }, { at: line }, "G5"],
+    [{ a: 1, at: "2d" }, { at: [13.4, 52.5] }, "G6"],
+  ];
+  if (process.env["G"]) for (const [key, document] of cases) console.log("GOLD", hexKeys(key, document));
+  for (const [key, document, keys] of cases) assert.equal(hexKeys(key, document), keys);
+});
+
+test("a document with very many terms or places has few keys", () => {
+  const many = Array.from({ length: TERMS_MAX + 1 }, (_, at) => at);
+  assert.equal(hexKeys({ t: "text" }, { t: many.join(" ") }), "000001");
+  const places = encoded({ at: many.map((at) => [at / 100, 0]) });
+  assert.equal(keysFor({ at: "2d" }).keysOf(places).length, 1);
+});
+
+test("hasSameSource() looks at all fields that the keys depend on", () => {
+  const { hasSameSource } = keysFor({ a: 1, "b.text": "text" });
+  const before = { a: 1, b: { text: "x" }, other: 1 };
+  const isSame = (change: Fields) => hasSameSource(encoded(before), encoded({ ...before, ...change }));
+  const changes = [{ other: 2 }, { a: 2 }, { b: { text: "y" } }, { language: "de" }];
+  assert.deepEqual(changes.map(isSame), [true, false, false, false]);
+});
