@@ -41,9 +41,11 @@ export async function checkSearches(engine: Engine): Promise<void> {
   };
   assert.deepEqual(await ids({ $text: { $search: "number599" } }), [599]);
   assert.deepEqual(await ids({ $text: { $search: "Haus", $language: "de" } }), ["german"]);
-  assert.deepEqual(await ids({ at: { $near: { $geometry: point(5.001, 1) } } }, 3), [500, 501, 499]);
+  const $near = { $geometry: point(5.001, 1) };
+  assert.deepEqual(await ids({ at: { $near } }, 3), [500, 501, 499]);
   assert.deepEqual(await ids({ flat: { $near: [499, 1] } }, 2), ["nowhere", 599]);
-  assert.deepEqual(await ids({ flat: { $geoWithin: { $box: [[400, 0], [600, 2]] } } }), ["nowhere"]);
+  const $geoWithin = { $box: [[400, 0], [600, 2]] };
+  assert.deepEqual(await ids({ flat: { $geoWithin } }), ["nowhere"]);
   assert.deepEqual(await ids({ at: { $geoIntersects: { $geometry: point(50.1, 51) } } }), [
     "crossed",
   ]);

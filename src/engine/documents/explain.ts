@@ -5,6 +5,7 @@ import type { Plan } from "../../models/documents/plan/choose-plan.ts";
 import { sourceOf } from "../../models/documents/plan/find-sources.ts";
 import { isInOrder } from "../../models/documents/plan/source.ts";
 import type { Source } from "../../models/documents/plan/source.ts";
+import { isTextKey } from "../../models/documents/text-definition.ts";
 import type { Steps } from "../../mql/steps.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import type { Session } from "../sessions/session.ts";
@@ -118,6 +119,12 @@ function readStages(selection: Selection, plan: Plan | undefined, view: ReadView
   if (plan === undefined) return only(stage("EOF"));
   const { read } = plan;
   if (read.kind === "document") return only(stage("IDHACK", { indexName: "_id_" }));
+  if (read.kind === "near") {
+    const { key: keyPattern, name: indexName } = read.rules.index;
+    const name = `GEO_NEAR_${read.search.field.kind.toUpperCase()}`;
+    const winner = stage("FETCH", { inputStage: stage(name, { keyPattern, indexName }) });
+    return { ...only(winner), rejectedPlans: read.others.map(sourceStages) };
+  }
   if (read.kind !== "race") return only(sourceStages(read));
   // The choice is made while the query runs: this is where it is headed.
   const { sources, inOrder } = read;
@@ -153,7 +160,11 @@ function stage(name: string, fields: Readonly<Record<string, BsonValue>> = {}): 
 function pathStages(path: AccessPath): BsonDocument {
   const direction = path.order === "reverse" ? "backward" : "forward";
   if (path.rules === undefined && path.boundFields === 0) return stage("COLLSCAN", { direction });
-  return stage("FETCH", { inputStage: stage("IXSCAN", { ...indexFields(path), direction }) });
+  const inputStage = stage("IXSCAN", { ...indexFields(path), direction });
+  const fetch = stage("FETCH", { inputStage });
+  const index = path.rules?.index;
+  if (index === undefined || !isTextKey(index.key)) return fetch;
+  return stage("TEXT_MATCH", { indexName: index.name, inputStage: fetch });
 }
 
 function indexFields({ rules, hasDoubles }: AccessPath): Readonly<Record<string, BsonValue>> {

@@ -38,7 +38,7 @@ test("writes, transactions and lost records between the steps of a build", async
       const session = kind === "hold" ? held : engine.openSession();
       const request = { bucket, filter: documentOf({ _id: id }), isMulti: false };
       if (kind === "lose") return fixture.failAppend(new CronosError("IO", "Disk is gone"));
-      if (kind === "commit") return held.transaction && held.commit();
+      if (kind === "commit") return held.transaction && held.commit(held.transaction);
       if (kind === "delete") return documents.delete(session, request);
       if (kind === "hold" && held.transaction === undefined) await held.begin();
       const update = documentOf({ $set: fieldsOf(a) });
@@ -46,13 +46,15 @@ test("writes, transactions and lost records between the steps of a build", async
     };
     for (const step of given) {
       await run(step).catch((error: unknown) => {
-        if (!isCronosError(error) || error.kind === "internal") throw error;
+        if (!isCronosError(error, "CONFLICT") && !isCronosError(error, "IO")) throw error;
       });
-      await (step.kind === "lose" ? fixture.advance(1_000) : quiet(1));
+      await quiet(1);
+      // Ends the pause of a build that has lost a record.
+      await fixture.clock.advance(1_000);
     }
     while (documents.counts().indexBuilds > 0) await fixture.advance(1_000);
     checkDocumentRows(engine.openSession().view());
     await engine.close();
   });
-  await fc.assert(property, { numRuns: rounds(6) });
+  await fc.assert(property, { numRuns: rounds(6, 300) });
 });

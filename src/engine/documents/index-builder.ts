@@ -1,7 +1,7 @@
 /**
  * Builds indexes beside all other work: first the index is defined, and writers keep its entries;
- * then those of the documents that were there before are added in sorted batches (index-fill.ts). At
- * last the entries of a unique index are searched for duplicates, of which writers add none. How
+ * then those of the documents that were there before are added in sorted batches (index-fill.ts).
+ * At last the entries of a unique index are searched for duplicates, of which writers add none. How
  * far it is is stored, so that a build goes on after a restart or with another leader.
  *
  *   building ──┬── ready

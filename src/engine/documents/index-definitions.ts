@@ -207,7 +207,8 @@ function progressOf(view: ReadView, bucket: Bucket, index: Index): number {
   const [last] = view.range(start, end, { limit: 1, reverse: true });
   if (first === undefined || last === undefined) return 0;
   const share = (at: string | undefined): number => {
-    return at === undefined ? 0 : shareOf(first[0].slice(HEAD_BYTES), last[0].slice(HEAD_BYTES), at);
+    if (at === undefined) return 0;
+    return shareOf(first[0].slice(HEAD_BYTES), last[0].slice(HEAD_BYTES), at);
   };
   return (share(written) + share(readByBatch(view, index.id) ?? written)) / 2;
 }

@@ -99,6 +99,7 @@ export class Selection {
   readonly #hint: Hint;
   /** What an index could have the order of. */
   readonly #sortFields: readonly SortField[] | undefined;
+  readonly #isByDistance: boolean;
 
   /** Without a bucket it selects nothing. */
   constructor(bucket: Bucket | undefined, request: SelectionRequest, context: SelectionContext) {
@@ -114,6 +115,7 @@ export class Selection {
     const spec = this.#sortSpec(sort);
     this.order = spec && compileSort(spec, { ...context, filter: this.filter });
     const isOfFields = spec !== undefined && ![...spec.values()].some(isDocument);
+    this.#isByDistance = spec === byDistance;
     this.#sortFields = isOfFields ? this.order?.fields : undefined;
   }
 
@@ -134,6 +136,7 @@ export class Selection {
       collation: this.#context.collation,
       context: this.#context,
       sort: this.#sortFields,
+      isByDistance: this.#isByDistance && !isCount,
       limit: this.#request.limit,
       hint: this.#hint.index,
       isReversed: this.#hint.isReversed,
@@ -190,7 +193,8 @@ export class Selection {
     const plan = this.plan({ isCount: true });
     if (plan === undefined || this.#hint.rebuilt) return { kind: "documents", plan };
     const { read } = plan;
-    const isOfIndex = read.kind !== "document" && read.kind !== "race" && isCovered(read);
+    const isSource = read.kind !== "document" && read.kind !== "race" && read.kind !== "near";
+    const isOfIndex = isSource && isCovered(read);
     return isOfIndex ? { kind: "index", source: read, plan } : { kind: "documents", plan };
   }
 

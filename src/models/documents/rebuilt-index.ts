@@ -39,7 +39,10 @@ export function hasDuplicates({ state, isUnique, error }: Index): boolean {
 }
 
 /** Where the build of an index is; undefined: at its beginning. */
-export function reachedBy(view: Pick<ReadView, "get">, { id }: Index): string | undefined {
+export function reachedBy(
+  view: Pick<ReadView, "get">,
+  { id }: Pick<Index, "id">,
+): string | undefined {
   const stored = view.get(buildKey(id));
   return stored && asBuffer(stored).toString("latin1");
 }

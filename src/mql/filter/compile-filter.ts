@@ -38,15 +38,20 @@ export function filterOf(node: FilterNode, context: QueryContext): Filter {
   const compiler = new FilterCompiler(context);
   const test = compiler.document(node);
   let position: ((document: Buffer) => number | undefined) | undefined;
+  const textScore = scoreOf(node, context);
+  const distance = distanceOf(node, context);
   return {
     node,
-    matches: (document) => test(document, 0),
+    // $minDistance is about the nearest of a document's places, not about any of them.
+    matches: distance === undefined
+      ? (document) => test(document, 0)
+      : (document) => test(document, 0) && distance(document) !== undefined,
     positionIn: (document) => {
       position ??= compiler.position(node);
       return position(document);
     },
-    textScore: scoreOf(node, context),
-    distance: distanceOf(node, context),
+    textScore,
+    distance,
   };
 }
 

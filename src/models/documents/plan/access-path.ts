@@ -83,17 +83,22 @@ export function primaryPath(wanted: Wanted): AccessPath {
 
 /** The paths through an index; none if it may lack documents that match. */
 export function indexPaths(rules: IndexRules, wanted: Wanted): readonly AccessPath[] {
-  const { state, isHidden, fields, partialFilter, isSparse } = rules.index;
-  if (state !== "ready" || isHidden) return [];
+  if (!hasAllMatches(rules, wanted)) return [];
+  const { fields, isSparse } = rules.index;
   const { conditions, collation, isHinted = false } = wanted;
   const text = textRulesOf(rules.collation, collation);
-  if (!isHinted && partialFilter !== undefined && !implies(conditions, partialFilter, text)) {
-    return [];
-  }
   const id = wanted.hasLongIds ? undefined : idBoundsOf(wanted);
   return boundsOf(fields, conditions.all, text)
     .filter((bounds) => isHinted || !isSparse || demandsValue(fields, bounds, conditions))
     .map((bounds) => pathWithin([...bounds, id], rules, wanted));
+}
+
+/** Whether queries may use an index, and its partial filter leaves out no document that matches. */
+export function hasAllMatches(rules: IndexRules, wanted: Wanted): boolean {
+  const { state, isHidden, partialFilter } = rules.index;
+  if (state !== "ready" || isHidden) return false;
+  if (wanted.isHinted === true || partialFilter === undefined) return true;
+  return implies(wanted.conditions, partialFilter, textRulesOf(rules.collation, wanted.collation));
 }
 
 function idBoundsOf({ conditions, collation }: Wanted): FieldBounds | undefined {

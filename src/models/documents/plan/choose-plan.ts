@@ -17,7 +17,9 @@ import { indexPaths, primaryPath } from "./access-path.ts";
 import type { AccessPath, Wanted } from "./access-path.ts";
 import { conditionsOf } from "./conditions.ts";
 import { byPromise, SourceFinder, sourceOf } from "./find-sources.ts";
+import { nearPlan } from "./near-plan.ts";
 import type { ReadPlan } from "./scan.ts";
+import { searchPaths } from "./search-paths.ts";
 import { hasSortKeys, isCovered, isInOrder } from "./source.ts";
 import type { Source } from "./source.ts";
 
@@ -31,6 +33,8 @@ export interface PlanRequest {
   /** For the constants in $expr. */
   readonly context?: QueryContext | undefined;
   readonly sort?: readonly SortField[] | undefined;
+  /** The documents are wanted in the order of $near. */
+  readonly isByDistance?: boolean | undefined;
   /** How many documents are wanted, as far as that is known. */
   readonly limit?: number | undefined;
   /** The name of the index that must be used; "$natural": none. */
@@ -60,7 +64,10 @@ export function choosePlan(request: PlanRequest): Plan {
   const wanted: Wanted = { conditions, sort, collation, hasLongIds, isHinted: hint !== undefined };
   if (hint !== undefined) return hintedPlan(request, wanted);
   const finder = new SourceFinder(bucket, context);
-  const sources = finder.sourcesOf(wanted).slice(0, SOURCES_MAX);
+  const sourcesOf = (own: Wanted): Source[] => finder.sourcesOf(own).slice(0, SOURCES_MAX);
+  const near = request.isByDistance && nearPlan(rulesOf(bucket).searches, wanted, sourcesOf);
+  if (near) return { read: near, isSorted: true };
+  const sources = sourcesOf(wanted);
   const best = sources.find((source) => isBest(source, wanted, request));
   if (best !== undefined) return planOf(best);
   const ordered = sort && !sources.some(isInOrder) ? orderedPath(request, wanted) : undefined;
@@ -94,13 +101,19 @@ function planOf(source: Source): Plan {
   return { read: source, isSorted: isInOrder(source) };
 }
 
-function hintedPlan({ bucket, hint, isReversed }: PlanRequest, wanted: Wanted): Plan {
+function hintedPlan(request: PlanRequest, wanted: Wanted): Plan {
+  const { bucket, hint, isReversed } = request;
   if (hint === "$natural") {
     const order = isReversed === true ? "reverse" : undefined;
     return { read: { kind: "path", path: { ...primaryPath(wanted), order } }, isSorted: false };
   }
   const rules = rulesOf(bucket).indexes.find(({ index }) => index.name === hint);
-  const [path] = rules === undefined ? [] : indexPaths(rules, wanted).toSorted(byPromise);
+  const searches = rulesOf(bucket).searches.filter(({ index }) => index.name === hint);
+  const near = request.isByDistance && nearPlan(searches, wanted, () => []);
+  if (near) return { read: near, isSorted: true };
+  const [path] = rules === undefined
+    ? searchPaths(searches, wanted)
+    : indexPaths(rules, wanted).toSorted(byPromise);
   return planOf(sourceOf(path ?? primaryPath(wanted)));
 }
 
@@ -109,6 +122,7 @@ function isBest(source: Source, { sort }: Wanted, { isCount }: PlanRequest): boo
   if (source.kind === "union" && source.parts.length === 0) return true;
   if (source.kind === "path") {
     const { rules, ranges, pointFields, checks } = source.path;
+    if (rules?.search !== undefined) return false;
     const isUnique = rules?.index.isUnique === true && pointFields === rules.index.fields.length;
     if (ranges.length <= (isUnique ? 1 : 0)) return true;
     // It may read many entries that fail its checks.

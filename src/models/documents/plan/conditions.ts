@@ -25,6 +25,8 @@ export interface Choice {
 export interface Conditions {
   readonly all: readonly Condition[];
   readonly choices: readonly Choice[];
+  /** $text and geo conditions, with their whole paths. */
+  readonly searches: readonly FilterNode[];
   /** The conditions and choices say all that the filter says. */
   readonly areAll: boolean;
   /** No document can match. */
@@ -47,6 +49,7 @@ export function conditionsOf(filter: FilterNode, options: ConditionsOptions = {}
 class Collector implements Conditions {
   readonly all: Condition[] = [];
   readonly choices: Choice[] = [];
+  readonly searches: FilterNode[] = [];
   areAll = true;
   isImpossible = false;
   readonly #context: QueryContext | undefined;
@@ -80,11 +83,23 @@ class Collector implements Conditions {
         this.areAll = false;
         if (this.#context === undefined) return;
         return this.add(impliedByExpression(node.expression, this.#context), element);
+      case "text":
+      case "geo":
+        return this.#addSearch(node, element);
       default:
         if (node.kind === "not" && node.filter.kind === "not") {
           return this.add(node.filter.filter, element);
         }
         if (!this.#addCondition(node, element)) this.areAll = false;
+    }
+  }
+
+  #addSearch(node: FilterNode & { kind: "text" | "geo" }, element?: ElementScope): void {
+    this.areAll = false;
+    if (element === undefined) this.searches.push(node);
+    // A number could name an element of an array in an array, which the whole path does not reach.
+    else if (node.kind === "geo" && !/(?:^|\.)\d/.test(pathIn(element, node.path))) {
+      this.searches.push({ ...node, path: pathIn(element, node.path) });
     }
   }
 

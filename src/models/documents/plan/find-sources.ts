@@ -7,6 +7,7 @@ import { indexPaths, primaryPath } from "./access-path.ts";
 import type { AccessPath, Wanted } from "./access-path.ts";
 import { conditionsOf } from "./conditions.ts";
 import type { Choice, Condition, Conditions } from "./conditions.ts";
+import { searchPaths } from "./search-paths.ts";
 import { hasSortKeys, isCovered, isInOrder } from "./source.ts";
 import type { Source } from "./source.ts";
 
@@ -21,11 +22,13 @@ const nothing: Source = { kind: "union", parts: [] };
 
 export class SourceFinder {
   readonly #indexes: readonly IndexRules[];
+  readonly #searches: readonly IndexRules[];
   readonly #context: QueryContext | undefined;
   #branchesLeft = BRANCHES_MAX;
 
   constructor(bucket: Bucket, context: QueryContext | undefined) {
     this.#indexes = rulesOf(bucket).indexes;
+    this.#searches = rulesOf(bucket).searches;
     this.#context = context;
   }
 
@@ -39,7 +42,7 @@ export class SourceFinder {
       if (!kept.some((other) => supersedes(other, path))) kept.push(path);
     }
     const unions = conditions.choices.flatMap((choice) => this.#unionsOf(choice, wanted));
-    return [...unions, ...kept.map(sourceOf)];
+    return [...searchPaths(this.#searches, wanted).map(sourceOf), ...unions, ...kept.map(sourceOf)];
   }
 
   /** Paths that leave out some documents. */
@@ -69,6 +72,7 @@ export class SourceFinder {
       const conditions: Conditions = {
         all: [...own.all, ...outer.all],
         choices: own.choices,
+        searches: own.searches,
         areAll: own.areAll && outer.areAll && outer.choices.length === 1,
         isImpossible: own.isImpossible,
       };

@@ -3,11 +3,14 @@
  * documents; the filter is checked on each.
  */
 import { asBuffer } from "../../../base/as-buffer.ts";
+import { must } from "../../../base/assert.ts";
 import type { Key } from "../../../base/key.ts";
 import type { Filter } from "../../../mql/filter/filter.ts";
 import type { Steps } from "../../../mql/steps.ts";
 import { documentsHead } from "../rows.ts";
 import type { AccessPath } from "./access-path.ts";
+import { documentsByDistance } from "./near-plan.ts";
+import type { NearPlan } from "./near-plan.ts";
 import { Race, STEP_ROWS } from "./race.ts";
 import type { RacePlan } from "./race.ts";
 import { rowsIn } from "./read-entries.ts";
@@ -25,11 +28,19 @@ export interface Scan extends Reading {
 }
 
 /** One document, one source of candidates, or several sources to choose from. */
-export type ReadPlan = { readonly kind: "document"; readonly idKey: Key } | Source | RacePlan;
+export type ReadPlan =
+  | { readonly kind: "document"; readonly idKey: Key }
+  | Source
+  | RacePlan
+  | NearPlan;
 
 /** The documents, each once. */
 export function documentsOf(plan: ReadPlan, scan: Scan): Steps<Buffer> {
   if (plan.kind === "race") return raceOf(plan, scan).documents();
+  if (plan.kind === "near") {
+    const host = { ...scan, filter: must(scan.filter), sort: must(scan.sort) };
+    return documentsByDistance(plan, { ...host, documentsOf: (own) => documentsOf(own, scan) });
+  }
   if (plan.kind === "document") {
     const { counts } = scan;
     const before = counts.documents;

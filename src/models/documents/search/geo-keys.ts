@@ -8,9 +8,11 @@
  */
 import type { Key } from "../../../base/key.ts";
 import { keyU32, keyU8 } from "../../../base/key.ts";
+import type { BsonDocument } from "../../../bson/types.ts";
 import type { CellId, CellSpace } from "../../../mql/filter/geo/cell-space.ts";
-import { geoCondition } from "../../../mql/filter/geo/geo-test.ts";
-import { isNear } from "../../../mql/filter/geo/near-distance.ts";
+import { boxAround, geoCondition } from "../../../mql/filter/geo/geo-test.ts";
+import type { Area } from "../../../mql/filter/geo/geo-test.ts";
+import { isNear, parseNear } from "../../../mql/filter/geo/near-distance.ts";
 import { placeFinder } from "../../../mql/filter/geo/nearest-place.ts";
 import { PlaneCells } from "../../../mql/filter/geo/plane-cells.ts";
 import { SphereCells } from "../../../mql/filter/geo/sphere-cells.ts";
@@ -80,12 +82,13 @@ export class GeoKeys {
     return groups.map((group) => head + group).sort();
   }
 
-  /** For $geoWithin and $geoIntersects; nearest-documents.ts has $near. */
+  /** For conditions that have an area; nearest-documents.ts has the order of $near. */
   rangesFor(conditions: SearchConditions): readonly RowRange[] | undefined {
     for (const node of conditions.conjuncts) {
-      if (node.kind !== "geo" || isNear(node.shape)) continue;
+      if (node.kind !== "geo") continue;
       const field = this.fields.find(({ path }) => path === node.path);
-      const cells = field?.space.covering(geoCondition(node.shape).area);
+      const area = field && areaOf(node.shape);
+      const cells = area && field?.space.covering(area);
       if (field === undefined || cells === undefined) continue;
       const ranges = overlappingRanges(cells, field.space);
       return this.headsFor(field, conditions).flatMap((head) => {
@@ -94,6 +97,14 @@ export class GeoKeys {
     }
     return undefined;
   }
+}
+
+function areaOf(shape: BsonDocument): Area | undefined {
+  if (!isNear(shape)) return geoCondition(shape).area;
+  const { origin, most } = parseNear(shape);
+  if (!Number.isFinite(most)) return undefined;
+  if (origin.kind === "plane") return boxAround(origin.center, most);
+  return { kind: "cap", center: origin.center, radius: most / origin.unit };
 }
 
 function cellsOf(document: Buffer, { space, placesOf }: GeoField): readonly CellId[] {

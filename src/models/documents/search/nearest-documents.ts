@@ -22,8 +22,6 @@ import type { GeoField } from "./geo-keys.ts";
 
 /** A cell with more entries is divided. */
 const CELL_ENTRIES_MAX = 16;
-/** Documents that are read before others have a turn. */
-const STEP_DOCUMENTS = 16;
 
 export interface NearSearch {
   readonly field: GeoField;
@@ -37,7 +35,7 @@ export interface NearScan {
   readonly view: ReadView;
   readonly bucketId: number;
   /** It has the condition of `near`. */
-  readonly filter: Filter | undefined;
+  readonly filter: Filter;
   readonly counts: { keys: number; documents: number };
 }
 
@@ -75,7 +73,7 @@ class NearReader {
       }
       // The transaction that reads may have changed it since its distance was measured.
       const document = documentAt(view, bucketId, item.key);
-      yield document !== undefined && filter?.matches(document) !== false ? document : undefined;
+      yield document !== undefined && filter.matches(document) ? document : undefined;
     }
   }
 
@@ -97,10 +95,10 @@ class NearReader {
       if (!isLeaf(cell)) for (const child of cellid.children(cell)) this.#addCell(head, child);
       rows = read(ownRange(cell));
     }
-    const { counts } = this.#scan;
     for (const [row, value] of rows) {
+      this.#scan.counts.keys++;
       this.#addDocument(row, idKeyAt(row, value));
-      if (++counts.keys % STEP_DOCUMENTS === 0) yield undefined;
+      yield undefined;
     }
     yield undefined;
   }
@@ -115,7 +113,7 @@ class NearReader {
     const document = documentAt(view, bucketId, key);
     if (document === undefined) return;
     counts.documents++;
-    const distance = filter?.matches(document) === true ? filter.distance?.(document) : undefined;
+    const distance = filter.matches(document) ? filter.distance?.(document) : undefined;
     if (distance !== undefined) this.#heap.push({ distance, key, cell: undefined });
   }
 }

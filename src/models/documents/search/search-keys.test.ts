@@ -16,21 +16,25 @@ function keysFor(key: Fields): SearchKeys {
 }
 
 function hexKeys(key: Fields, document: Fields): string {
-  return keysFor(key).keysOf(encoded(document)).map((each) => keyToBytes(each).toString("hex")).join(" ");
+  const keys = keysFor(key).keysOf(encoded(document));
+  return keys.map((each) => keyToBytes(each).toString("hex")).join(" ");
 }
 
 // If one of these changes, increase WORDS_VERSION or CELLS_VERSION.
 test("the keys of text and geo indexes have their stored form", () => {
   const line = { type: "LineString", coordinates: [[1, 2], [1.1, 2]] };
+  const lineKeys = ["64d9", "6530", "6544", "655c", "6e17", "6e30", "6fd0", "6ff0"].map((cell) => {
+    return `00001003${cell}0000000001`;
+  });
+  const flat = "11ce5b3090e44477";
   const cases: readonly (readonly [key: Fields, document: Fields, keys: string])[] = [
-    [{ t: "text" }, { t: "The cats, the cat" }, "G1"],
-    [{ a: 1, t: "text" }, { a: 5, t: "é" }, "G2"],
-    [{ a: 1, t: "text" }, { a: [5], t: "é" }, "G3"],
-    [{ at: "2dsphere" }, { at: [13.4, 52.5] }, "G4"],
-    [{ at: "2dsphere" }, { at: line }, "G5"],
-    [{ a: 1, at: "2d" }, { at: [13.4, 52.5] }, "G6"],
+    [{ t: "text" }, { t: "The cats, the cat" }, "006361740001"],
+    [{ a: 1, t: "text" }, { a: 5, t: "é" }, "02cf5c5b29650001"],
+    [{ a: 1, t: "text" }, { a: [5], t: "é" }, "01650001"],
+    [{ at: "2dsphere" }, { at: [13.4, 52.5] }, "000047a84fd52ba654f700"],
+    [{ at: "2dsphere" }, { at: line }, lineKeys.join(" ")],
+    [{ a: 1, at: "2d" }, { at: [13.4, 52.5] }, `0000${flat}00 0002000c5540${flat}00`],
   ];
-  if (process.env["G"]) for (const [key, document] of cases) console.log("GOLD", hexKeys(key, document));
   for (const [key, document, keys] of cases) assert.equal(hexKeys(key, document), keys);
 });
 
@@ -44,7 +48,9 @@ test("a document with very many terms or places has few keys", () => {
 test("hasSameSource() looks at all fields that the keys depend on", () => {
   const { hasSameSource } = keysFor({ a: 1, "b.text": "text" });
   const before = { a: 1, b: { text: "x" }, other: 1 };
-  const isSame = (change: Fields) => hasSameSource(encoded(before), encoded({ ...before, ...change }));
+  const isSame = (change: Fields): boolean => {
+    return hasSameSource(encoded(before), encoded({ ...before, ...change }));
+  };
   const changes = [{ other: 2 }, { a: 2 }, { b: { text: "y" } }, { language: "de" }];
   assert.deepEqual(changes.map(isSame), [true, false, false, false]);
 });

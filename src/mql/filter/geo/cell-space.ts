@@ -3,7 +3,6 @@
  * the ids of all cells within a cell are one range. A point is listed under its smallest cell, and
  * a line or polygon under a few cells that cover it.
  */
-import type { s2 } from "s2js";
 import type { BsonValue } from "../../../bson/types.ts";
 import { loadS2 } from "../search-packages.ts";
 import type { Area } from "./geo-test.ts";
@@ -42,7 +41,7 @@ export type Overlap = "none" | "partly" | "wholly";
 export interface CoveredRegion {
   /** Cells that contain it. */
   readonly bound: readonly CellId[];
-  readonly overlap: (cell: s2.Cell) => Overlap;
+  readonly overlap: (cell: CellId) => Overlap;
 }
 
 export function cover(
@@ -52,8 +51,8 @@ export function cover(
   const { RegionCoverer } = loadS2();
   return new RegionCoverer(limits).covering({
     cellUnionBound: () => [...bound],
-    intersectsCell: (cell) => overlap(cell) !== "none",
-    containsCell: (cell) => overlap(cell) === "wholly",
+    intersectsCell: ({ id }) => overlap(id) !== "none",
+    containsCell: ({ id }) => overlap(id) === "wholly",
     containsPoint: () => false,
   });
 }

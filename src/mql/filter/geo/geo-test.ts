@@ -146,12 +146,15 @@ function circleOf(value: BsonValue): { readonly center: Place; readonly radius: 
   return { center: parsePlace(center), radius: toDouble(radius) };
 }
 
+export function boxAround({ x, y }: Place, radius: number): Area & { readonly kind: "box" } {
+  const [low, high] = [{ x: x - radius, y: y - radius }, { x: x + radius, y: y + radius }];
+  return { kind: "box", low, high };
+}
+
 function withinCircle(value: BsonValue): GeoCondition {
   const { center, radius } = circleOf(value);
-  const corners = [-radius, radius].map((offset) => {
-    return { x: center.x + offset, y: center.y + offset };
-  });
-  return onPlane(corners, ({ x, y }) => Math.hypot(x - center.x, y - center.y) <= radius);
+  const { low, high } = boxAround(center, radius);
+  return onPlane([low, high], ({ x, y }) => Math.hypot(x - center.x, y - center.y) <= radius);
 }
 
 function withinCap(value: BsonValue): GeoCondition {

@@ -41,7 +41,7 @@ export function nearestPlace(
   return (document) => nearestOf(placesOf(document), near);
 }
 
-/** Undefined: no place is within the limits. */
+/** Undefined: there is no place, or the nearest one is not within the limits. */
 export function nearestOf(
   places: readonly BsonValue[],
   { origin, least, most }: Near,
@@ -49,8 +49,8 @@ export function nearestOf(
   let nearest: NearestPlace | undefined;
   for (const place of places) {
     const distance = distanceTo(place, origin);
-    if (distance === undefined || distance < least || distance > most) continue;
+    if (distance === undefined || distance > most) continue;
     if (nearest === undefined || distance < nearest.distance) nearest = { distance, place };
   }
-  return nearest;
+  return nearest !== undefined && nearest.distance >= least ? nearest : undefined;
 }

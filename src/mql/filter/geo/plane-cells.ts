@@ -59,7 +59,7 @@ export class PlaneCells implements CellSpace {
 
   covering(area: Area): readonly CellId[] | undefined {
     if (area.kind === "geometry") return undefined;
-    const overlap = ({ id }: { readonly id: CellId }): Overlap => {
+    const overlap = (id: CellId): Overlap => {
       const square = this.#squareOf(id);
       if (area.kind === "box") return overlapOfBox(square, area);
       return overlapOfDisc(sphericalReach(square, area.center, 1), area.radius);

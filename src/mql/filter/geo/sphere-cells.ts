@@ -65,9 +65,8 @@ export class SphereCells implements CellSpace {
 
   reachFrom(origin: Origin): ((cell: CellId) => Reach) | undefined {
     if (origin.kind === "plane") return undefined;
-    const { Cell } = loadS2();
     return (id) => {
-      const { center, radius } = capOf(Cell.fromCellID(id));
+      const { center, radius } = capOf(id);
       return reachOf(angleBetween(center, origin.center), radius, origin.unit);
     };
   }
@@ -79,8 +78,8 @@ function s2Point({ x, y, z }: Point3): s2.Point {
   return new Point(round(x), round(y), round(z));
 }
 
-function capOf(cell: s2.Cell): Cap {
-  const cap = cell.capBound();
+function capOf(cell: CellId): Cap {
+  const cap = loadS2().Cell.fromCellID(cell).capBound();
   return { center: cap.center.vector, radius: cap.radius() + MARGIN };
 }
 
@@ -106,7 +105,7 @@ function regionOf(geometry: Geometry): CoveredRegion | undefined {
   const region = capRegion(cap);
   if (vertices.length > VERTICES_MAX) return region;
   const arcs = allArcs(geometry);
-  const overlap = (cell: s2.Cell): Overlap => {
+  const overlap = (cell: CellId): Overlap => {
     const { center, radius } = capOf(cell);
     if (arcs.some((arc) => angleToArc(center, arc) <= radius)) return "partly";
     if (points.some((point) => angleBetween(center, point) <= radius)) return "partly";

@@ -57,9 +57,15 @@ export interface Arc {
   readonly to: Point3;
 }
 
+/** The cross product of its ends, in a form that keeps its precision for short arcs. */
+function normalOf({ from, to }: Arc): Point3 {
+  return cross(from, { x: to.x - from.x, y: to.y - from.y, z: to.z - from.z });
+}
+
 /** The distance from a point to the nearest one of an arc, in radians. */
-export function angleToArc(point: Point3, { from, to }: Arc): number {
-  const normal = cross(from, to);
+export function angleToArc(point: Point3, arc: Arc): number {
+  const { from, to } = arc;
+  const normal = normalOf(arc);
   const size = length(normal);
   if (size > 0) {
     // It is beside the arc if it is between the planes through both ends.
@@ -75,7 +81,7 @@ export function isOnArc(point: Point3, arc: Arc): boolean {
 
 /** Whether two arcs cross; an end that lies on the other arc counts on one side only. */
 export function doCross(a: Arc, b: Arc): boolean {
-  const [planeOfA, planeOfB] = [cross(a.from, a.to), cross(b.from, b.to)];
+  const [planeOfA, planeOfB] = [normalOf(a), normalOf(b)];
   const [fromSide, toSide] = [dot(planeOfA, b.from) >= 0, dot(planeOfA, b.to) >= 0];
   if (fromSide === toSide) return false;
   const [startSide, endSide] = [dot(planeOfB, a.from) >= 0, dot(planeOfB, a.to) >= 0];

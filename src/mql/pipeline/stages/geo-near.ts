@@ -48,7 +48,8 @@ export function compileGeoNear(
   const { key, conditions } = near;
   const isPlanned = key !== undefined && context.searchIndexes?.geo !== undefined;
   const own = isPlanned ? conditions : new Map([["$exists", true]]);
-  const filters = [query, new Map(key === undefined ? [] : [[key, own]])].filter(({ size }) => size);
+  const onKey = new Map(key === undefined ? [] : [[key, own]]);
+  const filters = [query, onKey].filter(({ size }) => size > 0);
   const filter = filters.length > 1 ? new Map([["$and", filters]]) : filters[0];
   if (filter !== undefined) compileFilter(filter, context);
   const variables = context.variables as Map<string, BsonValue>;

@@ -1,0 +1,107 @@
+/**
+ * Reads a $near query in the order of distance, from its geo index.
+ *
+ * If the other conditions reject most documents, that reads much in vain. So it looks ahead in
+ * their sources meanwhile, and when one of them proves short, sorts its documents instead.
+ */
+import type { Filter } from "../../../mql/filter/filter.ts";
+import { isNear, parseNear } from "../../../mql/filter/geo/near-distance.ts";
+import type { Steps } from "../../../mql/steps.ts";
+import type { IndexRules } from "../bucket-rules.ts";
+import { idKeyOf } from "../bucket-writer.ts";
+import { entriesHead } from "../rows.ts";
+import { GeoKeys } from "../search/geo-keys.ts";
+import { nearestDocuments } from "../search/nearest-documents.ts";
+import type { NearSearch } from "../search/nearest-documents.ts";
+import { hasAllMatches } from "./access-path.ts";
+import type { Wanted } from "./access-path.ts";
+import { STEP_ROWS } from "./race.ts";
+import type { Reading } from "./read-entries.ts";
+import { searchConditions } from "./search-paths.ts";
+import { entriesOf, LOOK_AHEAD_ENTRIES } from "./source.ts";
+import type { Source } from "./source.ts";
+
+export interface NearPlan {
+  readonly kind: "near";
+  readonly rules: IndexRules;
+  readonly search: NearSearch;
+  /** The sources of the other conditions. */
+  readonly others: readonly Source[];
+}
+
+export interface NearHost extends Reading {
+  readonly filter: Filter;
+  /** The documents of a source that match. */
+  readonly documentsOf: (source: Source) => Steps<Buffer>;
+  readonly sort: (documents: Steps<Buffer>) => Steps<Buffer>;
+}
+
+/** Undefined: there is no $near, or no index has the entries for it. */
+export function nearPlan(
+  indexes: readonly IndexRules[],
+  wanted: Wanted,
+  sourcesOf: (others: Wanted) => readonly Source[],
+): NearPlan | undefined {
+  const { conditions } = wanted;
+  const node = conditions.searches.find((each) => each.kind === "geo" && isNear(each.shape));
+  if (node?.kind !== "geo") return undefined;
+  const near = parseNear(node.shape);
+  const plans = indexes.flatMap((rules) => {
+    const { search: keys, index } = rules;
+    if (!(keys instanceof GeoKeys) || !hasAllMatches(rules, wanted)) return [];
+    const field = keys.fields.find(({ path }) => path === node.path);
+    const reach = field?.space.reachFrom(near.origin);
+    if (field === undefined || reach === undefined) return [];
+    const own = keys.headsFor(field, searchConditions(wanted));
+    const heads = own.map((head) => entriesHead(index.id) + head);
+    return { rules, search: { field, heads, near, reach } };
+  });
+  // Only an index that uses the values of other fields has several heads.
+  const best = plans.find(({ search }) => search.heads.length > 1) ?? plans[0];
+  if (best === undefined) return undefined;
+  const searches = conditions.searches.filter((each) => each !== node);
+  const others = sourcesOf({ ...wanted, conditions: { ...conditions, searches } });
+  return { kind: "near", ...best, others };
+}
+
+export function* documentsByDistance(plan: NearPlan, host: NearHost): Steps<Buffer> {
+  const { filter } = host;
+  let credit = 0;
+  const matches = (document: Buffer): boolean => {
+    const isMatch = filter.matches(document);
+    if (!isMatch) credit += LOOK_AHEAD_ENTRIES;
+    return isMatch;
+  };
+  const lanes = plan.others.map((source) => {
+    return { source, entries: entriesOf(source, host)[Symbol.iterator]() };
+  });
+  let shortest: Source | undefined;
+  let last: Buffer | undefined;
+  try {
+    const scan = { ...host, filter: { ...filter, matches } };
+    for (const document of nearestDocuments(plan.search, scan)) {
+      last = document ?? last;
+      yield document;
+      for (; credit > 0 && shortest === undefined && lanes.length > 0; credit--) {
+        shortest = lanes.find(({ entries }) => entries.next().done === true)?.source;
+        if (credit % STEP_ROWS === 0) yield undefined;
+      }
+      if (shortest !== undefined) break;
+    }
+  } finally {
+    for (const { entries } of lanes) entries.return?.();
+  }
+  if (shortest !== undefined) yield* host.sort(after(last, host.documentsOf(shortest), filter));
+}
+
+/** The documents that nearestDocuments() would return after `last`. */
+function* after(last: Buffer | undefined, documents: Steps<Buffer>, filter: Filter): Steps<Buffer> {
+  if (last === undefined) return yield* documents;
+  const distanceOf = (document: Buffer): number => filter.distance?.(document) ?? 0;
+  const [distance, idKey] = [distanceOf(last), idKeyOf(last)];
+  const isLater = (document: Buffer): boolean => {
+    const own = distanceOf(document);
+    return own > distance || (own === distance && idKeyOf(document) > idKey);
+  };
+  for (const document of documents) yield document && isLater(document) ? document : undefined;
+}

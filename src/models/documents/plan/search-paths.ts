@@ -1,0 +1,35 @@
+/** Access paths through text and geo indexes, for $text, $geoWithin and $geoIntersects. */
+import type { IndexRules } from "../bucket-rules.ts";
+import type { SearchConditions } from "../search/entry-groups.ts";
+import { hasAllMatches } from "./access-path.ts";
+import type { AccessPath, Wanted } from "./access-path.ts";
+
+export function searchPaths(indexes: readonly IndexRules[], wanted: Wanted): readonly AccessPath[] {
+  if (wanted.conditions.searches.length === 0) return [];
+  const conditions = searchConditions(wanted);
+  return indexes.flatMap((rules) => {
+    const ranges = hasAllMatches(rules, wanted) ? rules.search?.rangesFor(conditions) : undefined;
+    if (ranges === undefined) return [];
+    return {
+      rules,
+      fields: [],
+      ranges,
+      checks: [],
+      boundFields: 1,
+      pointFields: 0,
+      bounding: [],
+      checked: [],
+      hasDoubles: true,
+      isCovered: false,
+      sortParts: undefined,
+      order: undefined,
+      rangeOrder: undefined,
+    };
+  });
+}
+
+export function searchConditions({ conditions, collation }: Wanted): SearchConditions {
+  const outer = conditions.all.filter(({ element }) => element === undefined);
+  const conjuncts = [...conditions.searches, ...outer.map(({ node }) => node)];
+  return { conjuncts, hasCollation: collation !== undefined };
+}
