@@ -3,6 +3,7 @@ import { test } from "node:test";
 import { Binary } from "../../bson/types.ts";
 import { encodeDocument } from "../../bson/write.ts";
 import { openTestShard } from "../../../test/support/test-shard.ts";
+import { takeId } from "./catalog.ts";
 import { ChangeLog, KEPT_MS } from "./change-log.ts";
 import { scopeOf } from "./change-scope.ts";
 import { nextNumber, numberAt, oldestNumber } from "./changes.ts";
@@ -56,6 +57,19 @@ test("a scope that an earlier version stored is complete from its oldest change"
   shard.run((tx) => tx.put(watchedKey, encodeDocument(new Map([["0", entry]]))));
   log.rebuild(shard.tip, shard.now);
   assert.deepEqual(log.kept(scopeOf("n", "b")), { since: 1, from: began });
+  await shard.close();
+});
+
+test("after a restart only the buckets that were changed have lost history", async () => {
+  const { shard, clock, log } = await fixture();
+  const began = clock.now();
+  shard.run((tx) => log.note(tx, { kind: "drop", ...place }));
+  await clock.advance(1000);
+  shard.run((tx) => takeId(tx));
+  log.rebuild(shard.tip, shard.now);
+  const scopes = [scopeOf("n", "b"), scopeOf("n", "c"), scopeOf("m"), scopeOf()];
+  for (const scope of scopes) shard.run((tx) => log.watch(tx, scope));
+  assert.deepEqual(scopes.map((scope) => log.kept(scope)?.from), [began + 1, 0, 0, began + 1]);
   await shard.close();
 });
 

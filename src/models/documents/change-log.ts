@@ -5,6 +5,7 @@
  * a short time (recent-changes.ts), and are stored when their scope becomes watched.
  */
 import { asBuffer } from "../../base/as-buffer.ts";
+import { Fifo } from "../../base/fifo.ts";
 import { readDocument } from "../../bson/read.ts";
 import { Binary } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
@@ -16,9 +17,10 @@ import type { BucketPlace, WatchedScope } from "./change-scope.ts";
 import { appendChanges, bytesOfChange, nextNumber, numberAt, placesOf } from "./changes.ts";
 import { lastStoredAt, timeOf, withinRoom } from "./changes.ts";
 import type { ChangedPlace, StoredChange } from "./changes.ts";
+import { ChangeTimes, untrackedUntil } from "./change-times.ts";
 import { RecentChanges } from "./recent-changes.ts";
 import type { UnwatchedWrites } from "./recent-changes.ts";
-import { changeKey, changes, nextIdKey, readChangeKey, watchedKey } from "./rows.ts";
+import { changeKey, changes, readChangeKey, watchedKey } from "./rows.ts";
 
 /** How long changes are kept, as long as nobody has more of them. */
 export const KEPT_MS = 24 * 60 * 60 * 1000;
@@ -47,8 +49,10 @@ export class ChangeLog {
   readonly #onDurable: () => void;
   readonly #recent = new RecentChanges();
   #watched: WatchedScopes = new Map();
-  /** For each time with changes that are not durable, the number of their operations. */
-  #pending = new Map<number, number>();
+  /** Read when first needed: a follower, which rebuilds often, never needs them. */
+  #times: ChangeTimes | undefined;
+  #untracked = -1;
+  #pending = new PendingTimes();
 
   constructor(onDurable: () => void) {
     this.#onDurable = onDurable;
@@ -57,14 +61,14 @@ export class ChangeLog {
   /** `newestAt` is the time of the last record: nothing was changed later. */
   rebuild(tip: ReadView, newestAt: number): void {
     this.#watched = readWatched(tip);
-    this.#pending = new Map();
-    // A database that never had a bucket has no history to lose.
-    this.#recent.reset(tip.get(nextIdKey) === undefined ? -1 : newestAt);
+    this.#pending = new PendingTimes();
+    this.#times = undefined;
+    this.#untracked = untrackedUntil(tip, newestAt);
   }
 
   /** The time of the oldest change that is not durable yet. */
   get pendingSince(): number | undefined {
-    return this.#pending.keys().next().value;
+    return this.#pending.oldest;
   }
 
   /**
@@ -102,7 +106,7 @@ export class ChangeLog {
     tx.atCommit((own) => {
       appendChanges(own, added);
       own.onDurable(this.#onDurable);
-      this.#whenApplied(own, () => {});
+      this.#pending.add(own);
     }, bytes);
   }
 
@@ -110,7 +114,10 @@ export class ChangeLog {
   addUnwatched(tx: Transaction, place: ChangedPlace, writes: UnwatchedWrites): void {
     if (writes.count === 0) return;
     tx.atCommit((own) => {
-      this.#whenApplied(own, (time) => this.#recent.addWrites(place, writes, time));
+      const { now } = own;
+      this.#timesIn(own).note(own, scopeOf(place.namespace, place.bucket));
+      this.#pending.add(own);
+      own.onApplied(() => this.#recent.addWrites(place, writes, now));
     }, 0);
   }
 
@@ -121,12 +128,19 @@ export class ChangeLog {
     if (isKept) this.add(tx, [change]);
     const isOfOneBucket = change.to === undefined && change.bucket !== "";
     if (isKept && isOfOneBucket) return;
-    const remember = (time: number): void => {
-      if (isOfOneBucket) return this.#recent.addOther(change, time, bytesOfChange(change));
-      // Stored for one of its buckets, it would come before the recent changes of another one.
-      for (const place of places) this.#recent.lose(scopeOf(place.namespace, place.bucket), time);
-    };
-    tx.atCommit((own) => this.#whenApplied(own, remember), 0);
+    tx.atCommit((own) => {
+      const { now } = own;
+      this.#pending.add(own);
+      for (const { namespace, bucket } of places) {
+        const changed = scopeOf(namespace, bucket);
+        this.#timesIn(own).note(own, changed);
+        own.onApplied(() => {
+          if (isOfOneBucket) this.#recent.addOther(change, now, bytesOfChange(change));
+          // Stored for one of its buckets, it would come before the recent changes of another one.
+          else this.#recent.lose(changed, now);
+        });
+      }
+    }, 0);
   }
 
   /** Whether prune() may have something to do. */
@@ -142,7 +156,7 @@ export class ChangeLog {
     const watched = new Map(readWatched(tx));
     const expired = [...watched].filter(([, { until }]) => until < now).map(([scope]) => scope);
     for (const scope of expired) watched.delete(scope);
-    tx.onApplied(() => expired.forEach((scope) => this.#expire(scope, now)));
+    for (const scope of expired) this.#expire(tx, scope);
     const next = nextNumber(tx);
     const prunedAt = new Map<WatchedScope, number>();
     let end: number | undefined;
@@ -167,6 +181,7 @@ export class ChangeLog {
 
   /** Stores what memory has of a scope that was not watched. */
   #begin(tx: Transaction, scope: WatchedScope, storesRecent: boolean): KeptHistory {
+    this.#timesIn(tx);
     const recent = this.#recent;
     const parts = [...readWatched(tx)].filter(([part]) => containsScope(scope, part));
     const newestAt = recent.newestAt(scope);
@@ -188,23 +203,23 @@ export class ChangeLog {
   }
 
   /** The stored changes of the scope may be pruned without a trace from now on. */
-  #expire(scope: WatchedScope, now: number): void {
-    if (scope === scopeOf()) this.#recent.loseAll(now);
-    else this.#recent.lose(scope.includes("\0") ? scope : scopeOf(scope, ""), now);
+  #expire(tx: Transaction, scope: WatchedScope): void {
+    const { now } = tx;
+    const changed = scope === "" || scope.includes("\0") ? scope : scopeOf(scope, "");
+    this.#timesIn(tx).note(tx, changed);
+    tx.onApplied(() => {
+      if (scope === "") this.#recent.loseAll(now);
+      else this.#recent.lose(changed, now);
+    });
   }
 
-  /** Runs `run` with the time of the commit, which counts as pending until it is durable. */
-  #whenApplied(tx: Transaction, run: (time: number) => void): void {
-    const [time, pending] = [tx.now, this.#pending];
-    tx.onApplied(() => {
-      pending.set(time, (pending.get(time) ?? 0) + 1);
-      run(time);
-    });
-    tx.onDurable(() => {
-      const left = (pending.get(time) ?? 0) - 1;
-      if (left > 0) pending.set(time, left);
-      else pending.delete(time);
-    });
+  /** The first call also starts the recent changes, with all earlier ones as lost. */
+  #timesIn(view: ReadView): ChangeTimes {
+    if (this.#times !== undefined) return this.#times;
+    const times = new ChangeTimes(view, this.#untracked);
+    this.#recent.reset(times.ofAll);
+    for (const [changed, time] of times.byScope) this.#recent.lose(changed, time);
+    return (this.#times = times);
   }
 
   #save(tx: Transaction, watched: WatchedScopes): void {
@@ -216,6 +231,22 @@ export class ChangeLog {
     tx.put(watchedKey, encodeDocument(row));
     tx.useReserve(RESERVE_BYTES);
     tx.onApplied(() => (this.#watched = watched));
+  }
+}
+
+/** The times of operations that are applied and not durable. They become durable in order. */
+class PendingTimes {
+  readonly #times = new Fifo<number>();
+  readonly #remove = (): void => void this.#times.shift();
+
+  get oldest(): number | undefined {
+    return this.#times.peek();
+  }
+
+  add(tx: Transaction): void {
+    const { now } = tx;
+    tx.onApplied(() => this.#times.push(now));
+    tx.onDurable(this.#remove);
   }
 }
 

@@ -44,7 +44,7 @@ export class UnwatchedWrites {
 interface Entry {
   readonly place: ChangedPlace;
   readonly time: number;
-  readonly count: number;
+  count: number;
   /** Counts all bytes that the ring has ever taken. */
   readonly start: number;
   /** A change that has no documents. */
@@ -58,6 +58,8 @@ export class RecentChanges {
   /** Entries before it were evicted. */
   #first = 0;
   #count = 0;
+  /** The bytes of the last entry end where the next ones begin. */
+  #isLastAtEnd = false;
   readonly #lost = new Map<WatchedScope, number>();
   #allLostAt = -1;
 
@@ -74,8 +76,12 @@ export class RecentChanges {
     const ring = (this.#ring ??= Buffer.allocUnsafeSlow(RING_BYTES));
     const left = RING_BYTES - (this.#end % RING_BYTES);
     const start = writes.bytes > left ? this.#end + left : this.#end;
+    const joined = start % RING_BYTES === 0 ? undefined : this.#joinable(place, time);
     this.#end = start + writes.bytes;
-    this.#add({ place, time, count: writes.count, start, other: undefined });
+    if (joined !== undefined) joined.count += writes.count;
+    else this.#entries.push({ place, time, count: writes.count, start, other: undefined });
+    this.#isLastAtEnd = true;
+    this.#makeRoom(writes.count);
     let at = start % RING_BYTES;
     for (const { kind, before, after } of writes.written) {
       ring[at] = kinds.indexOf(kind);
@@ -93,7 +99,8 @@ export class RecentChanges {
   addOther(change: StoredChange, time: number, bytes: number): void {
     const start = this.#end;
     this.#end += bytes;
-    this.#add({ place: change, time, count: 1, start, other: change });
+    this.#entries.push({ place: change, time, count: 1, start, other: change });
+    this.#makeRoom(1);
   }
 
   /** Feeds that `changed` concerns cannot start at or before this time. */
@@ -136,6 +143,7 @@ export class RecentChanges {
     const removed = new Set(this.#within(scope));
     for (const { count } of removed) this.#count -= count;
     this.#entries = this.#entries.slice(this.#first).filter((entry) => !removed.has(entry));
+    this.#isLastAtEnd = false;
     this.#first = 0;
   }
 
@@ -145,10 +153,21 @@ export class RecentChanges {
       .filter(({ place }) => concerns(scope, scopeOf(place.namespace, place.bucket)));
   }
 
-  #add(entry: Entry): void {
+  /**
+   * The last entry, if it is of the same bucket and millisecond. An entry for each operation would
+   * cost more in garbage collection than the copies do. They would be lost together anyway.
+   */
+  #joinable({ namespace, bucket, uuid }: ChangedPlace, time: number): Entry | undefined {
+    const last = this.#entries.length > this.#first ? this.#entries.at(-1) : undefined;
+    if (last?.time !== time || last.other !== undefined || !this.#isLastAtEnd) return undefined;
+    const { place } = last;
+    const isSame = place.uuid === uuid && place.bucket === bucket && place.namespace === namespace;
+    return isSame ? last : undefined;
+  }
+
+  #makeRoom(added: number): void {
     const entries = this.#entries;
-    entries.push(entry);
-    this.#count += entry.count;
+    this.#count += added;
     for (let old = entries[this.#first]; old !== undefined; old = entries[++this.#first]) {
       if (this.#count <= RECENT_MAX && old.start >= this.#end - RING_BYTES) break;
       this.#count -= old.count;

@@ -1,0 +1,27 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { openTestShard } from "../../../test/support/test-shard.ts";
+import { ChangeTimes, SCOPES_MAX } from "./change-times.ts";
+
+test("the times are read again as they were noted, whatever the last record is", async () => {
+  const { shard, clock } = await openTestShard();
+  const times = new ChangeTimes(shard.tip, -1);
+  const began = clock.now();
+  for (const scope of ["n\0ä", "n\0b", "n\0ä"]) {
+    shard.run((tx) => times.note(tx, scope));
+    await clock.advance(1);
+  }
+  const later = new ChangeTimes(shard.tip, clock.now());
+  const wanted = new Map([["n\0ä", began + 2], ["n\0b", began + 1]]);
+  assert.deepEqual([later.ofAll, later.byScope], [-1, wanted]);
+  await shard.close();
+});
+
+test("too many scopes become one time for all", async () => {
+  const { shard, clock } = await openTestShard();
+  const times = new ChangeTimes(shard.tip, -1);
+  for (let at = 0; at <= SCOPES_MAX; at++) shard.run((tx) => times.note(tx, `n\0${at}`));
+  const later = new ChangeTimes(shard.tip, -1);
+  assert.deepEqual([later.ofAll, later.byScope.size], [clock.now(), 0]);
+  await shard.close();
+});

@@ -1,0 +1,83 @@
+/**
+ * When each bucket was last changed without being watched. After a restart, these rows say whether
+ * a feed that starts in the past has lost anything. A row is written at most once per millisecond.
+ *
+ *   row key after that of kind 7     value
+ *   a scope, UTF-8                   u48: the time plus 1
+ *   00                               the same for every scope that has no later time
+ */
+import { asBuffer } from "../../base/as-buffer.ts";
+import { keyFromBytes, keyToBytes } from "../../base/key.ts";
+import type { Key } from "../../base/key.ts";
+import type { Transaction } from "../../shard/transaction.ts";
+import { keyBytesMax } from "../../store/base-tree.ts";
+import type { ReadView } from "../../store/base-tree.ts";
+import type { WatchedScope } from "./change-scope.ts";
+import { nextIdKey, rangeOf, watchedKey } from "./rows.ts";
+
+/** Beyond so many rows, one time stands for all. */
+export const SCOPES_MAX = 10_000;
+const TIME_BYTES = 6;
+const allKey: Key = `${watchedKey}\0`;
+const { end } = rangeOf(watchedKey);
+
+/** The time for all scopes if there are no rows; `newestAt` is that of the last record. */
+export function untrackedUntil(view: ReadView, newestAt: number): number {
+  // A database that never had a bucket has no history to lose.
+  return view.get(nextIdKey) === undefined ? -1 : newestAt;
+}
+
+export class ChangeTimes {
+  readonly #times = new Map<WatchedScope, number>();
+  #all: number;
+  #isAllStored = false;
+
+  /** Reads all rows. */
+  constructor(view: ReadView, untracked: number) {
+    this.#all = untracked;
+    for (const [row, value] of view.range(allKey, end)) {
+      const time = asBuffer(value).readUIntLE(0, TIME_BYTES) - 1;
+      if (row === allKey) [this.#all, this.#isAllStored] = [time, true];
+      else this.#times.set(keyToBytes(row.slice(watchedKey.length)).toString(), time);
+    }
+  }
+
+  /** Unix ms, or -1. */
+  get ofAll(): number {
+    return this.#all;
+  }
+
+  get byScope(): ReadonlyMap<WatchedScope, number> {
+    return this.#times;
+  }
+
+  /** Something in `changed` is changed now; "": anything may be. */
+  note(tx: Transaction, changed: WatchedScope): void {
+    const { now } = tx;
+    if (this.#times.get(changed) === now) return;
+    const row = watchedKey + keyFromBytes(Buffer.from(changed));
+    if (changed === "" || row.length > keyBytesMax || this.#times.size >= SCOPES_MAX) {
+      if (this.#times.size > 0) tx.deleteRange(allKey, end);
+      this.#putAll(tx, now);
+      tx.onApplied(() => this.#times.clear());
+      return;
+    }
+    if (!this.#isAllStored) this.#putAll(tx, this.#all);
+    put(tx, row, now);
+    tx.onApplied(() => this.#times.set(changed, now));
+  }
+
+  #putAll(tx: Transaction, time: number): void {
+    const before = [this.#all, this.#isAllStored] as const;
+    put(tx, allKey, time);
+    // At once: a later note of the same operation must not write the older time again.
+    [this.#all, this.#isAllStored] = [time, true];
+    tx.onUndone(() => ([this.#all, this.#isAllStored] = before));
+  }
+}
+
+function put(tx: Transaction, row: Key, time: number): void {
+  tx.reserve(row, TIME_BYTES).writeUIntLE(time + 1, 0, TIME_BYTES);
+  // It must not keep a full disk from getting emptier.
+  tx.useReserve(row.length + TIME_BYTES);
+}
