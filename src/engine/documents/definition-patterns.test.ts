@@ -4,16 +4,16 @@ import { parseExtendedDocument } from "../../bson/extended-json.ts";
 import { compileFilter } from "../../mql/filter/compile-filter.ts";
 import { checkView } from "./views.ts";
 
-const match = '{$regexMatch: {input: "$s", regex: "^(?!admin)"}}';
-const unsupported = /\(\?! is not supported/;
+const match = '{$regexMatch: {input: "$s", regex: "a(?R)"}}';
+const unsupported = /\(\?R is not supported/;
 
 test("checkView() refuses a constant pattern that cannot be run, at any depth", () => {
   const set = `{$set: {n: ${match}}}`;
   const stages = [
     set,
     `{$match: {$expr: ${match}}}`,
-    '{$match: {s: {$regex: "a(?!b)"}}}',
-    '{$set: {n: {$regexFindAll: {input: "$s", regex: {$concat: ["(?!", "a)"]}, options: "$o"}}}}',
+    '{$match: {s: {$regex: "b(?R)"}}}',
+    '{$set: {n: {$regexFindAll: {input: "$s", regex: {$concat: ["(?", "R)"]}, options: "$o"}}}}',
     `{$group: {_id: ${match}}}`,
     `{$facet: {a: [${set}]}}`,
     `{$unionWith: {coll: "b", pipeline: [${set}]}}`,
