@@ -28,7 +28,7 @@ export const moving: RequestedCommand = { command: "role.move", categories: [] }
 export const validating: RequestedCommand = { command: "role.validate", categories: [] };
 
 const session = "+@connection +@transaction";
-const catalog = "+bucket.list +bucket.locate +bucket.index|list";
+const catalog = "+namespace|use +bucket.list +bucket.locate +bucket.index|list";
 const schema = `${catalog} +bucket.create +bucket.remove +bucket.purge +bucket.index|create`;
 const read = `-@all +@read ${session} -@admin`;
 const readWrite = `-@all +@read +@write ${session} -@dangerous`;
