@@ -176,6 +176,7 @@ const bucket = {
   count: found,
   countDocuments: found,
   distinct: [[[], "field undefined: expected text"]],
+  searchVectors: [[["e", "1"], 'vector "1": expected a list of numbers, or a Float32Array']],
   updateOne: change,
   updateMany: change,
   replaceOne: replacement,

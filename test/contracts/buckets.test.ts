@@ -232,3 +232,19 @@ testBoth("what is wrong is named with its place", async (db) => {
   }
   assert.equal(await bucket.count(), 0);
 });
+
+testBoth("searchVectors() returns the most similar documents with their scores", async (db) => {
+  const notes = db.bucket<{ _id: number; owner: string; e: number[] }>("notes");
+  await notes.insertMany([[1, 0], [0, 1], [-1, 0]].map((e, _id) => ({ _id, owner: `o${_id}`, e })));
+  await assert.rejects(notes.searchVectors("e", [1, 0]), hasCode("NOT_FOUND"));
+  await assert.rejects(notes.createIndex({ e: "vector" }), /dimensions from 1 to 16384/);
+  await notes.createIndex({ e: "vector" }, { dimensions: 2 });
+  const [best] = await notes.searchVectors("e", Float32Array.of(3, 0), { limit: 1 });
+  assert.deepEqual(best, { score: 1, document: { _id: 0, owner: "o0", e: [1, 0] } });
+  const options = { filter: { _id: { $gt: 0 } }, minScore: 0.25 };
+  const found = await notes.searchVectors("e", [1, 0], { ...options, projection: { owner: 1 } });
+  assert.deepEqual(found, [{ score: 0.5, document: { _id: 1, owner: "o1" } }]);
+  // @ts-expect-error: the field holds no vector
+  await assert.rejects(notes.searchVectors("owner", [1, 0]), hasCode("NOT_FOUND"));
+  await assert.rejects(notes.searchVectors("e", [1]), hasCode("INVALID_ARGUMENT"));
+});

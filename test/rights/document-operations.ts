@@ -42,7 +42,12 @@ export const documentOperations: readonly Operation[] = [
       ["POST /api/v1/buckets/{bucket}/aggregate", { pipeline: [{ $unionWith: "{bucket}" }] }],
       "GET /api/v1/buckets/{bucket}/watch",
     ],
-    data: [call("findOne"), call("count"), call("distinct", { field: "size" })],
+    data: [
+      call("findOne"),
+      call("count"),
+      call("distinct", { field: "size" }),
+      call("searchVectors", { field: "place", vector: [1, 2] }),
+    ],
     grpc: [
       ["DataService.QueryDocuments", stream],
       ["DataService.AggregateDocuments", stream],

@@ -18,6 +18,8 @@ import type { SessionNamespace } from "../common/session-namespace.ts";
 import type { Session } from "../sessions/session.ts";
 import { StepCursor } from "./document-cursor.ts";
 import type { AggregateRequest, DocumentCursor, MaybePromise } from "./documents-api.ts";
+import { vectorResults } from "./find-vectors.ts";
+import type { VectorParts } from "./find-vectors.ts";
 import { writeResults } from "./write-results.ts";
 import type { ReadParts } from "./read-documents.ts";
 import { queryContext, Selection } from "./selection.ts";
@@ -87,12 +89,12 @@ interface RunOptions extends CompiledAggregate {
 }
 
 class PipelineRun {
-  readonly #parts: ReadParts;
+  readonly #parts: VectorParts;
   readonly #session: Session;
   readonly #options: RunOptions;
   #bucket: Bucket | undefined;
 
-  constructor(parts: ReadParts, session: Session, options: RunOptions) {
+  constructor(parts: VectorParts, session: Session, options: RunOptions) {
     this.#parts = parts;
     this.#session = session;
     this.#options = options;
@@ -116,6 +118,10 @@ class PipelineRun {
     const { start } = pipeline;
     if (start.kind === "none") return [];
     if (start.kind === "special") return this.#special(view, start.stage, start.argument);
+    if (start.kind === "vectors") {
+      const current = { images: this.#parts.images, session: this.#session };
+      return vectorResults(view, start.query, { bucket: this.#bucket, context, current });
+    }
     const { hint } = request;
     const selection = new Selection(this.#bucket, { ...start, hint }, context);
     return onlyCounts(pipeline) ? selection.matches(view) : selection.documents(view);
@@ -124,6 +130,13 @@ class PipelineRun {
   /** Other buckets, for stages in so many views on each other; `own` is the usual database. */
   #sources(view: ReadView, depth: number, own?: string): PipelineSources {
     return {
+      searchVectors: ({ database = own, collection: name }, query) => {
+        const namespace = this.#namespaceOf(view, database);
+        const source = namespace && sourceOf(this.#parts.buckets, view, { namespace, name });
+        // A view has no indexes.
+        const bucket = source?.pipeline === undefined ? source?.bucket : undefined;
+        return vectorResults(view, query, { bucket, context: this.#options.context });
+      },
       find: ({ database = own, collection: name }, node = { kind: "always" }) => {
         const namespace = this.#namespaceOf(view, database);
         if (namespace === undefined) return [];
@@ -149,8 +162,9 @@ class PipelineRun {
   *#viewDocuments(view: ReadView, { bucket, pipeline, filter, sources }: ViewRun): Steps<Buffer> {
     const { context } = this.#options;
     const { start, run } = compilePipeline(pipeline, context);
-    const isOfBucket = start.kind === "documents";
-    const input = isOfBucket ? new Selection(bucket, start, context).documents(view) : [];
+    let input: Steps<Buffer | BsonDocument> = [];
+    if (start.kind === "documents") input = new Selection(bucket, start, context).documents(view);
+    if (start.kind === "vectors") input = vectorResults(view, start.query, { bucket, context });
     const documents = run(input, sources);
     for (const document of filter === undefined ? documents : matching(documents, filter)) {
       yield document && bytesOf(document);

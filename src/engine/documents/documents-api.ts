@@ -195,6 +195,7 @@ export interface VectorRequest extends BucketRequest {
   /** Lowest score; see vector/distance.ts. */
   readonly scoreMin?: number | undefined;
   readonly filter?: BsonDocument | undefined;
+  readonly projection?: BsonDocument | undefined;
   /** With a filter: only so many of the most similar vectors are looked at. */
   readonly candidatesMax?: number | undefined;
 }

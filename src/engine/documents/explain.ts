@@ -6,11 +6,14 @@ import { sourceOf } from "../../models/documents/plan/find-sources.ts";
 import { isInOrder } from "../../models/documents/plan/source.ts";
 import type { Source } from "../../models/documents/plan/source.ts";
 import { isTextKey } from "../../models/documents/text-definition.ts";
+import type { VectorQuery } from "../../mql/pipeline/pipeline.ts";
 import type { Steps } from "../../mql/steps.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import type { Session } from "../sessions/session.ts";
 import { compileAggregate, onlyCounts } from "./aggregate-documents.ts";
 import type { ExplainRequest, Explanation, MaybePromise } from "./documents-api.ts";
+import { indexOfStage, vectorResults } from "./find-vectors.ts";
+import type { StagePlace, VectorParts } from "./find-vectors.ts";
 import { compileRead } from "./read-documents.ts";
 import type { ReadParts } from "./read-documents.ts";
 import { Selection } from "./selection.ts";
@@ -25,13 +28,16 @@ export function explain(
   const query = queryOf({ ...parts, use: undefined }, session, request);
   const { selection, isCount } = query;
   const { distinctPath } = request;
-  const plans = (distinctPath === undefined ? undefined : distinctPlans(query, distinctPath)) ??
+  const { vectors } = query;
+  const chosen = (distinctPath === undefined ? undefined : distinctPlans(query, distinctPath)) ??
     (isCount ? countPlans : findPlans)(query, session.view());
+  const plans = vectors === undefined ? chosen : vectorPlans(vectors, chosen);
   if (request.isRun !== true) return plans;
   const { clock } = parts;
   const began = clock.monotonic();
   let documentsReturned = 0;
-  const open = (view: ReadView): Steps<Buffer> => {
+  const open = (view: ReadView): Steps<unknown> => {
+    if (vectors !== undefined) return vectorResults(view, vectors.query, vectors);
     if (distinctPath !== undefined) return selection.withDistinct(view, distinctPath);
     return isCount ? selection.matches(view) : selection.documents(view);
   };
@@ -61,14 +67,23 @@ interface Query {
     readonly limit?: number | undefined;
   };
   readonly isCount: boolean;
+  /** For $vectorSearch, whose filter the selection has. */
+  readonly vectors?: StagePlace & { readonly query: VectorQuery };
 }
 
-function queryOf(parts: ReadParts, session: Session, request: ExplainRequest): Query {
+function queryOf(parts: VectorParts, session: Session, request: ExplainRequest): Query {
   if (!("pipeline" in request)) {
     const { selection } = compileRead(parts, session, request);
     return { selection, asked: request, isCount: request.isCount === true };
   }
   const { bucket, context, pipeline } = compileAggregate(parts, session, request);
+  if (pipeline.start.kind === "vectors") {
+    const { query } = pipeline.start;
+    const selection = new Selection(bucket, { filter: query.filter }, context);
+    const current = { images: parts.images, session };
+    const vectors = { query, bucket, context: { ...context, examined: selection.counts }, current };
+    return { selection, asked: {}, isCount: false, vectors };
+  }
   const start = pipeline.start.kind === "documents" ? pipeline.start : {};
   const selection = new Selection(bucket, { ...start, hint: request.hint }, context);
   return { selection, asked: start, isCount: onlyCounts(pipeline) };
@@ -85,6 +100,17 @@ function findPlans({ selection, asked }: Query, view: ReadView): Explanation {
     winningPlan = stage("LIMIT", { limitAmount: asked.limit, inputStage: winningPlan });
   }
   return { winningPlan, rejectedPlans };
+}
+
+function vectorPlans(
+  { query, bucket }: NonNullable<Query["vectors"]>,
+  ofFilter: Explanation,
+): Explanation {
+  const { index: indexName, field: path, count: limit, filter } = query;
+  const isThere = bucket !== undefined && indexOfStage(bucket, query) !== undefined;
+  const input = filter === undefined ? {} : { filter, inputStage: ofFilter.winningPlan };
+  const search = stage("VECTOR_SEARCH", { indexName, path, limit, exact: true, ...input });
+  return { winningPlan: isThere ? search : stage("EOF"), rejectedPlans: [] };
 }
 
 function countPlans({ selection }: Query, view: ReadView): Explanation {

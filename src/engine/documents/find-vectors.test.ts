@@ -44,3 +44,31 @@ test("an index of vectors is built for documents that were there", async () => {
   assert.throws(() => documents.searchVectors(session, near), /No vector index exists/);
   await engine.close();
 });
+
+test("a filter gives exact results, and an index or the best vectors spare documents", async () => {
+  const { engine } = await memoryEngine(new RealClock());
+  const { documents } = engine;
+  const session = engine.openSession();
+  const all = Array.from({ length: 2_000 }, (_, n) => encoded({ n, copy: n, e: [n + 1, 0] }));
+  await documents.createIndexes(session, "b", [index, { key: documentOf({ n: 1 }) }]);
+  await documents.insert(session, { bucket: "b", documents: all });
+  await session.settled();
+  const cases = [
+    [{ n: -1 }, [], 0],
+    [{ n: { $gte: 1_990 } }, [1_990, 1_991, 1_992], 13],
+    [{ n: { $gte: 700 } }, [700, 701, 702], 1_900],
+    [{ n: { $gte: 5 } }, [5, 6, 7], 1_100],
+    [{ copy: { $gte: 5 } }, [5, 6, 7], 11],
+    [{ copy: { $in: [1, 1_999] } }, [1, 1_999], 2_600],
+  ] as const;
+  for (const [given, expected, examinedMax] of cases) {
+    const filter = documentOf(given);
+    const found = await documents.searchVectors(session, { ...near, filter });
+    assert.deepEqual(found.map(({ document }) => readField(document, "n")), expected);
+    const $vectorSearch = { index: "v", path: "e", queryVector: [0, 0], limit: 3, filter: given };
+    const request = { bucket: "b", pipeline: [documentOf({ $vectorSearch })], isRun: true };
+    const { documentsExamined = Number.NaN } = await documents.explain(session, request);
+    assert.ok(documentsExamined <= examinedMax, `${JSON.stringify(given)}: ${documentsExamined}`);
+  }
+  await engine.close();
+});

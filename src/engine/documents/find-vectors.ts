@@ -1,79 +1,101 @@
 /** Finds the documents of a bucket by the similarity of their vectors. */
+import type { BsonDocument } from "../../bson/types.ts";
+import { compileProjection } from "../../mql/compile-projection.ts";
 import { compileFilter } from "../../mql/filter/compile-filter.ts";
 import { mqlError } from "../../mql/mql-error.ts";
+import type { VectorQuery } from "../../mql/pipeline/pipeline.ts";
+import { scoredDocument } from "../../mql/pipeline/stages/vector-search.ts";
+import type { Steps } from "../../mql/steps.ts";
 import type { Bucket, Index } from "../../models/documents/bucket.ts";
+import type { Plan } from "../../models/documents/plan/choose-plan.ts";
 import { prepared } from "../../models/documents/vector/distance.ts";
 import { searchVectors } from "../../models/documents/vector/search-vectors.ts";
 import type { VectorMatch, VectorSearch } from "../../models/documents/vector/search-vectors.ts";
-import { vectorIndexOf } from "../../models/documents/vector/vector-index.ts";
+import { searchIndexOf, vectorIndexOf } from "../../models/documents/vector/vector-index.ts";
 import type { VectorDefinition } from "../../models/documents/vector/vector-index.ts";
+import type { ReadView } from "../../store/base-tree.ts";
 import type { Session } from "../sessions/session.ts";
 import type { MaybePromise, VectorRequest } from "./documents-api.ts";
 import type { ReadParts } from "./read-documents.ts";
-import { queryContext } from "./selection.ts";
+import { queryContext, Selection } from "./selection.ts";
+import type { SelectionContext } from "./selection.ts";
 import { StepReader } from "./step-reader.ts";
 import type { VectorImages } from "./vector-images.ts";
+
+export type VectorParts = ReadParts & { readonly images?: VectorImages | undefined };
+
+/** Of the documents that one call returns together. */
+const RESULT_BYTES_MAX = 256 * 1024 * 1024;
 
 export function findVectors(
   parts: VectorParts,
   session: Session,
   request: VectorRequest,
 ): MaybePromise<readonly VectorMatch[]> {
-  const { dimensions, ...search } = searchFor(parts, session, request);
-  const hasOwnView = session.isAtomic || session.transaction !== undefined || session.pending;
-  let blocks = hasOwnView ? undefined : parts.images.blocksOf(search.indexId, dimensions);
-  const found: VectorMatch[] = [];
+  const bucket = parts.buckets.get(session.view(), session, request.bucket);
+  const context = queryContext(parts, bucket, request);
+  const search = searchIn({ bucket, context, ...indexOfField(bucket, request.field) }, request);
+  const { projection: spec, filter = new Map() } = request;
+  const projection = spec?.size
+    ? compileProjection(spec, { ...context, filter: compileFilter(filter, context) })
+    : undefined;
+  let found: VectorMatch[] = [];
+  let bytes = 0;
   const reader = new StepReader<VectorMatch>({
     ...parts,
     session,
-    open: (view) => {
-      const steps = searchVectors(view, { ...search, blocks });
-      // If reading has to begin again, it does so in a newer state.
-      blocks = undefined;
-      return steps;
-    },
+    open: (view) => searchVectors(view, withImage(search, { images: parts.images, session })),
     maxTimeMs: request.maxTimeMs,
   });
   const reading = reader.read({
-    take: (match) => {
-      found.push(match);
+    take: ({ score, document: whole }) => {
+      const document = projection?.apply(whole) ?? whole;
+      bytes += document.length;
+      if (bytes > RESULT_BYTES_MAX) throw tooLarge(request.count);
+      found.push({ score, document });
       return "more";
     },
-    clear: () => (found.length = 0),
+    clear: () => void ([found, bytes] = [[], 0]),
   });
   return reading === undefined ? found : reading.then(() => found);
 }
 
-export type VectorParts = ReadParts & { readonly images: VectorImages };
+function tooLarge(count: number): Error {
+  const text = `The ${count} most similar documents have more than ${RESULT_BYTES_MAX} bytes`;
+  return mqlError("BSONObjectTooLarge", `${text}: ask for fewer`, { kind: "TOO_LARGE" });
+}
 
-function searchFor(
-  parts: ReadParts,
-  session: Session,
-  request: VectorRequest,
-): VectorSearch & { readonly dimensions: number } {
-  const { vector, count, scoreMin = Number.NEGATIVE_INFINITY, filter, candidatesMax } = request;
-  const bucket = parts.buckets.get(session.view(), session, request.bucket);
-  const { index, definition } = vectorIndexFor(bucket, request.field);
-  const { distance, dimensions } = definition;
-  if (vector.length !== dimensions) {
-    const text = `Vector must have the ${dimensions} dimensions of the index '${index.name}'`;
-    throw mqlError("BadValue", `${text}: it has ${vector.length}`);
+export interface StagePlace {
+  readonly bucket: Bucket | undefined;
+  readonly context: SelectionContext;
+  /** Absent: the view may be older than what the session sees now. */
+  readonly current?: ImageUser | undefined;
+}
+
+/** The input of a pipeline that begins with $vectorSearch. */
+export function* vectorResults(
+  view: ReadView,
+  query: VectorQuery,
+  { bucket, context, current }: StagePlace,
+): Steps<BsonDocument> {
+  const found = bucket && indexOfStage(bucket, query);
+  if (bucket === undefined || found === undefined) return;
+  const search = searchIn({ bucket, context, ...found }, query);
+  for (const match of searchVectors(view, current ? withImage(search, current) : search)) {
+    yield match && scoredDocument(match.score, match.document);
   }
-  const ready = vector.every(Number.isFinite) ? prepared(distance, vector) : undefined;
-  if (ready === undefined) {
-    throw mqlError("BadValue", "Vector must be non-zero and consist of 32-bit floats");
-  }
-  return {
-    bucketId: bucket.id,
-    indexId: index.id,
-    distance,
-    dimensions,
-    vector: ready,
-    count,
-    scoreMin,
-    filter: filter && compileFilter(filter, queryContext(parts, bucket, request)),
-    candidatesMax,
-  };
+}
+
+interface ImageUser {
+  readonly images: VectorImages | undefined;
+  readonly session: Session;
+}
+
+/** To be called when reading begins: an image has the durable state of this moment. */
+function withImage(search: VectorSearch, { images, session }: ImageUser): VectorSearch {
+  const hasOwnView = session.isAtomic || session.transaction !== undefined || session.pending;
+  if (hasOwnView || !search.hasRows) return search;
+  return { ...search, blocks: images?.blocksOf(search.indexId, search.definition.dimensions) };
 }
 
 interface VectorIndex {
@@ -81,17 +103,75 @@ interface VectorIndex {
   readonly definition: VectorDefinition;
 }
 
-function vectorIndexFor({ indexes }: Bucket, field: string): VectorIndex {
-  for (const index of indexes) {
+function searchIn(
+  place: VectorIndex & { readonly bucket: Bucket; readonly context: SelectionContext },
+  query: Pick<VectorRequest, "vector" | "count" | "filter" | "scoreMin" | "candidatesMax">,
+): VectorSearch {
+  const { bucket, context, index, definition } = place;
+  const { vector, count, scoreMin = Number.NEGATIVE_INFINITY, filter, candidatesMax } = query;
+  const { distance, dimensions } = definition;
+  if (vector.length !== dimensions) {
+    const name = searchIndexOf(index) ?? index.name;
+    const text = `Vector must have the ${dimensions} dimensions of the index '${name}'`;
+    throw mqlError("BadValue", `${text}: it has ${vector.length}`);
+  }
+  const ready = vector.every(Number.isFinite) ? prepared(distance, vector) : undefined;
+  if (ready === undefined) {
+    throw mqlError("BadValue", "Vector must be non-zero and consist of 32-bit floats");
+  }
+  const selection = new Selection(bucket, { filter }, context);
+  return {
+    bucketId: bucket.id,
+    indexId: index.id,
+    definition,
+    hasRows: index.state === "ready",
+    vector: ready,
+    count,
+    scoreMin,
+    filter: selection.filter.node.kind === "always" ? undefined : selection.filter,
+    matching: (view) => selection.documents(view),
+    isIndexed: !readsAll(selection.plan()),
+    counts: selection.counts,
+    candidatesMax,
+  };
+}
+
+function readsAll(plan: Plan | undefined): boolean {
+  if (plan?.read.kind !== "path") return false;
+  return plan.read.path.rules === undefined && plan.read.path.boundFields === 0;
+}
+
+function vectorIndexesOf({ indexes }: Bucket): readonly VectorIndex[] {
+  return indexes.flatMap((index) => {
     const definition = vectorIndexOf(index);
-    if (definition?.field !== field) continue;
-    if (index.state === "ready") return { index, definition };
-    throw mqlError("IndexNotFound", `Vector index '${index.name}' is not ready yet`, {
-      kind: "UNAVAILABLE",
-      details: { index: index.name, state: index.state },
+    return definition === undefined ? [] : { index, definition };
+  });
+}
+
+function indexOfField(bucket: Bucket, field: string): VectorIndex {
+  const all = vectorIndexesOf(bucket).filter(({ definition }) => definition.field === field);
+  const found = all.find(({ index }) => searchIndexOf(index) === undefined) ?? all[0];
+  if (found === undefined) {
+    throw mqlError("IndexNotFound", `No vector index exists for the field '${field}'`, {
+      kind: "NOT_FOUND",
     });
   }
-  throw mqlError("IndexNotFound", `No vector index exists for the field '${field}'`, {
-    kind: "NOT_FOUND",
+  const { name, state } = found.index;
+  if (state === "ready") return found;
+  throw mqlError("IndexNotFound", `Vector index '${name}' is not ready yet`, {
+    kind: "UNAVAILABLE",
+    details: { index: name, state },
   });
+}
+
+/** Undefined: there is no index of this name, for which Atlas returns no documents. */
+export function indexOfStage(bucket: Bucket, query: VectorQuery): VectorIndex | undefined {
+  const named = vectorIndexesOf(bucket).filter(({ index }) => {
+    return (searchIndexOf(index) ?? index.name) === query.index;
+  });
+  const found = named.find(({ definition }) => definition.field === query.field);
+  if (found !== undefined || named.length === 0) return found;
+  const fields = named.map(({ definition }) => `'${definition.field}'`).join(", ");
+  const text = `'${query.field}' is not indexed as a vector in the index '${query.index}'`;
+  throw mqlError("BadValue", `$vectorSearch path ${text}: expected ${fields}`);
 }

@@ -23,6 +23,7 @@ import { dropStaleEntries, hasDuplicates } from "../../models/documents/rebuilt-
 import { lacksUniqueEntries, reachedBy } from "../../models/documents/rebuilt-index.ts";
 import { buildKey, CHECKING, documentsHead } from "../../models/documents/rows.ts";
 import { HEAD_BYTES, rangeOf } from "../../models/documents/rows.ts";
+import { searchIndexOf } from "../../models/documents/vector/vector-index.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import type { SessionNamespace } from "../common/session-namespace.ts";
@@ -296,7 +297,7 @@ export function finishBuild(
   const ready = built(index, "ready", place.duplicate);
   catalog.save(tx, withIndex(bucket, ready));
   dropBuildRows(tx, index.id);
-  if (wasInUse(index)) return;
+  if (wasInUse(index) || searchIndexOf(index) !== undefined) return;
   const target = { namespace: place.namespace, bucket };
   buckets.noteDefinition(tx, target, { kind: "createIndexes", is: { index: ready } });
 }

@@ -15,7 +15,7 @@ import { readByBatch } from "../../models/documents/index-fill.ts";
 import { reachedBy } from "../../models/documents/rebuilt-index.ts";
 import { CHECKING, documentsHead } from "../../models/documents/rows.ts";
 import { HEAD_BYTES, rangeOf } from "../../models/documents/rows.ts";
-import { vectorIndexOf } from "../../models/documents/vector/vector-index.ts";
+import { searchIndexOf, vectorIndexOf } from "../../models/documents/vector/vector-index.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import { allEnded } from "../common/all-ended.ts";
@@ -87,7 +87,7 @@ function addIndexes(
     const isSmall = figures.documents <= SMALL_DOCUMENTS && figures.bytes <= SMALL_BYTES;
     const isInside = session.isAtomic || session.transaction !== undefined;
     const ids: number[] = [];
-    let now = bucket;
+    let now = withoutReplaced(tx, bucket, indexes);
     for (const request of indexes) {
       const there = now.indexes.find(({ name: known }) => known === nameOf(request));
       // One that has failed is tried again.
@@ -107,10 +107,23 @@ function addIndexes(
       else buildAtOnce(parts, tx, place);
       now = buckets.findIn(tx, namespace, name) as Bucket;
     }
-    const count = (each: Bucket): number => each.indexes.length + 1;
+    const count = (each: Bucket): number => partsOf(each, undefined).length + 1;
     const isNewBucket = before === undefined;
     return { before: count(bucket), after: count(now), isNewBucket, ids };
   });
+}
+
+/** The parts of a search index take the place of all that it had. */
+function withoutReplaced(tx: Transaction, bucket: Bucket, added: readonly IndexRequest[]): Bucket {
+  const names = new Set(added.flatMap((request) => searchIndexOf(request) ?? []));
+  let now = bucket;
+  for (const index of bucket.indexes) {
+    const name = searchIndexOf(index);
+    if (name === undefined || !names.has(name)) continue;
+    dropEntries(tx, index.id);
+    now = withoutIndex(now, index.id);
+  }
+  return now;
 }
 
 function writeChecked<T>(session: Session, operation: (tx: Transaction) => T): T {
@@ -246,20 +259,27 @@ export function dropIndexes(
         kind: "NOT_FOUND",
       });
     }
-    const doomed = index === "*" ? bucket.indexes : [indexOf(bucket, index)];
+    const named = index === "*" ? undefined : indexOf(bucket, index);
+    const owner = named && searchIndexOf(named);
+    const doomed = named === undefined || owner !== undefined ? partsOf(bucket, owner) : [named];
     let now = bucket;
     for (const each of doomed) {
       dropEntries(tx, each.id);
       now = withoutIndex(now, each.id);
       // Nobody was told of the others.
-      if (each.state !== "ready" && each.isRebuilding !== true) continue;
+      if (owner !== undefined || (each.state !== "ready" && each.isRebuilding !== true)) continue;
       const change = { kind: "dropIndexes", was: { index: each } } as const;
       buckets.noteDefinition(tx, { namespace, bucket }, change);
     }
     buckets.catalog.save(tx, now);
     tx.useReserve();
-    return bucket.indexes.length + 1;
+    return partsOf(bucket, undefined).length + 1;
   });
+}
+
+/** The parts of a search index; without a name, the indexes that are part of none. */
+function partsOf({ indexes }: Bucket, name: string | undefined): readonly Index[] {
+  return indexes.filter((index) => searchIndexOf(index) === name);
 }
 
 /** Throws IndexNotFound. */
@@ -267,7 +287,9 @@ export function indexOf(bucket: Bucket, index: string | BsonDocument): Index {
   if (index === "_id_" || (isDocument(index) && isIdKey(index))) {
     throw mqlError("InvalidOptions", "cannot drop _id index");
   }
-  const found = bucket.indexes.filter(({ name, key }) => name === index || areEqual(key, index));
+  const found = bucket.indexes.filter((each) => {
+    return each.name === index || (areEqual(each.key, index) && searchIndexOf(each) === undefined);
+  });
   if (found.length > 1) {
     const text = "indexes found for key, identify by name instead";
     throw mqlError("AmbiguousIndexKeyPattern", `${found.length} ${text}`);

@@ -11,9 +11,9 @@
 import type { Key } from "../../base/key.ts";
 import { VectorImage } from "../../models/documents/vector/vector-image.ts";
 import type { VectorBlock } from "../../models/documents/vector/vector-image.ts";
-import { floatsIn } from "../../models/documents/vector/vector-index.ts";
 import type { VectorChange } from "../../models/documents/vector/vector-rows.ts";
 import { HEAD_BYTES, rangeOf, vectorsHead } from "../../models/documents/rows.ts";
+import { floatsIn } from "../../mql/vector-value.ts";
 import type { Clock, Timer } from "../../ports/clock.ts";
 import type { Shard } from "../../shard/shard.ts";
 import { SLICE_MS } from "./step-reader.ts";

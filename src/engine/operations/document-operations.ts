@@ -24,6 +24,7 @@ import type {
   SearchOptions,
   UpdateOneOptions,
   UpdateOptions,
+  VectorSearchOptions,
   WatchOptions,
 } from "../documents/library/bucket-api.ts";
 import type { BucketCall, CallName, ReadingCall } from "../documents/library/document-source.ts";
@@ -166,7 +167,27 @@ const indexOptions = fields<IndexOptions>({
   language_override: optional(text),
   min: optional(number),
   max: optional(number),
+  dimensions: optional(number),
+  distance: optional(oneOf(["cosine", "euclidean", "dot_product"])),
   collation: optional(document),
+});
+
+const vector: Shape = {
+  expected: "a list of numbers, or a Float32Array",
+  accepts: (given) => {
+    if (Array.isArray(given)) return given.every((each) => typeof each === "number");
+    return Object.prototype.toString.call(given) === "[object Float32Array]";
+  },
+};
+
+const vectorOptions = fields<VectorSearchOptions<Doc>>({
+  limit: optional(number),
+  filter: optional(document),
+  minScore: optional(number),
+  projection: optional(document),
+  collation: optional(document),
+  let: optional(document),
+  maxTimeMs: optional(number),
 });
 
 /** The functions of a bucket in a transaction. */
@@ -224,6 +245,9 @@ const inTransactions = {
   findOneAndDelete: modifying(
     takes({ ...filter, options: optional(fields<FindOneAndDeleteOptions<Doc>>(projected)) }),
   ),
+  searchVectors: onBucket("vector slow", "read")(
+    takes({ field: text, vector, options: optional(vectorOptions) }),
+  ),
   createIndex: onBucket("index|create slow", "write")(
     takes({ key: document, options: optional(indexOptions) }),
   ),
@@ -248,7 +272,6 @@ export const documentOperations = {
   list: onBucket("list fast observe", "read")(),
   describe: onBucket("locate fast observe", "read")(),
   explain: withPipeline(onBucket("explain slow", "read")()),
-  searchVectors: onBucket("vector slow", "read")(),
   /** Replaces a document by its id, and reveals nothing of the old one. */
   put: onBucket("update slow", "write")(),
   /** Like FLUSHDB, it is dangerous because it affects a whole namespace. */

@@ -10,7 +10,7 @@ import { directionOf, fieldsOf } from "./bucket.ts";
 import type { Bucket, Index } from "./bucket.ts";
 import { isThere } from "./index-conflict.ts";
 import { checkTextIndex, isTextKey, storedDefinition } from "./text-definition.ts";
-import { vectorKind } from "./vector/vector-index.ts";
+import { checkVectorIndex, vectorKind } from "./vector/vector-index.ts";
 
 /** An index as it is asked for. */
 export interface IndexDefinition {
@@ -69,6 +69,7 @@ export function defineIndex(
     checkTextIndex({ key, others: definition.others });
     checkTextCollation(collated?.options);
   }
+  if ([...key.values()].includes(vectorKind)) checkVectorIndex({ ...definition, name });
   const stored = storedDefinition({ key, others: definition.others });
   const index = {
     name,

@@ -60,6 +60,7 @@ function isEquivalent(a: NewIndex, b: NewIndex): boolean {
     areEqual(a.collation, b.collation) &&
     areEqual(a.partialFilter, b.partialFilter) &&
     areEqual(a.others?.get("wildcardProjection"), b.others?.get("wildcardProjection")) &&
+    areEqual(a.others?.get("searchIndex"), b.others?.get("searchIndex")) &&
     a.isUnique === b.isUnique &&
     a.isSparse === b.isSparse
   );

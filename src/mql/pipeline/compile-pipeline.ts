@@ -6,6 +6,7 @@ import type { MqlDocument } from "../mql-document.ts";
 import { mqlError } from "../mql-error.ts";
 import type { QueryContext } from "../query-context.ts";
 import type { Steps } from "../steps.ts";
+import { withCarriedScore } from "./carried-score.ts";
 import { takeStart } from "./documents-start.ts";
 import { metadataOf } from "./metadata.ts";
 import { moveMatches } from "./move-matches.ts";
@@ -56,7 +57,7 @@ function compileAt(given: BsonArray, query: QueryContext, { place, depth }: Posi
     const text = `Maximum number of nested sub-pipelines exceeded. Limit is ${DEPTH_MAX}`;
     throw mqlError("MaxSubPipelineDepthExceeded", text);
   }
-  const specs = parseStages(given, place);
+  const specs = withCarriedScore(parseStages(given, place));
   const metadata = metadataOf(specs, query);
   const context: StageContext = {
     ...(metadata?.context ?? query),

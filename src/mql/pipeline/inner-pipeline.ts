@@ -37,7 +37,8 @@ export class InnerPipeline {
 
   /** Whether it has documents of its own, and reads no collection at its start. */
   get isSource(): boolean {
-    return this.#pipeline.start.kind !== "documents";
+    const { kind } = this.#pipeline.start;
+    return kind !== "documents" && kind !== "vectors";
   }
 
   /** Fields at the top of its documents that it reads; undefined: perhaps all. */
@@ -53,6 +54,10 @@ export class InnerPipeline {
   /** Runs on the documents of a collection. */
   runFrom(from: CollectionName, sources: PipelineSources): Steps<MqlDocument> {
     if (this.isSource) return this.runAlone(sources);
+    const { start } = this.#pipeline;
+    if (start.kind === "vectors") {
+      return this.#pipeline.run(sources.searchVectors?.(from, start.query) ?? [], sources);
+    }
     return this.runOn(sources.find(from, this.#indexable()), sources);
   }
 

@@ -25,6 +25,13 @@ const shownNames: ReadonlyMap<string, string> = new Map([
   ["geoNearDistance", "$geoNear distance"],
   ["geoNearPoint", "$geoNear point"],
   ["textScore", "text score"],
+  ["vectorSearchScore", "$vectorSearch score"],
+]);
+
+/** First stages that set the variables themselves. */
+const givenByStages: ReadonlyMap<string | undefined, readonly string[]> = new Map([
+  ["$geoNear", ["geoNearDistance", "geoNearPoint"]],
+  ["$vectorSearch", ["vectorSearchScore"]],
 ]);
 
 /** Stages that take one document after the other. */
@@ -53,16 +60,16 @@ export interface Metadata {
 export function metadataOf(specs: readonly StageSpec[], query: QueryContext): Metadata | undefined {
   const [first] = specs;
   const isText = first?.name === "$match" && hasText(first.argument);
-  const isNear = first?.name === "$geoNear";
-  checkUses(specs, isText ? ["textScore"] : isNear ? ["geoNearDistance", "geoNearPoint"] : []);
-  if (!isText && !isNear) return undefined;
+  const given = givenByStages.get(first?.name);
+  checkUses(specs, isText ? ["textScore"] : (given ?? []));
+  if (!isText && given === undefined) return undefined;
   const values = new Map(query.variables);
   const context = { ...query, variables: values };
   const begin = () => {
     for (const [name, value] of variablesOf(query))
       if (value !== undefined) values.set(name, value);
   };
-  if (isNear) {
+  if (given !== undefined) {
     return {
       context,
       stage: {
@@ -101,12 +108,13 @@ function checkUses(specs: readonly StageSpec[], given: readonly string[]): void 
   for (const spec of specs) {
     const { name, argument } = spec;
     if (name === "$match") continue;
-    for (const used of usesOf(argument)) {
+    // The pipeline of $unionWith has metadata of its own.
+    for (const used of name === "$unionWith" ? [] : usesOf(argument)) {
       const shown = shownNames.get(used);
       if (shown === undefined || available.includes(used)) continue;
       throw mqlError(40218, `query requires ${shown} metadata, but it is not available`);
     }
-    const isEarly = name === "$geoNear" || (name === "$sort" && spec === first);
+    const isEarly = givenByStages.has(name) || (name === "$sort" && spec === first);
     if (!isEarly && !streaming.has(name)) available = [];
   }
 }

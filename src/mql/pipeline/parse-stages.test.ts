@@ -14,13 +14,7 @@ test("parseStages() refuses what is no pipeline", () => {
     [
       `[{"$search":{}}]`,
       "[]",
-      "31082 $search needs Atlas Search, which is not supported: use $match with $text",
-    ],
-    [
-      `[{"$vectorSearch":{}}]`,
-      "[]",
-      "31082 $vectorSearch needs Atlas Search, which is not supported: use the command " +
-        "BUCKET.VECTOR",
+      "31082 $search needs Atlas Search, which is not supported: use $text or $vectorSearch",
     ],
     [`[{"$foo":1}]`, "[]", "40324 Unrecognized pipeline stage name: '$foo'"],
     [long, "[]", "7749501 Pipeline length must be no longer than 1000 stages"],

@@ -50,8 +50,7 @@ function parseStage(stage: BsonValue): StageSpec {
   const [name, argument] = entry;
   const rule = stageRules.get(name);
   if (rule === undefined && searchStages.has(name)) {
-    const other = name === "$vectorSearch" ? "the command BUCKET.VECTOR" : "$match with $text";
-    const text = `${name} needs Atlas Search, which is not supported: use ${other}`;
+    const text = `${name} needs Atlas Search, which is not supported: use $text or $vectorSearch`;
     throw mqlError(31082, text);
   }
   if (rule === undefined) throw mqlError(40324, `Unrecognized pipeline stage name: '${name}'`);
@@ -60,12 +59,10 @@ function parseStage(stage: BsonValue): StageSpec {
 
 /** Stages of MongoDB that only work beside its search server. */
 const searchStages: ReadonlySet<string> = new Set([
-  "$listSearchIndexes",
   "$rankFusion",
   "$scoreFusion",
   "$search",
   "$searchMeta",
-  "$vectorSearch",
 ]);
 
 function barred(name: string, place: InnerPlace): Error {

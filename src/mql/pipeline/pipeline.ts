@@ -17,6 +17,17 @@ export interface PipelineSources {
    * parsed filter without variables. A collection that does not exist is empty.
    */
   find(from: CollectionName, filter?: FilterNode): Steps<Buffer>;
+  /** The input for a pipeline that begins with $vectorSearch. Absent: there are no indexes. */
+  searchVectors?(from: CollectionName, query: VectorQuery): Steps<BsonDocument>;
+}
+
+/** What $vectorSearch asks for. */
+export interface VectorQuery {
+  readonly index: string;
+  readonly field: string;
+  readonly vector: Float32Array;
+  readonly count: number;
+  readonly filter: BsonDocument | undefined;
 }
 
 /** What a pipeline begins with: documents of its collection, or something else. */
@@ -34,6 +45,8 @@ export type PipelineStart =
       /** Fields at the top that run() reads; undefined: perhaps all. */
       readonly fields?: ReadonlySet<string> | undefined;
     }
+  /** run() takes the results as scoredDocument() makes them. */
+  | { readonly kind: "vectors"; readonly query: VectorQuery }
   /** $documents: run() needs no input. */
   | { readonly kind: "none" }
   /** $changeStream, $collStats, $indexStats, $currentOp and the like, with its argument. */

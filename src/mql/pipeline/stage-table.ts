@@ -26,6 +26,7 @@ import { compileSortStage } from "./stages/sort.ts";
 import { compileSpecialStart, specialStages } from "./stages/special-start.ts";
 import { compileUnionWith } from "./stages/union-with.ts";
 import { compileUnwind } from "./stages/unwind.ts";
+import { compileVectorSearch } from "./stages/vector-search.ts";
 
 /** A stage that says what the pipeline begins with; it may do work of its own, too. */
 export interface Opening {
@@ -100,5 +101,9 @@ export const stageRules: ReadonlyMap<string, StageRule> = new Map<string, StageR
   ["$unionWith", stage(compileUnionWith)],
   ["$unset", stage(compileUnset)],
   ["$unwind", stage(compileUnwind)],
+  [
+    "$vectorSearch",
+    { kind: "start", compile: compileVectorSearch, barredIn: ["$facet", "$lookup"] },
+  ],
   ...special,
 ]);

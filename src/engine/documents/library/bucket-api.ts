@@ -110,7 +110,36 @@ export interface IndexOptions {
   readonly min?: number;
   /** 2d index: the highest coordinate. Default: 180. */
   readonly max?: number;
+  /** Vector index: the length of its vectors. Required. */
+  readonly dimensions?: number;
+  /** Vector index: how vectors are compared. Default: "cosine". */
+  readonly distance?: "cosine" | "euclidean" | "dot_product";
 }
+
+/** Options of searchVectors(). */
+export interface VectorSearchOptions<T> extends Omit<SearchOptions, "hint"> {
+  /** Maximum number of results, up to 10,000. Default: 10. */
+  readonly limit?: number;
+  /** Only documents that it matches are results. */
+  readonly filter?: Filter<T>;
+  /** The lowest score of a result. */
+  readonly minScore?: number;
+  readonly projection?: Projection<T>;
+}
+
+/** A result of searchVectors(). */
+export interface ScoredDocument<Row> {
+  /** The similarity of the vectors: higher is more similar, and usually from 0 to 1. */
+  readonly score: number;
+  readonly document: Row;
+}
+
+/** The name of a field that can hold a vector, or a dotted path. */
+export type VectorField<T> =
+  | {
+      [Name in keyof T & string]-?: number[] extends T[Name] ? Name : never;
+    }[keyof T & string]
+  | `${string}.${string}`;
 
 /** An index of a bucket. */
 export interface BucketIndex extends IndexOptions {
@@ -121,7 +150,7 @@ export interface BucketIndex extends IndexOptions {
 /** Fields of an index. Each has a direction (1 or -1), or a kind of index. */
 export type IndexKey<T> =
   | Sort<T>
-  | FieldOrder<T, 1 | -1 | "text" | "2dsphere" | "2d" | "hashed">;
+  | FieldOrder<T, 1 | -1 | "text" | "2dsphere" | "2d" | "hashed" | "vector">;
 
 /** The bucket operations that are available both inside and outside a transaction. */
 export interface BucketOperations<T extends object> {
@@ -197,6 +226,21 @@ export interface BucketOperations<T extends object> {
     filter: Filter<T>,
     options?: FindOneAndDeleteOptions<T>,
   ): Stored<T> | undefined;
+  /** With a projection, the results have only the projected fields. */
+  searchVectors<const P extends Projection<T>>(
+    field: VectorField<T>,
+    vector: readonly number[] | Float32Array,
+    options: VectorSearchOptions<T> & { readonly projection: P },
+  ): ScoredDocument<Projected<T, P>>[];
+  /**
+   * Returns the documents whose vectors are most similar to this one, best first. Fails with
+   * NOT_FOUND if the field has no vector index.
+   */
+  searchVectors(
+    field: VectorField<T>,
+    vector: readonly number[] | Float32Array,
+    options?: VectorSearchOptions<T>,
+  ): ScoredDocument<Stored<T>>[];
   /** Builds an index and returns its name. An identical existing index is kept. */
   createIndex(key: IndexKey<T>, options?: IndexOptions): string;
   /** Lists the indexes, except the index on _id. */
@@ -346,6 +390,21 @@ export interface BucketApi<T extends object = Record<string, unknown>>
     pipeline: readonly object[],
     options?: SearchOptions,
   ): Found<Row>;
+  /** With a projection, the results have only the projected fields. */
+  searchVectors<const P extends Projection<T>>(
+    field: VectorField<T>,
+    vector: readonly number[] | Float32Array,
+    options: VectorSearchOptions<T> & { readonly projection: P },
+  ): Promise<ScoredDocument<Projected<T, P>>[]>;
+  /**
+   * Returns the documents whose vectors are most similar to this one, best first. Fails with
+   * NOT_FOUND if the field has no vector index.
+   */
+  searchVectors(
+    field: VectorField<T>,
+    vector: readonly number[] | Float32Array,
+    options?: VectorSearchOptions<T>,
+  ): Promise<ScoredDocument<Stored<T>>[]>;
   /** Opens a stream of the changes to the bucket, by default from now on. */
   watch(options?: WatchOptions): Changes<T>;
 }

@@ -71,6 +71,13 @@ export class CallArguments {
     throw this.#refusal(name, value, "true or false");
   }
 
+  number(name: string): number | undefined {
+    const value = this.#fields.get(name);
+    if (value === undefined) return undefined;
+    if (isNumber(value)) return value instanceof Double ? value.value : Number(value);
+    throw this.#refusal(name, value, "a number");
+  }
+
   /** An integer, 0 or more. */
   amount(name: string): number | undefined {
     const value = this.#fields.get(name);

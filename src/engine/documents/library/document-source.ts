@@ -16,6 +16,7 @@
  *   findOneAndUpdate    filter, update, options                      the document
  *   findOneAndReplace   filter, document, options                    the document
  *   findOneAndDelete    filter, options                              the document
+ *   searchVectors       field, vector, options                       matches: score, document
  *   createIndex         key, options                                 name
  *   listIndexes                                                      indexes
  *   dropIndex           index                                        nothing

@@ -52,6 +52,10 @@ export const encodedCalls: Encoders = {
     return encodedFind("findOneAndReplace", { filter, document, options });
   },
   findOneAndDelete: (filter, options) => encodedFind("findOneAndDelete", { filter, options }),
+  searchVectors: (path, vector, options) => {
+    const args = { field: path, vector: Array.from(vector), options };
+    return encoded("searchVectors", args, field("matches"));
+  },
   createIndex: (key, options) => encoded("createIndex", { key, options }, field("name")),
   listIndexes: () => encoded("listIndexes", {}, field("indexes")),
   dropIndex: (index) => encoded("dropIndex", { index }, () => undefined),

@@ -17,6 +17,7 @@ import type { Documents } from "../documents.ts";
 import { afterwards } from "../soon.ts";
 import { CallArguments } from "./call-arguments.ts";
 import type { BucketCall, CallName, ReadingCall } from "./document-source.ts";
+import { searchVectorsCall, withVectorDefaults } from "./vector-call.ts";
 
 /** What a call works on. */
 export interface CallTarget {
@@ -75,6 +76,9 @@ const calls: Readonly<Record<CallName, Run>> = {
   findOneAndUpdate: (call) => findAndModify(call, call.args.change("update")),
   findOneAndReplace: (call) => findAndModify(call, call.args.change("document")),
   findOneAndDelete: (call) => findAndModify(call, undefined),
+  searchVectors: ({ documents, session, ...call }) => {
+    return searchVectorsCall({ documents, session }, call.args, bucketRequest(call));
+  },
   createIndex: ({ documents, session, bucket, args }) => {
     const key = args.document("key") ?? nothing;
     const { options } = args;
@@ -88,7 +92,7 @@ const calls: Readonly<Record<CallName, Run>> = {
       partialFilter: options.document("partialFilterExpression"),
       expireAfterSeconds: options.amount("expireAfterSeconds"),
       collation: options.document("collation"),
-      others: searchOptionsIn(args.document("options")),
+      others: withVectorDefaults(key, searchOptionsIn(args.document("options"))),
     };
     const created = documents.createIndexes(session, bucket, [index]);
     return afterwards(created, () => answer({ name }));
@@ -220,9 +224,10 @@ function findAndModify(
   return afterwards(documents.findAndModify(session, request), ({ document }) => document);
 }
 
-const searchOptions = ["weights", "default_language", "language_override", "min", "max"];
+const searchOptions =
+  "weights default_language language_override min max dimensions distance".split(" ");
 
-/** Of text and geospatial indexes, which check them; undefined: there are none. */
+/** Of text, geo and vector indexes, which check them; undefined: there are none. */
 function searchOptionsIn(options: BsonDocument = nothing): BsonDocument | undefined {
   const found = [...options].filter(([name]) => searchOptions.includes(name));
   return found.length === 0 ? undefined : new Map(found);

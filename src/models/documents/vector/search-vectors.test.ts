@@ -24,13 +24,7 @@ test("scores of cosine do not depend on lengths", () => {
 test("Best keeps the items with the best scores", () => {
   const best = new Best<number>(10);
   const all = Array.from({ length: 1_000 }, (_, at) => (at * 617) % 1_000);
-  for (const score of all) if (best.takes(score)) best.add(score, () => score);
+  for (const score of all) best.add(score, score);
   const expected = Array.from({ length: 10 }, (_, at) => 999 - at);
   assert.deepEqual(best.inOrder().map(({ item }) => item), expected);
-});
-
-test("Best leaves out what turns out to be none", () => {
-  const best = new Best<number>(2);
-  for (const score of [5, 4, 3, 2, 1]) best.add(score, () => (score % 2 === 0 ? score : undefined));
-  assert.deepEqual(best.inOrder().map(({ item }) => item), [4, 2]);
 });

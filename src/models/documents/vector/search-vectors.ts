@@ -1,22 +1,38 @@
 /**
- * The documents whose vectors are most like a given one. All vectors are compared, so that nothing
- * is missed; a document is read only if it would be among the results.
+ * The documents whose vectors are most like a given one. Nothing is missed, and only ids and scores
+ * are held until the results are known. With a filter there are two methods:
  *
- * With `candidatesMax` only so many of the most similar vectors are looked at: if few of their
- * documents match the filter, there are fewer results, but no more documents are read.
+ *   by similarity   compares all vectors, and tests the documents of the best ones. Few documents
+ *                   are read if many match, but the best ones may not contain enough matches
+ *   by the filter   compares the vectors of the documents that the planner finds
+ *
+ * If an index serves the filter, the second method starts, and pauses when it has cost about as
+ * much as the first would. If the first then finds too few, the second goes on to its end.
+ *
+ * With `candidatesMax` only the first is used, with so many vectors: there may be fewer results.
  */
+import { Heap } from "../../../base/heap.ts";
 import type { Key } from "../../../base/key.ts";
 import type { Filter } from "../../../mql/filter/filter.ts";
 import type { Steps } from "../../../mql/steps.ts";
+import { floatsIn } from "../../../mql/vector-value.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
-import { documentAt } from "../bucket-writer.ts";
+import { documentAt, idKeyOf } from "../bucket-writer.ts";
+import { figuresOf } from "../figures.ts";
 import { HEAD_BYTES, rangeOf, vectorsHead } from "../rows.ts";
 import { scores } from "./distance.ts";
-import type { VectorDistance } from "./distance.ts";
 import type { VectorBlock } from "./vector-image.ts";
+import { vectorIn } from "./vector-index.ts";
+import type { VectorDefinition } from "./vector-index.ts";
 
 /** Vectors that are compared before others have a turn. */
 const STEP_VECTORS = 256;
+/** Reading a document costs as much as comparing so many vectors in memory, or in their rows. */
+const BLOCK_VECTORS_PER_DOCUMENT = 32;
+const ROW_VECTORS_PER_DOCUMENT = 4;
+/** Documents that are tested by similarity: so many for each result, and some more. */
+const CANDIDATES_PER_RESULT = 10;
+const CANDIDATES_MIN = 500;
 
 export interface VectorMatch {
   readonly score: number;
@@ -26,50 +42,112 @@ export interface VectorMatch {
 export interface VectorSearch {
   readonly bucketId: number;
   readonly indexId: number;
-  readonly distance: VectorDistance;
+  readonly definition: VectorDefinition;
+  /** False while the index is being built: the vectors are taken from the documents. */
+  readonly hasRows: boolean;
   /** As prepared() makes it. */
   readonly vector: Float32Array;
   readonly count: number;
   /** Lowest score. */
   readonly scoreMin: number;
   readonly filter?: Filter | undefined;
+  /** The documents that the filter matches. */
+  readonly matching: (view: ReadView) => Steps<Buffer>;
+  /** Whether `matching` reads fewer than all documents. */
+  readonly isIndexed: boolean;
+  readonly counts: { keys: number; documents: number };
   readonly candidatesMax?: number | undefined;
   /** The vectors that the view has, if they are in memory. */
   readonly blocks?: readonly VectorBlock[] | undefined;
 }
 
 type Take = (score: number, idKey: Key) => void;
+type Results = readonly Scored<Key>[];
 
 /** The best ones, best first. */
 export function* searchVectors(view: ReadView, search: VectorSearch): Steps<VectorMatch> {
-  const { bucketId, count, filter, candidatesMax } = search;
-  if (count === 0) return;
-  const read = (idKey: Key): Buffer | undefined => {
-    const document = documentAt(view, bucketId, idKey);
-    return document !== undefined && filter?.matches(document) !== false ? document : undefined;
-  };
-  if (filter === undefined || candidatesMax === undefined) {
-    const best = new Best<Buffer>(count);
-    yield* compare(view, search, (score, idKey) => {
-      if (best.takes(score)) best.add(score, () => read(idKey));
-    });
-    for (const { score, item } of best.inOrder()) yield { score, document: item };
-    return;
-  }
-  const candidates = new Best<Key>(candidatesMax);
-  yield* compare(view, search, (score, idKey) => {
-    if (candidates.takes(score)) candidates.add(score, () => idKey);
-  });
-  let found = 0;
-  for (const { score, item } of candidates.inOrder()) {
-    const document = read(item);
-    if (document === undefined) continue;
-    yield { score, document };
-    if (++found === count) return;
+  if (search.count === 0) return;
+  for (const { score, item } of yield* bestIds(view, search)) {
+    const document = documentAt(view, search.bucketId, item);
+    search.counts.documents++;
+    yield document && { score, document };
   }
 }
 
-function compare(view: ReadView, search: VectorSearch, take: Take): Steps<never> {
+function* bestIds(view: ReadView, search: VectorSearch): Generator<undefined, Results> {
+  const { filter, count, candidatesMax, hasRows, blocks } = search;
+  if (hasRows && filter === undefined) return yield* mostSimilar(view, search, count);
+  if (hasRows && candidatesMax !== undefined) {
+    return yield* firstMatches(yield* mostSimilar(view, search, candidatesMax), view, search);
+  }
+  const byFilter = bestMatching(view, search);
+  try {
+    const cost = blocks === undefined ? ROW_VECTORS_PER_DOCUMENT : BLOCK_VECTORS_PER_DOCUMENT;
+    const limit = CANDIDATES_MIN + CANDIDATES_PER_RESULT * count;
+    const patience = limit + figuresOf(view, search.bucketId).documents / cost;
+    for (let read = 0; search.isIndexed && read < patience; read++) {
+      const step = byFilter.next();
+      if (step.done === true) return step.value;
+      yield undefined;
+    }
+    if (hasRows) {
+      const candidates = yield* mostSimilar(view, search, limit);
+      const found = yield* firstMatches(candidates, view, search);
+      if (found.length === count || candidates.length < limit) return found;
+    }
+    return yield* byFilter;
+  } finally {
+    byFilter.return([]);
+  }
+}
+
+function* mostSimilar(
+  view: ReadView,
+  search: VectorSearch,
+  count: number,
+): Generator<undefined, Results> {
+  const best = new Best<Key>(count);
+  yield* compare(view, search, (score, idKey) => best.add(score, idKey));
+  return best.inOrder();
+}
+
+function* firstMatches(
+  candidates: Results,
+  view: ReadView,
+  { bucketId, filter, count, counts }: VectorSearch,
+): Generator<undefined, Results> {
+  const found: Scored<Key>[] = [];
+  for (const candidate of candidates) {
+    const document = documentAt(view, bucketId, candidate.item);
+    counts.documents++;
+    const isMatch = document !== undefined && filter?.matches(document) !== false;
+    if (isMatch && found.push(candidate) === count) break;
+    yield undefined;
+  }
+  return found;
+}
+
+/** Takes a step for each document that matches. */
+function* bestMatching(view: ReadView, search: VectorSearch): Generator<undefined, Results> {
+  const { definition, vector, scoreMin, hasRows } = search;
+  const best = new Best<Key>(search.count);
+  const head = vectorsHead(search.indexId);
+  const lenient = { ...definition, skipsInvalid: true };
+  for (const document of search.matching(view)) {
+    yield undefined;
+    if (document === undefined) continue;
+    const idKey = idKeyOf(document);
+    const row = hasRows ? view.get(head + idKey) : undefined;
+    const own = hasRows ? row && floatsIn(row) : vectorIn(document, lenient);
+    if (own === undefined) continue;
+    search.counts.keys++;
+    const score = scores[definition.distance](vector, own, 0);
+    if (score >= scoreMin) best.add(score, idKey);
+  }
+  return best.inOrder();
+}
+
+function compare(view: ReadView, search: VectorSearch, take: Take): Iterable<undefined> {
   const { blocks } = search;
   if (blocks === undefined) return compareRows(view, search, take);
   return compareBlocks(blocks, search, take);
@@ -77,7 +155,7 @@ function compare(view: ReadView, search: VectorSearch, take: Take): Steps<never>
 
 function* compareBlocks(
   blocks: readonly VectorBlock[],
-  { distance, vector, scoreMin }: VectorSearch,
+  { definition: { distance }, vector, scoreMin, counts }: VectorSearch,
   take: Take,
 ): Steps<never> {
   const scoreOf = scores[distance];
@@ -86,6 +164,7 @@ function* compareBlocks(
     for (let at = 0; at < idKeys.length; at++) {
       const idKey = idKeys[at];
       if (idKey === undefined) continue;
+      counts.keys++;
       const score = scoreOf(vector, vectors, at * length);
       if (score >= scoreMin) take(score, idKey);
     }
@@ -95,7 +174,7 @@ function* compareBlocks(
 
 function* compareRows(
   view: ReadView,
-  { indexId, distance, vector, scoreMin }: VectorSearch,
+  { indexId, definition: { distance }, vector, scoreMin, counts }: VectorSearch,
   take: Take,
 ): Steps<never> {
   const { start, end } = rangeOf(vectorsHead(indexId));
@@ -106,6 +185,7 @@ function* compareRows(
   let compared = 0;
   for (const [row, value] of view.range(start, end)) {
     bytes.set(value);
+    counts.keys++;
     const score = scoreOf(vector, other, 0);
     if (score >= scoreMin) take(score, row.slice(HEAD_BYTES));
     if (++compared % STEP_VECTORS === 0) yield undefined;
@@ -117,67 +197,25 @@ interface Scored<T> {
   readonly item: T;
 }
 
-/** The items with the best scores: a heap, whose first one is the worst. */
+/** The items with the best scores. */
 export class Best<T> {
-  readonly #heap: Scored<T>[] = [];
+  /** The worst one is at the top. */
+  readonly #heap = new Heap<Scored<T>>((a, b) => a.score < b.score);
   readonly #count: number;
 
   constructor(count: number) {
     this.#count = count;
   }
 
-  /** Whether an item with this score would be among them. */
-  takes(score: number): boolean {
-    const [worst] = this.#heap;
-    return this.#heap.length < this.#count || (worst !== undefined && score > worst.score);
-  }
-
-  /** Adds what `make` returns, if that is something. */
-  add(score: number, make: () => T | undefined): void {
-    const item = make();
-    if (item === undefined) return;
-    if (this.#heap.length < this.#count) {
-      this.#heap.push({ score, item });
-      this.#rise(this.#heap.length - 1);
-    } else {
-      this.#heap[0] = { score, item };
-      this.#sink();
-    }
-  }
-
-  /** Best first. */
-  inOrder(): readonly Scored<T>[] {
-    return this.#heap.toSorted((a, b) => b.score - a.score);
-  }
-
-  #rise(from: number): void {
-    for (let at = from; at > 0; ) {
-      const above = (at - 1) >> 1;
-      if (this.#scoreAt(above) <= this.#scoreAt(at)) return;
-      this.#swap(at, above);
-      at = above;
-    }
-  }
-
-  #sink(): void {
-    for (let at = 0; ; ) {
-      const [left, right] = [2 * at + 1, 2 * at + 2];
-      let worst = at;
-      if (this.#scoreAt(left) < this.#scoreAt(worst)) worst = left;
-      if (this.#scoreAt(right) < this.#scoreAt(worst)) worst = right;
-      if (worst === at) return;
-      this.#swap(at, worst);
-      at = worst;
-    }
-  }
-
-  /** Behind the end nothing is worse. */
-  #scoreAt(at: number): number {
-    return this.#heap[at]?.score ?? Number.POSITIVE_INFINITY;
-  }
-
-  #swap(a: number, b: number): void {
+  add(score: number, item: T): void {
     const heap = this.#heap;
-    [heap[a], heap[b]] = [heap[b] as Scored<T>, heap[a] as Scored<T>];
+    if (heap.size < this.#count) heap.push({ score, item });
+    else if (score > (heap.peek() as Scored<T>).score) heap.replace({ score, item });
+  }
+
+  /** Takes them out, best first. */
+  inOrder(): readonly Scored<T>[] {
+    const heap = this.#heap;
+    return Array.from({ length: heap.size }, () => heap.pop() as Scored<T>).toReversed();
   }
 }

@@ -4,9 +4,11 @@
  */
 import { Elements, findElement, readValue } from "../../../bson/read.ts";
 import type { RawValue } from "../../../bson/read.ts";
-import { bsonTypes, Decimal128, Double, isNumeric } from "../../../bson/types.ts";
-import type { Binary, BsonDocument, BsonValue } from "../../../bson/types.ts";
+import { bsonTypes } from "../../../bson/types.ts";
+import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
+import { showValue } from "../../../mql/show-value.ts";
+import { numberOf, vectorOfValue } from "../../../mql/vector-value.ts";
 import type { Index } from "../bucket.ts";
 import { prepared, vectorDistances } from "./distance.ts";
 import type { VectorDistance } from "./distance.ts";
@@ -22,6 +24,8 @@ export interface VectorDefinition {
   readonly field: string;
   readonly dimensions: number;
   readonly distance: VectorDistance;
+  /** As in Atlas, a search index leaves out other values, instead of refusing their documents. */
+  readonly skipsInvalid?: boolean;
 }
 
 export function vectorIndexRequest({ name, field, dimensions, distance }: VectorDefinition): {
@@ -40,6 +44,18 @@ export function vectorIndexRequest({ name, field, dimensions, distance }: Vector
   };
 }
 
+/** Throws unless an index with a vector field has usable options, or none of them. */
+export function checkVectorIndex(index: Parameters<typeof vectorIndexOf>[0]): void {
+  const { name, key, others } = index;
+  if (others?.has("dimensions") !== true && others?.has("distance") !== true) return;
+  const { dimensions = 0 } = vectorIndexOf(index) ?? {};
+  const isInRange = Number.isInteger(dimensions) && dimensions >= 1 && dimensions <= DIMENSIONS_MAX;
+  if (isInRange && key.size === 1) return;
+  const expected = `one field, dimensions from 1 to ${DIMENSIONS_MAX}, and a distance`;
+  const text = `Vector index '${name}' must have ${expected} (${vectorDistances.join(", ")})`;
+  throw mqlError("CannotCreateIndex", `${text}: got ${showValue(key)} with ${showValue(others)}`);
+}
+
 /** Undefined: the index is of another kind. */
 export function vectorIndexOf(
   index: Pick<Index, "key" | "name"> & { readonly others?: BsonDocument | undefined },
@@ -49,29 +65,38 @@ export function vectorIndexOf(
   const dimensions = index.others?.get("dimensions");
   const distance = vectorDistances.find((each) => each === index.others?.get("distance"));
   if (typeof dimensions !== "number" || distance === undefined) return undefined;
-  return { name: index.name, field: first[0], dimensions, distance };
+  const definition = { name: index.name, field: first[0], dimensions, distance };
+  return searchIndexOf(index) === undefined ? definition : { ...definition, skipsInvalid: true };
+}
+
+/** The name of the search index that an index is a part of: see search-index.ts. */
+export function searchIndexOf(
+  index: { readonly others?: BsonDocument | undefined },
+): string | undefined {
+  const name = index.others?.get("searchIndex");
+  return typeof name === "string" ? name : undefined;
 }
 
 /** The vector of a document, to be stored; undefined: it has none. */
-export function vectorIn(
-  document: Buffer,
-  { name, field, dimensions, distance }: VectorDefinition,
-): Float32Array | undefined {
+export function vectorIn(document: Buffer, definition: VectorDefinition): Float32Array | undefined {
+  const { name, field, skipsInvalid = false } = definition;
   const value = valueAt(document, field);
   if (value === undefined || value.type === bsonTypes.null) return undefined;
-  const vector = vectorOf(value);
-  const refuse = (state: string): Error => {
-    const text = `Vector index '${name}' cannot index the field '${field}'`;
-    return mqlError("BadValue", `${text}: ${state}`);
-  };
-  if (vector === undefined) throw refuse("it must be an array of numbers");
-  if (vector.length !== dimensions) {
-    throw refuse(`it has ${vector.length} dimensions, not ${dimensions}`);
-  }
-  if (!vector.every(Number.isFinite)) throw refuse("its numbers must fit into 32 bits");
-  const ready = prepared(distance, vector);
-  if (ready === undefined) throw refuse("a vector of zeros has no direction");
-  return ready;
+  const result = checked(vectorOf(value), definition);
+  if (typeof result !== "string") return result;
+  if (skipsInvalid) return undefined;
+  throw mqlError("BadValue", `Vector index '${name}' cannot index the field '${field}': ${result}`);
+}
+
+/** The prepared vector, or what is wrong with it. */
+function checked(
+  vector: Float32Array | undefined,
+  { dimensions, distance }: VectorDefinition,
+): Float32Array | string {
+  if (vector === undefined) return "it must be an array of numbers";
+  if (vector.length !== dimensions) return `it has ${vector.length} dimensions, not ${dimensions}`;
+  if (!vector.every(Number.isFinite)) return "its numbers must fit into 32 bits";
+  return prepared(distance, vector) ?? "a vector of zeros has no direction";
 }
 
 /** Whether the field has the same bytes in both documents. */
@@ -93,7 +118,7 @@ function valueAt(document: Buffer, path: string): RawValue | undefined {
 }
 
 function vectorOf(value: RawValue): Float32Array | undefined {
-  if (value.type === bsonTypes.binary) return packedVector(readValue(value) as Binary);
+  if (value.type === bsonTypes.binary) return vectorOfValue(readValue(value));
   if (value.type !== bsonTypes.array) return undefined;
   const numbers: number[] = [];
   const elements = new Elements(value.bytes, value.at);
@@ -105,26 +130,4 @@ function vectorOf(value: RawValue): Float32Array | undefined {
     numbers.push(number);
   }
   return Float32Array.from(numbers);
-}
-
-export function numberOf(value: BsonValue): number | undefined {
-  if (!isNumeric(value) || value instanceof Decimal128) return undefined;
-  return value instanceof Double ? value.value : Number(value);
-}
-
-const PACKED_SUBTYPE = 9;
-const FLOAT32_KIND = 0x27;
-
-/** BSON's own form: two bytes that say how, then numbers of 32 bits. */
-function packedVector({ subtype, bytes }: Binary): Float32Array | undefined {
-  const isPacked = subtype === PACKED_SUBTYPE && bytes[0] === FLOAT32_KIND && bytes[1] === 0;
-  return isPacked ? floatsIn(bytes.subarray(2)) : undefined;
-}
-
-/** Numbers of 32 bits, little-endian; undefined: these are not whole ones. */
-export function floatsIn(bytes: Uint8Array): Float32Array | undefined {
-  if (bytes.length % 4 !== 0) return undefined;
-  const floats = new Float32Array(bytes.length / 4);
-  new Uint8Array(floats.buffer).set(bytes);
-  return floats;
 }

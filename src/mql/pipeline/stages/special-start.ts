@@ -46,6 +46,10 @@ const rules: ReadonlyMap<string, Rule> = new Map<string, Rule>([
     },
   ],
   ["$listLocalSessions", { code: 9, text: "$listLocalSessions must take an object" }],
+  [
+    "$listSearchIndexes",
+    { code: 9, text: "$listSearchIndexes must take an object", options: ["id", "name"] },
+  ],
   ["$listSessions", { code: 9, text: "$listSessions must take an object" }],
   [
     "$planCacheStats",

@@ -5,6 +5,7 @@ import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import type { BucketInfo, IndexRequest } from "../../../engine/documents/documents-api.ts";
 import type { MaybePromise } from "../../../engine/documents/documents-api.ts";
 import { documentOperations } from "../../../engine/operations/document-operations.ts";
+import { searchIndexOf } from "../../../models/documents/vector/vector-index.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
 import type { MongoCodeName } from "../../../mql/mql-error.ts";
 import { showValue } from "../../../mql/show-value.ts";
@@ -18,13 +19,14 @@ import { Fields } from "../request/fields.ts";
 import { describeIdIndex, describeIndex } from "../describe-definitions.ts";
 import { collectionIn } from "../request/names.ts";
 import { isExpiry, isTimeseries } from "../expiring.ts";
+import { searchIndexCommands } from "./search-indexes.ts";
 
 /** Fields of an index that are kept and returned, but have no meaning here. */
 const keptFields: readonly string[] = ["storageEngine", "comment"];
 /** Of kinds of indexes whose requests the engine refuses by their key. */
 const otherKinds: readonly string[] = (
   "weights default_language language_override textIndexVersion wildcardProjection " +
-  "2dsphereIndexVersion bits min max bucketSize"
+  "2dsphereIndexVersion bits min max bucketSize dimensions distance"
 ).split(" ");
 
 const indexFields: readonly string[] = [
@@ -113,7 +115,9 @@ export function allIndexes(
   { name, options }: BucketInfo,
 ): readonly BsonDocument[] {
   const all = client.server.documents.listIndexes(session, name);
-  const others = all.filter((index) => !isExpiry(options, index)).map(describeIndex);
+  const others = all
+    .filter((index) => !isExpiry(options, index) && searchIndexOf(index) === undefined)
+    .map(describeIndex);
   return isTimeseries(options) ? others : [describeIdIndex(options), ...others];
 }
 
@@ -138,20 +142,8 @@ function dropIndexes({ args, client, session }: Call): BsonDocument {
   return documentOf({ nIndexesWas, msg });
 }
 
-/** Those of Atlas Search: clients are told what is missing, not that the command is unknown. */
-const searchIndexCommands = ["createSearchIndexes", "updateSearchIndex", "dropSearchIndex"];
-
-function refuseSearchIndex(): never {
-  const text =
-    "Search indexes need Atlas Search, which is not supported: use a text index with $text";
-  throw mqlError("SearchNotEnabled", text);
-}
-
 export const indexCommands: CommandRows = {
-  ...Object.fromEntries(searchIndexCommands.map((name) => {
-    const operations = onCollection(documentOperations.createIndex);
-    return [name, { operations, run: refuseSearchIndex }];
-  })),
+  ...searchIndexCommands,
   createIndexes: {
     takes: ["indexes", "commitQuorum", "ignoreUnknownIndexOptions"],
     operations: onCollection(documentOperations.createIndex),

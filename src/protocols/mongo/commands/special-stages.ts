@@ -7,6 +7,7 @@ import { collectionFigures } from "./figures.ts";
 import { describeSession, sessionIdOf, sessionsOf } from "../sessions/session-id.ts";
 import { allIndexes } from "./indexes.ts";
 import { operationsInProgress } from "./operations.ts";
+import { listSearchIndexes } from "./search-indexes.ts";
 
 /** The documents that such a stage begins with. */
 type Stage = (call: Call, bucket: string, argument: BsonValue) => readonly BsonDocument[];
@@ -69,6 +70,7 @@ export const specialStages: ReadonlyMap<string, Stage> = new Map<string, Stage>(
   ["$collStats", collStats],
   ["$indexStats", indexStats],
   ["$currentOp", (call) => operationsInProgress(call)],
+  ["$listSearchIndexes", listSearchIndexes],
   ["$listSessions", () => []],
   ["$listLocalSessions", localSessions],
   ["$planCacheStats", () => []],

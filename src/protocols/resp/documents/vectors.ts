@@ -6,11 +6,10 @@
  * so OVERQUERY, which makes searches of other databases more exact, changes nothing.
  */
 import { parseExtendedJson } from "../../../bson/extended-json.ts";
-import { isArray } from "../../../bson/types.ts";
 import type { BsonDocument } from "../../../bson/types.ts";
 import type { MaybePromise } from "../../../engine/documents/documents-api.ts";
 import { isCronosError } from "../../../base/errors.ts";
-import { floatsIn, numberOf } from "../../../models/documents/vector/vector-index.ts";
+import { floatsIn, vectorOfValue } from "../../../mql/vector-value.ts";
 import type { RespClient } from "../command.ts";
 import { argumentAt, wordAt } from "../commands/arguments.ts";
 import { ReplyError } from "../reply-error.ts";
@@ -108,9 +107,7 @@ function vectorIn(argument: Buffer): Float32Array {
 }
 
 function numbersIn(argument: Buffer): Float32Array | undefined {
-  const value = parseExtendedJson(argument.toString("utf8"), { what: "Vector" });
-  const numbers = isArray(value) ? value.map(numberOf) : [undefined];
-  return numbers.includes(undefined) ? undefined : Float32Array.from(numbers as number[]);
+  return vectorOfValue(parseExtendedJson(argument.toString("utf8"), { what: "Vector" }));
 }
 
 export function search(

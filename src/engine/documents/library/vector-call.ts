@@ -1,0 +1,64 @@
+/** Vectors in calls of the library. */
+import { invalidArgument } from "../../../base/invalid-argument.ts";
+import { bsonTypes, doubleOf } from "../../../bson/types.ts";
+import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
+import { written } from "../../../bson/write.ts";
+import { vectorKind } from "../../../models/documents/vector/vector-index.ts";
+import { VECTOR_RESULTS_MAX } from "../../../mql/pipeline/stages/vector-search.ts";
+import { vectorOfValue } from "../../../mql/vector-value.ts";
+import type { Session } from "../../sessions/session.ts";
+import type { BucketRequest, MaybePromise } from "../documents-api.ts";
+import type { Documents } from "../documents.ts";
+import { afterwards } from "../soon.ts";
+import type { CallArguments } from "./call-arguments.ts";
+
+const LIMIT = 10;
+
+export function searchVectorsCall(
+  { documents, session }: { readonly documents: Documents; readonly session: Session },
+  args: CallArguments,
+  request: BucketRequest,
+): MaybePromise<Buffer> {
+  const { options } = args;
+  const [given, count = LIMIT] = [args.array("vector"), options.amount("limit")];
+  const vector = vectorOfValue(given);
+  if (vector === undefined) {
+    throw invalidArgument("bucket.searchVectors() vector", given, "a list of numbers");
+  }
+  if (count > VECTOR_RESULTS_MAX) {
+    const expected = `at most ${VECTOR_RESULTS_MAX}`;
+    throw invalidArgument("bucket.searchVectors() options.limit", count, expected);
+  }
+  const found = documents.searchVectors(session, {
+    ...request,
+    field: args.text("field") ?? "",
+    vector,
+    count,
+    scoreMin: options.number("minScore"),
+    filter: options.document("filter"),
+    projection: options.document("projection"),
+  });
+  return afterwards(found, (matches) => {
+    const rows = matches.map(({ score, document }) => written((writer) => {
+      writer.field("score", doubleOf(score));
+      writer.rawField("document", raw(bsonTypes.document, document));
+    }));
+    const list = written((writer) => {
+      rows.forEach((row, at) => writer.rawField(String(at), raw(bsonTypes.document, row)));
+    });
+    return written((writer) => writer.rawField("matches", raw(bsonTypes.array, list)));
+  });
+}
+
+function raw(type: number, bytes: Buffer) {
+  return { type, bytes, at: 0, end: bytes.length };
+}
+
+/** The options of an index, with the default distance if it is a vector index. */
+export function withVectorDefaults(
+  key: BsonDocument,
+  options: BsonDocument | undefined,
+): BsonDocument | undefined {
+  if (![...key.values()].includes(vectorKind)) return options;
+  return new Map<string, BsonValue>([["distance", "cosine"], ...(options ?? [])]);
+}

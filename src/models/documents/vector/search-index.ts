@@ -1,0 +1,90 @@
+/**
+ * Search indexes of type vectorSearch, as Atlas defines them. Each is stored as ordinary indexes,
+ * its parts: a vector index for each vector field, and an ascending one for each filter field. A
+ * part has the name of its search index in `others`; the first one also has the definition.
+ */
+import { toDouble } from "../../../bson/arithmetic.ts";
+import { isArray, isDocument, isNumeric } from "../../../bson/types.ts";
+import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
+import { mqlError } from "../../../mql/mql-error.ts";
+import { showValue } from "../../../mql/show-value.ts";
+import type { VectorDistance } from "./distance.ts";
+import { DIMENSIONS_MAX, searchIndexOf, vectorIndexRequest } from "./vector-index.ts";
+
+/** Further filter fields get no index: a bucket has at most 64. */
+const FILTER_INDEXES_MAX = 8;
+
+const similarities: ReadonlyMap<BsonValue | undefined, VectorDistance> = new Map([
+  ["cosine", "cosine"],
+  ["dotProduct", "dot_product"],
+  ["euclidean", "euclidean"],
+]);
+
+export interface SearchIndexPart {
+  readonly name: string;
+  readonly key: BsonDocument;
+  readonly others: BsonDocument;
+}
+
+/** Throws for a definition that is not valid. */
+export function partsOfSearchIndex(
+  name: string,
+  definition: BsonDocument,
+): readonly SearchIndexPart[] {
+  const refuse = (what: string, value: BsonValue | undefined, expected: string): Error => {
+    const found = `${what} is ${value === undefined ? "missing" : showValue(value)}`;
+    return mqlError("BadValue", `Search index '${name}': ${found}: expected ${expected}`);
+  };
+  const fields = definition.get("fields");
+  if (!isArray(fields) || !fields.every(isDocument)) {
+    throw refuse("fields", fields, "an array of documents");
+  }
+  const vectors = new Map<string, SearchIndexPart>();
+  const filters = new Map<string, SearchIndexPart>();
+  for (const field of fields) {
+    const [type, path] = [field.get("type"), field.get("path")];
+    if (type !== "vector" && type !== "filter") throw refuse("type", type, "vector or filter");
+    if (typeof path !== "string" || vectors.has(path)) {
+      throw refuse("path", path, "the name of a field that is not listed twice");
+    }
+    const own = `search:${name}:${type}:${path}`;
+    if (type === "filter") {
+      if (path !== "_id") filters.set(path, { name: own, key: new Map([[path, 1]]), others: none });
+      continue;
+    }
+    const [size, similarity] = [field.get("numDimensions"), field.get("similarity")];
+    const dimensions = isNumeric(size) ? toDouble(size) : 0;
+    if (!Number.isInteger(dimensions) || dimensions < 1 || dimensions > DIMENSIONS_MAX) {
+      throw refuse("numDimensions", size, `an integer from 1 to ${DIMENSIONS_MAX}`);
+    }
+    const distance = similarities.get(similarity);
+    if (distance === undefined) {
+      throw refuse("similarity", similarity, "cosine, dotProduct or euclidean");
+    }
+    vectors.set(path, vectorIndexRequest({ name: own, field: path, dimensions, distance }));
+  }
+  if (vectors.size === 0) throw refuse("fields", fields, "a field of type vector");
+  const parts = [...vectors.values(), ...[...filters.values()].slice(0, FILTER_INDEXES_MAX)];
+  return parts.map((part, at) => {
+    const others = new Map([...part.others, ["searchIndex", name]]);
+    return { ...part, others: at === 0 ? others.set("definition", definition) : others };
+  });
+}
+
+const none: BsonDocument = new Map();
+
+export interface SearchIndex<Part> {
+  readonly name: string;
+  readonly definition: BsonDocument;
+  readonly parts: readonly Part[];
+}
+
+export function searchIndexesIn<Part extends { readonly others?: BsonDocument | undefined }>(
+  indexes: readonly Part[],
+): readonly SearchIndex<Part>[] {
+  return indexes.flatMap((index) => {
+    const [name, definition] = [searchIndexOf(index), index.others?.get("definition")];
+    if (name === undefined || !isDocument(definition)) return [];
+    return { name, definition, parts: indexes.filter((each) => searchIndexOf(each) === name) };
+  });
+}

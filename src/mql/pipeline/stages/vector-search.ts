@@ -1,0 +1,81 @@
+/**
+ * $vectorSearch: the documents whose vectors are most similar to a given one, best first. The
+ * engine does the search, which is always exact; so `numCandidates` and `exact` are only checked.
+ */
+import { toDouble } from "../../../bson/arithmetic.ts";
+import { Binary, documentOf, doubleOf, isDocument, isNumeric } from "../../../bson/types.ts";
+import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
+import { compileFilter } from "../../filter/compile-filter.ts";
+import type { MqlDocument } from "../../mql-document.ts";
+import { mqlError } from "../../mql-error.ts";
+import { showValue } from "../../show-value.ts";
+import type { Steps } from "../../steps.ts";
+import { vectorOfValue } from "../../vector-value.ts";
+import type { PipelineStart } from "../pipeline.ts";
+import { documentArgument } from "../stage.ts";
+import type { Stage, StageContext } from "../stage.ts";
+
+/** Results of one search, and Atlas' limit for `numCandidates`. */
+export const VECTOR_RESULTS_MAX = 10_000;
+
+const known = "index path queryVector limit numCandidates exact filter explainOptions".split(" ");
+
+export function compileVectorSearch(
+  argument: BsonValue,
+  context: StageContext,
+): { readonly start: PipelineStart; readonly stage: Stage } {
+  const options = documentArgument(argument, "$vectorSearch");
+  const unknown = [...options.keys()].find((name) => !known.includes(name));
+  if (unknown !== undefined) {
+    throw mqlError(40415, `BSON field '$vectorSearch.${unknown}' is an unknown field.`);
+  }
+  const vector = vectorOfValue(options.get("queryVector"));
+  if (vector === undefined) throw wrong(options, "queryVector", "an array of numbers");
+  const count = countIn(options, "limit", 1);
+  const isExact = options.get("exact") ?? false;
+  if (typeof isExact !== "boolean") throw wrong(options, "exact", "true or false");
+  if (options.has("numCandidates")) countIn(options, "numCandidates", count);
+  const filter = options.get("filter") ?? undefined;
+  if (filter !== undefined && !isDocument(filter)) throw wrong(options, "filter", "a document");
+  if (filter !== undefined) compileFilter(filter, context);
+  const [index, field] = [textIn(options, "index"), textIn(options, "path")];
+  const variables = context.variables as Map<string, BsonValue>;
+  return {
+    start: { kind: "vectors", query: { index, field, vector, count, filter } },
+    stage: { fields: undefined, run: (documents) => withScores(documents, variables) },
+  };
+}
+
+/** What the engine passes to the stage for each result. */
+export function scoredDocument(score: number, document: Buffer): BsonDocument {
+  return documentOf({ score: doubleOf(score), bytes: new Binary(0, document) });
+}
+
+function* withScores(
+  results: Steps<MqlDocument>,
+  variables: Map<string, BsonValue>,
+): Steps<MqlDocument> {
+  for (const result of results as Steps<BsonDocument>) {
+    const score = result?.get("score");
+    if (score !== undefined) variables.set("meta.vectorSearchScore", score);
+    yield (result?.get("bytes") as Binary | undefined)?.bytes;
+  }
+}
+
+function textIn(options: BsonDocument, name: string): string {
+  const value = options.get(name);
+  if (typeof value === "string" && value !== "") return value;
+  throw wrong(options, name, "a string that is not empty");
+}
+
+function countIn(options: BsonDocument, name: string, least: number): number {
+  const value = options.get(name);
+  const count = isNumeric(value) ? toDouble(value) : Number.NaN;
+  if (Number.isInteger(count) && count >= least && count <= VECTOR_RESULTS_MAX) return count;
+  throw wrong(options, name, `an integer from ${least} to ${VECTOR_RESULTS_MAX}`);
+}
+
+function wrong(options: BsonDocument, name: string, expected: string): Error {
+  const found = options.has(name) ? showValue(options.get(name)) : "missing";
+  return mqlError("BadValue", `$vectorSearch '${name}' is ${found}: expected ${expected}`);
+}

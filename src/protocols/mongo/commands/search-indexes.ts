@@ -1,0 +1,140 @@
+/** Atlas' commands for search indexes. Only those of type vectorSearch are supported. */
+import { keyToBytes } from "../../../base/key.ts";
+import { sha256 } from "../../../base/sha256.ts";
+import { areEqual } from "../../../bson/compare.ts";
+import { documentOf, isDocument } from "../../../bson/types.ts";
+import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
+import type { IndexInfo } from "../../../engine/documents/documents-api.ts";
+import { documentOperations } from "../../../engine/operations/document-operations.ts";
+import { partsOfSearchIndex } from "../../../models/documents/vector/search-index.ts";
+import { searchIndexesIn } from "../../../models/documents/vector/search-index.ts";
+import type { SearchIndex } from "../../../models/documents/vector/search-index.ts";
+import { mqlError } from "../../../mql/mql-error.ts";
+import { onCollection } from "../access.ts";
+import type { Call, CommandRows } from "../command.ts";
+import { Fields } from "../request/fields.ts";
+import { collectionIn } from "../request/names.ts";
+
+const TYPE = "vectorSearch";
+const ID_BYTES = 12;
+
+function searchIndexesOf(call: Call, bucket: string): readonly SearchIndex<IndexInfo>[] {
+  const { client, session } = call;
+  const { documents } = client.server;
+  if (documents.findBucket(session, bucket) === undefined) return [];
+  return searchIndexesIn(documents.listIndexes(session, bucket));
+}
+
+/** The same after an update, which replaces the parts. */
+function idOf(name: string): string {
+  const bytes = Buffer.from(name, "utf8").toString("latin1");
+  return keyToBytes(sha256(bytes)).toString("hex", 0, ID_BYTES);
+}
+
+function isNamed(fields: Pick<Fields, "text">): (index: { readonly name: string }) => boolean {
+  const [name, id] = [fields.text("name"), fields.text("id")];
+  return ({ name: own }) => (name ?? own) === own && (id === undefined || id === idOf(own));
+}
+
+function createSearchIndexes(call: Call): BsonDocument {
+  const { args, client, session } = call;
+  const bucket = collectionIn(args);
+  const known = new Map(searchIndexesOf(call, bucket).map((each) => [each.name, each.definition]));
+  const specs = (args.array("indexes") ?? args.missing("indexes")).map(parseSpec);
+  const parts = specs.flatMap(({ name, definition }) => {
+    const there = known.get(name);
+    known.set(name, definition);
+    if (there === undefined) return partsOfSearchIndex(name, definition);
+    if (areEqual(there, definition)) return [];
+    throw mqlError(68, `Search index '${name}' already exists with another definition`, {
+      kind: "ALREADY_EXISTS",
+    });
+  });
+  if (parts.length > 0) client.server.documents.beginIndexes(session, bucket, parts);
+  const indexesCreated = specs.map(({ name }) => documentOf({ id: idOf(name), name }));
+  return documentOf({ indexesCreated });
+}
+
+function parseSpec(spec: BsonValue): { readonly name: string; readonly definition: BsonDocument } {
+  if (!isDocument(spec)) {
+    throw mqlError("TypeMismatch", "The elements of the 'indexes' array must be objects");
+  }
+  const fields = Fields.of("createSearchIndexes.indexes", spec);
+  const type = fields.text("type") ?? "search";
+  if (type !== TYPE) {
+    const text = `Search indexes of type '${type}' need Atlas Search, which is not supported`;
+    throw mqlError("SearchNotEnabled", `${text}: use the type ${TYPE}, or a text index with $text`);
+  }
+  const definition = fields.neededDocument("definition");
+  return { name: fields.text("name") ?? "default", definition };
+}
+
+function namedIndex(call: Call, bucket: string): SearchIndex<IndexInfo> {
+  const { args } = call;
+  const wanted = args.text("name") ?? args.text("id") ?? args.missing("name");
+  const found = searchIndexesOf(call, bucket).find(isNamed(args));
+  if (found !== undefined) return found;
+  const text = `Search index '${wanted}' not found in ${args.database}.${bucket}`;
+  // Drivers ignore NamespaceNotFound when they drop a search index.
+  const hasBucket = call.client.server.documents.findBucket(call.session, bucket) !== undefined;
+  throw mqlError(hasBucket ? "IndexNotFound" : "NamespaceNotFound", text, { kind: "NOT_FOUND" });
+}
+
+function updateSearchIndex(call: Call): BsonDocument {
+  const { args, client, session } = call;
+  const bucket = collectionIn(args);
+  const { name, definition: before } = namedIndex(call, bucket);
+  const definition = args.document("definition") ?? args.missing("definition");
+  if (!areEqual(before, definition)) {
+    client.server.documents.beginIndexes(session, bucket, partsOfSearchIndex(name, definition));
+  }
+  return new Map();
+}
+
+function dropSearchIndex(call: Call): BsonDocument {
+  const bucket = collectionIn(call.args);
+  const [first] = namedIndex(call, bucket).parts;
+  call.client.server.documents.dropIndexes(call.session, bucket, first?.name ?? "");
+  return new Map();
+}
+
+/** The documents of $listSearchIndexes. */
+export function listSearchIndexes(
+  call: Call,
+  bucket: string,
+  argument: BsonValue,
+): readonly BsonDocument[] {
+  const fields = Fields.of("$listSearchIndexes", isDocument(argument) ? argument : new Map());
+  const found = searchIndexesOf(call, bucket).filter(isNamed(fields));
+  return found.map(({ name, definition, parts }) => {
+    const failed = parts.find(({ state }) => state === "failed");
+    const queryable = parts.every(({ state }) => state === "ready");
+    return documentOf({
+      id: idOf(name),
+      name,
+      type: TYPE,
+      status: queryable ? "READY" : failed === undefined ? "BUILDING" : "FAILED",
+      queryable,
+      message: failed?.error,
+      latestDefinition: definition,
+    });
+  });
+}
+
+export const searchIndexCommands: CommandRows = {
+  createSearchIndexes: {
+    takes: ["indexes"],
+    operations: onCollection(documentOperations.createIndex),
+    run: createSearchIndexes,
+  },
+  updateSearchIndex: {
+    takes: ["name", "id", "definition"],
+    operations: onCollection(documentOperations.createIndex),
+    run: updateSearchIndex,
+  },
+  dropSearchIndex: {
+    takes: ["name", "id"],
+    operations: onCollection(documentOperations.dropIndex),
+    run: dropSearchIndex,
+  },
+};
