@@ -2,6 +2,10 @@
  * How the entries of an index relate to a sort. The _id at the end of each entry counts as the last
  * field of the index.
  */
+import type { Key } from "../../../base/key.ts";
+import { invertedKey, missingKey, orderedKeyOf } from "../../../bson/ordered-key.ts";
+import { findElement } from "../../../bson/read.ts";
+import { bsonTypes } from "../../../bson/types.ts";
 import type { SortField } from "../../../mql/sort-order.ts";
 import type { IndexField } from "../bucket.ts";
 import type { IndexBounds } from "./field-bounds.ts";
@@ -56,4 +60,27 @@ export function directionOf(
     if (next++ !== at || isReversed !== isOpposite) return undefined;
   }
   return isReversed === true ? "reverse" : "forward";
+}
+
+/** The sort key that an entry for the document would have; undefined: it depends on an array. */
+export function sortKeyIn(document: Buffer, sort: readonly SortField[]): Key | undefined {
+  let sortKey = "";
+  for (const { path, isDescending } of sort) {
+    const key = scalarKeyAt(document, path);
+    if (key === undefined) return undefined;
+    sortKey += isDescending ? invertedKey(key) : key;
+    if (path === "_id") break;
+  }
+  return sortKey;
+}
+
+function scalarKeyAt(document: Buffer, path: string): Key | undefined {
+  const names = path.split(".");
+  for (let depth = 0, at = 0; ; ) {
+    const found = findElement(document, at, Buffer.from(names[depth++] as string));
+    if (found?.type === bsonTypes.array) return undefined;
+    if (found !== undefined && depth === names.length) return orderedKeyOf(found);
+    if (found?.type !== bsonTypes.document) return missingKey;
+    ({ at } = found);
+  }
 }

@@ -10,6 +10,7 @@ import { bsonTypes, isArray, isDocument, typeOf, undefinedValue } from "../../..
 import type { BsonValue } from "../../../bson/types.ts";
 import { compileExpression } from "../../../mql/expression/compile-expression.ts";
 import type { CompareOperator, FilterNode } from "../../../mql/filter/filter-node.ts";
+import { apart, TURN_WORK, unfinished } from "../../../mql/pauses.ts";
 import type { QueryContext } from "../../../mql/query-context.ts";
 
 const anything: FilterNode = { kind: "always" };
@@ -73,7 +74,10 @@ function pathOf(value: BsonValue): string | undefined {
 function constantOf(value: BsonValue, context: QueryContext): BsonValue | undefined {
   try {
     const expression = compileExpression(value, context);
-    return expression.isConstant ? expression.evaluate(new Map(), context.variables) : undefined;
+    if (!expression.isConstant) return undefined;
+    // The planner cannot pause.
+    const result = apart(() => expression.evaluate(new Map(), context.variables), TURN_WORK);
+    return result === unfinished ? undefined : result;
   } catch (error) {
     // The filter reports it, if a document gets that far.
     if (isCronosError(error) && error.code !== "INTERNAL") return undefined;

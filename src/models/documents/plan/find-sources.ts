@@ -51,9 +51,7 @@ export class SourceFinder {
     const paths = all.some(({ path }) => path === "_id") ? [primaryPath(wanted)] : [];
     for (const rules of this.#indexes) {
       const first = rules.index.fields[0]?.path;
-      if (lacksDocuments(rules) || all.some(({ path }) => path === first)) {
-        paths.push(...indexPaths(rules, wanted));
-      }
+      if (all.some(({ path }) => path === first)) paths.push(...indexPaths(rules, wanted));
     }
     return paths.filter(({ boundFields, checks, rules }) => {
       return boundFields > 0 || checks.length > 0 || lacksDocuments(rules);
@@ -95,8 +93,11 @@ function unionsOf(branches: readonly (readonly Source[])[]): readonly Source[] {
     const merge: Source = { kind: "merge", paths };
     if (paths.length <= MERGED_MAX) return areSingle ? [merge] : [merge, shortest];
   }
-  const sortable = branches.map((sources) => sources.filter(hasSortKeys));
-  if (hasSortKeys(shortest) || sortable.some((sources) => sources.length === 0)) return [shortest];
+  const isMixed = (sources: readonly Source[]): boolean => {
+    return sources.some(hasSortKeys) && !sources.every(hasSortKeys);
+  };
+  if (!branches.some(isMixed)) return [shortest];
+  const sortable = branches.map((own) => (isMixed(own) ? own.filter(hasSortKeys) : own));
   return [{ kind: "union", parts: sortable.map(shortestOf) }, shortest];
 }
 
@@ -136,7 +137,7 @@ function servesSort({ order, rangeOrder, sortParts }: AccessPath): number {
 /** Whether a path owes something to the conditions of a branch. */
 function uses({ fields, rules }: AccessPath, conditions: readonly Condition[]): boolean {
   if (conditions.some(({ path }) => fields.some((field) => field.path === path))) return true;
-  // Conditions such as $exists select by what the index leaves out.
+  // They may be what allows a partial index.
   return lacksDocuments(rules) && conditions.length > 0;
 }
 

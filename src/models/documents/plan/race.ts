@@ -15,15 +15,13 @@
  *
  * No decision depends on the size of the limit, so pages of the same query fit together.
  */
-import { Fifo } from "../../../base/fifo.ts";
-import { compareKeys } from "../../../base/key.ts";
 import type { Key } from "../../../base/key.ts";
-import { sortedInSteps } from "../../../mql/sorted-runs.ts";
 import type { Steps } from "../../../mql/steps.ts";
 import type { AccessPath } from "./access-path.ts";
-import type { Entry, Reading } from "./read-entries.ts";
-import { entriesOf, hasDoubles, hasSortKeys, HELD_ENTRIES_MAX, isInOrder } from "./source.ts";
-import { LOOK_AHEAD_ENTRIES } from "./source.ts";
+import { Lane } from "./lane.ts";
+import type { LaneOptions } from "./lane.ts";
+import type { Reading } from "./read-entries.ts";
+import { hasDoubles, LOOK_AHEAD_ENTRIES } from "./source.ts";
 import type { Source } from "./source.ts";
 
 /** Entries that are read before others have a turn: well below a millisecond. */
@@ -37,90 +35,18 @@ const SPARSE_ROWS_MAX = 4_096;
 /** After so many documents the source stays the same, so that no more need to be remembered. */
 const REMEMBERED_MAX = 200_000;
 
-export interface RacePlan {
+export interface RacePlan extends LaneOptions {
   readonly kind: "race";
   /** The most promising first. */
   readonly sources: readonly Source[];
   /** Has all documents of the bucket, in the order of the sort. */
   readonly inOrder: AccessPath | undefined;
-  /** The documents must come in the order of the sort. */
-  readonly isSorted: boolean;
-  readonly hasLimit: boolean;
 }
 
 export interface RaceHost extends Reading {
   /** The document as a step if it matches; before that, pauses that the filter needs. */
   readonly examine: (idKey: Key) => Steps<Buffer>;
   readonly sort: (documents: Steps<Buffer>) => Steps<Buffer>;
-}
-
-/** A source while it is read. */
-class Lane {
-  readonly source: Source;
-  /** Entries that were read ahead. */
-  held = new Fifo<Entry>();
-  /** The ids that were held when its end was found. */
-  rest: ReadonlySet<Key> | undefined;
-  isInOrder: boolean;
-  /** It will be in order when its end is found. */
-  readonly isSortable: boolean;
-  matched = 0;
-  missed = 0;
-  /** Rows that were read. */
-  rows = 0;
-  readonly #entries: Iterator<Entry | undefined>;
-
-  constructor(source: Source, reading: Reading, { isSorted, hasLimit }: RacePlan) {
-    this.source = source;
-    this.isInOrder = !isSorted || isInOrder(source);
-    this.isSortable = !this.isInOrder && hasLimit && hasSortKeys(source);
-    this.#entries = entriesOf(source, reading, this.isSortable)[Symbol.iterator]();
-  }
-
-  get canReadAhead(): boolean {
-    return this.rest === undefined && this.held.size < HELD_ENTRIES_MAX;
-  }
-
-  get promise(): number {
-    return (this.matched + 1) / (this.missed + 1);
-  }
-
-  get isSparse(): boolean {
-    return this.held.size < LOOK_AHEAD_ENTRIES && this.rows < SPARSE_ROWS_MAX;
-  }
-
-  /** Returns whether it has found the end. */
-  readAhead(): boolean {
-    const step = this.#next();
-    if (step.done === true) this.rest = new Set(Array.from(this.held, ({ idKey }) => idKey));
-    else if (step.value !== undefined) this.held.push(step.value);
-    return step.done === true;
-  }
-
-  /** Null: there are no more. */
-  draw(): Entry | undefined | null {
-    const held = this.held.shift();
-    if (held !== undefined) return held;
-    const step = this.#next();
-    return step.done === true ? null : step.value;
-  }
-
-  #next(): IteratorResult<Entry | undefined> {
-    this.rows++;
-    return this.#entries.next();
-  }
-
-  *sortEntries(): Steps<never> {
-    const entries = Array.from(this.held);
-    this.held = new Fifo();
-    const compare = (a: Entry, b: Entry): number => compareKeys(a.sortKey ?? "", b.sortKey ?? "");
-    for (const entry of yield* sortedInSteps(entries, compare)) this.held.push(entry);
-    this.isInOrder = true;
-  }
-
-  close(): void {
-    this.#entries.return?.();
-  }
 }
 
 export class Race {
@@ -136,6 +62,8 @@ export class Race {
   /** Entries that may still be read in search of the order. */
   #patience = Number.POSITIVE_INFINITY;
   #steps = 0;
+  /** Entries of each source that the documents read in vain have paid for. */
+  #credited = 0;
 
   constructor(plan: RacePlan, host: RaceHost) {
     this.#plan = plan;
@@ -181,11 +109,12 @@ export class Race {
       }
       if (this.#isComplete()) return true;
       this.#readAhead(credit);
-      if (credit > 1 && this.#lanes.some((each) => each.isSparse && this.#isInRace(each))) continue;
+      if (credit > 1 && this.#lanes.some(this.#lagsBehind)) continue;
       const isSettled = this.#seen.size >= REMEMBERED_MAX && lane !== undefined;
       if (!isSettled && (lane === undefined || credit > 0)) {
-        const sortable = needsOrder ? this.#ended.find((each) => each.isSortable) : undefined;
-        if (sortable?.isInOrder === false) yield* sortable.sortEntries();
+        const isWanted = needsOrder && !this.#ended.some((each) => each.isInOrder);
+        const sortable = isWanted ? this.#ended.find((each) => each.isSortable) : undefined;
+        if (sortable !== undefined) yield* sortable.sortEntries(this.#host);
         lane = this.#bestLane(needsOrder);
         if (needsOrder && lane?.rest === undefined && !this.#mayFindOrder(lane)) return false;
       }
@@ -202,11 +131,16 @@ export class Race {
         }
         if (!isSettled || hasDoubles(lane.source)) this.#seen.set(entry.idKey, isMatch);
         credit = isMatch ? 0 : LOOK_AHEAD_ENTRIES;
+        this.#credited += credit;
       }
       if (isMatch) lane.matched++;
       else lane.missed++;
     }
   }
+
+  readonly #lagsBehind = (lane: Lane): boolean => {
+    return lane.found < this.#credited && lane.rows < SPARSE_ROWS_MAX && this.#isInRace(lane);
+  };
 
   #isComplete(): boolean {
     return this.#ended.some(({ held }) => held.size === 0);

@@ -4,6 +4,8 @@
  */
 import { Fifo } from "../../../base/fifo.ts";
 import { Heap } from "../../../base/heap.ts";
+import type { SortField } from "../../../mql/sort-order.ts";
+import type { IndexField } from "../bucket.ts";
 import type { AccessPath } from "./access-path.ts";
 import { entriesOn } from "./read-entries.ts";
 import type { Entries, Entry, Reading } from "./read-entries.ts";
@@ -27,10 +29,22 @@ export function isInOrder(source: Source): boolean {
   return source.kind === "merge" || (source.kind === "path" && source.path.order !== undefined);
 }
 
-/** Whether all its entries have the fields of the sort. */
+/** The sort, if at least some of its entries have the fields for it. */
+export function sortIn(source: Source): readonly SortField[] | undefined {
+  if (source.kind === "path") return sortOf(source.path);
+  const all = source.kind === "merge" ? source.paths.map(sortOf) : source.parts.map(sortIn);
+  return all.find((sort) => sort !== undefined);
+}
+
+function sortOf({ sortParts, fields }: AccessPath): readonly SortField[] | undefined {
+  return sortParts?.map(({ at, isOpposite }) => {
+    const { path, isDescending } = fields[at] as IndexField;
+    return { path, isDescending: isDescending !== isOpposite };
+  });
+}
+
 export function hasSortKeys(source: Source): boolean {
-  if (source.kind === "path") return source.path.sortParts !== undefined;
-  return source.kind === "merge" || source.parts.every(hasSortKeys);
+  return sortIn(source) !== undefined;
 }
 
 /** Whether all its candidates match. */

@@ -1,0 +1,14 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { numbered } from "../../../../test/support/documents-database.ts";
+import { plannedBucket } from "../../../../test/support/planned-bucket.ts";
+
+test("a union is sorted by its entries, and by the documents of those that cannot", async (t) => {
+  const rows = numbered(300, (id) => (id < 297 ? { a: id, b: id % 100 } : { b: id - 200, c: 1 }));
+  const { ids, cost, insert } = await plannedBucket(t, [{ a: 1, b: 1 }, { c: 1 }], rows);
+  const query = [{ $or: [{ a: { $gte: 100 } }, { c: 1 }] }, { b: -1, _id: 1 }, 4] as const;
+  assert.deepEqual(await ids(...query), [199, 299, 198, 298]);
+  assert.ok((await cost(...query)).documents <= 3 + 4);
+  await insert({ _id: 300, c: [1], d: 0 }, { _id: 301, c: 1, b: [0, 500] });
+  assert.deepEqual(await ids(...query), [301, 199, 299, 198]);
+});

@@ -1,0 +1,101 @@
+/** A source of candidates while a race reads it (race.ts). */
+import { asBuffer } from "../../../base/as-buffer.ts";
+import { Fifo } from "../../../base/fifo.ts";
+import { compareKeys } from "../../../base/key.ts";
+import type { Key } from "../../../base/key.ts";
+import { sortedInSteps } from "../../../mql/sorted-runs.ts";
+import type { Steps } from "../../../mql/steps.ts";
+import { documentsHead } from "../rows.ts";
+import { sortKeyIn } from "./entry-order.ts";
+import type { Entry, Reading } from "./read-entries.ts";
+import { entriesOf, hasSortKeys, HELD_ENTRIES_MAX, isInOrder, sortIn } from "./source.ts";
+import type { Source } from "./source.ts";
+
+/** Entries that get their sort keys before others have a turn. */
+const STEP_ENTRIES = 128;
+
+export interface LaneOptions {
+  /** The documents must come in the order of the sort. */
+  readonly isSorted: boolean;
+  readonly hasLimit: boolean;
+}
+
+export class Lane {
+  readonly source: Source;
+  /** Entries that were read ahead. */
+  held = new Fifo<Entry>();
+  /** The ids that were held when its end was found. */
+  rest: ReadonlySet<Key> | undefined;
+  isInOrder: boolean;
+  /** It will be in order when its end is found. */
+  isSortable: boolean;
+  matched = 0;
+  missed = 0;
+  /** Rows that were read. */
+  rows = 0;
+  /** Entries among them. */
+  found = 0;
+  readonly #entries: Iterator<Entry | undefined>;
+
+  constructor(source: Source, reading: Reading, { isSorted, hasLimit }: LaneOptions) {
+    this.source = source;
+    this.isInOrder = !isSorted || isInOrder(source);
+    this.isSortable = !this.isInOrder && hasLimit && hasSortKeys(source);
+    this.#entries = entriesOf(source, reading, this.isSortable)[Symbol.iterator]();
+  }
+
+  get canReadAhead(): boolean {
+    return this.rest === undefined && this.held.size < HELD_ENTRIES_MAX;
+  }
+
+  get promise(): number {
+    return (this.matched + 1) / (this.missed + 1);
+  }
+
+  /** Returns whether it has found the end. */
+  readAhead(): boolean {
+    const step = this.#next();
+    if (step.done === true) this.rest = new Set(Array.from(this.held, ({ idKey }) => idKey));
+    else if (step.value !== undefined) this.held.push(step.value);
+    return step.done === true;
+  }
+
+  /** Null: there are no more. */
+  draw(): Entry | undefined | null {
+    const held = this.held.shift();
+    if (held !== undefined) return held;
+    const step = this.#next();
+    return step.done === true ? null : step.value;
+  }
+
+  #next(): IteratorResult<Entry | undefined> {
+    const step = this.#entries.next();
+    this.rows++;
+    if (step.value !== undefined) this.found++;
+    return step;
+  }
+
+  /** Documents are read only for the entries that lack the fields of the sort. */
+  *sortEntries({ view, bucketId, counts }: Reading): Steps<never> {
+    this.isSortable = false;
+    const sort = sortIn(this.source) ?? [];
+    const head = documentsHead(bucketId);
+    const entries: Entry[] = [];
+    for (const entry of this.held) {
+      const { idKey } = entry;
+      const row = entry.sortKey === undefined ? view.get(head + idKey) : undefined;
+      if (row !== undefined) counts.documents++;
+      const sortKey = row === undefined ? (entry.sortKey ?? "") : sortKeyIn(asBuffer(row), sort);
+      if (sortKey === undefined) return;
+      if (entries.push({ idKey, sortKey }) % STEP_ENTRIES === 0) yield undefined;
+    }
+    this.held = new Fifo();
+    const compare = (a: Entry, b: Entry): number => compareKeys(a.sortKey ?? "", b.sortKey ?? "");
+    for (const entry of yield* sortedInSteps(entries, compare)) this.held.push(entry);
+    this.isInOrder = true;
+  }
+
+  close(): void {
+    this.#entries.return?.();
+  }
+}
