@@ -25,6 +25,7 @@ import { DirectCursor } from "./direct-cursor.ts";
 import { StepCursor } from "./document-cursor.ts";
 import type { DocumentUse } from "./document-use.ts";
 import type { DocumentCursor, FindRequest, MaybePromise } from "./documents-api.ts";
+import { fewDocuments, ListedCursor } from "./few-documents.ts";
 import { queryContext, Selection } from "./selection.ts";
 import type { QueryParts } from "./selection.ts";
 import { StepReader } from "./step-reader.ts";
@@ -100,6 +101,11 @@ function findWithFilter(
   const projection = hasProjection
     ? compileProjection(spec, { ...context, filter: selection.filter })
     : undefined;
+  const few = projection?.hasExpressions === true ? undefined : findFew(session, request, compiled);
+  if (few !== undefined) {
+    parts.use?.returned(few.length);
+    return new ListedCursor(projection ? few.map((document) => projection.apply(document)) : few);
+  }
   const open = (view: ReadView): Steps<Buffer> => {
     const documents = selectionIn(view).documents(view);
     return projection === undefined ? documents : projected(documents, projection);
@@ -107,6 +113,18 @@ function findWithFilter(
   const { use } = parts;
   const reader = new StepReader<Buffer>({ ...parts, session, open, maxTimeMs });
   return new StepCursor(reader, { limit, use, memory });
+}
+
+/** The cursor of a transaction shows its later writes, and records what it reads as a query. */
+function findFew(
+  session: Session,
+  { skip, limit, hint, sort }: FindRequest,
+  { bucket, context, selection }: Compiled,
+): readonly Buffer[] | undefined {
+  const isInside = session.isAtomic || session.transaction !== undefined;
+  if (bucket === undefined || isInside) return undefined;
+  if (skip || sort?.size || hint !== undefined || context.collation !== undefined) return undefined;
+  return fewDocuments(session.view(), bucket, selection)?.slice(0, limit);
 }
 
 /** For most requests of programs one index is the answer: undefined if it is not. */

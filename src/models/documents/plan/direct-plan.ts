@@ -9,7 +9,7 @@ import type { Key } from "../../../base/key.ts";
 import { orderedKey } from "../../../bson/ordered-key.ts";
 import { BsonDate, isDocument, ObjectId } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
-import type { CompareOperator } from "../../../mql/filter/filter-node.ts";
+import type { CompareOperator, FilterNode } from "../../../mql/filter/filter-node.ts";
 import { rulesOf } from "../bucket-rules.ts";
 import type { Bucket, Index } from "../bucket.ts";
 import { documentsHead, entriesHead, FIELDS_BEGIN_BYTES, ID_BEGIN_BYTES } from "../rows.ts";
@@ -29,7 +29,7 @@ export interface DirectPlan {
   readonly start: Key;
   readonly end: Key;
   readonly isReversed: boolean;
-  /** `start` is the key of the only row there can be. */
+  /** There is at most one row; without an index, `start` is its key. */
   readonly isOne?: boolean;
 }
 
@@ -57,6 +57,41 @@ export function directPlan(bucket: Bucket, request: DirectRequest): DirectPlan |
   if (range === undefined) return undefined;
   const [own = range] = index.fields[0]?.isDescending === true ? inverted([range]) : [range];
   return { ...place, start: head + own.start, end: head + own.end };
+}
+
+/**
+ * For each equality of a filter that an index has, the candidates: the filter must be checked on
+ * them. None for a filter with expressions or a search.
+ */
+export function equalityPlans(bucket: Bucket, filter: FilterNode): readonly DirectPlan[] {
+  const plans: DirectPlan[] = [];
+  const add = (node: FilterNode): boolean => {
+    if (node.kind === "and") return node.filters.every(add);
+    if (node.kind !== "compare" || node.operator !== "eq" || !isPlain(node.value)) {
+      return isSimple(node);
+    }
+    const { path, value } = node;
+    const plan = path === "_id" ? byId(bucket, value, true) : byValue(bucket, path, value);
+    if (plan?.isOne === true) plans.unshift(plan);
+    else if (plan !== undefined) plans.push(plan);
+    return true;
+  };
+  return add(filter) ? plans : [];
+}
+
+function isSimple(node: FilterNode): boolean {
+  if ("filters" in node) return node.filters.every(isSimple);
+  return "filter" in node ? isSimple(node.filter) : "path" in node && node.kind !== "geo";
+}
+
+function byValue(bucket: Bucket, path: string, value: BsonValue): DirectPlan | undefined {
+  const index = rulesOf(bucket).plainIndexOn(path);
+  const range = index && rangeIn(value, FIELDS_BEGIN_BYTES);
+  if (index === undefined || range === undefined) return undefined;
+  const [own = range] = index.fields[0]?.isDescending === true ? inverted([range]) : [range];
+  const head = entriesHead(index.id);
+  const isOne = index.isUnique && index.fields.length === 1 && index.error === undefined;
+  return { index, isReversed: false, start: head + own.start, end: head + own.end, isOne };
 }
 
 /** The only field of a document; null: it has more. */

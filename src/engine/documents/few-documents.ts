@@ -1,0 +1,78 @@
+/**
+ * Most queries of applications have an equality that an index narrows down to a document or two.
+ * Those are read at once, and their other conditions checked: planning, and a reader that can
+ * pause, would cost as much again.
+ */
+import { asBuffer } from "../../base/as-buffer.ts";
+import type { Bucket } from "../../models/documents/bucket.ts";
+import { equalityPlans } from "../../models/documents/plan/direct-plan.ts";
+import type { DirectPlan } from "../../models/documents/plan/direct-plan.ts";
+import { documentsHead, idKeyAt } from "../../models/documents/rows.ts";
+import type { ReadView } from "../../store/base-tree.ts";
+import type { DocumentCursor } from "./documents-api.ts";
+import type { Selection } from "./selection.ts";
+
+const FEW_DOCUMENTS = 2;
+/** The filter may take long on a larger document. */
+const DOCUMENT_BYTES_MAX = 64 * 1024;
+
+/** The documents that match; undefined: there may be more than a few. */
+export function fewDocuments(
+  view: ReadView,
+  bucket: Bucket,
+  { filter, counts }: Selection,
+): readonly Buffer[] | undefined {
+  for (const plan of equalityPlans(bucket, filter.node)) {
+    const candidates = candidatesOf(view, bucket, plan);
+    if (candidates === undefined) continue;
+    if (candidates.some(({ length }) => length > DOCUMENT_BYTES_MAX)) return undefined;
+    counts.keys += candidates.length;
+    counts.documents += candidates.length;
+    return candidates.filter(filter.matches);
+  }
+  return undefined;
+}
+
+function candidatesOf(view: ReadView, bucket: Bucket, plan: DirectPlan): Buffer[] | undefined {
+  const rows = plan.index === undefined ? [plan.start] : [];
+  if (plan.index !== undefined) {
+    const limit = plan.isOne === true ? 1 : FEW_DOCUMENTS + 1;
+    for (const [row, value] of view.range(plan.start, plan.end, { limit })) {
+      rows.push(documentsHead(bucket.id) + row.slice(idKeyAt(row, value)));
+    }
+  }
+  if (rows.length > FEW_DOCUMENTS) return undefined;
+  const documents: Buffer[] = [];
+  for (const row of rows) {
+    const value = view.get(row);
+    if (value !== undefined) documents.push(asBuffer(value));
+  }
+  return documents;
+}
+
+/** Documents that are in memory already. */
+export class ListedCursor implements DocumentCursor {
+  #documents: readonly Buffer[];
+
+  constructor(documents: readonly Buffer[]) {
+    this.#documents = documents;
+  }
+
+  get isExhausted(): boolean {
+    return this.#documents.length === 0;
+  }
+
+  next(count: number, bytesMax: number): readonly Buffer[] {
+    let bytes = 0;
+    const batch = this.#documents.filter(({ length }, at) => {
+      bytes += length;
+      return at < count && (at === 0 || bytes <= bytesMax);
+    });
+    this.#documents = this.#documents.slice(batch.length);
+    return batch;
+  }
+
+  close(): void {
+    this.#documents = [];
+  }
+}
