@@ -39,10 +39,15 @@ export interface ReadSet {
 /** A key that was read and has been written since, or "too-old" if that is not known any more. */
 export type Conflict = { readonly key: Key } | "too-old";
 
+/** Whether a key that was written is a conflict. A deleted range always is. */
+export type WriteTest = (key: Key) => boolean;
+
+const always: WriteTest = () => true;
+
 /** An open reader; `close()` once. */
 export interface HistoryReader {
   /** What in the read set was written since the reader's snapshot, if anything was. */
-  conflict(reads: ReadSet): Conflict | undefined;
+  conflict(reads: ReadSet, isConflict?: WriteTest): Conflict | undefined;
   close(): void;
 }
 
@@ -69,7 +74,7 @@ export class CommitHistory implements WriteSink {
     this.#readers++;
     let closed = false;
     return {
-      conflict: (reads) => this.#conflict(reads, seen),
+      conflict: (reads, isConflict = always) => this.#conflict(reads, seen, isConflict),
       close: () => {
         assert(!closed, "A reader of the history must be closed once");
         closed = true;
@@ -107,14 +112,16 @@ export class CommitHistory implements WriteSink {
     this.#floor = 0;
   }
 
-  #conflict(reads: ReadSet, seen: number): Conflict | undefined {
+  #conflict(reads: ReadSet, seen: number, isConflict: WriteTest): Conflict | undefined {
     if (seen < this.#floor) return "too-old";
     const ranges = merged(reads.ranges);
     for (const generation of [this.#older, this.#newer]) {
       if (generation.newestVersion <= seen) continue;
-      for (const key of reads.keys) if (generation.versionOf(key) > seen) return { key };
+      for (const key of reads.keys) {
+        if (generation.versionOf(key) > seen && isConflict(key)) return { key };
+      }
       for (const range of ranges) {
-        const key = generation.writtenIn(range, seen);
+        const key = generation.writtenIn(range, seen, isConflict);
         if (key !== undefined) return { key };
       }
     }
@@ -156,9 +163,11 @@ class Generation {
   }
 
   /** A key of the range that was written after operation `seen`, if any was. */
-  writtenIn(range: KeyRange, seen: number): Key | undefined {
+  writtenIn(range: KeyRange, seen: number, isConflict: WriteTest): Key | undefined {
     if ((this.#deleted.floor(range.start) ?? 0) > seen) return range.start;
-    return newerIn(this.#written, range, seen) ?? newerIn(this.#deleted, range, seen);
+    for (const key of newerIn(this.#written, range, seen)) if (isConflict(key)) return key;
+    const [deleted] = newerIn(this.#deleted, range, seen);
+    return deleted;
   }
 
   #setStep(key: Key, version: number): void {
@@ -170,14 +179,13 @@ class Generation {
   };
 }
 
-function newerIn(tree: OrderedTree<number>, range: KeyRange, seen: number): Key | undefined {
+function* newerIn(tree: OrderedTree<number>, range: KeyRange, seen: number): Iterable<Key> {
   const { start, end } = range;
   const cursor = new TreeCursor(tree.capture());
   for (cursor.seek(start); cursor.key !== undefined; cursor.next()) {
-    if (end !== undefined && cursor.key >= end) return undefined;
-    if ((cursor.value ?? 0) > seen) return cursor.key;
+    if (end !== undefined && cursor.key >= end) return;
+    if ((cursor.value ?? 0) > seen) yield cursor.key;
   }
-  return undefined;
 }
 
 /** The same keys as disjoint ranges: each part of the history is then looked at once. */

@@ -7,7 +7,8 @@
  * The tip and not the durable state: that is as old as an fsync takes, and whoever reads it beside
  * busy writers conflicts with what was written before it began. So what is read may not be durable
  * yet: commit() resolves when it is, and if it is lost the transaction ends with the cause.
- * What only rests on a part of a row (assume) conflicts only when that part has changed.
+ * What only rests on a part of a row (assume) conflicts only when that part has changed, and what a
+ * query has read (forQuery) only when its result may have.
  * Blind writes never conflict, nor do changes by atCommit() and modify(): the latter are kept as
  * they are, over the own writes, and made at commit; a read of their key makes them own writes. A
  * transaction without writes never conflicts either (it is serialized where it began).
@@ -15,21 +16,23 @@
  * States: open → ended: committed, or rolled back (also by idle time-out, by the memory bound, and
  * by closing the shard). The end gives everything back; a call after it throws why it ended.
  */
-import { CronosError, isCronosError, toCronosError } from "../base/errors.ts";
+import { isCronosError, toCronosError } from "../base/errors.ts";
+import type { CronosError } from "../base/errors.ts";
 import type { LogIndex, ShardTimeMs } from "../base/ids.ts";
 import type { Key } from "../base/key.ts";
-import { mutationOverheadMax } from "../log/mutation-arena.ts";
 import type { Timer } from "../ports/clock.ts";
 import type { RangeOptions, ReadView, Row } from "../store/base-tree.ts";
 import { checkRowKey } from "../store/store.ts";
 import type { Pending } from "./batch.ts";
 import { anyStamp, endings, idleError, unknownStamp } from "./interactive-errors.ts";
-import { badWrite, isBug } from "./operation.ts";
+import { isBug } from "./operation.ts";
 import type { CommitPlace, CommitRunner } from "./interactive-host.ts";
 import type { InteractiveHost, InteractiveOptions } from "./interactive-host.ts";
+import type { QueryRows } from "./query-reads.ts";
 import { lostReads, TransactionReads } from "./transaction-reads.ts";
 import type { ReadRange } from "./transaction-reads.ts";
-import type { Assumption, Merge, Transaction } from "./transaction.ts";
+import { TransactionSize, WRITE_OVERHEAD_BYTES } from "./transaction-size.ts";
+import type { Assumption, Merge, Query, Transaction } from "./transaction.ts";
 import { Area } from "./turns.ts";
 import type { Footprint, Turn } from "./turns.ts";
 import { WriteOverlay } from "./write-overlay.ts";
@@ -39,9 +42,9 @@ import type { WriteSink } from "./write-overlay.ts";
 const TRANSACTION_BYTES_MAX = 64 * 1024 * 1024;
 /** Default time without a call after which a transaction is rolled back. */
 const IDLE_TIMEOUT_MS = 60_000;
-/** Counted per read key or range, and per write, beside its bytes. */
+/** Counted per read key or range, and per query, beside its bytes. */
 const READ_OVERHEAD_BYTES = 64;
-const WRITE_OVERHEAD_BYTES = 160;
+const QUERY_OVERHEAD_BYTES = 512;
 /** What is written at commit is taken to be so many bytes if nobody says more. */
 const SMALL_ROW_BYTES = 64;
 /** How many turns of others a commit waits for. */
@@ -66,9 +69,11 @@ export class InteractiveTransaction implements Transaction {
   earlyStamp: (() => Uint8Array) | undefined;
   /** Those whose changes have asked for the stamp. */
   stampedRows: Set<Key> | undefined;
+  /** Its commit has failed because of a row that it has read, but not written. */
+  hasReadConflict = false;
   readonly #host: InteractiveHost;
   readonly #reads: TransactionReads;
-  readonly #bytesMax: number;
+  readonly #size: TransactionSize;
   readonly #idleTimeoutMs: number;
   readonly #onTimeout: InteractiveOptions["onTimeout"];
   readonly #turn: Turn | undefined;
@@ -82,11 +87,6 @@ export class InteractiveTransaction implements Transaction {
   readonly #applied: Hook[] = [];
   readonly #durable: Hook[] = [];
   readonly #undone: Hook[] = [];
-  #bytes = 0;
-  /** Of these, for writes. */
-  #writeBytes = 0;
-  /** What the operation of commit() will write, in bytes. */
-  #writtenBytes = 0;
   /** In a savepoint: takes back what was done to maps, oldest first. */
   #steps: Hook[] | undefined;
   readonly #begunAt: number;
@@ -102,7 +102,11 @@ export class InteractiveTransaction implements Transaction {
       onEnd: (why) => this.end(why),
       stepRows: options.stepRows,
     });
-    this.#bytesMax = options.bytesMax ?? TRANSACTION_BYTES_MAX;
+    this.#size = new TransactionSize({
+      bytesMax: options.bytesMax ?? TRANSACTION_BYTES_MAX,
+      writtenBytesMax: host.writtenBytesMax,
+      onTooLarge: (error) => this.end(error),
+    });
     this.#idleTimeoutMs = options.idleTimeoutMs ?? IDLE_TIMEOUT_MS;
     this.#onTimeout = options.onTimeout;
     this.#turn = options.turn;
@@ -123,7 +127,7 @@ export class InteractiveTransaction implements Transaction {
 
   /** Bytes of own writes and read set, as counted against the bound. */
   get approximateSize(): number {
-    return this.#bytes;
+    return this.#size.bytes;
   }
 
   /** The newest record that it sees as a whole: from now on no newer ones. */
@@ -179,11 +183,33 @@ export class InteractiveTransaction implements Transaction {
     if (this.#overlay.lookup(key) !== undefined) return;
     if (this.#keyAdded === key) this.#reads.keys.delete(key);
     if (this.snapshotReads && assumption.mend === undefined) return;
-    this.#grow(key.length + READ_OVERHEAD_BYTES);
+    this.#size.add(key.length + READ_OVERHEAD_BYTES);
     const leave = this.#reads.assume(key, assumption);
     // That it was read stays so, but there is nothing to make up for.
     const holds = this.snapshotReads ? undefined : assumption.holds;
     this.#steps?.push(() => leave(holds));
+  }
+
+  readonly forQuery = (query: Query): ReadView => {
+    this.#use();
+    const { queries } = this.#reads;
+    if (!this.snapshotReads && !queries.has(query)) this.#size.add(QUERY_OVERHEAD_BYTES);
+    const rows = this.snapshotReads ? undefined : queries.of(query);
+    return {
+      get: (key) => {
+        this.#use();
+        const value = this.#read(key, rows !== undefined, rows);
+        const changes = this.#changes.get(key);
+        if (changes !== undefined) this.#seeAnew(key, changes);
+        return changes === undefined ? value : changes.value;
+      },
+      range: (start, end, options = {}) => this.#range({ start, end }, options, rows),
+    };
+  };
+
+  /** Whether another transaction has written the row since the state that this one reads. */
+  isOutdated(key: Key): boolean {
+    return typeof this.#reads.seen.conflict({ keys: [key], ranges: [] }) === "object";
   }
 
   checkRow(key: Key): void {
@@ -206,14 +232,14 @@ export class InteractiveTransaction implements Transaction {
     return own === undefined ? this.#reads.seen.view.get(key) : (own ?? undefined);
   }
 
-  #read(key: Key, isChecked = !this.snapshotReads): Uint8Array | undefined {
+  #read(key: Key, isChecked = !this.snapshotReads, rows?: QueryRows): Uint8Array | undefined {
     const own = this.#overlay.lookup(key);
     // What it wrote itself it did not read: nobody else's write can change the answer.
     if (own !== undefined) return own ?? undefined;
-    if (isChecked && !this.#reads.keys.has(key)) {
-      this.#grow(key.length + READ_OVERHEAD_BYTES);
-      this.#reads.add(key);
-      this.#keyAdded = key;
+    if (isChecked && !(rows ?? this.#reads).keys.has(key)) {
+      this.#size.add(key.length + READ_OVERHEAD_BYTES);
+      this.#reads.add(key, rows);
+      if (rows === undefined) this.#keyAdded = key;
     }
     if (!isChecked) this.#reads.stay();
     return this.#reads.seen.view.get(key);
@@ -223,7 +249,11 @@ export class InteractiveTransaction implements Transaction {
    * Rows of the range as they are when the loop begins. What counts as read is the part that was
    * iterated: with a limit, or when the loop is left, up to the last row, in either direction.
    */
-  *range(start: Key, end: Key | undefined, options: RangeOptions = {}): Iterable<Row> {
+  range(start: Key, end: Key | undefined, options: RangeOptions = {}): Iterable<Row> {
+    return this.#range({ start, end }, options, undefined);
+  }
+
+  *#range({ start, end }: ReadRange, options: RangeOptions, rows?: QueryRows): Iterable<Row> {
     this.#use();
     const { reverse = false, limit = Number.POSITIVE_INFINITY } = options;
     if (limit <= 0) return;
@@ -235,7 +265,7 @@ export class InteractiveTransaction implements Transaction {
     try {
       for (const row of view.range(start, end, options)) {
         const [key] = row;
-        read ??= this.#noteRange(reverse ? { start: key, end } : { start, end: key });
+        read ??= this.#noteRange(reverse ? { start: key, end } : { start, end: key }, rows);
         if (reverse) read.start = key;
         else read.end = `${key}\0`;
         left--;
@@ -246,7 +276,7 @@ export class InteractiveTransaction implements Transaction {
       this.#reads.scans--;
     }
     if (left <= 0) return;
-    read ??= this.#noteRange({ start, end });
+    read ??= this.#noteRange({ start, end }, rows);
     read.start = start;
     read.end = end;
   }
@@ -259,7 +289,7 @@ export class InteractiveTransaction implements Transaction {
   reserve(key: Key, length: number): Buffer {
     this.#use();
     checkRowKey(key);
-    this.#growWrites(key.length + length);
+    this.#size.addWrite(key.length + length);
     const bytes = Buffer.alloc(length);
     this.#forgetChanges(key);
     this.#overlay.put(key, bytes);
@@ -268,14 +298,14 @@ export class InteractiveTransaction implements Transaction {
 
   delete(key: Key): void {
     this.#use();
-    this.#growWrites(key.length);
+    this.#size.addWrite(key.length);
     this.#forgetChanges(key);
     this.#overlay.delete(key);
   }
 
   deleteRange(start: Key, end: Key | undefined): void {
     this.#use();
-    this.#growWrites(start.length + (end?.length ?? 0));
+    this.#size.addWrite(start.length + (end?.length ?? 0));
     for (const key of this.#changedIn(start, end)) this.#forgetChanges(key);
     this.#overlay.deleteRange(start, end);
   }
@@ -289,7 +319,7 @@ export class InteractiveTransaction implements Transaction {
     const before = changes.value;
     const value = this.#tryOut(key, merge, before);
     const written = known === undefined ? 0 : key.length + (before?.length ?? 0);
-    this.#growWrites(Math.max(0, key.length + (value?.length ?? 0) - written), heldBytes);
+    this.#size.addWrite(Math.max(0, key.length + (value?.length ?? 0) - written), heldBytes);
     this.#steps?.push(() => {
       changes.merges.pop();
       changes.value = before;
@@ -313,7 +343,7 @@ export class InteractiveTransaction implements Transaction {
   /** See Transaction. What it writes is not seen by reads before commit(). */
   atCommit(run: (tx: Transaction) => void, heldBytes = SMALL_ROW_BYTES): void {
     this.#use();
-    this.#growWrites(heldBytes);
+    this.#size.addWrite(heldBytes);
     this.#atCommit.push(run);
   }
 
@@ -344,15 +374,13 @@ export class InteractiveTransaction implements Transaction {
   /** What takes back everything that is written from now on. */
   #mark(steps: Hook[]): () => void {
     const size = this.#overlay.mark();
-    const [writeBytes, writtenBytes] = [this.#writeBytes, this.#writtenBytes];
+    const forgetWrites = this.#size.mark();
     const [stepCount, undoneCount] = [steps.length, this.#undone.length];
     const later = [this.#atCommit, this.#applied, this.#durable];
     const counts = later.map(({ length }) => length);
     return () => {
       this.#overlay.truncate(size);
-      this.#bytes -= this.#writeBytes - writeBytes;
-      this.#writeBytes = writeBytes;
-      this.#writtenBytes = writtenBytes;
+      forgetWrites();
       for (const [at, list] of later.entries()) list.length = counts[at] as number;
       for (const step of steps.splice(stepCount).toReversed()) step();
       for (const run of this.#undone.splice(undoneCount).toReversed()) run();
@@ -362,7 +390,7 @@ export class InteractiveTransaction implements Transaction {
   /** Runs at commit, if anything is written, before that; a throw makes the commit fail. */
   checkAtCommit(check: (view: ReadView) => void): void {
     this.#use();
-    this.#grow(WRITE_OVERHEAD_BYTES);
+    this.#size.add(WRITE_OVERHEAD_BYTES);
     this.#checks.push(check);
   }
 
@@ -417,6 +445,8 @@ export class InteractiveTransaction implements Transaction {
     } catch (error) {
       if (isCronosError(error, "CONFLICT")) {
         this.#failed = { reads: this.#reads.area(), writes: this.#written() };
+        const { key } = error.details;
+        this.hasReadConflict = typeof key === "string" && this.#overlay.lookup(key) === undefined;
       }
       throw error;
     } finally {
@@ -523,13 +553,13 @@ export class InteractiveTransaction implements Transaction {
     for (const run of this.#undone.toReversed()) run();
   }
 
-  #noteRange(range: ReadRange): ReadRange {
+  #noteRange(range: ReadRange, rows: QueryRows | undefined): ReadRange {
     if (this.snapshotReads) {
       this.#reads.stay();
       return range;
     }
-    this.#grow(range.start.length + (range.end?.length ?? 0) + READ_OVERHEAD_BYTES);
-    this.#reads.ranges.push(range);
+    this.#size.add(range.start.length + (range.end?.length ?? 0) + READ_OVERHEAD_BYTES);
+    this.#reads.addRange(range, rows);
     return range;
   }
 
@@ -537,29 +567,6 @@ export class InteractiveTransaction implements Transaction {
     if (this.#ended !== undefined) throw this.#ended;
     this.#lastUse = this.#host.clock.monotonic();
     if (this.#turn !== undefined) this.#host.turns.used(this.#turn);
-  }
-
-  /** Refuses a write with which commit() would fail; the transaction can go on without it. */
-  #growWrites(bytes: number, heldBytes = 0): void {
-    const writtenBytes = this.#writtenBytes + bytes + mutationOverheadMax;
-    const { writtenBytesMax } = this.#host;
-    if (!(writtenBytes <= writtenBytesMax)) throw badWrite(writtenBytes, writtenBytesMax);
-    this.#writtenBytes = writtenBytes;
-    const memory = bytes + heldBytes + WRITE_OVERHEAD_BYTES;
-    this.#writeBytes += memory;
-    this.#grow(memory);
-  }
-
-  #grow(bytes: number): void {
-    this.#bytes += bytes;
-    if (this.#bytes <= this.#bytesMax) return;
-    const error = new CronosError(
-      "TOO_LARGE",
-      `Transaction must stay within ${this.#bytesMax} bytes: it has ${this.#bytes}`,
-      { details: { bytes: this.#bytes, bytesMax: this.#bytesMax } },
-    );
-    this.end(error);
-    throw error;
   }
 
   #armIdleTimer(delayMs: number): Timer {

@@ -127,7 +127,7 @@ export class OpenTransactions {
       get isBehind() {
         return store.appliedIndex > appliedIndex;
       },
-      conflict: (reads) => reader.conflict(reads),
+      conflict: (reads, isConflict) => reader.conflict(reads, isConflict),
       release: () => {
         reader.close();
         snapshot.release();

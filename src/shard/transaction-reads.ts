@@ -13,7 +13,9 @@ import type { Key } from "../base/key.ts";
 import type { Clock } from "../ports/clock.ts";
 import type { ReadView } from "../store/base-tree.ts";
 import type { Pending } from "./batch.ts";
-import type { Conflict, ReadSet } from "./commit-history.ts";
+import type { Conflict, ReadSet, WriteTest } from "./commit-history.ts";
+import { QueryReads } from "./query-reads.ts";
+import type { QueryRows } from "./query-reads.ts";
 import { ReadComparison } from "./read-refresh.ts";
 import type { Assumption, Transaction } from "./transaction.ts";
 import { Area } from "./turns.ts";
@@ -34,7 +36,7 @@ export interface SeenState {
   /** The base tree was written to since: now it costs something. */
   readonly isBehind: boolean;
   /** What in the read set was written since. */
-  conflict(reads: ReadSet): Conflict | undefined;
+  conflict(reads: ReadSet, isConflict?: WriteTest): Conflict | undefined;
   /** To be called once: it is not read any more. */
   release(): void;
 }
@@ -67,11 +69,15 @@ export interface ReadRange {
 export class TransactionReads implements ReadSet {
   readonly keys = new Set<Key>();
   readonly ranges: ReadRange[] = [];
+  /** Rows of which not every write is a conflict. */
+  readonly queries = new QueryReads();
   /** Scans that have not ended: their ranges grow. */
   scans = 0;
   readonly #host: ReadsHost;
   readonly #options: ReadsOptions;
   #seen: SeenState;
+  /** `ranges` and those of the queries. */
+  readonly #allRanges: ReadRange[] = [];
   /** Rows of which only a part matters. */
   readonly #assumptions: (readonly [Key, Assumption])[] = [];
   /** What was read is not the same in newer states, or that cannot be told. */
@@ -89,10 +95,15 @@ export class TransactionReads implements ReadSet {
     return this.#seen;
   }
 
-  /** Adds a key that was read. */
-  add(key: Key): void {
-    this.keys.add(key);
+  /** Adds a key that was read, by the transaction itself or by a query. */
+  add(key: Key, rows: QueryRows = this): void {
+    rows.keys.add(key);
     this.#comparison?.add(key);
+  }
+
+  addRange(range: ReadRange, rows: QueryRows = this): void {
+    rows.ranges.push(range);
+    this.#allRanges.push(range);
   }
 
   /** moveOn() changes nothing any more: what was read may not be in the read set. */
@@ -118,7 +129,7 @@ export class TransactionReads implements ReadSet {
   /** Throws CONFLICT when something that was read has been written since, or was lost. */
   check(): void {
     if (this.#seen.pending?.state === "lost") throw lostReads();
-    const conflict = this.#seen.conflict(this);
+    const conflict = this.#conflict();
     if (conflict === "too-old") {
       const state = "too much was written since it began";
       throw new CronosError("CONFLICT", `Transaction is too old: ${state}`, {
@@ -133,21 +144,27 @@ export class TransactionReads implements ReadSet {
 
   /** Whether something in the read set was written since, or that is not known. */
   get hasConflict(): boolean {
-    return this.#seen.conflict(this) !== undefined;
+    return this.#conflict() !== undefined;
+  }
+
+  #conflict(): Conflict | undefined {
+    const seen = this.#seen;
+    const states = { before: seen.view, after: this.#host.tip };
+    return seen.conflict(this) ?? this.queries.conflict(seen.conflict, states);
   }
 
   /** The read set, for a turn. */
   area(): Area {
     const area = new Area();
-    for (const key of this.keys) area.put(key);
-    for (const { start, end } of this.ranges) area.deleteRange(start, end);
+    for (const key of this.#readKeys()) area.put(key);
+    for (const { start, end } of this.#allRanges) area.deleteRange(start, end);
     return area;
   }
 
   /** All that it rests on, as if it were deleted. */
   show(sink: WriteSink): void {
     for (const key of this.#shownKeys()) sink.delete(key);
-    for (const { start, end } of this.ranges) sink.deleteRange(start, end);
+    for (const { start, end } of this.#allRanges) sink.deleteRange(start, end);
   }
 
   /** Whether check() cannot tell before catchUp(). */
@@ -165,6 +182,8 @@ export class TransactionReads implements ReadSet {
     this.stay();
     this.keys.clear();
     this.ranges.length = 0;
+    this.#allRanges.length = 0;
+    this.queries.clear();
     this.#assumptions.length = 0;
     this.#seen.release();
   }
@@ -182,7 +201,7 @@ export class TransactionReads implements ReadSet {
     const after = this.#see();
     const comparison = new ReadComparison({
       keys: this.#shownKeys(),
-      ranges: this.ranges,
+      ranges: this.#allRanges,
       before: before.view,
       after: after.view,
       conflict: (reads) => before.conflict(reads),
@@ -208,8 +227,13 @@ export class TransactionReads implements ReadSet {
 
   /** Every key that was read alone. A change of a row is seen even where only a part matters. */
   *#shownKeys(): IterableIterator<Key> {
-    yield* this.keys;
+    yield* this.#readKeys();
     for (const [key] of this.#assumptions) yield key;
+  }
+
+  *#readKeys(): IterableIterator<Key> {
+    yield* this.keys;
+    yield* this.queries.keys();
   }
 
   #see(): SeenState {
@@ -226,10 +250,10 @@ export class TransactionReads implements ReadSet {
   async #refresh(): Promise<void> {
     const before = this.#seen;
     const after = this.#see();
-    const { keys, ranges } = this;
     try {
+      const reads = { keys: this.#readKeys(), ranges: this.#allRanges };
       const states = { before: before.view, after: after.view };
-      const comparison = new ReadComparison({ keys, ranges, ...states });
+      const comparison = new ReadComparison({ ...reads, ...states });
       while (!comparison.isDone) {
         const key = comparison.step();
         if (key !== undefined) throw conflictAt(key);

@@ -7,6 +7,7 @@
 import type { ShardTimeMs } from "../base/ids.ts";
 import type { Key } from "../base/key.ts";
 import type { ReadView } from "../store/base-tree.ts";
+import type { KeyRange } from "./commit-history.ts";
 
 /**
  * Makes a row's new value of the one that is there; undefined: no row. It keeps neither. `stamp`
@@ -30,10 +31,31 @@ export interface Assumption {
   readonly mend?: (tx: Transaction, row: Uint8Array | undefined) => void;
 }
 
+/** The state that a transaction has read, without its own writes, and the state at its commit. */
+export interface QueryStates {
+  readonly before: ReadView;
+  readonly after: ReadView;
+}
+
+/** A reader whose result depends on only some of the changes to the rows that it reads. */
+export interface Query {
+  /** Whether the result may differ because another transaction has written this row. */
+  affects(key: Key, states: QueryStates): boolean;
+  /** The rows that determine the result, whichever rows are read to find it. */
+  readonly scope?: KeyRange;
+  /** Its rows decide which rows other queries read: after any write, their scopes are checked. */
+  readonly guidesPlans?: boolean;
+}
+
 /** A view whose reads may be checked at commit, as those of an interactive transaction are. */
 export interface CheckedView extends ReadView {
   /** Of the row that get() has just shown only this matters to the reader. */
   assume?(key: Key, assumption: Assumption): void;
+  /**
+   * The same rows, but a write to one that is read there conflicts only if it affects the query.
+   * get() shows the changes of modify() and leaves them to the commit. Not for stamped rows.
+   */
+  readonly forQuery?: ((query: Query) => ReadView) | undefined;
   /** Checks the row at commit even if reads are not checked now: what is written rests on it. */
   checkRow?(key: Key): void;
   /** Runs a part of which all reads are checked at commit, even if others are not now. */

@@ -11,7 +11,6 @@ import type { WrittenDocument } from "../../models/documents/bucket-writer.ts";
 import type { ChangeLog } from "../../models/documents/change-log.ts";
 import type { DefinitionKind, StoredChange } from "../../models/documents/changes.ts";
 import { UnwatchedWrites } from "../../models/documents/recent-changes.ts";
-import { bucketKey } from "../../models/documents/rows.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Random } from "../../ports/random.ts";
 import type { Transaction } from "../../shard/transaction.ts";
@@ -199,7 +198,7 @@ export class Buckets {
       onVector: (change) => vectors.push(change),
     });
     // Entries are those of the indexes that the bucket has at commit.
-    tx.checkRow?.(bucketKey(bucket.namespaceId, bucket.name));
+    if (tx.forQuery !== undefined) this.catalog.find(tx, bucket.namespaceId, bucket.name);
     const result = work(writer);
     writer.finish();
     if (unwatched === undefined) changes.add(tx, noted);

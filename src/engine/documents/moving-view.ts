@@ -5,10 +5,11 @@
  */
 import { isCronosError } from "../../base/errors.ts";
 import type { Key } from "../../base/key.ts";
+import type { CheckedView, Query } from "../../shard/transaction.ts";
 import type { RangeOptions, ReadView, Row } from "../../store/base-tree.ts";
 
-export class MovingView implements ReadView {
-  #target: ReadView;
+export class MovingView implements CheckedView {
+  #target: CheckedView;
   readonly #open = new Set<MovingRange>();
   readonly #renew: () => ReadView | undefined;
 
@@ -44,6 +45,22 @@ export class MovingView implements ReadView {
     return new MovingRange({ ...parts, start, end, options });
   }
 
+  /** Present while it shows a transaction. */
+  get forQuery(): CheckedView["forQuery"] {
+    return this.#target.forQuery && ((query) => this.#forQuery(query));
+  }
+
+  #forQuery(query: Query): ReadView {
+    const current = (): ReadView => this.#target.forQuery?.(query) ?? this.#target;
+    const parts = { open: this.#open, goOn: this.#goOn, viewAfterMove: current };
+    return {
+      get: (key) => current().get(key),
+      range: (start, end, options = {}) => {
+        return new MovingRange({ ...parts, target: current(), start, end, options });
+      },
+    };
+  }
+
   /** Ends all scans. */
   close(): void {
     for (const range of this.#open) range.return();
@@ -57,19 +74,23 @@ interface RangeParts {
   readonly start: Key;
   readonly end: Key | undefined;
   readonly options: RangeOptions;
+  /** What to read after a move, if not the new target itself. */
+  readonly viewAfterMove?: () => ReadView;
 }
 
 class MovingRange implements IterableIterator<Row> {
   readonly #open: Set<MovingRange>;
   readonly #goOn: RangeParts["goOn"];
   readonly #options: RangeOptions;
+  readonly #viewAfterMove: RangeParts["viewAfterMove"];
   #rows: Iterator<Row>;
   #start: Key;
   #end: Key | undefined;
   #last: Key | undefined;
   #left: number;
 
-  constructor({ target, open, goOn, start, end, options }: RangeParts) {
+  constructor({ target, open, goOn, start, end, options, viewAfterMove }: RangeParts) {
+    this.#viewAfterMove = viewAfterMove;
     this.#open = open;
     this.#goOn = goOn;
     this.#start = start;
@@ -110,7 +131,8 @@ class MovingRange implements IterableIterator<Row> {
     return { done: true, value: undefined };
   }
 
-  moveTo(target: ReadView): void {
+  moveTo(moved: ReadView): void {
+    const target = this.#viewAfterMove?.() ?? moved;
     this.#rows.return?.();
     if (this.#last !== undefined) {
       if (this.#options.reverse === true) this.#end = this.#last;

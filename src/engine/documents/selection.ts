@@ -24,10 +24,11 @@ import { choosePlan } from "../../models/documents/plan/choose-plan.ts";
 import type { Plan, PlanRequest } from "../../models/documents/plan/choose-plan.ts";
 import { distinctDocuments, distinctPlan } from "../../models/documents/plan/distinct-scan.ts";
 import type { DistinctPlan } from "../../models/documents/plan/distinct-scan.ts";
-import { documentsOf, idKeysOf, raceOf } from "../../models/documents/plan/scan.ts";
+import { asQuery, documentsOf, idKeysOf, raceOf } from "../../models/documents/plan/scan.ts";
 import type { ReadCounts, Scan } from "../../models/documents/plan/scan.ts";
 import { isCovered } from "../../models/documents/plan/source.ts";
 import type { Source } from "../../models/documents/plan/source.ts";
+import { viewForCount } from "../../models/documents/query-views.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Random } from "../../ports/random.ts";
 import type { ReadView } from "../../store/base-tree.ts";
@@ -184,7 +185,7 @@ export class Selection {
   withDistinct(view: ReadView, path: string): Steps<Buffer> {
     const plan = this.distinctPlan(path);
     if (plan === undefined || this.#bucket === undefined) return this.documents(view);
-    return distinctDocuments(plan, this.#scan(view, this.#bucket));
+    return distinctDocuments(plan, asQuery(this.#scan(view, this.#bucket)));
   }
 
   countPlan(): CountPlan {
@@ -219,7 +220,7 @@ export class Selection {
     if (plan.kind === "figures") return blanks(this.#countByFigures(view));
     const bucket = this.#bucket;
     if (plan.plan === undefined || bucket === undefined) return [];
-    const scan = this.#scan(view, bucket);
+    const scan = asQuery({ ...this.#scan(view, bucket), isCount: true });
     const all = plan.kind === "index"
       ? blanksFor(idKeysOf(plan.source, scan))
       : documentsOf(plan.plan.read, scan);
@@ -230,7 +231,8 @@ export class Selection {
 
   #countByFigures(view: ReadView): number {
     const { skip = 0, limit = Number.POSITIVE_INFINITY } = this.#request;
-    const all = this.#bucket === undefined ? 0 : figuresOf(view, this.#bucket.id).documents;
+    const id = this.#bucket?.id;
+    const all = id === undefined ? 0 : figuresOf(viewForCount(view, id), id).documents;
     return Math.min(Math.max(all - skip, 0), limit);
   }
 }

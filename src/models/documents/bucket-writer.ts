@@ -191,7 +191,8 @@ export class BucketWriter {
     addFigures(tx, bucket.id, { documents, bytes: this.#bytes });
     // Saving notes that stale entries are now mixed with new ones, for the version that wrote them.
     const isStale = bucket.indexes.some((index) => index.hasStaleEntries);
-    if (this.#bucket !== bucket || isStale) catalog.save(tx, this.#bucket);
+    if (isStale) catalog.save(tx, this.#bucket);
+    else if (this.#bucket !== bucket) catalog.saveShape(tx, this.#bucket);
   }
 
   #changeVectors(idKey: Key, before: Buffer | undefined, after: Buffer | undefined): void {

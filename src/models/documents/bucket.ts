@@ -107,6 +107,18 @@ export function withIndex(bucket: Bucket, index: Index): Bucket {
   return { ...bucket, indexes: at < 0 ? [...indexes, index] : indexes.with(at, index) };
 }
 
+/** The bucket with the arrays and long keys that another version of its definition knows of. */
+export function withShapeOf(bucket: Bucket, other: Bucket): Bucket {
+  const indexes = bucket.indexes.map((index) => {
+    const known = other.indexes.find(({ id }) => id === index.id) ?? index;
+    const fields = index.fields.map((field, at) => {
+      return { ...field, isMultikey: field.isMultikey || known.fields[at]?.isMultikey === true };
+    });
+    return { ...index, fields, hasLongKeys: index.hasLongKeys || known.hasLongKeys };
+  });
+  return { ...bucket, indexes, hasLongIds: bucket.hasLongIds || other.hasLongIds };
+}
+
 const subtypeUuid = 4;
 /** Stored instead of "building", which earlier versions would try to go on with. */
 const REBUILDING = "rebuilding";

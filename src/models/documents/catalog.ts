@@ -8,9 +8,10 @@ import type { Key } from "../../base/key.ts";
 import { mqlError } from "../../mql/mql-error.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
-import { decodeBucket, encodeBucket } from "./bucket.ts";
+import { decodeBucket, encodeBucket, withShapeOf } from "./bucket.ts";
 import type { Bucket, BucketSettings } from "./bucket.ts";
 import { figuresOf } from "./figures.ts";
+import { viewForDefinitions } from "./query-views.ts";
 import { bucketKey, bucketsOf, buildKey, documentsHead, entriesHead, figuresKey } from "./rows.ts";
 import { batchKey, nextIdKey, rangeOf, readBucketKey, removedHead, vectorsHead } from "./rows.ts";
 
@@ -44,7 +45,7 @@ export class BucketCatalog {
   /** Undefined: there is none. One that is being removed is returned, too. */
   find(view: ReadView, namespaceId: number, name: string): Bucket | undefined {
     const key = bucketKey(namespaceId, name);
-    const bytes = view.get(key);
+    const bytes = viewForDefinitions(view).get(key);
     return bytes === undefined ? undefined : this.#decode(key, bytes);
   }
 
@@ -85,6 +86,13 @@ export class BucketCatalog {
     tx.onApplied(this.#onChanged);
   }
 
+  /** Notes the arrays and long keys that a writer has met, without a conflict with others. */
+  saveShape(tx: Transaction, bucket: Bucket): void {
+    const key = bucketKey(bucket.namespaceId, bucket.name);
+    tx.modify(key, (row) => row && encodeBucket(withShapeOf(this.#decode(key, row), bucket)));
+    tx.onApplied(this.#onChanged);
+  }
+
   /** Gives it another name; what is in it stays where it is. */
   rename(
     tx: Transaction,
@@ -92,6 +100,7 @@ export class BucketCatalog {
     to: { readonly namespaceId: number; readonly name: string },
   ): void {
     checkName(to.name);
+    tx.checkRow?.(bucketKey(bucket.namespaceId, bucket.name));
     tx.delete(bucketKey(bucket.namespaceId, bucket.name));
     this.save(tx, { ...bucket, ...to });
   }

@@ -5,8 +5,9 @@
 import { asBuffer } from "../../../base/as-buffer.ts";
 import { must } from "../../../base/assert.ts";
 import type { Key } from "../../../base/key.ts";
-import type { Filter } from "../../../mql/filter/filter.ts";
 import type { Steps } from "../../../mql/steps.ts";
+import { viewForFilter } from "../query-views.ts";
+import type { FilteredRead } from "../query-views.ts";
 import { documentsHead } from "../rows.ts";
 import type { AccessPath } from "./access-path.ts";
 import { documentsByDistance } from "./near-plan.ts";
@@ -20,9 +21,7 @@ import type { Source } from "./source.ts";
 
 export type { ReadCounts } from "./read-entries.ts";
 
-export interface Scan extends Reading {
-  /** Undefined: all documents match. */
-  readonly filter: Filter | undefined;
+export interface Scan extends Reading, FilteredRead {
   /** For a plan with a sort, which may have to sort some documents after all. */
   readonly sort?: ((documents: Steps<Buffer>) => Steps<Buffer>) | undefined;
 }
@@ -35,7 +34,8 @@ export type ReadPlan =
   | NearPlan;
 
 /** The documents, each once. */
-export function documentsOf(plan: ReadPlan, scan: Scan): Steps<Buffer> {
+export function documentsOf(plan: ReadPlan, given: Scan): Steps<Buffer> {
+  const scan = asQuery(given);
   if (plan.kind === "race") return raceOf(plan, scan).documents();
   if (plan.kind === "near") {
     const host = { ...scan, filter: must(scan.filter), sort: must(scan.sort) };
@@ -52,6 +52,12 @@ export function documentsOf(plan: ReadPlan, scan: Scan): Steps<Buffer> {
     return throughDocuments(plan.path, scan);
   }
   return documentsWith(idKeysOf(plan, scan), scan);
+}
+
+/** In a transaction, its reads conflict only with writes of documents that match. */
+export function asQuery(scan: Scan): Scan {
+  const view = viewForFilter(scan.view, scan);
+  return view === scan.view ? scan : { ...scan, view };
 }
 
 export function raceOf(plan: RacePlan, scan: Scan): Race {

@@ -1,0 +1,60 @@
+/**
+ * The rows that the queries of an interactive transaction have read. A query reads more than its
+ * result: entries of an index that serves only one condition, and documents that it rejects. So a
+ * write to such a row is a conflict only if the query says that the write affects its result.
+ */
+import type { Key } from "../base/key.ts";
+import { getOrCreate } from "../base/maps.ts";
+import type { Conflict, KeyRange, ReadSet, WriteTest } from "./commit-history.ts";
+import type { Query, QueryStates } from "./transaction.ts";
+
+/** Writes that one commit tests, a few microseconds each; any further one is a conflict. */
+const TESTS_MAX = 5_000;
+
+export interface QueryRows extends ReadSet {
+  readonly keys: Set<Key>;
+  readonly ranges: KeyRange[];
+}
+
+type FindConflict = (reads: ReadSet, isConflict: WriteTest) => Conflict | undefined;
+
+export class QueryReads {
+  readonly #byQuery = new Map<Query, QueryRows>();
+
+  has(query: Query): boolean {
+    return this.#byQuery.has(query);
+  }
+
+  of(query: Query): QueryRows {
+    return getOrCreate(this.#byQuery, query, () => ({ keys: new Set(), ranges: [] }));
+  }
+
+  *keys(): IterableIterator<Key> {
+    for (const { keys } of this.#byQuery.values()) yield* keys;
+  }
+
+  conflict(find: FindConflict, states: QueryStates): Conflict | undefined {
+    let testsLeft = TESTS_MAX;
+    let arePlansOutdated = false;
+    const conflictIn = (query: Query, rows: ReadSet): Conflict | undefined => {
+      return find(rows, (key) => {
+        arePlansOutdated ||= query.guidesPlans === true;
+        return --testsLeft < 0 || query.affects(key, states);
+      });
+    };
+    for (const [query, rows] of this.#byQuery) {
+      const conflict = conflictIn(query, rows);
+      if (conflict !== undefined) return conflict;
+    }
+    if (!arePlansOutdated) return undefined;
+    for (const query of this.#byQuery.keys()) {
+      const conflict = query.scope && conflictIn(query, { keys: [], ranges: [query.scope] });
+      if (conflict !== undefined) return conflict;
+    }
+    return undefined;
+  }
+
+  clear(): void {
+    this.#byQuery.clear();
+  }
+}
