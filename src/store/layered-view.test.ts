@@ -97,3 +97,10 @@ test("Layer: after drop() readers go on in the layers below", () => {
   layer.drop();
   assert.equal(view.get("001")?.toString(), "base");
 });
+
+test("LayeredView: a scan closes its cursors when `where` throws", () => {
+  const base = new CountingBase();
+  const where = (): boolean => assert.fail("refused");
+  assert.throws(() => keysOf(layered(base).range("", undefined, { where })), /refused/);
+  assert.equal(base.rangesClosed, 1);
+});

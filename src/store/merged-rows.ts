@@ -118,11 +118,7 @@ export class MergedRows implements IterableIterator<Row> {
       } catch (error) {
         damage = error;
       }
-      if (value && this.#where !== undefined) {
-        const passes = this.#where(value);
-        if (passes) source.keep?.();
-        value = passes ? source.value : null;
-      }
+      if (value && this.#where !== undefined) value = this.#ifWanted(source, value);
       // The limit counts rows, so the last row needs no look ahead.
       if (value !== null && --this.#left <= 0) this.return();
       else this.#advancePast(this.#sources, key);
@@ -132,6 +128,19 @@ export class MergedRows implements IterableIterator<Row> {
       if (value) return { done: false, value: [key, value] };
       if (damage !== undefined) return { done: false, value: unreadableRow(key, () => damage) };
     }
+  }
+
+  /** The value to keep, or null if `where` rejects it. */
+  #ifWanted(source: EntrySource, value: Uint8Array): Uint8Array | null | undefined {
+    try {
+      if (this.#where?.(value) === false) return null;
+    } catch (error) {
+      // for...of does not close an iterator that throws.
+      this.return();
+      throw error;
+    }
+    source.keep?.();
+    return source.value;
   }
 
   /** Closes the cursors; for...of calls it when the loop is left early. */

@@ -212,7 +212,7 @@ test("LmdbTree refuses the one snapshot too many, and nothing else", async (cont
   await tree.close();
 });
 
-test("a scan with `where` tests each row once, and its rows outlast other reads", async (t) => {
+test("`where` tests each row once, and the rows of its scan outlast other reads", async (t) => {
   const directory = await freshDirectory(t);
   const tree = openLmdbTree(directory);
   const long = "x".repeat(50_000);
@@ -237,6 +237,6 @@ test("a scan with `where` tests each row once, and its rows outlast other reads"
   }
   await damage(join(directory, "base.mdb"), "v 42");
   const rows = view.range("", undefined, { where: () => false });
-  assert.throws(() => Array.from(rows, (row) => row[1]), (error) => isCronosError(error, "CORRUPTION"));
+  assert.throws(() => Array.from(rows, (row) => row[1]), { code: "CORRUPTION" });
   await tree.close();
 });

@@ -3,7 +3,7 @@ import type { Key } from "../../../base/key.ts";
 import { partitionPoint } from "../../../base/partition-point.ts";
 import { invertedKey } from "../../../bson/ordered-key.ts";
 import { endOfKey } from "../../../bson/split-key.ts";
-import type { ReadView, Row } from "../../../store/base-tree.ts";
+import type { RangeOptions, ReadView, Row } from "../../../store/base-tree.ts";
 import { documentsHead, entriesHead, HEAD_BYTES, idKeyAt } from "../rows.ts";
 import type { RowRange } from "../rows.ts";
 import type { AccessPath, EntryCheck } from "./access-path.ts";
@@ -60,9 +60,14 @@ export function* entriesOn(path: AccessPath, reading: Reading, hasSortKeys = fal
 }
 
 /** The rows in one range of a path, unchecked. */
-export function rowsIn(path: AccessPath, span: RowRange, { view }: Reading): Iterable<Row> {
+export function rowsIn(
+  path: AccessPath,
+  span: RowRange & Pick<RangeOptions, "where">,
+  { view }: Reading,
+): Iterable<Row> {
   if (path.rules !== undefined || path.pointFields === 0) {
-    return view.range(span.start, span.end, { reverse: path.order === "reverse" });
+    const { start, end, where } = span;
+    return view.range(start, end, { reverse: path.order === "reverse", where });
   }
   const value = view.get(span.start);
   return value === undefined ? [] : [[span.start, value]];

@@ -5,6 +5,9 @@
 import { asBuffer } from "../../../base/as-buffer.ts";
 import { must } from "../../../base/assert.ts";
 import type { Key } from "../../../base/key.ts";
+import { countBytes } from "../../../base/work-meter.ts";
+import type { Filter } from "../../../mql/filter/filter.ts";
+import { attempt, isTurnDue, resumed, unfinished } from "../../../mql/pauses.ts";
 import type { Steps } from "../../../mql/steps.ts";
 import { viewForFilter } from "../query-views.ts";
 import type { FilteredRead } from "../query-views.ts";
@@ -41,13 +44,7 @@ export function documentsOf(plan: ReadPlan, given: Scan): Steps<Buffer> {
     const host = { ...scan, filter: must(scan.filter), sort: must(scan.sort) };
     return documentsByDistance(plan, { ...host, documentsOf: (own) => documentsOf(own, scan) });
   }
-  if (plan.kind === "document") {
-    const { counts } = scan;
-    const before = counts.documents;
-    const found = examine(plan.idKey, scan);
-    counts.keys += counts.documents - before;
-    return found;
-  }
+  if (plan.kind === "document") return oneDocument(plan.idKey, scan);
   if (plan.kind === "path" && plan.path.rules === undefined) {
     return throughDocuments(plan.path, scan);
   }
@@ -72,21 +69,51 @@ export function examine(idKey: Key, { view, bucketId, filter, counts }: Scan): S
   const value = view.get(documentsHead(bucketId) + idKey);
   if (value === undefined) return none;
   counts.documents++;
+  countBytes(value.length);
   const document = asBuffer(value);
-  return filter?.matches(document) === false ? none : [document];
+  const isMatch = filter === undefined || attempt(filter.matches, document);
+  if (isMatch === unfinished) return ifMatching(document, must(filter));
+  if (isTurnDue()) return isMatch ? [undefined, document] : [undefined];
+  return isMatch ? [document] : none;
+}
+
+function* oneDocument(idKey: Key, scan: Scan): Steps<Buffer> {
+  const { counts } = scan;
+  const before = counts.documents;
+  const found = examine(idKey, scan);
+  counts.keys += counts.documents - before;
+  yield* found;
+}
+
+function* ifMatching(document: Buffer, filter: Filter): Steps<Buffer> {
+  if (yield* resumed(filter.matches, document)) yield document;
 }
 
 function* throughDocuments(path: AccessPath, scan: Scan): Steps<Buffer> {
-  const { bucketId, filter, counts } = scan;
-  const head = documentsHead(bucketId);
+  const head = documentsHead(scan.bucketId);
+  const { filter, counts } = scan;
   let steps = 0;
+  /** What where() has found out about the row that the view has passed on. */
+  let outcome: boolean | typeof unfinished | undefined;
+  let isPauseDue = false;
+  const where = (value: Uint8Array): boolean => {
+    counts.documents++;
+    countBytes(value.length);
+    const isMatch = filter === undefined || attempt(filter.matches, asBuffer(value));
+    isPauseDue = ++steps % STEP_ROWS === 0 || isTurnDue();
+    outcome = isMatch !== false || isPauseDue ? isMatch : undefined;
+    return outcome !== undefined;
+  };
   for (const { start, end } of path.order === "reverse" ? path.ranges.toReversed() : path.ranges) {
     if (++steps % STEP_ROWS === 0) yield undefined;
-    for (const [, value] of rowsIn(path, { start: head + start, end: head + end }, scan)) {
-      if (++steps % STEP_ROWS === 0) yield undefined;
-      counts.documents++;
+    const span = { start: head + start, end: head + end, where: filter && where };
+    for (const [, value] of rowsIn(path, span, scan)) {
+      if (outcome === undefined) where(value);
       const document = asBuffer(value);
-      if (filter?.matches(document) !== false) yield document;
+      if (outcome === unfinished) outcome = yield* resumed(must(filter).matches, document);
+      if (isPauseDue) yield undefined;
+      if (outcome === true) yield document;
+      outcome = undefined;
     }
   }
 }
