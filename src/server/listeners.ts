@@ -164,6 +164,7 @@ async function startMongo(address: ListenAddress, context: ListenContext): Promi
     clients,
     commands: mongoCommands,
     publicAddress: config.mongoPublicAddress,
+    isolation: config.mongoIsolation,
     hasFailPoints: config.hasMongoFailPoints,
     memoryBytes: () => process.memoryUsage.rss(),
     onAnswered: (durationMs) => metrics.mongoAnswered(durationMs),

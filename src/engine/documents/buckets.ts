@@ -18,6 +18,7 @@ import type { ReadView } from "../../store/base-tree.ts";
 import type { VectorChange } from "../../models/documents/vector/vector-rows.ts";
 import type { SessionNamespace } from "../common/session-namespace.ts";
 import type { Session } from "../sessions/session.ts";
+import { DocumentLocks } from "./document-locks.ts";
 import type { DocumentUse } from "./document-use.ts";
 import type { VectorImages } from "./vector-images.ts";
 import { isView, viewOf } from "./view-definition.ts";
@@ -40,12 +41,14 @@ const UUID_BYTES = 16;
 
 export class Buckets {
   readonly catalog: BucketCatalog;
+  readonly locks: DocumentLocks;
   readonly #parts: BucketsParts;
   readonly #ids: ObjectIds;
 
   constructor(parts: BucketsParts) {
     this.#parts = parts;
     this.catalog = new BucketCatalog(parts.onChanged);
+    this.locks = new DocumentLocks(parts.clock);
     this.#ids = new ObjectIds(parts);
   }
 
@@ -182,6 +185,7 @@ export class Buckets {
     const place = placeOf({ namespace, bucket });
     const unwatched = changes.keeps(tx, place) ? undefined : new UnwatchedWrites();
     const note = (written: WrittenDocument): void => {
+      this.locks.onWritten(tx, bucket, written);
       if (unwatched !== undefined) return unwatched.add(written);
       const change = { ...place, ...changeOf(written) };
       // Kept as it was, a deleted document would take as much space as before.

@@ -269,6 +269,11 @@ export class Documents extends BucketDefinitions {
     });
   }
 
+  /** Gives the session's new transaction MongoDB's isolation: see document-locks.ts. */
+  useSnapshotIsolation({ transaction }: Session): void {
+    if (transaction !== undefined) this.#parts.buckets.locks.isolate(transaction);
+  }
+
   /** Deletes the write receipts of these client sessions: see Once. */
   endOnce(sessions: readonly WriteName["session"][]): Promise<void> {
     return this.#parts.receipts.drop(sessions);

@@ -13,6 +13,7 @@ import type { SessionNamespace } from "../common/session-namespace.ts";
 import type { Session } from "../sessions/session.ts";
 import { idOf } from "./buckets.ts";
 import type { Buckets } from "./buckets.ts";
+import { Locked } from "./document-locks.ts";
 import type { FailedStatement, InsertRequest } from "./documents-api.ts";
 import type { InsertResult, MaybePromise } from "./documents-api.ts";
 import { SLICE_MS } from "./step-reader.ts";
@@ -36,9 +37,8 @@ export function insertDocuments(
   request: InsertRequest,
 ): MaybePromise<InsertResult> {
   const insert = new Insert(parts, session, request);
-  if (request.isAtomic === true) insert.all();
-  else if (!insert.run()) return parts.shard.longWrites.run(() => insert.runOn());
-  return insert.result;
+  if (request.isAtomic === true) return parts.buckets.locks.retrying(() => insert.all());
+  return insert.run() ? insert.result : parts.shard.longWrites.run(() => insert.runOn());
 }
 
 /** Whether an error is about the document and not about the whole database. */
@@ -60,6 +60,8 @@ class Insert {
   #inserted = 0;
   /** The next document. */
   #at = 0;
+  /** What the next document waits for. */
+  #locked: Locked | undefined;
 
   constructor(parts: WriteParts, session: Session, request: InsertRequest) {
     this.#parts = parts;
@@ -75,10 +77,9 @@ class Insert {
   }
 
   /** All or none. */
-  all(): void {
-    if (this.#skipDone()) return;
-    this.#write(0, this.#request.documents.length);
-    this.#at = this.#request.documents.length;
+  all(): InsertResult {
+    if (!this.#skipDone()) this.#write(0, this.#request.documents.length);
+    return this.result;
   }
 
   /** Inserts for a while; false: there is more to do. */
@@ -87,7 +88,13 @@ class Insert {
     const deadline = clock.monotonic() + SLICE_MS;
     const isLate = (): boolean => !this.#session.isAtomic && clock.monotonic() > deadline;
     while (this.#at < this.#request.documents.length) {
-      this.#writeNext(isLate);
+      try {
+        this.#writeNext(isLate);
+      } catch (error) {
+        if (!(error instanceof Locked)) throw error;
+        this.#locked = error;
+        return false;
+      }
       if (this.#at < this.#request.documents.length && isLate()) return false;
     }
     return true;
@@ -96,6 +103,8 @@ class Insert {
   async runOn(): Promise<InsertResult> {
     const pace = new WritePace(this.#parts);
     do {
+      if (this.#locked !== undefined) await this.#parts.buckets.locks.released(this.#locked);
+      this.#locked = undefined;
       await pace.next();
       await this.#session.room();
     } while (!this.run());
@@ -123,26 +132,26 @@ class Insert {
     const { documents, isOrdered = true } = this.#request;
     const start = this.#at;
     const end = this.#endFrom(start);
-    this.#at = end;
     try {
       this.#write(start, end);
+      this.#at = end;
       return;
     } catch (error) {
       if (!isOfDocument(error)) throw error;
     }
     for (let index = start; index < end; index++) {
-      this.#at = index;
       if (index > start && isLate()) return;
-      this.#at++;
       try {
         this.#write(index, index + 1);
       } catch (error) {
         if (!isOfDocument(error)) throw error;
         this.#failed.push({ index, error: toCronosError(error) });
-        if (!isOrdered) continue;
-        this.#at = documents.length;
-        return;
+        if (isOrdered) {
+          this.#at = documents.length;
+          return;
+        }
       }
+      this.#at = index + 1;
     }
   }
 
@@ -163,7 +172,7 @@ class Insert {
     const { bucket: name, documents, bypassValidation: skipsValidator, once } = this.#request;
     const { buckets, receipts } = this.#parts;
     const namespace = this.#namespace;
-    const ids = this.#session.write((tx) => {
+    const ids = buckets.locks.write(this.#session, (tx) => {
       const bucket = buckets.findOrCreate(tx, namespace, name);
       const inserted = buckets.write(tx, { namespace, bucket, skipsValidator }, (writer) => {
         const written: BsonValue[] = [];

@@ -14,6 +14,7 @@ import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import type { SessionNamespace } from "../common/session-namespace.ts";
 import type { Session } from "../sessions/session.ts";
+import { Locked } from "./document-locks.ts";
 import type { MaybePromise } from "./documents-api.ts";
 import type { WriteParts } from "./insert-documents.ts";
 import type { Selection } from "./selection.ts";
@@ -62,9 +63,20 @@ export function modifyDocuments(
   session: Session,
   modification: Modification,
 ): MaybePromise<number> {
+  const { locks } = parts.buckets;
+  const deadline = locks.deadlineOf(modification.maxTimeMs);
+  return locks.retrying(() => modifyUnlocked(parts, session, modification), deadline);
+}
+
+/** Throws Locked if it has changed nothing. */
+function modifyUnlocked(
+  parts: WriteParts,
+  session: Session,
+  modification: Modification,
+): MaybePromise<number> {
   const isLasting = session.isAtomic || session.transaction !== undefined;
   try {
-    return session.write((tx) => {
+    return parts.buckets.locks.write(session, (tx) => {
       const bucket = parts.buckets.findIn(tx, modification.namespace, modification.bucket);
       if (bucket === undefined) return 0;
       const prepared = modification.prepare(bucket);
@@ -140,12 +152,16 @@ class LongModification {
   readonly #parts: WriteParts;
   readonly #session: Session;
   readonly #modification: Modification;
+  readonly #deadline: number | undefined;
   #found = 0;
+  /** What the next documents wait for. */
+  #locked: Locked | undefined;
 
   constructor(parts: WriteParts, session: Session, modification: Modification) {
     this.#parts = parts;
     this.#session = session;
     this.#modification = modification;
+    this.#deadline = parts.buckets.locks.deadlineOf(modification.maxTimeMs);
   }
 
   /** Looks for all documents first: what is changed could be found again. */
@@ -197,6 +213,8 @@ class LongModification {
         for (let at = 0; at < keys.length; ) {
           await pace.next();
           at = this.#writeFrom(keys, at);
+          if (this.#locked) await this.#parts.buckets.locks.released(this.#locked, this.#deadline);
+          this.#locked = undefined;
         }
       }
     } finally {
@@ -252,6 +270,10 @@ class LongModification {
         at += this.#write(keys.slice(at, at + count), PART_BYTES);
         count *= 2;
       } catch (error) {
+        if (error instanceof Locked) {
+          this.#locked = error;
+          break;
+        }
         // Documents can become much larger.
         if (count === 1 || !isOfOperation(error)) throw error;
         count = Math.ceil(count / 4);
@@ -265,7 +287,7 @@ class LongModification {
     const modification = this.#modification;
     const { namespace } = modification;
     let done = 0;
-    this.#found += this.#session.write((tx) => {
+    this.#found += this.#parts.buckets.locks.write(this.#session, (tx) => {
       done = keys.length;
       const bucket = this.#parts.buckets.findIn(tx, namespace, modification.bucket);
       if (bucket === undefined) return 0;

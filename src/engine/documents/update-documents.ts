@@ -14,6 +14,7 @@ import type { Receipt, Written } from "../../models/documents/receipts.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { Session } from "../sessions/session.ts";
 import { idOf } from "./buckets.ts";
+import { Locked } from "./document-locks.ts";
 import type { DeleteRequest } from "./documents-api.ts";
 import type { DeleteResult, ModifyRequest, Once } from "./documents-api.ts";
 import type { FindAndModifyRequest, FindAndModifyResult, MaybePromise } from "./documents-api.ts";
@@ -187,8 +188,20 @@ class Modify {
     });
     if (!isUpsert) return found;
     if (typeof found !== "number") return this.#upsertLater(found, change);
-    if (found === 0) this.#upsert();
-    return found;
+    return found === 0 ? this.#upsertOrWait(change) : found;
+  }
+
+  /** Waits for a transaction that inserts the same document, and then looks for it again. */
+  #upsertOrWait(change: Change): MaybePromise<number> {
+    try {
+      this.#upsert();
+      return 0;
+    } catch (error) {
+      if (!(error instanceof Locked)) throw error;
+      const { locks } = this.#parts.buckets;
+      const released = locks.released(error, locks.deadlineOf(this.#request.maxTimeMs));
+      return released.then(() => this.run(change));
+    }
   }
 
   async #upsertLater(finding: Promise<number>, change: Change): Promise<number> {
@@ -196,8 +209,7 @@ class Modify {
     if (found > 0) return found;
     for (let tries = 1; ; tries++) {
       try {
-        this.#upsert();
-        return 0;
+        return await this.#upsertOrWait(change);
       } catch (error) {
         if (!isCronosError(error, "ALREADY_EXISTS") || tries === UPSERT_TRIES) throw error;
       }
@@ -210,7 +222,7 @@ class Modify {
     const { buckets } = this.#parts;
     const { bucket: name, bypassValidation: skipsValidator, once } = this.#request;
     const namespace = buckets.namespaceToWrite(this.#session);
-    this.upserted = this.#session.write((tx) => {
+    this.upserted = buckets.locks.write(this.#session, (tx) => {
       const bucket = buckets.findOrCreate(tx, namespace, name);
       const { update } = this.#compile(bucket);
       const document = withId((update as Update).insert(buckets.newId), buckets.newId);

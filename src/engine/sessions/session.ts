@@ -367,7 +367,7 @@ export class Session {
       const name = rowName(key, (id) => this.#namespaceNames.get(id));
       throw new CronosError("CONFLICT", `Modified by another transaction: ${name}`, {
         cause: error,
-        details: { ...error.details, name },
+        details: { ...error.details, name, isOnlyRead: transaction.hasReadConflict },
       });
     }
   }

@@ -203,11 +203,16 @@ function runInTransaction(
     const more = args.name === "count" ? ` Please see ${advice}.` : "";
     throw mqlError("OperationNotSupportedInTransaction", text + more);
   }
-  const begun = args.flag("startTransaction") === true ? transaction.begin(number) : undefined;
+  const { server } = call.client;
+  const isFirst = args.flag("startTransaction") === true;
+  const begun = isFirst ? transaction.begin(number) : undefined;
   const next = (): MaybePromise<Done> => transaction.run(() => {
     transaction.check(number);
     const { session } = transaction;
     try {
+      if (isFirst && server.isolation === "snapshot") {
+        server.documents.useSnapshotIsolation(session);
+      }
       const done = perform({ ...call, session }, command);
       return done instanceof Promise ? done.catch(abort) : done;
     } catch (error) {

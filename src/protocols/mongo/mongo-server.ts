@@ -16,6 +16,7 @@ import { ClusterTime } from "./cluster-time.ts";
 import { Cursors } from "./cursors/cursors.ts";
 import { FailPoints } from "./fail-points.ts";
 import { ClientSessions } from "./sessions/client-sessions.ts";
+import type { MongoIsolation } from "./sessions/isolation.ts";
 import { Snapshots } from "./sessions/snapshots.ts";
 import { Topology } from "./topology.ts";
 import { Traffic } from "./traffic.ts";
@@ -48,6 +49,8 @@ export interface MongoServerOptions {
   readonly publicAddress?: string | undefined;
   /** Allows configureFailPoint, for test suites of drivers. */
   readonly hasFailPoints?: boolean;
+  /** Absent: serializable. */
+  readonly isolation?: MongoIsolation;
   /** On a node that follows. */
   readonly leader?: LeaderRoute | undefined;
   /** On a node of a cluster. */
@@ -64,6 +67,7 @@ export class MongoServer {
   readonly onAnswered: MongoServerOptions["onAnswered"];
   readonly clients: Clients;
   readonly publicAddress: string | undefined;
+  readonly isolation: MongoIsolation;
   readonly leader: LeaderRoute | undefined;
   readonly cluster: (() => ClusterView) | undefined;
   readonly random: Random;
@@ -93,6 +97,7 @@ export class MongoServer {
     this.onAnswered = options.onAnswered;
     this.clients = options.clients ?? new Clients(clock, engine.users);
     this.publicAddress = options.publicAddress;
+    this.isolation = options.isolation ?? "serializable";
     this.leader = options.leader;
     this.cluster = options.cluster;
     this.clientsMax = options.clientsMax ?? CLIENTS_MAX;

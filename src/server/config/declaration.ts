@@ -18,6 +18,7 @@ import { duration, flag, integer, oneOf, parsed, path, size } from "./setting-ch
 import { formatDuration, formatSize } from "./units.ts";
 import { defaultDeadlines } from "../../cluster/deadlines.ts";
 import { SHARDS_MAX } from "../../cluster/slot-map.ts";
+import { mongoIsolations } from "../../protocols/mongo/sessions/isolation.ts";
 import { parseProcesses, parseShardPorts } from "./shard-settings.ts";
 
 export interface Setting {
@@ -137,6 +138,14 @@ export const declaration = {
     check: z.string().regex(/^(?:auto|(?:\[[0-9a-f:.]+\]|[^:[\]\s,]+):\d{1,5})$/i, {
       error: "host:port or auto",
     }),
+  },
+  "mongo-isolation": {
+    form: "level",
+    default: "serializable",
+    help:
+      "Isolation of transactions on MongoDB's port: serializable, or snapshot, where only writes " +
+      "conflict and other writers wait, as in MongoDB",
+    check: oneOf(mongoIsolations),
   },
   "mongo-fail-points": {
     form: "",

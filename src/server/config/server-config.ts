@@ -17,6 +17,7 @@ import { formatListenAddress, isLoopback, listenerNames } from "./listen-address
 import type { AllowedHost } from "./allowed-hosts.ts";
 import { defaultLogBytesMax } from "./nats-settings.ts";
 import type { CredentialsFile } from "./read-credentials.ts";
+import type { MongoIsolation } from "../../protocols/mongo/sessions/isolation.ts";
 import type { Processes, ShardPorts } from "./shard-settings.ts";
 
 /** A listener without an address is off. */
@@ -25,6 +26,7 @@ export interface ServerConfig extends Readonly<Partial<Record<ListenerName, List
   readonly engine: EngineSettings;
   /** host:port at which MongoDB's clients reach this server; absent: as they have reached it. */
   readonly mongoPublicAddress?: string;
+  readonly mongoIsolation: MongoIsolation;
   /** Allows configureFailPoint. */
   readonly hasMongoFailPoints: boolean;
   /** Origins of web pages that may use the HTTP listener from other sites; "*": all. */
@@ -138,6 +140,7 @@ export function serverConfig(values: SettingValues): ServerConfig {
     }),
     ...Object.fromEntries(enabledListeners(values)),
     ...publicAddress(values["mongo-public-address"]),
+    mongoIsolation: values["mongo-isolation"],
     hasMongoFailPoints: values["mongo-fail-points"],
     httpCorsOrigins: values["http-cors-origin"],
     httpHosts: values["http-hosts"],

@@ -5,6 +5,7 @@ import { writeSession } from "../../../models/documents/receipts.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
 import { onServer } from "../access.ts";
 import type { Call, CommandRows } from "../command.ts";
+import { withIsolationAdvice } from "../sessions/isolation.ts";
 import { sessionIdIn, sessionsOf, transactionNumber } from "../sessions/session-id.ts";
 import type { ClientSession } from "../sessions/client-session.ts";
 import { SESSION_MINUTES } from "./hello.ts";
@@ -71,7 +72,9 @@ export const sessionCommands: CommandRows = {
     endsTransaction: true,
     async run(call) {
       const [session, number] = transactionOf(call);
-      await session.commit(number);
+      await session.commit(number).catch((error: unknown) => {
+        throw withIsolationAdvice(error, call.client.server.isolation);
+      });
       return done;
     },
   },

@@ -1,0 +1,144 @@
+/**
+ * MongoDB's isolation. Such a transaction reads a snapshot, and locks the documents and unique keys
+ * that it writes. Another one that writes them fails at once, as does one that writes a document
+ * which has changed since its snapshot. A write outside of transactions waits for the lock.
+ *
+ * Locks only decide who fails or waits. Writers that cannot wait, such as transact(), ignore them,
+ * and the check at commit then fails the holder. So nothing is lost with the locks in a failover.
+ */
+import { CronosError } from "../../base/errors.ts";
+import type { Key } from "../../base/key.ts";
+import { rulesOf } from "../../models/documents/bucket-rules.ts";
+import { idKeyOf } from "../../models/documents/bucket-writer.ts";
+import type { WrittenDocument } from "../../models/documents/bucket-writer.ts";
+import type { Bucket } from "../../models/documents/bucket.ts";
+import { documentsHead, entriesHead } from "../../models/documents/rows.ts";
+import { mqlError } from "../../mql/mql-error.ts";
+import type { Clock } from "../../ports/clock.ts";
+import type { InteractiveTransaction } from "../../shard/interactive.ts";
+import type { Transaction } from "../../shard/transaction.ts";
+import type { Session } from "../sessions/session.ts";
+import type { MaybePromise } from "./documents-api.ts";
+
+interface Lock {
+  readonly holder: InteractiveTransaction;
+  waiters: Set<() => void> | undefined;
+}
+
+/** Undoes a write that has to wait. */
+export class Locked extends Error {
+  readonly key: Key;
+
+  constructor(key: Key) {
+    super("Document is locked");
+    this.key = key;
+  }
+}
+
+export class DocumentLocks {
+  readonly #clock: Clock;
+  /** Their number is bounded by the size of the transactions. */
+  readonly #locks = new Map<Key, Lock>();
+  readonly #locking = new WeakMap<Transaction, InteractiveTransaction>();
+  /** The operation that is running can wait. */
+  #canWait = false;
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  /** To be called before the transaction reads or writes. */
+  isolate(transaction: InteractiveTransaction): void {
+    transaction.snapshotReads = true;
+    this.#locking.set(transaction, transaction);
+  }
+
+  /** As session.write(); outside of a transaction it throws Locked, and has done nothing then. */
+  write<T>(session: Session, operation: (tx: Transaction) => T): T {
+    if (this.#locks.size === 0 || session.isAtomic || session.transaction !== undefined) {
+      return session.write(operation);
+    }
+    return session.write((tx) => {
+      this.#canWait = true;
+      try {
+        return operation(tx);
+      } finally {
+        this.#canWait = false;
+      }
+    });
+  }
+
+  /** For each document that an operation writes. */
+  onWritten(tx: Transaction, bucket: Bucket, { before, after }: WrittenDocument): void {
+    const transaction = this.#locking.get(tx);
+    if (transaction === undefined && !this.#canWait) return;
+    const row = documentsHead(bucket.id) + idKeyOf((after ?? before) as Buffer);
+    if (transaction?.isOutdated(row) === true) throw writeConflict();
+    for (const key of [row, ...uniqueKeysOf(bucket, after)]) {
+      const lock = this.#locks.get(key);
+      if (lock === undefined) {
+        if (transaction !== undefined) this.#lock(key, transaction);
+      } else if (lock.holder !== transaction) {
+        throw transaction === undefined ? new Locked(key) : writeConflict();
+      }
+    }
+  }
+
+  #lock(key: Key, holder: InteractiveTransaction): void {
+    const lock: Lock = { holder, waiters: undefined };
+    const release = (): void => {
+      if (this.#locks.get(key) === lock) this.#locks.delete(key);
+      for (const wake of lock.waiters ?? []) wake();
+    };
+    holder.onApplied(release);
+    holder.onUndone(release);
+    this.#locks.set(key, lock);
+  }
+
+  /** Runs `attempt` again each time that it has thrown Locked and the lock is free. */
+  retrying<T>(attempt: () => MaybePromise<T>, deadline?: number): MaybePromise<T> {
+    try {
+      return attempt();
+    } catch (error) {
+      if (!(error instanceof Locked)) throw error;
+      return this.released(error, deadline).then(() => this.retrying(attempt, deadline));
+    }
+  }
+
+  /** In monotonic time; undefined: there is none. */
+  deadlineOf(maxTimeMs: number | undefined): number | undefined {
+    return maxTimeMs ? this.#clock.monotonic() + maxTimeMs : undefined;
+  }
+
+  /** Throws MaxTimeMSExpired. */
+  released({ key }: Locked, deadline?: number): Promise<void> {
+    const lock = this.#locks.get(key);
+    if (lock === undefined) return Promise.resolve();
+    const waiters = (lock.waiters ??= new Set());
+    return new Promise((resolve, reject) => {
+      const expire = (): void => {
+        waiters.delete(wake);
+        reject(mqlError("MaxTimeMSExpired", "operation exceeded time limit"));
+      };
+      const timer = deadline === undefined
+        ? undefined
+        : this.#clock.after(Math.max(0, deadline - this.#clock.monotonic()), expire);
+      const wake = (): void => {
+        timer?.cancel();
+        resolve();
+      };
+      waiters.add(wake);
+    });
+  }
+}
+
+function uniqueKeysOf(bucket: Bucket, document: Buffer | undefined): readonly Key[] {
+  if (document === undefined) return [];
+  return rulesOf(bucket).indexes.filter(({ index }) => index.isUnique).flatMap((rules) => {
+    return rules.storedKeysOf(document).map((key) => entriesHead(rules.index.id) + key);
+  });
+}
+
+function writeConflict(): CronosError {
+  return new CronosError("CONFLICT", "Write conflict: another operation has written the document");
+}

@@ -1,0 +1,74 @@
+/** Concurrent transactions under both values of --mongo-isolation. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { MongoServerError } from "mongodb";
+import type { ClientSession, MongoClient } from "mongodb";
+import { freshDatabase, MongoDatabase } from "../support/mongo-database.ts";
+
+const serializable = await (await MongoDatabase.start()).connect();
+const snapshot = await (await MongoDatabase.start(["--mongo-isolation", "snapshot"])).connect();
+
+function begin(client: MongoClient): ClientSession {
+  const session = client.startSession();
+  session.startTransaction();
+  return session;
+}
+
+function isConflict(text: RegExp) {
+  return (error: unknown): boolean => {
+    assert.ok(error instanceof MongoServerError);
+    assert.match(error.message, text);
+    return error.code === 112 && error.hasErrorLabel("TransientTransactionError");
+  };
+}
+
+for (const [name, client] of Object.entries({ serializable, snapshot })) {
+  test(`${name}: transactions on different documents do not abort each other`, async () => {
+    for (const keys of [[], [{ latest: 1 }], [{ page: 1 }, { latest: 1 }, { tags: 1 }]] as const) {
+      const versions = await freshDatabase(client).createCollection("versions");
+      for (const key of keys) await versions.createIndex(key);
+      const save = async (page: number): Promise<void> => {
+        const session = begin(client);
+        const version = { page, latest: true, tags: ["the first array"] };
+        const { insertedId } = await versions.insertOne(version, { session });
+        const $and = [{ $or: [{ page }] }, { latest: true }, { _id: { $ne: insertedId } }];
+        await versions.updateMany({ $and }, { $unset: { latest: 1 } }, { session });
+        assert.equal(await versions.countDocuments({ page, latest: true }, { session }), 1);
+        await session.commitTransaction();
+        await session.endSession();
+      };
+      await Promise.all([0, 1, 2, 3, 4].map(async (page) => {
+        for (let round = 0; round < 4; round++) await save(page);
+      }));
+      assert.equal(await versions.countDocuments({ latest: true }), 5);
+      assert.equal(await versions.countDocuments({ tags: "the first array" }), 20);
+    }
+  });
+}
+
+/** Counts all documents, and commits a write after another client's insert. */
+async function countBesideInsert(client: MongoClient): Promise<void> {
+  const items = await freshDatabase(client).createCollection("items");
+  const session = begin(client);
+  await items.insertOne({ count: await items.countDocuments({}, { session }) }, { session });
+  await items.insertOne({});
+  await session.commitTransaction().finally(() => session.endSession());
+}
+
+test("the error of a read conflict names the setting that avoids it", async () => {
+  await assert.rejects(countBesideInsert(serializable), isConflict(/--mongo-isolation snapshot/));
+  await countBesideInsert(snapshot);
+});
+
+test("snapshot: a second transaction fails at its write, and an outside writer waits", async () => {
+  const items = freshDatabase(snapshot).collection<{ _id: number; n: number }>("items");
+  await items.insertOne({ _id: 1, n: 0 });
+  const add = (options: object) => items.updateOne({ _id: 1 }, { $inc: { n: 1 } }, options);
+  const [first, second] = [begin(snapshot), begin(snapshot)];
+  await add({ session: first });
+  await assert.rejects(add({ session: second }), isConflict(/^Write conflict/));
+  await assert.rejects(items.findOneAndDelete({ _id: 1 }, { maxTimeMS: 20 }), { code: 50 });
+  await Promise.all([add({}), first.commitTransaction()]);
+  assert.deepEqual(await items.findOne(), { _id: 1, n: 2 });
+  await Promise.all([first.endSession(), second.endSession()]);
+});
