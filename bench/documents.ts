@@ -1,16 +1,19 @@
 /**
- * Documents beside PostgreSQL with jsonb: 50 clients, 50,000 documents of about 400 bytes.
+ * Documents beside PostgreSQL with jsonb, and beside mongod: 50,000 documents of about 400 bytes.
  *
  *   --runs 3    the median of so many     --seconds 5     of each load
+ *   --only mongod           or postgres: just this comparison
  *
- * Each client has one command on its way at a time. Every answered write is durable on both sides
- * (`synchronous_commit` is on). PostgreSQL has an index on each expression that is asked for and a
- * GIN index, and pgbench as its client, which builds no documents: its server does. The scan reads
- * all documents for a condition that no index serves. "Mongo" is a find over MongoDB's protocol.
- * Left out where PostgreSQL is not installed.
+ * Each of 50 clients has one command on its way at a time. Every answered write is durable on both
+ * sides (`synchronous_commit` is on). PostgreSQL has an index on each expression that is asked for
+ * and a GIN index, and pgbench as its client, which builds no documents: its server does. The scan
+ * reads all documents for a condition that no index serves. "Mongo" is over MongoDB's protocol.
+ * For mongod, see support/beside-mongod.ts. A rival that is not installed is left out.
  */
 import { parseArgs } from "node:util";
+import { missingServer } from "../test/support/real-server.ts";
 import type { ServerProcess } from "../test/support/server-process.ts";
+import { besideMongod } from "./support/beside-mongod.ts";
 import { thisCheckout } from "./support/checkout.ts";
 import { withServer } from "./support/cronosdb.ts";
 import { documentCount, documentLoads, documentNumber } from "./support/document-load.ts";
@@ -169,9 +172,13 @@ if (process.argv[1] === import.meta.filename) {
     options: {
       runs: { type: "string", default: "3" },
       seconds: { type: "string", default: "5" },
+      only: { type: "string" },
     },
   });
   const [runs, durationMs] = [Number(values.runs), Number(values.seconds) * 1000];
   console.log(`${formatMachine(machine())}; medians of ${runs}\n`);
-  console.log(await benchDocuments({ runs, durationMs }));
+  if (values.only !== "mongod") console.log(`${await benchDocuments({ runs, durationMs })}\n`);
+  if (values.only !== "postgres") {
+    console.log((await besideMongod(durationMs)) ?? missingServer("mongod"));
+  }
 }

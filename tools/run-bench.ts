@@ -4,7 +4,7 @@
  * the first comment line of the benchmark's source.
  */
 import { existsSync, readFileSync } from "node:fs";
-import { join } from "node:path";
+import { delimiter, join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { filesUnder, isProgram, projectRoot } from "./source-tree.ts";
 
@@ -39,6 +39,8 @@ async function main(name: string | undefined): Promise<void> {
     process.exitCode = 1;
     return;
   }
+  // Rivals that only tools/install-current provides, such as mongod.
+  process.env["PATH"] += delimiter + join(projectRoot, ".tmp/current/bin");
   process.argv.splice(1, 2, program);
   await import(pathToFileURL(program).href);
 }
