@@ -85,7 +85,6 @@ const untested: Readonly<Record<string, string>> = {
   "src/protocols/mongo/commands/": "test/mongo, with the official driver",
   "src/protocols/mongo/request/fields.ts": "arguments.test.ts",
   "src/protocols/mongo/sessions/client-session.ts": "client-sessions.test.ts",
-  "src/protocols/mongo/capped.ts": "test/mongo/driver.test.ts",
   "src/protocols/mongo/client.ts": "connection.test.ts and test/mongo",
   "src/protocols/mongo/dispatch.ts": "connection.test.ts and test/mongo",
   "src/protocols/mongo/mongo-server.ts": "connection.test.ts",

@@ -183,6 +183,21 @@ test("a capped collection keeps the newest documents, and can be followed", asyn
   await assert.rejects(db.collection("plain").find({}, { tailable: true }).next(), { code: 2 });
 });
 
+test("a capped collection is followed in insertion order, and its limits can change", async () => {
+  const db = freshDatabase(client);
+  const log = await db.createCollection<Item>("log", { capped: true, size: 100_000, max: 3 });
+  for (const _id of [9, 7, 8, 1]) await log.insertOne({ _id });
+  const tail = log.find({ _id: { $gt: 0 } }, { tailable: true, awaitData: true });
+  const next = async () => (await tail.next())?._id;
+  assert.deepEqual([await next(), await next(), await next()], [7, 8, 1]);
+  await db.command({ collMod: "log", cappedMax: 2 });
+  const insert = { name: "insertOne", namespace: log.namespace, document: { _id: 5 } } as const;
+  await client.bulkWrite<Record<string, Item>>([insert]);
+  assert.equal(await next(), 5);
+  await tail.close();
+  assert.deepEqual(await log.find().sort({ $natural: -1 }).toArray(), [{ _id: 5 }, { _id: 1 }]);
+});
+
 test("the newest document of a capped collection stays, however large", async () => {
   const db = freshDatabase(client);
   const log = await db.createCollection<Item>("log", { capped: true, size: 8 });

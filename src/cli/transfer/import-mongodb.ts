@@ -58,9 +58,6 @@ export async function importMongodb(
       }
       const namespace = given.namespace ?? collection.database;
       const renamed = { ...collection, database: namespace };
-      if (collection.options.get("capped") === true) {
-        tally.note(`${namespace}.${collection.name} is capped: its order is that of _id now`);
-      }
       const [db, stored] = [must(rehearsal?.client ?? to).db(namespace), to?.db(namespace)];
       const target: CollectionTarget = isDryRun
         ? await predictingTarget({ db, stored, tally }, renamed)

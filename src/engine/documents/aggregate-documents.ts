@@ -10,6 +10,7 @@ import type { Pipeline, PipelineSources } from "../../mql/pipeline/pipeline.ts";
 import { matching } from "../../mql/pipeline/stages/match.ts";
 import type { Steps } from "../../mql/steps.ts";
 import type { Bucket } from "../../models/documents/bucket.ts";
+import { cappedLimits } from "../../models/documents/capped.ts";
 import { figuresOf } from "../../models/documents/figures.ts";
 import { choosePlan } from "../../models/documents/plan/choose-plan.ts";
 import { documentsOf } from "../../models/documents/plan/scan.ts";
@@ -212,7 +213,7 @@ function collectionStats(
         ["avgObjSize", documents === 0 ? 0 : Math.floor(bytes / documents)],
         ["storageSize", bytes],
         ["freeStorageSize", 0],
-        ["capped", false],
+        ["capped", cappedLimits(bucket.settings) !== undefined],
         ["nindexes", bucket.indexes.length + 1],
         ["indexSizes", new Map(names.map((name) => [name, 0]))],
         ["totalIndexSize", 0],

@@ -189,7 +189,7 @@ export class Buckets {
       if (unwatched !== undefined) return unwatched.add(written);
       const change = { ...place, ...changeOf(written) };
       // Kept as it was, a deleted document would take as much space as before.
-      const isShort = change.kind === "delete" && this.#parts.isDiskFull();
+      const isShort = change.kind === "delete" && (written.isBrief || this.#parts.isDiskFull());
       noted.push(isShort ? { ...change, before: undefined } : change);
     };
     const writer = new BucketWriter({

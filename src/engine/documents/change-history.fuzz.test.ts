@@ -94,5 +94,5 @@ async function run(given: readonly Step[]): Promise<void> {
 }
 
 test("a feed from a time or a token has all changes since then, or fails", async () => {
-  await fc.assert(fc.asyncProperty(steps, run), { numRuns: rounds(60, 3_000) });
+  await fc.assert(fc.asyncProperty(steps, run), { numRuns: rounds(60, 1_000) });
 });

@@ -20,6 +20,7 @@ import { rulesOf } from "../../models/documents/bucket-rules.ts";
 import type { IndexRules } from "../../models/documents/bucket-rules.ts";
 import type { Bucket } from "../../models/documents/bucket.ts";
 import { figuresOf } from "../../models/documents/figures.ts";
+import { cappedScan } from "../../models/documents/plan/capped-scan.ts";
 import { choosePlan } from "../../models/documents/plan/choose-plan.ts";
 import type { Plan, PlanRequest } from "../../models/documents/plan/choose-plan.ts";
 import { distinctDocuments, distinctPlan } from "../../models/documents/plan/distinct-scan.ts";
@@ -163,7 +164,10 @@ export class Selection {
       const { memory } = this.#context;
       return sortDocuments(unsorted, order, { count, memory });
     });
-    let documents = documentsOf(plan.read, this.#scan(view, bucket, sort));
+    const scan = this.#scan(view, bucket, sort);
+    const natural = { bucket, read: plan.read, hint: this.#hint.index };
+    const inserted = order === undefined ? cappedScan(natural, scan) : undefined;
+    let documents = inserted ?? documentsOf(plan.read, scan);
     if (sort !== undefined && !plan.isSorted) documents = sort(documents);
     return skip === 0 && limit === undefined ? documents : part(documents, skip, limit);
   }

@@ -151,7 +151,9 @@ class OutWriter implements ResultWriter {
       const name = `${temporaryName}${takeId(tx)}`;
       this.#filled = name;
       this.#settings = old?.settings ?? defaultSettings;
-      const settings = { ...this.#settings, others: temporary };
+      // With the other options, so that a capped bucket is filled as one.
+      const others = new Map([...(this.#settings.others ?? []), ...temporary]);
+      const settings = { ...this.#settings, others };
       const bucket = buckets.create(tx, namespace, { name, settings });
       // All entries are written from the first document on: there is nothing left to build.
       const indexes = old?.indexes.map((index) => {

@@ -19,6 +19,7 @@ import { rulesOf, without } from "./bucket-rules.ts";
 import type { BucketRules, IndexRules } from "./bucket-rules.ts";
 import { withIndex } from "./bucket.ts";
 import type { Bucket, Index } from "./bucket.ts";
+import { cappedLimits, CappedOrder } from "./capped.ts";
 import type { BucketCatalog } from "./catalog.ts";
 import { duplicateKey } from "./duplicate-key.ts";
 import { addFigures } from "./figures.ts";
@@ -38,6 +39,9 @@ const CHECKED_ENTRIES = 64;
 export const SMALL_DOCUMENTS = 500;
 export const SMALL_BYTES = 500_000;
 
+/** Of what a capped bucket inserts and removes in one operation: see WrittenDocument.isBrief. */
+const SHOWN_BYTES_MAX = 4 * 1024 * 1024;
+
 export const idName = Buffer.from("_id");
 
 /** A document that was written. */
@@ -46,6 +50,8 @@ export interface WrittenDocument {
   readonly before: Buffer | undefined;
   readonly after: Buffer | undefined;
   readonly description?: UpdateDescription | undefined;
+  /** A capped bucket has removed it, and the operation has no room to store it as a change. */
+  readonly isBrief?: boolean | undefined;
 }
 
 export interface BucketWriterOptions {
@@ -67,6 +73,8 @@ export class BucketWriter {
   readonly #head: Key;
   /** How many documents were written in which way. */
   readonly counts = { inserted: 0, updated: 0, deleted: 0 };
+  readonly #order: CappedOrder | undefined;
+  #movedBytes = 0;
   #bucket: Bucket;
   #bytes = 0;
 
@@ -75,6 +83,8 @@ export class BucketWriter {
     this.#bucket = options.bucket;
     this.#rules = rulesOf(options.bucket);
     this.#head = documentsHead(options.bucket.id);
+    const limits = cappedLimits(options.bucket.settings);
+    this.#order = limits && new CappedOrder(options.tx, options.bucket.id, limits);
   }
 
   /**
@@ -105,6 +115,20 @@ export class BucketWriter {
     this.counts.inserted++;
     this.#bytes += document.length;
     this.#options.onWritten?.({ kind: "insert", before: undefined, after: document });
+    if (this.#order !== undefined) this.#append(this.#order, idKey, document.length);
+  }
+
+  /** Makes a document the newest of a capped bucket, and removes what exceeds the limits. */
+  #append(order: CappedOrder, idKey: Key, bytes: number): void {
+    order.add(idKey);
+    this.#movedBytes += bytes;
+    for (;;) {
+      const documents = this.counts.inserted - this.counts.deleted;
+      const oldest = order.takeExcess({ documents, bytes: this.#bytes });
+      if (oldest === undefined) return;
+      this.#movedBytes += oldest.length;
+      this.delete(oldest, this.#movedBytes > SHOWN_BYTES_MAX);
+    }
   }
 
   /** Writes a document in the place of another one with the same _id. */
@@ -123,7 +147,7 @@ export class BucketWriter {
     this.#options.onWritten?.({ kind, before, after, description });
   }
 
-  delete(document: Buffer): void {
+  delete(document: Buffer, isBrief = false): void {
     const { tx, onWritten } = this.#options;
     const idKey = idKeyOf(document);
     tx.checkRow?.(this.#head + idKey);
@@ -132,9 +156,10 @@ export class BucketWriter {
     }
     this.#changeVectors(idKey, document, undefined);
     tx.delete(this.#head + idKey);
+    this.#order?.remove(idKey);
     this.counts.deleted++;
     this.#bytes -= document.length;
-    onWritten?.({ kind: "delete", before: document, after: undefined });
+    onWritten?.({ kind: "delete", before: document, after: undefined, isBrief });
   }
 
   /** Adds the entries of a document to an index that did not have them; see checkEntries(). */
@@ -188,6 +213,7 @@ export class BucketWriter {
   finish(): void {
     const { tx, catalog, bucket } = this.#options;
     const documents = this.counts.inserted - this.counts.deleted;
+    this.#order?.finish();
     addFigures(tx, bucket.id, { documents, bytes: this.#bytes });
     // Saving notes that stale entries are now mixed with new ones, for the version that wrote them.
     const isStale = bucket.indexes.some((index) => index.hasStaleEntries);

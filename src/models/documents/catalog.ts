@@ -14,6 +14,7 @@ import { figuresOf } from "./figures.ts";
 import { viewForDefinitions } from "./query-views.ts";
 import { bucketKey, bucketsOf, buildKey, documentsHead, entriesHead, figuresKey } from "./rows.ts";
 import { batchKey, nextIdKey, rangeOf, readBucketKey, removedHead, vectorsHead } from "./rows.ts";
+import { orderHead, positionsHead } from "./rows.ts";
 
 const FIRST_ID = 1;
 const NAME_BYTES_MAX = 255;
@@ -110,6 +111,7 @@ export class BucketCatalog {
     tx.delete(bucketKey(bucket.namespaceId, bucket.name));
     if (figuresOf(tx, bucket.id).documents > 0) deleteAll(tx, documentsHead(bucket.id));
     tx.delete(figuresKey(bucket.id));
+    for (const head of [orderHead, positionsHead]) deleteAll(tx, head(bucket.id));
     for (const { id } of bucket.indexes) dropEntries(tx, id);
     tx.useReserve();
   }

@@ -18,6 +18,8 @@
  *   10 binding    namespace id u32, name                          BSON (bindings.ts)
  *   11 receipt    session, 16 bytes; from the second statement    what a write did (receipts.ts)
  *                 on its place u32
+ *   12 order      bucket id u32, position u48                     id key (capped.ts)
+ *   13 position   bucket id u32, id key                           u48; without an id key, the state
  *   14 removed    index id u32, fields, id key                    nothing (index-fill.ts)
  *   15 batch      index id u32                                    u32, id key (index-fill.ts)
  *
@@ -48,6 +50,8 @@ const buildKind: Key = `D${keyU8(8)}`;
 const vectorKind: Key = `D${keyU8(9)}`;
 export const bindingKind: Key = `D${keyU8(10)}`;
 export const receiptKind: Key = `D${keyU8(11)}`;
+const orderKind: Key = `D${keyU8(12)}`;
+const positionKind: Key = `D${keyU8(13)}`;
 const removedKind: Key = `D${keyU8(14)}`;
 const batchKind: Key = `D${keyU8(15)}`;
 
@@ -110,6 +114,15 @@ export function entriesHead(indexId: number): Key {
 /** What the rows of a vector index begin with. */
 export function vectorsHead(indexId: number): Key {
   return vectorKind + keyU32(indexId);
+}
+
+/** What the rows begin with that have the documents of a capped bucket in their order. */
+export function orderHead(bucketId: number): Key {
+  return orderKind + keyU32(bucketId);
+}
+
+export function positionsHead(bucketId: number): Key {
+  return positionKind + keyU32(bucketId);
 }
 
 /** All rows that begin so. */

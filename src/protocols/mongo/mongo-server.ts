@@ -11,7 +11,6 @@ import type { Random } from "../../ports/random.ts";
 import { RealRandom } from "../../ports/real-random.ts";
 import { Clients } from "../clients.ts";
 import type { LeaderRoute } from "../leader-route.ts";
-import { CappedCollections } from "./capped.ts";
 import { ClusterTime } from "./cluster-time.ts";
 import { Cursors } from "./cursors/cursors.ts";
 import { FailPoints } from "./fail-points.ts";
@@ -83,7 +82,6 @@ export class MongoServer {
   readonly inputRoom = new InputRoom();
   readonly traffic = new Traffic();
   readonly startedAt: number;
-  #capped: CappedCollections | undefined;
   /** The listener ends: what waits is answered now. */
   isClosing = false;
 
@@ -119,11 +117,6 @@ export class MongoServer {
   }
 
   /** Those among the collections that are. */
-  get capped(): CappedCollections {
-    this.#capped ??= new CappedCollections(this.documents);
-    return this.#capped;
-  }
-
   /** How many nodes have the data. */
   get nodeCount(): number {
     return this.cluster?.().nodes.length ?? 1;

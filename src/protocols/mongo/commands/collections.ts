@@ -9,7 +9,7 @@ import { documentOperations } from "../../../engine/operations/document-operatio
 import { invalidChoice, mqlError } from "../../../mql/mql-error.ts";
 import { afterwards } from "../../../engine/documents/soon.ts";
 import { onCollection, onDatabase } from "../access.ts";
-import { cappedOptions } from "../capped.ts";
+import { cappedOptions, changedLimits } from "../capped.ts";
 import { describeIdIndex, describeOptions } from "../describe-definitions.ts";
 import { expiringOptions, isTimeseries } from "../expiring.ts";
 import { createOperations, isViewInfo, viewOptions } from "../view-options.ts";
@@ -94,9 +94,8 @@ function create({ args, client, session }: Call): MaybePromise<Answer> {
   const clustered = args.value(clusteredIndex);
   if (clustered !== undefined) others.set(clusteredIndex, clusteredIndexOf(args));
   const options = { ...optionsIn(args), ...(others.size === 0 ? {} : { others }) };
-  const { documents, capped } = client.server;
+  const { documents } = client.server;
   documents.createBucket(session, bucket, options);
-  capped.changed();
   if (expiry === undefined || view !== undefined) return new Map();
   return afterwards(documents.createIndexes(session, bucket, [expiry]), () => new Map());
 }
@@ -146,7 +145,6 @@ function rename(call: Call): BsonDocument {
     throw mqlError("NamespaceNotFound", text);
   }
   documents.renameBucket(session, from[1], { namespace, bucket, dropsTarget });
-  client.server.capped.changed();
   return new Map();
 }
 
@@ -156,7 +154,7 @@ function collMod(call: Call): MaybePromise<Answer> {
   const { documents } = client.server;
   const info = documents.findBucket(session, bucket);
   if (info === undefined) throw mqlError("NamespaceNotFound", "ns does not exist");
-  const options = { ...optionsIn(args), others: withImages(info, args) };
+  const options = { ...optionsIn(args), others: changedOthers(info, args) };
   const change = args.document("index");
   const hasOptions = Object.values(options).some((value) => value !== undefined);
   if (args.flag("dryRun") === true && (change === undefined || hasOptions)) {
@@ -171,10 +169,11 @@ function collMod(call: Call): MaybePromise<Answer> {
   });
 }
 
-/** The other options with new images; undefined: there is nothing new. */
-function withImages({ options }: BucketInfo, args: Fields): BsonDocument | undefined {
-  const given = args.document(images);
-  return given && new Map([...(options.others ?? []), [images, given]]);
+/** The other options with new images or limits; undefined: there is nothing new. */
+function changedOthers({ options }: BucketInfo, args: Fields): BsonDocument | undefined {
+  const withImages = documentOf({ [images]: args.document(images) });
+  const given = [...withImages, ...changedLimits(options, args)];
+  return given.length === 0 ? undefined : new Map([...(options.others ?? []), ...given]);
 }
 
 function listCollections(call: Call): MaybePromise<Answer> {
@@ -247,7 +246,7 @@ export const collectionCommands: CommandRows = {
     run: rename,
   },
   collMod: {
-    takes: ["index", "dryRun", images, ...validation],
+    takes: ["index", "dryRun", "cappedSize", "cappedMax", images, ...validation],
     operations: onCollection(documentOperations.create),
     run: collMod,
   },

@@ -5,11 +5,11 @@ import { validating } from "../../../engine/auth/roles.ts";
 import type { BucketStats, MaybePromise } from "../../../engine/documents/documents-api.ts";
 import { afterwards } from "../../../engine/documents/soon.ts";
 import { documentOperations } from "../../../engine/operations/document-operations.ts";
+import { cappedLimits } from "../../../models/documents/capped.ts";
 import type { BucketCheck } from "../../../models/documents/check-bucket.ts";
 import { isView } from "../../../engine/documents/view-definition.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
 import { onCollection, onDatabase, placeOf, withAction } from "../access.ts";
-import { cappedLimits } from "../capped.ts";
 import type { Call, CommandRows } from "../command.ts";
 import { wholeNumber } from "../request/answer.ts";
 import { collectionIn, splitNamespace } from "../request/names.ts";
@@ -42,7 +42,7 @@ export function collectionFigures(call: Call, bucket: string, scale: number): Bs
   const info = call.client.server.documents.findBucket(call.session, bucket);
   if (info !== undefined && isViewInfo(info)) throw isView(`${call.args.database}.${bucket}`);
   const { documents, bytes, indexes } = statsOf(call, bucket);
-  const limits = cappedLimits(info);
+  const limits = info && cappedLimits(info.options);
   const indexBytes = indexes.reduce((sum, index) => sum + index.bytes, 0);
   const sizes = indexes.map((index) => [index.name, scaled(index.bytes, scale)] as const);
   return documentOf({

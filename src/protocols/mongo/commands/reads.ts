@@ -12,9 +12,9 @@ import { makeCollation } from "../../../mql/make-collation.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
 import { sortedInSteps } from "../../../mql/sorted-runs.ts";
 import { afterwards } from "../../../engine/documents/soon.ts";
+import { cappedLimits } from "../../../models/documents/capped.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import { onCollection } from "../access.ts";
-import { cappedLimits } from "../capped.ts";
 import type { Call, CommandRow, CommandRows } from "../command.ts";
 import { answerWithCursor } from "../cursors/answer-with-cursor.ts";
 import { FoundDocuments, ListedDocuments } from "../cursors/batch-source.ts";
@@ -37,7 +37,7 @@ function tail({ client, session }: Call, request: FindRequest): MaybePromise<Bat
   if (info === undefined || documents.stats(session, bucket).documents === 0) {
     return new ListedDocuments([]);
   }
-  if (cappedLimits(info) === undefined) {
+  if (cappedLimits(info.options) === undefined) {
     const text = "tailable cursor requested on non capped collection";
     throw mqlError("BadValue", `error processing query: ${text}`);
   }
@@ -46,7 +46,8 @@ function tail({ client, session }: Call, request: FindRequest): MaybePromise<Bat
   const shown = projection && compileProjection(projection, { ...context, filter: wanted });
   // The feed comes first: after it the session sees all that is written so far.
   const feed = documents.watch(session, { bucket });
-  return afterwards(documents.find(session, request), (cursor) => new TailingDocuments({
+  const found = documents.find(session, { ...request, hint: new Map([["$natural", 1]]) });
+  return afterwards(found, (cursor) => new TailingDocuments({
     found: new FoundDocuments(cursor),
     feed,
     choose(document) {

@@ -42,9 +42,7 @@ const insert: CommandRow = {
       const errors = failed.map(({ index, error }) => statementError(index, error));
       return writeAnswer({ n: inserted, retriedStmtIds: repeated }, errors);
     };
-    return afterwards(result, (done) => {
-      return afterwards(client.server.capped.trim(session, bucket), () => answer(done));
-    });
+    return afterwards(result, answer);
   },
 };
 

@@ -1,0 +1,79 @@
+/** Capped buckets through the engine, which all interfaces use. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import type { TestContext } from "node:test";
+import { documentsDatabase } from "../../../test/support/documents-database.ts";
+import { allOf, documentOf } from "../../../test/support/documents-fixture.ts";
+import type { FindRequest } from "./documents-api.ts";
+
+const idsOf = (rows: readonly unknown[]) => rows.map((row) => (row as { _id: unknown })._id);
+
+async function fixture(t: TestContext, limits: object = { size: 1e6, max: 3 }) {
+  const database = await documentsDatabase();
+  const { engine, documents, session, cursor } = database;
+  t.after(() => engine.close());
+  documents.createBucket(session, "b", { others: documentOf({ capped: true, ...limits }) });
+  const ids = async (request: Omit<FindRequest, "bucket"> = {}) => {
+    return idsOf(await allOf(cursor(request))).join("");
+  };
+  return { ...database, ids };
+}
+
+test("every kind of write removes the oldest document", async (t) => {
+  const { engine, documents, session, insert, aggregate, ids } = await fixture(t);
+  const bucket = engine.bucket<{ _id: string; n?: number }>("b");
+  await insert({ _id: "z" }, { _id: "y" }, { _id: "x" }, { _id: "w" });
+  assert.equal(await ids(), "yxw");
+  await bucket.updateOne({ _id: "v" }, { $set: { n: 1 } }, { upsert: true });
+  await bucket.findOneAndReplace({ _id: "u" }, {}, { upsert: true });
+  assert.equal(await ids(), "wvu");
+  await aggregate({ $limit: 1 }, { $project: { _id: "t" } }, { $merge: "b" });
+  await session.begin();
+  await insert({ _id: "s" });
+  assert.equal(await ids(), "uts");
+  session.rollback(session.transaction ?? assert.fail());
+  await session.begin();
+  await insert({ _id: "r" });
+  await session.commit(session.transaction ?? assert.fail());
+  assert.equal(await ids(), "utr");
+  const rows = [..."dcba"].map((_id) => ({ _id }));
+  await aggregate({ $limit: 1 }, { $set: { rows } }, { $unwind: "$rows" }, ...outOfRows);
+  assert.equal(await ids(), "cba");
+  assert.deepEqual((await documents.check(session, "b")).found.documents, 3);
+});
+
+const outOfRows = [{ $replaceWith: "$rows" }, { $out: "b" }];
+
+test("scans are in insertion order, and indexes in their own", async (t) => {
+  const { insert, update, aggregate, ids } = await fixture(t);
+  await insert({ _id: "c", n: 1 }, { _id: "a", n: 1 }, { _id: "b", n: 0 });
+  await update({ _id: "c" }, { $set: { text: "longer" } });
+  const filter = documentOf({ _id: { $gt: "a" } });
+  const cases: readonly (readonly [Omit<FindRequest, "bucket">, string])[] = [
+    [{ filter: documentOf({ n: 1 }) }, "ca"],
+    [{ sort: documentOf({ $natural: -1 }), skip: 1 }, "ac"],
+    [{ filter, hint: documentOf({ $natural: 1 }) }, "cb"],
+    [{ filter }, "bc"],
+    [{ hint: "_id_" }, "abc"],
+    [{ sort: documentOf({ _id: -1 }) }, "cba"],
+  ];
+  for (const [request, wanted] of cases) assert.equal(await ids(request), wanted);
+  assert.deepEqual(idsOf(await aggregate({ $limit: 2 })), ["c", "a"]);
+});
+
+test("a removed document leaves its indexes, and is a change", async (t) => {
+  const { documents, session, insert, ids } = await fixture(t, { size: 1e6, max: 1 });
+  await documents.createIndexes(session, "b", [{ key: documentOf({ n: 1 }), isUnique: true }]);
+  const feed = documents.watch(session, { bucket: "b" });
+  const { failed } = await insert({ _id: "b", n: 1 }, { _id: "a", n: 2 }, { _id: "c", n: 1 });
+  assert.deepEqual([failed, await ids()], [[], "c"]);
+  const changes = (await feed.next(9, 60_000)).map(({ kind, id }) => `${kind} ${String(id)}`);
+  assert.deepEqual(changes, ["insert b", "insert a", "delete b", "insert c", "delete a"]);
+});
+
+test("a large document can replace another one in a watched bucket", async (t) => {
+  const { documents, session, insert, ids } = await fixture(t);
+  documents.watch(session, { bucket: "b" });
+  for (const _id of "ba") await insert({ _id, text: "x".repeat(12_000_000) });
+  assert.equal(await ids(), "a");
+});

@@ -1,0 +1,188 @@
+/**
+ * Capped buckets keep their documents in the order of insertion, and each insert removes the oldest
+ * ones that exceed the limits. Every document has a position: a row of kind 12 leads from it to the
+ * document, and one of kind 13 back. The row of kind 13 without an id key has the state:
+ *
+ *   u48 lowest possible position, u48 next position, u48 old documents, their lowest id key
+ *
+ * Old documents were written by versions without positions. They come before all others, in the
+ * order of their ids. A bucket without the state has only old documents, so nothing is converted.
+ */
+import { asBuffer } from "../../base/as-buffer.ts";
+import { keyFromBytes, keyToBytes, keyU48, readKeyU48 } from "../../base/key.ts";
+import type { Key } from "../../base/key.ts";
+import type { BsonDocument } from "../../bson/types.ts";
+import type { Steps } from "../../mql/steps.ts";
+import type { Transaction } from "../../shard/transaction.ts";
+import type { ReadView } from "../../store/base-tree.ts";
+import { directionOf } from "./bucket.ts";
+import { figuresOf } from "./figures.ts";
+import type { Figures } from "./figures.ts";
+import { documentsHead, HEAD_BYTES, orderHead, positionsHead, rangeOf } from "./rows.ts";
+
+export interface CappedLimits {
+  readonly bytesMax: number;
+  /** Undefined: any number. */
+  readonly documentsMax: number | undefined;
+}
+
+/**
+ * One operation removes at most so many documents more than it inserts. A bucket that is far above
+ * its limits, for example after they were lowered, reaches them with the following inserts.
+ */
+export const EXTRA_REMOVALS_MAX = 2_000;
+const EXTRA_BYTES_MAX = 32 * 1024 * 1024;
+
+const NUMBER_BYTES = 6;
+/** Rows that are read before others may have a turn. */
+const STEP_ROWS = 64;
+
+/** From the options of a bucket; undefined: it is not capped. */
+export function cappedLimits(options: {
+  readonly others?: BsonDocument | undefined;
+}): CappedLimits | undefined {
+  const { others } = options;
+  if (others?.get("capped") !== true) return undefined;
+  const [size = 0, max = 0] = ["size", "max"].map((name) => directionOf(others.get(name) ?? null));
+  return { bytesMax: size > 0 ? size : Infinity, documentsMax: max > 0 ? max : undefined };
+}
+
+interface State {
+  first: number;
+  next: number;
+  oldCount: number;
+  oldFrom: Key;
+}
+
+function stateOf(view: ReadView, bucketId: number): State {
+  const value = view.get(positionsHead(bucketId));
+  if (value === undefined) {
+    return { first: 0, next: 0, oldCount: figuresOf(view, bucketId).documents, oldFrom: "" };
+  }
+  const row = asBuffer(value);
+  const at = (index: number): number => row.readUIntLE(index * NUMBER_BYTES, NUMBER_BYTES);
+  const oldFrom = keyFromBytes(row.subarray(3 * NUMBER_BYTES));
+  return { first: at(0), next: at(1), oldCount: at(2), oldFrom };
+}
+
+/** The id keys of a capped bucket, oldest first unless `reverse`. */
+export function* inInsertionOrder(view: ReadView, bucketId: number, reverse = false): Steps<Key> {
+  const state = stateOf(view, bucketId);
+  const head = orderHead(bucketId);
+  if (!reverse) yield* oldIds(view, bucketId, { ...state, reverse });
+  let steps = 0;
+  for (const [, idKey] of view.range(head + keyU48(state.first), rangeOf(head).end, { reverse })) {
+    if (++steps % STEP_ROWS === 0) yield undefined;
+    yield keyFromBytes(asBuffer(idKey));
+  }
+  if (reverse) yield* oldIds(view, bucketId, { ...state, reverse });
+}
+
+function* oldIds(
+  view: ReadView,
+  bucketId: number,
+  { oldCount, oldFrom, reverse }: State & { readonly reverse: boolean },
+): Steps<Key> {
+  if (oldCount === 0) return;
+  const [head, positions] = [documentsHead(bucketId), positionsHead(bucketId)];
+  let steps = 0;
+  for (const [row] of view.range(head + oldFrom, rangeOf(head).end, { reverse })) {
+    if (++steps % STEP_ROWS === 0) yield undefined;
+    const idKey = row.slice(HEAD_BYTES);
+    if (view.get(positions + idKey) === undefined) yield idKey;
+  }
+}
+
+/** Keeps the order of a bucket during one operation, whose figures are written at its end. */
+export class CappedOrder {
+  readonly #tx: Transaction;
+  readonly #bucketId: number;
+  readonly #limits: CappedLimits;
+  #state: State | undefined;
+  #figures: Figures | undefined;
+  #isChanged = false;
+  /** What may still be removed. */
+  #removals = EXTRA_REMOVALS_MAX;
+  #removedBytes = EXTRA_BYTES_MAX;
+
+  constructor(tx: Transaction, bucketId: number, limits: CappedLimits) {
+    this.#tx = tx;
+    this.#bucketId = bucketId;
+    this.#limits = limits;
+  }
+
+  /** Read only when needed: in a transaction, it conflicts with every other insert. */
+  get #own(): State {
+    return (this.#state ??= stateOf(this.#tx, this.#bucketId));
+  }
+
+  add(idKey: Key): void {
+    const [tx, id] = [this.#tx, this.#bucketId];
+    const position = this.#own.next++;
+    tx.put(orderHead(id) + keyU48(position), keyToBytes(idKey));
+    tx.reserve(positionsHead(id) + idKey, NUMBER_BYTES).writeUIntLE(position, 0, NUMBER_BYTES);
+    this.#removals++;
+    this.#isChanged = true;
+  }
+
+  remove(idKey: Key): void {
+    const [tx, id] = [this.#tx, this.#bucketId];
+    const value = tx.get(positionsHead(id) + idKey);
+    if (value === undefined) {
+      this.#own.oldCount--;
+      this.#isChanged = true;
+      return;
+    }
+    tx.delete(orderHead(id) + keyU48(asBuffer(value).readUIntLE(0, NUMBER_BYTES)));
+    tx.delete(positionsHead(id) + idKey);
+  }
+
+  /**
+   * The oldest document, if the bucket exceeds its limits with what the operation has `added`. The
+   * caller must delete it. The newest document stays, even if it is too large alone.
+   */
+  takeExcess(added: Figures): Buffer | undefined {
+    const [tx, id] = [this.#tx, this.#bucketId];
+    const { bytesMax, documentsMax = Infinity } = this.#limits;
+    const before = (this.#figures ??= figuresOf(tx, id));
+    const documents = before.documents + added.documents;
+    const isOver = documents > documentsMax || before.bytes + added.bytes > bytesMax;
+    const mayRemove = documents > 1 && this.#removals > 0 && this.#removedBytes > 0;
+    if (!isOver || !mayRemove) return undefined;
+    const idKey = this.#oldest();
+    const document = idKey === undefined ? undefined : tx.get(documentsHead(id) + idKey);
+    this.#removals--;
+    this.#removedBytes -= document?.length ?? 0;
+    return document && asBuffer(document);
+  }
+
+  /** Moves the state behind it, so that no later search passes the rows that were deleted. */
+  #oldest(): Key | undefined {
+    const [tx, id, state] = [this.#tx, this.#bucketId, this.#own];
+    for (const idKey of oldIds(tx, id, { ...state, reverse: false })) {
+      if (idKey !== undefined) return (state.oldFrom = idKey);
+    }
+    const head = orderHead(id);
+    const start = head + keyU48(state.first);
+    const value = tx.get(start);
+    const [row] = value ? [[start, value] as const] : tx.range(start, rangeOf(head).end, one);
+    if (row === undefined) return undefined;
+    state.first = readKeyU48(row[0], HEAD_BYTES) + 1;
+    return keyFromBytes(asBuffer(row[1]));
+  }
+
+  finish(): void {
+    if (!this.#isChanged) return;
+    const { first, next, oldCount, oldFrom } = this.#own;
+    const from = oldCount === 0 ? "" : oldFrom;
+    const row = this.#tx.reserve(positionsHead(this.#bucketId), 3 * NUMBER_BYTES + from.length);
+    for (const [at, number] of [first, next, oldCount].entries()) {
+      row.writeUIntLE(number, at * NUMBER_BYTES, NUMBER_BYTES);
+    }
+    row.write(from, 3 * NUMBER_BYTES, "latin1");
+    // Deleting must work on a full disk.
+    this.#tx.useReserve(HEAD_BYTES + row.length);
+  }
+}
+
+const one = { limit: 1 };

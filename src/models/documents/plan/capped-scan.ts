@@ -1,0 +1,24 @@
+/** Where a plan would scan the documents of a capped bucket, they are read in insertion order. */
+import type { Steps } from "../../../mql/steps.ts";
+import type { Bucket } from "../bucket.ts";
+import { cappedLimits, inInsertionOrder } from "../capped.ts";
+import { documentsWith } from "./scan.ts";
+import type { ReadPlan, Scan } from "./scan.ts";
+
+export interface UnsortedRead {
+  readonly bucket: Bucket;
+  readonly read: ReadPlan;
+  /** The name of an index, or "$natural". */
+  readonly hint: string | undefined;
+}
+
+/** Undefined: the plan's own order applies. As in MongoDB, that of an index does, also of _id. */
+export function cappedScan(
+  { bucket, read, hint }: UnsortedRead,
+  scan: Scan,
+): Steps<Buffer> | undefined {
+  if (read.kind !== "path" || read.path.rules !== undefined) return undefined;
+  const isNatural = hint === undefined ? read.path.boundFields === 0 : hint === "$natural";
+  if (!isNatural || cappedLimits(bucket.settings) === undefined) return undefined;
+  return documentsWith(inInsertionOrder(scan.view, bucket.id, read.path.order === "reverse"), scan);
+}
