@@ -74,7 +74,8 @@ export function readKeyU48(key: Key, at: number): number {
 
 /** Text as UTF-8, escaped and ended, so that more may follow it in the key. */
 export function keyText(text: string): Key {
-  return keyBytes(Buffer.from(text, "utf8").toString("latin1"));
+  const isAscii = Buffer.byteLength(text) === text.length;
+  return keyBytes(isAscii ? text : Buffer.from(text, "utf8").toString("latin1"));
 }
 
 /** A binary string, escaped and ended, so that more may follow it in the key. */

@@ -40,6 +40,8 @@ export class GroupFields {
   readonly reads: ReadonlySet<string> | undefined;
   /** Some accumulators grow with their input, and takeOut() can empty them. */
   readonly canTakeOut: boolean;
+  /** Memory of the accumulators of one group, besides what they report. */
+  readonly emptyBytes: number;
   readonly #fields: readonly GroupField[];
   readonly #slotNames: string[];
   readonly #variables: Variables;
@@ -50,6 +52,7 @@ export class GroupFields {
     this.#variables = variablesOf(context);
     this.#fields = [...spec].map(([name, value]) => this.#compile(name, value, context));
     this.reads = joinFields(this.#fields.map(({ rule }) => rule.input.fields));
+    this.emptyBytes = this.#fields.reduce((sum, { operator }) => sum + emptyBytesOf(operator), 0);
     this.canTakeOut = this.#fields.some(({ operator }) => collecting.has(operator));
   }
 
@@ -162,6 +165,13 @@ const smallAccumulators: ReadonlySet<string> = new Set([
   "$stdDevSamp",
   "$sum",
 ]);
+
+/** Measured in V8: its objects and closures, and the first room of its arrays and maps. */
+function emptyBytesOf(operator: string): number {
+  if (/^\$(top|bottom)/.test(operator)) return 1_200;
+  if (collecting.has(operator) || operator === "$median" || operator === "$percentile") return 220;
+  return 50;
+}
 
 function accumulatorOf(name: string, value: BsonValue): readonly [string, BsonValue] {
   if (!isDocument(value))

@@ -47,13 +47,15 @@ interface Group {
 }
 
 /** What a group costs besides its values: it is in a map under its key. */
-const GROUP_BYTES = 200;
+const GROUP_BYTES = 160;
 /** Keys are remembered by their bytes only while there are not too many different ones. */
 const RAW_KEYS_MAX = 20_000;
 /** Longer ones are not remembered. */
 const RAW_KEY_BYTES_MAX = 64;
 /** Values of an accumulator in one record of the sort. */
 const RECORD_VALUES = 256;
+/** The heap grows to several times its live objects before they are collected. */
+const TABLE_PART = 1 / 2;
 /** The part of its budget that a stage may hold also when memory is scarce. */
 const SCARCE_PART = 1 / 16;
 const VALUE_WORK = 8;
@@ -143,8 +145,10 @@ class Groups {
   }
 
   #create(key: string, id: BsonValue): Group {
-    const values = this.#plan.fields.create(id);
-    this.#held.add(GROUP_BYTES + key.length + bytesOfValue(id) + bytesIn(values));
+    const { fields } = this.#plan;
+    const values = fields.create(id);
+    const bytes = GROUP_BYTES + fields.emptyBytes + bytesIn(values);
+    this.#held.add(bytes + key.length + bytesOfValue(id));
     return { key, id, values, isSplit: false };
   }
 
@@ -154,8 +158,7 @@ class Groups {
     if (spilling === undefined || this.#groups.size === 1) return false;
     const more = this.#held.bytes - this.#keptBytes;
     if (more <= spilling.afterBytes * SCARCE_PART) return false;
-    const budget = this.#sort === undefined ? spilling.afterBytes : spilling.afterBytes / 2;
-    return more > budget || spilling.isMemoryScarce();
+    return more > spilling.afterBytes * TABLE_PART || spilling.isMemoryScarce();
   }
 
   *#spill(): Working<void> {
