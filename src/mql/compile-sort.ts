@@ -47,7 +47,6 @@ export function compileSort(spec: BsonDocument, context: MetaContext): SortOrder
       return parts.map(({ meta }) => (meta?.(bytes) ?? values[next++]) as BsonValue);
     },
     compare,
-    canSpill: true,
     bytesOf: tops === undefined || context.collation !== undefined ? undefined : joiner(parts),
   };
 }

@@ -6,7 +6,6 @@ import { Heap } from "../base/heap.ts";
 import type { BsonArray } from "../bson/types.ts";
 import type { MqlDocument } from "./mql-document.ts";
 import { bytesOfDocument, spillingOf, stageBytesMax } from "./pipeline/held-bytes.ts";
-import { exceededMemory } from "./pipeline/held-bytes.ts";
 import { isTurnAfter } from "./pipeline/stage.ts";
 import type { SharedMemory } from "./query-context.ts";
 import { SharedPart } from "./shared-part.ts";
@@ -28,7 +27,7 @@ export interface SortLimits {
 const ITEM_BYTES = 64;
 
 /**
- * All documents in this order; equal ones stay in theirs. Documents of values may come as BSON.
+ * All documents in this order; equal ones stay in theirs. They may come back as copies in BSON.
  * Throws QueryExceededMemoryLimitNoDiskUseAllowed if they need a disk and there is none.
  */
 export function sortDocuments<T extends MqlDocument>(
@@ -57,8 +56,7 @@ function* sorted<K>(
 ): Steps<MqlDocument> {
   const all = new ExternalSort("$sort", keys, memory);
   let left = count ?? Number.POSITIVE_INFINITY;
-  const isAll = count === undefined && order.canSpill === true;
-  let first = isAll ? undefined : new First(order, left, memory);
+  let first = count === undefined ? undefined : new First(order, count, memory);
   try {
     for (const document of documents) {
       if (document === undefined || isTurnAfter(document)) yield undefined;
@@ -108,7 +106,7 @@ class First {
   constructor(order: SortOrder, countMax: number, memory: SharedMemory | undefined) {
     this.#order = order;
     this.#countMax = countMax;
-    const spilling = order.canSpill === true ? spillingOf(memory) : undefined;
+    const spilling = spillingOf(memory);
     this.#bytesMax = spilling === undefined ? stageBytesMax(memory) : spilling.afterBytes / 2;
     this.#part = new SharedPart(memory);
     this.#items = new Heap((a, b) => (order.compare(a.key, b.key) || a.place - b.place) > 0);
@@ -125,9 +123,7 @@ class First {
     if (isFull) items.replace(item);
     else items.push(item);
     this.#part.set((this.#bytes += bytes - (worst?.bytes ?? 0)));
-    if (this.#bytes <= this.#bytesMax) return true;
-    if (this.#order.canSpill !== true) throw exceededMemory("$sort", this.#bytesMax);
-    return false;
+    return this.#bytes <= this.#bytesMax;
   }
 
   /** Empties the heap; the best item comes first. */

@@ -16,8 +16,6 @@ export interface SortOrder {
   /** An array has its smallest element for an ascending field, its largest for a descending one. */
   keyOf(document: MqlDocument): SortKey;
   compare(a: SortKey, b: SortKey): number;
-  /** Sorted documents may come back as copies. Otherwise they all have to fit into memory. */
-  readonly canSpill?: boolean;
   /** A key as bytes that have its order; absent: a collation or $meta decides the order. */
   readonly bytesOf?: ((key: SortKey) => string) | undefined;
 }

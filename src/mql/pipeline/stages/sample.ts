@@ -15,7 +15,6 @@ export function compileSample(argument: BsonValue, context: StageContext): Stage
   // The first ones in a random order: each has the same chance, and a large sample can spill.
   const order: SortOrder = {
     fields: [],
-    canSpill: true,
     keyOf: () => [random()],
     compare: (a, b) => (a[0] as number) - (b[0] as number),
   };
