@@ -9,13 +9,11 @@ import type { MqlDocument } from "./mql-document.ts";
 import { mqlError } from "./mql-error.ts";
 import { isTurnDue } from "./pauses.ts";
 import type { Working } from "./steps.ts";
-import { estimatedBytes } from "./value-memory.ts";
 
 /** Less BSON than this is decoded in one go. */
 export const LARGE_BYTES = 64 * 1024;
-/** The same for memory of decoded values. */
-const LARGE_MEMORY_BYTES = 1024 * 1024;
-const SAMPLES = 9;
+/** Fewer values than this are encoded in one go. */
+const LARGE_PARTS = 8_192;
 /** Values that share their parts can be much larger in BSON than any memory. */
 const ENCODED_BYTES_MAX = 512 * 1024 * 1024;
 
@@ -51,14 +49,26 @@ export function bytesIfSmall(document: MqlDocument): Buffer | undefined {
 
 /** Whether it is an array or a document that is worth encoding in steps. */
 export function isLargeValue(value: BsonValue | undefined): value is BsonArray | BsonDocument {
-  if (isArray(value)) return estimatedBytes(value, SAMPLES) > LARGE_MEMORY_BYTES;
-  if (!isDocument(value)) return false;
-  if (value.size > LARGE_MEMORY_BYTES / 128) return true;
-  // Most documents have only scalars, which need no estimate.
-  for (const each of value.values()) {
-    if (typeof each === "object" && isLargeValue(each)) return true;
+  return typeof value === "object" && partsLeft(value, LARGE_PARTS) < 0;
+}
+
+/** What is left of `count` after the values in this one; it stops below 0. */
+function partsLeft(value: BsonValue, count: number): number {
+  let left = count;
+  if (isArray(value)) {
+    left -= value.length;
+    for (let at = 0; at < value.length && left >= 0; at++) {
+      const each = value[at] as BsonValue;
+      if (typeof each === "object") left = partsLeft(each, left);
+    }
+  } else if (isDocument(value)) {
+    left -= value.size;
+    for (const each of value.values()) {
+      if (left < 0) break;
+      if (typeof each === "object") left = partsLeft(each, left);
+    }
   }
-  return false;
+  return left;
 }
 
 export function* encodeInSteps(document: MqlDocument): Working<Buffer> {

@@ -267,6 +267,18 @@ export function eachIndex(
   visit: (at: number) => boolean | void,
   result: () => Value,
 ): Value {
+  if (state.frame !== undefined) return eachIndexInFrame(length, visit, result);
+  for (let at = 0; at < length && visit(at) !== true; at++) {
+    if (++workMeter.done > state.stopAt) throw interruption;
+  }
+  return result();
+}
+
+function eachIndexInFrame(
+  length: number,
+  visit: (at: number) => boolean | void,
+  result: () => Value,
+): Value {
   let at = 0;
   return asTask(() => {
     while (at < length) {

@@ -43,7 +43,7 @@ export function constant(value: Value): Expression {
 }
 
 /** Fields that any of the expressions reads. */
-export function fieldsOf(parts: readonly Expression[]): ReadonlySet<string> | undefined {
+export function fieldsOf(parts: readonly Pick<Expression, "fields">[]): Expression["fields"] {
   const fields = new Set<string>();
   for (const part of parts) {
     if (part.fields === undefined) return undefined;

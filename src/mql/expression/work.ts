@@ -117,7 +117,10 @@ export class LimitedArray {
 function isFlat(value: BsonValue): boolean {
   if (!isNested(value)) return true;
   countWork((isArray(value) ? value.length : value.size) >> 1);
-  for (const each of value.values()) if (typeof each === "object" && isNested(each)) return false;
+  const parts = isArray(value) ? value : [...value.values()];
+  for (let at = 0; at < parts.length; at++) {
+    if (typeof parts[at] === "object" && isNested(parts[at])) return false;
+  }
   return true;
 }
 

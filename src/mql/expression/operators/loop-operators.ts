@@ -34,9 +34,10 @@ interface Loop {
 }
 
 /** What is evaluated for each element. */
-interface Body extends Expression {
-  /** Counts one round. */
-  count(): void;
+interface Body {
+  readonly fields: Expression["fields"];
+  /** Also counts one round. */
+  evaluate(document: MqlDocument, variables: Variables): Value;
 }
 
 function bodyOf(value: BsonValue, scope: Scope): Body {
@@ -46,10 +47,11 @@ function bodyOf(value: BsonValue, scope: Scope): Body {
   const expression = scope.compile(value);
   const nodes = work.nodes - before;
   return {
-    ...expression,
-    count() {
+    fields: expression.fields,
+    evaluate(document, variables) {
       countWork(nodes);
       work.count();
+      return expression.evaluate(document, variables);
     },
   };
 }
@@ -75,7 +77,8 @@ function loopExpression({ input, body, others = [], run }: Loop, scope: Scope): 
       return run({
         array,
         document: readsDocument ? (decoded.evaluate(document) as BsonDocument) : document,
-        variables: new Map(variables),
+        // Copying a Map is slow even if it is empty.
+        variables: variables?.size ? new Map(variables) : new Map(),
       });
     },
   };
@@ -108,7 +111,6 @@ function compileMap(argument: BsonValue, call: Call): Expression {
     const elements = arrayFor("$map", array);
     const results = new LimitedArray("$map");
     const visit = (at: number): void => {
-      body.count();
       variables.set(name, elements[at]);
       results.push(body.evaluate(document, variables) ?? null);
     };
@@ -142,7 +144,6 @@ function compileFilter(argument: BsonValue, call: Call): Expression {
     const countMax = filterLimit(limit.evaluate(document, variables));
     const visit = (at: number): boolean => {
       const element = elements[at] as BsonValue;
-      body.count();
       variables.set(name, element);
       return isTrue(body.evaluate(document, variables)) && found.push(element) === countMax;
     };
@@ -182,7 +183,6 @@ function compileReduce(argument: BsonValue, call: Call): Expression {
     const steps = new LimitedSteps("$reduce");
     const append = appended === undefined ? undefined : appender(scope);
     const visit = (at: number): void => {
-      body.count();
       variables.set("this", array[at]);
       variables.set("value", value);
       const result = body.evaluate(document, variables);

@@ -1,16 +1,22 @@
 /** $regexMatch, $regexFind and $regexFindAll. */
 import { isCronosError } from "../../../base/errors.ts";
+import { countWork } from "../../../base/work-meter.ts";
 import { BsonRegex, typeName } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { mongoCodeOf, mqlError } from "../../mql-error.ts";
 import { compilePattern } from "../../pattern.ts";
 import type { Pattern } from "../../pattern.ts";
+import { eachIndex, keepBytes } from "../../pauses.ts";
 import { Subject } from "../../regex/subject.ts";
+import { bytesOfValue } from "../../value-memory.ts";
 import { parametersOf, combined } from "../operator.ts";
 import type { Call, Operator, Operators } from "../operator.ts";
 import { isNullish } from "../scope.ts";
 import type { Value } from "../scope.ts";
 import { checkElements } from "../work.ts";
+
+/** Starting a search, and making the document of its match. */
+const MATCH_WORK = 16;
 
 export const regexOperators: Operators = {
   $regexMatch: searching(false, (text, pattern) => pattern.occursIn(text)),
@@ -20,11 +26,17 @@ export const regexOperators: Operators = {
   }),
   $regexFindAll: searching([], (text, pattern) => {
     const all: BsonValue[] = [];
-    for (const match of matches(text, pattern)) {
-      all.push(match);
-      checkElements(all.length, "$regexFindAll");
-    }
-    return all;
+    const found = matches(text, pattern)[Symbol.iterator]();
+    const visit = (): boolean => {
+      const { steps } = text;
+      const { done, value } = found.next();
+      countWork(MATCH_WORK + ((text.steps - steps) >> 2));
+      if (done === true) return true;
+      checkElements(all.push(value), "$regexFindAll");
+      keepBytes(bytesOfValue(value));
+      return false;
+    };
+    return eachIndex(Number.POSITIVE_INFINITY, visit, () => all);
   }),
 };
 

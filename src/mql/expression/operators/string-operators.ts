@@ -118,12 +118,18 @@ function pointLength(text: string, at: number): number {
 /** Only ASCII has upper and lower case, as in MongoDB. */
 function lowerCase(text: string): string {
   countWork(text.length);
+  if (isAscii(text)) return text.toLowerCase();
   return text.replaceAll(/[A-Z]+/g, (letters) => letters.toLowerCase());
 }
 
 function upperCase(text: string): string {
   countWork(text.length);
+  if (isAscii(text)) return text.toUpperCase();
   return text.replaceAll(/[a-z]+/g, (letters) => letters.toUpperCase());
+}
+
+function isAscii(text: string): boolean {
+  return Buffer.byteLength(text) === text.length;
 }
 
 function length(code: number, measure: (text: string) => number): Operator {
