@@ -52,6 +52,8 @@ export interface Client {
   isBlocked(isHeld: boolean): boolean;
   /** Set while a command waits for others: ends that. */
   readonly cancelWait?: ((why: WaitEnd) => void) | undefined;
+  /** Set while a long query or update of documents runs: ends only that, with an error. */
+  readonly interrupt?: (() => void) | undefined;
   /** Ends it at once, as if its network had broken. */
   end(): void;
   /** Its user was changed: ends it unless it may continue. */

@@ -95,10 +95,10 @@ export class StepReader<T> {
       this.close();
       throw error;
     }
-    return this.#readOn(taker);
+    return session.interruptions.during((check) => this.#readOn(taker, check));
   }
 
-  async #readOn(taker: Taker<T>): Promise<void> {
+  async #readOn(taker: Taker<T>, checkInterrupt: () => void): Promise<void> {
     const { session, shard, isOfWrite = false } = this.#parts;
     const { resets } = session;
     try {
@@ -107,6 +107,7 @@ export class StepReader<T> {
       while (!this.#isDone && !this.#slice(taker, false)) {
         await this.#turn();
         shard.longWrites.checkTime();
+        checkInterrupt();
         if (!isOfWrite && session.resets !== resets) throw clientGone();
       }
     } catch (error) {

@@ -38,6 +38,7 @@ import { rowName } from "../common/row-name.ts";
 import { SessionKeys } from "../keys/session-keys.ts";
 import { globalNamespace } from "../common/session-namespace.ts";
 import type { SessionNamespace } from "../common/session-namespace.ts";
+import { Interruptions } from "./interruptions.ts";
 import { SessionWatches } from "./session-watches.ts";
 import type { ZMapWatch, ZMapWatches } from "../keys/zmap-watches.ts";
 
@@ -64,6 +65,7 @@ export interface SessionHost {
 export type Transactions = Pick<Session, "begin" | "commit" | "rollback" | "outcomeOf">;
 
 export class Session {
+  readonly interruptions = new Interruptions();
   readonly #shard: Shard;
   readonly #clock: Clock;
   readonly #keys: SessionKeys;

@@ -38,6 +38,8 @@ export class MongoClient implements Client {
   readonly connection: ClientConnection;
   /** Of the last command outside of a transaction. */
   session: Session;
+  /** Of the last command. */
+  callSession: Session | undefined;
   /** By database: to enter another namespace costs a wait for the disk while others write. */
   readonly #sessions = new Map<string, Session>();
   /** What the client says of itself in its first hello. */
@@ -105,6 +107,11 @@ export class MongoClient implements Client {
   isBlocked(isHeld: boolean): boolean {
     const waitsForData = this.cancelWait !== undefined && !isMonitoring(this.lastCommand);
     return this.connection.isWaiting && (isHeld || waitsForData);
+  }
+
+  get interrupt(): (() => void) | undefined {
+    const interruptions = this.connection.isWaiting ? this.callSession?.interruptions : undefined;
+    return interruptions?.hasOperations === true ? () => interruptions.interrupt() : undefined;
   }
 
   end(): void {

@@ -272,6 +272,7 @@ function perform(call: Call, command: MongoCommand): MaybePromise<Done> {
   const run = (): MaybePromise<Answer> => {
     // A getMore may wait for changes, and its time is not before them.
     if (command.name !== "getMore") begunAt = server.time.of(isWrite ? "write" : "read");
+    call.client.callSession = session;
     return command.run(call);
   };
   return afterwards(admitted === undefined ? run() : admitted.then(run), (fields) => {

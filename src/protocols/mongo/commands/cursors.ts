@@ -43,7 +43,8 @@ function getMore(call: Call): MaybePromise<Answer> {
     if (cursor.collection !== undefined) {
       checkCollection(client.server.documents, call.session, cursor.collection);
     }
-    batch = source.next(batchSize === 0 ? Number.POSITIVE_INFINITY : batchSize, wait);
+    const count = batchSize === 0 ? Number.POSITIVE_INFINITY : batchSize;
+    batch = call.session.interruptions.claiming(() => source.next(count, wait));
   } catch (error) {
     return fail(call, cursor, error);
   }

@@ -11,7 +11,8 @@ export function operationsInProgress({ client, args }: Call): readonly BsonDocum
   const { clients } = client.server;
   const { isHeld } = clients;
   return clients.all.map((each) => {
-    if (each !== client) return describe(each, each.isBlocked(isHeld));
+    const isActive = each.isBlocked(isHeld) || each.interrupt !== undefined;
+    if (each !== client) return describe(each, isActive);
     return new Map([...describe(each, true), ["command", args.all]]);
   });
 }
@@ -46,7 +47,10 @@ export const operationCommands: CommandRows = {
     takes: ["op"],
     operations: onServer("client|kill"),
     run({ args, client }) {
-      client.server.clients.get(args.number("op") ?? args.missing("op"))?.end();
+      const other = client.server.clients.get(args.number("op") ?? args.missing("op"));
+      // A driver would send a read again if its connection were closed.
+      if (other?.interrupt === undefined) other?.end();
+      else other.interrupt();
       return documentOf({ info: "attempting to kill op" });
     },
   },
