@@ -5,6 +5,7 @@ import { test } from "node:test";
 import { Long, MongoServerError, Timestamp, UUID } from "mongodb";
 import type { ClientSession, MongoClient } from "mongodb";
 import { freshDatabase, MongoDatabase } from "../support/mongo-database.ts";
+import { until } from "../support/until.ts";
 
 interface Item {
   _id: number;
@@ -199,4 +200,37 @@ test("reads of a snapshot session see one state, whatever is written meanwhile",
   const readConcern = { level: "snapshot", atClusterTime: new Timestamp({ t: 1, i: 1 }) };
   const lost = await failure(client.db("a").command({ find: "items", readConcern }));
   assert.equal(lost.code, 239);
+});
+
+test("killOp ends a long expression with Interrupted", async () => {
+  const db = freshDatabase(client);
+  const items = db.collection("items");
+  await items.insertOne({ n: 100_000 });
+  const numbers = { $range: [0, "$n"] };
+  const endless = { $sum: { $map: { input: numbers, in: { $sum: numbers } } } };
+  const pipeline = [{ $set: { endless } }];
+  const admin = (await database.connect()).db("admin");
+  const runs = {
+    aggregate: () => items.aggregate(pipeline).toArray(),
+    getMore: async () => {
+      const first = { aggregate: "items", pipeline, cursor: { batchSize: 0 } };
+      const { cursor } = await db.command(first, { useBigInt64: true });
+      // Another connection reads the cursor.
+      const other = (await database.connect()).db(db.databaseName);
+      return other.command({ getMore: cursor.id, collection: "items" });
+    },
+    update: () => items.updateOne({}, pipeline),
+  };
+  for (const [name, run] of Object.entries(runs)) {
+    const failed = failure(run());
+    let op: number | undefined;
+    await until(async () => {
+      const { inprog } = await admin.command({ currentOp: 1 });
+      const all = inprog as { opid: number; active: boolean; command: object }[];
+      op = all.find(({ active, command }) => active && name in command)?.opid;
+      return op !== undefined;
+    });
+    await admin.command({ killOp: 1, op });
+    assert.equal((await failed).code, 11601, name);
+  }
 });

@@ -24,8 +24,9 @@ export function explain(
   session: Session,
   request: ExplainRequest,
 ): MaybePromise<Explanation> {
+  const memory = parts.use?.memoryOfCursor(request.allowDiskUse) ?? parts.memory;
   // So that it has counts of its own.
-  const query = queryOf({ ...parts, use: undefined }, session, request);
+  const query = queryOf({ ...parts, memory, use: undefined }, session, request);
   const { selection, isCount } = query;
   const { distinctPath } = request;
   const { vectors } = query;

@@ -7,6 +7,7 @@ import type { CronosError } from "../../base/errors.ts";
 import { findElement, readValue } from "../../bson/read.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import { idName, withId, withNewId } from "../../models/documents/bucket-writer.ts";
+import type { SharedMemory } from "../../mql/query-context.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { SessionNamespace } from "../common/session-namespace.ts";
@@ -29,6 +30,8 @@ export interface WriteParts {
   readonly clock: Clock;
   readonly buckets: Buckets;
   readonly receipts: WriteReceipts;
+  /** What large intermediate values of expressions count against. */
+  readonly memory?: SharedMemory | undefined;
 }
 
 export function insertDocuments(

@@ -5,11 +5,14 @@
  */
 import type { Key } from "../../base/key.ts";
 import { isCronosError, toCronosError } from "../../base/errors.ts";
+import { workMeter } from "../../base/work-meter.ts";
 import { mongoCodeOf, mqlError } from "../../mql/mql-error.ts";
+import { attempt, ATTEMPT_WORK, unfinished, withPauses } from "../../mql/pauses.ts";
 import type { Steps } from "../../mql/steps.ts";
 import type { Bucket } from "../../models/documents/bucket.ts";
 import { documentAt, idKeyOf } from "../../models/documents/bucket-writer.ts";
 import type { BucketWriter } from "../../models/documents/bucket-writer.ts";
+import type { ChangedDocument } from "../../mql/update/update.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import type { SessionNamespace } from "../common/session-namespace.ts";
@@ -17,13 +20,16 @@ import type { Session } from "../sessions/session.ts";
 import { Locked } from "./document-locks.ts";
 import type { MaybePromise } from "./documents-api.ts";
 import type { WriteParts } from "./insert-documents.ts";
-import type { Selection } from "./selection.ts";
 import { SLICE_MS, StepReader } from "./step-reader.ts";
+import { matchOf, Verdicts } from "./verdicts.ts";
+import type { Match, Rules } from "./verdicts.ts";
 import { WritePace } from "./write-pace.ts";
 
 /** Documents that are changed in one part, and their bytes. */
 const PART_DOCUMENTS = 500;
 const PART_BYTES = 1024 * 1024;
+/** Work for the expressions of one part. */
+const PART_WORK = 4 * ATTEMPT_WORK;
 /** How often a single document is looked for again that others have changed meanwhile. */
 const TRIES_MAX = 10;
 
@@ -40,13 +46,16 @@ export interface Modification {
   readonly onChanged?: ((tx: Transaction) => void) | undefined;
 }
 
-export interface PreparedModification {
-  readonly selection: Selection;
+export interface PreparedModification extends Rules {
   /**
    * Changes a document in an operation that may still be undone: what is to be remembered of it is
-   * what it returns.
+   * what it returns. `changed` is the result of the update, if that changes something.
    */
-  readonly change: (writer: BucketWriter, document: Buffer) => () => void;
+  readonly change: (
+    writer: BucketWriter,
+    document: Buffer,
+    changed: ChangedDocument | undefined,
+  ) => () => void;
 }
 
 /** Thrown to undo an operation that takes too long for one turn. */
@@ -89,17 +98,23 @@ function modifyUnlocked(
       const isTooMuch = (count: number, bytes: number): boolean => {
         return !isLasting && (count > PART_DOCUMENTS || bytes > PART_BYTES);
       };
-      const found = prepared.selection.documents(tx);
-      const documents = collect(modification, found, { isLate, isTooMuch });
-      return change(parts, tx, { modification, bucket, prepared, documents });
+      const find = (): readonly Buffer[] => {
+        return collect(modification, prepared.selection.documents(tx), { isLate, isTooMuch });
+      };
+      const matches = session.isAtomic
+        ? find().map((document) => ({ document }))
+        : withPauses(parts.memory, () => quickMatches(prepared, find()));
+      return change(parts, tx, { modification, bucket, prepared, matches });
     });
   } catch (error) {
     const isTooLarge = !isLasting && modification.isMulti && isOfOperation(error);
     if (!(error instanceof TooLong) && !isTooLarge) throw error;
     if (session.isAtomic) throw mqlError("MaxTimeMSExpired", "operation exceeded time limit");
   }
-  const later = new LongModification(parts, session, modification);
-  return isLasting ? later.inTransaction() : parts.shard.longWrites.run(() => later.inParts());
+  return session.interruptions.during((checkInterrupt) => {
+    const later = new LongModification(parts, session, { ...modification, checkInterrupt });
+    return isLasting ? later.inTransaction() : parts.shard.longWrites.run(() => later.inParts());
+  });
 }
 
 interface Bounds {
@@ -128,40 +143,64 @@ function collect(
   return found;
 }
 
+/** Throws TooLong if the expressions of the update need a pause. */
+function quickMatches(rules: Rules, documents: readonly Buffer[]): readonly Match[] {
+  const workMax = workMeter.done + PART_WORK;
+  const own = (document: Buffer): Match => matchOf(rules, document);
+  return documents.map((document) => {
+    const match = workMeter.done > workMax ? unfinished : attempt(own, document);
+    if (match === unfinished) throw new TooLong();
+    return match;
+  });
+}
+
 interface Part {
   readonly modification: Modification;
   readonly bucket: Bucket;
   readonly prepared: PreparedModification;
-  readonly documents: readonly Buffer[];
+  readonly matches: readonly Match[];
 }
 
 function change({ buckets }: WriteParts, tx: Transaction, part: Part): number {
-  const { modification, bucket, prepared, documents } = part;
-  if (documents.length === 0) return 0;
+  const { modification, bucket, prepared, matches } = part;
+  if (matches.length === 0) return 0;
   const { namespace, skipsValidator } = modification;
   const notes = buckets.write(tx, { namespace, bucket, skipsValidator }, (writer) => {
-    return documents.map((document) => prepared.change(writer, document));
+    return matches.map(({ document, applied }) => {
+      const changed = applied === undefined ? prepared.update?.apply(document) : applied.changed;
+      return prepared.change(writer, document, changed);
+    });
   });
   for (const note of notes) note();
   modification.onChanged?.(tx);
-  return documents.length;
+  return matches.length;
 }
+
+type Interruptible = Modification & { readonly checkInterrupt: () => void };
 
 /** What does not fit into one turn. */
 class LongModification {
   readonly #parts: WriteParts;
   readonly #session: Session;
-  readonly #modification: Modification;
+  readonly #modification: Interruptible;
   readonly #deadline: number | undefined;
+  readonly #verdicts: Verdicts;
+  /** Throws when the operation must end. */
+  readonly #check: () => void;
   #found = 0;
   /** What the next documents wait for. */
   #locked: Locked | undefined;
 
-  constructor(parts: WriteParts, session: Session, modification: Modification) {
+  constructor(parts: WriteParts, session: Session, modification: Interruptible) {
     this.#parts = parts;
     this.#session = session;
     this.#modification = modification;
     this.#deadline = parts.buckets.locks.deadlineOf(modification.maxTimeMs);
+    this.#verdicts = new Verdicts(parts, this.#deadline);
+    this.#check = () => {
+      parts.shard.longWrites.checkTime();
+      modification.checkInterrupt();
+    };
   }
 
   /** Looks for all documents first: what is changed could be found again. */
@@ -179,6 +218,7 @@ class LongModification {
       while (at < keys.length) {
         if (at > 0) await this.#turn();
         at = this.#writeFrom(keys, at);
+        if (this.#verdicts.isWaiting) await this.#verdicts.finish(this.#check);
       }
     } catch (error) {
       // Half of it cannot be taken back alone.
@@ -215,6 +255,7 @@ class LongModification {
           at = this.#writeFrom(keys, at);
           if (this.#locked) await this.#parts.buckets.locks.released(this.#locked, this.#deadline);
           this.#locked = undefined;
+          if (this.#verdicts.isWaiting) await this.#verdicts.finish(this.#check);
         }
       }
     } finally {
@@ -261,6 +302,7 @@ class LongModification {
 
   /** Changes documents for a while, as one operation; returns where it has stopped. */
   #writeFrom(keys: readonly Key[], from: number): number {
+    this.#modification.checkInterrupt();
     const { clock } = this.#parts;
     const deadline = clock.monotonic() + SLICE_MS;
     let count = 16;
@@ -278,7 +320,7 @@ class LongModification {
         if (count === 1 || !isOfOperation(error)) throw error;
         count = Math.ceil(count / 4);
       }
-    } while (at < keys.length && clock.monotonic() < deadline);
+    } while (at < keys.length && !this.#verdicts.isWaiting && clock.monotonic() < deadline);
     return at;
   }
 
@@ -292,20 +334,24 @@ class LongModification {
       const bucket = this.#parts.buckets.findIn(tx, namespace, modification.bucket);
       if (bucket === undefined) return 0;
       const prepared = modification.prepare(bucket);
-      const { filter } = prepared.selection;
-      const documents: Buffer[] = [];
+      const matches: Match[] = [];
+      const workMax = workMeter.done + PART_WORK;
       let bytes = 0;
       for (const [at, key] of keys.entries()) {
         const document = documentAt(tx, bucket.id, key);
-        if (document === undefined || !filter.matches(document)) continue;
-        bytes += document.length;
-        if (bytes > bytesMax && documents.length > 0) {
+        if (document === undefined) continue;
+        const isFull = bytes + document.length > bytesMax && matches.length > 0;
+        const isOver = isFull || workMeter.done > workMax;
+        const match = isOver ? unfinished : this.#verdicts.of(prepared, document);
+        if (match === unfinished) {
           done = at;
           break;
         }
-        documents.push(document);
+        if (match === undefined) continue;
+        bytes += document.length;
+        matches.push(match);
       }
-      return change(this.#parts, tx, { modification, bucket, prepared, documents });
+      return change(this.#parts, tx, { modification, bucket, prepared, matches });
     });
     return done;
   }

@@ -9,7 +9,6 @@ import type { Update } from "../../mql/update/update.ts";
 import { checkUpsertFilter } from "../../mql/update/upsert-fields.ts";
 import type { Bucket } from "../../models/documents/bucket.ts";
 import { withId } from "../../models/documents/bucket-writer.ts";
-import type { BucketWriter } from "../../models/documents/bucket-writer.ts";
 import type { Receipt, Written } from "../../models/documents/receipts.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { Session } from "../sessions/session.ts";
@@ -41,8 +40,7 @@ export function updateDocuments(
   const changedIds: BsonValue[] = [];
   let modified = 0;
   const modify = new Modify(parts, session, request);
-  const matched = modify.run((writer, document, update) => {
-    const changed = update?.apply(document);
+  const matched = modify.run((writer, document, changed) => {
     if (changed === undefined) return nothing;
     writer.replace(document, changed.document, changed.description);
     return () => {
@@ -109,9 +107,8 @@ export function findAndModify(
     if (returnsNew) answer = modify.project(document, projection);
     return answer ?? null;
   };
-  const matched = modify.run((writer, document, update) => {
-    const changed = update?.apply(document);
-    const isDeleted = update === undefined;
+  const matched = modify.run((writer, document, changed) => {
+    const isDeleted = request.update === undefined;
     if (isDeleted) writer.delete(document);
     else if (changed !== undefined) {
       writer.replace(document, changed.document, changed.description);
@@ -142,7 +139,7 @@ function repeatedFindAndModify({ kind, id, answer }: Receipt): FindAndModifyResu
 
 const nothing = (): void => {};
 
-type Change = (writer: BucketWriter, document: Buffer, update: Update | undefined) => () => void;
+type Change = PreparedModification["change"];
 
 class Modify {
   /** What an upsert has inserted. */
@@ -182,7 +179,7 @@ class Modify {
       skipsValidator: this.#request.bypassValidation,
       prepare: (current): PreparedModification => {
         const { selection, update } = this.#compile(current);
-        return { selection, change: (writer, document) => change(writer, document, update) };
+        return { selection, change, update };
       },
       onChanged: once && ((tx) => this.#putReceipt(tx, once)),
     });

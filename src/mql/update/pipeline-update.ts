@@ -37,6 +37,7 @@ export function pipelineUpdate(stages: BsonArray, context: UpdateContext): Updat
     throw mqlError("InvalidOptions", `${name} is not allowed to be used within an update`);
   }
   return {
+    hasExpressions: true,
     apply: (document) => {
       const updated = updatedBy(pipeline, document);
       if (updated.equals(document)) return undefined;

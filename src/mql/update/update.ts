@@ -20,6 +20,8 @@ export interface ChangedDocument {
 }
 
 export interface Update {
+  /** It is a pipeline, so apply() may need pauses. */
+  readonly hasExpressions?: boolean;
   /** The document as it is after the update; undefined: nothing changes. */
   readonly apply: (document: Buffer) => ChangedDocument | undefined;
   /** The document that an upsert inserts. `newId` makes an _id if neither filter nor update do. */

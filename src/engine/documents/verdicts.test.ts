@@ -1,0 +1,83 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { documentsDatabase, isCode } from "../../../test/support/documents-database.ts";
+import { bson, documentOf } from "../../../test/support/documents-fixture.ts";
+import { workMeter } from "../../base/work-meter.ts";
+import type { BsonArray } from "../../bson/types.ts";
+import { SimulatedClock } from "../../ports/simulated-clock.ts";
+
+/** Its time is the work that was done. */
+class WorkClock extends SimulatedClock {
+  readonly #start = workMeter.done;
+
+  override monotonic(): number {
+    return super.monotonic() + (workMeter.done - this.#start) / 20_000;
+  }
+}
+
+/** Takes `rounds` times as many steps as the field n says. */
+function long(rounds: number): unknown {
+  const last = { $max: { $range: [0, "$n"] } };
+  return { $sum: { $map: { input: { $range: [0, rounds] }, in: last } } };
+}
+
+test("maxTimeMS ends an expression wherever it stands", async () => {
+  const { engine, documents, session, insert } = await documentsDatabase(new WorkClock());
+  await insert({ _id: 1, n: 100_000 });
+  const endless = long(100_000);
+  const request = { bucket: "b", maxTimeMs: 20 };
+  const pipeline = bson([{ $set: { endless } }]) as BsonArray;
+  const [filter, isMulti] = [documentOf({ $expr: endless }), false];
+  const first = async (cursor: ReturnType<typeof documents.find>) => (await cursor).next(9, 999);
+  const runs = [
+    () => first(documents.aggregate(session, { ...request, pipeline })),
+    () => first(documents.find(session, { ...request, projection: documentOf({ endless }) })),
+    () => first(documents.find(session, { ...request, filter })),
+    () => documents.count(session, { ...request, filter }),
+    () => documents.update(session, { ...request, filter: new Map(), update: pipeline, isMulti }),
+    () => documents.delete(session, { ...request, filter, isMulti }),
+  ];
+  for (const run of runs) await assert.rejects(async () => run(), isCode(50), String(run));
+  await engine.close();
+});
+
+test("an update with long expressions pauses, and loses no write of others", async () => {
+  const clock = new WorkClock();
+  const { engine, documents, insert, update, find } = await documentsDatabase(clock);
+  await insert({ _id: 1, n: 1_000, count: 0 }, { _id: 2, n: 1, count: 0 }, { _id: 3, n: 0 });
+  const other = engine.openSession();
+  const increment = { filter: documentOf({ _id: 1 }), update: documentOf({ $inc: { count: 1 } }) };
+  let isRunning = true;
+  const stages = [{ $set: { sum: long(100), count: { $add: ["$count", 1_000] } } }];
+  const updating = update({ $expr: { $gt: [long(100), -1] }, n: { $gt: 0 } }, stages);
+  const ended = updating.finally(() => (isRunning = false));
+  let increments = 0;
+  // It never has the document to itself for long enough, and ends all the same.
+  for (; increments < 500; increments++) {
+    if (!isRunning) break;
+    await documents.update(other, { bucket: "b", ...increment, isMulti: false });
+    await new Promise<void>((resolve) => clock.soon(resolve));
+  }
+  assert.equal((await ended).modified, 2);
+  assert.ok(increments > 1 && increments < 500, `${increments} writes of others`);
+  assert.deepEqual(await find({ n: { $gt: 0 } }), [
+    { _id: 1, n: 1_000, count: 1_000 + increments, sum: 99_900 },
+    { _id: 2, n: 1, count: 1_000, sum: 0 },
+  ]);
+  await engine.close();
+});
+
+test("expressions that cannot pause have their limit", async () => {
+  const { engine, documents, session, insert, update } = await documentsDatabase();
+  const all = { $range: [0, "$n"] };
+  const slices = { $map: { input: { $range: [0, 1_000] }, in: { $slice: ["$$all", 1] } } };
+  const size = { $size: { $let: { vars: { all }, in: slices } } };
+  await insert({ _id: 1, n: 700_000 });
+  assert.equal((await update({}, [{ $set: { size } }])).modified, 1);
+  const request = { bucket: "b", filter: new Map(), isMulti: false };
+  const pipeline = bson([{ $set: { size } }]) as BsonArray;
+  assert.throws(() => {
+    return session.atomically(() => documents.update(session, { ...request, update: pipeline }));
+  }, /needs more than 10000000 steps/);
+  await engine.close();
+});
