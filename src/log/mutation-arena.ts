@@ -29,6 +29,9 @@ const shortKeyLengthMax = 20;
 /** Bytes of a mutation beside its key and value: the op and two varints of up to 5 bytes. */
 export const mutationOverheadMax = 11;
 
+/** Most index entries have no value: a view for each would be half of their memory. */
+const noBytes = Buffer.alloc(0);
+
 /** A part of a buffer that this batch filled and left for a new one. */
 interface FullChunk {
   readonly buffer: Buffer;
@@ -76,7 +79,7 @@ export class MutationArena {
     this.#writeVarint(length);
     const start = this.#at;
     this.#at = start + length;
-    return this.#current.subarray(start, this.#at);
+    return length === 0 ? noBytes : this.#current.subarray(start, this.#at);
   }
 
   delete(key: Key): void {

@@ -34,7 +34,7 @@ import { WritePace } from "./write-pace.ts";
 
 /** When something else than a document was in the way, such as a full disk. */
 const RETRY_MS = 1_000;
-/** Entries that all builds together hold in memory: about two million of them. */
+/** Entries that all builds together hold in memory: about 1.5 million of them. */
 const BATCH_BYTES = 64 * 1024 * 1024;
 /** Of the error about a duplicate, which is stored and has its key. */
 const ERROR_LENGTH_MAX = 1_000;
@@ -136,7 +136,7 @@ export class IndexBuilder {
     let name = known;
     for (;;) {
       try {
-        await pace.next();
+        await (this.#fills.get(indexId)?.isWriting === false ? pace.turn() : pace.next());
         if (this.#isClosed) throw new CronosError("CLOSED", "Database is closed");
         const place = shard.run((tx) => {
           const found = this.#find(tx, indexId, name);

@@ -22,6 +22,11 @@ export class WritePace {
   /** To be awaited between slices; rejects if what was written is lost. */
   async next(): Promise<void> {
     if (++this.#slices % SLICES === 0) await this.#shard.tipDurable();
+    await this.turn();
+  }
+
+  /** The same after a slice that has written almost nothing: it does not wait for the disk. */
+  async turn(): Promise<void> {
     await new Promise<void>((resolve) => this.#clock.soon(resolve));
     this.#shard.longWrites.checkTime();
     await this.#shard.room();

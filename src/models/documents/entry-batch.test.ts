@@ -1,17 +1,31 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { keyU32 } from "../../base/key.ts";
+import * as fc from "fast-check";
+import { keyBytes, keyU32 } from "../../base/key.ts";
 import { EntryBatch } from "./entry-batch.ts";
 
-test("EntryBatch returns the entries of several runs in the order of their keys", () => {
-  const batch = new EntryBatch();
-  const entries = Array.from({ length: 10_000 }, (_, at) => {
-    const scattered = keyU32(Math.imul(at, 0x9e_37_79_b1) >>> 0);
-    return { row: scattered + "\xff".repeat(at % 300), idBytes: at };
+/** Returns the number of steps of the sort. */
+function check(keys: readonly string[]): number {
+  const batch = new EntryBatch("head");
+  const entries = keys.map((key, id) => {
+    const idKey = keyU32(id) + "i".repeat(id % 3);
+    batch.add(key, idKey);
+    return `head${key}${idKey} ${idKey.length}`;
   });
-  for (const { row, idBytes } of entries) batch.add(row, idBytes);
-  assert.equal(batch.bytes, entries.reduce((sum, { row }) => sum + 4 + row.length, 0));
-  const taken = entries.map(() => batch.take());
-  assert.deepEqual(taken, entries.toSorted((a, b) => (a.row < b.row ? -1 : 1)));
+  const steps = Array.from(batch.sort()).length;
+  const taken = keys.map(() => batch.take()).map((each) => `${each?.row} ${each?.idBytes}`);
+  assert.ok(entries.sort().every((entry, at) => entry === taken[at]));
   assert.equal(batch.take(), undefined);
+  return steps;
+}
+
+test("EntryBatch returns its entries in the order of their row keys", () => {
+  const key = fc.string({ unit: fc.constantFrom("\0", "a", "\xff"), maxLength: 5 }).map(keyBytes);
+  const keys = fc.array(key, { maxLength: 200, size: "max" });
+  fc.assert(fc.property(keys, (given) => void check(given)));
+});
+
+test("EntryBatch sorts many entries in several steps", () => {
+  const keys = Array.from({ length: 40_000 }, (_, at) => `\x10${keyU32((at * 7_919) % 9_973)}`);
+  assert.ok(check(keys) > 5);
 });

@@ -1,85 +1,202 @@
 /**
- * Index entries that are collected in any order and taken in the order of their keys. They are
- * packed into sorted runs outside the JavaScript heap, and the runs are merged as they are taken.
- * No call does more than a few milliseconds of work.
+ * Index entries that are collected in the order of their ids, and taken in the order of their keys.
+ * They lie in one buffer outside the JavaScript heap, and a radix sort orders their offsets. It is
+ * stable, so it needs to look only at the fields.
  *
- *   run   for each entry: length of the row key u16, length of its id key u16, the row key
+ *   entry   length of the fields u16, length of the id key u16, the row key
  */
-import { Heap } from "../../base/heap.ts";
 import type { Key } from "../../base/key.ts";
+import type { Working } from "../../mql/steps.ts";
 
-/** Entries and bytes that are sorted at once. */
-const RUN_ENTRIES = 4096;
-const RUN_BYTES = 512 * 1024;
 const LENGTHS_BYTES = 4;
+const FIRST_BYTES = 16 * 1024;
+const FIRST_ENTRIES = 512;
+/** Pages that are never written to take no memory, so growing fast costs little. */
+const GROWTH = 4;
+/** A byte plus one; 0 is the end of the fields. */
+const DIGITS = 257;
+/** So few entries are sorted by insertion. */
+const FEW = 16;
+/** Entries that the sort looks at in one step. */
+const STEP_ENTRIES = 32 * 1024;
 
 export interface BatchEntry {
   readonly row: Key;
   readonly idBytes: number;
 }
 
-/** A run, with its first entry that is not taken yet. */
-class Run {
-  row: Key = "";
-  idBytes = 0;
-  readonly #bytes: Buffer;
-  #at = 0;
-
-  constructor(bytes: Buffer) {
-    this.#bytes = bytes;
-    this.advance();
-  }
-
-  /** False: there is no further entry. */
-  advance(): boolean {
-    const bytes = this.#bytes;
-    if (this.#at === bytes.length) return false;
-    const start = this.#at + LENGTHS_BYTES;
-    this.idBytes = bytes.readUInt16LE(this.#at + 2);
-    this.#at = start + bytes.readUInt16LE(this.#at);
-    this.row = bytes.toString("latin1", start, this.#at);
-    return true;
-  }
+/** Entries from `start` to before `end`, whose first `depth` bytes are the same. */
+interface Part {
+  readonly start: number;
+  readonly end: number;
+  readonly depth: number;
 }
 
 export class EntryBatch {
-  readonly #runs = new Heap<Run>((a, b) => a.row < b.row);
-  #open: BatchEntry[] = [];
-  #openBytes = 0;
-  #bytes = 0;
+  readonly #head: Key;
+  #bytes = Buffer.allocUnsafeSlow(FIRST_BYTES);
+  #used = 0;
+  #offsets = new Uint32Array(FIRST_ENTRIES);
+  #count = 0;
+  #taken = 0;
 
-  /** Of all entries that were added. */
+  /** `head` is what the row keys begin with. */
+  constructor(head: Key) {
+    this.#head = head;
+  }
+
+  /** The memory that the entries take, with that for sorting them. */
   get bytes(): number {
-    return this.#bytes + this.#openBytes;
+    return this.#used + 10 * this.#count;
   }
 
-  add(row: Key, idBytes: number): void {
-    this.#openBytes += LENGTHS_BYTES + row.length;
-    const count = this.#open.push({ row, idBytes });
-    if (count === RUN_ENTRIES || this.#openBytes >= RUN_BYTES) this.#pack();
+  add(fields: Key, idKey: Key): void {
+    const start = this.#used;
+    const end = start + LENGTHS_BYTES + this.#head.length + fields.length + idKey.length;
+    if (end > this.#bytes.length || this.#count === this.#offsets.length) this.#grow(end);
+    const bytes = this.#bytes;
+    bytes.writeUInt32LE(fields.length + idKey.length * 0x1_00_00, start);
+    const fieldsAt = copy(this.#head, bytes, start + LENGTHS_BYTES);
+    copy(idKey, bytes, copy(fields, bytes, fieldsAt));
+    this.#offsets[this.#count++] = start;
+    this.#used = end;
   }
 
-  /** Removes the entry with the smallest key; undefined: none is left. */
-  take(): BatchEntry | undefined {
-    if (this.#open.length > 0) this.#pack();
-    const run = this.#runs.peek();
-    if (run === undefined) return undefined;
-    const entry = { row: run.row, idBytes: run.idBytes };
-    if (run.advance()) this.#runs.replace(run);
-    else this.#runs.pop();
-    return entry;
-  }
-
-  #pack(): void {
-    const bytes = Buffer.allocUnsafeSlow(this.#openBytes);
-    let at = 0;
-    for (const { row, idBytes } of this.#open.sort((a, b) => (a.row < b.row ? -1 : 1))) {
-      at = bytes.writeUInt16LE(idBytes, bytes.writeUInt16LE(row.length, at));
-      at += bytes.write(row, at, "latin1");
+  #grow(end: number): void {
+    if (end > this.#bytes.length) {
+      const bytes = Buffer.allocUnsafeSlow(GROWTH * end);
+      this.#bytes.copy(bytes, 0, 0, this.#used);
+      this.#bytes = bytes;
     }
-    this.#runs.push(new Run(bytes));
-    this.#bytes += this.#openBytes;
-    this.#open = [];
-    this.#openBytes = 0;
+    if (this.#count < this.#offsets.length) return;
+    const offsets = new Uint32Array(GROWTH * this.#count);
+    offsets.set(this.#offsets);
+    this.#offsets = offsets;
   }
+
+  /** After the last add(), and before the first take(). */
+  sort(): Working<void> {
+    const offsets = this.#offsets.subarray(0, this.#count);
+    return new RadixSort(this.#bytes, offsets, LENGTHS_BYTES + this.#head.length).run();
+  }
+
+  /** Removes the next entry; undefined: none is left. */
+  take(): BatchEntry | undefined {
+    if (this.#taken === this.#count) return undefined;
+    const bytes = this.#bytes;
+    const at = this.#offsets[this.#taken++] as number;
+    const idBytes = u16(bytes, at + 2);
+    const start = at + LENGTHS_BYTES;
+    const end = start + this.#head.length + u16(bytes, at) + idBytes;
+    return { row: bytes.toString("latin1", start, end), idBytes };
+  }
+}
+
+/** Most significant byte first. */
+class RadixSort {
+  readonly #bytes: Buffer;
+  readonly #offsets: Uint32Array;
+  /** Where the fields are in an entry. */
+  readonly #fieldsAt: number;
+  readonly #moved: Uint32Array;
+  readonly #digits: Uint16Array;
+  /** For each digit: its count, then where its next entry goes. */
+  readonly #places = new Uint32Array(DIGITS);
+
+  constructor(bytes: Buffer, offsets: Uint32Array, fieldsAt: number) {
+    this.#bytes = bytes;
+    this.#offsets = offsets;
+    this.#fieldsAt = fieldsAt;
+    this.#moved = new Uint32Array(offsets.length);
+    this.#digits = new Uint16Array(offsets.length);
+  }
+
+  *run(): Working<void> {
+    const parts: Part[] = [{ start: 0, end: this.#offsets.length, depth: 0 }];
+    let work = 0;
+    for (let part = parts.pop(); part !== undefined; part = parts.pop()) {
+      const { start, end, depth } = part;
+      if (end - start <= FEW) this.#insertionSort(part);
+      else {
+        this.#places.fill(0);
+        for (let from = start; from < end; from += STEP_ENTRIES) {
+          if (from > start) yield;
+          this.#count(from, Math.min(from + STEP_ENTRIES, end), depth);
+        }
+        const isSame = this.#divide(part, parts);
+        for (let from = start; from < end && !isSame; from += STEP_ENTRIES) {
+          if (from > start) yield;
+          this.#move(from, Math.min(from + STEP_ENTRIES, end));
+        }
+        if (!isSame) this.#offsets.set(this.#moved.subarray(start, end), start);
+      }
+      work += end - start + FEW;
+      if (work < STEP_ENTRIES) continue;
+      work = 0;
+      yield;
+    }
+  }
+
+  #digitAt(offset: number, depth: number): number {
+    const bytes = this.#bytes;
+    return depth < u16(bytes, offset) ? (bytes[offset + this.#fieldsAt + depth] as number) + 1 : 0;
+  }
+
+  #count(start: number, end: number, depth: number): void {
+    for (let at = start; at < end; at++) {
+      const digit = this.#digitAt(this.#offsets[at] as number, depth);
+      this.#digits[at] = digit;
+      (this.#places[digit] as number)++;
+    }
+  }
+
+  /** Turns counts into places, and adds a part for each digit. True: all digits are the same. */
+  #divide({ start, end, depth }: Part, parts: Part[]): boolean {
+    const isSame = this.#places[this.#digits[start] as number] === end - start;
+    for (let digit = 0, at = start; at < end; digit++) {
+      const count = this.#places[digit] as number;
+      if (count > 1 && digit > 0) parts.push({ start: at, end: at + count, depth: depth + 1 });
+      this.#places[digit] = at;
+      at += count;
+    }
+    return isSame;
+  }
+
+  #move(start: number, end: number): void {
+    for (let at = start; at < end; at++) {
+      const place = (this.#places[this.#digits[at] as number] as number)++;
+      this.#moved[place] = this.#offsets[at] as number;
+    }
+  }
+
+  #insertionSort({ start, end, depth }: Part): void {
+    const offsets = this.#offsets;
+    for (let next = start + 1; next < end; next++) {
+      const offset = offsets[next] as number;
+      let at = next;
+      for (; at > start && this.#isBefore(offset, offsets[at - 1] as number, depth); at--) {
+        offsets[at] = offsets[at - 1] as number;
+      }
+      offsets[at] = offset;
+    }
+  }
+
+  #isBefore(a: number, b: number, from: number): boolean {
+    for (let depth = from; ; depth++) {
+      const digit = this.#digitAt(a, depth);
+      const other = this.#digitAt(b, depth);
+      if (digit !== other || digit === 0) return digit < other;
+    }
+  }
+}
+
+function u16(bytes: Buffer, at: number): number {
+  return (bytes[at] as number) | ((bytes[at + 1] as number) << 8);
+}
+
+/** Returns the end. For short keys a loop is faster than a call that leaves JavaScript. */
+function copy(key: Key, bytes: Buffer, start: number): number {
+  const { length } = key;
+  for (let at = 0; at < length; at++) bytes[start + at] = key.charCodeAt(at);
+  return start + length;
 }

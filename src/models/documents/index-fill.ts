@@ -2,7 +2,7 @@
  * Adds the entries of existing documents to an index, in sorted batches. In the order of the
  * documents, each flush of the memtable would rewrite pages all over the index.
  *
- *   reading ──▶ writing ──▶ the build row names the last document of the batch
+ *   reading ──▶ sorting ──▶ writing ──▶ the build row names the last document of the batch
  *
  * A batch takes many operations, and two kinds of rows keep it right meanwhile:
  *
@@ -14,8 +14,10 @@
 import { asBuffer } from "../../base/as-buffer.ts";
 import type { Key } from "../../base/key.ts";
 import { keyToBytes, keyU32 } from "../../base/key.ts";
+import type { Working } from "../../mql/steps.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
+import { idKeyOf } from "./bucket-writer.ts";
 import type { BucketWriter } from "./bucket-writer.ts";
 import { EntryBatch } from "./entry-batch.ts";
 import type { BatchEntry } from "./entry-batch.ts";
@@ -49,12 +51,14 @@ export interface FillSlice {
 /** One batch. */
 export class IndexFill {
   readonly #place: FillPlace;
-  readonly #entries = new EntryBatch();
+  readonly #entries: EntryBatch;
   /** Operations that may read. */
   readonly #readsMax: number;
   #lastRead: Key | undefined;
   #isReading = true;
+  #sorting: Working<void> | undefined;
   #isLast = false;
+  #isWriting = false;
   #isDone = false;
   #operations = 0;
   #stored: Buffer | undefined;
@@ -63,12 +67,18 @@ export class IndexFill {
   constructor(place: FillPlace, before?: IndexFill) {
     this.#readsMax = before === undefined ? 1 : before.#readsMax * GROWTH;
     this.#place = place;
+    this.#entries = new EntryBatch(entriesHead(place.indexId));
     this.#lastRead = place.reached;
   }
 
   /** The id key of its last document; undefined: that is the last of the bucket. */
   get end(): Key | undefined {
     return this.#isLast ? undefined : this.#lastRead;
+  }
+
+  /** Whether its last operation wrote entries. */
+  get isWriting(): boolean {
+    return this.#isWriting;
   }
 
   get isDone(): boolean {
@@ -87,26 +97,37 @@ export class IndexFill {
     // First, so that isCurrent() is false after an error.
     this.#stored = undefined;
     if (this.#isReading) this.#read(tx, slice);
-    this.#isDone = !this.#isReading && this.#write(tx);
+    this.#isWriting = !this.#isReading && this.#sort(slice);
+    this.#isDone = this.#isWriting && this.#write(tx);
     this.#stored = keyToBytes(keyU32(++this.#operations) + (this.#lastRead ?? ""));
     tx.put(batchKey(this.#place.indexId), this.#stored);
   }
 
   #read(tx: Transaction, { writer, isOver, bytesMax }: FillSlice): void {
     const { bucketId, indexId } = this.#place;
-    const [head, entryHead] = [documentsHead(bucketId), entriesHead(indexId)];
+    const head = documentsHead(bucketId);
     const start = this.#lastRead === undefined ? head : `${head}${this.#lastRead}\0`;
     const keysOf = writer.keysToAdd(indexId);
+    const add = (document: Buffer): void => {
+      const idKey = idKeyOf(document);
+      for (const key of keysOf(document)) this.#entries.add(key, idKey);
+    };
     let [count, bytes] = [0, 0];
-    for (const [row, value] of tx.range(start, rangeOf(head).end)) {
-      const idKey = row.slice(HEAD_BYTES);
-      for (const key of keysOf(asBuffer(value))) {
-        this.#entries.add(entryHead + key + idKey, idKey.length);
-      }
+    // Adds most documents without a copy of them. The loop adds the others, and those that fail.
+    const where = (value: Uint8Array): boolean => {
       bytes += value.length;
-      if (++count < CHECKED_DOCUMENTS && bytes < CHECKED_BYTES) continue;
+      if (++count >= CHECKED_DOCUMENTS || bytes >= CHECKED_BYTES) return true;
+      try {
+        add(asBuffer(value));
+        return false;
+      } catch {
+        return true;
+      }
+    };
+    for (const [row, value] of tx.range(start, rangeOf(head).end, { where })) {
+      add(asBuffer(value));
       [count, bytes] = [0, 0];
-      this.#lastRead = idKey;
+      this.#lastRead = row.slice(HEAD_BYTES);
       const isFull = this.#entries.bytes >= bytesMax;
       if (!isFull && !isOver()) continue;
       this.#isReading = !isFull && this.#operations + 1 < this.#readsMax;
@@ -114,6 +135,13 @@ export class IndexFill {
     }
     this.#isReading = false;
     this.#isLast = true;
+  }
+
+  /** True: the entries are in order. */
+  #sort({ isOver }: FillSlice): boolean {
+    this.#sorting ??= this.#entries.sort();
+    while (this.#sorting.next().done !== true) if (isOver()) return false;
+    return true;
   }
 
   /** True: all entries are written. */
