@@ -7,6 +7,7 @@
  * superset; the filter is checked on the documents, unless `isCovered`.
  */
 import type { Key } from "../../../base/key.ts";
+import { countWork } from "../../../base/work-meter.ts";
 import { areEqual } from "../../../bson/compare.ts";
 import type { Collation } from "../../../mql/collation.ts";
 import type { SortField } from "../../../mql/sort-order.ts";
@@ -20,10 +21,12 @@ import type { Direction, SortPart } from "./entry-order.ts";
 import { boundsOf, keyTestOf } from "./field-bounds.ts";
 import type { FieldBounds, IndexBounds, TextRules } from "./field-bounds.ts";
 import { implies } from "./implies.ts";
-import { after, descending, includesMissing, joined } from "./key-ranges.ts";
+import { after, descending, includesMissing, joined, RANGE_WORK } from "./key-ranges.ts";
 
 /** A field that would multiply the ranges beyond this is checked on the entries instead. */
 const RANGES_MAX = 1_000;
+/** Units of work for a path, beside its ranges. */
+const PATH_WORK = 150;
 
 /** A condition on one field of each entry. */
 export interface EntryCheck {
@@ -131,6 +134,7 @@ function pathWithin(
   wanted: Wanted,
 ): AccessPath {
   const { conditions, sort, collation, hasLongIds } = wanted;
+  countWork(PATH_WORK + conditions.all.length);
   const fields = rules === undefined ? [idField] : [...rules.index.fields, idField];
   const hasLongKeys = rules === undefined ? hasLongIds : rules.index.hasLongKeys;
   const bytesMax = rules === undefined ? ID_BEGIN_BYTES : FIELDS_BEGIN_BYTES;
@@ -187,6 +191,7 @@ function rangesOf(
     const own = field.isDescending ? descending(keys) : keys.ranges;
     const count = ranges.length * own.length;
     if (count > Math.max(RANGES_MAX, ranges.length, own.length)) break;
+    countWork(RANGE_WORK * count);
     ranges = boundFields++ === 0 ? own : combine(ranges, own);
     if (!keys.arePoints) return { ranges, boundFields, pointFields: boundFields - 1 };
   }

@@ -2,6 +2,10 @@
 import type { FilterNode } from "../../../mql/filter/filter-node.ts";
 import type { QueryContext } from "../../../mql/query-context.ts";
 import { impliedByExpression } from "./expression-conditions.ts";
+import type { KeyRanges } from "./key-ranges.ts";
+
+/** Further conditions and choices are only checked on the documents. */
+const COLLECTED_MAX = 100;
 
 /** An $elemMatch: the conditions in it hold for the same element of the array at its path. */
 export interface ElementScope {
@@ -14,6 +18,9 @@ export interface Condition {
   readonly node: FilterNode;
   /** The innermost $elemMatch around it. */
   readonly element: ElementScope | undefined;
+  /** Its ranges in fields without and with arrays, once they were needed. */
+  scalarKeys?: KeyRanges | undefined;
+  elementKeys?: KeyRanges | undefined;
 }
 
 /** An "or": one of its branches holds. */
@@ -59,6 +66,10 @@ class Collector implements Conditions {
   }
 
   add(node: FilterNode, element: ElementScope | undefined): void {
+    if (this.all.length + this.choices.length >= COLLECTED_MAX) {
+      this.areAll = false;
+      return;
+    }
     switch (node.kind) {
       case "always":
         return;

@@ -59,7 +59,7 @@ function optionsOf(
   for (const condition of conditions) {
     if (condition.path !== path) continue;
     const field = { collation, skipsText, isScalar: !isMultikey, isTopLevel: !path.includes(".") };
-    const keys = keyRangesOf(condition.node, field);
+    const keys = rangesFor(condition, field);
     if (keys === undefined) continue;
     const at = isMultikey ? options.findIndex((other) => isSameValue(other, condition)) : 0;
     const same = options[at];
@@ -70,6 +70,14 @@ function optionsOf(
     }
   }
   return options.sort((a, b) => Number(b.keys.arePoints) - Number(a.keys.arePoints));
+}
+
+/** The ranges of a long $in are needed for each index and each branch of an "or". */
+function rangesFor(condition: Condition, field: KeyField): KeyRanges | undefined {
+  const { collation, skipsText, isScalar } = field;
+  if (collation !== undefined || skipsText === true) return keyRangesOf(condition.node, field);
+  if (isScalar === true) return (condition.scalarKeys ??= keyRangesOf(condition.node, field));
+  return (condition.elementKeys ??= keyRangesOf(condition.node, field));
 }
 
 /** A field below the element may be an array itself, so only the element is one value. */

@@ -1,7 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { numbered } from "../../../../test/support/documents-database.ts";
+import { documentOf } from "../../../../test/support/documents-fixture.ts";
 import { plannedBucket } from "../../../../test/support/planned-bucket.ts";
+import { workMeter } from "../../../base/work-meter.ts";
+import { parseFilter } from "../../../mql/filter/parse-filter.ts";
+import { choosePlan } from "./choose-plan.ts";
 
 test("each branch of an $or is planned with the conditions around it", async (t) => {
   const rows = numbered(600, (id) => ({ tenant: id % 3, name: id % 50, mail: id % 100 }));
@@ -11,4 +15,21 @@ test("each branch of an $or is planned with the conditions around it", async (t)
   const pairs = numbered(300, () => ({})).map((_, at) => ({ tenant: 0, mail: at + 90 }));
   const many = await cost({ $or: pairs });
   assert.deepEqual([many.returned, many.documents], [20, 20]);
+});
+
+test("planning a huge filter takes bounded work, and the query still has its result", async (t) => {
+  const rows = numbered(3, (id) => ({ a: id, b: id }));
+  const { ids, bucket } = await plannedBucket(t, [{ a: 1, b: 1 }, { b: 1 }], rows);
+  const values = Array.from({ length: 5_000 }, (_, at) => at + 2);
+  const filters = [
+    { a: { $in: values }, $or: values.map((b) => ({ b, _id: b })) },
+    { $and: values.map((a) => ({ a: { $lte: a, $gte: 2 } })) },
+  ];
+  for (const given of filters) {
+    const filter = parseFilter(documentOf(given));
+    const before = workMeter.done;
+    choosePlan({ bucket, filter, collation: undefined });
+    assert.ok(workMeter.done - before < 1_500_000);
+    assert.deepEqual(await ids(given), [2]);
+  }
 });

@@ -1,4 +1,5 @@
 /** The sources of candidates that a filter allows: indexes, and unions for "or". */
+import { workMeter } from "../../../base/work-meter.ts";
 import type { QueryContext } from "../../../mql/query-context.ts";
 import { rulesOf } from "../bucket-rules.ts";
 import type { IndexRules } from "../bucket-rules.ts";
@@ -11,8 +12,8 @@ import { searchPaths } from "./search-paths.ts";
 import { hasSortKeys, isCovered, isInOrder } from "./source.ts";
 import type { Source } from "./source.ts";
 
-/** Branches of all "or"s of a filter that are planned: each takes some microseconds per index. */
-const BRANCHES_MAX = 2_000;
+/** The planner cannot pause: after this work, about 50 ms, it tries no more branches. */
+const WORK_MAX = 1_000_000;
 /** Cursors that a merge keeps open. */
 const MERGED_MAX = 200;
 /** Sources that are compared for one branch. */
@@ -24,7 +25,7 @@ export class SourceFinder {
   readonly #indexes: readonly IndexRules[];
   readonly #searches: readonly IndexRules[];
   readonly #context: QueryContext | undefined;
-  #branchesLeft = BRANCHES_MAX;
+  readonly #stopAt = workMeter.done + WORK_MAX;
 
   constructor(bucket: Bucket, context: QueryContext | undefined) {
     this.#indexes = rulesOf(bucket).indexes;
@@ -61,11 +62,10 @@ export class SourceFinder {
   /** Each branch is planned with the conditions around the choice. None if some branch has none. */
   #unionsOf(choice: Choice, wanted: Wanted): readonly Source[] {
     const { branches, element } = choice;
-    if (branches.length > this.#branchesLeft) return [];
-    this.#branchesLeft -= branches.length;
     const outer = wanted.conditions;
     const found: (readonly Source[])[] = [];
     for (const branch of branches) {
+      if (++workMeter.done > this.#stopAt) return [];
       const own = conditionsOf(branch, { context: this.#context, element });
       const conditions: Conditions = {
         all: [...own.all, ...outer.all],

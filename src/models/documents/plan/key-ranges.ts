@@ -5,6 +5,7 @@
  */
 import type { Key } from "../../../base/key.ts";
 import { compareKeys, keyAfterPrefix, keyBytes, keyU8 } from "../../../base/key.ts";
+import { countWork } from "../../../base/work-meter.ts";
 import { invertedKey, missingKey, orderedKey, typeClasses } from "../../../bson/ordered-key.ts";
 import { classOfType } from "../../../bson/ordered-key.ts";
 import { isArray, isDocument, typeOf, undefinedValue } from "../../../bson/types.ts";
@@ -34,6 +35,11 @@ export interface KeyField {
   readonly isTopLevel?: boolean | undefined;
 }
 
+/** The planner cannot pause: sorting more values of $in or $or would hold the thread too long. */
+const POINTS_MAX = 50_000;
+/** Units of work for making a range and sorting it among others. */
+export const RANGE_WORK = 20;
+
 const undefinedKey = orderedKey(undefinedValue);
 const nanKey = orderedKey(Number.NaN);
 const allKeys: RowRange = { start: keyU8(1), end: keyU8(typeClasses.maxKey + 1) };
@@ -58,6 +64,7 @@ export function keyRangesOf(node: FilterNode, field: KeyField = {}): KeyRanges |
         ? pointsOf([node.value], field)
         : rangeOf(node.operator, node.value, field);
     case "in":
+      if (node.values.length + node.regexes.length > POINTS_MAX) return undefined;
       return unionOf([
         pointsOf(node.values, field),
         ...node.regexes.map((regex) => regexRanges(regex, field)),
@@ -71,6 +78,7 @@ export function keyRangesOf(node: FilterNode, field: KeyField = {}): KeyRanges |
     case "not":
       return negatedRanges(node.filter, field);
     case "or":
+      if (node.filters.length > POINTS_MAX) return undefined;
       return unionOf(node.filters.map((each) => keyRangesOf(each, field)));
     case "and":
       return commonRanges(node.filters.map((each) => keyRangesOf(each, field)), field);
@@ -81,6 +89,7 @@ export function keyRangesOf(node: FilterNode, field: KeyField = {}): KeyRanges |
 
 function pointsOf(values: readonly BsonValue[], field: KeyField): KeyRanges | undefined {
   const { collation, skipsText = false, isScalar = false } = field;
+  countWork(RANGE_WORK * values.length);
   const keys = new Set<Key>();
   let isExact = true;
   for (const value of values) {
