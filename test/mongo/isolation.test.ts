@@ -67,7 +67,15 @@ test("snapshot: a second transaction fails at its write, and an outside writer w
   const [first, second] = [begin(snapshot), begin(snapshot)];
   await add({ session: first });
   await assert.rejects(add({ session: second }), isConflict(/^Write conflict/));
-  await assert.rejects(items.findOneAndDelete({ _id: 1 }, { maxTimeMS: 20 }), { code: 50 });
+  await items.insertOne({ _id: 2, n: 0 }, { session: first });
+  const impatient = { maxTimeMS: 20 };
+  const [ops, nsInfo] = [[{ delete: 0, filter: { _id: 1 } }], [{ ns: items.namespace }]];
+  const bulkWrite = { bulkWrite: 1, ops, nsInfo, ...impatient };
+  await assert.rejects(add(impatient), { code: 50 });
+  await assert.rejects(items.insertOne({ _id: 2, n: 0 }, impatient), { code: 50 });
+  await assert.rejects(items.deleteOne({ _id: 1 }, impatient), { code: 50 });
+  await assert.rejects(items.findOneAndDelete({ _id: 1 }, impatient), { code: 50 });
+  await assert.rejects(snapshot.db("admin").command(bulkWrite), { code: 50 });
   await Promise.all([add({}), first.commitTransaction()]);
   assert.deepEqual(await items.findOne(), { _id: 1, n: 2 });
   await Promise.all([first.endSession(), second.endSession()]);

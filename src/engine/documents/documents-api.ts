@@ -121,6 +121,8 @@ export interface InsertRequest {
   /** All or none: the first error is thrown. */
   readonly isAtomic?: boolean | undefined;
   readonly bypassValidation?: boolean | undefined;
+  /** How long it may wait for a transaction that has locked an _id or a unique key. */
+  readonly maxTimeMs?: number | undefined;
 }
 
 export interface InsertResult {

@@ -40,7 +40,9 @@ export function insertDocuments(
   request: InsertRequest,
 ): MaybePromise<InsertResult> {
   const insert = new Insert(parts, session, request);
-  if (request.isAtomic === true) return parts.buckets.locks.retrying(() => insert.all());
+  if (request.isAtomic === true) {
+    return parts.buckets.locks.retrying(() => insert.all(), insert.deadline);
+  }
   return insert.run() ? insert.result : parts.shard.longWrites.run(() => insert.runOn());
 }
 
@@ -51,6 +53,8 @@ export function isOfDocument(error: unknown): error is CronosError {
 }
 
 class Insert {
+  /** For waiting for locks. */
+  readonly deadline: number | undefined;
   readonly #parts: WriteParts;
   readonly #session: Session;
   readonly #request: InsertRequest;
@@ -70,6 +74,7 @@ class Insert {
     this.#parts = parts;
     this.#session = session;
     this.#request = request;
+    this.deadline = parts.buckets.locks.deadlineOf(request.maxTimeMs);
     this.#namespace = parts.buckets.namespaceToWrite(session);
     this.#done = parts.receipts.inserted(session, request.documents.length, request.once);
   }
@@ -106,7 +111,7 @@ class Insert {
   async runOn(): Promise<InsertResult> {
     const pace = new WritePace(this.#parts);
     do {
-      if (this.#locked !== undefined) await this.#parts.buckets.locks.released(this.#locked);
+      if (this.#locked) await this.#parts.buckets.locks.released(this.#locked, this.deadline);
       this.#locked = undefined;
       await pace.next();
       await this.#session.room();

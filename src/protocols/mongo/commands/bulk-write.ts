@@ -15,6 +15,7 @@ import type { Answer } from "../request/answer.ts";
 import { Fields } from "../request/fields.ts";
 import { splitNamespace } from "../request/names.ts";
 import { statementOnce } from "../request/once.ts";
+import { maxTimeIn } from "../request/query-options.ts";
 import { RawFields } from "../request/raw-fields.ts";
 import { checkCount, runStatements } from "../request/statements.ts";
 import { listed, updateIn, withConstants } from "./writes.ts";
@@ -112,7 +113,8 @@ function runInsert(place: Place, statement: Statement): MaybePromise<Outcome> {
   const { collection: bucket, fields } = statement;
   const bypassValidation = args.flag("bypassDocumentValidation");
   const request = { bucket, documents: [fields.bytes("document")], bypassValidation, once };
-  return afterwards(documents.insert(session, request), ({ failed, repeated }) => {
+  const result = documents.insert(session, { ...request, maxTimeMs: maxTimeIn(args) });
+  return afterwards(result, ({ failed, repeated }) => {
     const [failure] = failed;
     if (failure !== undefined) throw failure.error;
     return { shown: { n: 1 }, counted: { nInserted: 1 }, isRepeated: repeated !== undefined };
@@ -137,6 +139,7 @@ function runUpdate(place: Place, statement: Statement): MaybePromise<Outcome> {
     sort: fields.document("sort"),
     let: withConstants(args.document("let"), fields.document("constants")),
     bypassValidation: args.flag("bypassDocumentValidation"),
+    maxTimeMs: maxTimeIn(args),
     once,
   });
   return afterwards(result, ({ matched, modified, upsertedId, isRepeated }) => {
@@ -160,6 +163,7 @@ function runDelete(place: Place, statement: Statement): MaybePromise<Outcome> {
     collation: fields.document("collation"),
     hint: fields.hint(),
     let: args.document("let"),
+    maxTimeMs: maxTimeIn(args),
     once,
   });
   return afterwards(result, ({ deletedIds: { length }, isRepeated }) => {

@@ -13,6 +13,7 @@ import { withinRoom } from "../request/failure.ts";
 import type { Fields } from "../request/fields.ts";
 import { collectionIn } from "../request/names.ts";
 import { statementOnce } from "../request/once.ts";
+import { maxTimeIn } from "../request/query-options.ts";
 import { RawFields } from "../request/raw-fields.ts";
 import { checkCount, runStatements, statementError } from "../request/statements.ts";
 
@@ -36,6 +37,7 @@ const insert: CommandRow = {
       documents,
       isOrdered: args.flag("ordered"),
       bypassValidation: args.flag("bypassDocumentValidation"),
+      maxTimeMs: maxTimeIn(args),
       once: statementOnce(call, 0),
     });
     const answer = ({ inserted, failed, repeated }: InsertResult): Answer => {
@@ -93,6 +95,7 @@ function updateRequest(args: Call["args"], bytes: Buffer): Omit<UpdateRequest, "
     hint: fields.hint(),
     sort: fields.document("sort"),
     let: withConstants(args.document("let"), fields.document("c")),
+    maxTimeMs: maxTimeIn(args),
     bypassValidation: args.flag("bypassDocumentValidation"),
   };
 }
@@ -161,6 +164,7 @@ function deleteRequest(args: Call["args"], bytes: Buffer): Omit<DeleteRequest, "
     collation: fields.document("collation"),
     hint: fields.hint(),
     let: args.document("let"),
+    maxTimeMs: maxTimeIn(args),
   };
 }
 
