@@ -44,7 +44,7 @@ function expectRows(view: ReadView, bucket: Bucket, expected: Map<Key, string>):
         expected.set(entriesHead(rules.index.id) + key + idKey, hex(entryValue(idKey)));
       }
       for (const [at, { isMultikey }] of rules.index.fields.entries()) {
-        assert.ok(isMultikey || multikey?.[at] !== true, `${rules.index.name} lacks an array`);
+        assert.ok(isMultikey || !multikey?.[at], `${rules.index.name} lacks an array`);
       }
     }
   }

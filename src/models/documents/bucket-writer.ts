@@ -17,7 +17,7 @@ import type { UpdateDescription } from "../../mql/update/update.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import { rulesOf, without } from "./bucket-rules.ts";
 import type { BucketRules, IndexRules } from "./bucket-rules.ts";
-import { withIndex } from "./bucket.ts";
+import { withArrayAt, withIndex } from "./bucket.ts";
 import type { Bucket, Index } from "./bucket.ts";
 import { cappedLimits, CappedOrder } from "./capped.ts";
 import type { BucketCatalog } from "./catalog.ts";
@@ -345,11 +345,9 @@ export class BucketWriter {
     if (multikey === undefined && !hasLongKeys) return;
     const now = this.#bucket.indexes.find(({ id }) => id === index.id);
     if (now === undefined) return;
-    const isNew = now.fields.some(({ isMultikey }, at) => !isMultikey && multikey?.[at] === true);
+    const fields = now.fields.map((field, at) => withArrayAt(field, multikey?.[at] ?? 0));
+    const isNew = fields.some((field, at) => field !== now.fields[at]);
     if (!isNew && (now.hasLongKeys || !hasLongKeys)) return;
-    const fields = now.fields.map((field, at) => {
-      return { ...field, isMultikey: field.isMultikey || multikey?.[at] === true };
-    });
     const changed = { ...now, fields, hasLongKeys: now.hasLongKeys || hasLongKeys };
     this.#bucket = withIndex(this.#bucket, changed);
   }

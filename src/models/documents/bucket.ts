@@ -16,6 +16,8 @@ export interface IndexField {
   readonly isDescending: boolean;
   /** Some document had an array on this path: then it may have several entries. */
   readonly isMultikey: boolean;
+  /** No array was after more than so many names of the path; absent: any of them may be one. */
+  readonly arrayDepth?: number;
 }
 
 export type IndexState = "building" | "ready" | "failed";
@@ -107,12 +109,21 @@ export function withIndex(bucket: Bucket, index: Index): Bucket {
   return { ...bucket, indexes: at < 0 ? [...indexes, index] : indexes.with(at, index) };
 }
 
+/** The field after it has met an array at this depth, or none at 0; the same if that is known. */
+export function withArrayAt(field: IndexField, depth: number): IndexField {
+  const { path, isDescending, isMultikey, arrayDepth = Number.POSITIVE_INFINITY } = field;
+  if (depth <= (isMultikey ? arrayDepth : 0)) return field;
+  const multikey = { path, isDescending, isMultikey: true };
+  return depth < path.split(".").length ? { ...multikey, arrayDepth: depth } : multikey;
+}
+
 /** The bucket with the arrays and long keys that another version of its definition knows of. */
 export function withShapeOf(bucket: Bucket, other: Bucket): Bucket {
   const indexes = bucket.indexes.map((index) => {
     const known = other.indexes.find(({ id }) => id === index.id) ?? index;
     const fields = index.fields.map((field, at) => {
-      return { ...field, isMultikey: field.isMultikey || known.fields[at]?.isMultikey === true };
+      const { isMultikey, arrayDepth = Number.POSITIVE_INFINITY } = known.fields[at] ?? field;
+      return withArrayAt(field, isMultikey ? arrayDepth : 0);
     });
     return { ...index, fields, hasLongKeys: index.hasLongKeys || known.hasLongKeys };
   });
@@ -143,6 +154,7 @@ export function encodeBucket(bucket: Bucket): Buffer {
 
 function encodeIndex(index: Index): BsonDocument {
   const flags = index.fields.map(({ isMultikey }) => isMultikey);
+  const depths = index.fields.map(({ arrayDepth = 0 }) => arrayDepth);
   const { collation, hasStaleEntries: isStale = false } = index;
   const isFolded = collation !== undefined && index.fields.length > 0;
   const state = index.isRebuilding === true ? REBUILDING : index.state;
@@ -151,6 +163,7 @@ function encodeIndex(index: Index): BsonDocument {
     name: index.name,
     key: index.key,
     multikey: flags.includes(true) ? flags : undefined,
+    depths: depths.some((depth) => depth > 0) ? depths : undefined,
     unique: index.isUnique || undefined,
     prepared: index.preparesUnique || undefined,
     sparse: index.isSparse || undefined,
@@ -193,7 +206,10 @@ function decodeIndex(row: BsonDocument): Index {
   // A text index of an earlier version has its fields in the key.
   const { key, others } = storedDefinition(stored);
   const flags = row.get("multikey") as readonly boolean[] | undefined;
-  const fields = fieldsOf(key).map((field, at) => ({ ...field, isMultikey: flags?.[at] === true }));
+  const depths = row.get("depths") as readonly number[] | undefined;
+  const fields = fieldsOf(key).map((field, at) => {
+    return withArrayAt(field, flags?.[at] === true ? depths?.[at] || Number.POSITIVE_INFINITY : 0);
+  });
   return {
     id: row.get("id") as number,
     name: row.get("name") as string,

@@ -59,7 +59,7 @@ test("two arrays at once are refused", () => {
   const { finder } = rulesOf({ a: 1, b: 1 });
   const isParallel = (error: unknown): boolean => mongoCodeOf(error) === 171;
   assert.throws(() => finder.keysOf(encoded({ a: [1], b: [2] })), isParallel);
-  assert.deepEqual(finder.keysOf(encoded({ a: 1, b: [2] })).multikey, [false, true]);
+  assert.deepEqual(finder.keysOf(encoded({ a: 1, b: [2] })).multikey, [0, 1]);
 });
 
 test("sparse and partial indexes leave documents out, and elements without the field", () => {

@@ -40,8 +40,8 @@ interface Place {
 export interface DocumentKeys {
   /** Different ones, the fields joined and shortened. */
   readonly keys: readonly Key[];
-  /** Which fields met an array; undefined: none. */
-  readonly multikey: readonly boolean[] | undefined;
+  /** For each field, after how many names of its path its last array is, or 0; undefined: none. */
+  readonly multikey: readonly number[] | undefined;
   readonly hasLongKeys: boolean;
   /** No field exists. */
   readonly isMissing: boolean;
@@ -85,14 +85,14 @@ export class KeyFinder {
       const key = this.#join(places);
       return {
         keys: [shortKey(key, FIELDS_BYTES_MAX)],
-        multikey: places.some(isInArray) ? places.map(isInArray) : undefined,
+        multikey: places.some(isInArray) ? places.map(this.#depthInArray) : undefined,
         hasLongKeys: key.length > FIELDS_BYTES_MAX,
         isMissing,
       };
     }
     const found = new Set<Key>();
     let hasLongKeys = false;
-    const multikey = places.map((place) => place.isAtArray || isInArray(place));
+    const multikey = places.map(this.#depthInArray);
     this.#expand(places, multikey, (key, from) => {
       // As in MongoDB, elements without any of the fields are left out, too.
       if (this.#index.isSparse && from.every(({ value }) => value === undefined)) return;
@@ -101,6 +101,10 @@ export class KeyFinder {
     });
     return { keys: [...found], multikey, hasLongKeys, isMissing };
   }
+
+  readonly #depthInArray = (place: Place, at: number): number => {
+    return isInArray(place) ? (this.#paths[at] as Path).names.length : 0;
+  };
 
   /** The values that a key of the document was made of; for errors. */
   valuesOf(document: Buffer, key: Key): readonly (BsonValue | undefined)[] {
@@ -115,7 +119,7 @@ export class KeyFinder {
   /** Goes through the elements of the array that fields are at, and of arrays in them. */
   #expand(
     places: readonly Place[],
-    multikey: boolean[],
+    multikey: number[],
     add: (key: Key, from: readonly Place[]) => void,
   ): void {
     const first = places.findIndex(({ isAtArray }) => isAtArray);
@@ -124,9 +128,9 @@ export class KeyFinder {
       return;
     }
     const array = places[first]?.value as RawValue;
-    places.forEach(({ isAtArray, value }, at) => {
+    places.forEach(({ isAtArray, value, depth }, at) => {
       if (!isAtArray) return;
-      multikey[at] = true;
+      multikey[at] = Math.max(multikey[at] ?? 0, depth);
       if (value?.at !== array.at) throw this.#parallel(first, at);
     });
     const elements = new Elements(array.bytes, array.at);

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { numbered } from "../../../../test/support/documents-database.ts";
 import { plannedBucket } from "../../../../test/support/planned-bucket.ts";
 
 test("conditions on arrays bound one entry only if they hold for one element", async (t) => {
@@ -12,4 +13,13 @@ test("conditions on arrays bound one entry only if they hold for one element", a
   const { returned, documents } = await cost({ x: { $elemMatch: { a: 1, b: 2 } } });
   assert.deepEqual([returned, documents], [1, 1]);
   assert.deepEqual(await ids({ x: { $elemMatch: { a: { $gt: 3, $lt: 5 } } } }), [2]);
+});
+
+test("a range on a field of one element is one range until that field has an array", async (t) => {
+  const rows = numbered(100, (id) => ({ x: [{ a: id }, { a: id + 100 }] }));
+  const { ids, cost, insert } = await plannedBucket(t, [{ "x.a": 1 }], rows);
+  const filter = { x: { $elemMatch: { a: { $gt: 98, $lt: 101 } } } };
+  assert.deepEqual(await cost(filter), { returned: 2, documents: 2, keys: 2 });
+  await insert({ _id: 100, x: [{ a: [0, 999] }] });
+  assert.deepEqual(new Set(await ids(filter)), new Set([0, 99, 100]));
 });

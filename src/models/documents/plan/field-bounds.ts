@@ -50,7 +50,7 @@ export function boundsOf(
 
 /** The bounds that a field can have, single values first. */
 function optionsOf(
-  { path, isMultikey }: IndexField,
+  { path, isMultikey, arrayDepth }: IndexField,
   conditions: readonly Condition[],
   { collation, skipsText }: TextRules,
 ): readonly FieldBounds[] {
@@ -61,7 +61,8 @@ function optionsOf(
     const field = { collation, skipsText, isScalar: !isMultikey, isTopLevel: !path.includes(".") };
     const keys = rangesFor(condition, field);
     if (keys === undefined) continue;
-    const at = isMultikey ? options.findIndex((other) => isSameValue(other, condition)) : 0;
+    const isSame = (other: FieldBounds): boolean => isSameValue(other, condition, arrayDepth);
+    const at = isMultikey ? options.findIndex(isSame) : 0;
     const same = options[at];
     if (same === undefined) options.push({ keys, conditions: [condition] });
     else {
@@ -80,9 +81,14 @@ function rangesFor(condition: Condition, field: KeyField): KeyRanges | undefined
   return (condition.elementKeys ??= keyRangesOf(condition.node, field));
 }
 
-/** A field below the element may be an array itself, so only the element is one value. */
-function isSameValue({ conditions }: FieldBounds, { path, element }: Condition): boolean {
-  return element?.path === path && conditions[0]?.element === element;
+/** An element has one value at a path, unless there is another array below it. */
+function isSameValue(
+  { conditions }: FieldBounds,
+  { path, element }: Condition,
+  arrayDepth = path.split(".").length,
+): boolean {
+  if (element === undefined || conditions[0]?.element !== element) return false;
+  return arrayDepth <= element.path.split(".").length;
 }
 
 interface NextField {
