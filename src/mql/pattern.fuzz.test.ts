@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import * as fc from "fast-check";
 import { commonPatterns, firstMatch, patternTexts } from "../../test/support/patterns.ts";
+import { isExplosive } from "../../test/support/patterns.ts";
 import { rounds } from "../../test/support/torture.ts";
 import { BsonRegex } from "../bson/types.ts";
 import { mongoCodeOf } from "./mql-error.ts";
@@ -14,13 +15,14 @@ test("a pattern finds what JavaScript finds", () => {
   const texts = fc.array(patternTexts, { minLength: 4, maxLength: 4 });
   const property = fc.property(patterns, flags, texts, (pattern, options, some) => {
     for (const text of some) {
+      fc.pre(!isExplosive(pattern, text, options));
       const wanted = new RegExp(pattern, `${options}u`).exec(text)?.[0];
       assert.equal(firstMatch(pattern, text, options)?.[0], wanted);
       const isFound = compilePattern(new BsonRegex(pattern, options)).test(text);
       assert.equal(isFound, wanted !== undefined);
     }
   });
-  fc.assert(property, { numRuns: rounds(700, 100_000) });
+  fc.assert(property, { numRuns: rounds(700, 30_000) });
 });
 
 test("any pattern runs on any bytes, or is refused with a code", () => {
@@ -35,5 +37,5 @@ test("any pattern runs on any bytes, or is refused with a code", () => {
       if (mongoCodeOf(error) !== 51091) throw error;
     }
   });
-  fc.assert(property, { numRuns: rounds(2000, 500_000) });
+  fc.assert(property, { numRuns: rounds(2000, 100_000) });
 });

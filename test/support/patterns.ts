@@ -1,7 +1,9 @@
 /** Short ways to run regular expressions in tests. */
 import * as fc from "fast-check";
 import { BsonRegex } from "../../src/bson/types.ts";
+import { mongoCodeOf } from "../../src/mql/mql-error.ts";
 import { compilePattern } from "../../src/mql/pattern.ts";
+import { Backtracker } from "../../src/mql/regex/backtracker.ts";
 import { parsePattern } from "../../src/mql/regex/parse-pattern.ts";
 import { compileProgram } from "../../src/mql/regex/program.ts";
 import type { Program } from "../../src/mql/regex/program.ts";
@@ -13,6 +15,18 @@ export function subjectOf(text: string): Subject {
 
 export function programOf(pattern: string, use: "automaton" | "backtracking"): Program {
   return compileProgram(parsePattern(pattern, ""), use) as Program;
+}
+
+/** Whether backtracking exceeds its limit: then no backtracking matcher is a reference. */
+export function isExplosive(pattern: string, text: string, options = ""): boolean {
+  const program = compileProgram(parsePattern(pattern, options), "backtracking") as Program;
+  try {
+    new Backtracker(program, subjectOf(text)).find(0);
+    return false;
+  } catch (error) {
+    if (mongoCodeOf(error) === 51156) return true;
+    throw error;
+  }
 }
 
 /** The first match and its groups; undefined: there is none. */

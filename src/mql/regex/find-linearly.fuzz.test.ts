@@ -2,13 +2,14 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import * as fc from "fast-check";
 import { commonPatterns, firstMatch, patternTexts } from "../../../test/support/patterns.ts";
-import { programOf, subjectOf } from "../../../test/support/patterns.ts";
+import { isExplosive, programOf, subjectOf } from "../../../test/support/patterns.ts";
 import { rounds } from "../../../test/support/torture.ts";
 import { Backtracker } from "./backtracker.ts";
 import { findLinearly } from "./find-linearly.ts";
 
 test("findLinearly() finds the match and the groups that backtracking finds", () => {
   const property = fc.property(commonPatterns(true), patternTexts, (pattern, text) => {
+    fc.pre(!isExplosive(pattern, text));
     const count = 2 * (pattern.match(/\((?!\?)/g)?.length ?? 0) + 2;
     const wanted = new Backtracker(programOf(pattern, "backtracking"), subjectOf(text)).find(0);
     const found = findLinearly(programOf(pattern, "automaton"), subjectOf(text), 0);
