@@ -16,6 +16,11 @@ export interface RandomQuery {
 
 export class RandomQueries {
   readonly #random: SeededRandom;
+  /**
+   * Fields that decide whether a sparse or partial index applies. They get no $expr: mongod cannot
+   * use such an index for it, and then may read many more entries but fewer documents than we do.
+   */
+  readonly #selecting = new Set<string>();
 
   constructor(seed: number) {
     this.#random = new SeededRandom(seed);
@@ -36,8 +41,10 @@ export class RandomQueries {
     const byKey = new Map<string, IndexDescription>();
     for (const own of this.#several(2, 6, () => this.#some(fields, this.#pick([1, 1, 2, 2, 3])))) {
       const key = Object.fromEntries(own.map((field) => [field, this.#pick([1, 1, -1] as const)]));
-      const options = this.#pick([{}, {}, {}, {}, { sparse: true }, this.#partial()]);
+      const options = this.#pick<Document>([{}, {}, {}, {}, { sparse: true }, this.#partial()]);
       byKey.set(own.join(), { key, ...options });
+      const partial = Object.keys(options["partialFilterExpression"] ?? {});
+      for (const field of options["sparse"] === true ? own : partial) this.#selecting.add(field);
     }
     return [...byKey.values()];
   }
@@ -85,7 +92,7 @@ export class RandomQueries {
       name: [new RegExp(`^${String(value()).slice(0, -1)}`), /37/],
       tags: [{ $all: [value(), value()] }, { $size: 0 }],
     };
-    if (field !== "tags" && this.#chance(0.1)) {
+    if (field !== "tags" && !this.#selecting.has(field) && this.#chance(0.1)) {
       return { $expr: { [this.#pick(["$eq", "$eq", "$gt", "$lte"])]: [`$${field}`, value()] } };
     }
     return { [field]: this.#pick([...common, ...(own[field] ?? [])]) };
