@@ -18,8 +18,10 @@ test("stageRules have what begins and ends pipelines at its place", () => {
     "$geoNear",
     "$indexStats",
     "$listLocalSessions",
+    "$listSearchIndexes",
     "$listSessions",
     "$planCacheStats",
+    "$vectorSearch",
   ]);
   assert.equal(named("stage").length, 25);
 });
