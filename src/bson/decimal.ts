@@ -7,7 +7,11 @@
  *
  * Bits 126–122 are 11110 for infinity and 11111 for NaN.
  */
+import { countWork } from "../base/work-meter.ts";
 import { Decimal128 } from "./types.ts";
+
+/** Its share of an operation on decimals, which takes microseconds. */
+const DECIMAL_WORK = 100;
 
 export const DIGITS_MAX = 34;
 export const EXPONENT_MIN = -6176;
@@ -32,6 +36,7 @@ export type Decimal =
 
 /** Decodes the 16 bytes. */
 export function readDecimal({ bytes }: Decimal128): Decimal {
+  countWork(DECIMAL_WORK);
   const bits = (bytes.readBigUInt64LE(8) << 64n) | bytes.readBigUInt64LE(0);
   const isNegative = bits >> 127n === 1n;
   const combination = Number((bits >> 122n) & 0x1fn);
@@ -49,6 +54,7 @@ export function readDecimal({ bytes }: Decimal128): Decimal {
 
 /** Encodes a decimal. Its coefficient and exponent must be in range: see roundedDecimal(). */
 export function writeDecimal(decimal: Decimal): Decimal128 {
+  countWork(DECIMAL_WORK);
   const bytes = Buffer.allocUnsafe(16);
   let bits: bigint;
   if (decimal.kind === "nan") bits = 0b11111n << 122n;

@@ -4,6 +4,7 @@
  * groups needs backtracking, which fails with an error after a number of steps.
  */
 import { isCronosError } from "../base/errors.ts";
+import { countWork } from "../base/work-meter.ts";
 import type { BsonRegex } from "../bson/types.ts";
 import { mqlError } from "./mql-error.ts";
 import { isRegular, requiredText, withoutGroups } from "./regex/analyze.ts";
@@ -16,6 +17,9 @@ import type { Program } from "./regex/program.ts";
 import { Subject } from "./regex/subject.ts";
 import { invalidPattern } from "./regex/syntax.ts";
 import type { ParsedPattern } from "./regex/syntax.ts";
+
+/** Compiling a pattern, and the first states of its DFA. */
+const COMPILE_WORK = 8_000;
 
 /** Longest pattern that is accepted, as in PCRE2 of MongoDB. */
 const PATTERN_LENGTH_MAX = 16_384;
@@ -47,6 +51,7 @@ export function compilePattern({ pattern, options }: BsonRegex): Pattern {
     throw mqlError(51108, `invalid flag in regex options: ${wrong}`, { details });
   }
   const key = `${options}/${pattern}`;
+  if (known.get(key) === undefined) countWork(COMPILE_WORK + pattern.length * 16);
   const compiled = known.get(key) ?? new Pattern(parsePattern(pattern, options));
   if (known.size >= KNOWN_MAX && !known.has(key)) known.clear();
   if (key.length + compiled.size <= KNOWN_SIZE_MAX) known.set(key, compiled);

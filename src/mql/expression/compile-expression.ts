@@ -13,7 +13,7 @@ import { showValue } from "../show-value.ts";
 import type { Expression } from "./expression.ts";
 import { combined, constant } from "./operator.ts";
 import type { Operator } from "./operator.ts";
-import { operators } from "./operators/operators.ts";
+import { operators, operatorWork } from "./operators/operators.ts";
 import { compileReference } from "./references.ts";
 import { Scope } from "./scope.ts";
 
@@ -96,5 +96,6 @@ function compileOperator(name: string, argument: BsonValue, scope: Scope): Expre
   if (operator === undefined) {
     throw mqlError("InvalidPipelineOperator", `Unrecognized expression '${name}'`);
   }
+  scope.work.nodes += operatorWork.get(name) ?? 0;
   return operator(argument, { name, scope });
 }

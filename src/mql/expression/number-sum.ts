@@ -3,13 +3,9 @@
  * beside the sum, so that 0.1 + 0.2 + 0.3 is 0.6. The result has the widest type that was added.
  */
 import { isInt64 } from "../../base/bigints.ts";
-import { countWork } from "../../base/work-meter.ts";
 import { add, isInteger, shortestInt, toDouble } from "../../bson/arithmetic.ts";
 import type { BsonNumber } from "../../bson/arithmetic.ts";
 import { Decimal128, doubleOf } from "../../bson/types.ts";
-
-/** Adding decimals takes microseconds. */
-const DECIMAL_WORK = 50;
 
 export class NumberSum {
   #count = 0;
@@ -32,7 +28,6 @@ export class NumberSum {
   add(value: BsonNumber): void {
     this.#count++;
     if (value instanceof Decimal128) {
-      countWork(DECIMAL_WORK);
       this.#decimal = this.#decimal === undefined ? value : add(this.#decimal, value);
     } else if (isInteger(value)) this.#addWhole(value);
     else this.#addDouble(toDouble(value));

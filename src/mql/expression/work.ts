@@ -25,7 +25,7 @@ const NESTED_FACTOR = 3;
 
 /** Counts the rounds of one expression, for its limit and for pauses. */
 export class Work {
-  /** Operators, references and constants that were compiled so far. */
+  /** Operators, references and constants compiled so far; slow operators count as several. */
   nodes = 0;
   #left = ROUNDS_MAX;
   #isCounted = false;

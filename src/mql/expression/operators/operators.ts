@@ -39,3 +39,13 @@ export const operators: ReadonlyMap<string, Operator> = new Map(
     typeOperators,
   ].flatMap((family) => Object.entries(family)),
 );
+
+/** Work of one use, for operators that take microseconds whatever their operands are. */
+export const operatorWork: ReadonlyMap<string, number> = new Map([
+  ...[dateOperators, datePartOperators, dateTextOperators, regexOperators, typeOperators]
+    .flatMap((family) => Object.keys(family))
+    .map((name) => [name, 100] as const),
+  ...["$round", "$trunc", "$trim", "$ltrim", "$rtrim", "$median", "$percentile"].map((name) => {
+    return [name, 20] as const;
+  }),
+]);
