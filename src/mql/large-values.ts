@@ -1,4 +1,5 @@
 /** Decodes and encodes large values in steps: 16 MB of small values take a third of a second. */
+import { countWork } from "../base/work-meter.ts";
 import { Elements, readValue } from "../bson/read.ts";
 import type { RawValue } from "../bson/read.ts";
 import { bsonTypes, isArray, isDocument } from "../bson/types.ts";
@@ -7,13 +8,15 @@ import { BsonWriter } from "../bson/write.ts";
 import { bytesOf, hasValues, valuesOf } from "./mql-document.ts";
 import type { MqlDocument } from "./mql-document.ts";
 import { mqlError } from "./mql-error.ts";
-import { isTurnDue } from "./pauses.ts";
+import { eachIndex, finished, inFrame, isTurnDue } from "./pauses.ts";
 import type { Working } from "./steps.ts";
 
 /** Less BSON than this is decoded in one go. */
 export const LARGE_BYTES = 64 * 1024;
 /** Fewer values than this are encoded in one go. */
 const LARGE_PARTS = 8_192;
+/** Arrays up to this length are walked without preparing for a pause. */
+const SHORT_LENGTH = 16;
 /** Values that share their parts can be much larger in BSON than any memory. */
 const ENCODED_BYTES_MAX = 512 * 1024 * 1024;
 
@@ -33,6 +36,30 @@ export function* readInSteps(raw: RawValue): Working<BsonValue> {
 
 export function isLargeRaw({ type, at, end }: RawValue): boolean {
   return end - at > LARGE_BYTES && (type === bsonTypes.array || type === bsonTypes.document);
+}
+
+/** As readValue(), for a function that can be interrupted; see pauses.ts. */
+export function readLarge(raw: RawValue): BsonValue {
+  if (!isLargeRaw(raw)) return readValue(raw);
+  return inFrame(() => finished(readInSteps(raw)))(undefined) as BsonValue;
+}
+
+/** The defined results of `change` for the elements, in a function that can be interrupted. */
+export function changedElements(
+  array: BsonArray,
+  change: (element: BsonValue) => BsonValue | undefined,
+): BsonArray {
+  const results: BsonValue[] = [];
+  const visit = (at: number): void => {
+    const result = change(array[at] as BsonValue);
+    if (result !== undefined) results.push(result);
+  };
+  if (array.length > SHORT_LENGTH) {
+    return inFrame(() => eachIndex(array.length, visit, () => results))(undefined) as BsonArray;
+  }
+  countWork(array.length);
+  for (let at = 0; at < array.length; at++) visit(at);
+  return results;
 }
 
 /** As valuesOf(). */

@@ -98,6 +98,8 @@ const pipelines = fc.tuple(typed.list, typed.number).chain(([list, number]) => {
   return fc.constantFrom<readonly unknown[]>(
     [{ $project: { a: list, "b.c": number } }],
     [{ $set: { a: list } }],
+    [{ $set: { "rows.a": { $add: ["$_id", 1] }, b: number } }, { $unset: "rows.n" }],
+    [{ $redact: { $cond: [{ $eq: ["$n", 5] }, "$$PRUNE", "$$DESCEND"] } }],
     [{ $match: { $expr: { $gte: [number, 0] } } }],
     [{ $replaceWith: { a: list } }, { $unwind: "$a" }, { $sortByCount: "$a" }],
     [{ $redact: { $cond: [{ $gt: [number, -2] }, "$$KEEP", "$$PRUNE"] } }],

@@ -7,7 +7,7 @@ import { Elements, findElement, readValue } from "../../bson/read.ts";
 import type { RawValue } from "../../bson/read.ts";
 import { bsonTypes, isArray, isDocument } from "../../bson/types.ts";
 import type { BsonArray, BsonDocument, BsonValue } from "../../bson/types.ts";
-import { isLargeRaw, LARGE_BYTES, readInSteps } from "../large-values.ts";
+import { changedElements, isLargeRaw, LARGE_BYTES, readInSteps } from "../large-values.ts";
 import type { MqlDocument } from "../mql-document.ts";
 import { checkpoint, finished, isTurnDue } from "../pauses.ts";
 import type { Working } from "../steps.ts";
@@ -56,13 +56,9 @@ export class FieldReader {
   }
 
   #inArray(array: BsonArray, depth: number): BsonArray {
-    countWork(array.length);
-    const values: BsonValue[] = [];
-    for (const element of array) {
-      const value = isDocument(element) ? this.#inDocument(element, depth) : undefined;
-      if (value !== undefined) values.push(value);
-    }
-    return values;
+    return changedElements(array, (element) => {
+      return isDocument(element) ? this.#inDocument(element, depth) : undefined;
+    });
   }
 
   #inBytes(bytes: Buffer, at: number, depth: number): Value {

@@ -54,3 +54,18 @@ test("joinAll() gives up when it finds too much", () => {
     undefined,
   );
 });
+
+test("joinAll() looks for very many values in parts, and finds each document once", () => {
+  const values = Array.from({ length: 40_000 }, (_, at) => (at % 20_000 === 0 ? 1 : at));
+  const others = parseExtendedJson(`[{"a":1},{"a":[2,39999]},{"a":30001},{"a":-1},{"a":"x"},{}]`);
+  let queries = 0;
+  const find = (filter: Parameters<typeof filterOf>[0]) => {
+    queries++;
+    return matching(others as readonly BsonDocument[], filterOf(filter, testContext));
+  };
+  const rule = { local: ["a"], foreign: ["a"], context: testContext };
+  const local = [new Map([["a", [...values, null]]])];
+  const [found = []] = resultOf(joinAll(local, rule, { find, bytesMax: 100_000 })) ?? [];
+  assert.deepEqual(found.map((each) => fieldOf(each, "a")), [1, [2, 39_999], 30_001, undefined]);
+  assert.equal(queries, 3);
+});

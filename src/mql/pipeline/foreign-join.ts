@@ -12,6 +12,7 @@ import type { BsonValue } from "../../bson/types.ts";
 import { filterOf } from "../filter/compile-filter.ts";
 import type { FilterNode } from "../filter/filter-node.ts";
 import type { Filter } from "../filter/filter.ts";
+import { LARGE_BYTES, valuesInSteps } from "../large-values.ts";
 import type { MqlDocument } from "../mql-document.ts";
 import { bytesOf, hasValues } from "../mql-document.ts";
 import { isTurnDue } from "../pauses.ts";
@@ -24,8 +25,8 @@ import { bytesOfDocument } from "./held-bytes.ts";
 import { isPlace, joinFilter, joinValues } from "./join-values.ts";
 import { isTurnAfter } from "./stage.ts";
 
-/** Values that one query looks for, unless a single document has more. */
-const VALUES_MAX = 8_192;
+/** Values that one query looks for: planning it cannot pause. */
+const VALUES_MAX = 16_384;
 /** Making a key of a value, and later a range of an index. */
 const VALUE_WORK = 32;
 
@@ -48,13 +49,17 @@ export interface JoinSearch {
 export function* joinAll(
   documents: readonly MqlDocument[],
   rule: JoinRule,
-  { find, bytesMax, part }: JoinSearch,
+  search: JoinSearch,
 ): Working<readonly MqlDocument[][] | undefined> {
+  const { find, bytesMax, part } = search;
   const sought = new Sought(rule);
   for (const [at, document] of documents.entries()) {
-    // Planning a query cannot pause, and takes longer the more values it has.
-    if (at > 0 && sought.count > VALUES_MAX) return undefined;
-    sought.add(document, at);
+    const isLarge = !hasValues(document) && document.length > LARGE_BYTES;
+    const values = joinValues(isLarge ? yield* valuesInSteps(document) : document, rule.local);
+    if (sought.count + values.length > VALUES_MAX) {
+      return documents.length > 1 ? undefined : yield* joinInParts(values, rule, search);
+    }
+    sought.add(values, at);
     if (isTurnDue()) yield undefined;
   }
   const results: MqlDocument[][] = documents.map(() => []);
@@ -69,6 +74,35 @@ export function* joinAll(
     part?.set(held);
   }
   return results;
+}
+
+/** Joins one document that has too many values for one query. */
+function* joinInParts(
+  values: readonly BsonValue[],
+  rule: JoinRule,
+  { find, bytesMax, part }: JoinSearch,
+): Working<readonly MqlDocument[][] | undefined> {
+  const sought = new Sought(rule);
+  const parts: (readonly BsonValue[])[] = [];
+  for (let at = 0; at < values.length; at += VALUES_MAX) {
+    const own = values.slice(at, at + VALUES_MAX);
+    sought.add(own, parts.push(own) - 1);
+    yield undefined;
+  }
+  const results: MqlDocument[] = [];
+  let held = 0;
+  for (const [at, own] of parts.entries()) {
+    for (const found of find(joinFilter(rule.foreign.join("."), own))) {
+      if (found === undefined || isTurnAfter(found)) yield undefined;
+      // Several parts may find the same document: it belongs to the first of them.
+      if (found === undefined || Math.min(...sought.placesOf(found)) !== at) continue;
+      results.push(found);
+      if ((held += bytesOfDocument(found)) > bytesMax) return undefined;
+      part?.set(held);
+    }
+    yield undefined;
+  }
+  return [results];
 }
 
 const nowhere: readonly number[] = [];
@@ -106,9 +140,8 @@ class Sought {
     return joinFilter(this.#path, this.#values);
   }
 
-  add(document: MqlDocument, at: number): void {
-    const { local, context } = this.#rule;
-    const own = joinValues(document, local);
+  add(own: readonly BsonValue[], at: number): void {
+    const { context } = this.#rule;
     countWork(VALUE_WORK * (1 + own.length));
     if (own.every((each) => each === null)) {
       if (this.#withNull.push(at) > 1) return;

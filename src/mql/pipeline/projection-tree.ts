@@ -12,11 +12,11 @@
 import { getOrCreate } from "../../base/maps.ts";
 import { countWork } from "../../base/work-meter.ts";
 import { Elements, readValue } from "../../bson/read.ts";
-import { isArray, isDocument } from "../../bson/types.ts";
+import { bsonTypes, isArray, isDocument } from "../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../bson/types.ts";
 import { written } from "../../bson/write.ts";
 import type { Expression, Variables } from "../expression/expression.ts";
-import { isLargeValue } from "../large-values.ts";
+import { changedElements, isLargeValue, LARGE_BYTES, readLarge } from "../large-values.ts";
 import { fieldOf, hasValues, valuesOf } from "../mql-document.ts";
 import type { MqlDocument } from "../mql-document.ts";
 import { fieldPicker, PICKED_FIELDS_MAX } from "./field-picker.ts";
@@ -73,6 +73,12 @@ export function projector(
     const apply = new Application(kind, document, variables);
     if (hasValues(document)) return apply.toDocument(node, document);
     const bytes = document;
+    if (bytes.length > LARGE_BYTES && node.children.size > 0) {
+      // Decoding and encoding can pause only for whole values.
+      const whole = { bytes, type: bsonTypes.document, at: 0, end: bytes.length };
+      const values = kind === "inclusion" ? fieldsNamed(bytes, names) : readLarge(whole);
+      return apply.toDocument(node, values as BsonDocument);
+    }
     if (kind === "addition") return apply.addToBytes(node, bytes);
     if (!isComputing) return apply.toBytes(node, bytes);
     return apply.toDocument(node, fieldsNamed(bytes, names));
@@ -85,7 +91,7 @@ function fieldsNamed(bytes: Buffer, names: ReadonlySet<string>): BsonDocument {
   const elements = new Elements(bytes);
   while (fields.size < names.size && elements.next()) {
     const { name } = elements;
-    if (names.has(name)) fields.set(name, readValue(elements));
+    if (names.has(name)) fields.set(name, readLarge(elements));
   }
   return fields;
 }
@@ -150,10 +156,7 @@ class Application {
 
   #toValue(node: ProjectionNode, value: BsonValue | undefined): BsonValue | undefined {
     if (isDocument(value)) return this.toDocument(node, value);
-    if (isArray(value)) {
-      const results = value.map((each) => this.#toValue(node, each));
-      return results.filter((each) => each !== undefined);
-    }
+    if (isArray(value)) return changedElements(value, (each) => this.#toValue(node, each));
     if (computes(node)) return this.toDocument(node, empty);
     return this.#kind === "inclusion" ? undefined : value;
   }

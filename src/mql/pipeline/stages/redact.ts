@@ -3,7 +3,7 @@ import { isArray, isDocument, typeName } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { compileExpression } from "../../expression/compile-expression.ts";
 import type { Expression } from "../../expression/expression.ts";
-import { valuesInSteps } from "../../large-values.ts";
+import { changedElements, valuesInSteps } from "../../large-values.ts";
 import type { MqlDocument } from "../../mql-document.ts";
 import { mqlError } from "../../mql-error.ts";
 import { pausing } from "../../pauses.ts";
@@ -83,5 +83,5 @@ function withRedacted(document: BsonDocument, redact: Redact): BsonDocument {
 function redactedValue(value: BsonValue, redact: Redact): BsonValue | undefined {
   if (isDocument(value)) return redact(value);
   if (!isArray(value)) return value;
-  return value.map((each) => redactedValue(each, redact)).filter((each) => each !== undefined);
+  return changedElements(value, (each) => redactedValue(each, redact));
 }
