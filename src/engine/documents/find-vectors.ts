@@ -1,4 +1,5 @@
 /** Finds the documents of a bucket by the similarity of their vectors. */
+import { must } from "../../base/assert.ts";
 import type { BsonDocument } from "../../bson/types.ts";
 import { compileProjection } from "../../mql/compile-projection.ts";
 import { compileFilter } from "../../mql/filter/compile-filter.ts";
@@ -7,7 +8,6 @@ import type { VectorQuery } from "../../mql/pipeline/pipeline.ts";
 import { scoredDocument } from "../../mql/pipeline/stages/vector-search.ts";
 import type { Steps } from "../../mql/steps.ts";
 import type { Bucket, Index } from "../../models/documents/bucket.ts";
-import type { Plan } from "../../models/documents/plan/choose-plan.ts";
 import { prepared } from "../../models/documents/vector/distance.ts";
 import { searchVectors } from "../../models/documents/vector/search-vectors.ts";
 import type { VectorMatch, VectorSearch } from "../../models/documents/vector/search-vectors.ts";
@@ -129,16 +129,11 @@ function searchIn(
     count,
     scoreMin,
     filter: selection.filter.node.kind === "always" ? undefined : selection.filter,
-    matching: (view) => selection.documents(view),
-    isIndexed: !readsAll(selection.plan()),
+    // As for a count, the order of the documents does not matter.
+    plan: must(selection.plan({ isCount: true })).read,
     counts: selection.counts,
     candidatesMax,
   };
-}
-
-function readsAll(plan: Plan | undefined): boolean {
-  if (plan?.read.kind !== "path") return false;
-  return plan.read.path.rules === undefined && plan.read.path.boundFields === 0;
 }
 
 function vectorIndexesOf({ indexes }: Bucket): readonly VectorIndex[] {

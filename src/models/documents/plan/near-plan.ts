@@ -4,6 +4,8 @@
  * If the other conditions reject most documents, that reads much in vain. So it looks ahead in
  * their sources meanwhile, and when one of them proves short, sorts its documents instead.
  */
+import { must } from "../../../base/assert.ts";
+import type { Key } from "../../../base/key.ts";
 import type { Filter } from "../../../mql/filter/filter.ts";
 import { isNear, parseNear } from "../../../mql/filter/geo/near-distance.ts";
 import type { Steps } from "../../../mql/steps.ts";
@@ -31,6 +33,7 @@ export interface NearPlan {
 
 export interface NearHost extends Reading {
   readonly filter: Filter;
+  readonly examine: (idKey: Key) => Steps<Buffer>;
   /** The documents of a source that match. */
   readonly documentsOf: (source: Source) => Steps<Buffer>;
   readonly sort: (documents: Steps<Buffer>) => Steps<Buffer>;
@@ -67,18 +70,21 @@ export function nearPlan(
 export function* documentsByDistance(plan: NearPlan, host: NearHost): Steps<Buffer> {
   const { filter } = host;
   let credit = 0;
-  const matches = (document: Buffer): boolean => {
-    const isMatch = filter.matches(document);
+  function* examine(idKey: Key): Steps<Buffer> {
+    let isMatch = false;
+    for (const step of host.examine(idKey)) {
+      isMatch ||= step !== undefined;
+      yield step;
+    }
     if (!isMatch) credit += LOOK_AHEAD_ENTRIES;
-    return isMatch;
-  };
+  }
   const lanes = plan.others.map((source) => {
     return { source, entries: entriesOf(source, host)[Symbol.iterator]() };
   });
   let shortest: Source | undefined;
   let last: Buffer | undefined;
   try {
-    const scan = { ...host, filter: { ...filter, matches } };
+    const scan = { ...host, examine, distanceOf: must(filter.distance) };
     for (const document of nearestDocuments(plan.search, scan)) {
       last = document ?? last;
       yield document;

@@ -41,8 +41,13 @@ export function documentsOf(plan: ReadPlan, given: Scan): Steps<Buffer> {
   const scan = asQuery(given);
   if (plan.kind === "race") return raceOf(plan, scan).documents();
   if (plan.kind === "near") {
-    const host = { ...scan, filter: must(scan.filter), sort: must(scan.sort) };
-    return documentsByDistance(plan, { ...host, documentsOf: (own) => documentsOf(own, scan) });
+    return documentsByDistance(plan, {
+      ...scan,
+      filter: must(scan.filter),
+      sort: must(scan.sort),
+      examine: (id) => examine(id, scan),
+      documentsOf: (source) => documentsOf(source, scan),
+    });
   }
   if (plan.kind === "document") return oneDocument(plan.idKey, scan);
   if (plan.kind === "path" && plan.path.rules === undefined) {

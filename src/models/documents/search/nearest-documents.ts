@@ -8,7 +8,6 @@
  */
 import { Heap } from "../../../base/heap.ts";
 import type { Key } from "../../../base/key.ts";
-import type { Filter } from "../../../mql/filter/filter.ts";
 import type { CellId, Reach } from "../../../mql/filter/geo/cell-space.ts";
 import type { Near } from "../../../mql/filter/geo/near-distance.ts";
 import { loadS2 } from "../../../mql/filter/search-packages.ts";
@@ -34,9 +33,10 @@ export interface NearSearch {
 export interface NearScan {
   readonly view: ReadView;
   readonly bucketId: number;
-  /** It has the condition of `near`. */
-  readonly filter: Filter;
-  readonly counts: { keys: number; documents: number };
+  /** The document if it matches; before that, pauses that the filter needs. */
+  readonly examine: (idKey: Key) => Steps<Buffer>;
+  readonly distanceOf: (document: Buffer) => number | undefined;
+  readonly counts: { keys: number };
 }
 
 /** A cell with the head of its keys, or a document with its id key. */
@@ -64,16 +64,14 @@ class NearReader {
 
   *documents(): Steps<Buffer> {
     const { heads, field } = this.#search;
-    const { view, bucketId, filter } = this.#scan;
+    const { view, bucketId } = this.#scan;
     for (const head of heads) for (const cell of field.space.roots) this.#addCell(head, cell);
     for (let item = this.#heap.pop(); item !== undefined; item = this.#heap.pop()) {
       if (item.cell !== undefined) {
         yield* this.#open(item.key, item.cell);
         continue;
       }
-      // The transaction that reads may have changed it since its distance was measured.
-      const document = documentAt(view, bucketId, item.key);
-      yield document !== undefined && filter.matches(document) ? document : undefined;
+      yield documentAt(view, bucketId, item.key);
     }
   }
 
@@ -97,24 +95,24 @@ class NearReader {
     }
     for (const [row, value] of rows) {
       this.#scan.counts.keys++;
-      this.#addDocument(row, idKeyAt(row, value));
+      yield* this.#addDocument(row, idKeyAt(row, value));
       yield undefined;
     }
     yield undefined;
   }
 
-  #addDocument(row: Key, idAt: number): void {
-    const { view, bucketId, filter, counts } = this.#scan;
+  *#addDocument(row: Key, idAt: number): Steps<never> {
+    const { examine, distanceOf } = this.#scan;
     const key = row.slice(idAt);
     if (row[idAt - 1] === SEVERAL_CELLS) {
       if (this.#seen.has(key)) return;
       this.#seen.add(key);
     }
-    const document = documentAt(view, bucketId, key);
-    if (document === undefined) return;
-    counts.documents++;
-    const distance = filter.matches(document) ? filter.distance?.(document) : undefined;
-    if (distance !== undefined) this.#heap.push({ distance, key, cell: undefined });
+    for (const document of examine(key)) {
+      const distance = document && distanceOf(document);
+      if (distance === undefined) yield undefined;
+      else this.#heap.push({ distance, key, cell: undefined });
+    }
   }
 }
 

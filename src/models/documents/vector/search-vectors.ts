@@ -4,7 +4,7 @@
  *
  *   by similarity   compares all vectors, and tests the documents of the best ones. Few documents
  *                   are read if many match, but the best ones may not contain enough matches
- *   by the filter   compares the vectors of the documents that the planner finds
+ *   by the filter   compares the vectors of the candidates that the planner finds
  *
  * If an index serves the filter, the second method starts, and pauses when it has cost about as
  * much as the first would. If the first then finds too few, the second goes on to its end.
@@ -13,12 +13,16 @@
  */
 import { Heap } from "../../../base/heap.ts";
 import type { Key } from "../../../base/key.ts";
+import { countBytes } from "../../../base/work-meter.ts";
 import type { Filter } from "../../../mql/filter/filter.ts";
-import type { Steps } from "../../../mql/steps.ts";
+import type { Steps, Working } from "../../../mql/steps.ts";
 import { floatsIn } from "../../../mql/vector-value.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import { documentAt, idKeyOf } from "../bucket-writer.ts";
 import { figuresOf } from "../figures.ts";
+import { documentsOf, examine, idKeysOf } from "../plan/scan.ts";
+import type { ReadPlan, Scan } from "../plan/scan.ts";
+import type { Source } from "../plan/source.ts";
 import { HEAD_BYTES, rangeOf, vectorsHead } from "../rows.ts";
 import { scores } from "./distance.ts";
 import type { VectorBlock } from "./vector-image.ts";
@@ -27,9 +31,8 @@ import type { VectorDefinition } from "./vector-index.ts";
 
 /** Vectors that are compared before others have a turn. */
 const STEP_VECTORS = 256;
-/** Reading a document costs as much as comparing so many vectors in memory, or in their rows. */
-const BLOCK_VECTORS_PER_DOCUMENT = 32;
-const ROW_VECTORS_PER_DOCUMENT = 4;
+/** Costs, in comparisons of vectors that are in memory. */
+const costs = { scannedRow: 4, row: 10, document: 50 } as const;
 /** Documents that are tested by similarity: so many for each result, and some more. */
 const CANDIDATES_PER_RESULT = 10;
 const CANDIDATES_MIN = 500;
@@ -51,10 +54,8 @@ export interface VectorSearch {
   /** Lowest score. */
   readonly scoreMin: number;
   readonly filter?: Filter | undefined;
-  /** The documents that the filter matches. */
-  readonly matching: (view: ReadView) => Steps<Buffer>;
-  /** Whether `matching` reads fewer than all documents. */
-  readonly isIndexed: boolean;
+  /** For the documents that the filter matches. */
+  readonly plan: ReadPlan;
   readonly counts: { keys: number; documents: number };
   readonly candidatesMax?: number | undefined;
   /** The vectors that the view has, if they are in memory. */
@@ -69,6 +70,7 @@ export function* searchVectors(view: ReadView, search: VectorSearch): Steps<Vect
   if (search.count === 0) return;
   for (const { score, item } of yield* bestIds(view, search)) {
     const document = documentAt(view, search.bucketId, item);
+    countBytes(document?.length ?? 0);
     search.counts.documents++;
     yield document && { score, document };
   }
@@ -80,14 +82,13 @@ function* bestIds(view: ReadView, search: VectorSearch): Generator<undefined, Re
   if (hasRows && candidatesMax !== undefined) {
     return yield* firstMatches(yield* mostSimilar(view, search, candidatesMax), view, search);
   }
-  const byFilter = bestMatching(view, search);
+  const byFilter = new FilterSearch(view, search);
   try {
-    const cost = blocks === undefined ? ROW_VECTORS_PER_DOCUMENT : BLOCK_VECTORS_PER_DOCUMENT;
     const limit = CANDIDATES_MIN + CANDIDATES_PER_RESULT * count;
-    const patience = limit + figuresOf(view, search.bucketId).documents / cost;
-    for (let read = 0; search.isIndexed && read < patience; read++) {
-      const step = byFilter.next();
-      if (step.done === true) return step.value;
+    const vectors = figuresOf(view, search.bucketId).documents;
+    const patience = readsAll(search.plan) ? 0 : vectors * (blocks ? 1 : costs.scannedRow);
+    while (byFilter.cost < patience) {
+      if (byFilter.steps.next().done === true) return byFilter.best.inOrder();
       yield undefined;
     }
     if (hasRows) {
@@ -95,9 +96,10 @@ function* bestIds(view: ReadView, search: VectorSearch): Generator<undefined, Re
       const found = yield* firstMatches(candidates, view, search);
       if (found.length === count || candidates.length < limit) return found;
     }
-    return yield* byFilter;
+    yield* byFilter.steps;
+    return byFilter.best.inOrder();
   } finally {
-    byFilter.return([]);
+    byFilter.steps.return();
   }
 }
 
@@ -114,37 +116,92 @@ function* mostSimilar(
 function* firstMatches(
   candidates: Results,
   view: ReadView,
-  { bucketId, filter, count, counts }: VectorSearch,
+  search: VectorSearch,
 ): Generator<undefined, Results> {
   const found: Scored<Key>[] = [];
   for (const candidate of candidates) {
-    const document = documentAt(view, bucketId, candidate.item);
-    counts.documents++;
-    const isMatch = document !== undefined && filter?.matches(document) !== false;
-    if (isMatch && found.push(candidate) === count) break;
-    yield undefined;
+    const isMatch = yield* matches(candidate.item, scanOf(view, search));
+    if (isMatch && found.push(candidate) === search.count) break;
   }
   return found;
 }
 
-/** Takes a step for each document that matches. */
-function* bestMatching(view: ReadView, search: VectorSearch): Generator<undefined, Results> {
-  const { definition, vector, scoreMin, hasRows } = search;
-  const best = new Best<Key>(search.count);
-  const head = vectorsHead(search.indexId);
-  const lenient = { ...definition, skipsInvalid: true };
-  for (const document of search.matching(view)) {
-    yield undefined;
-    if (document === undefined) continue;
-    const idKey = idKeyOf(document);
-    const row = hasRows ? view.get(head + idKey) : undefined;
-    const own = hasRows ? row && floatsIn(row) : vectorIn(document, lenient);
-    if (own === undefined) continue;
-    search.counts.keys++;
-    const score = scores[definition.distance](vector, own, 0);
-    if (score >= scoreMin) best.add(score, idKey);
+function scanOf(view: ReadView, { bucketId, filter, counts }: VectorSearch): Scan {
+  return { view, bucketId, filter, counts };
+}
+
+function* matches(idKey: Key, scan: Scan): Generator<undefined, boolean> {
+  let isMatch = false;
+  for (const step of examine(idKey, scan)) {
+    if (step === undefined) yield undefined;
+    else isMatch = true;
   }
-  return best.inOrder();
+  yield undefined;
+  return isMatch;
+}
+
+function readsAll(plan: ReadPlan): boolean {
+  return plan.kind === "path" && plan.path.rules === undefined && plan.path.boundFields === 0;
+}
+
+/** The second method. */
+class FilterSearch {
+  readonly best: Best<Key>;
+  readonly steps: Working<void>;
+  /** So far: see `costs`. */
+  cost = 0;
+  readonly #search: VectorSearch;
+  readonly #scan: Scan;
+
+  constructor(view: ReadView, search: VectorSearch) {
+    this.best = new Best(search.count);
+    this.#search = search;
+    this.#scan = scanOf(view, search);
+    const { plan, hasRows } = search;
+    const isSource = plan.kind !== "document" && plan.kind !== "race" && plan.kind !== "near";
+    this.steps = isSource && hasRows && !readsAll(plan) ? this.#byIds(plan) : this.#byDocuments();
+  }
+
+  /** Reads only the documents that would be among the results. */
+  *#byIds(source: Source): Working<void> {
+    for (const idKey of idKeysOf(source, this.#scan)) {
+      this.cost += costs.row;
+      const score = idKey === undefined ? undefined : this.#scoreOf(this.#rowOf(idKey));
+      if (idKey !== undefined && score !== undefined) {
+        this.cost += costs.document;
+        if (yield* matches(idKey, this.#scan)) this.best.add(score, idKey);
+      }
+      yield undefined;
+    }
+  }
+
+  *#byDocuments(): Working<void> {
+    const { plan, hasRows, definition } = this.#search;
+    const lenient = { ...definition, skipsInvalid: true };
+    for (const document of documentsOf(plan, this.#scan)) {
+      this.cost += costs.document;
+      if (document !== undefined) {
+        const idKey = idKeyOf(document);
+        const score = this.#scoreOf(hasRows ? this.#rowOf(idKey) : vectorIn(document, lenient));
+        if (score !== undefined) this.best.add(score, idKey);
+      }
+      yield undefined;
+    }
+  }
+
+  #rowOf(idKey: Key): Float32Array | undefined {
+    const row = this.#scan.view.get(vectorsHead(this.#search.indexId) + idKey);
+    return row && floatsIn(row);
+  }
+
+  /** Undefined: it would not be among the results. */
+  #scoreOf(other: Float32Array | undefined): number | undefined {
+    if (other === undefined) return undefined;
+    const { definition, vector, scoreMin, counts } = this.#search;
+    counts.keys++;
+    const score = scores[definition.distance](vector, other, 0);
+    return score >= scoreMin && this.best.takes(score) ? score : undefined;
+  }
 }
 
 function compare(view: ReadView, search: VectorSearch, take: Take): Iterable<undefined> {
@@ -207,10 +264,15 @@ export class Best<T> {
     this.#count = count;
   }
 
+  /** Whether an item with this score would be among them. */
+  takes(score: number): boolean {
+    return this.#heap.size < this.#count || score > (this.#heap.peek() as Scored<T>).score;
+  }
+
   add(score: number, item: T): void {
-    const heap = this.#heap;
-    if (heap.size < this.#count) heap.push({ score, item });
-    else if (score > (heap.peek() as Scored<T>).score) heap.replace({ score, item });
+    if (!this.takes(score)) return;
+    if (this.#heap.size < this.#count) this.#heap.push({ score, item });
+    else this.#heap.replace({ score, item });
   }
 
   /** Takes them out, best first. */
