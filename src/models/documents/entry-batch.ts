@@ -115,26 +115,29 @@ class RadixSort {
     const parts: Part[] = [{ start: 0, end: this.#offsets.length, depth: 0 }];
     let work = 0;
     for (let part = parts.pop(); part !== undefined; part = parts.pop()) {
-      const { start, end, depth } = part;
-      if (end - start <= FEW) this.#insertionSort(part);
-      else {
-        this.#places.fill(0);
-        for (let from = start; from < end; from += STEP_ENTRIES) {
-          if (from > start) yield;
-          this.#count(from, Math.min(from + STEP_ENTRIES, end), depth);
-        }
-        const isSame = this.#divide(part, parts);
-        for (let from = start; from < end && !isSame; from += STEP_ENTRIES) {
-          if (from > start) yield;
-          this.#move(from, Math.min(from + STEP_ENTRIES, end));
-        }
-        if (!isSame) this.#offsets.set(this.#moved.subarray(start, end), start);
-      }
-      work += end - start + FEW;
+      const count = part.end - part.start;
+      if (count <= FEW) this.#insertionSort(part);
+      else yield* this.#sortByDigit(part, parts);
+      work += count + FEW;
       if (work < STEP_ENTRIES) continue;
       work = 0;
       yield;
     }
+  }
+
+  *#sortByDigit(part: Part, parts: Part[]): Working<void> {
+    const { start, end, depth } = part;
+    this.#places.fill(0);
+    for (let from = start; from < end; from += STEP_ENTRIES) {
+      if (from > start) yield;
+      this.#count(from, Math.min(from + STEP_ENTRIES, end), depth);
+    }
+    if (this.#divide(part, parts)) return;
+    for (let from = start; from < end; from += STEP_ENTRIES) {
+      if (from > start) yield;
+      this.#move(from, Math.min(from + STEP_ENTRIES, end));
+    }
+    this.#offsets.set(this.#moved.subarray(start, end), start);
   }
 
   #digitAt(offset: number, depth: number): number {
