@@ -55,8 +55,9 @@ for (const name of ["closed", "killed", "closed.backup"]) {
   test(`format 2 opens whole, and its collations are rebuilt: ${name}`, async (t) => {
     const { path } = unpack(t, name);
     const warnings = await checkDirectory(name.endsWith(".backup") ? await restored(path) : path);
-    const [rebuilding = "", duplicates = "", ...others] = warnings;
+    const [rebuilding = "", searches = "", duplicates = "", ...others] = warnings;
     assert.match(rebuilding, /^Rebuilding indexes with a collation .*: 22$/);
+    assert.match(searches, /^Rebuilding text and geo indexes .*: 3$/);
     assert.match(duplicates, /^Unique index 'name' of global.members has documents .*se" \}$/);
     assert.deepEqual(others, []);
   });
