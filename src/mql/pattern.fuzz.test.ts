@@ -32,7 +32,7 @@ test("any pattern runs on any bytes, or is refused with a code", () => {
     try {
       const pattern = compilePattern(new BsonRegex(parts.join(""), isX ? "x" : "i"));
       const subject = () => new Subject(Buffer.from(bytes));
-      assert.equal([...pattern.matchesIn(subject())].length > 0, pattern.occursIn(subject()));
+      assert.equal([...pattern.matchesIn(subject())].some(Boolean), pattern.occursIn(subject()));
     } catch (error) {
       if (mongoCodeOf(error) !== 51091) throw error;
     }

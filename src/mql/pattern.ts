@@ -4,9 +4,10 @@
  * groups needs backtracking, which fails with an error after a number of steps.
  */
 import { isCronosError } from "../base/errors.ts";
-import { countWork } from "../base/work-meter.ts";
+import { countBytes, countWork } from "../base/work-meter.ts";
 import type { BsonRegex } from "../bson/types.ts";
 import { mqlError } from "./mql-error.ts";
+import { completed, finished, inFrame, isResumed } from "./pauses.ts";
 import { isRegular, requiredText, withoutGroups } from "./regex/analyze.ts";
 import { Backtracker } from "./regex/backtracker.ts";
 import { Dfa } from "./regex/dfa.ts";
@@ -17,6 +18,7 @@ import type { Program } from "./regex/program.ts";
 import { Subject } from "./regex/subject.ts";
 import { invalidPattern } from "./regex/syntax.ts";
 import type { ParsedPattern } from "./regex/syntax.ts";
+import type { Steps, Working } from "./steps.ts";
 
 /** Compiling a pattern, and the first states of its DFA. */
 const COMPILE_WORK = 8_000;
@@ -86,37 +88,48 @@ export class Pattern {
     return this.occursIn(new Subject(Buffer.from(text, "utf8")));
   }
 
+  /** Inside of a filter, it pauses as an operator does: see pauses.ts. */
   occursIn(subject: Subject): boolean {
+    if (!isResumed()) return completed(this.search(subject));
+    return inFrame(() => finished(this.search(subject)))(undefined) === true;
+  }
+
+  /** Whether it occurs. */
+  *search(subject: Subject): Working<boolean> {
     const tester = (this.#tester ??= this.#makeTester());
-    const isShort = subject.end - subject.start < SHORT_TEXT_BYTES;
-    if (tester instanceof Dfa) return (isShort || this.#mayOccur(subject)) && tester.test(subject);
-    if (!this.#mayOccur(subject)) return false;
-    return new Backtracker(tester, subject).find(subject.start) !== undefined;
+    const isShort = tester instanceof Dfa && subject.end - subject.start < SHORT_TEXT_BYTES;
+    if (!isShort && !this.#mayOccur(subject)) return false;
+    const isFound = tester instanceof Dfa
+      ? yield* tester.test(subject)
+      : (yield* new Backtracker(tester, subject).find(subject.start)) !== undefined;
+    subject.endSlice();
+    return isFound;
   }
 
   /** Matches that do not overlap. Each is valid until the next one is asked for. */
-  *matchesIn(subject: Subject): Iterable<Bounds> {
+  *matchesIn(subject: Subject): Steps<Bounds> {
     const { start, end } = subject;
     const parsed = this.#parsed;
     if (!this.#mayOccur(subject)) return;
-    if (end - start >= LONG_TEXT_BYTES && isRegular(parsed.root) && !this.occursIn(subject)) return;
+    const isLong = end - start >= LONG_TEXT_BYTES;
+    if (isLong && isRegular(parsed.root) && !(yield* this.search(subject))) return;
     const backtracker = new Backtracker(this.#program, subject);
     let automaton: Program | undefined;
-    const find = (from: number): Bounds | undefined => {
-      if (automaton !== undefined) return findLinearly(automaton, subject, from);
+    function* find(from: number): Working<Bounds | undefined> {
       try {
-        return backtracker.find(from);
+        if (automaton === undefined) return yield* backtracker.find(from);
       } catch (error) {
         if (isCronosError(error) && isRegular(parsed.root)) {
           automaton = compileProgram(parsed, "automaton");
         }
         if (automaton === undefined) throw error;
-        return find(from);
       }
-    };
+      return yield* findLinearly(automaton, subject, from);
+    }
     // Behind the last character nothing is looked for, unless there is none.
     for (let from = start; from === start || from < end; ) {
-      const bounds = find(from);
+      const bounds = yield* find(from);
+      subject.endSlice();
       if (bounds === undefined) return;
       const [first = 0, last = 0] = bounds;
       from = last > first && last > from ? last : last < end ? subject.after(last) : end + 1;
@@ -125,6 +138,7 @@ export class Pattern {
   }
 
   #mayOccur({ bytes, start, end }: Subject): boolean {
+    countBytes(end - start);
     return this.#required.length === 0 || bytes.subarray(start, end).includes(this.#required);
   }
 

@@ -195,6 +195,15 @@ export function checkpoint(): void {
   if (workMeter.done > state.stopAt && state.frame === undefined) throw interruption;
 }
 
+/** The result of steps, in a direct call that is abandoned if they take long. */
+export function completed<T>(steps: Working<T>): T {
+  for (;;) {
+    const step = steps.next();
+    checkpoint();
+    if (step.done === true) return step.value;
+  }
+}
+
 /** An operator that remembers its result until the operator around it has finished. */
 export function inFrame<D, V>(
   evaluate: (document: D, variables?: V) => Value,

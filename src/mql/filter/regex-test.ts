@@ -1,5 +1,4 @@
 /** $regex on strings; plain texts and prefixes are looked for without a matcher. */
-import { countWork } from "../../base/work-meter.ts";
 import { endOfValue, int32At } from "../../bson/read.ts";
 import type { BsonRegex } from "../../bson/types.ts";
 import { bsonTypes } from "../../bson/types.ts";
@@ -8,8 +7,6 @@ import type { PlainPattern } from "../pattern.ts";
 import { Subject } from "../regex/subject.ts";
 import { hasBytesAt, isString, valueAt } from "./value-test.ts";
 import type { ValueTest } from "./value-test.ts";
-
-const STEPS_PER_WORK = 4;
 
 /** A stored regular expression matches if it is the same one. */
 export function regexTest(regex: BsonRegex): ValueTest {
@@ -27,10 +24,7 @@ function textTest(regex: BsonRegex): ValueTest {
   const plain = plainPattern(regex);
   if (plain !== undefined) return plainTest(plain);
   return (bytes, type, at) => {
-    const subject = new Subject(bytes, at + 4, endOfValue(bytes, type, at) - 1);
-    const isFound = compiled.occursIn(subject);
-    countWork(subject.steps / STEPS_PER_WORK);
-    return isFound;
+    return compiled.occursIn(new Subject(bytes, at + 4, endOfValue(bytes, type, at) - 1));
   };
 }
 

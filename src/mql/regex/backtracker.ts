@@ -7,6 +7,7 @@
  *                                    `bound`, or, if it is lazy, take `bound` more
  *   ~register, value, -1             what a register held
  */
+import type { Working } from "../steps.ts";
 import { ASCII, casesOf } from "./char-set.ts";
 import { Op } from "./program.ts";
 import type { Instruction, Program } from "./program.ts";
@@ -22,6 +23,7 @@ const BYTES_PER_STEP = 4;
 
 const FRAME = 3;
 const FAILED = -1;
+const PAUSED = -2;
 const NO_BOUND = 2 ** 30;
 const firstStack = new Int32Array(FRAME * 1024);
 
@@ -35,8 +37,9 @@ export class Backtracker {
   #top = 0;
   /** Of each (?=.*x), the positions for which the result is known. */
   #sought: Map<number, { from: number; to: number; isFound: boolean }> | undefined;
-  /** Where backtracking has arrived. */
+  /** Where backtracking has arrived, or the search has paused. */
   #position = 0;
+  #pausedAt = 0;
 
   constructor(program: Program, subject: Subject) {
     this.#program = program;
@@ -47,7 +50,7 @@ export class Backtracker {
   }
 
   /** The registers of the first match from a position on. Throws if it takes too long. */
-  find(from: number): readonly number[] | undefined {
+  *find(from: number): Working<readonly number[] | undefined> {
     const [subject, registers] = [this.#subject, this.#registers];
     const { bytes, end } = subject;
     const { first, isAnchored, run } = this.#program;
@@ -60,8 +63,14 @@ export class Backtracker {
         while (at < end && first[bytes[at] as number] === 0) at++;
       }
       registers[0] = at;
-      registers[1] = this.#match(0, at);
-      if (registers[1] !== FAILED) return registers;
+      let last = this.#match(0, at, true);
+      while (last === PAUSED) {
+        if (this.#stack === firstStack) this.#stack = firstStack.slice();
+        yield subject.endSlice();
+        last = this.#match(this.#pausedAt, this.#position, true);
+      }
+      registers[1] = last;
+      if (last !== FAILED) return registers;
       if (this.#sought !== undefined) at = this.#lastExcluded(at);
       while (at < end && run?.has(subject.pointAt(at)) === true) at += subject.width;
       if (at >= end) break;
@@ -85,12 +94,20 @@ export class Backtracker {
     if (subject.steps > this.#stepsMax) throw subject.exceeded(`${this.#stepsMax} steps`);
   }
 
-  /** Where the code from `pc` on ends its match, or FAILED. A match leaves its frames. */
-  #match(start: number, from: number): number {
+  /**
+   * Where the code from `pc` on ends its match, or FAILED. A match leaves its frames. Only the
+   * outermost call can return PAUSED, not those for look-arounds and atomic groups.
+   */
+  #match(start: number, from: number, isOutermost = false): number {
     const subject = this.#subject;
     const { code } = this.#program;
-    const base = this.#top;
+    const base = isOutermost ? 0 : this.#top;
     for (let pc = start, at = from; ; ) {
+      if (isOutermost && subject.steps > subject.sliceEnd) {
+        this.#pausedAt = pc;
+        this.#position = at;
+        return PAUSED;
+      }
       this.#spend(1);
       const each = code[pc] as Instruction;
       const { op } = each;

@@ -3,6 +3,8 @@
  * the set of instructions that wait for a character, and the kind of the previous character. States
  * are made when they are first reached; when there are too many, all are forgotten.
  */
+import { countWork } from "../../base/work-meter.ts";
+import type { Working } from "../steps.ts";
 import { ASCII, LINE_FEED } from "./char-set.ts";
 import type { CharSet } from "./char-set.ts";
 import { Op } from "./program.ts";
@@ -12,6 +14,10 @@ import type { Subject } from "./subject.ts";
 
 /** Of the automata, for one text. Only patterns whose states do not fit into the table get near. */
 export const AUTOMATON_STEPS_MAX = 200_000_000;
+
+/** Bytes between two pauses, and for a unit of work. */
+const SLICE_BYTES = 65_536;
+const BYTES_PER_WORK = 8;
 
 const STATES_MAX = 1024;
 /** Instructions in all states together. */
@@ -52,6 +58,8 @@ export class Dfa {
   readonly #classes = new Map<string, number>();
   readonly #visited: Uint32Array;
   #visit = 0;
+  /** Where #scan() has stopped. */
+  #reached = 0;
 
   constructor(program: Program) {
     this.#program = program;
@@ -61,23 +69,35 @@ export class Dfa {
     this.#reset();
   }
 
-  test(subject: Subject): boolean {
+  *test(subject: Subject): Working<boolean> {
     const { bytes, start } = subject;
     const hasBreak = subject.end > start && bytes[subject.end - 1] === LINE_FEED;
     const end = hasBreak ? subject.end - 1 : subject.end;
-    let state = this.#scan(subject, end);
+    let state = START;
+    for (let at = start; ; ) {
+      state = this.#scan(subject, state, { from: at, end: Math.min(at + SLICE_BYTES, end) });
+      countWork((this.#reached - at) / BYTES_PER_WORK);
+      at = this.#reached;
+      if (at >= end || state < START) break;
+      // Other searches use the automaton meanwhile, and may renumber its states.
+      const paused = this.#states[state - START] as State;
+      yield subject.endSlice();
+      if (this.#states.length >= STATES_MAX) this.#reset();
+      state = this.#numberOf(paused);
+    }
     if (hasBreak && state >= START) state = this.#next(subject, state, LAST_LINE_FEED);
     return (state >= START ? this.#next(subject, state, END) : state) === MATCHED;
   }
 
-  /** The state at `end`, unless the result is known earlier. */
-  #scan(subject: Subject, end: number): number {
+  /** The state at `end`, unless the result is known or the slice is over earlier. */
+  #scan(subject: Subject, begun: number, part: { from: number; end: number }): number {
     const { bytes } = subject;
     let table = this.#table;
-    let state = START;
+    let state = begun;
+    let { from: at, end } = part;
     const first = this.#program.isAnchored ? undefined : this.#program.first;
     const special = first === undefined ? START : BUSY;
-    for (let at = subject.start; at < end; ) {
+    while (at < end) {
       let point = bytes[at] as number;
       let column = point;
       if (point < ASCII) at++;
@@ -89,7 +109,7 @@ export class Dfa {
       let next = table[(state << ROW_BITS) | column] as number;
       if (next < special) {
         if (next === UNKNOWN) next = this.#add(subject, state, { column, point });
-        if (next < START) return next;
+        if (next < START || subject.steps > subject.sliceEnd) end = at;
         table = this.#table;
         if (next < special && first !== undefined) {
           // The last byte that cannot begin a match is read: it decides about the state.
@@ -100,6 +120,7 @@ export class Dfa {
       }
       state = next;
     }
+    this.#reached = at;
     return state;
   }
 

@@ -4,6 +4,7 @@ import * as fc from "fast-check";
 import { commonPatterns, firstMatch, patternTexts } from "../../../test/support/patterns.ts";
 import { isExplosive, programOf, subjectOf } from "../../../test/support/patterns.ts";
 import { rounds } from "../../../test/support/torture.ts";
+import { completed } from "../pauses.ts";
 import { Backtracker } from "./backtracker.ts";
 import { findLinearly } from "./find-linearly.ts";
 
@@ -11,8 +12,9 @@ test("findLinearly() finds the match and the groups that backtracking finds", ()
   const property = fc.property(commonPatterns(true), patternTexts, (pattern, text) => {
     fc.pre(!isExplosive(pattern, text));
     const count = 2 * (pattern.match(/\((?!\?)/g)?.length ?? 0) + 2;
-    const wanted = new Backtracker(programOf(pattern, "backtracking"), subjectOf(text)).find(0);
-    const found = findLinearly(programOf(pattern, "automaton"), subjectOf(text), 0);
+    const backtracker = new Backtracker(programOf(pattern, "backtracking"), subjectOf(text));
+    const wanted = completed(backtracker.find(0));
+    const found = completed(findLinearly(programOf(pattern, "automaton"), subjectOf(text), 0));
     assert.deepEqual(found?.slice(0, count), wanted?.slice(0, count));
   });
   fc.assert(property, { numRuns: rounds(500, 100_000) });

@@ -3,6 +3,7 @@
  * advance together, in the order in which backtracking would try them (Pike's algorithm). It is
  * slower than backtracking for most patterns, but never exponential.
  */
+import type { Working } from "../steps.ts";
 import { spend } from "./dfa.ts";
 import { Op } from "./program.ts";
 import type { Instruction, Program } from "./program.ts";
@@ -14,11 +15,11 @@ interface Thread {
 }
 
 /** The registers of the first match from a position on. */
-export function findLinearly(
+export function* findLinearly(
   program: Program,
   subject: Subject,
   from: number,
-): readonly number[] | undefined {
+): Working<readonly number[] | undefined> {
   const { code, isAnchored, registerCount } = program;
   const empty = Array<number>(registerCount).fill(-1);
   const visitedAt = new Int32Array(code.length).fill(-1);
@@ -26,6 +27,7 @@ export function findLinearly(
   let best: readonly number[] | undefined;
   let threads: Thread[] = [];
   for (let at = from; ; at = subject.after(at)) {
+    if (subject.steps > subject.sliceEnd) yield subject.endSlice();
     if (best === undefined && (!isAnchored || at === subject.start)) {
       threads.push({ pc: 0, registers: empty.with(0, at) });
     }

@@ -1,10 +1,14 @@
 /** The text that is searched: UTF-8 in a part of a buffer. Invalid bytes are single characters. */
+import { countWork } from "../../base/work-meter.ts";
 import { mqlError } from "../mql-error.ts";
 import { ASCII, LINE_FEED } from "./char-set.ts";
 import type { CharSet } from "./char-set.ts";
 import type { Assertion } from "./syntax.ts";
 
 const REPLACEMENT = 0xfffd;
+/** A search pauses after so many steps: about a millisecond. */
+const SLICE_STEPS = 32_768;
+const STEPS_PER_WORK = 4;
 
 /** What is on one side of a position. */
 export const Side = { edge: 0, lineFeed: 1, word: 2, other: 3, lastLineFeed: 4 } as const;
@@ -39,11 +43,19 @@ export class Subject {
   width = 1;
   /** The work of all searches in this text. */
   steps = 0;
+  /** The number of steps at which a search should pause. */
+  sliceEnd = SLICE_STEPS;
 
   constructor(bytes: Buffer, start = 0, end = bytes.length) {
     this.bytes = bytes;
     this.start = start;
     this.end = end;
+  }
+
+  /** Counts the steps since the last call as work, and begins a new slice. */
+  endSlice(): undefined {
+    countWork((this.steps - this.sliceEnd + SLICE_STEPS) / STEPS_PER_WORK);
+    this.sliceEnd = this.steps + SLICE_STEPS;
   }
 
   pointAt(at: number): number {

@@ -6,8 +6,9 @@ import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { mongoCodeOf, mqlError } from "../../mql-error.ts";
 import { compilePattern } from "../../pattern.ts";
 import type { Pattern } from "../../pattern.ts";
-import { eachIndex, keepBytes } from "../../pauses.ts";
+import { eachIndex, finished, keepBytes } from "../../pauses.ts";
 import { Subject } from "../../regex/subject.ts";
+import type { Steps, Working } from "../../steps.ts";
 import { bytesOfValue } from "../../value-memory.ts";
 import { parametersOf, combined } from "../operator.ts";
 import type { Call, Operator, Operators } from "../operator.ts";
@@ -19,19 +20,15 @@ import { checkElements } from "../work.ts";
 const MATCH_WORK = 16;
 
 export const regexOperators: Operators = {
-  $regexMatch: searching(false, (text, pattern) => pattern.occursIn(text)),
-  $regexFind: searching(null, (text, pattern) => {
-    for (const match of matches(text, pattern)) return match;
-    return null;
-  }),
+  $regexMatch: searching(false, (text, pattern) => finished(pattern.search(text))),
+  $regexFind: searching(null, (text, pattern) => finished(firstMatch(text, pattern))),
   $regexFindAll: searching([], (text, pattern) => {
     const all: BsonValue[] = [];
     const found = matches(text, pattern)[Symbol.iterator]();
     const visit = (): boolean => {
-      const { steps } = text;
       const { done, value } = found.next();
-      countWork(MATCH_WORK + ((text.steps - steps) >> 2));
-      if (done === true) return true;
+      countWork(MATCH_WORK);
+      if (done === true || value === undefined) return done === true;
       checkElements(all.push(value), "$regexFindAll");
       keepBytes(bytesOfValue(value));
       return false;
@@ -135,10 +132,22 @@ function flagsOf(regex: Value, options: Value, { name }: Call): string {
   throw mqlError(51107, `${name}: ${text}`);
 }
 
-function* matches(text: Subject, pattern: Pattern): Iterable<BsonDocument> {
+function* firstMatch(text: Subject, pattern: Pattern): Working<Value> {
+  for (const match of matches(text, pattern)) {
+    if (match !== undefined) return match;
+    yield undefined;
+  }
+  return null;
+}
+
+function* matches(text: Subject, pattern: Pattern): Steps<BsonDocument> {
   const { bytes } = text;
   let [offset, point] = [0, 0];
   for (const bounds of pattern.matchesIn(text)) {
+    if (bounds === undefined) {
+      yield undefined;
+      continue;
+    }
     const textOf = (group: number): string | null => {
       const [start = -1, end = -1] = [bounds[2 * group], bounds[2 * group + 1]];
       return end < 0 ? null : bytes.toString("utf8", start, end);

@@ -1,0 +1,37 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { documentOf, encoded } from "../../test/support/documents-fixture.ts";
+import { workMeter } from "../base/work-meter.ts";
+import { compileFilter } from "./filter/compile-filter.ts";
+import { ATTEMPT_WORK, pausing, withPauses } from "./pauses.ts";
+
+const bits = Array.from({ length: 20_000 }, (_, at) => ((at * at) % 8_191).toString(2)).join("");
+const long = `${"é word ".repeat(300_000)}needle`;
+const search = (name: string, regex: string) => ({ $expr: { [name]: { input: "$a", regex } } });
+
+// The filter, the value, and whether it matches.
+const cases = [
+  [{ a: { $regex: "n[e]+DLE", $options: "i" } }, long, true],
+  [{ a: { $regex: "1[01]{11}x" } }, `${bits.slice(0, 60_000)}100000000000x`, true],
+  [{ a: { $regex: String.raw`(\w+) \1 ` } }, long.slice(0, 700_000), false],
+  [{ a: { $regex: String.raw`^(a+)+\1$` } }, Array<string>(40).fill(`${"a".repeat(13)}!`), false],
+  [search("$regexMatch", "n[e]+dle"), long.slice(-200_000), true],
+  [search("$regexFind", String.raw`(\w)\1`), long.slice(-200_000), true],
+] as const;
+
+test("a search pauses, and others can use its pattern meanwhile", () => {
+  for (const [given, a, expected] of cases) {
+    const { matches } = compileFilter(documentOf(given), { now: 0 });
+    const steps = pausing(matches, encoded({ a }));
+    const other = encoded({ a: `${bits.slice(100, 400)}x aaa` });
+    for (let pauses = 0; ; pauses++) {
+      const before = workMeter.done;
+      const { done, value } = withPauses(undefined, () => steps.next());
+      assert.ok(workMeter.done - before < 8 * ATTEMPT_WORK, JSON.stringify(given));
+      matches(other);
+      if (done !== true) continue;
+      assert.deepEqual([value, pauses > 1], [expected, true], JSON.stringify(given));
+      break;
+    }
+  }
+});
