@@ -80,3 +80,18 @@ test("snapshot: a second transaction fails at its write, and an outside writer w
   assert.deepEqual(await items.findOne(), { _id: 1, n: 2 });
   await Promise.all([first.endSession(), second.endSession()]);
 });
+
+test("after a duplicate key, a read finds the document that has the key", async () => {
+  const items = freshDatabase(serializable).collection("items");
+  await items.createIndex({ key: 1 }, { unique: true });
+  const writes = [
+    (key: number) => items.insertOne({ key }),
+    (key: number) => items.findOneAndUpdate({ key, n: -1 }, { $inc: { n: 1 } }, { upsert: true }),
+  ];
+  for (let key = 0; key < 30; key++) {
+    await Promise.all([...writes, ...writes].map(async (write) => {
+      await write(key).catch((error) => assert.equal(error.code, 11_000));
+      assert.notEqual(await items.findOne({ key }), null);
+    }));
+  }
+});

@@ -130,3 +130,18 @@ test("Session.atomically() makes one operation of many", async () => {
   assert.equal(text(open().view().get("a")), "1");
   await engine.close();
 });
+
+test("an error that reveals another's write waits until that is durable", async () => {
+  const { log, engine, open } = await fixture();
+  const [winner, loser] = [open(), open()];
+  log.hold();
+  winner.write((tx) => tx.put("a", value("1")));
+  assert.throws(() => loser.write((tx) => {
+    if (tx.get("a") !== undefined) throw new CronosError("ALREADY_EXISTS", "Duplicate key");
+  }));
+  assert.equal(loser.pending, true);
+  assert.equal(text(loser.view().get("a")), "1");
+  log.release();
+  await loser.settled();
+  await engine.close();
+});

@@ -12,6 +12,7 @@
  * it in the same turn, resolves. One promise serves any number of operations.
  */
 import { CronosError, isCronosError } from "../../base/errors.ts";
+import type { ErrorCode } from "../../base/errors.ts";
 import type { WallTimeMs } from "../../base/ids.ts";
 import type { Key } from "../../base/key.ts";
 import { findOutcome, rememberDone, settleOutcome } from "../../models/commits/commit-tokens.ts";
@@ -46,6 +47,14 @@ import type { ZMapWatch, ZMapWatches } from "../keys/zmap-watches.ts";
 const WATCH_WAITS_MAX = 3;
 /** A turn after a WATCH that failed ends after so long without a command: others wait for it. */
 const WATCH_IDLE_MS_MAX = 100;
+
+/** Errors of an operation that can depend on what it has read. */
+const revealing: ReadonlySet<ErrorCode> = new Set([
+  "ALREADY_EXISTS",
+  "NOT_FOUND",
+  "INVALID_ARGUMENT",
+  "OUT_OF_RANGE",
+]);
 
 /** Of a namespace that was not looked up yet. */
 const UNKNOWN_ID = -1;
@@ -237,9 +246,19 @@ export class Session {
   write<T>(operation: (tx: Transaction) => T): T {
     const transaction = this.#inside ?? this.transaction;
     if (transaction !== undefined) return transaction.savepoint(() => operation(transaction));
-    const result = this.#shard.run(operation);
-    this.#waitForTip();
-    return result;
+    return this.#run(operation);
+  }
+
+  #run<T>(operation: (tx: Transaction) => T): T {
+    try {
+      const result = this.#shard.run(operation);
+      this.#waitForTip();
+      return result;
+    } catch (error) {
+      // "Duplicate key" reveals another's write: the client's next read must find it.
+      if (isCronosError(error) && revealing.has(error.code)) this.#waitForTip();
+      throw error;
+    }
   }
 
   /** Reads what is not part of an open transaction, such as the tree of namespaces. */
@@ -251,9 +270,7 @@ export class Session {
   writeApart<T>(operation: (tx: Transaction) => T): T {
     const inside = this.#inside;
     if (inside !== undefined) return inside.savepoint(() => operation(inside));
-    const result = this.#shard.run(operation);
-    this.#waitForTip();
-    return result;
+    return this.#run(operation);
   }
 
   /** Whether atomically() is running. */

@@ -50,7 +50,7 @@ export function dispatch(
   let place: FailurePlace = {};
   const fail = (error: unknown): Reply => {
     if (isUnexpected(error)) client.server.onFault(error, client.lastCommand);
-    return { document: failed(error), settled: undefined, instead: failed };
+    return { document: failed(error), settled: client.session.settled(), instead: failed };
   };
   const failed = (error: unknown): Buffer => {
     return encodeAnswer(failureAnswer(error, place), client.server.time.fields());

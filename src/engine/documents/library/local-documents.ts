@@ -40,6 +40,7 @@ export class LocalDocuments implements DocumentSource {
       await session.settled();
       return answer;
     } catch (error) {
+      await session.settled();
       throw use.errorOf(error);
     }
   }

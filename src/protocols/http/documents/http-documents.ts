@@ -87,15 +87,18 @@ export class CallersDocuments {
 
   /** The result of an operation, when all that it has seen and written is durable. */
   async settled<T>(result: MaybePromise<T>): Promise<T> {
-    const value = await result;
-    await this.session.settled();
-    return value;
+    try {
+      return await result;
+    } finally {
+      await this.session.settled();
+    }
   }
 
   /** The same for one that writes, which waits for room first. */
   async written<T>(write: () => MaybePromise<T>): Promise<T> {
     await this.session.room();
-    return this.settled(write());
+    // A write that fails may have seen what is not durable yet.
+    return this.settled(new Promise<T>((resolve) => resolve(write())));
   }
 }
 
