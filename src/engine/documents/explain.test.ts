@@ -28,6 +28,8 @@ test("explain() names the stages as MongoDB does, and counts what was read", asy
   assert.equal(await stagesOf({ _id: { $gt: 97 } }), "FETCH IXSCAN 0 2 2");
   assert.equal(await stagesOf({ a: 3 }), "FETCH IXSCAN 10 10 10");
   assert.equal(await stagesOf({ b: 3 }), "COLLSCAN 0 100 1");
+  assert.equal(await stagesOf({ b: 3 }, { hint: "_id_" }), "FETCH IXSCAN 0 100 1");
+  assert.equal(await stagesOf({ b: 3 }, { sort: documentOf({ _id: -1 }) }), "FETCH IXSCAN 0 100 1");
   const sort = documentOf({ b: 1 });
   assert.equal(await stagesOf({ a: 3 }, { sort, limit: 2 }), "LIMIT SORT FETCH IXSCAN 10 10 2");
   assert.equal(await stagesOf({}, { bucket: "none" }), "EOF 0 0 0");

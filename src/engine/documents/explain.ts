@@ -186,7 +186,8 @@ function stage(name: string, fields: Readonly<Record<string, BsonValue>> = {}): 
 
 function pathStages(path: AccessPath): BsonDocument {
   const direction = path.order === "reverse" ? "backward" : "forward";
-  if (path.rules === undefined && path.boundFields === 0) return stage("COLLSCAN", { direction });
+  const isById = path.boundFields > 0 || path.sortParts !== undefined || path.isHinted === true;
+  if (path.rules === undefined && !isById) return stage("COLLSCAN", { direction });
   const inputStage = stage("IXSCAN", { ...indexFields(path), direction });
   const fetch = stage("FETCH", { inputStage });
   const index = path.rules?.index;

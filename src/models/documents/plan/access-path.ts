@@ -64,6 +64,8 @@ export interface AccessPath {
   readonly order: Direction | undefined;
   /** The same for the entries of each single range. */
   readonly rangeOrder: Direction | undefined;
+  /** The query has asked for this index. */
+  readonly isHinted?: boolean;
 }
 
 const idField: IndexField = { path: "_id", isDescending: false, isMultikey: false };

@@ -114,7 +114,7 @@ function hintedPlan(request: PlanRequest, wanted: Wanted): Plan {
   const [path] = rules === undefined
     ? searchPaths(searches, wanted)
     : indexPaths(rules, wanted).toSorted(byPromise);
-  return planOf(sourceOf(path ?? primaryPath(wanted)));
+  return planOf(sourceOf(path ?? { ...primaryPath(wanted), isHinted: hint === "_id_" }));
 }
 
 /** Whether no other source is worth a look. */
