@@ -8,6 +8,7 @@
  * Errors are those of mql-error.ts, with MongoDB's code. Statements of one insert, update or delete
  * that fail are in its result.
  */
+import { isArray } from "../../bson/types.ts";
 import type { BsonArray, BsonDocument } from "../../bson/types.ts";
 import { ChangeLog } from "../../models/documents/change-log.ts";
 import type { BucketCheck } from "../../models/documents/check-bucket.ts";
@@ -33,7 +34,7 @@ import type { FindAndModifyRequest, FindAndModifyResult, FindRequest } from "./d
 import type { IndexChange, IndexInfo } from "./documents-api.ts";
 import type { IndexRequest, InsertRequest, InsertResult } from "./documents-api.ts";
 import type { MaybePromise, UpdateRequest, UpdateResult } from "./documents-api.ts";
-import type { VectorRequest, WatchRequest } from "./documents-api.ts";
+import type { ModifyRequest, VectorRequest, WatchRequest } from "./documents-api.ts";
 import { DocumentUse } from "./document-use.ts";
 import { DocumentsKeeper } from "./documents-keeper.ts";
 import { explain } from "./explain.ts";
@@ -52,9 +53,12 @@ import {
   distinctValues,
   findDocuments,
 } from "./read-documents.ts";
+import type { ReadParts } from "./read-documents.ts";
+import { SlowValues } from "./slow-values.ts";
 import { afterwards } from "./soon.ts";
 import { TurnCursor } from "./turn-cursor.ts";
 import { deleteDocuments, findAndModify, updateDocuments } from "./update-documents.ts";
+import type { UpdateParts } from "./update-documents.ts";
 import { aggregationOf, countIn, countRequest, eachOf, isRefusedView } from "./views.ts";
 import { WriteReceipts } from "./write-receipts.ts";
 import { dropUnfinished } from "./write-results.ts";
@@ -205,7 +209,7 @@ export class Documents extends BucketDefinitions {
 
   find(session: Session, request: FindRequest): MaybePromise<DocumentCursor> {
     try {
-      return findDocuments(this.#parts, session, request);
+      return this.#pausing(session, request, (parts) => findDocuments(parts, session, request));
     } catch (error) {
       if (!isRefusedView(error)) throw error;
       return this.aggregate(session, aggregationOf(request));
@@ -213,7 +217,7 @@ export class Documents extends BucketDefinitions {
   }
 
   aggregate(session: Session, request: AggregateRequest): MaybePromise<DocumentCursor> {
-    return aggregate(this.#parts, session, request);
+    return this.#pausing(session, request, (parts) => aggregate(parts, session, request));
   }
 
   /** The cursor for a loop that reads all of it: other work runs between its batches. */
@@ -251,12 +255,12 @@ export class Documents extends BucketDefinitions {
   update(session: Session, request: UpdateRequest): MaybePromise<UpdateResult> {
     const { bucket, maxTimeMs, isMulti } = request;
     return this.#rebuilds.guard(session, { bucket, maxTimeMs, isWhole: !isMulti }, () => {
-      return updateDocuments(this.#parts, session, request);
+      return this.#pausing(session, request, (parts) => updateDocuments(parts, session, request));
     });
   }
 
   delete(session: Session, request: DeleteRequest): MaybePromise<DeleteResult> {
-    return deleteDocuments(this.#parts, session, request);
+    return this.#pausing(session, request, (parts) => deleteDocuments(parts, session, request));
   }
 
   findAndModify(
@@ -265,8 +269,24 @@ export class Documents extends BucketDefinitions {
   ): MaybePromise<FindAndModifyResult> {
     const { bucket, maxTimeMs } = request;
     return this.#rebuilds.guard(session, { bucket, maxTimeMs, isWhole: true }, () => {
-      return findAndModify(this.#parts, session, request);
+      const single = { ...request, isMulti: false };
+      return this.#pausing(session, single, (parts) => findAndModify(parts, session, request));
     });
+  }
+
+  /** Runs a request, again if it has to compute a slow value first: see slow-values.ts. */
+  #pausing<T>(
+    session: Session,
+    request: FindRequest & Partial<Pick<ModifyRequest, "update" | "isUpsert" | "isMulti">>,
+    run: (parts: ReadParts & UpdateParts) => MaybePromise<T>,
+  ): MaybePromise<T> {
+    const { update, isUpsert = false, isMulti, projection } = request;
+    const isProjectedWrite = isMulti !== undefined && projection !== undefined;
+    const hasAny = request.let !== undefined || (isUpsert && isArray(update)) || isProjectedWrite;
+    if (!hasAny || session.isAtomic) return run(this.#parts);
+    const slowValues = new SlowValues(this.#parts);
+    const deadline = this.#parts.buckets.locks.deadlineOf(request.maxTimeMs);
+    return slowValues.run(session, () => run({ ...this.#parts, slowValues }), deadline);
   }
 
   /** Gives the session's new transaction MongoDB's isolation: see document-locks.ts. */

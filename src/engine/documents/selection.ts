@@ -35,12 +35,15 @@ import type { Random } from "../../ports/random.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import type { DocumentUse } from "./document-use.ts";
 import type { BucketRequest, FindRequest } from "./documents-api.ts";
+import type { SlowValues } from "./slow-values.ts";
 
 export interface QueryParts {
   readonly clock: Clock;
   readonly random: Random;
   readonly memory?: SharedMemory | undefined;
   readonly use?: Pick<DocumentUse, "examined"> | undefined;
+  /** Absent: the request has none, or cannot pause. */
+  readonly slowValues?: SlowValues | undefined;
 }
 
 export interface SelectionContext extends QueryContext {
@@ -50,7 +53,7 @@ export interface SelectionContext extends QueryContext {
 
 /** What the request's expressions and comparisons go by. */
 export function queryContext(
-  { clock, random, memory, use }: QueryParts,
+  { clock, random, memory, use, slowValues }: QueryParts,
   bucket: Bucket | undefined,
   request: Pick<BucketRequest, "collation" | "let" | "maxTimeMs">,
 ): SelectionContext {
@@ -64,7 +67,10 @@ export function queryContext(
     memory,
     examined: use?.examined,
   };
-  return request.let ? { ...context, variables: letValues(request.let, context) } : context;
+  const { let: given } = request;
+  if (given === undefined) return context;
+  const compute = (): QueryContext["variables"] => letValues(given, context);
+  return { ...context, variables: slowValues?.of("let", compute) ?? compute() };
 }
 
 const collations = new WeakMap<BsonDocument, { readonly collation: Collation | undefined }>();

@@ -222,7 +222,8 @@ class Modify {
     this.upserted = buckets.locks.write(this.#session, (tx) => {
       const bucket = buckets.findOrCreate(tx, namespace, name);
       const { update } = this.#compile(bucket);
-      const document = withId((update as Update).insert(buckets.newId), buckets.newId);
+      const compute = (): Buffer => withId((update as Update).insert(buckets.newId), buckets.newId);
+      const document = this.#parts.slowValues?.of("upsert", compute) ?? compute();
       buckets.write(tx, { namespace, bucket, skipsValidator }, (writer) => writer.insert(document));
       this.written = { kind: "upsert", of: document, answer: this.answerOf?.(document) };
       if (once !== undefined) this.#putReceipt(tx, once);
@@ -238,7 +239,8 @@ class Modify {
     if (projection === undefined || projection.size === 0) return document;
     const { context, selection } = this.#compile(this.#prepared?.bucket);
     const apply = compileProjection(projection, { ...context, filter: selection.filter });
-    return apply === undefined ? document : apply.apply(document);
+    const compute = (): Buffer => apply?.apply(document) ?? document;
+    return this.#parts.slowValues?.of("projection", compute, document) ?? compute();
   }
 
   #compile(bucket: Bucket | undefined): Compiled {

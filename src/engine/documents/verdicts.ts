@@ -2,13 +2,11 @@
  * What a modification does with a document. An operation cannot pause, so expressions that take
  * long are evaluated between operations; their result counts if the document is still the same.
  */
-import { mqlError } from "../../mql/mql-error.ts";
 import { attempt, resumed, unfinished, withPauses } from "../../mql/pauses.ts";
-import type { SharedMemory } from "../../mql/query-context.ts";
 import type { ChangedDocument, Update } from "../../mql/update/update.ts";
-import type { Clock } from "../../ports/clock.ts";
 import type { Selection } from "./selection.ts";
-import { SLICE_MS } from "./step-reader.ts";
+import { inTurns } from "./slow-values.ts";
+import type { PausingParts } from "./slow-values.ts";
 
 /** How often a document may be changed by others; then it is evaluated inside of the operation. */
 const TRIES_MAX = 3;
@@ -32,24 +30,19 @@ export function matchOf({ update }: Rules, document: Buffer): Match {
   return { document, applied: { changed: update.apply(document) } };
 }
 
-export interface VerdictParts {
-  readonly clock: Clock;
-  readonly memory?: SharedMemory | undefined;
-}
-
 interface Slow {
   readonly document: Buffer;
   readonly judge: (document: Buffer) => Match | undefined;
 }
 
 export class Verdicts {
-  readonly #parts: VerdictParts;
+  readonly #parts: PausingParts;
   readonly #deadline: number;
   #slow: Slow | undefined;
   #known: { readonly document: Buffer; readonly match: Match | undefined } | undefined;
   #tries = 0;
 
-  constructor(parts: VerdictParts, deadline = Number.POSITIVE_INFINITY) {
+  constructor(parts: PausingParts, deadline = Number.POSITIVE_INFINITY) {
     this.#parts = parts;
     this.#deadline = deadline;
   }
@@ -81,29 +74,10 @@ export class Verdicts {
   /** Evaluates the document that waits, if there is one. `check` throws to end that. */
   async finish(check: () => void): Promise<void> {
     if (this.#slow === undefined) return;
-    const { clock, memory } = this.#parts;
     const { document, judge } = this.#slow;
     this.#slow = undefined;
     this.#tries++;
-    const steps = resumed(judge, document);
-    try {
-      for (let until = 0; ; ) {
-        const now = clock.monotonic();
-        if (now > this.#deadline) {
-          throw mqlError("MaxTimeMSExpired", "operation exceeded time limit");
-        }
-        if (now > until) {
-          await new Promise<void>((resolve) => clock.soon(resolve));
-          check();
-          until = clock.monotonic() + SLICE_MS;
-        }
-        const { done, value: match } = withPauses(memory, () => steps.next());
-        if (done !== true) continue;
-        this.#known = { document, match };
-        return;
-      }
-    } finally {
-      steps.return(undefined);
-    }
+    const limits = { check, deadline: this.#deadline };
+    this.#known = { document, match: await inTurns(resumed(judge, document), this.#parts, limits) };
   }
 }
