@@ -164,6 +164,7 @@ async function startMongo(address: ListenAddress, context: ListenContext): Promi
     clients,
     commands: mongoCommands,
     publicAddress: config.mongoPublicAddress,
+    setName: config.mongoReplicaSet,
     isolation: config.mongoIsolation,
     hasFailPoints: config.hasMongoFailPoints,
     memoryBytes: () => process.memoryUsage.rss(),

@@ -48,6 +48,8 @@ export interface MongoServerOptions {
   readonly publicAddress?: string | undefined;
   /** Allows configureFailPoint, for test suites of drivers. */
   readonly hasFailPoints?: boolean;
+  /** The name of the replica set; absent: rs0, which most connection strings have. */
+  readonly setName?: string;
   /** Absent: serializable. */
   readonly isolation?: MongoIsolation;
   /** On a node that follows. */
@@ -66,6 +68,7 @@ export class MongoServer {
   readonly onAnswered: MongoServerOptions["onAnswered"];
   readonly clients: Clients;
   readonly publicAddress: string | undefined;
+  readonly setName: string;
   readonly isolation: MongoIsolation;
   readonly leader: LeaderRoute | undefined;
   readonly cluster: (() => ClusterView) | undefined;
@@ -95,6 +98,7 @@ export class MongoServer {
     this.onAnswered = options.onAnswered;
     this.clients = options.clients ?? new Clients(clock, engine.users);
     this.publicAddress = options.publicAddress;
+    this.setName = options.setName ?? "rs0";
     this.isolation = options.isolation ?? "serializable";
     this.leader = options.leader;
     this.cluster = options.cluster;

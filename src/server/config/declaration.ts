@@ -139,6 +139,14 @@ export const declaration = {
       error: "host:port or auto",
     }),
   },
+  "mongo-replica-set": {
+    form: "name",
+    default: "rs0",
+    help: "Name of the replica set that MongoDB clients see; the same on all nodes",
+    check: z.string().regex(/^[\w.-]{1,100}$/, {
+      error: "1 to 100 letters, digits, dots, hyphens and underscores",
+    }),
+  },
   "mongo-isolation": {
     form: "level",
     default: "serializable",

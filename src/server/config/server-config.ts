@@ -26,6 +26,7 @@ export interface ServerConfig extends Readonly<Partial<Record<ListenerName, List
   readonly engine: EngineSettings;
   /** host:port at which MongoDB's clients reach this server; absent: as they have reached it. */
   readonly mongoPublicAddress?: string;
+  readonly mongoReplicaSet: string;
   readonly mongoIsolation: MongoIsolation;
   /** Allows configureFailPoint. */
   readonly hasMongoFailPoints: boolean;
@@ -140,6 +141,7 @@ export function serverConfig(values: SettingValues): ServerConfig {
     }),
     ...Object.fromEntries(enabledListeners(values)),
     ...publicAddress(values["mongo-public-address"]),
+    mongoReplicaSet: values["mongo-replica-set"],
     mongoIsolation: values["mongo-isolation"],
     hasMongoFailPoints: values["mongo-fail-points"],
     httpCorsOrigins: values["http-cors-origin"],

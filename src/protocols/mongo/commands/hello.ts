@@ -20,8 +20,6 @@ export const WIRE_VERSION = 25;
 export const DOCUMENT_BYTES_MAX = 16 * 1024 * 1024;
 export const STATEMENTS_MAX = 100_000;
 export const SESSION_MINUTES = 30;
-/** The name that connection strings usually have as replicaSet. */
-export const setName = "rs0";
 
 /** What MongoDB's own servers begin such ids with. */
 const electionStart = "7fffffff";
@@ -114,7 +112,7 @@ export function membership({ server, connection }: MongoClient) {
   const epoch = (view?.epoch ?? 1).toString(16).padStart(16, "0");
   return {
     isLeading,
-    setName,
+    setName: server.setName,
     setVersion: 1,
     hosts: [...hosts],
     primary: isLeading ? me : leader?.addresses.mongo,

@@ -6,7 +6,7 @@ import { onReplicaSet } from "../access.ts";
 import { timestampOf } from "../cluster-time.ts";
 import type { Call, CommandRows } from "../command.ts";
 import { requireAdmin } from "./databases.ts";
-import { membership, setName } from "./hello.ts";
+import { membership } from "./hello.ts";
 
 const PRIMARY = 1;
 const SECONDARY = 2;
@@ -15,7 +15,7 @@ export function replicaSetStatus(call: Call): BsonDocument {
   requireAdmin(call);
   const { client } = call;
   const { server } = client;
-  const { hosts, me, primary, isLeading } = membership(client);
+  const { hosts, me, primary, isLeading, setName } = membership(client);
   const date = new BsonDate(server.clock.now());
   const seconds = Math.floor((server.clock.now() - server.startedAt) / 1000);
   const members = hosts.map((name, _id) => documentOf({
@@ -34,7 +34,7 @@ export function replicaSetStatus(call: Call): BsonDocument {
 
 function config(call: Call): BsonDocument {
   requireAdmin(call);
-  const { hosts } = membership(call.client);
+  const { hosts, setName } = membership(call.client);
   const members = hosts.map((host, _id) => documentOf({ _id, host, priority: 1, votes: 1 }));
   return documentOf({
     config: documentOf({ _id: setName, version: 1, protocolVersion: 1n, members }),
@@ -44,6 +44,7 @@ function config(call: Call): BsonDocument {
 /** The set exists from the first start, and its members are the nodes of the cluster. */
 function initiate(call: Call): BsonDocument {
   requireAdmin(call);
+  const { setName } = call.client.server;
   const given = call.args.value(call.args.name);
   const name = (isDocument(given) ? given.get("_id") : undefined) ?? setName;
   if (name === setName) {
@@ -52,7 +53,8 @@ function initiate(call: Call): BsonDocument {
   }
   const text = "Rejecting initiate with a set name that differs from the server's";
   const shown = typeof name === "string" ? `'${name.slice(0, 100)}'` : typeName(name);
-  throw mqlError("InvalidReplicaSetConfig", `${text}: got ${shown}, expected '${setName}'`);
+  const state = `got ${shown}, expected '${setName}', which --mongo-replica-set changes`;
+  throw mqlError("InvalidReplicaSetConfig", `${text}: ${state}`);
 }
 
 export const replicaSetCommands: CommandRows = {

@@ -8,7 +8,7 @@ import type { Call, CommandRows } from "../command.ts";
 import { describeRole, rolesOf } from "../login/roles.ts";
 import { wholeNumber } from "../request/answer.ts";
 import { countsDocument } from "../traffic.ts";
-import { DOCUMENT_BYTES_MAX, setName } from "./hello.ts";
+import { DOCUMENT_BYTES_MAX } from "./hello.ts";
 import { replicaSetStatus } from "./replica-set.ts";
 import { compatibilityVersion, serverVersion, versionNumbers } from "./server-version.ts";
 
@@ -53,7 +53,7 @@ function serverStatus({ client }: Call): BsonDocument {
     }),
     network: countsDocument(server.traffic.network),
     opcounters: countsDocument(server.traffic.operations),
-    repl: documentOf({ setName, isWritablePrimary: isLeading, ismaster: isLeading }),
+    repl: documentOf({ setName: server.setName, isWritablePrimary: isLeading, ismaster: isLeading }),
     storageEngine: documentOf({ name: "cronosdb", persistent: true }),
     transactions: documentOf({ currentOpen: BigInt(sessions.openTransactions) }),
   });
