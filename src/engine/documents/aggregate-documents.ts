@@ -227,7 +227,8 @@ function collectionStats(
 
 function indexStats(bucket: Bucket): readonly BsonDocument[] {
   const idKey: BsonDocument = new Map([["_id", 1]]);
-  return [{ name: "_id_", key: idKey }, ...bucket.indexes].map(({ name, key }) => {
+  const indexes = bucket.indexes.filter(({ state }) => state !== "failed");
+  return [{ name: "_id_", key: idKey }, ...indexes].map(({ name, key }) => {
     return new Map<string, BsonValue>([
       ["name", name],
       ["key", key],

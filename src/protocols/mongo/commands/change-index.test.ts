@@ -1,6 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { mongoCommander } from "../../../../test/support/mongo-fixture.ts";
+import { documentOf, encoded, plain } from "../../../../test/support/documents-fixture.ts";
+import { mongoCommander, mongoFixture } from "../../../../test/support/mongo-fixture.ts";
+import { until } from "../../../../test/support/until.ts";
 
 test("collMod makes an index unique after prepareUnique, or lists duplicates", async (t) => {
   const ask = await mongoCommander(t);
@@ -34,4 +36,24 @@ test("collMod makes an index unique after prepareUnique, or lists duplicates", a
   for (const [at, options] of wrong.entries()) {
     assert.equal((await change(options))["code"], [72, 2, 72][at]);
   }
+});
+
+test("an index whose build has failed is not listed, and validate says why", async (t) => {
+  const fixture = await mongoFixture();
+  const socket = fixture.connect();
+  t.after(() => {
+    socket.close();
+    return fixture.close();
+  });
+  const { documents } = fixture.engine;
+  const session = fixture.engine.openSession();
+  await documents.insert(session, { bucket: "b", documents: [{ a: 1 }, { a: 1 }].map(encoded) });
+  documents.beginIndexes(session, "b", [{ key: documentOf({ a: 1 }), isUnique: true }]);
+  await session.settled();
+  await until(() => documents.listIndexes(session, "b")[0]?.state === "failed");
+  const listed = await socket.ask({ listIndexes: "b", $db: "global" });
+  const { firstBatch } = plain(listed?.["cursor"]) as { firstBatch: { name: string }[] };
+  assert.deepEqual(firstBatch.map(({ name }) => name), ["_id_"]);
+  const validated = await socket.ask({ validate: "b", $db: "global" });
+  assert.match(String(validated?.["warnings"]), /'a_1' was not checked: .*duplicate key/);
 });

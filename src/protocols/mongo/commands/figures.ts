@@ -130,12 +130,17 @@ function validate(call: Call): MaybePromise<BsonDocument> {
     throw mqlError("NamespaceNotFound", `Collection '${ns}' does not exist to validate.`);
   }
   if (isViewInfo(info)) throw isView(ns);
+  const skipped = client.server.documents.listIndexes(session, bucket)
+    .filter(({ state }) => state !== "ready")
+    .map(({ name, error = "it is being built" }) => `Index '${name}' was not checked: ${error}`);
   return afterwards(client.server.documents.check(session, bucket), (check) => {
-    return new Map([["ns", ns], ["uuid", new Binary(4, info.uuid)], ...checkFields(check)]);
+    const fields = checkFields(check, skipped);
+    return new Map([["ns", ns], ["uuid", new Binary(4, info.uuid)], ...fields]);
   });
 }
 
-function checkFields({ found, figures, misplaced, invalid, indexes }: BucketCheck): BsonDocument {
+function checkFields(check: BucketCheck, skipped: readonly string[]): BsonDocument {
+  const { found, figures, misplaced, invalid, indexes } = check;
   const all = [{ name: "_id_", keys: found.documents, missing: 0, extra: misplaced }, ...indexes];
   const errors: string[] = [];
   for (const { name, missing, extra } of all) {
@@ -158,7 +163,7 @@ function checkFields({ found, figures, misplaced, invalid, indexes }: BucketChec
     ),
     valid: errors.length === 0,
     repaired: false,
-    warnings: invalid > 0 ? [refused] : [],
+    warnings: invalid > 0 ? [refused, ...skipped] : skipped,
     errors,
     extraIndexEntries: [],
     missingIndexEntries: [],

@@ -115,7 +115,9 @@ export function allIndexes(
   { name, options }: BucketInfo,
 ): readonly BsonDocument[] {
   const all = client.server.documents.listIndexes(session, name);
+  // MongoDB has no such state: whoever finds a unique index here relies on it.
   const others = all
+    .filter(({ state }) => state !== "failed")
     .filter((index) => !isExpiry(options, index) && searchIndexOf(index) === undefined)
     .map(describeIndex);
   return isTimeseries(options) ? others : [describeIdIndex(options), ...others];
