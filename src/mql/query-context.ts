@@ -52,8 +52,18 @@ export interface QueryContext {
   readonly isDefinition?: boolean | undefined;
   /** How long $where may sleep; absent: it is not allowed here. */
   readonly scriptMs?: number | undefined;
-  /** For $text and $near; absent: there is no collection, or it is another one. */
+  /** For $text and $near; absent: there is no collection. */
   readonly searchIndexes?: SearchIndexes | undefined;
+  /** Those of another collection of the database, for $lookup and $unionWith. */
+  readonly searchIndexesOf?: ((collection: string) => SearchIndexes | undefined) | undefined;
+  /** The pipeline belongs to a stage, so the planner does not sort its documents. */
+  readonly isInner?: boolean | undefined;
   /** What sorted documents count against while they wait to be read; absent: nothing. */
   readonly memory?: SharedMemory | undefined;
+}
+
+/** For the pipeline of a stage, which reads this collection, or none. */
+export function innerContext(outer: QueryContext, collection: string | undefined): QueryContext {
+  const searchIndexes = collection === undefined ? undefined : outer.searchIndexesOf?.(collection);
+  return { ...outer, searchIndexes, isInner: true };
 }

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { documentOf } from "../../../test/support/documents-fixture.ts";
+import { documentOf, encoded } from "../../../test/support/documents-fixture.ts";
 import { documentsDatabase, isCode, numbered } from "../../../test/support/documents-database.ts";
 
 test("aggregate() reads other collections in the same state", async () => {
@@ -36,4 +36,27 @@ test("aggregate() has all documents when an index is dropped before it can begin
   documents.dropIndexes(engine.openSession(), "b", "a_1");
   assert.equal((await reading).length, 201);
   await engine.close();
+});
+
+test("an inner pipeline searches by the indexes of its own collection", async (t) => {
+  const { engine, documents, session, insert, aggregate } = await documentsDatabase();
+  t.after(() => engine.close());
+  const at = (x: number) => ({ type: "Point", coordinates: [x, 52] });
+  const keys = [{ loc: "2dsphere" }, { name: "text" }].map((key) => ({ key: documentOf(key) }));
+  await documents.createIndexes(session, "shops", keys);
+  const shops = ["coffee", "bread"].map((name, _id) => {
+    return encoded({ _id, hours: { open: 9 - _id, close: 17 }, name, loc: at(13 + _id) });
+  });
+  await documents.insert(session, { bucket: "shops", documents: shops });
+  await insert({ _id: 1, home: at(13) }, { _id: 2, home: at(14) });
+  const found = async (first: object) => {
+    const pipeline = [first, { $limit: 1 }];
+    const $lookup = { from: "shops", let: { home: "$home" }, pipeline, as: "shops" };
+    const rows = await aggregate({ $lookup }, { $unwind: "$shops" });
+    return rows.map((row) => (row as { shops: { name: string } }).shops.name);
+  };
+  const near = (place: unknown) => ({ $geoNear: { near: place, distanceField: "metres" } });
+  assert.deepEqual(await found(near(at(14))), ["bread", "bread"]);
+  assert.deepEqual(await found(near("$$home")), ["coffee", "bread"]);
+  assert.deepEqual(await found({ $match: { $text: { $search: "breads" } } }), ["bread", "bread"]);
 });

@@ -3,12 +3,14 @@ import { Double, isDocument } from "../../bson/types.ts";
 import type { BsonArray, BsonDocument, BsonValue } from "../../bson/types.ts";
 import { filterOf } from "../../mql/filter/compile-filter.ts";
 import type { Filter } from "../../mql/filter/filter.ts";
+import type { SearchIndexes } from "../../mql/filter/search-indexes.ts";
 import { bytesOf } from "../../mql/mql-document.ts";
 import { mqlError } from "../../mql/mql-error.ts";
 import { compilePipeline } from "../../mql/pipeline/compile-pipeline.ts";
 import type { Pipeline, PipelineSources } from "../../mql/pipeline/pipeline.ts";
 import { matching } from "../../mql/pipeline/stages/match.ts";
 import type { Steps } from "../../mql/steps.ts";
+import { rulesOf } from "../../models/documents/bucket-rules.ts";
 import type { Bucket } from "../../models/documents/bucket.ts";
 import { cappedLimits } from "../../models/documents/capped.ts";
 import { figuresOf } from "../../models/documents/figures.ts";
@@ -68,9 +70,18 @@ export function compileAggregate(
   const namespace = name === "" ? undefined : buckets.namespaceOf(session);
   const source = namespace && sourceOf(buckets, session.view(), { namespace, name });
   const asked = source === undefined ? request : withoutView(request, source);
-  const context = { ...queryContext(parts, source?.bucket, asked), scriptMs: undefined };
+  const searchIndexesOf = (other: string): SearchIndexes | undefined => {
+    const found = namespace && sourceOf(buckets, session.view(), { namespace, name: other });
+    return found?.pipeline === undefined ? indexesOf(found?.bucket) : undefined;
+  };
+  const own = queryContext(parts, source?.bucket, asked);
+  const context = { ...own, searchIndexesOf, scriptMs: undefined };
   const pipeline = compilePipeline(asked.pipeline, context);
   return { bucket: source?.bucket, context, pipeline };
+}
+
+function indexesOf(bucket: Bucket | undefined): SearchIndexes | undefined {
+  return bucket && rulesOf(bucket).searchIndexes;
 }
 
 /** Whether it reads no field of its documents, as that of the drivers' countDocuments(). */
@@ -142,9 +153,9 @@ class PipelineRun {
         const namespace = this.#namespaceOf(view, database);
         if (namespace === undefined) return [];
         const source = sourceOf(this.#parts.buckets, view, { namespace, name });
-        const { context } = this.#options;
-        const filter = node.kind === "always" ? undefined : filterOf(node, context);
         const { bucket, pipeline } = source;
+        const context = { ...this.#options.context, searchIndexes: indexesOf(bucket) };
+        const filter = node.kind === "always" ? undefined : filterOf(node, context);
         if (pipeline !== undefined) {
           if (depth === VIEW_DEPTH_MAX) throw tooDeep();
           const sources = this.#sources(view, depth + 1, namespace.name);
@@ -161,7 +172,7 @@ class PipelineRun {
 
   /** The documents of a view that another stage reads. */
   *#viewDocuments(view: ReadView, { bucket, pipeline, filter, sources }: ViewRun): Steps<Buffer> {
-    const { context } = this.#options;
+    const context = { ...this.#options.context, searchIndexes: indexesOf(bucket) };
     const { start, run } = compilePipeline(pipeline, context);
     let input: Steps<Buffer | BsonDocument> = [];
     if (start.kind === "documents") input = new Selection(bucket, start, context).documents(view);

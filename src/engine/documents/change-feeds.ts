@@ -259,7 +259,9 @@ function definitionOf({ settings, indexes }: Bucket): ChangedDefinition {
 }
 
 function historyLost(): Error {
+  // The first sentence is MongoDB's, which some clients look for.
   const text =
-    "Resume of change stream was not possible, as the resume point may no longer be in the oplog.";
+    "Resume of change stream was not possible, as the resume point may no longer be in the " +
+    "oplog. The changes since then were not kept: open a new stream, then read the data again";
   return mqlError("ChangeStreamHistoryLost", text, { kind: "OUT_OF_RANGE" });
 }

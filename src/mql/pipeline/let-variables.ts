@@ -8,6 +8,7 @@ import type { Expression } from "../expression/expression.ts";
 import { checkNewVariable } from "../expression/references.ts";
 import type { MqlDocument } from "../mql-document.ts";
 import { pausing } from "../pauses.ts";
+import { innerContext } from "../query-context.ts";
 import type { QueryContext } from "../query-context.ts";
 import type { Working } from "../steps.ts";
 import { joinFields, variablesOf } from "./stage.ts";
@@ -22,7 +23,8 @@ export class LetVariables {
   readonly #expressions: readonly (readonly [string, Expression])[];
   readonly #values: Map<string, BsonValue | undefined>;
 
-  constructor(spec: BsonDocument, outer: QueryContext) {
+  /** `from` is the collection that the inner pipeline reads. */
+  constructor(spec: BsonDocument, outer: QueryContext, from?: string) {
     this.spec = spec;
     this.#outer = outer;
     this.#expressions = [...spec].map(([name, value]) => {
@@ -33,8 +35,7 @@ export class LetVariables {
     this.#values = new Map(outer.variables);
     for (const name of spec.keys()) this.#values.delete(name);
     const laterVariables = new Set([...(outer.laterVariables ?? []), ...spec.keys()]);
-    const searchIndexes = undefined; // They are those of the outer collection.
-    this.context = { ...outer, variables: this.#values, laterVariables, searchIndexes };
+    this.context = { ...innerContext(outer, from), variables: this.#values, laterVariables };
   }
 
   /** Sets the values for a document of the outer pipeline. */

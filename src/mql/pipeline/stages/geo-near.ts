@@ -1,7 +1,7 @@
 /**
  * $geoNear: the documents in the order of their distance from a place. It begins the pipeline with
- * a $near query. In an inner pipeline, where the indexes are not known, it sorts the documents
- * itself, and without a `key` the places are those of the first field that has some.
+ * a $near query. In an inner pipeline it sorts the documents itself, and its place may be a
+ * variable. Without a `key` or known indexes, as on a view, the first field with places is used.
  */
 import { toDouble } from "../../../bson/arithmetic.ts";
 import { doubleOf, isArray, isDocument, isNumeric, typeName } from "../../../bson/types.ts";
@@ -44,19 +44,29 @@ export function compileGeoNear(
 ): { readonly start: PipelineStart; readonly stage: Stage } {
   const options = documentArgument(argument, "$geoNear");
   const query = queryOf(options);
-  const near = nearOf(options, context);
-  const { key, conditions } = near;
-  const isPlanned = key !== undefined && context.searchIndexes?.geo !== undefined;
-  const own = isPlanned ? conditions : new Map([["$exists", true]]);
+  const fixed = usesVariables(options, context) ? undefined : nearOf(options, context);
+  const key = fixed?.key;
+  const hasIndex = context.searchIndexes?.geo !== undefined && context.isInner !== true;
+  const isPlanned = key !== undefined && hasIndex;
+  const own = fixed !== undefined && isPlanned ? fixed.conditions : new Map([["$exists", true]]);
   const onKey = new Map(key === undefined ? [] : [[key, own]]);
   const filters = [query, onKey].filter(({ size }) => size > 0);
   const filter = filters.length > 1 ? new Map([["$and", filters]]) : filters[0];
   if (filter !== undefined) compileFilter(filter, context);
   const variables = context.variables as Map<string, BsonValue>;
   const run = (documents: Steps<MqlDocument>): Steps<MqlDocument> => {
+    const near = fixed ?? nearOf(options, context);
     return withDistances(isPlanned ? documents : inOrder(documents, near), near, variables);
   };
   return { start: { kind: "documents", filter }, stage: { fields: undefined, run } };
+}
+
+/** Whether its place or a limit is known only when it runs, from the `let` of $lookup. */
+function usesVariables(options: BsonDocument, context: StageContext): boolean {
+  if (!context.laterVariables?.size) return false;
+  return ["near", "minDistance", "maxDistance"].some((name) => {
+    return !compileExpression(options.get(name) ?? null, context).isConstant;
+  });
 }
 
 const known: ReadonlySet<string> = new Set([

@@ -28,7 +28,8 @@ interface LookupArguments {
 
 export function compileLookup(argument: BsonValue, context: StageContext): Stage {
   const given = parse(argument);
-  const variables = new LetVariables(given.let ?? new Map(), context);
+  const piped = given.pipeline === undefined ? undefined : given.from;
+  const variables = new LetVariables(given.let ?? new Map(), context, piped);
   const lookup = lookupOf(given, context, variables);
   const { join } = lookup;
   const localFields = join === undefined ? undefined : new Set(join.local.slice(0, 1));

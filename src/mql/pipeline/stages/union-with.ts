@@ -3,6 +3,7 @@ import { isArray, isDocument, typeName } from "../../../bson/types.ts";
 import type { BsonArray, BsonValue } from "../../../bson/types.ts";
 import type { MqlDocument } from "../../mql-document.ts";
 import { mqlError } from "../../mql-error.ts";
+import { innerContext } from "../../query-context.ts";
 import type { Steps } from "../../steps.ts";
 import { checkCollection } from "../collection-argument.ts";
 import { InnerPipeline } from "../inner-pipeline.ts";
@@ -19,7 +20,7 @@ export function compileUnionWith(argument: BsonValue, context: StageContext): St
   const { collection, stages } = parse(argument);
   const from = collection === undefined ? undefined : { collection };
   if (from !== undefined) checkCollection(from, "$unionWith");
-  const inner = { ...context, searchIndexes: undefined };
+  const inner = innerContext(context, collection);
   const pipeline = new InnerPipeline(context.compileInner(stages, "$unionWith", inner), inner);
   if (from === undefined && !pipeline.isSource) {
     const text =
