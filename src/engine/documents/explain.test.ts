@@ -30,6 +30,7 @@ test("explain() names the stages as MongoDB does, and counts what was read", asy
   assert.equal(await stagesOf({ b: 3 }), "COLLSCAN 0 100 1");
   assert.equal(await stagesOf({ b: 3 }, { hint: "_id_" }), "FETCH IXSCAN 0 100 1");
   assert.equal(await stagesOf({ b: 3 }, { sort: documentOf({ _id: -1 }) }), "FETCH IXSCAN 0 100 1");
+  assert.equal(await stagesOf({ a: 3 }, { skip: 7, limit: 2 }), "LIMIT SKIP FETCH IXSCAN 9 2 2");
   const sort = documentOf({ b: 1 });
   assert.equal(await stagesOf({ a: 3 }, { sort, limit: 2 }), "LIMIT SORT FETCH IXSCAN 10 10 2");
   assert.equal(await stagesOf({}, { bucket: "none" }), "EOF 0 0 0");

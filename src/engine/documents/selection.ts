@@ -25,7 +25,8 @@ import { choosePlan } from "../../models/documents/plan/choose-plan.ts";
 import type { Plan, PlanRequest } from "../../models/documents/plan/choose-plan.ts";
 import { distinctDocuments, distinctPlan } from "../../models/documents/plan/distinct-scan.ts";
 import type { DistinctPlan } from "../../models/documents/plan/distinct-scan.ts";
-import { asQuery, documentsOf, idKeysOf, raceOf } from "../../models/documents/plan/scan.ts";
+import { asQuery, documentsOf, documentsWith } from "../../models/documents/plan/scan.ts";
+import { idKeysOf, raceOf } from "../../models/documents/plan/scan.ts";
 import type { ReadCounts, Scan } from "../../models/documents/plan/scan.ts";
 import { isCovered } from "../../models/documents/plan/source.ts";
 import type { Source } from "../../models/documents/plan/source.ts";
@@ -173,9 +174,20 @@ export class Selection {
     const scan = this.#scan(view, bucket, sort);
     const natural = { bucket, read: plan.read, hint: this.#hint.index };
     const inserted = order === undefined ? cappedScan(natural, scan) : undefined;
+    const source = skip > 0 && (order === undefined || plan.isSorted) && this.#exactSource(plan);
+    if (source && inserted === undefined) {
+      const own = asQuery(scan);
+      return part(documentsWith(part(idKeysOf(source, own), skip, undefined), own), 0, limit);
+    }
     let documents = inserted ?? documentsOf(plan.read, scan);
     if (sort !== undefined && !plan.isSorted) documents = sort(documents);
     return skip === 0 && limit === undefined ? documents : part(documents, skip, limit);
+  }
+
+  /** A source whose candidates all match, so that they can be counted or skipped unread. */
+  #exactSource({ read }: Plan): Source | undefined {
+    const isSource = read.kind !== "document" && read.kind !== "race" && read.kind !== "near";
+    return isSource && !this.#hint.rebuilt && isCovered(read) ? read : undefined;
   }
 
   /** Of a plan with several sources, the one that ends first; undefined: all are long. */
@@ -202,11 +214,8 @@ export class Selection {
     const isOfAll = this.filter.node.kind === "always" && this.#hint.mayLack !== true;
     if (isOfAll && this.#bucket !== undefined) return { kind: "figures" };
     const plan = this.plan({ isCount: true });
-    if (plan === undefined || this.#hint.rebuilt) return { kind: "documents", plan };
-    const { read } = plan;
-    const isSource = read.kind !== "document" && read.kind !== "race" && read.kind !== "near";
-    const isOfIndex = isSource && isCovered(read);
-    return isOfIndex ? { kind: "index", source: read, plan } : { kind: "documents", plan };
+    const source = plan && this.#exactSource(plan);
+    return plan && source ? { kind: "index", source, plan } : { kind: "documents", plan };
   }
 
   /** How many there are. */
@@ -258,7 +267,7 @@ function* blanksFor(items: Steps<unknown>): Steps<Buffer> {
   for (const item of items) yield item === undefined ? undefined : blank;
 }
 
-function* part(documents: Steps<Buffer>, skip: number, limit: number | undefined): Steps<Buffer> {
+function* part<T>(documents: Steps<T>, skip: number, limit: number | undefined): Steps<T> {
   let [skipped, count] = [0, 0];
   for (const document of documents) {
     if (document === undefined) yield undefined;
