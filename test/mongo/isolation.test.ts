@@ -4,6 +4,7 @@ import { test } from "node:test";
 import { MongoServerError } from "mongodb";
 import type { ClientSession, MongoClient } from "mongodb";
 import { freshDatabase, MongoDatabase } from "../support/mongo-database.ts";
+import { until } from "../support/until.ts";
 
 const serializable = await (await MongoDatabase.start()).connect();
 const snapshot = await (await MongoDatabase.start(["--mongo-isolation", "snapshot"])).connect();
@@ -94,4 +95,20 @@ test("after a duplicate key, a read finds the document that has the key", async 
       assert.notEqual(await items.findOne({ key }), null);
     }));
   }
+});
+
+test("snapshot: a write that waits when the server stops is done and answered", async () => {
+  const database = await MongoDatabase.start(["--mongo-isolation", "snapshot"]);
+  const client = await database.connect({ retryWrites: false });
+  const items = freshDatabase(client).collection<{ _id: number }>("items");
+  await items.insertOne({ _id: 1 });
+  const session = begin(client);
+  await items.deleteOne({ _id: 1 }, { session });
+  const waiting = items.deleteOne({ _id: 1 });
+  await until(async () => {
+    const { opcounters } = await client.db("admin").command({ serverStatus: 1 });
+    return opcounters.delete === 2;
+  });
+  const [{ deletedCount }] = await Promise.all([waiting, database.server.stop()]);
+  assert.equal(deletedCount, 1);
 });

@@ -28,5 +28,12 @@ export async function listenMongo(options: MongoListenOptions): Promise<MongoLis
     // MongoDB also closes a connection without TLS silently.
     refusePlain: (socket) => socket.destroy(),
   });
-  return { ...listener, server, close: () => listener.close().then(() => server.close()) };
+  const close = async (): Promise<void> => {
+    const closed = listener.close();
+    // No commit can arrive any more, and writes in progress may wait for their locks.
+    for (const session of server.sessions.all("")) session.abortSoon();
+    await closed;
+    server.close();
+  };
+  return { ...listener, server, close };
 }

@@ -154,6 +154,11 @@ export class ClientSession {
     if (transaction !== undefined) this.#session?.rollback(transaction);
   }
 
+  /** As abort(), but a command that is running ends first. */
+  abortSoon(): void {
+    void this.run(() => this.abort());
+  }
+
   /** Calls `end` when the transaction ends. */
   onEnd(end: () => void): void {
     this.#cursorsEnd.add(end);
