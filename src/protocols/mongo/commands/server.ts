@@ -34,6 +34,7 @@ function serverStatus({ client }: Call): BsonDocument {
   const { clients, clock, cursors, sessions, startedAt } = server;
   const uptime = Math.max(0, clock.now() - startedAt);
   const current = clients.countOf("mongo");
+  const { setName } = server;
   const isLeading = server.leader === undefined;
   return documentOf({
     host: server.publicAddress ?? client.connection.reachedAt,
@@ -53,7 +54,7 @@ function serverStatus({ client }: Call): BsonDocument {
     }),
     network: countsDocument(server.traffic.network),
     opcounters: countsDocument(server.traffic.operations),
-    repl: documentOf({ setName: server.setName, isWritablePrimary: isLeading, ismaster: isLeading }),
+    repl: documentOf({ setName, isWritablePrimary: isLeading, ismaster: isLeading }),
     storageEngine: documentOf({ name: "cronosdb", persistent: true }),
     transactions: documentOf({ currentOpen: BigInt(sessions.openTransactions) }),
   });
