@@ -40,7 +40,7 @@ import { DocumentsKeeper } from "./documents-keeper.ts";
 import { explain } from "./explain.ts";
 import { IndexBuilder } from "./index-builder.ts";
 import { IndexChanges } from "./index-changes.ts";
-import type { CreatedIndexes } from "./index-definitions.ts";
+import type { AddedIndexes, CreatedIndexes } from "./index-definitions.ts";
 import { IndexRebuilds } from "./index-rebuilds.ts";
 import { VectorImages } from "./vector-images.ts";
 import { beginIndexes, createIndexes, dropIndexes, listIndexes } from "./index-definitions.ts";
@@ -178,6 +178,11 @@ export class Documents extends BucketDefinitions {
     indexes: readonly IndexRequest[],
   ): MaybePromise<CreatedIndexes> {
     return createIndexes(this.#parts, session, { bucket, indexes });
+  }
+
+  /** The same with a time limit, after which none of them is left. */
+  createIndexesWithin(session: Session, request: AddedIndexes): MaybePromise<CreatedIndexes> {
+    return createIndexes(this.#parts, session, request);
   }
 
   /** The same, but builds in the background. */

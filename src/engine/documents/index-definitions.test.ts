@@ -69,3 +69,19 @@ test("large buckets get no index within a transaction", async () => {
   assert.equal(documents.listIndexes(session, "new")[0]?.state, "ready");
   await engine.close();
 });
+
+test("createIndexes() leaves none of its indexes if one fails or the time is over", async (t) => {
+  const { engine, documents, session, insert, log } = await documentsDatabase();
+  t.after(() => engine.close());
+  await insert(...Array.from({ length: 600 }, (_, a) => ({ a, b: a % 599 })));
+  const indexes = [{ key: documentOf({ a: 1 }) }, { key: documentOf({ b: 1 }), isUnique: true }];
+  await assert.rejects(async () => documents.createIndexes(session, "b", indexes), isCode(11_000));
+  assert.deepEqual(documents.listIndexes(session, "b"), []);
+  const request = { bucket: "b", indexes: indexes.slice(0, 1), maxTimeMs: 1 };
+  const late = documents.createIndexesWithin(session, request);
+  await session.settled();
+  log.hold();
+  await assert.rejects(async () => late, isCode(50));
+  log.release();
+  assert.deepEqual(documents.listIndexes(session, "b"), []);
+});

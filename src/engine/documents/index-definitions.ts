@@ -1,5 +1,6 @@
 /** Creates, lists and drops indexes. */
 import { asBuffer } from "../../base/as-buffer.ts";
+import { isCronosError } from "../../base/errors.ts";
 import { areEqual } from "../../bson/compare.ts";
 import { isDocument } from "../../bson/types.ts";
 import type { BsonDocument } from "../../bson/types.ts";
@@ -16,9 +17,9 @@ import { reachedBy } from "../../models/documents/rebuilt-index.ts";
 import { CHECKING, documentsHead } from "../../models/documents/rows.ts";
 import { HEAD_BYTES, rangeOf } from "../../models/documents/rows.ts";
 import { searchIndexOf, vectorIndexOf } from "../../models/documents/vector/vector-index.ts";
+import type { Timer } from "../../ports/clock.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
-import { allEnded } from "../common/all-ended.ts";
 import type { SessionNamespace } from "../common/session-namespace.ts";
 import type { Session } from "../sessions/session.ts";
 import type { IndexInfo, IndexRequest, MaybePromise } from "./documents-api.ts";
@@ -38,14 +39,15 @@ export interface CreatedIndexes {
   readonly isNewBucket: boolean;
 }
 
+/** All or none: if one is refused or the time is over, the others are dropped again. */
 export function createIndexes(
   parts: IndexParts,
   session: Session,
-  { bucket, indexes }: AddedIndexes,
+  { bucket, indexes, maxTimeMs }: AddedIndexes,
 ): MaybePromise<CreatedIndexes> {
-  const { ids, ...created } = addIndexes(parts, session, { bucket, indexes });
+  const { ids, added, ...created } = addIndexes(parts, session, { bucket, indexes });
   if (ids.length === 0) return created;
-  return build(parts, session, ids).then(() => created);
+  return build(parts, session, { bucket, ids, added, maxTimeMs }).then(() => created);
 }
 
 /**
@@ -61,15 +63,40 @@ export function beginIndexes(
   for (const id of ids) void parts.builder.build(id, false);
 }
 
-async function build(parts: IndexParts, session: Session, ids: readonly number[]): Promise<void> {
-  await session.settled();
-  await allEnded(ids.map((id) => parts.builder.build(id, true)));
+interface Builds extends Pick<AddedIndexes, "bucket" | "maxTimeMs"> {
+  /** What is waited for, and what the request has defined. */
+  readonly ids: readonly number[];
+  readonly added: readonly number[];
 }
 
-interface AddedIndexes {
+async function build(parts: IndexParts, session: Session, builds: Builds): Promise<void> {
+  const { ids, added, bucket, maxTimeMs } = builds;
+  await session.settled();
+  let timer: Timer | undefined;
+  const expired = new Promise<never>((_, reject) => {
+    const late = (): Error => mqlError("MaxTimeMSExpired", "operation exceeded time limit");
+    if (maxTimeMs) timer = parts.clock.after(maxTimeMs, () => reject(late()));
+  });
+  try {
+    await Promise.race([expired, Promise.all(ids.map((id) => parts.builder.build(id, true)))]);
+  } catch (error) {
+    // After other errors, such as a shutdown, the builds go on later.
+    if (!isOfDocument(error) && !isCronosError(error, "TIMEOUT")) throw error;
+    const left = parts.buckets.find(parts.shard.tip, session, bucket)?.indexes ?? [];
+    for (const { id, name } of left) {
+      if (added.includes(id)) dropIndexes(parts, session, { bucket, index: name });
+    }
+    throw error;
+  } finally {
+    timer?.cancel();
+  }
+}
+
+export interface AddedIndexes {
   readonly bucket: string;
   readonly indexes: readonly IndexRequest[];
   readonly keepsFailed?: boolean;
+  readonly maxTimeMs?: number | undefined;
 }
 
 /** Returns the ids of those that are left to be built. */
@@ -77,7 +104,7 @@ function addIndexes(
   parts: IndexParts,
   session: Session,
   { bucket: name, indexes, keepsFailed = false }: AddedIndexes,
-): CreatedIndexes & { readonly ids: readonly number[] } {
+): CreatedIndexes & Pick<Builds, "ids" | "added"> {
   const { buckets } = parts;
   const namespace = buckets.namespaceToWrite(session);
   return writeChecked(session, (tx) => {
@@ -87,6 +114,7 @@ function addIndexes(
     const isSmall = figures.documents <= SMALL_DOCUMENTS && figures.bytes <= SMALL_BYTES;
     const isInside = session.isAtomic || session.transaction !== undefined;
     const ids: number[] = [];
+    const added: number[] = [];
     let now = withoutReplaced(tx, bucket, indexes);
     for (const request of indexes) {
       const there = now.indexes.find(({ name: known }) => known === nameOf(request));
@@ -101,6 +129,7 @@ function addIndexes(
       }
       if (!isSmall && isInside) throw tooLargeInside(name);
       buckets.catalog.save(tx, withIndex(now, index));
+      if (searchIndexOf(index) === undefined) added.push(index.id);
       const place = { namespace, name, index };
       if (!isSmall && readsDocuments(index)) ids.push(index.id);
       else if (keepsFailed) buildOrFail(parts, tx, place);
@@ -109,7 +138,7 @@ function addIndexes(
     }
     const count = (each: Bucket): number => partsOf(each, undefined).length + 1;
     const isNewBucket = before === undefined;
-    return { before: count(bucket), after: count(now), isNewBucket, ids };
+    return { before: count(bucket), after: count(now), isNewBucket, ids, added };
   });
 }
 

@@ -18,6 +18,7 @@ import type { Answer } from "../request/answer.ts";
 import { Fields } from "../request/fields.ts";
 import { describeIdIndex, describeIndex } from "../describe-definitions.ts";
 import { collectionIn } from "../request/names.ts";
+import { maxTimeIn } from "../request/query-options.ts";
 import { isExpiry, isTimeseries } from "../expiring.ts";
 import { searchIndexCommands } from "./search-indexes.ts";
 
@@ -80,7 +81,8 @@ function createIndexes({ args, client, session }: Call): MaybePromise<Answer> {
     if (isDocument(spec)) return indexRequest(spec, ignoresUnknown);
     throw mqlError("TypeMismatch", "The elements of the 'indexes' array must be objects");
   });
-  const made = client.server.documents.createIndexes(session, bucket, requests);
+  const request = { bucket, indexes: requests, maxTimeMs: maxTimeIn(args) };
+  const made = client.server.documents.createIndexesWithin(session, request);
   return afterwards(made, ({ before, after, isNewBucket }) => documentOf({
     numIndexesBefore: before,
     numIndexesAfter: after,
