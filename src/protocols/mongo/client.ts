@@ -4,6 +4,7 @@ import { isOpen } from "../../engine/auth/users.ts";
 import type { Account, UserChange } from "../../engine/auth/users.ts";
 import { ConnectionSlot } from "../../engine/limits/connection-slot.ts";
 import type { Session } from "../../engine/sessions/session.ts";
+import type { Timer } from "../../ports/clock.ts";
 import type { InteractiveTransaction } from "../../shard/interactive.ts";
 import type { Client, WaitEnd } from "../clients.ts";
 import type { Wait } from "./cursors/batch-source.ts";
@@ -11,6 +12,8 @@ import type { ScramConversation } from "./login/scram-conversation.ts";
 import type { MongoServer } from "./mongo-server.ts";
 import type { TopologyVersion } from "./topology.ts";
 
+/** A client that has only closed its sending side still gets answers that take no longer. */
+const ABANDONED_MS = 1_000;
 /** Databases for which a connection has a session of its own. */
 const SESSIONS_MAX = 8;
 
@@ -28,6 +31,16 @@ export interface ClientConnection {
   closeSoon(): void;
 }
 
+export interface RunningCommand {
+  readonly name: string;
+  readonly database: string;
+  /** Undefined: it names none. */
+  readonly collection: string | undefined;
+  readonly writes: boolean;
+  /** Monotonic ms. */
+  readonly since: number;
+}
+
 export class MongoClient implements Client {
   readonly id: number;
   readonly protocol = "mongo";
@@ -40,6 +53,8 @@ export class MongoClient implements Client {
   session: Session;
   /** Of the last command. */
   callSession: Session | undefined;
+  /** The command that has no answer yet. */
+  running: RunningCommand | undefined;
   /** By database: to enter another namespace costs a wait for the disk while others write. */
   readonly #sessions = new Map<string, Session>();
   /** What the client says of itself in its first hello. */
@@ -62,6 +77,7 @@ export class MongoClient implements Client {
   /** Else it is the default user, as whoever connects while that one needs no password. */
   hasProved = false;
   readonly #connectedAt: number;
+  #abandoning: Timer | undefined;
 
   constructor(server: MongoServer, connection: ClientConnection) {
     this.server = server;
@@ -112,6 +128,15 @@ export class MongoClient implements Client {
   get interrupt(): (() => void) | undefined {
     const interruptions = this.connection.isWaiting ? this.callSession?.interruptions : undefined;
     return interruptions?.hasOperations === true ? () => interruptions.interrupt() : undefined;
+  }
+
+  /** Ends a read that is still running after a while, since nobody may be left to answer. */
+  abandonRead(): void {
+    const { running } = this;
+    if (running === undefined || running.writes) return;
+    this.#abandoning = this.server.clock.after(ABANDONED_MS, () => {
+      if (this.running === running) this.interrupt?.();
+    });
   }
 
   end(): void {
@@ -183,6 +208,7 @@ export class MongoClient implements Client {
   /** The connection is closed. */
   reset(): void {
     this.cancelWait?.("gone");
+    this.#abandoning?.cancel();
     this.slot.leave();
     this.login = undefined;
     for (const session of this.#sessions.values()) session.reset();

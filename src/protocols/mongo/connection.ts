@@ -127,6 +127,7 @@ export class MongoConnection implements ClientConnection {
   readonly #onEnd = (): void => {
     this.#inputEnded = true;
     this.client.cancelWait?.("gone");
+    this.client.abandonRead();
     this.#work();
   };
 
@@ -253,6 +254,7 @@ export class MongoConnection implements ClientConnection {
     this.client.hasWaited = false;
     const reply = (isTracing() ? dispatchInSpan : dispatch)(this.client, message, this.#commands);
     const send = (made: Reply): Promise<void> | undefined => {
+      this.client.running = undefined;
       if (!this.client.hasWaited) this.#tellTime(askedAt, made.settled);
       return this.#send(message, made, isCompressed);
     };

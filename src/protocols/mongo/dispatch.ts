@@ -264,6 +264,9 @@ function perform(call: Call, command: MongoCommand): MaybePromise<Done> {
   const writes = writesAny(operations);
   checkAccess(call, command.name, operations);
   checkConcerns(args);
+  const { name } = command;
+  const [database, collection] = [args.database, collectionOf(args)];
+  client.running = { name, database, collection, writes, since: server.clock.monotonic() };
   const { limits } = server.engine;
   if (limits?.isOn === true) admitCall(call, { command, operations }, limits);
   const admitted = server.clients.pause.holds(writes) ?? (writes ? session.room() : undefined);
@@ -283,6 +286,11 @@ function perform(call: Call, command: MongoCommand): MaybePromise<Done> {
     const answer = unmet === undefined ? fields : withField(fields, ["writeConcernError", unmet]);
     return { document: encodeAnswer(answer, server.time.fields(begunAt)), session };
   });
+}
+
+function collectionOf(args: CommandArguments): string | undefined {
+  const named = args.value(args.name === "getMore" ? "collection" : args.name);
+  return typeof named === "string" ? named : undefined;
 }
 
 /** A database is a namespace. While there is none of this name it is empty. */

@@ -1,26 +1,52 @@
-/** currentOp and killOp: connections, each with the command that it runs or has run. */
+/** currentOp and killOp. An operation is a connection of any protocol, with its command. */
 import { documentOf } from "../../../bson/types.ts";
 import type { BsonDocument } from "../../../bson/types.ts";
+import { encodeDocument } from "../../../bson/write.ts";
+import { compileFilter } from "../../../mql/filter/compile-filter.ts";
+import { isTrue } from "../../../mql/filter/parse-conditions.ts";
 import type { Client } from "../../clients.ts";
 import { onServer } from "../access.ts";
+import { MongoClient } from "../client.ts";
 import type { Call, CommandRows } from "../command.ts";
 import { wholeNumber } from "../request/answer.ts";
 
-/** Clients of all protocols. */
-export function operationsInProgress({ client, args }: Call): readonly BsonDocument[] {
-  const { clients } = client.server;
-  const { isHeld } = clients;
-  return clients.all.map((each) => {
-    const isActive = each.isBlocked(isHeld) || each.interrupt !== undefined;
-    if (each !== client) return describe(each, isActive);
-    return new Map([...describe(each, true), ["command", args.all]]);
+/** What `op` says for a command; "command" for all others. */
+const kinds: ReadonlyMap<string, string> = new Map([
+  ["find", "query"],
+  ["getMore", "getmore"],
+  ["insert", "insert"],
+  ["update", "update"],
+  ["delete", "remove"],
+]);
+
+export interface OperationOptions {
+  /** Also connections that have neither a command nor a transaction. */
+  readonly withIdle: boolean;
+  readonly withOtherUsers: boolean;
+}
+
+export function operationsInProgress(
+  { client, args }: Call,
+  { withIdle, withOtherUsers }: OperationOptions,
+): readonly BsonDocument[] {
+  const { clients, clock } = client.server;
+  return clients.all.flatMap((each) => {
+    if (!withOtherUsers && each.userName !== client.userName) return [];
+    const own = describe(each, { isHeld: clients.isHeld, now: clock.monotonic() });
+    if (each === client) return [new Map([...own, ["command", args.all]])];
+    return withIdle || own.get("active") === true || own.has("transaction") ? [own] : [];
   });
 }
 
-function describe(client: Client, isActive: boolean): BsonDocument {
+function describe(client: Client, at: { isHeld: boolean; now: number }): BsonDocument {
   const { id, protocol, remoteAddress, facts, transaction, userName } = client;
   const name = Buffer.from(userName, "latin1").toString("utf8");
   const timeOpenMicros = wholeNumber((transaction?.ageMs ?? 0) * 1000);
+  const last = client instanceof MongoClient ? client.running : undefined;
+  // Drivers keep a hello waiting all the time.
+  const running = last?.name === "hello" || last?.name === "isMaster" ? undefined : last;
+  const ms = running === undefined ? 0 : at.now - running.since;
+  const database = running?.database ?? String(facts["namespace"] ?? "");
   return documentOf({
     type: "op",
     desc: `${protocol}${id}`,
@@ -28,21 +54,31 @@ function describe(client: Client, isActive: boolean): BsonDocument {
     client: remoteAddress,
     appName: String(facts["name"] ?? ""),
     effectiveUsers: [documentOf({ user: name, db: "admin" })],
-    active: isActive,
+    active: running !== undefined || client.isBlocked(at.isHeld),
     opid: id,
-    secs_running: 0,
-    op: "command",
-    ns: String(facts["namespace"] ?? ""),
-    command: documentOf({ [String(facts["cmd"] ?? "NULL")]: 1 }),
+    secs_running: Math.floor(ms / 1000),
+    microsecs_running: wholeNumber(Math.floor(ms * 1000)),
+    op: kinds.get(running?.name ?? "") ?? "command",
+    ns: running === undefined ? database : `${database}.${running.collection ?? "$cmd"}`,
+    // Filters and documents are left out: who may list clients need not be allowed to read data.
+    command: documentOf({ [String(facts["cmd"] ?? "NULL")]: running?.collection ?? 1 }),
     transaction: transaction && documentOf({ timeOpenMicros }),
   });
 }
 
+/** Its arguments are a filter on the operations. */
+function currentOp(call: Call): BsonDocument {
+  const given = new Map(call.args.own);
+  const withIdle = isTrue(given.get("$all"));
+  const withOtherUsers = !isTrue(given.get("$ownOps"));
+  for (const name of ["$all", "$ownOps", "$truncateOps"]) given.delete(name);
+  const { matches } = compileFilter(given, { now: call.client.server.clock.now() });
+  const all = operationsInProgress(call, { withIdle, withOtherUsers });
+  return documentOf({ inprog: all.filter((each) => matches(encodeDocument(each))) });
+}
+
 export const operationCommands: CommandRows = {
-  currentOp: {
-    operations: onServer("client|list"),
-    run: (call) => documentOf({ inprog: operationsInProgress(call) }),
-  },
+  currentOp: { operations: onServer("client|list"), run: currentOp },
   killOp: {
     takes: ["op"],
     operations: onServer("client|kill"),

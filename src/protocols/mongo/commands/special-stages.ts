@@ -66,10 +66,15 @@ function localSessions(call: Call, _bucket: string, argument: BsonValue): readon
   );
 }
 
+function currentOp(call: Call, _bucket: string, argument: BsonValue): readonly BsonDocument[] {
+  const withIdle = isDocument(argument) && argument.get("idleConnections") === true;
+  return operationsInProgress(call, { withIdle, withOtherUsers: true });
+}
+
 export const specialStages: ReadonlyMap<string, Stage> = new Map<string, Stage>([
   ["$collStats", collStats],
   ["$indexStats", indexStats],
-  ["$currentOp", (call) => operationsInProgress(call)],
+  ["$currentOp", currentOp],
   ["$listSearchIndexes", listSearchIndexes],
   ["$listSessions", () => []],
   ["$listLocalSessions", localSessions],

@@ -80,6 +80,11 @@ export class CommandArguments extends Fields {
     return new Map([...this.#fields].map(([name, value]) => [name, readValue(value)]));
   }
 
+  /** Without its name and the arguments that every command may have. */
+  get own(): BsonDocument {
+    return new Map([...this.all].filter(([name]) => name !== this.name && !general.has(name)));
+  }
+
   /** Of the command and the documents beside it. */
   get bytes(): number {
     let bytes = this.#bodyBytes;
