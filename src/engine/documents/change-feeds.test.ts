@@ -249,3 +249,17 @@ test("the start time of a read is not after a change that is not durable", async
   assert.deepEqual(times(), [began + 5, began + 5]);
   await engine.close();
 });
+
+test("a feed can begin with the changes that are not durable yet", async (t) => {
+  const { engine, documents, session, insert, log } = await documentsDatabase();
+  t.after(() => engine.close());
+  log.hold();
+  await insert({ _id: 1 });
+  const feed = documents.watch(engine.openSession(), { bucket: "b", includesPending: true });
+  log.release();
+  await insert({ _id: 2 });
+  await session.settled();
+  const changes = await feed.next(10, 0);
+  assert.deepEqual(changes.map(({ id }) => id), [1, 2]);
+  feed.close();
+});

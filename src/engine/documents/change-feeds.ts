@@ -109,13 +109,16 @@ export class BucketFeed implements ChangeFeed {
     this.#namespace = session.namespaceName;
     const { bucket, isEverywhere = false } = request;
     this.#scope = isEverywhere ? scopeOf() : scopeOf(this.#namespace, bucket);
-    const { after, from } = request;
+    const { after } = request;
+    const pending = request.includesPending === true ? parts.changes.pendingSince : undefined;
     const resumed = after === undefined ? undefined : numberOf(after) + 1;
     this.#renewedAt = parts.clock.monotonic();
     // Also for a start that is refused: the client's next attempt will find its changes.
     this.#keep();
     const { tip } = parts.shard;
     const kept = must(parts.changes.kept(this.#scope));
+    const isPendingKept = pending !== undefined && pending >= kept.from;
+    const from = request.from ?? (isPendingKept ? pending : undefined);
     const newest = nextNumber(tip);
     this.#since = kept.since;
     this.#next = resumed ?? (from === undefined ? newest : numberAt(tip, from));

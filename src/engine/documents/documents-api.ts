@@ -224,6 +224,8 @@ export interface ChangedDefinition {
 }
 
 export interface WatchRequest {
+  /** Without a start: also the changes that reads do not show yet, as they are not durable. */
+  readonly includesPending?: boolean | undefined;
   /** Undefined: all buckets of the namespace. */
   readonly bucket?: string | undefined;
   /** All namespaces. */

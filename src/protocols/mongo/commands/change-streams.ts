@@ -54,6 +54,8 @@ export function openChangeStream(
     isEverywhere,
     after: resumeToken(fields),
     from: startTime(fields),
+    // Drivers may send a write before the stream that the program has opened first.
+    includesPending: true,
     showsDefinitions: shown.isExpanded,
   });
   return new ChangeStream({
