@@ -227,7 +227,9 @@ function all({ path, value, parseElement }: Condition): FilterNode {
       throw refuse("$all", "$all/$elemMatch has to be consistent");
     }
     if (each instanceof BsonRegex) return { kind: "regex", path, regex: each };
-    if (isOperators(each)) throw refuse("$all", "no $ expressions in $all");
+    // MongoDB takes an unknown operator as a value here, and Parse Server relies on that.
+    const [first = ""] = isDocument(each) ? each.keys() : [];
+    if (conditions.has(first)) throw refuse("$all", "no $ expressions in $all");
     return compareNode(path, "eq", each);
   });
   return { kind: "and", filters };
