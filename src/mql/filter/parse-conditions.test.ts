@@ -71,7 +71,9 @@ test("a condition refuses what MongoDB refuses, with its text", () => {
 });
 
 test("in $all, a document that starts with an unknown operator is a value", () => {
-  const filterOf = (text) => parseFilter(parseExtendedDocument(text));
-  const { filters } = filterOf('{"a": {"$all": [{"$unknown": 1}, 2]}}');
-  assert.deepEqual(filters[0], filterOf('{"a": {"$eq": {"$unknown": 1}}}'));
+  const filterOf = (text: string) => parseFilter(parseExtendedDocument(text));
+  assert.deepEqual(filterOf('{"a": {"$all": [{"$unknown": 1}, 2]}}'), {
+    kind: "and",
+    filters: [filterOf('{"a": {"$eq": {"$unknown": 1}}}'), filterOf('{"a": 2}')],
+  });
 });
