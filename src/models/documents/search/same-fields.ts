@@ -1,4 +1,4 @@
-/** Tells whether an update has left some fields alone. */
+/** Whether an update has left some fields unchanged. */
 import { findElement } from "../../../bson/read.ts";
 
 /** Compares the bytes of the top-level fields that these paths begin with. */
