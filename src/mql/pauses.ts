@@ -118,9 +118,13 @@ export function isResumed(): boolean {
 }
 
 /** The result of a function, or `unfinished`: then resumed() has to compute it. */
-export function attempt<A, R>(compute: (argument: A) => R, argument: A): R | typeof unfinished {
+export function attempt<A, R>(
+  compute: (argument: A) => R,
+  argument: A,
+  workMax = ATTEMPT_WORK,
+): R | typeof unfinished {
   if (!state.mayPause || isInterruptible()) return compute(argument);
-  state.stopAt = workMeter.done + ATTEMPT_WORK;
+  state.stopAt = workMeter.done + workMax;
   try {
     return compute(argument);
   } catch (error) {

@@ -51,6 +51,7 @@ export function aggregate(
     end,
     context,
     skipsValidator: request.bypassValidation,
+    deadline: parts.buckets.locks.deadlineOf(maxTimeMs),
   });
 }
 

@@ -8,7 +8,6 @@
  * Errors are those of mql-error.ts, with MongoDB's code. Statements of one insert, update or delete
  * that fail are in its result.
  */
-import { isArray } from "../../bson/types.ts";
 import type { BsonArray, BsonDocument } from "../../bson/types.ts";
 import { ChangeLog } from "../../models/documents/change-log.ts";
 import type { BucketCheck } from "../../models/documents/check-bucket.ts";
@@ -282,12 +281,12 @@ export class Documents extends BucketDefinitions {
   /** Runs a request, again if it has to compute a slow value first: see slow-values.ts. */
   #pausing<T>(
     session: Session,
-    request: FindRequest & Partial<Pick<ModifyRequest, "update" | "isUpsert" | "isMulti">>,
+    request: FindRequest & Partial<Pick<ModifyRequest, "isUpsert" | "isMulti">>,
     run: (parts: ReadParts & UpdateParts) => MaybePromise<T>,
   ): MaybePromise<T> {
-    const { update, isUpsert = false, isMulti, projection } = request;
+    const { isUpsert = false, isMulti, projection } = request;
     const isProjectedWrite = isMulti !== undefined && projection !== undefined;
-    const hasAny = request.let !== undefined || (isUpsert && isArray(update)) || isProjectedWrite;
+    const hasAny = request.let !== undefined || isUpsert || isProjectedWrite;
     if (!hasAny || session.isAtomic) return run(this.#parts);
     const slowValues = new SlowValues(this.#parts);
     const deadline = this.#parts.buckets.locks.deadlineOf(request.maxTimeMs);

@@ -6,8 +6,12 @@ import { isCronosError, toCronosError } from "../../base/errors.ts";
 import type { CronosError } from "../../base/errors.ts";
 import { findElement, readValue } from "../../bson/read.ts";
 import type { BsonValue } from "../../bson/types.ts";
+import { validatorOf } from "../../models/documents/bucket-rules.ts";
 import { idName, withId, withNewId } from "../../models/documents/bucket-writer.ts";
+import type { Validator } from "../../models/documents/validator.ts";
+import { pausing } from "../../mql/pauses.ts";
 import type { SharedMemory } from "../../mql/query-context.ts";
+import type { Working } from "../../mql/steps.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { SessionNamespace } from "../common/session-namespace.ts";
@@ -17,6 +21,8 @@ import type { Buckets } from "./buckets.ts";
 import { Locked } from "./document-locks.ts";
 import type { FailedStatement, InsertRequest } from "./documents-api.ts";
 import type { InsertResult, MaybePromise } from "./documents-api.ts";
+import { withTurns } from "./slow-values.ts";
+import { afterwards } from "./soon.ts";
 import { SLICE_MS } from "./step-reader.ts";
 import { WritePace } from "./write-pace.ts";
 import type { WriteReceipts } from "./write-receipts.ts";
@@ -40,10 +46,12 @@ export function insertDocuments(
   request: InsertRequest,
 ): MaybePromise<InsertResult> {
   const insert = new Insert(parts, session, request);
-  if (request.isAtomic === true) {
-    return parts.buckets.locks.retrying(() => insert.all(), insert.deadline);
-  }
-  return insert.run() ? insert.result : parts.shard.longWrites.run(() => insert.runOn());
+  return afterwards(insert.validate(), () => {
+    if (request.isAtomic === true) {
+      return parts.buckets.locks.retrying(() => insert.all(), insert.deadline);
+    }
+    return insert.run() ? insert.result : parts.shard.longWrites.run(() => insert.runOn());
+  });
 }
 
 /** Whether an error is about the document and not about the whole database. */
@@ -64,6 +72,8 @@ class Insert {
   /** What an earlier attempt has inserted: how many documents, by the first. */
   readonly #done: ReadonlyMap<number, number>;
   readonly #repeated: number[] = [];
+  /** The documents that the validator has seen, with their ids first. */
+  readonly #validated: (Buffer | undefined)[] = [];
   #inserted = 0;
   /** The next document. */
   #at = 0;
@@ -82,6 +92,31 @@ class Insert {
   get result(): InsertResult {
     const repeated = this.#repeated.length === 0 ? undefined : this.#repeated;
     return { ids: this.#ids, inserted: this.#inserted, failed: this.#failed, repeated };
+  }
+
+  /** Evaluates the validator with pauses. Its errors are thrown when a document is written. */
+  validate(): MaybePromise<void> {
+    const session = this.#session;
+    if (session.isAtomic) return undefined;
+    const { bucket: name, bypassValidation } = this.#request;
+    const { buckets, shard } = this.#parts;
+    const bucket = buckets.catalog.find(session.transaction ?? shard.tip, this.#namespace.id, name);
+    const validator = validatorOf(bucket, bypassValidation);
+    const { deadline } = this;
+    return validator && withTurns(this.#validating(validator), this.#parts, { session, deadline });
+  }
+
+  *#validating(validator: Validator): Working<void> {
+    for (const [at, given] of this.#request.documents.entries()) {
+      try {
+        const document = withId(given, this.#parts.buckets.newId);
+        yield* pausing((each) => validator.prepare(each), document);
+        this.#validated[at] = document;
+      } catch (error) {
+        // Writing the document fails in the same way, in its turn.
+        if (!isOfDocument(error)) throw error;
+      }
+    }
   }
 
   /** All or none. */
@@ -185,7 +220,7 @@ class Insert {
       const inserted = buckets.write(tx, { namespace, bucket, skipsValidator }, (writer) => {
         const written: BsonValue[] = [];
         for (let at = start; at < end; at++) {
-          const given = documents[at] as Buffer;
+          const given = this.#validated[at] ?? (documents[at] as Buffer);
           if (findElement(given, 0, idName) === undefined) {
             const id = buckets.newId();
             writer.insert(withNewId(given, id), { hasNewId: true });

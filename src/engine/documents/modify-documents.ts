@@ -7,7 +7,7 @@ import type { Key } from "../../base/key.ts";
 import { isCronosError, toCronosError } from "../../base/errors.ts";
 import { workMeter } from "../../base/work-meter.ts";
 import { mongoCodeOf, mqlError } from "../../mql/mql-error.ts";
-import { attempt, ATTEMPT_WORK, unfinished, withPauses } from "../../mql/pauses.ts";
+import { attempt, unfinished, withPauses } from "../../mql/pauses.ts";
 import type { Steps } from "../../mql/steps.ts";
 import type { Bucket } from "../../models/documents/bucket.ts";
 import { documentAt, idKeyOf } from "../../models/documents/bucket-writer.ts";
@@ -21,15 +21,13 @@ import { Locked } from "./document-locks.ts";
 import type { MaybePromise } from "./documents-api.ts";
 import type { WriteParts } from "./insert-documents.ts";
 import { SLICE_MS, StepReader } from "./step-reader.ts";
-import { matchOf, Verdicts } from "./verdicts.ts";
+import { matchOf, PART_WORK, Verdicts } from "./verdicts.ts";
 import type { Match, Rules } from "./verdicts.ts";
 import { WritePace } from "./write-pace.ts";
 
 /** Documents that are changed in one part, and their bytes. */
 const PART_DOCUMENTS = 500;
 const PART_BYTES = 1024 * 1024;
-/** Work for the expressions of one part. */
-const PART_WORK = 4 * ATTEMPT_WORK;
 /** How often a single document is looked for again that others have changed meanwhile. */
 const TRIES_MAX = 10;
 
@@ -184,7 +182,7 @@ class LongModification {
   readonly #session: Session;
   readonly #modification: Interruptible;
   readonly #deadline: number | undefined;
-  readonly #verdicts: Verdicts;
+  readonly #verdicts: Verdicts<Match | undefined>;
   /** Throws when the operation must end. */
   readonly #check: () => void;
   #found = 0;
@@ -334,6 +332,10 @@ class LongModification {
       const bucket = this.#parts.buckets.findIn(tx, namespace, modification.bucket);
       if (bucket === undefined) return 0;
       const prepared = modification.prepare(bucket);
+      const judge = (document: Buffer): Match | undefined => {
+        if (!prepared.selection.filter.matches(document)) return undefined;
+        return matchOf(prepared, document);
+      };
       const matches: Match[] = [];
       const workMax = workMeter.done + PART_WORK;
       let bytes = 0;
@@ -342,7 +344,7 @@ class LongModification {
         if (document === undefined) continue;
         const isFull = bytes + document.length > bytesMax && matches.length > 0;
         const isOver = isFull || workMeter.done > workMax;
-        const match = isOver ? unfinished : this.#verdicts.of(prepared, document);
+        const match = isOver ? unfinished : this.#verdicts.of(document, judge);
         if (match === unfinished) {
           done = at;
           break;

@@ -4,7 +4,7 @@
  * up before it has changed anything, the value is computed with pauses, and the request runs again.
  */
 import { mqlError } from "../../mql/mql-error.ts";
-import { attempt, resumed, unfinished, withPauses } from "../../mql/pauses.ts";
+import { attempt, ATTEMPT_WORK, resumed, unfinished, withPauses } from "../../mql/pauses.ts";
 import type { SharedMemory } from "../../mql/query-context.ts";
 import type { Working } from "../../mql/steps.ts";
 import type { Clock } from "../../ports/clock.ts";
@@ -12,8 +12,14 @@ import type { Session } from "../sessions/session.ts";
 import type { MaybePromise } from "./documents-api.ts";
 import { SLICE_MS } from "./step-reader.ts";
 
-/** Runs of a request whose document others keep changing; the last one does not pause. */
-const RUNS_MAX = 6;
+/** Runs of a request after which its document counts as contended. */
+const UNCONTENDED_RUNS = 5;
+
+/**
+ * Work without a pause for a document that others keep changing: about 50 ms. A longer expression
+ * is tried again until the document stays the same, as MongoDB does after a write conflict.
+ */
+export const CONTENDED_WORK = 16 * ATTEMPT_WORK;
 
 export interface PausingParts {
   readonly clock: Clock;
@@ -50,8 +56,8 @@ export class SlowValues {
     const isKnown = known !== undefined && (input === undefined || known.input?.equals(input));
     if (isKnown === true) return known?.value as T;
     const keep = (): void => void this.#known.set(name, { input, value: compute() });
-    if (this.#runs === RUNS_MAX) keep();
-    else if (withPauses(this.#parts.memory, () => attempt(keep, undefined)) === unfinished) {
+    const workMax = this.#runs > UNCONTENDED_RUNS ? CONTENDED_WORK : ATTEMPT_WORK;
+    if (withPauses(this.#parts.memory, () => attempt(keep, undefined, workMax)) === unfinished) {
       throw new Postponed(resumed(keep, undefined));
     }
     return this.#known.get(name)?.value as T;
@@ -75,6 +81,29 @@ export class SlowValues {
       throw error;
     }
   }
+}
+
+/** The result of steps: at once if they take less than a slice, otherwise as inTurns(). */
+export function withTurns<T>(
+  steps: Working<T>,
+  parts: PausingParts,
+  { session, deadline }: { readonly session: Session; readonly deadline: number | undefined },
+): MaybePromise<T> {
+  const until = parts.clock.monotonic() + SLICE_MS;
+  do {
+    const step = withPauses(parts.memory, () => steps.next());
+    if (step.done === true) return step.value;
+  } while (parts.clock.monotonic() < until);
+  const { transaction } = session;
+  return session.interruptions.during((checkInterrupt) => {
+    const check = (): void => {
+      checkInterrupt();
+      // The write that follows must not happen outside of its transaction.
+      if (session.transaction === transaction) return;
+      throw mqlError("Interrupted", "Transaction has ended");
+    };
+    return inTurns(steps, parts, { check, deadline });
+  });
 }
 
 export interface TurnLimits {

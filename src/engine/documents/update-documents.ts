@@ -8,6 +8,7 @@ import { compileUpdate, isReplacement } from "../../mql/update/compile-update.ts
 import type { Update } from "../../mql/update/update.ts";
 import { checkUpsertFilter } from "../../mql/update/upsert-fields.ts";
 import type { Bucket } from "../../models/documents/bucket.ts";
+import { validatorOf } from "../../models/documents/bucket-rules.ts";
 import { withId } from "../../models/documents/bucket-writer.ts";
 import type { Receipt, Written } from "../../models/documents/receipts.ts";
 import type { Transaction } from "../../shard/transaction.ts";
@@ -179,7 +180,8 @@ class Modify {
       skipsValidator: this.#request.bypassValidation,
       prepare: (current): PreparedModification => {
         const { selection, update } = this.#compile(current);
-        return { selection, change, update };
+        const validator = validatorOf(current, this.#request.bypassValidation);
+        return { selection, change, update, validator };
       },
       onChanged: once && ((tx) => this.#putReceipt(tx, once)),
     });
@@ -224,6 +226,8 @@ class Modify {
       const { update } = this.#compile(bucket);
       const compute = (): Buffer => withId((update as Update).insert(buckets.newId), buckets.newId);
       const document = this.#parts.slowValues?.of("upsert", compute) ?? compute();
+      const validator = validatorOf(bucket, skipsValidator);
+      if (validator) this.#parts.slowValues?.of("validator", () => validator.prepare(document));
       buckets.write(tx, { namespace, bucket, skipsValidator }, (writer) => writer.insert(document));
       this.written = { kind: "upsert", of: document, answer: this.answerOf?.(document) };
       if (once !== undefined) this.#putReceipt(tx, once);

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { documentsDatabase, isCode } from "../../../test/support/documents-database.ts";
-import { bson, documentOf } from "../../../test/support/documents-fixture.ts";
+import { documentsDatabase, isCode, numbered } from "../../../test/support/documents-database.ts";
+import { bson, documentOf, encoded } from "../../../test/support/documents-fixture.ts";
 import { workMeter } from "../../base/work-meter.ts";
 import type { BsonArray } from "../../bson/types.ts";
 import { SimulatedClock } from "../../ports/simulated-clock.ts";
@@ -9,6 +9,19 @@ import { SimulatedClock } from "../../ports/simulated-clock.ts";
 /** Its time is the work that was done. */
 class WorkClock extends SimulatedClock {
   readonly #start = workMeter.done;
+  #turnStart = workMeter.done;
+  /** The most work between two turns of the event loop. */
+  longestTurn = 0;
+
+  override soon(callback: () => void): void {
+    this.endTurn();
+    super.soon(callback);
+  }
+
+  endTurn(): void {
+    this.longestTurn = Math.max(this.longestTurn, workMeter.done - this.#turnStart);
+    this.#turnStart = workMeter.done;
+  }
 
   override monotonic(): number {
     return super.monotonic() + (workMeter.done - this.#start) / 20_000;
@@ -64,6 +77,55 @@ test("an update with long expressions pauses, and loses no write of others", asy
     { _id: 1, n: 1_000, count: 1_000 + increments, sum: 99_900 },
     { _id: 2, n: 1, count: 1_000, sum: 0 },
   ]);
+  await engine.close();
+});
+
+/** 50 ms. */
+const TURN_WORK_MAX = 1_000_000;
+
+for (const [count, n] of [[1, 20_000], [150, 150]] as const) {
+  test(`a validator pauses on every write path, with ${count} documents`, async () => {
+    const clock = new WorkClock();
+    const database = await documentsDatabase(clock);
+    const { engine, documents, session, insert, update, find, aggregate } = database;
+    const validator = documentOf({ $expr: { $gt: [long(100), "$floor"] } });
+    for (const name of ["b", "out", "merged"]) documents.createBucket(session, name, { validator });
+    const before = workMeter.done;
+    assert.equal((await insert(...numbered(count, () => ({ n, floor: 0 })))).inserted, count);
+    assert.ok(workMeter.done - before > TURN_WORK_MAX);
+    const { failed, inserted } = await insert({ n, floor: 0 }, { n, floor: 1e9 }, { n, floor: 0 });
+    assert.deepEqual([inserted, failed[0]?.index, isCode(121)(failed[0]?.error)], [1, 1, true]);
+    assert.equal((await update({}, { $inc: { floor: 1 } })).modified, count + 1);
+    await assert.rejects(update({}, { $set: { floor: 1e9 } }), isCode(121));
+    const upsert = { filter: documentOf({ _id: -1 }), update: documentOf({ n, floor: 1 }) };
+    await documents.update(session, { bucket: "b", ...upsert, isMulti: false, isUpsert: true });
+    await aggregate({ $out: "out" });
+    await aggregate({ $merge: "merged" });
+    const whenMatched = [{ $set: { given: "$$sum", own: long(100) } }];
+    await aggregate({ $merge: { into: "merged", let: { sum: long(100) }, whenMatched } });
+    await assert.rejects(aggregate({ $set: { floor: 1e9 } }, { $merge: "merged" }), isCode(121));
+    const sum = 100 * (n - 1);
+    assert.equal((await find({ floor: 1 }, "out")).length, count + 2);
+    assert.equal((await find({ floor: 1, given: sum, own: sum }, "merged")).length, count + 2);
+    clock.endTurn();
+    assert.ok(clock.longestTurn < TURN_WORK_MAX, `${clock.longestTurn} units in one turn`);
+    await engine.close();
+  });
+}
+
+test("maxTimeMS ends a validator and the expressions of $merge", async () => {
+  const { engine, documents, session, insert, find } = await documentsDatabase(new WorkClock());
+  await insert({ _id: 1, n: 100_000 });
+  const request = { bucket: "b", maxTimeMs: 20 };
+  const endless = long(100_000);
+  const $merge = { into: "b", let: { endless }, whenMatched: [{ $set: { a: "$$endless" } }] };
+  const pipeline = bson([{ $merge }]) as BsonArray;
+  const merge = async () => documents.aggregate(session, { ...request, pipeline });
+  await assert.rejects(merge, isCode(50));
+  documents.changeBucket(session, "b", { validator: documentOf({ $expr: endless }) });
+  const inserted = { ...request, documents: [encoded({ n: 100_000 })] };
+  await assert.rejects(async () => documents.insert(session, inserted), isCode(50));
+  assert.deepEqual(await find(), [{ _id: 1, n: 100_000 }]);
   await engine.close();
 });
 

@@ -2,14 +2,17 @@
  * What a modification does with a document. An operation cannot pause, so expressions that take
  * long are evaluated between operations; their result counts if the document is still the same.
  */
-import { attempt, resumed, unfinished, withPauses } from "../../mql/pauses.ts";
+import type { Validator } from "../../models/documents/validator.ts";
+import { attempt, ATTEMPT_WORK, resumed, unfinished, withPauses } from "../../mql/pauses.ts";
 import type { ChangedDocument, Update } from "../../mql/update/update.ts";
 import type { Selection } from "./selection.ts";
-import { inTurns } from "./slow-values.ts";
+import { CONTENDED_WORK, inTurns } from "./slow-values.ts";
 import type { PausingParts } from "./slow-values.ts";
 
-/** How often a document may be changed by others; then it is evaluated inside of the operation. */
-const TRIES_MAX = 3;
+/** Changes by others after which a document counts as contended. */
+const UNCONTENDED_TRIES = 3;
+/** Work for the expressions of one operation. */
+export const PART_WORK = 4 * ATTEMPT_WORK;
 
 /** A document that matches. */
 export interface Match {
@@ -22,24 +25,24 @@ export interface Rules {
   readonly selection: Selection;
   /** Absent: documents are deleted. */
   readonly update?: Update | undefined;
+  readonly validator?: Validator | undefined;
 }
 
-/** Operators are applied later, one document after the other, as they never take long. */
-export function matchOf({ update }: Rules, document: Buffer): Match {
-  if (update?.hasExpressions !== true) return { document };
-  return { document, applied: { changed: update.apply(document) } };
+/** Without expressions and a validator, the update is applied later, as it never takes long. */
+export function matchOf({ update, validator }: Rules, document: Buffer): Match {
+  if (update === undefined || (!update.hasExpressions && !validator)) return { document };
+  const changed = update.apply(document);
+  if (changed !== undefined) validator?.prepare(changed.document, document);
+  return { document, applied: { changed } };
 }
 
-interface Slow {
-  readonly document: Buffer;
-  readonly judge: (document: Buffer) => Match | undefined;
-}
+type Judge<T> = (document: Buffer) => T;
 
-export class Verdicts {
+export class Verdicts<T> {
   readonly #parts: PausingParts;
   readonly #deadline: number;
-  #slow: Slow | undefined;
-  #known: { readonly document: Buffer; readonly match: Match | undefined } | undefined;
+  #slow: { readonly document: Buffer; readonly judge: Judge<T> } | undefined;
+  #known: { readonly document: Buffer; readonly verdict: T } | undefined;
   #tries = 0;
 
   constructor(parts: PausingParts, deadline = Number.POSITIVE_INFINITY) {
@@ -52,23 +55,18 @@ export class Verdicts {
     return this.#slow !== undefined;
   }
 
-  /** Undefined: it does not match. `unfinished`: ask again after finish(). */
-  of(rules: Rules, document: Buffer): Match | undefined | typeof unfinished {
-    const judge = (each: Buffer): Match | undefined => {
-      return rules.selection.filter.matches(each) ? matchOf(rules, each) : undefined;
-    };
+  /** `unfinished`: ask again after finish(). */
+  of(document: Buffer, judge: Judge<T>): T | typeof unfinished {
     const known = this.#known;
     if (known?.document.equals(document) === true) {
       this.#tries = 0;
-      return known.match;
+      return known.verdict;
     }
-    if (this.#tries === TRIES_MAX) {
-      this.#tries = 0;
-      return judge(document);
-    }
-    const match = withPauses(this.#parts.memory, () => attempt(judge, document));
-    if (match === unfinished) this.#slow = { document, judge };
-    return match;
+    const workMax = this.#tries < UNCONTENDED_TRIES ? ATTEMPT_WORK : CONTENDED_WORK;
+    const verdict = withPauses(this.#parts.memory, () => attempt(judge, document, workMax));
+    if (verdict === unfinished) this.#slow = { document, judge };
+    else this.#tries = 0;
+    return verdict;
   }
 
   /** Evaluates the document that waits, if there is one. `check` throws to end that. */
@@ -78,6 +76,7 @@ export class Verdicts {
     this.#slow = undefined;
     this.#tries++;
     const limits = { check, deadline: this.#deadline };
-    this.#known = { document, match: await inTurns(resumed(judge, document), this.#parts, limits) };
+    const verdict = await inTurns(resumed(judge, document), this.#parts, limits);
+    this.#known = { document, verdict };
   }
 }

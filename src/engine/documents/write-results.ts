@@ -4,6 +4,7 @@
  * parts, as an update of many documents does.
  */
 import { toCronosError } from "../../base/errors.ts";
+import { workMeter } from "../../base/work-meter.ts";
 import { areEqual } from "../../bson/compare.ts";
 import { isArray, isDocument } from "../../bson/types.ts";
 import type { BsonArray, BsonDocument, BsonValue } from "../../bson/types.ts";
@@ -11,21 +12,28 @@ import { encodeDocument } from "../../bson/write.ts";
 import { compileExpression } from "../../mql/expression/compile-expression.ts";
 import { fieldOf, valuesOf } from "../../mql/mql-document.ts";
 import { mqlError } from "../../mql/mql-error.ts";
+import { pausing, unfinished } from "../../mql/pauses.ts";
 import type { PipelineEnd } from "../../mql/pipeline/pipeline.ts";
 import type { QueryContext } from "../../mql/query-context.ts";
+import type { Working } from "../../mql/steps.ts";
 import { compileUpdate } from "../../mql/update/compile-update.ts";
+import type { ChangedDocument } from "../../mql/update/update.ts";
 import { built } from "../../models/documents/bucket.ts";
 import type { Bucket } from "../../models/documents/bucket.ts";
+import { validatorOf } from "../../models/documents/bucket-rules.ts";
 import { withId } from "../../models/documents/bucket-writer.ts";
 import type { BucketWriter } from "../../models/documents/bucket-writer.ts";
 import { defaultSettings, takeId } from "../../models/documents/catalog.ts";
 import type { Transaction } from "../../shard/transaction.ts";
+import type { ReadView } from "../../store/base-tree.ts";
 import type { SessionNamespace } from "../common/session-namespace.ts";
 import type { Session } from "../sessions/session.ts";
 import type { DocumentCursor } from "./documents-api.ts";
 import { Selection } from "./selection.ts";
+import { withTurns } from "./slow-values.ts";
 import type { StepReader } from "./step-reader.ts";
 import type { UpdateParts } from "./update-documents.ts";
+import { PART_WORK, Verdicts } from "./verdicts.ts";
 
 /** Documents of one operation. */
 const PART_DOCUMENTS = 200;
@@ -36,6 +44,8 @@ export interface Results {
   readonly end: PipelineEnd;
   readonly context: QueryContext;
   readonly skipsValidator: boolean | undefined;
+  /** In monotonic time. */
+  readonly deadline: number | undefined;
 }
 
 const noDocuments: DocumentCursor = { isExhausted: true, next: () => [], close: () => {} };
@@ -43,7 +53,7 @@ const noDocuments: DocumentCursor = { isExhausted: true, next: () => [], close: 
 export async function writeResults(
   parts: UpdateParts,
   session: Session,
-  { reader, end, context, skipsValidator }: Results,
+  { reader, end, context, skipsValidator, deadline }: Results,
 ): Promise<DocumentCursor> {
   if (session.isAtomic || session.transaction !== undefined) {
     reader.close();
@@ -54,7 +64,7 @@ export async function writeResults(
   }
   return parts.shard.longWrites.run(async () => {
     const namespace = parts.buckets.namespaceToWrite(session, end.into.database);
-    const target = { parts, session, namespace, context, skipsValidator };
+    const target = { parts, session, namespace, context, skipsValidator, deadline };
     const writer = end.stage === "$out" ? new OutWriter(target, end) : new MergeWriter(target, end);
     try {
       await writeAll(parts, reader, writer);
@@ -70,7 +80,7 @@ export async function writeResults(
 
 interface ResultWriter {
   begin(): void;
-  write(documents: readonly Buffer[]): void;
+  write(documents: readonly Buffer[]): Promise<void>;
   end(): void;
   /** Takes back what nobody should see, after an error. */
   abort(): void;
@@ -94,19 +104,17 @@ async function writeAll(
       clear: () => void (part.length = 0),
     });
     await shard.room();
-    if (part.length > 0) writer.write(part);
+    if (part.length > 0) await writer.write(part);
     await new Promise<void>((resolve) => clock.soon(resolve));
     shard.longWrites.checkTime();
   }
   writer.end();
 }
 
-interface Target {
+interface Target extends Pick<Results, "context" | "skipsValidator" | "deadline"> {
   readonly parts: UpdateParts;
   readonly session: Session;
   readonly namespace: SessionNamespace;
-  readonly context: QueryContext;
-  readonly skipsValidator: boolean | undefined;
 }
 
 /** In the options of a bucket that $out is filling. */
@@ -163,15 +171,24 @@ class OutWriter implements ResultWriter {
     });
   }
 
-  write(documents: readonly Buffer[]): void {
+  async write(given: readonly Buffer[]): Promise<void> {
     const { parts, session, namespace, skipsValidator } = this.#target;
     const { buckets } = parts;
+    const documents = given.map((document) => withId(document, buckets.newId));
+    await withTurns(this.#validating(documents), parts, this.#target);
     session.write((tx) => {
       const bucket = this.#find(tx);
       buckets.write(tx, { namespace, bucket, skipsValidator }, (writer) => {
-        for (const document of documents) writer.insert(withId(document, buckets.newId));
+        for (const document of documents) writer.insert(document);
       });
     });
+  }
+
+  *#validating(documents: readonly Buffer[]): Working<void> {
+    const { parts, skipsValidator } = this.#target;
+    const validator = validatorOf(this.#find(parts.shard.tip), skipsValidator);
+    if (validator === undefined) return;
+    for (const document of documents) yield* pausing((each) => validator.prepare(each), document);
   }
 
   end(): void {
@@ -195,9 +212,9 @@ class OutWriter implements ResultWriter {
     }
   }
 
-  #find(tx: Transaction): Bucket {
+  #find(view: ReadView): Bucket {
     const { parts, namespace } = this.#target;
-    const bucket = parts.buckets.findIn(tx, namespace, this.#filled);
+    const bucket = parts.buckets.findIn(view, namespace, this.#filled);
     if (bucket === undefined) throw mqlError("NamespaceNotFound", "$out lost its collection");
     return bucket;
   }
@@ -233,14 +250,24 @@ class MergeWriter implements ResultWriter {
     throw mqlError(51183, text);
   }
 
-  write(documents: readonly Buffer[]): void {
-    const { parts, session, namespace, skipsValidator } = this.#target;
-    const { buckets } = parts;
-    session.write((tx) => {
-      const bucket = buckets.findOrCreate(tx, namespace, this.#name);
-      buckets.write(tx, { namespace, bucket, skipsValidator }, (writer) => {
-        for (const document of documents) this.#merge(tx, { bucket, writer, document });
-      });
+  async write(documents: readonly Buffer[]): Promise<void> {
+    const { parts, session, deadline } = this.#target;
+    const left = documents.map((given): Source => {
+      const document = withId(given, parts.buckets.newId);
+      return { given, document, verdicts: new Verdicts(parts, deadline) };
+    });
+    await session.interruptions.during(async (checkInterrupt) => {
+      const check = (): void => {
+        parts.shard.longWrites.checkTime();
+        checkInterrupt();
+      };
+      for (;;) {
+        left.splice(0, session.write((tx) => this.#mergeSome(tx, left)));
+        const [next] = left;
+        if (next === undefined) return;
+        await next.verdicts.finish(check);
+        await new Promise<void>((resolve) => parts.clock.soon(resolve));
+      }
     });
   }
 
@@ -248,15 +275,41 @@ class MergeWriter implements ResultWriter {
 
   abort(): void {}
 
-  #merge(tx: Transaction, { bucket, writer, document: given }: MergedDocument): void {
-    const { parts, context } = this.#target;
-    const document = withId(given, parts.buckets.newId);
-    const filter = this.#filterFor(document);
+  /** Returns how many documents it has merged before it needed a pause. */
+  #mergeSome(tx: Transaction, sources: readonly Source[]): number {
+    const { parts, namespace, skipsValidator } = this.#target;
+    const bucket = parts.buckets.findOrCreate(tx, namespace, this.#name);
+    const workMax = workMeter.done + PART_WORK;
+    return parts.buckets.write(tx, { namespace, bucket, skipsValidator }, (writer) => {
+      let count = 0;
+      for (const source of sources) {
+        if (!this.#merge(tx, source, { bucket, writer })) break;
+        count++;
+        if (workMeter.done > workMax) break;
+      }
+      return count;
+    });
+  }
+
+  /** False: the document waits for its verdict. */
+  #merge(tx: Transaction, source: Source, { bucket, writer }: Destination): boolean {
+    const { context, skipsValidator } = this.#target;
+    const filter = this.#filterFor(source.document);
     const selection = new Selection(bucket, { filter, limit: 1 }, context);
     let old: Buffer | undefined;
     for (const each of selection.documents(tx)) if (each !== undefined) old = each;
-    if (old === undefined) this.#notMatched(writer, document);
-    else this.#matched(writer, { old, given, document, selection });
+    // "fail" is an insert, which finds that there is a document already.
+    const replaced = this.#argument.get("whenMatched") === "fail" ? undefined : old;
+    const merged = source.verdicts.of(old ?? noMatch, () => {
+      const result = old ? this.#matched(old, source, selection) : this.#notMatched(source);
+      if (result) validatorOf(bucket, skipsValidator)?.prepare(result.document, replaced);
+      return result;
+    });
+    if (merged === unfinished) return false;
+    if (merged === undefined) return true;
+    if (replaced === undefined) writer.insert(merged.document);
+    else writer.replace(replaced, merged.document, merged.description);
+    return true;
   }
 
   #filterFor(document: Buffer): BsonDocument {
@@ -274,22 +327,18 @@ class MergeWriter implements ResultWriter {
     return filter;
   }
 
-  #notMatched(writer: BucketWriter, document: Buffer): void {
+  #notMatched({ document }: Source): Merged {
     const action = this.#argument.get("whenNotMatched") ?? "insert";
-    if (action === "insert") writer.insert(document);
-    if (action !== "fail") return;
+    if (action === "insert") return { document };
+    if (action !== "fail") return undefined;
     const text = "$merge could not find a matching document in the target collection";
     throw mqlError(13113, `${text} for at least one document in the source collection`);
   }
 
-  #matched(writer: BucketWriter, { old, given, document, selection }: MatchedDocument): void {
+  #matched(old: Buffer, { given, document }: Source, selection: Selection): Merged {
     const action = this.#argument.get("whenMatched") ?? "merge";
-    if (action === "keepExisting") return;
-    if (action === "fail") {
-      // As an insert would: there is one already.
-      writer.insert(document);
-      return;
-    }
+    if (action === "keepExisting") return undefined;
+    if (action === "fail") return { document };
     const id = fieldOf(old, "_id") as BsonValue;
     if (isArray(action)) {
       const { context } = this.#target;
@@ -300,16 +349,14 @@ class MergeWriter implements ResultWriter {
         variables,
         filter: selection.filter,
       });
-      const changed = update.apply(old);
-      if (changed !== undefined) writer.replace(old, changed.document, changed.description);
-      return;
+      return update.apply(old);
     }
     const ownId = fieldOf(given, "_id");
     if (ownId !== undefined && !areEqual(ownId, id)) throw mqlError("ImmutableField", changedId);
     const base = action === "replace" ? new Map<string, BsonValue>() : valuesOf(old);
     const merged = new Map([["_id", id] as const, ...base, ...valuesOf(document)]);
     merged.set("_id", id);
-    writer.replace(old, encodeDocument(merged));
+    return { document: encodeDocument(merged) };
   }
 
   /** Values of the stage's own `let`, for one document. */
@@ -330,16 +377,19 @@ const changedId =
   "key? :: caused by :: Performing an update on the path '_id' would modify the immutable field " +
   "'_id'";
 
-interface MergedDocument {
+const noMatch = Buffer.alloc(0);
+
+/** What is written for a document of the pipeline; undefined: nothing. */
+type Merged = (Pick<ChangedDocument, "document"> & Partial<ChangedDocument>) | undefined;
+
+interface Destination {
   readonly bucket: Bucket;
   readonly writer: BucketWriter;
-  readonly document: Buffer;
 }
 
-interface MatchedDocument {
-  readonly old: Buffer;
+interface Source {
   /** As the pipeline made it, perhaps without an _id. */
   readonly given: Buffer;
   readonly document: Buffer;
-  readonly selection: Selection;
+  readonly verdicts: Verdicts<Merged>;
 }

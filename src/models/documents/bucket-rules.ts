@@ -3,12 +3,9 @@
  * partial filters, the validator. Made once for each definition.
  */
 import type { Key } from "../../base/key.ts";
-import type { BsonDocument } from "../../bson/types.ts";
 import type { Collation } from "../../mql/collation.ts";
 import { compileFilter } from "../../mql/filter/compile-filter.ts";
 import type { Filter } from "../../mql/filter/filter.ts";
-import { explainMismatch } from "../../mql/filter/reasons/explain-mismatch.ts";
-import type { Mismatch } from "../../mql/filter/reasons/explain-mismatch.ts";
 import { makeCollation } from "../../mql/make-collation.ts";
 import type { SearchIndexes } from "../../mql/filter/search-indexes.ts";
 import { hasEntries } from "./bucket.ts";
@@ -18,6 +15,7 @@ import type { DocumentKeys } from "./index-keys.ts";
 import { searchIndexesOf } from "./search-definition.ts";
 import { searchKeysOf } from "./search/search-keys.ts";
 import type { SearchKeys } from "./search/search-keys.ts";
+import { Validator } from "./validator.ts";
 import { VectorRows } from "./vector/vector-rows.ts";
 
 const noKeys: DocumentKeys = {
@@ -89,11 +87,11 @@ export class BucketRules {
   readonly vectors: readonly VectorRows[];
   /** For $text, $near and $geoNear. */
   readonly searchIndexes: SearchIndexes;
-  readonly #validator: Filter | undefined;
-  readonly #validatorSpec: BsonDocument;
+  readonly validator: Validator | undefined;
   #plain: ReadonlyMap<string, Index> | undefined;
 
-  constructor({ indexes, settings }: Bucket) {
+  constructor(bucket: Bucket) {
+    const { indexes } = bucket;
     this.withEntries = indexes
       .filter((index) => hasEntries(index) && index.state !== "failed")
       .map((index) => new IndexRules(index));
@@ -101,10 +99,7 @@ export class BucketRules {
     this.searches = this.withEntries.filter(({ search }) => search !== undefined);
     this.vectors = VectorRows.of(indexes);
     this.searchIndexes = searchIndexesOf(indexes);
-    const { validator, validationLevel } = settings;
-    const isOn = validator !== undefined && validator.size > 0 && validationLevel !== "off";
-    this.#validatorSpec = validator ?? new Map();
-    this.#validator = isOn ? compileFilter(validator as BsonDocument, { now: 0 }) : undefined;
+    this.validator = Validator.of(bucket);
   }
 
   /**
@@ -114,15 +109,6 @@ export class BucketRules {
   plainIndexOn(path: string): Index | undefined {
     this.#plain ??= plainIndexes(this.indexes);
     return this.#plain.get(path);
-  }
-
-  isValid(document: Buffer): boolean {
-    return this.#validator?.matches(document) !== false;
-  }
-
-  /** Why a document is not valid. */
-  mismatch(document: Buffer): Mismatch {
-    return explainMismatch(this.#validatorSpec, document);
   }
 }
 
@@ -149,6 +135,11 @@ export function rulesOf(bucket: Bucket): BucketRules {
     known.set(bucket, rules);
   }
   return rules;
+}
+
+/** The validator that a write has to pass. */
+export function validatorOf(bucket: Bucket | undefined, isBypassed = false): Validator | undefined {
+  return bucket === undefined || isBypassed ? undefined : rulesOf(bucket).validator;
 }
 
 /** So few are compared one by one. */

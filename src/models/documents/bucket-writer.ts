@@ -244,22 +244,7 @@ export class BucketWriter {
       });
     }
     for (const { search } of this.#rules.searches) search?.check(document, before);
-    const { bucket, skipsValidator = false } = this.#options;
-    const { validationAction, validationLevel } = bucket.settings;
-    if (skipsValidator || validationAction === "warn" || this.#rules.isValid(document)) return;
-    // What was not valid before may stay so.
-    const isModerate = validationLevel === "moderate" && before !== undefined;
-    if (isModerate && !this.#rules.isValid(before)) return;
-    throw this.#invalid(document);
-  }
-
-  #invalid(document: Buffer): Error {
-    const failingDocumentId = readValue(findElement(document, 0, idName) as never);
-    const { details, text } = this.#rules.mismatch(document);
-    const errInfo = new Map([["failingDocumentId", failingDocumentId], ["details", details]]);
-    return mqlError("DocumentValidationFailure", `Document failed validation: ${text}`, {
-      details: { errInfo },
-    });
+    if (this.#options.skipsValidator !== true) this.#rules.validator?.check(document, before);
   }
 
   /** Brings the entries of one index from those of `before` to those of `document`. */

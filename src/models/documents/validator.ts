@@ -1,0 +1,68 @@
+/**
+ * A bucket's validator. It may contain expressions that take long, and the operation that writes a
+ * document cannot pause. So writers that can pause call prepare() before the operation.
+ */
+import { isError } from "../../base/any-realm.ts";
+import type { BsonDocument, BsonValue } from "../../bson/types.ts";
+import { compileFilter } from "../../mql/filter/compile-filter.ts";
+import type { Filter } from "../../mql/filter/filter.ts";
+import { explainMismatch } from "../../mql/filter/reasons/explain-mismatch.ts";
+import type { Mismatch } from "../../mql/filter/reasons/explain-mismatch.ts";
+import { fieldOf } from "../../mql/mql-document.ts";
+import { mongoCodeOf, mqlError } from "../../mql/mql-error.ts";
+import type { Bucket } from "./bucket.ts";
+
+/** Null: the document is accepted. An error comes from an expression, such as a division by 0. */
+type Outcome = Mismatch | Error | null;
+
+export class Validator {
+  readonly #spec: BsonDocument;
+  readonly #filter: Filter;
+  readonly #settings: Bucket["settings"];
+  readonly #prepared = new WeakMap<Buffer, Outcome>();
+
+  static of({ settings }: Bucket): Validator | undefined {
+    const { validator, validationLevel } = settings;
+    const isOn = validator !== undefined && validator.size > 0 && validationLevel !== "off";
+    return isOn ? new Validator(validator, settings) : undefined;
+  }
+
+  private constructor(spec: BsonDocument, settings: Bucket["settings"]) {
+    this.#spec = spec;
+    this.#filter = compileFilter(spec, { now: 0 });
+    this.#settings = settings;
+  }
+
+  readonly matches = (document: Buffer): boolean => this.#filter.matches(document);
+
+  /** Does the work of check() for the same buffers. It can be interrupted: see mql/pauses.ts. */
+  prepare(document: Buffer, before?: Buffer): void {
+    this.#prepared.set(document, this.#evaluate(document, before));
+  }
+
+  /** Throws unless the document may be inserted, or may replace `before`. */
+  check(document: Buffer, before?: Buffer): void {
+    const prepared = this.#prepared.get(document);
+    const outcome = prepared === undefined ? this.#evaluate(document, before) : prepared;
+    if (outcome === null) return;
+    if (isError(outcome)) throw outcome;
+    const id = fieldOf(document, "_id") as BsonValue;
+    const errInfo = new Map([["failingDocumentId", id], ["details", outcome.details]]);
+    throw mqlError("DocumentValidationFailure", `Document failed validation: ${outcome.text}`, {
+      details: { errInfo },
+    });
+  }
+
+  #evaluate(document: Buffer, before: Buffer | undefined): Outcome {
+    const { validationAction, validationLevel } = this.#settings;
+    try {
+      if (validationAction === "warn" || this.matches(document)) return null;
+      // A document that was invalid before may stay invalid.
+      const isModerate = validationLevel === "moderate" && before !== undefined;
+      return isModerate && !this.matches(before) ? null : explainMismatch(this.#spec, document);
+    } catch (error) {
+      if (isError(error) && mongoCodeOf(error) !== undefined) return error;
+      throw error;
+    }
+  }
+}
