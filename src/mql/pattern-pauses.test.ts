@@ -17,6 +17,14 @@ const cases = [
   [{ a: { $regex: String.raw`^(a+)+\1$` } }, Array<string>(40).fill(`${"a".repeat(13)}!`), false],
   [search("$regexMatch", "n[e]+dle"), long.slice(-200_000), true],
   [search("$regexFind", String.raw`(\w)\1`), long.slice(-200_000), true],
+  // All the work is inside of one look-around, atomic group, run or back-reference.
+  [{ a: { $regex: "^(?=(?:é|[a-z]+| )*needle)" } }, long.slice(-700_000), true],
+  [{ a: { $regex: "^(?!(?>(?:é|[a-z]+| )*)$)" } }, long.slice(-700_000), false],
+  [{ a: { $regex: "^(?:é word )++needle" } }, long, true],
+  [{ a: { $regex: "^(?=.*[a-z]{6})" } }, long, true],
+  [{ a: { $regex: "needle(?<=^é.*)" } }, long.slice(-700_006), true],
+  [{ a: { $regex: "^(?:(?!words).)*$" } }, long, true],
+  [{ a: { $regex: String.raw`^(é+) \1$` } }, `${"é".repeat(1e6)} ${"é".repeat(1e6)}`, true],
 ] as const;
 
 test("a search pauses, and others can use its pattern meanwhile", () => {

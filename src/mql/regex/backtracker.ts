@@ -6,7 +6,13 @@
  *   instruction, position, bound     a run that can give back characters down to the position
  *                                    `bound`, or, if it is lazy, take `bound` more
  *   ~register, value, -1             what a register held
+ *
+ * The matcher does not recurse: each look-around or atomic group in progress is a Body. So a search
+ * can pause before any instruction, and within those that read many characters.
+ *
+ * Methods that return the next instruction, or FAILED, leave its position in #position.
  */
+import { countWork } from "../../base/work-meter.ts";
 import type { Working } from "../steps.ts";
 import { ASCII, casesOf } from "./char-set.ts";
 import { Op } from "./program.ts";
@@ -20,12 +26,39 @@ const STEPS_MAX = 40_000_000;
 const FRAMES_MAX = 2_000_000;
 /** Passing so many bytes in a tight loop is one step. */
 const BYTES_PER_STEP = 4;
+/** A loop over the text passes at most so many bytes before the search may pause. */
+const SCAN_BYTES = 16_384;
 
 const FRAME = 3;
 const FAILED = -1;
 const PAUSED = -2;
 const NO_BOUND = 2 ** 30;
 const firstStack = new Int32Array(FRAME * 1024);
+
+/** How a run or back-reference is entered: anew, to continue, or with the result of its guard. */
+const Entry = { fresh: 0, continued: 1, allowed: 2, forbidden: 3 } as const;
+
+/** The whole pattern, or a look-around or atomic group in progress. */
+class Body {
+  readonly outer: Body | undefined;
+  /** Reused for each body directly within this one. */
+  inner: Body | undefined;
+  /** The instruction that opened it, and the position and the height of the stack at that time. */
+  pc = 0;
+  from = 0;
+  base = 0;
+  /** Where the current attempt began; in a look-behind, `length` characters before `from`. */
+  at = 0;
+  length = 0;
+  /** Its run in progress: characters that it must and may still take, and its shortest end. */
+  needed = 0;
+  spare = 0;
+  least = 0;
+
+  constructor(outer?: Body) {
+    this.outer = outer;
+  }
+}
 
 export class Backtracker {
   readonly #program: Program;
@@ -37,7 +70,10 @@ export class Backtracker {
   #top = 0;
   /** Of each (?=.*x), the positions for which the result is known. */
   #sought: Map<number, { from: number; to: number; isFound: boolean }> | undefined;
-  /** Where backtracking has arrived, or the search has paused. */
+  #body = new Body();
+  #entry: number = Entry.fresh;
+  /** How far a back-reference in progress has read its group. */
+  #repeated = 0;
   #position = 0;
   #pausedAt = 0;
 
@@ -60,19 +96,27 @@ export class Backtracker {
     for (let at = from; ; at = subject.after(at)) {
       if (isAnchored && at > subject.start) break;
       if (first !== undefined && !isAnchored) {
-        while (at < end && first[bytes[at] as number] === 0) at++;
+        const start = at;
+        const stop = Math.min(end, at + SCAN_BYTES);
+        while (at < stop && first[bytes[at] as number] === 0) at++;
+        this.#spendBytes(at - start);
       }
       registers[0] = at;
-      let last = this.#match(0, at, true);
+      let last = this.#match(0, at);
       while (last === PAUSED) {
         if (this.#stack === firstStack) this.#stack = firstStack.slice();
         yield subject.endSlice();
-        last = this.#match(this.#pausedAt, this.#position, true);
+        last = this.#match(this.#pausedAt, this.#position);
       }
       registers[1] = last;
       if (last !== FAILED) return registers;
       if (this.#sought !== undefined) at = this.#lastExcluded(at);
-      while (at < end && run?.has(subject.pointAt(at)) === true) at += subject.width;
+      for (let count = 1; at < end && run?.has(subject.pointAt(at)) === true; count++) {
+        at += subject.width;
+        if (count % SCAN_BYTES > 0) continue;
+        countWork(SCAN_BYTES / BYTES_PER_STEP);
+        yield undefined;
+      }
       if (at >= end) break;
     }
     return undefined;
@@ -94,16 +138,16 @@ export class Backtracker {
     if (subject.steps > this.#stepsMax) throw subject.exceeded(`${this.#stepsMax} steps`);
   }
 
-  /**
-   * Where the code from `pc` on ends its match, or FAILED. A match leaves its frames. Only the
-   * outermost call can return PAUSED, not those for look-arounds and atomic groups.
-   */
-  #match(start: number, from: number, isOutermost = false): number {
+  #spendBytes(count: number): void {
+    this.#spend((count / BYTES_PER_STEP) | 0);
+  }
+
+  /** Where the code from `start` on ends its match, or FAILED, or PAUSED. */
+  #match(start: number, from: number): number {
     const subject = this.#subject;
     const { code } = this.#program;
-    const base = isOutermost ? 0 : this.#top;
     for (let pc = start, at = from; ; ) {
-      if (isOutermost && subject.steps > subject.sliceEnd) {
+      if (subject.steps > subject.sliceEnd) {
         this.#pausedAt = pc;
         this.#position = at;
         return PAUSED;
@@ -111,7 +155,6 @@ export class Backtracker {
       this.#spend(1);
       const each = code[pc] as Instruction;
       const { op } = each;
-      if (op === Op.accept) return at;
       if (op === Op.char) {
         at = at < subject.end && each.set.has(subject.pointAt(at)) ? at + subject.width : FAILED;
         pc++;
@@ -120,137 +163,184 @@ export class Backtracker {
         pc = each.target;
       } else if (op === Op.progress) {
         pc = this.#registers[each.register] === at ? each.target : pc + 1;
+      } else if (op === Op.accept && this.#body.outer === undefined) {
+        return at;
       } else {
-        at = this.#execute(each, pc, at);
-        pc = each.target || pc + 1;
+        pc = this.#execute(each, pc, at);
+        at = pc === FAILED ? FAILED : this.#position;
       }
       if (at !== FAILED) continue;
-      pc = this.#backtrack(base);
+      pc = this.#backtrack();
       if (pc === FAILED) return FAILED;
       at = this.#position;
     }
   }
 
-  /** The position after an instruction, or FAILED. */
+  /** Returns the next instruction. */
   #execute(each: Instruction, pc: number, at: number): number {
+    this.#position = at;
     switch (each.op) {
       case Op.run:
-        return this.#run(each, pc, at);
+        if (this.#entry === Entry.fresh) this.#beginRun(each.min, each.max - each.min);
+        return this.#run(each, pc);
       case Op.save:
         this.#set(each.register, at);
-        return at;
+        return pc + 1;
       case Op.close:
         this.#set(2 * each.other, this.#registers[each.register] as number);
         this.#set(2 * each.other + 1, at);
-        return at;
+        return pc + 1;
       case Op.assert:
-        return this.#subject.holds(each.assertion, at, this.#program.word) ? at : FAILED;
+        return this.#subject.holds(each.assertion, at, this.#program.word) ? pc + 1 : FAILED;
       case Op.look:
-        return this.#looks(pc, at) ? at : FAILED;
       case Op.atomic:
-        return this.#matchOnce(pc + 1, at);
+        return this.#open(each, pc);
+      case Op.accept:
+        return this.#close(true);
       case Op.reach:
-        return this.#registers[each.register] === at ? at : FAILED;
+        return this.#registers[each.register] === at ? pc + 1 : FAILED;
       default:
-        return this.#repeatGroup(each, at);
+        return this.#repeatGroup(each, pc);
     }
   }
 
-  /** Takes the newest alternative above `base`: returns its instruction, or FAILED. */
-  #backtrack(base: number): number {
-    while (this.#top > base) {
+  /** Takes the newest alternative, and returns its instruction. */
+  #backtrack(): number {
+    let next = FAILED;
+    while (next === FAILED) {
+      if (this.#top === this.#body.base) {
+        if (this.#body.outer === undefined) break;
+        next = this.#retryBody();
+        continue;
+      }
       const stack = this.#stack;
       const top = (this.#top -= FRAME);
       const pc = stack[top] as number;
       const bound = stack[top + 2] as number;
       this.#position = stack[top + 1] as number;
       if (pc < 0) this.#registers[~pc] = this.#position;
-      else if (bound < 0) return pc;
-      else if (this.#retryRun(pc, bound)) return (this.#program.code[pc] as Instruction).target;
+      else next = bound < 0 ? pc : this.#retryRun(pc, bound);
     }
-    return FAILED;
+    return next;
   }
 
-  #run(run: Instruction, pc: number, from: number): number {
-    const { min, max, greed } = run;
-    let least = from;
-    for (let count = 0; count < min && least !== FAILED; count++) least = this.#take(run, least);
-    if (least === FAILED || min === max) return least;
-    if (greed === "lazy") {
-      this.#push(pc, least, Math.min(max - min, NO_BOUND));
-      return least;
-    }
-    const most = this.#extend(run, least, Math.min(max - min, NO_BOUND));
-    if (most > least && greed === "greedy") this.#push(pc, most, least);
-    return most;
+  #beginRun(needed: number, spare: number): void {
+    const body = this.#body;
+    body.needed = needed;
+    body.spare = Math.min(spare, NO_BOUND) | 0;
+    body.least = this.#position;
   }
 
-  /** Behind up to `count` characters of a run. */
-  #extend(run: Instruction, from: number, count: number): number {
-    const { bytes, end } = this.#subject;
-    const { ascii } = run.set;
+  /** Takes characters until the run ends, needs the result of its guard, or should pause. */
+  #run(run: Instruction, pc: number): number {
+    const subject = this.#subject;
+    const body = this.#body;
+    const entry = this.#entry;
+    this.#entry = Entry.fresh;
+    if (entry === Entry.forbidden) return this.#endRun(run, pc);
+    if (entry === Entry.allowed) this.#take(1, subject.after(this.#position));
     const guard = run.other < 0 ? undefined : (this.#program.code[run.other] as Instruction);
+    for (;;) {
+      const wanted = body.needed > 0 || run.greed === "lazy" ? body.needed : body.spare;
+      const at = this.#position;
+      if (wanted === 0 || at >= subject.end) break;
+      if (subject.steps > subject.sliceEnd) {
+        this.#entry = Entry.continued;
+        return pc;
+      }
+      const point = subject.pointAt(at);
+      const isTaken = run.set.has(point);
+      if (isTaken && point < ASCII && this.#takeAscii(run, guard, wanted)) continue;
+      this.#spend(point < ASCII ? 1 : run.set.cost);
+      if (!isTaken) break;
+      if (guard !== undefined) return this.#open(guard, run.other);
+      this.#take(1, at + subject.width);
+    }
+    return this.#endRun(run, pc);
+  }
+
+  /** Takes up to `count` ASCII characters that need no guard. False: there is none. */
+  #takeAscii({ set }: Instruction, guard: Instruction | undefined, count: number): boolean {
     // A guard that forbids something need only be asked where that may begin.
     const asks = guard?.isNegative === true && guard.look === "ahead" ? guard.first : undefined;
+    if (guard !== undefined && asks === undefined) return false;
+    const { bytes, end } = this.#subject;
+    const { ascii } = set;
+    const from = this.#position;
+    const stop = Math.min(end, from + Math.min(count, SCAN_BYTES));
     let at = from;
-    for (let left = count; left > 0 && at < end; left--) {
+    for (; at < stop; at++) {
       const byte = bytes[at] as number;
-      const isFree = guard === undefined || (asks !== undefined && asks[byte] === 0);
-      const next = isFree && ascii[byte] === 1 ? at + 1 : this.#take(run, at);
-      if (next === FAILED) break;
-      at = next;
+      if (ascii[byte] !== 1 || asks?.[byte] === 1) break;
     }
-    this.#spend(((at - from) / BYTES_PER_STEP) | 0);
-    return at;
+    this.#spendBytes(at - from);
+    this.#take(at - from, at);
+    return at > from;
   }
 
-  /** Behind one character of a run, or FAILED. */
-  #take({ set, other: guard }: Instruction, at: number): number {
-    const subject = this.#subject;
-    if (at >= subject.end) return FAILED;
-    const point = subject.pointAt(at);
-    const next = at + subject.width;
-    this.#spend(point < ASCII ? 1 : set.cost);
-    return set.has(point) && (guard < 0 || this.#looks(guard, at)) ? next : FAILED;
+  /** Adds `count` characters, which end at `end`, to the run in progress. */
+  #take(count: number, end: number): void {
+    const body = this.#body;
+    this.#position = end;
+    if (body.needed === 0) body.spare -= count;
+    else {
+      body.needed -= count;
+      body.least = end;
+    }
   }
 
-  /** Makes a run longer or shorter. False: it has no other length. */
-  #retryRun(pc: number, bound: number): boolean {
+  #endRun({ greed, target }: Instruction, pc: number): number {
+    const { needed, spare, least } = this.#body;
+    const at = this.#position;
+    if (needed > 0) return FAILED;
+    if (greed === "lazy" && spare > 0) this.#push(pc, at, spare);
+    else if (greed === "greedy" && at > least) this.#push(pc, at, least);
+    return target;
+  }
+
+  /** Makes a run longer or shorter. */
+  #retryRun(pc: number, bound: number): number {
     const { code } = this.#program;
     const run = code[pc] as Instruction;
-    const from = this.#position;
     if (run.greed === "lazy") {
-      const at = this.#take(run, from);
-      if (at !== FAILED && bound > 1) this.#push(pc, at, bound - 1);
-      this.#position = at;
-      return at !== FAILED;
+      this.#beginRun(1, bound - 1);
+      this.#entry = Entry.continued;
+      return pc;
     }
+    const from = this.#position;
     const { bytes } = this.#subject;
     const next = code[run.target] as Instruction;
     let at = this.#subject.before(from);
     if (next.op === Op.char) {
       const { ascii } = next.set;
-      while (at > bound && (bytes[at] as number) < ASCII && ascii[bytes[at] as number] === 0) {
+      const stop = Math.max(bound, at - SCAN_BYTES);
+      while (at > stop && (bytes[at] as number) < ASCII && ascii[bytes[at] as number] === 0) {
         at = (bytes[at - 1] as number) < ASCII ? at - 1 : this.#subject.before(at);
       }
-      this.#spend(((from - at) / BYTES_PER_STEP) | 0);
+      this.#spendBytes(from - at);
     }
     if (at > bound) this.#push(pc, at, bound);
     this.#position = at;
-    return true;
+    return run.target;
   }
 
-  /** Whether the look-around at `pc` holds. */
-  #looks(pc: number, at: number): boolean {
-    const look = this.#program.code[pc] as Instruction;
-    const base = this.#top;
-    let isFound: boolean;
-    if (look.look === "seek") isFound = this.#seek(look, pc, at);
-    else if (look.look === "behind") isFound = this.#lookBehind(look, pc, at);
-    else isFound = this.#mayBegin(look, at) && this.#matchOnce(pc + 1, at) !== FAILED;
-    // Only what registers held is left of the body.
-    if (look.isNegative) this.#backtrack(base);
-    return isFound !== look.isNegative;
+  /** Begins a look-around or an atomic group. */
+  #open(opening: Instruction, pc: number): number {
+    const at = this.#position;
+    if (opening.look === "seek") {
+      const known = this.#sought?.get(pc);
+      const isKnown = known !== undefined && known.from <= at && at <= known.to;
+      if (isKnown) return this.#after(pc, known.isFound);
+    } else if (!this.#mayBegin(opening, at)) return this.#after(pc, false);
+    const body = (this.#body = this.#body.inner ??= new Body(this.#body));
+    body.pc = pc;
+    body.base = this.#top;
+    body.from = body.at = at;
+    if (opening.look === "ahead") return pc + 1;
+    if (opening.look === "seek") return this.#seek(opening, at);
+    this.#registers[opening.register] = at;
+    body.length = 0;
+    return this.#stepBack(opening.min);
   }
 
   #mayBegin({ first }: Instruction, at: number): boolean {
@@ -258,73 +348,106 @@ export class Backtracker {
     return first === undefined || (at < end && first[bytes[at] as number] === 1);
   }
 
-  /** One scan answers (?=.*x) for all positions up to the x, or up to the end of the line. */
-  #seek(look: Instruction, pc: number, from: number): boolean {
-    const known = (this.#sought ??= new Map()).get(pc);
-    if (known !== undefined && known.from <= from && from <= known.to) return known.isFound;
-    const subject = this.#subject;
-    const { bytes, end } = subject;
-    const { first, set } = look;
-    const { ascii } = set;
-    const base = this.#top;
+  /** Tries the x of (?=.*x) at the next position where it may begin. */
+  #seek({ first, set: { ascii } }: Instruction, from: number): number {
+    const { bytes, end } = this.#subject;
     let at = from;
-    let isFound = false;
-    for (; ; at += subject.width) {
-      if (first !== undefined) {
-        while (at < end && first[bytes[at] as number] === 0 && ascii[bytes[at] as number]) at++;
-      }
-      isFound = this.#match(pc + 1, at) !== FAILED;
-      if (isFound || at >= end || !set.has(subject.pointAt(at))) break;
+    if (first !== undefined) {
+      const stop = Math.min(end, from + SCAN_BYTES);
+      while (at < stop && first[bytes[at] as number] === 0 && ascii[bytes[at] as number]) at++;
     }
-    this.#top = base;
-    this.#spend(((at - from) / BYTES_PER_STEP) | 0);
-    this.#sought.set(pc, { from, to: at, isFound });
-    return isFound;
+    this.#spendBytes(at - from);
+    this.#position = this.#body.at = at;
+    return this.#body.pc + 1;
   }
 
-  #lookBehind({ min, max, register }: Instruction, pc: number, end: number): boolean {
+  /** Tries a look-behind up to `count` characters earlier. An attempt that is too short fails. */
+  #stepBack(count: number): number {
     const subject = this.#subject;
-    this.#registers[register] = end;
-    for (let at = end, length = 0; length <= max; length++) {
-      if (length >= min && this.#matchOnce(pc + 1, at) !== FAILED) return true;
-      if (at <= subject.start) break;
+    const body = this.#body;
+    for (let left = Math.min(count, SCAN_BYTES); left > 0; left--) {
+      if (body.at <= subject.start) return this.#close(false);
       this.#spend(1);
-      at = subject.before(at);
+      body.at = subject.before(body.at);
+      body.length++;
     }
-    return false;
+    this.#position = body.at;
+    return body.pc + 1;
   }
 
-  /** Matches a body and drops its alternatives. */
-  #matchOnce(pc: number, at: number): number {
-    let kept = this.#top;
-    const end = this.#match(pc, at);
+  /** The body has no alternative left: tries it at its next position, if it has one. */
+  #retryBody(): number {
+    const subject = this.#subject;
+    const { pc, at, length } = this.#body;
+    const opening = this.#program.code[pc] as Instruction;
+    const { look, min, max, set } = opening;
+    if (look === "behind" && length < max) return this.#stepBack(Math.max(1, min - length));
+    const canSeek = look === "seek" && at < subject.end && set.has(subject.pointAt(at));
+    return canSeek ? this.#seek(opening, at + subject.width) : this.#close(false);
+  }
+
+  /** Ends a look-around or an atomic group. */
+  #close(isFound: boolean): number {
+    const { pc, from, at, base, outer } = this.#body;
+    const { op, look } = this.#program.code[pc] as Instruction;
+    this.#body = outer as Body;
+    // A guard or a (?=.*x) has no groups, so nothing of it has to be undone later.
+    if (look === "seek" || this.#isGuard(pc)) this.#top = base;
+    else this.#dropAlternatives(base);
+    // One scan answers (?=.*x) for all positions up to the x, or up to the end of the line.
+    if (look === "seek") (this.#sought ??= new Map()).set(pc, { from, to: at, isFound });
+    if (op === Op.look) this.#position = from;
+    return this.#after(pc, isFound);
+  }
+
+  /** The instruction that follows the look-around or atomic group at `pc`. */
+  #after(pc: number, isFound: boolean): number {
+    const { isNegative, target } = this.#program.code[pc] as Instruction;
+    const holds = isFound !== isNegative;
+    if (!this.#isGuard(pc)) return holds ? target : FAILED;
+    this.#entry = holds ? Entry.allowed : Entry.forbidden;
+    return pc - 1;
+  }
+
+  #isGuard(pc: number): boolean {
+    const before = pc > 0 ? this.#program.code[pc - 1] : undefined;
+    return before?.op === Op.run && before.other === pc;
+  }
+
+  /** Above `base`, keeps only the frames that restore registers. */
+  #dropAlternatives(base: number): void {
     const stack = this.#stack;
-    this.#spend((this.#top - kept) >> 4);
-    for (let frame = kept; frame < this.#top; frame += FRAME) {
+    let kept = base;
+    this.#spend((this.#top - base) >> 4);
+    for (let frame = base; frame < this.#top; frame += FRAME) {
       if ((stack[frame] as number) >= 0) continue;
       stack[kept] = stack[frame] as number;
       stack[kept + 1] = stack[frame + 1] as number;
       kept += FRAME;
     }
     this.#top = kept;
-    return end;
   }
 
   /** A back-reference. */
-  #repeatGroup({ other: group, ignoresCase }: Instruction, from: number): number {
+  #repeatGroup({ other: group, ignoresCase }: Instruction, pc: number): number {
     const subject = this.#subject;
     const end = this.#registers[2 * group + 1] as number;
     if (end < 0) return FAILED;
-    let at = from;
-    for (let own = this.#registers[2 * group] as number; own < end; at += subject.width) {
-      if (at >= subject.end) return FAILED;
+    if (this.#entry === Entry.fresh) this.#repeated = this.#registers[2 * group] as number;
+    this.#entry = Entry.fresh;
+    for (; this.#repeated < end; this.#position += subject.width) {
+      if (this.#position >= subject.end) return FAILED;
+      if (subject.steps > subject.sliceEnd) {
+        this.#entry = Entry.continued;
+        return pc;
+      }
       this.#spend(1);
-      const wanted = subject.pointAt(own);
-      own += subject.width;
-      const point = subject.pointAt(at);
+      const wanted = subject.pointAt(this.#repeated);
+      this.#repeated += subject.width;
+      const point = subject.pointAt(this.#position);
       if (point !== wanted && !(ignoresCase && casesOf(wanted).includes(point))) return FAILED;
     }
-    return at;
+    return pc + 1;
   }
 
   #set(register: number, value: number): void {
