@@ -4,30 +4,37 @@
  */
 import { isError } from "../../base/any-realm.ts";
 import { areEqual } from "../../bson/compare.ts";
-import { readDocument } from "../../bson/read.ts";
-import { isArray, isDocument, isNumeric } from "../../bson/types.ts";
+import { bsonTypes, isArray, isDocument, isNumeric } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import { FieldReader } from "../../mql/expression/field-reader.ts";
 import { compileFilter } from "../../mql/filter/compile-filter.ts";
 import type { Filter } from "../../mql/filter/filter.ts";
-import { checkGeometry } from "../../mql/filter/geo/check-geometry.ts";
-import { isOnEarth, isStrict, legacyPlace } from "../../mql/filter/geo/geometry.ts";
+import { CheckBudget, checkGeometry } from "../../mql/filter/geo/check-geometry.ts";
+import { decoded, Encoded, fieldOf, geoValueAt } from "../../mql/filter/geo/geo-value.ts";
+import { isList, isObject, partsOf, showPlace } from "../../mql/filter/geo/geo-value.ts";
+import type { GeoValue } from "../../mql/filter/geo/geo-value.ts";
+import { isStrict } from "../../mql/filter/geo/geometry.ts";
+import { coordinateOf, isOnEarth, legacyPlace } from "../../mql/filter/geo/place.ts";
 import type { Interval } from "../../mql/filter/geo/plane-cells.ts";
 import { mqlError } from "../../mql/mql-error.ts";
-import { showValue } from "../../mql/show-value.ts";
 import type { Index } from "./bucket.ts";
 import { planeInterval } from "./search-definition.ts";
+import { sameFieldsTest } from "./search/same-fields.ts";
 
 /** Throws for a value that is no place; the text says why. */
-type Check = (value: BsonValue) => void;
+type Check = (value: GeoValue) => void;
 
 export class PlaceCheck {
+  readonly #names: readonly string[];
   readonly #reader: FieldReader;
+  readonly #hasSameBytes: (a: Buffer, b: Buffer) => boolean;
   readonly #check: Check;
   readonly #partial: Filter | undefined;
 
   constructor(path: string, check: Check, partial: Filter | undefined) {
-    this.#reader = new FieldReader(path.split("."));
+    this.#names = path.split(".");
+    this.#reader = new FieldReader(this.#names);
+    this.#hasSameBytes = sameFieldsTest([path]);
     this.#check = check;
     this.#partial = partial;
   }
@@ -39,7 +46,7 @@ export class PlaceCheck {
         const partial = partialFilter && compileFilter(partialFilter, { now: 0 });
         if (kind === "2dsphere") return new PlaceCheck(path, checkOnSphere, partial);
         const interval = planeInterval(others);
-        return new PlaceCheck(path, (value) => checkOnPlane(value, interval), partial);
+        return new PlaceCheck(path, (value) => checkOnPlane(decoded(value), interval), partial);
       });
     });
   }
@@ -50,20 +57,36 @@ export class PlaceCheck {
    */
   check(document: Buffer, before?: Buffer): void {
     if (this.#partial?.matches(document) === false) return;
-    const value = this.#reader.read(document) ?? null;
     const wasIndexed = before !== undefined && this.#partial?.matches(before) !== false;
-    if (wasIndexed && areEqual(value, this.#reader.read(before))) return;
+    if (wasIndexed && this.#hasSameBytes(document, before)) return;
+    const value = this.#read(document) ?? null;
     try {
       this.#check(value);
     } catch (error) {
+      if (wasIndexed && isUnchanged(value, this.#read(before))) return;
       const reason = isError(error) ? error.message : String(error);
-      const shown = showValue(readDocument(document));
+      const shown = showPlace(geoValueAt(document, bsonTypes.document, 0));
       if (error instanceof PlaneError) {
         throw mqlError(error.code, `${reason} :: caused by :: ${shown}`);
       }
       throw mqlError(16755, `Can't extract geo keys: ${shown}  ${reason}`);
     }
   }
+
+  /** A large shape stays encoded, unless its path leads through an array. */
+  #read(document: Buffer): GeoValue | undefined {
+    const whole = { bytes: document, type: bsonTypes.document, at: 0, end: document.length };
+    let value: GeoValue | undefined = new Encoded(whole);
+    for (const name of this.#names) {
+      if (isList(value)) return this.#reader.read(document);
+      value = fieldOf(value, name);
+    }
+    return value;
+  }
+}
+
+function isUnchanged(value: GeoValue, before: GeoValue | undefined): boolean {
+  return before !== undefined && areEqual(decoded(value), decoded(before));
 }
 
 class PlaneError extends Error {
@@ -80,20 +103,21 @@ function isEmpty(value: BsonValue): boolean {
   return isDocument(value) ? value.size === 0 : isArray(value) && value.length === 0;
 }
 
-function checkOnSphere(value: BsonValue): void {
-  if (isEmpty(value)) return;
-  if (isArray(value) && !isNumeric(value[0])) {
-    for (const each of value) checkOnSphere(each);
-  } else if (isDocument(value) && typeof value.get("type") === "string") {
-    checkGeometry(value);
+function checkOnSphere(value: GeoValue, budget = new CheckBudget()): void {
+  if (!(value instanceof Encoded) && isEmpty(value)) return;
+  const [first] = partsOf(value);
+  if (isList(value) && coordinateOf(first) === undefined) {
+    for (const each of partsOf(value)) checkOnSphere(each, budget);
+  } else if (typeof fieldOf(value, "type") === "string") {
+    checkGeometry(value, budget);
     if (isStrict(value)) throw new Error("can't index geometry with strict winding order");
-  } else if (isDocument(value) || isArray(value)) {
+  } else if (isObject(value) || isList(value)) {
     const place = legacyPlace(value);
     if (place === undefined) throw new Error("Point must only contain numeric elements");
     if (!isOnEarth(place)) {
       throw new Error(`Longitude/latitude is out of bounds, lng: ${place.x} lat: ${place.y}`);
     }
-  } else throw new Error(`geo element must be an array or object: ${showValue(value)}`);
+  } else throw new Error(`geo element must be an array or object: ${showPlace(value)}`);
 }
 
 function checkOnPlane(value: BsonValue, { min, max }: Interval): void {

@@ -14,7 +14,7 @@ import { fieldsTest } from "./field-test.ts";
 import type { Filter } from "./filter.ts";
 import type { FilterNode } from "./filter-node.ts";
 import { geoTest } from "./geo/geo-test.ts";
-import { isNear, nearDistance } from "./geo/near-distance.ts";
+import { isNear, nearTest } from "./geo/near-distance.ts";
 import { inTest } from "./in-test.ts";
 import { isTrue, refuse } from "./parse-conditions.ts";
 import { parseFilter } from "./parse-filter.ts";
@@ -159,11 +159,8 @@ class FilterCompiler {
       }
       case "elementValue":
         return this.#elementTest(this.#value(node.filter));
-      case "geo": {
-        if (!isNear(node.shape)) return geoTest(node.shape);
-        const distance = nearDistance(node.shape);
-        return (bytes, type, at) => distance(bytes, type, at) !== undefined;
-      }
+      case "geo":
+        return isNear(node.shape) ? nearTest(node.shape) : geoTest(node.shape);
     }
   }
 

@@ -1,10 +1,10 @@
 /** Filters that also say which documents come first: the distance of $near, the score of $text. */
 import type { QueryContext } from "../query-context.ts";
 import type { FilterNode } from "./filter-node.ts";
-import { checkQueryGeometry } from "./geo/check-geometry.ts";
-import { refuse } from "./geo/geometry.ts";
+import { checkQueryGeometries } from "./geo/check-geometry.ts";
 import { indexKindsFor, isNear, parseNear } from "./geo/near-distance.ts";
 import { nearestPlace } from "./geo/nearest-place.ts";
+import { refuse } from "./geo/place.ts";
 import { checkGeoIndex, checkTextPrefix } from "./search-indexes.ts";
 import { textSearch } from "./text/text-search.ts";
 
@@ -17,7 +17,7 @@ export function distanceOf(
 ): Rank<number | undefined> {
   const geo = nodesIn(node).filter((each) => each.kind === "geo");
   // Only in queries: a stored validator or partial filter must always compile.
-  if (searchIndexes !== undefined) for (const { shape } of geo) checkQueryGeometry(shape);
+  if (searchIndexes !== undefined) checkQueryGeometries(geo.map(({ shape }) => shape));
   const all = geo.filter(({ shape }) => isNear(shape));
   const [near] = all;
   if (near === undefined) return undefined;

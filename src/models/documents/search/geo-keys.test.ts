@@ -2,6 +2,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { documentsDatabase, isCode } from "../../../../test/support/documents-database.ts";
 import { documentOf } from "../../../../test/support/documents-fixture.ts";
+import { islands, polygon } from "../../../../test/support/large-shapes.ts";
+import { workMeter } from "../../../base/work-meter.ts";
 
 const square = (size: number) => {
   return { type: "Polygon", coordinates: [[[0, 0], [size, 0], [size, size], [0, size], [0, 0]]] };
@@ -27,5 +29,17 @@ test("a new geo index is refused if a document has no valid place", async () => 
   const index = { key: documentOf({ at: "2dsphere" }) };
   await assert.rejects(async () => documents.createIndexes(session, "b", [index]), isCode(16755));
   assert.deepEqual(documents.listIndexes(session, "b"), []);
+  await engine.close();
+});
+
+test("a document with many shapes is indexed with little work, and found", async () => {
+  const { engine, documents, session, insert, find } = await documentsDatabase();
+  await documents.createIndexes(session, "b", [{ key: documentOf({ at: "2dsphere" }) }]);
+  const rings = islands(500);
+  const before = workMeter.done;
+  await insert({ at: rings.map((ring) => polygon(ring)) });
+  assert.ok(workMeter.done - before < 2_000_000, `${workMeter.done - before} units`);
+  const $geometry = { type: "Point", coordinates: rings.at(-1)?.[0] };
+  assert.equal((await find({ at: { $geoIntersects: { $geometry } } })).length, 1);
   await engine.close();
 });

@@ -9,6 +9,7 @@
 import type { Key } from "../../../base/key.ts";
 import { keyU32, keyU8 } from "../../../base/key.ts";
 import type { BsonDocument } from "../../../bson/types.ts";
+import { CELLS_MAX } from "../../../mql/filter/geo/cell-space.ts";
 import type { CellId, CellSpace } from "../../../mql/filter/geo/cell-space.ts";
 import { boxAround, geoCondition } from "../../../mql/filter/geo/geo-test.ts";
 import type { Area } from "../../../mql/filter/geo/geo-test.ts";
@@ -25,8 +26,8 @@ import { ALL_GROUP, EntryGroups } from "./entry-groups.ts";
 import type { SearchConditions } from "./entry-groups.ts";
 import { sameFieldsTest } from "./same-fields.ts";
 
-/** A document with more cells is listed under the roots, which every search reads. */
-const CELLS_MAX = 5_000;
+/** Like CELLS_MAX, for the cells of lines and polygons, which take much longer to find. */
+const SHAPE_CELLS_MAX = 160;
 const LEAF_LEVEL = 30;
 
 export const SEVERAL_CELLS: Key = "\x01";
@@ -109,9 +110,14 @@ function areaOf(shape: BsonDocument): Area | undefined {
 
 function cellsOf(document: Buffer, { space, placesOf }: GeoField): readonly CellId[] {
   const cells = new Set<CellId>();
+  // Repeated cells count, because they take as long as new ones.
+  let [count, shapeCells] = [0, 0];
   for (const place of placesOf(document)) {
-    for (const cell of space.cellsOf(place)) cells.add(cell);
-    if (cells.size > CELLS_MAX) return space.roots;
+    const own = space.cellsOf(place);
+    for (const cell of own) cells.add(cell);
+    count += own.length;
+    shapeCells += own.filter((cell) => !isLeaf(cell)).length;
+    if (count > CELLS_MAX || shapeCells > SHAPE_CELLS_MAX) return space.roots;
   }
   return [...cells];
 }

@@ -3,13 +3,17 @@
  * the ids of all cells within a cell are one range. A point is listed under its smallest cell, and
  * a line or polygon under a few cells that cover it.
  */
-import type { BsonValue } from "../../../bson/types.ts";
+import { countWork } from "../../../base/work-meter.ts";
 import { loadS2 } from "../search-packages.ts";
 import type { Area } from "./geo-test.ts";
+import type { GeoValue } from "./geo-value.ts";
 import type { Origin } from "./near-distance.ts";
 
 /** Increase it when any value gets other cells: stored entries are then built again. */
-export const CELLS_VERSION = 1;
+export const CELLS_VERSION = 2;
+
+/** A document with more cells is listed under the roots, which every search reads. */
+export const CELLS_MAX = 5_000;
 
 export type CellId = bigint;
 
@@ -25,7 +29,7 @@ export interface CellSpace {
   /** Stored cells are of level 30, or of at most this level. */
   readonly shapeLevelMax: number;
   /** None if the value is no place. */
-  cellsOf(value: BsonValue): readonly CellId[];
+  cellsOf(value: GeoValue): readonly CellId[];
   /** Cells that contain the area; undefined: the space cannot search for it. */
   covering(area: Area): readonly CellId[] | undefined;
   /** In the unit of the origin; undefined: the space cannot search from it. */
@@ -44,6 +48,9 @@ export interface CoveredRegion {
   readonly overlap: (cell: CellId) => Overlap;
 }
 
+/** What the S2 package needs to make and bound one cell. */
+const CELL_WORK = 200;
+
 export function cover(
   { bound, overlap }: CoveredRegion,
   limits: { readonly maxCells: number; readonly maxLevel?: number },
@@ -51,7 +58,10 @@ export function cover(
   const { RegionCoverer } = loadS2();
   return new RegionCoverer(limits).covering({
     cellUnionBound: () => [...bound],
-    intersectsCell: ({ id }) => overlap(id) !== "none",
+    intersectsCell: ({ id }) => {
+      countWork(CELL_WORK);
+      return overlap(id) !== "none";
+    },
     containsCell: ({ id }) => overlap(id) === "wholly",
     containsPoint: () => false,
   });

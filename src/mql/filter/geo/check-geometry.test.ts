@@ -15,6 +15,7 @@ const collection = (...geometries: readonly object[]) => {
 
 test("checkGeometry() accepts what MongoDB accepts", () => {
   const valid = [
+    polygon([[0, 0], [0, 0], [1, 0], [1, 1], [0, 0], [0, 0]]),
     polygon([[0, 0], [1, 0], [1, 0], [1, 1], [0, 0]]),
     polygon(square(0, 9), square(1, 2), square(3, 4)),
     polygon(square(0, 3), [[0, 0], [1, 2], [2, 1], [0, 0]]),

@@ -1,84 +1,141 @@
 /**
  * The rules that MongoDB has for well-formed GeoJSON in queries and in 2dsphere indexes: no empty
  * or nested collections, no ring that crosses or touches itself, and holes inside their shell.
+ *
+ * Validation runs while a filter is compiled or a document is written, where nothing can pause. Its
+ * work is linear unless very many edges have overlapping boxes, and a budget ends that case.
  */
-import { isArray, isDocument } from "../../../bson/types.ts";
+import { workMeter } from "../../../base/work-meter.ts";
+import { isDocument } from "../../../bson/types.ts";
 import type { BsonDocument } from "../../../bson/types.ts";
-import { showValue } from "../../show-value.ts";
-import { ArcTree } from "./arc-tree.ts";
-import { parseGeometry, refuse } from "./geometry.ts";
-import type { Polygon } from "./geometry.ts";
-import { doPass } from "./relations.ts";
-import { isInRing, isOnRing } from "./ring.ts";
+import { fieldOf, partsOf, showPlace } from "./geo-value.ts";
+import type { GeoValue } from "./geo-value.ts";
+import { operandGeometry, parseGeometry } from "./geometry.ts";
+import type { Geometry } from "./geometry.ts";
+import { refuse } from "./place.ts";
+import type { Polygon } from "./polygon.ts";
 import type { Ring } from "./ring.ts";
-import type { Point3 } from "./sphere.ts";
+import { ShapeSet } from "./shape-set.ts";
+import { VertexSet } from "./vertex-set.ts";
 
 /** Holes are compared in pairs; beyond this number, nested ones are not looked for. */
 const COMPARED_HOLES_MAX = 100;
 
-/** `shape` is a geo operator with its argument. */
-export function checkQueryGeometry(shape: BsonDocument): void {
-  const [argument] = shape.values();
-  const geometry = isDocument(argument) ? argument.get("$geometry") : undefined;
-  if (isDocument(geometry)) checkGeometry(geometry);
+/** Work for any document or filter, and more for each vertex and ring, up to a maximum. */
+const WORK_BASE = 1_000_000;
+const WORK_PER_VERTEX = 12;
+const WORK_PER_RING = 400;
+const WORK_MAX = 4_000_000;
+
+/** The work that validating all polygons of one document or filter may take. */
+export class CheckBudget {
+  #allowed = WORK_BASE;
+  #spent = 0;
+
+  faultOf(polygons: readonly Polygon[]): string | undefined {
+    for (const { shell, holes } of polygons) {
+      for (const { size } of [shell, ...holes.all]) {
+        this.#allowed += WORK_PER_RING + WORK_PER_VERTEX * size;
+      }
+    }
+    this.#allowed = Math.min(this.#allowed, WORK_MAX);
+    const start = workMeter.done - this.#spent;
+    const check = (): void => {
+      if (workMeter.done - start <= this.#allowed) return;
+      const text = `Polygon needs more than ${this.#allowed} steps to validate`;
+      throw refuse(`${text}: use fewer rings, or fewer long edges close together`);
+    };
+    const fault = firstFault(polygons, (polygon) => faultOfPolygon(polygon, check));
+    this.#spent = workMeter.done - start;
+    return fault;
+  }
+}
+
+/** A query may compile its filter several times. */
+const validOperands = new WeakSet<BsonDocument>();
+
+/** Each shape is a geo operator with its argument. */
+export function checkQueryGeometries(shapes: readonly BsonDocument[]): void {
+  const budget = new CheckBudget();
+  for (const shape of shapes) {
+    const [argument] = shape.values();
+    const value = isDocument(argument) ? argument.get("$geometry") : undefined;
+    if (!isDocument(value) || validOperands.has(value)) continue;
+    checkParsed(value, operandGeometry(value), budget);
+    validOperands.add(value);
+  }
 }
 
 /** Throws an mqlError for GeoJSON that is not valid. */
-export function checkGeometry(value: BsonDocument): void {
-  const { polygons } = parseGeometry(value);
-  const fault = faultOfParts(value) ?? polygons.map(faultOfPolygon).find(Boolean);
-  if (fault !== undefined) throw refuse(`${fault}: ${showValue(value)}`);
+export function checkGeometry(value: GeoValue, budget = new CheckBudget()): void {
+  checkParsed(value, parseGeometry(value), budget);
 }
 
-function faultOfParts(value: BsonDocument): string | undefined {
-  const type = String(value.get("type"));
+function checkParsed(value: GeoValue, { polygons }: Geometry, budget: CheckBudget): void {
+  const fault = faultOfParts(value) ?? budget.faultOf(polygons);
+  if (fault !== undefined) throw refuse(`${fault}: ${showPlace(value)}`);
+}
+
+function firstFault<T>(
+  items: Iterable<T>,
+  faultOf: (item: T) => string | undefined,
+): string | undefined {
+  for (const item of items) {
+    const fault = faultOf(item);
+    if (fault !== undefined) return fault;
+  }
+  return undefined;
+}
+
+function faultOfParts(value: GeoValue): string | undefined {
+  const type = String(fieldOf(value, "type"));
   const name = type === "GeometryCollection" ? "geometries" : "coordinates";
-  const parts = value.get(name);
-  if (!isArray(parts) || parts.length === 0) return `${type} ${name} must have at least 1 element`;
+  const parts = fieldOf(value, name);
+  const [first] = partsOf(parts);
+  if (first === undefined) return `${type} ${name} must have at least 1 element`;
   if (name === "coordinates") return undefined;
-  const members = parts.filter(isDocument);
-  const isNested = members.some((each) => each.get("type") === type);
-  if (isNested) return "GeometryCollections cannot be nested";
-  return members.map(faultOfParts).find(Boolean);
+  return firstFault(partsOf(parts), (each) => {
+    const isNested = fieldOf(each, "type") === type;
+    return isNested ? "GeometryCollections cannot be nested" : faultOfParts(each);
+  });
 }
 
-function faultOfPolygon({ shell, holes }: Polygon): string | undefined {
-  const fault = [shell, ...holes].map(faultOfRing).find(Boolean);
-  if (fault !== undefined || holes.length === 0) return fault;
-  const corners = new Set(verticesOf(shell));
-  for (const [at, hole] of holes.entries()) {
-    const [first] = hole.points.filter((point) => !isOnRing(point, shell));
-    if (verticesOf(hole).filter((vertex) => corners.has(vertex)).length > 1) {
+function faultOfPolygon({ shell, holes }: Polygon, check: () => void): string | undefined {
+  const corners = new VertexSet(shell, check);
+  const fault = firstFault([shell, ...holes.all], (ring) => {
+    const vertices = ring === shell ? corners : new VertexSet(ring, check);
+    if (vertices.hasDuplicates) return "Loop is not valid: duplicate vertices";
+    return ring.crosses(ring, check) ? "Loop is not valid: edges cross" : undefined;
+  });
+  if (fault !== undefined || holes.all.length === 0) return fault;
+  for (const [at, hole] of holes.all.entries()) {
+    if (corners.countShared(hole) > 1) {
       return `Loop ${at + 1} shares more than one vertex with its parent loop 0`;
     }
-    if ((first !== undefined && !isInRing(first, shell)) || doCross(hole.edges, shell.edges)) {
+    if (beginsOutside(hole, shell, check) || hole.crosses(shell, check)) {
       return "Secondary loops not contained by first exterior loop - secondary loops must be holes";
     }
   }
-  const edges = new ArcTree(holes.flatMap((hole) => hole.edges.arcs));
-  if (doCross(edges, edges)) return "Polygon isn't valid: interior loops cross";
-  const compared = holes.slice(0, COMPARED_HOLES_MAX);
-  const isNested = compared.some((a) => compared.some((b) => a !== b && beginsIn(a, b)));
+  if (holes.somePair((a, b) => a.crosses(b, check))) {
+    return "Polygon isn't valid: interior loops cross";
+  }
+  const isNested = new ShapeSet(holes.all.slice(0, COMPARED_HOLES_MAX)).somePair((a, b) => {
+    check();
+    return beginsIn(a, b) || beginsIn(b, a);
+  });
   return isNested ? "Polygon interior loops cannot be nested" : undefined;
 }
 
-function faultOfRing(ring: Ring): string | undefined {
-  const vertices = verticesOf(ring);
-  if (new Set(vertices).size < vertices.length) return "Loop is not valid: duplicate vertices";
-  return doCross(ring.edges, ring.edges) ? "Loop is not valid: edges cross" : undefined;
-}
-
-/** Without those that repeat the one before, and without the first, which is also the last. */
-function verticesOf({ points }: Ring): readonly string[] {
-  const all = points.map(({ x, y, z }) => `${x} ${y} ${z}`);
-  return all.filter((vertex, at) => at > 0 && vertex !== all[at - 1]);
-}
-
-function doCross(a: ArcTree, b: ArcTree): boolean {
-  return a.arcs.some((arc) => b.some(arc, (other) => doPass(arc, other)));
+/** Decided by the first vertex that is not on the shell. */
+function beginsOutside(hole: Ring, shell: Ring, check: () => void): boolean {
+  for (const point of hole.points()) {
+    check();
+    if (!shell.has(point)) return !shell.encloses(point);
+  }
+  return false;
 }
 
 function beginsIn(inner: Ring, outer: Ring): boolean {
-  const start = inner.points[0] as Point3;
-  return isInRing(start, outer) && !isOnRing(start, outer);
+  const start = inner.point(0);
+  return outer.encloses(start) && !outer.has(start);
 }

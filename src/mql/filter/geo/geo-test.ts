@@ -2,21 +2,19 @@
  * $geoWithin and $geoIntersects as tests on values. $box, $polygon and $center are on a plane and
  * about points only; $centerSphere and GeoJSON are on the sphere.
  */
+import { countWork } from "../../../base/work-meter.ts";
 import { toDouble } from "../../../bson/arithmetic.ts";
 import { bsonTypes, isArray, isDocument, isNumeric } from "../../../bson/types.ts";
 import type { BsonArray, BsonDocument, BsonValue } from "../../../bson/types.ts";
-import { showValue } from "../../show-value.ts";
-import { valueAt } from "../value-test.ts";
+import type { Working } from "../../steps.ts";
 import type { ValueTest } from "../value-test.ts";
-import {
-  isOnEarth,
-  parseGeometry,
-  parsePlace,
-  placeOf,
-  refuse,
-  storedGeometry,
-} from "./geometry.ts";
-import type { Geometry, Place } from "./geometry.ts";
+import { geoValueAt, showPlace } from "./geo-value.ts";
+import type { GeoValue } from "./geo-value.ts";
+import { decided, isSliceOver } from "./geo-work.ts";
+import { operandGeometry, storedGeometry } from "./geometry.ts";
+import type { Geometry } from "./geometry.ts";
+import { isOnEarth, parsePlace, placeOf, refuse } from "./place.ts";
+import type { Place } from "./place.ts";
 import { doIntersect, isWithin, isWithinAngle } from "./relations.ts";
 import { pointAt } from "./sphere.ts";
 import type { Point3 } from "./sphere.ts";
@@ -39,44 +37,63 @@ export function geoTest(shape: BsonDocument): ValueTest {
 
 export function geoCondition(shape: BsonDocument): GeoCondition {
   const [[operator, argument] = ["", null]] = shape;
-  if (!isDocument(argument)) throw refuse(`${operator} must be an object: ${showValue(argument)}`);
+  if (!isDocument(argument)) throw refuse(`${operator} must be an object: ${showPlace(argument)}`);
   const [name = ""] = [...argument.keys()].filter((each) => each !== "$uniqueDocs");
   const value = argument.get(name) as BsonValue;
   if (operator === "$geoIntersects") {
     if (name !== "$geometry") {
-      throw refuse(`$geoIntersect not supported with provided geometry: ${showValue(argument)}`);
+      throw refuse(`$geoIntersect not supported with provided geometry: ${showPlace(argument)}`);
     }
     const geometry = queryGeometry(value);
     return onSphere({ kind: "geometry", geometry }, (own) => doIntersect(own, geometry));
   }
   const make = shapes.get(name);
-  if (make === undefined) throw refuse(`unknown geo specifier: ${name}: ${showValue(value)}`);
+  if (make === undefined) throw refuse(`unknown geo specifier: ${name}: ${showPlace(value)}`);
   return make(value);
 }
 
 function queryGeometry(value: BsonValue): Geometry {
-  if (isDocument(value)) return parseGeometry(value);
-  throw refuse(`$geometry must be an object: ${showValue(value)}`);
+  if (isDocument(value)) return operandGeometry(value);
+  throw refuse(`$geometry must be an object: ${showPlace(value)}`);
 }
 
-type GeometryTest = (geometry: Geometry) => boolean;
+/** A test on the documents and arrays at a path, which can pause. */
+export function placeTest(holds: (value: GeoValue) => Working<boolean>): ValueTest {
+  return (bytes, type, at) => {
+    if (type !== bsonTypes.document && type !== bsonTypes.array) return false;
+    return decided(holdsAt(holds, () => geoValueAt(bytes, type, at)));
+  };
+}
+
+/** Reads the value in the first step, so that a resumed filter skips it with the finished test. */
+function* holdsAt(
+  holds: (value: GeoValue) => Working<boolean>,
+  read: () => GeoValue,
+): Working<boolean> {
+  return yield* holds(read());
+}
+
+type GeometryTest = (geometry: Geometry) => Working<boolean>;
+
+function* holdsOnSphere(value: GeoValue, holds: GeometryTest): Working<boolean> {
+  const geometry = yield* storedGeometry(value);
+  return geometry !== undefined && (yield* holds(geometry));
+}
+
+function* holdsOnPlane(value: GeoValue, holds: (place: Place) => boolean): Working<boolean> {
+  if (isSliceOver()) yield undefined;
+  const place = placeOf(value);
+  return place !== undefined && holds(place);
+}
 
 function onSphere(area: Area, holds: GeometryTest): GeoCondition {
-  const test: ValueTest = (bytes, type, at) => {
-    if (type !== bsonTypes.document && type !== bsonTypes.array) return false;
-    const geometry = storedGeometry(valueAt(bytes, type, at));
-    return geometry !== undefined && holds(geometry);
-  };
+  const test = placeTest((value) => holdsOnSphere(value, holds));
   return { test, area };
 }
 
 /** The shape is within the bounding box of `corners`. */
 function onPlane(corners: readonly Place[], holds: (place: Place) => boolean): GeoCondition {
-  const test: ValueTest = (bytes, type, at) => {
-    if (type !== bsonTypes.document && type !== bsonTypes.array) return false;
-    const place = placeOf(valueAt(bytes, type, at));
-    return place !== undefined && holds(place);
-  };
+  const test = placeTest((value) => holdsOnPlane(value, holds));
   const low = corners.reduce((a, b) => ({ x: Math.min(a.x, b.x), y: Math.min(a.y, b.y) }));
   const high = corners.reduce((a, b) => ({ x: Math.max(a.x, b.x), y: Math.max(a.y, b.y) }));
   return { test, area: { kind: "box", low, high } };
@@ -94,7 +111,7 @@ function withinGeometry(value: BsonValue): GeoCondition {
   const geometry = queryGeometry(value);
   const { points, lines, polygons } = geometry;
   if (polygons.length === 0 || points.length > 0 || lines.length > 0) {
-    throw refuse(`$within not supported with provided geometry: ${showValue(value)}`);
+    throw refuse(`$within not supported with provided geometry: ${showPlace(value)}`);
   }
   return onSphere({ kind: "geometry", geometry }, (own) => isWithin(own, polygons));
 }
@@ -103,7 +120,7 @@ function withinGeometry(value: BsonValue): GeoCondition {
 function partsOf(value: BsonValue): BsonArray {
   if (isArray(value)) return value;
   if (isDocument(value)) return [...value.values()];
-  throw refuse(`Point must be an array or object: ${showValue(value)}`);
+  throw refuse(`Point must be an array or object: ${showPlace(value)}`);
 }
 
 function withinBox(value: BsonValue): GeoCondition {
@@ -122,6 +139,7 @@ function withinPolygon(value: BsonValue): GeoCondition {
 
 /** Places on an edge are inside. */
 function isInside({ x, y }: Place, corners: readonly Place[]): boolean {
+  countWork(corners.length / 4);
   let inside = false;
   let from = corners.at(-1) as Place;
   for (const to of corners) {
@@ -141,7 +159,7 @@ function isInside({ x, y }: Place, corners: readonly Place[]): boolean {
 function circleOf(value: BsonValue): { readonly center: Place; readonly radius: number } {
   const [center, radius] = partsOf(value);
   if (!isNumeric(radius) || !(toDouble(radius) >= 0)) {
-    throw refuse(`radius must be a non-negative number: ${showValue(value)}`);
+    throw refuse(`radius must be a non-negative number: ${showPlace(value)}`);
   }
   return { center: parsePlace(center), radius: toDouble(radius) };
 }

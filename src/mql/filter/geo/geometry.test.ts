@@ -2,7 +2,9 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { parseExtendedDocument } from "../../../bson/extended-json.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
-import { legacyPlace, parseGeometry, placeOf, storedGeometry } from "./geometry.ts";
+import { withoutPauses } from "./geo-work.ts";
+import { parseGeometry, storedGeometry } from "./geometry.ts";
+import { legacyPlace, placeOf } from "./place.ts";
 
 function valueOf(text: string): BsonValue | undefined {
   return parseExtendedDocument(`{"v": ${text}}`).get("v");
@@ -47,6 +49,6 @@ test("parseGeometry() takes all types of GeoJSON apart", () => {
 
 test("what is stored and not valid is no geometry", () => {
   for (const text of ['{"type": "Polygon", "coordinates": [[[0, 0]]]}', "[181, 0]", "5"]) {
-    assert.equal(storedGeometry(valueOf(text)), undefined, text);
+    assert.equal(withoutPauses(storedGeometry(valueOf(text) ?? null)), undefined, text);
   }
 });

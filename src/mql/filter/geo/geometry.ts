@@ -1,63 +1,43 @@
 /** Places as documents and queries have them: GeoJSON, and pairs of coordinates. */
-import { orUndefined } from "../../../base/or-undefined.ts";
-import { toDouble } from "../../../bson/arithmetic.ts";
-import { isArray, isDocument, isNumeric } from "../../../bson/types.ts";
-import type { BsonArray, BsonDocument, BsonValue } from "../../../bson/types.ts";
-import { mqlError } from "../../mql-error.ts";
-import { showValue } from "../../show-value.ts";
-import { isCounterclockwise, ringOf } from "./ring.ts";
+import { isCronosError } from "../../../base/errors.ts";
+import { getOrCreate } from "../../../base/maps.ts";
+import { countWork } from "../../../base/work-meter.ts";
+import type { BsonDocument } from "../../../bson/types.ts";
+import type { Working } from "../../steps.ts";
+import { fieldOf, isList, isObject, partsOf, showPlace } from "./geo-value.ts";
+import type { GeoValue } from "./geo-value.ts";
+import { isSliceOver, withoutPauses } from "./geo-work.ts";
+import { parseLine, parseRing } from "./parse-path.ts";
+import type { Path } from "./path.ts";
+import { isOnEarth, legacyPlace, parsePoint, refuse } from "./place.ts";
+import { Polygon } from "./polygon.ts";
 import type { Ring } from "./ring.ts";
 import { pointAt } from "./sphere.ts";
 import type { Point3 } from "./sphere.ts";
 
-export function refuse(text: string): Error {
-  return mqlError("BadValue", text, { details: { operator: "geo" } });
-}
-
-/** Coordinates as they are written: longitude and latitude, or any numbers on a plane. */
-export interface Place {
-  readonly x: number;
-  readonly y: number;
-}
-
-export interface Polygon {
-  readonly shell: Ring;
-  readonly holes: readonly Ring[];
-  /** It is all that is not inside its shell: see `strictCrs`. */
-  readonly isOutside: boolean;
-}
+const POINT_WORK = 4;
+/** Creating an error with its message and stack. */
+const ERROR_WORK = 400;
 
 /** All that a value consists of, on the sphere. */
 export interface Geometry {
   readonly points: Point3[];
-  readonly lines: (readonly Point3[])[];
+  readonly lines: Path[];
   readonly polygons: Polygon[];
 }
 
-/** A pair of numbers, as an array or as the fields of a document; undefined: it is none. */
-export function legacyPlace(value: BsonValue | undefined): Place | undefined {
-  const parts = isDocument(value) ? [...value.values()] : isArray(value) ? value : [];
-  const [x, y] = parts;
-  if (!isNumeric(x) || !isNumeric(y)) return undefined;
-  const place = { x: toDouble(x), y: toDouble(y) };
-  return Number.isFinite(place.x) && Number.isFinite(place.y) ? place : undefined;
-}
-
-/** A point of GeoJSON, or a pair of numbers. */
-export function placeOf(value: BsonValue | undefined): Place | undefined {
-  if (!isDocument(value) || typeof value.get("type") !== "string") return legacyPlace(value);
-  return value.get("type") === "Point" ? legacyPlace(value.get("coordinates")) : undefined;
-}
-
-export function isOnEarth({ x, y }: Place): boolean {
-  return Math.abs(x) <= 180 && Math.abs(y) <= 90;
-}
-
 /** The geometry that a field of a document has; undefined: it is none, or not valid. */
-export function storedGeometry(value: BsonValue | undefined): Geometry | undefined {
-  if (isDocument(value) && typeof value.get("type") === "string") {
-    const geometry = orUndefined(() => parseGeometry(value));
-    const { points = [], lines = [], polygons = [] } = geometry ?? {};
+export function* storedGeometry(value: GeoValue): Working<Geometry | undefined> {
+  if (typeof fieldOf(value, "type") === "string") {
+    const geometry: Geometry = { points: [], lines: [], polygons: [] };
+    try {
+      yield* addGeometry(geometry, value);
+    } catch (error) {
+      if (!isCronosError(error)) throw error;
+      countWork(ERROR_WORK);
+      return undefined;
+    }
+    const { points, lines, polygons } = geometry;
     return points.length + lines.length + polygons.length > 0 ? geometry : undefined;
   }
   const place = legacyPlace(value);
@@ -66,106 +46,85 @@ export function storedGeometry(value: BsonValue | undefined): Geometry | undefin
 }
 
 /** GeoJSON of any type; throws an mqlError if it is malformed. See also checkGeometry(). */
-export function parseGeometry(value: BsonDocument): Geometry {
+export function parseGeometry(value: GeoValue): Geometry {
   const geometry: Geometry = { points: [], lines: [], polygons: [] };
-  addGeometry(geometry, value);
+  withoutPauses(addGeometry(geometry, value));
   return geometry;
+}
+
+const operands = new WeakMap<BsonDocument, Geometry>();
+
+/** The geometry of a query, parsed once for its filter, its validation and its plan. */
+export function operandGeometry(value: BsonDocument): Geometry {
+  return getOrCreate(operands, value, () => parseGeometry(value));
 }
 
 /** With this one, the inside of a shell is on its left, however large that is. */
 const strictCrs = "urn:x-mongodb:crs:strictwinding:EPSG:4326";
 const knownCrs = new Set(["EPSG:4326", "urn:ogc:def:crs:OGC:1.3:CRS84", strictCrs]);
 
-export function isStrict(value: BsonDocument): boolean {
-  const crs = value.get("crs");
+export function isStrict(value: GeoValue): boolean {
+  const crs = fieldOf(value, "crs");
   if (crs === undefined) return false;
-  const properties = isDocument(crs) ? crs.get("properties") : undefined;
-  const name = isDocument(properties) ? properties.get("name") : undefined;
+  const name = fieldOf(fieldOf(crs, "properties"), "name");
   if (typeof name === "string" && knownCrs.has(name)) return name === strictCrs;
-  throw refuse(`Unknown CRS name: ${showValue(name)}`);
+  throw refuse(`Unknown CRS name: ${showPlace(name)}`);
 }
 
-function addGeometry(geometry: Geometry, value: BsonDocument): void {
-  const type = value.get("type");
-  const parts = value.get(type === "GeometryCollection" ? "geometries" : "coordinates");
+function* addGeometry(geometry: Geometry, value: GeoValue): Working<void> {
+  const type = fieldOf(value, "type");
+  const parts = fieldOf(value, type === "GeometryCollection" ? "geometries" : "coordinates");
   const { points, lines, polygons } = geometry;
-  if (!isArray(parts)) {
+  if (parts === undefined || !isList(parts)) {
     const name = type === "GeometryCollection" ? "geometries" : "coordinates";
-    throw refuse(`GeoJSON ${name} must be an array: ${showValue(value)}`);
+    throw refuse(`GeoJSON ${name} must be an array: ${showPlace(value)}`);
   }
-  const many = () => parts.map((each) => arrayOf(each, value));
   const isOutside = isStrict(value);
   switch (type) {
     case "Point":
       points.push(parsePoint(parts));
       return;
     case "MultiPoint":
-      for (const each of parts) points.push(parsePoint(each));
+      for (const each of partsOf(parts)) {
+        points.push(parsePoint(each));
+        if (isSliceOver(POINT_WORK)) yield undefined;
+      }
       return;
     case "LineString":
-      lines.push(parseLine(parts));
+      lines.push(yield* parseLine(parts));
       return;
     case "MultiLineString":
-      for (const each of many()) lines.push(parseLine(each));
+      for (const each of listsOf(parts, value)) lines.push(yield* parseLine(each));
       return;
     case "Polygon":
-      polygons.push(parsePolygon(parts, isOutside));
+      polygons.push(yield* parsePolygon(parts, isOutside));
       return;
     case "MultiPolygon":
-      for (const each of many()) polygons.push(parsePolygon(each, isOutside));
+      for (const each of listsOf(parts, value)) polygons.push(yield* parsePolygon(each, isOutside));
       return;
     case "GeometryCollection":
-      for (const each of parts) {
-        if (!isDocument(each)) throw refuse(`Element is not an object: ${showValue(each)}`);
-        addGeometry(geometry, each);
+      for (const each of partsOf(parts)) {
+        if (!isObject(each)) throw refuse(`Element is not an object: ${showPlace(each)}`);
+        yield* addGeometry(geometry, each);
+        if (isSliceOver(POINT_WORK)) yield undefined;
       }
       return;
     default:
-      throw refuse(`Unknown GeoJSON type: ${showValue(value)}`);
+      throw refuse(`Unknown GeoJSON type: ${showPlace(value)}`);
   }
 }
 
-function arrayOf(value: BsonValue, all: BsonDocument): BsonArray {
-  if (isArray(value)) return value;
-  throw refuse(`GeoJSON coordinates must be an array of arrays: ${showValue(all)}`);
+function* listsOf(value: GeoValue, all: GeoValue): Iterable<GeoValue> {
+  for (const each of partsOf(value)) {
+    if (isList(each)) yield each;
+    else throw refuse(`GeoJSON coordinates must be an array of arrays: ${showPlace(all)}`);
+  }
 }
 
-export function parsePoint(value: BsonValue): Point3 {
-  const place = parsePlace(value);
-  if (isOnEarth(place)) return pointAt(place.x, place.y);
-  const shown = `lng: ${place.x} lat: ${place.y}`;
-  throw refuse(`Longitude/latitude is out of bounds, ${shown}`);
-}
-
-export function parsePlace(value: BsonValue | undefined): Place {
-  if (!isArray(value) && !isDocument(value)) throw refuse("Point must be an array or object");
-  const place = legacyPlace(value);
-  if (place !== undefined) return place;
-  throw refuse(`Point must only contain numeric elements: ${showValue(value)}`);
-}
-
-function parseLine(value: BsonArray): readonly Point3[] {
-  const points = value.map(parsePoint);
-  if (new Set(value.map(showValue)).size >= 2) return points;
-  const text = "GeoJSON LineString must have at least 2 vertices";
-  throw refuse(`${text}: ${showValue(value)}`);
-}
-
-function parsePolygon(value: BsonArray, isStrictlyWound: boolean): Polygon {
-  const [shell, ...holes] = value.map(parseRing);
+function* parsePolygon(value: GeoValue, isStrictlyWound: boolean): Working<Polygon> {
+  const rings: Ring[] = [];
+  for (const each of partsOf(value)) rings.push(yield* parseRing(each));
+  const [shell] = rings;
   if (shell === undefined) throw refuse("Polygon has no loops.");
-  return { shell, holes, isOutside: isStrictlyWound && !isCounterclockwise(shell) };
-}
-
-function parseRing(value: BsonValue): Ring {
-  if (!isArray(value)) throw refuse("Polygon coordinates must be an array of arrays");
-  const places = value.map(parsePlace);
-  const [first, last] = [places[0], places.at(-1)];
-  if (first === undefined || first.x !== last?.x || first.y !== last.y) {
-    throw refuse(`Loop is not closed: ${showValue(value)}`);
-  }
-  if (new Set(places.map(({ x, y }) => `${x},${y}`)).size < 3) {
-    throw refuse(`Loop must have at least 3 different vertices: ${showValue(value)}`);
-  }
-  return ringOf(value.map(parsePoint));
+  return new Polygon(shell, rings.slice(1), isStrictlyWound && !shell.isCounterclockwise());
 }

@@ -3,18 +3,19 @@
  * radians from a pair of coordinates with $nearSphere, and the unit of the coordinates with $near.
  */
 import { toDouble } from "../../../bson/arithmetic.ts";
-import { bsonTypes, isArray, isDocument, isNumeric } from "../../../bson/types.ts";
+import { isArray, isDocument, isNumeric } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { showField, showValue } from "../../show-value.ts";
-import { valueAt } from "../value-test.ts";
-import { parsePlace, parsePoint, placeOf, refuse, storedGeometry } from "./geometry.ts";
-import type { Place } from "./geometry.ts";
+import type { Working } from "../../steps.ts";
+import type { ValueTest } from "../value-test.ts";
+import { placeTest } from "./geo-test.ts";
+import type { GeoValue } from "./geo-value.ts";
+import { storedGeometry } from "./geometry.ts";
+import { parsePlace, parsePoint, placeOf, refuse } from "./place.ts";
+import type { Place } from "./place.ts";
 import { angleTo } from "./relations.ts";
 import { EARTH_METERS } from "./sphere.ts";
 import type { Point3 } from "./sphere.ts";
-
-/** The distance of a value, or undefined if it is no place or not within the limits. */
-export type ValueDistance = (bytes: Buffer, type: number, at: number) => number | undefined;
 
 const operators = new Set(["$near", "$nearSphere", "$geoNear"]);
 
@@ -50,23 +51,25 @@ export function parseNear(conditions: BsonDocument): Near {
   return { origin: originOf(operator, argument), least, most };
 }
 
-export function nearDistance(conditions: BsonDocument): ValueDistance {
-  const { origin, least, most } = parseNear(conditions);
-  return (bytes, type, at) => {
-    if (type !== bsonTypes.document && type !== bsonTypes.array) return undefined;
-    const found = distanceTo(valueAt(bytes, type, at), origin);
-    return found !== undefined && found >= least && found <= most ? found : undefined;
-  };
+/** Whether a value is a place within the limits. */
+export function nearTest(conditions: BsonDocument): ValueTest {
+  const near = parseNear(conditions);
+  return placeTest((value) => isWithinLimits(value, near));
+}
+
+function* isWithinLimits(value: GeoValue, { origin, least, most }: Near): Working<boolean> {
+  const found = yield* distanceTo(value, origin);
+  return found !== undefined && found >= least && found <= most;
 }
 
 /** Undefined: the value is no place. */
-export function distanceTo(value: BsonValue | undefined, origin: Origin): number | undefined {
+export function* distanceTo(value: GeoValue, origin: Origin): Working<number | undefined> {
   if (origin.kind === "plane") {
     const place = placeOf(value);
     return place && Math.hypot(place.x - origin.center.x, place.y - origin.center.y);
   }
-  const geometry = storedGeometry(value);
-  return geometry && origin.unit * angleTo(geometry, origin.center);
+  const geometry = yield* storedGeometry(value);
+  return geometry && origin.unit * (yield* angleTo(geometry, origin.center));
 }
 
 /** The limits are in the argument with $geometry, and otherwise beside the operator. */

@@ -1,25 +1,26 @@
 /** The values of a document that geo conditions on a path look at, and the nearest of them. */
 import { bsonTypes } from "../../../bson/types.ts";
-import type { BsonValue } from "../../../bson/types.ts";
 import { fieldsTest } from "../field-test.ts";
 import { pathTest } from "../path-test.ts";
-import { valueAt } from "../value-test.ts";
 import type { ValueTest } from "../value-test.ts";
+import { geoValueAt } from "./geo-value.ts";
+import type { GeoValue } from "./geo-value.ts";
+import { decided } from "./geo-work.ts";
 import { distanceTo } from "./near-distance.ts";
 import type { Near } from "./near-distance.ts";
 
 export interface NearestPlace {
   readonly distance: number;
-  readonly place: BsonValue;
+  readonly place: GeoValue;
 }
 
 /** Finds the documents and arrays at a path by the rules of filters. Any of them may be a place. */
-export function placeFinder(path: string): (document: Buffer) => readonly BsonValue[] {
-  let found: BsonValue[] = [];
+export function placeFinder(path: string): (document: Buffer) => readonly GeoValue[] {
+  let found: GeoValue[] = [];
   // It never holds, so that all values are visited.
   const collect: ValueTest = (bytes, type, at) => {
     if (type !== bsonTypes.document && type !== bsonTypes.array) return false;
-    found.push(valueAt(bytes, type, at) as BsonValue);
+    found.push(geoValueAt(bytes, type, at));
     return false;
   };
   const [name = "", ...rest] = path.split(".");
@@ -43,12 +44,12 @@ export function nearestPlace(
 
 /** Undefined: there is no place, or the nearest one is not within the limits. */
 export function nearestOf(
-  places: readonly BsonValue[],
+  places: readonly GeoValue[],
   { origin, least, most }: Near,
 ): NearestPlace | undefined {
   let nearest: NearestPlace | undefined;
   for (const place of places) {
-    const distance = distanceTo(place, origin);
+    const distance = decided(distanceTo(place, origin));
     if (distance === undefined || distance > most) continue;
     if (nearest === undefined || distance < nearest.distance) nearest = { distance, place };
   }

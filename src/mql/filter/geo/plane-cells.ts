@@ -2,14 +2,16 @@
  * The cells of 2d indexes: the square of the index is laid over the first face of S2's cube. The
  * root cell lists whatever is no point within the square, since every search reads it.
  */
-import type { BsonValue } from "../../../bson/types.ts";
 import { loadS2 } from "../search-packages.ts";
 import { cover, overlapOfDisc, QUERY_CELLS, reachOf } from "./cell-space.ts";
 import type { CellId, CellSpace, Overlap, Reach } from "./cell-space.ts";
 import type { Area } from "./geo-test.ts";
-import { placeOf, storedGeometry } from "./geometry.ts";
-import type { Place } from "./geometry.ts";
+import type { GeoValue } from "./geo-value.ts";
+import { withoutPauses } from "./geo-work.ts";
+import { storedGeometry } from "./geometry.ts";
 import type { Origin } from "./near-distance.ts";
+import { placeOf } from "./place.ts";
+import type { Place } from "./place.ts";
 import { angleBetween, DEGREE, pointAt } from "./sphere.ts";
 import type { Point3 } from "./sphere.ts";
 
@@ -48,9 +50,9 @@ export class PlaneCells implements CellSpace {
     return [loadS2().cellid.fromFace(0)];
   }
 
-  cellsOf(value: BsonValue): readonly CellId[] {
+  cellsOf(value: GeoValue): readonly CellId[] {
     const place = placeOf(value);
-    if (place === undefined) return storedGeometry(value) === undefined ? [] : this.roots;
+    if (place === undefined) return withoutPauses(storedGeometry(value)) ? this.roots : [];
     const i = Math.floor((place.x - this.#min) / this.#step);
     const j = Math.floor((place.y - this.#min) / this.#step);
     if (Math.min(i, j) < 0 || Math.max(i, j) > STEPS) return this.roots;

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { parseExtendedDocument } from "../../../bson/extended-json.ts";
+import { withoutPauses } from "./geo-work.ts";
 import { parseGeometry } from "./geometry.ts";
 import type { Geometry } from "./geometry.ts";
 import { angleTo, doIntersect, isWithin, isWithinAngle } from "./relations.ts";
@@ -20,12 +21,12 @@ const overlapping = polygon("15,15 30,15 30,30 15,15");
 const ring = polygon("0,0 20,0 20,20 0,20 0,0", "4,4 11,4 11,11 4,11 4,4");
 
 test("isWithin() wants all of a polygon to be in the other one", () => {
-  assert.ok(isWithin(small, large.polygons));
-  assert.ok(isWithin(large, large.polygons));
-  assert.ok(!isWithin(large, small.polygons));
-  assert.ok(!isWithin(overlapping, large.polygons));
-  assert.ok(!isWithin(small, ring.polygons));
-  assert.ok(!isWithin(large, ring.polygons));
+  assert.ok(withoutPauses(isWithin(small, large.polygons)));
+  assert.ok(withoutPauses(isWithin(large, large.polygons)));
+  assert.ok(!withoutPauses(isWithin(large, small.polygons)));
+  assert.ok(!withoutPauses(isWithin(overlapping, large.polygons)));
+  assert.ok(!withoutPauses(isWithin(small, ring.polygons)));
+  assert.ok(!withoutPauses(isWithin(large, ring.polygons)));
 });
 
 test("doIntersect() finds polygons that have a point in common", () => {
@@ -34,16 +35,16 @@ test("doIntersect() finds polygons that have a point in common", () => {
     [overlapping, true],
     [beside, false],
   ] as const) {
-    assert.equal(doIntersect(large, other), isTouched);
-    assert.equal(doIntersect(other, large), isTouched);
+    assert.equal(withoutPauses(doIntersect(large, other)), isTouched);
+    assert.equal(withoutPauses(doIntersect(other, large)), isTouched);
   }
-  assert.ok(!doIntersect(small, ring));
+  assert.ok(!withoutPauses(doIntersect(small, ring)));
 });
 
 test("angles are to the nearest point, and to the farthest one for isWithinAngle()", () => {
   const degree = Math.PI / 180;
-  assert.equal(angleTo(small, pointAt(7, 7)), 0);
-  assert.ok(Math.abs(angleTo(small, pointAt(5, 3)) - 2 * degree) < 1e-3);
-  assert.ok(isWithinAngle(small, pointAt(7.5, 7.5), 4 * degree));
-  assert.ok(!isWithinAngle(small, pointAt(7.5, 7.5), 3 * degree));
+  assert.equal(withoutPauses(angleTo(small, pointAt(7, 7))), 0);
+  assert.ok(Math.abs(withoutPauses(angleTo(small, pointAt(5, 3))) - 2 * degree) < 1e-3);
+  assert.ok(withoutPauses(isWithinAngle(small, pointAt(7.5, 7.5), 4 * degree)));
+  assert.ok(!withoutPauses(isWithinAngle(small, pointAt(7.5, 7.5), 3 * degree)));
 });

@@ -1,122 +1,148 @@
 /** What geometries have to do with each other: one within another, common points, distances. */
 import { getOrCreate } from "../../../base/maps.ts";
-import { ArcTree } from "./arc-tree.ts";
-import type { Geometry, Polygon } from "./geometry.ts";
-import { isInRing, isOnRing } from "./ring.ts";
-import { angleBetween, angleToArc, arcsOf, areSame, doCross, doTouch, isOnArc } from "./sphere.ts";
-import type { Arc, Point3 } from "./sphere.ts";
+import { countWork } from "../../../base/work-meter.ts";
+import type { Working } from "../../steps.ts";
+import { probeAround } from "./box-tree.ts";
+import { every, isSliceOver, some } from "./geo-work.ts";
+import type { Geometry } from "./geometry.ts";
+import { probeAlong } from "./path.ts";
+import type { Path } from "./path.ts";
+import type { Polygon } from "./polygon.ts";
+import { ShapeSet } from "./shape-set.ts";
+import { angleBetween, angleToArc, areSame, doPass, doTouch, NEAR } from "./sphere.ts";
+import type { Point3 } from "./sphere.ts";
 
-function isOnEdge(point: Point3, { shell, holes }: Polygon): boolean {
-  return isOnRing(point, shell) || holes.some((hole) => isOnRing(point, hole));
+/** The parts of a query's geometry, which many others are compared with. */
+const polygonSets = new WeakMap<readonly Polygon[], ShapeSet<Polygon>>();
+const pathSets = new WeakMap<Geometry, ShapeSet<Path>>();
+
+function polygonsAt(point: Point3, polygons: readonly Polygon[]): readonly Polygon[] {
+  if (polygons.length <= 1) return polygons;
+  return getOrCreate(polygonSets, polygons, () => new ShapeSet(polygons)).near(probeAround(point));
 }
 
-/** Points on the edge are inside; those on the edge of a hole, too. */
-export function isInPolygon(point: Point3, polygon: Polygon): boolean {
-  if (isOnEdge(point, polygon)) return true;
-  const { shell, holes, isOutside } = polygon;
-  return isInRing(point, shell) !== isOutside && !holes.some((hole) => isInRing(point, hole));
-}
-
-function someEdge({ shell, holes }: Polygon, arc: Arc, test: (edge: Arc) => boolean): boolean {
-  return shell.edges.some(arc, test) || holes.some(({ edges }) => edges.some(arc, test));
+function isInAny(point: Point3, polygons: readonly Polygon[]): boolean | Working<boolean> {
+  const near = polygonsAt(point, polygons);
+  if (near.length <= 1) return near[0]?.contains(point) === true;
+  return some(near, (polygon) => polygon.contains(point));
 }
 
 /** A path is inside if it begins there and does not leave through an edge. */
-function isPathInPolygon(points: readonly Point3[], polygon: Polygon): boolean {
-  const [start] = points;
-  if (start === undefined || !isInPolygon(start, polygon)) return false;
-  const arcs = arcsOf(points);
-  const doesTouch = arcs.some((arc) => someEdge(polygon, arc, (edge) => doTouch(arc, edge)));
-  if (!doesTouch) return true;
+function* isPathInPolygon(path: Path, polygon: Polygon): Working<boolean> {
+  if (!polygon.contains(path.point(0))) return false;
+  if (!(yield* some(path.arcs(), (arc) => polygon.someEdge(arc, doTouch)))) return true;
   // At a corner of the polygon it may leave without crossing an edge.
   return (
-    points.every((point) => isInPolygon(point, polygon)) &&
-    !arcs.some((arc) => someEdge(polygon, arc, (edge) => doPass(arc, edge)))
+    (yield* every(path.points(), (point) => polygon.contains(point))) &&
+    !(yield* some(path.arcs(), (arc) => polygon.someEdge(arc, doPass)))
   );
 }
 
-/** Whether arcs cross, other than at their ends. */
-export function doPass(a: Arc, b: Arc): boolean {
-  if (!doCross(a, b)) return false;
-  const isEndOn = (one: Arc, other: Arc) => isOnArc(one.from, other) || isOnArc(one.to, other);
-  return !isEndOn(a, b) && !isEndOn(b, a);
-}
-
-function isPolygonInPolygon(inner: Polygon, outer: Polygon): boolean {
+function* isPolygonInPolygon(inner: Polygon, outer: Polygon): Working<boolean> {
   if (inner.isOutside && !outer.isOutside) return false;
-  if (!isPathInPolygon(inner.shell.points, outer)) return false;
+  if (!(yield* isPathInPolygon(inner.shell, outer))) return false;
   // What the outer one leaves out may be within the inner one.
-  const leftOut = outer.isOutside ? [outer.shell, ...outer.holes] : outer.holes;
-  return leftOut.every(({ points }) => {
-    return points.every((point) => !isInPolygon(point, inner) || isOnEdge(point, inner));
+  const holes = outer.holes.near({ box: inner.box, normal: undefined });
+  return yield* every(outer.isOutside ? [outer.shell, ...holes] : holes, (ring) => {
+    return every(ring.points(), (point) => !inner.contains(point) || inner.hasOnEdge(point));
   });
 }
 
 /** Whether all of a geometry is in polygons, each part of it in one of them. */
-export function isWithin(geometry: Geometry, polygons: readonly Polygon[]): boolean {
-  const { points, lines, polygons: own } = geometry;
-  return (
-    points.every((point) => polygons.some((polygon) => isInPolygon(point, polygon))) &&
-    lines.every((line) => polygons.some((polygon) => isPathInPolygon(line, polygon))) &&
-    own.every((each) => polygons.some((polygon) => isPolygonInPolygon(each, polygon)))
-  );
+export function* isWithin(geometry: Geometry, polygons: readonly Polygon[]): Working<boolean> {
+  const around = (path: Path) => polygonsAt(path.point(0), polygons);
+  if (!(yield* every(geometry.points, (point) => isInAny(point, polygons)))) return false;
+  for (const line of geometry.lines) {
+    if (!(yield* some(around(line), (outer) => isPathInPolygon(line, outer)))) return false;
+  }
+  for (const own of geometry.polygons) {
+    if (!(yield* some(around(own.shell), (outer) => isPolygonInPolygon(own, outer)))) return false;
+  }
+  return true;
 }
 
 /** Whether all of a geometry is at most so far from a point, in radians. */
-export function isWithinAngle(geometry: Geometry, center: Point3, radius: number): boolean {
-  const corners = [
-    ...geometry.points,
-    ...geometry.lines.flat(),
-    ...geometry.polygons.flatMap(({ shell }) => shell.points),
-  ];
-  return corners.every((point) => angleBetween(point, center) <= radius);
+export function* isWithinAngle(
+  { points, lines, polygons }: Geometry,
+  center: Point3,
+  radius: number,
+): Working<boolean> {
+  const isNear = (point: Point3) => angleBetween(point, center) <= radius;
+  for (const point of points) {
+    if (!isNear(point)) return false;
+    if (isSliceOver()) yield undefined;
+  }
+  for (const line of lines) if (!(yield* every(line.points(), isNear))) return false;
+  for (const { shell } of polygons) if (!(yield* every(shell.points(), isNear))) return false;
+  return true;
 }
-
-/** The arcs of the geometries of queries, which many others are compared with. */
-const trees = new WeakMap<Geometry, ArcTree>();
 
 /** Whether a geometry has a point in common with that of a query. */
-export function doIntersect(geometry: Geometry, query: Geometry): boolean {
-  const edges = getOrCreate(trees, query, () => new ArcTree(allArcs(query)));
-  return (
-    allArcs(geometry).some((arc) => edges.some(arc, (other) => doTouch(arc, other))) ||
-    hasPointOf(geometry, query) ||
-    hasPointOf(query, geometry)
-  );
+export function* doIntersect(geometry: Geometry, query: Geometry): Working<boolean> {
+  if ((yield* hasPointOf(query, geometry)) || (yield* hasPointOf(geometry, query))) return true;
+  for (const path of pathsOf(geometry)) {
+    if (isSliceOver()) yield undefined;
+    const others = pathSetOf(query);
+    if (!others.some({ box: path.box, normal: undefined }, () => true)) continue;
+    const isTouched = yield* some(path.arcs(), (arc) => {
+      const probe = probeAlong(arc);
+      return others.some(probe, (other) => other.some(probe, (edge) => doTouch(arc, edge)));
+    });
+    if (isTouched) return true;
+  }
+  return false;
 }
 
-export function allArcs({ lines, polygons }: Geometry): readonly Arc[] {
-  const rings = polygons.flatMap(({ shell, holes }) => [shell, ...holes]);
-  return [...lines.flatMap(arcsOf), ...rings.flatMap(({ edges }) => edges.arcs)];
+/** Its lines and rings. */
+export function pathsOf({ lines, polygons }: Geometry): readonly Path[] {
+  const paths = [...lines];
+  for (const { shell, holes } of polygons) {
+    paths.push(shell);
+    for (const hole of holes.all) paths.push(hole);
+  }
+  return paths;
+}
+
+function pathSetOf(geometry: Geometry): ShapeSet<Path> {
+  return getOrCreate(pathSets, geometry, () => new ShapeSet(pathsOf(geometry)));
 }
 
 /** Whether a point, or the beginning of a line or polygon, of the other geometry is in this one. */
-function hasPointOf(geometry: Geometry, { points, lines, polygons }: Geometry): boolean {
-  const starts = [...lines, ...polygons.map(({ shell }) => shell.points)].map((each) => each[0]);
+function* hasPointOf(geometry: Geometry, { points, lines, polygons }: Geometry): Working<boolean> {
+  const isIn = (point: Point3) => isInAny(point, geometry.polygons);
+  if (yield* some(points, (point) => isOnPointOrLine(point, geometry) || isIn(point))) return true;
+  if (geometry.polygons.length === 0) return false;
   return (
-    points.some((point) => isPartOf(point, geometry)) ||
-    starts.some((start) => start !== undefined && isInside(start, geometry))
+    (yield* some(lines, (line) => isIn(line.point(0)))) ||
+    (yield* some(polygons, ({ shell }) => isIn(shell.point(0))))
   );
 }
 
-export function isInside(point: Point3, { polygons }: Geometry): boolean {
-  return polygons.some((polygon) => isInPolygon(point, polygon));
-}
-
-function isPartOf(point: Point3, geometry: Geometry): boolean {
+function isOnPointOrLine(point: Point3, geometry: Geometry): boolean {
   const { points, lines } = geometry;
-  return (
-    points.some((other) => areSame(other, point)) ||
-    lines.some((line) => arcsOf(line).some((arc) => isOnArc(point, arc))) ||
-    isInside(point, geometry)
-  );
+  countWork(points.length / 4);
+  const isSame = (other: Point3) => Math.abs(other.x - point.x) < 2 * NEAR && areSame(other, point);
+  if (points.some(isSame)) return true;
+  if (lines.length === 0) return false;
+  return pathSetOf(geometry).some(probeAround(point), (path) => path.has(point));
 }
 
 /** The angle from a point to the nearest one of a geometry, in radians. */
-export function angleTo(geometry: Geometry, center: Point3): number {
-  if (isInside(center, geometry)) return 0;
+export function* angleTo(geometry: Geometry, center: Point3): Working<number> {
+  for (const polygon of geometry.polygons) {
+    if (polygon.contains(center)) return 0;
+    if (isSliceOver()) yield undefined;
+  }
   let nearest = Number.POSITIVE_INFINITY;
-  for (const point of geometry.points) nearest = Math.min(nearest, angleBetween(point, center));
-  for (const arc of allArcs(geometry)) nearest = Math.min(nearest, angleToArc(center, arc));
+  for (const point of geometry.points) {
+    nearest = Math.min(nearest, angleBetween(point, center));
+    if (isSliceOver()) yield undefined;
+  }
+  for (const path of pathsOf(geometry)) {
+    for (let at = 0; at < path.size - 1; at++) {
+      nearest = Math.min(nearest, angleToArc(center, path.arc(at)));
+      if (isSliceOver(3)) yield undefined;
+    }
+  }
   return nearest;
 }

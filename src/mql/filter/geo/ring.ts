@@ -1,25 +1,61 @@
 /** Closed lines on the sphere, and what is inside of them. */
-import { ArcTree } from "./arc-tree.ts";
-import { arcsOf, cross, doCross, dot, isOnArc, length, NEAR, normalized } from "./sphere.ts";
+import { countWork } from "../../../base/work-meter.ts";
+import { doOverlap, probeAround, widened } from "./box-tree.ts";
+import type { Box } from "./box-tree.ts";
+import { Path, probeAlong } from "./path.ts";
+import { arcsOf, cross, doCross, dot, length, NEAR, normalized } from "./sphere.ts";
 import type { Arc, Point3 } from "./sphere.ts";
 
-/** Inside is the smaller part of the sphere. */
-export interface Ring {
-  readonly points: readonly Point3[];
-  readonly edges: ArcTree;
+export const sphereBox: Box = [-1.5, -1.5, -1.5, 1.5, 1.5, 1.5];
+
+/** The first vertex is also the last one. Inside is the smaller part of the sphere. */
+export class Ring extends Path {
   /** Somewhere outside. */
-  readonly outside: Point3;
+  readonly #outside = oppositeOf(this);
+  readonly #box = withInside(this.tree.box);
+
+  /** Contains the inside too. */
+  override get box(): Box {
+    return this.#box;
+  }
+
+  /** Whether it goes counterclockwise around its inside. */
+  isCounterclockwise(): boolean {
+    let area = 0;
+    for (let at = 1; at < this.size; at++) {
+      area -= dot(cross(this.point(at - 1), this.point(at)), this.#outside);
+    }
+    countWork(this.size / 4);
+    return area > 0;
+  }
+
+  /** Points on the ring may be either inside or outside. */
+  encloses(point: Point3): boolean {
+    if (!doOverlap(this.box, probeAround(point).box)) return false;
+    let crossings = 0;
+    for (const step of wayTo(this.#outside, point)) {
+      countWork(4);
+      this.some(probeAlong(step), (edge) => {
+        if (doCross(step, edge)) crossings++;
+        return false;
+      });
+    }
+    return crossings % 2 === 1;
+  }
 }
 
-/** The first point is also the last one. */
-export function ringOf(points: readonly Point3[]): Ring {
-  return { points, edges: new ArcTree(arcsOf(points)), outside: oppositeOf(points) };
+/** The inside of a small ring bulges out of the box of its edges by less than its diameter². */
+function withInside(box: Box): Box {
+  const squared = (box[3] - box[0]) ** 2 + (box[4] - box[1]) ** 2 + (box[5] - box[2]) ** 2;
+  return squared < 1 ? widened(box, squared) : sphereBox;
 }
 
 /** A bit beside the opposite of the middle, so that it is in line with no corners. */
-function oppositeOf(points: readonly Point3[]): Point3 {
+function oppositeOf(ring: Path): Point3 {
   const sum = { x: 0, y: 0, z: 0 };
-  for (const { x, y, z } of points.slice(1)) {
+  countWork(ring.size / 8);
+  for (let at = 1; at < ring.size; at++) {
+    const { x, y, z } = ring.point(at);
     sum.x -= x;
     sum.y -= y;
     sum.z -= z;
@@ -29,31 +65,6 @@ function oppositeOf(points: readonly Point3[]): Point3 {
   return normalized({ x: x + 1.234e-3, y: y + 2.345e-3, z: z + 3.456e-3 });
 }
 
-/** Whether a ring goes counterclockwise around its inside. */
-export function isCounterclockwise({ edges, outside }: Ring): boolean {
-  let area = 0;
-  for (const { from, to } of edges.arcs) area -= dot(cross(from, to), outside);
-  return area > 0;
-}
-
-export function isOnRing(point: Point3, { edges }: Ring): boolean {
-  return edges.some({ from: point, to: point }, (edge) => isOnArc(point, edge));
-}
-
-/** Points on the ring may be either. */
-export function isInRing(point: Point3, { edges, outside }: Ring): boolean {
-  let crossings = 0;
-  const way = wayTo(outside, point);
-  // Short steps are near few edges.
-  for (const step of edges.isTree ? way.flatMap(stepsOf) : way) {
-    edges.some(step, (edge) => {
-      if (doCross(step, edge)) crossings++;
-      return false;
-    });
-  }
-  return crossings % 2 === 1;
-}
-
 function wayTo(outside: Point3, point: Point3): readonly Arc[] {
   // There is no single way between opposite points.
   const isOpposite = dot(point, outside) < -0.9;
@@ -61,21 +72,6 @@ function wayTo(outside: Point3, point: Point3): readonly Arc[] {
     ? [point, normalized(cross(outside, sideways(outside))), outside]
     : [point, outside];
   return arcsOf(corners);
-}
-
-const STEPS = 16;
-
-function stepsOf({ from, to }: Arc): readonly Arc[] {
-  const points = Array.from({ length: STEPS + 1 }, (_, at) => {
-    const part = at / STEPS;
-    if (at === 0 || at === STEPS) return at === 0 ? from : to;
-    return normalized({
-      x: from.x + part * (to.x - from.x),
-      y: from.y + part * (to.y - from.y),
-      z: from.z + part * (to.z - from.z),
-    });
-  });
-  return arcsOf(points);
 }
 
 /** Some vector in another direction. */

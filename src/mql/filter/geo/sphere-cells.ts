@@ -1,15 +1,18 @@
 /** The cells of 2dsphere indexes: those of S2 on the earth. */
 import type { s2 } from "s2js";
-import type { BsonValue } from "../../../bson/types.ts";
+import { countWork } from "../../../base/work-meter.ts";
 import { loadS2 } from "../search-packages.ts";
-import { cover, overlapOfDisc, QUERY_CELLS, reachOf } from "./cell-space.ts";
+import { CELLS_MAX, cover, overlapOfDisc, QUERY_CELLS, reachOf } from "./cell-space.ts";
 import type { CellId, CellSpace, CoveredRegion, Overlap, Reach } from "./cell-space.ts";
 import type { Area } from "./geo-test.ts";
+import type { GeoValue } from "./geo-value.ts";
+import { withoutPauses } from "./geo-work.ts";
 import { storedGeometry } from "./geometry.ts";
 import type { Geometry } from "./geometry.ts";
 import type { Origin } from "./near-distance.ts";
-import { allArcs, isInside } from "./relations.ts";
-import { angleBetween, angleToArc, length, NEAR, normalized } from "./sphere.ts";
+import type { Path } from "./path.ts";
+import { pathsOf } from "./relations.ts";
+import { angleBetween, angleToArc, dot, length, NEAR, normalized } from "./sphere.ts";
 import type { Point3 } from "./sphere.ts";
 
 /** For rounding, and because conditions take very near points for the same: about 6 mm. */
@@ -38,10 +41,11 @@ export class SphereCells implements CellSpace {
     return [0, 1, 2, 3, 4, 5].map((face) => loadS2().cellid.fromFace(face));
   }
 
-  cellsOf(value: BsonValue): readonly CellId[] {
-    const geometry = storedGeometry(value);
+  cellsOf(value: GeoValue): readonly CellId[] {
+    const geometry = withoutPauses(storedGeometry(value));
     if (geometry === undefined) return [];
     const { points, lines, polygons } = geometry;
+    if (points.length > CELLS_MAX) return this.roots;
     const leaves = points.map((point) => loadS2().cellid.fromPoint(s2Point(point)));
     if (lines.length + polygons.length === 0) return leaves;
     const shapes: readonly Geometry[] = lines.length + polygons.length > SHAPES_MAX
@@ -96,33 +100,49 @@ function capRegion({ center, radius }: Cap): CoveredRegion {
 
 /** Undefined: it is too large to be bounded. */
 function regionOf(geometry: Geometry): CoveredRegion | undefined {
-  const { points, lines, polygons } = geometry;
+  const { points, polygons } = geometry;
   if (polygons.some(({ isOutside }) => isOutside)) return undefined;
-  const rings = polygons.flatMap(({ shell, holes }) => [shell, ...holes]);
-  const vertices = [points, ...lines, ...rings.map((ring) => ring.points)].flat();
-  const cap = boundingCap(vertices);
+  const paths = pathsOf(geometry);
+  const cap = boundingCap(points, paths);
   if (cap === undefined) return undefined;
   const region = capRegion(cap);
-  if (vertices.length > VERTICES_MAX) return region;
-  const arcs = allArcs(geometry);
+  if (paths.reduce((sum, { size }) => sum + size, points.length) > VERTICES_MAX) return region;
+  const arcs = paths.flatMap((path) => [...path.arcs()]);
   const overlap = (cell: CellId): Overlap => {
     const { center, radius } = capOf(cell);
+    countWork(arcs.length + points.length);
     if (arcs.some((arc) => angleToArc(center, arc) <= radius)) return "partly";
     if (points.some((point) => angleBetween(center, point) <= radius)) return "partly";
-    return isInside(center, geometry) ? "wholly" : "none";
+    return polygons.some((polygon) => polygon.contains(center)) ? "wholly" : "none";
   };
   return { bound: region.bound, overlap };
 }
 
-function boundingCap(points: readonly Point3[]): Cap | undefined {
+function boundingCap(points: readonly Point3[], paths: readonly Path[]): Cap | undefined {
+  const eachVertex = (visit: (point: Point3) => void): void => {
+    for (const point of points) visit(point);
+    for (const path of paths) {
+      countWork(path.size / 2);
+      for (let at = 0; at < path.size; at++) visit(path.point(at));
+    }
+  };
   const sum = { x: 0, y: 0, z: 0 };
-  for (const { x, y, z } of points) {
+  eachVertex(({ x, y, z }) => {
     sum.x += x;
     sum.y += y;
     sum.z += z;
-  }
+  });
   if (length(sum) < NEAR) return undefined;
   const center = normalized(sum);
-  const radius = points.reduce((most, point) => Math.max(most, angleBetween(point, center)), 0);
+  // The chord grows with the angle, and is cheaper.
+  const farthest = { point: center, squared: 0 };
+  eachVertex((point) => {
+    const chord = { x: point.x - center.x, y: point.y - center.y, z: point.z - center.z };
+    const squared = dot(chord, chord);
+    if (squared <= farthest.squared) return;
+    farthest.point = point;
+    farthest.squared = squared;
+  });
+  const radius = angleBetween(farthest.point, center);
   return radius > CAP_RADIUS_MAX ? undefined : { center, radius };
 }

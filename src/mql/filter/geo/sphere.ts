@@ -18,12 +18,10 @@ export const DEGREE = Math.PI / 180;
 export const NEAR = 1e-10;
 
 export function pointAt(longitude: number, latitude: number): Point3 {
-  const [lng, lat] = [longitude * DEGREE, latitude * DEGREE];
-  return {
-    x: Math.cos(lat) * Math.cos(lng),
-    y: Math.cos(lat) * Math.sin(lng),
-    z: Math.sin(lat),
-  };
+  const lng = longitude * DEGREE;
+  const lat = latitude * DEGREE;
+  const radius = Math.cos(lat);
+  return { x: radius * Math.cos(lng), y: radius * Math.sin(lng), z: Math.sin(lat) };
 }
 
 export function dot(a: Point3, b: Point3): number {
@@ -58,7 +56,7 @@ export interface Arc {
 }
 
 /** The cross product of its ends, in a form that keeps its precision for short arcs. */
-function normalOf({ from, to }: Arc): Point3 {
+export function normalOf({ from, to }: Arc): Point3 {
   return cross(from, { x: to.x - from.x, y: to.y - from.y, z: to.z - from.z });
 }
 
@@ -88,6 +86,13 @@ export function doCross(a: Arc, b: Arc): boolean {
   if (startSide === endSide) return false;
   // The great circles meet at two opposite points: both arcs must go through the same one.
   return fromSide !== startSide;
+}
+
+/** Whether arcs cross, other than at their ends. */
+export function doPass(a: Arc, b: Arc): boolean {
+  if (!doCross(a, b)) return false;
+  const isEndOn = (one: Arc, other: Arc) => isOnArc(one.from, other) || isOnArc(one.to, other);
+  return !isEndOn(a, b) && !isEndOn(b, a);
 }
 
 /** Whether two arcs have a point in common. */

@@ -8,6 +8,7 @@ import { doubleOf, isArray, isDocument, isNumeric, typeName } from "../../../bso
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { compileExpression } from "../../expression/compile-expression.ts";
 import { compileFilter } from "../../filter/compile-filter.ts";
+import { decoded } from "../../filter/geo/geo-value.ts";
 import { parseNear } from "../../filter/geo/near-distance.ts";
 import { nearestOf, nearestPlace } from "../../filter/geo/nearest-place.ts";
 import type { NearestPlace } from "../../filter/geo/nearest-place.ts";
@@ -193,9 +194,10 @@ function* withDistances(
       continue;
     }
     const distance = doubleOf(own.distance * multiplier);
-    variables.set("meta.geoNearDistance", distance).set("meta.geoNearPoint", own.place);
+    const place = decoded(own.place);
+    variables.set("meta.geoNearDistance", distance).set("meta.geoNearPoint", place);
     const result = withValueAt(document, distanceField, distance);
-    yield placeField === undefined ? result : withValueAt(result, placeField, own.place);
+    yield placeField === undefined ? result : withValueAt(result, placeField, place);
   }
 }
 

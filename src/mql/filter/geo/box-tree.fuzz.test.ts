@@ -1,0 +1,26 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import * as fc from "fast-check";
+import { BoxTree, doOverlap, probeAround } from "./box-tree.ts";
+import type { Box } from "./box-tree.ts";
+
+const number = fc.integer({ min: -10, max: 10 }).map((tenths) => tenths / 10);
+const cube = fc.record({ x: number, y: number, z: number }).map((at) => probeAround(at, 0.3).box);
+const lists = fc.array(cube, { maxLength: 40, size: "max" });
+const treeOf = (boxes: readonly Box[]) => new BoxTree(boxes.length, (at) => boxes[at] as Box);
+
+test("somePair() visits each pair of overlapping boxes once", () => {
+  const property = fc.property(lists, fc.option(lists), (own, others) => {
+    const tree = treeOf(own);
+    const found: string[] = [];
+    tree.somePair(others === null ? tree : treeOf(others), (a, b) => {
+      found.push(`${a} ${b}`);
+      return false;
+    });
+    const wanted = own.flatMap((box, a) => (others ?? own).flatMap((other, b) => {
+      return doOverlap(box, other) && (others !== null || a <= b) ? [`${a} ${b}`] : [];
+    }));
+    assert.deepEqual(found.sort(), wanted.sort());
+  });
+  fc.assert(property);
+});

@@ -1,0 +1,127 @@
+/**
+ * A binary tree of bounding boxes over a sequence of leaves, in one typed array. It prunes well if
+ * leaves that follow each other are near each other.
+ *
+ *   node 1 is the root · nodes 2n and 2n + 1 are below node n · the last row has the leaves
+ */
+import { countWork } from "../../../base/work-meter.ts";
+import type { Arc, Point3 } from "./sphere.ts";
+
+/** Smallest x, y and z, then largest x, y and z. */
+export type Box = readonly [number, number, number, number, number, number];
+const SIDES = 6;
+const emptyBox: Box = [9, 9, 9, -9, -9, -9];
+
+/** Points that are the same but for rounding must be found. */
+export const MARGIN = 1e-9;
+const NODE_WORK = 0.5;
+
+/** What a search looks for: the part of a box that is in a plane through the origin, or all. */
+export interface Probe {
+  readonly box: Box;
+  readonly normal: Point3 | undefined;
+}
+
+/** An arc is nowhere farther from its chord than in the middle. */
+export function bulgeOf(squaredChord: number): number {
+  return MARGIN + 1 - Math.sqrt(Math.max(0, 1 - squaredChord / 4));
+}
+
+export function boxOfArc({ from, to }: Arc): Box {
+  const bulge = bulgeOf((from.x - to.x) ** 2 + (from.y - to.y) ** 2 + (from.z - to.z) ** 2);
+  return [
+    Math.min(from.x, to.x) - bulge, Math.min(from.y, to.y) - bulge, Math.min(from.z, to.z) - bulge,
+    Math.max(from.x, to.x) + bulge, Math.max(from.y, to.y) + bulge, Math.max(from.z, to.z) + bulge,
+  ];
+}
+
+export function probeAround({ x, y, z }: Point3, reach = 0): Probe {
+  const box: Box = [x - reach, y - reach, z - reach, x + reach, y + reach, z + reach];
+  return { box, normal: undefined };
+}
+
+export function widened(box: Box, by: number): Box {
+  return [box[0] - by, box[1] - by, box[2] - by, box[3] + by, box[4] + by, box[5] + by];
+}
+
+export function doOverlap(a: Box, b: Box): boolean {
+  return (
+    a[0] <= b[3] && a[1] <= b[4] && a[2] <= b[5] && b[0] <= a[3] && b[1] <= a[4] && b[2] <= a[5]
+  );
+}
+
+export class BoxTree {
+  /** Nodes of the last row: a power of two. */
+  readonly #leaves: number;
+  readonly #boxes: Float64Array;
+
+  constructor(count: number, boxOf: (leaf: number) => Box) {
+    const leaves = (this.#leaves = count <= 1 ? 1 : 1 << (32 - Math.clz32(count - 1)));
+    const boxes = (this.#boxes = new Float64Array((2 * leaves - 1) * SIDES));
+    for (let leaf = 0; leaf < leaves; leaf++) {
+      const box = leaf < count ? boxOf(leaf) : emptyBox;
+      const at = (leaves + leaf - 1) * SIDES;
+      for (let side = 0; side < SIDES; side++) boxes[at + side] = box[side] as number;
+    }
+    for (let node = leaves - 1; node > 0; node--) {
+      for (let side = 0; side < SIDES; side++) {
+        const a = this.#side(2 * node, side);
+        const b = this.#side(2 * node + 1, side);
+        boxes[(node - 1) * SIDES + side] = side < 3 ? Math.min(a, b) : Math.max(a, b);
+      }
+    }
+    countWork(4 + leaves);
+  }
+
+  get box(): Box {
+    const side = (at: number): number => this.#side(1, at);
+    return [side(0), side(1), side(2), side(3), side(4), side(5)];
+  }
+
+  #side(node: number, side: number): number {
+    return this.#boxes[(node - 1) * SIDES + side] as number;
+  }
+
+  /** Whether the test holds for a leaf whose box the probe meets. */
+  some(probe: Probe, test: (leaf: number) => boolean, node = 1): boolean {
+    if (!this.#meets(node, probe)) return false;
+    if (node >= this.#leaves) return test(node - this.#leaves);
+    return this.some(probe, test, 2 * node) || this.some(probe, test, 2 * node + 1);
+  }
+
+  #meets(node: number, { box, normal }: Probe): boolean {
+    countWork(NODE_WORK);
+    let middle = 0;
+    let spread = 0;
+    for (let axis = 0; axis < 3; axis++) {
+      const low = this.#side(node, axis);
+      const high = this.#side(node, axis + 3);
+      if (low > (box[axis + 3] as number) || high < (box[axis] as number)) return false;
+      if (normal === undefined) continue;
+      const weight = axis === 0 ? normal.x : axis === 1 ? normal.y : normal.z;
+      middle += weight * (low + high);
+      spread += Math.abs(weight) * (high - low);
+    }
+    return Math.abs(middle) <= spread;
+  }
+
+  /** Whether the test holds for two leaves whose boxes overlap. In one tree, `own` <= `others`. */
+  somePair(other: BoxTree, test: (own: number, others: number) => boolean): boolean {
+    const visit = (a: number, b: number): boolean => {
+      countWork(NODE_WORK);
+      for (let axis = 0; axis < 3; axis++) {
+        if (this.#side(a, axis) > other.#side(b, axis + 3)) return false;
+        if (this.#side(a, axis + 3) < other.#side(b, axis)) return false;
+      }
+      if (a >= this.#leaves && b >= other.#leaves) return test(a - this.#leaves, b - other.#leaves);
+      if (a === b && this === other) {
+        return visit(2 * a, 2 * a) || visit(2 * a, 2 * a + 1) || visit(2 * a + 1, 2 * a + 1);
+      }
+      // The node with more leaves is divided.
+      return a * other.#leaves < b * this.#leaves
+        ? visit(2 * a, b) || visit(2 * a + 1, b)
+        : visit(a, 2 * b) || visit(a, 2 * b + 1);
+    };
+    return visit(1, 1);
+  }
+}

@@ -1,0 +1,93 @@
+/**
+ * Values that may be places. Large documents and arrays stay encoded: decoding would allocate an
+ * array for each vertex, and could not pause.
+ */
+import { countWork } from "../../../base/work-meter.ts";
+import { Elements, endOfValue, readValue } from "../../../bson/read.ts";
+import type { RawValue } from "../../../bson/read.ts";
+import { bsonTypes, isArray, isDocument } from "../../../bson/types.ts";
+import type { BsonValue } from "../../../bson/types.ts";
+import { showValue } from "../../show-value.ts";
+
+const DECODED_BYTES_MAX = 128;
+/** More values than an error message has room for. */
+const SHOWN_VALUES_MAX = 200;
+
+/** A document or an array. It is valid as long as its bytes are. */
+export class Encoded {
+  readonly raw: RawValue;
+
+  constructor({ bytes, type, at, end }: RawValue) {
+    this.raw = { bytes, type, at, end };
+  }
+
+  elements(): Elements {
+    return new Elements(this.raw.bytes, this.raw.at);
+  }
+}
+
+export type GeoValue = BsonValue | Encoded;
+
+export function geoValueOf(raw: RawValue): GeoValue {
+  const isNested = raw.type === bsonTypes.document || raw.type === bsonTypes.array;
+  return isNested && raw.end - raw.at > DECODED_BYTES_MAX ? new Encoded(raw) : readValue(raw);
+}
+
+export function geoValueAt(bytes: Buffer, type: number, at: number): GeoValue {
+  return geoValueOf({ bytes, type, at, end: endOfValue(bytes, type, at) });
+}
+
+export function decoded(value: GeoValue): BsonValue {
+  return value instanceof Encoded ? readValue(value.raw) : value;
+}
+
+export function isList(value: GeoValue | undefined): boolean {
+  return value instanceof Encoded ? value.raw.type === bsonTypes.array : isArray(value);
+}
+
+export function isObject(value: GeoValue | undefined): boolean {
+  return value instanceof Encoded ? value.raw.type === bsonTypes.document : isDocument(value);
+}
+
+/** Of several fields with one name the last counts, as in a decoded document. */
+export function fieldOf(value: GeoValue | undefined, name: string): GeoValue | undefined {
+  if (!(value instanceof Encoded)) return isDocument(value) ? value.get(name) : undefined;
+  if (!isObject(value)) return undefined;
+  let found: RawValue | undefined;
+  for (const elements = value.elements(); elements.next(); countWork(1)) {
+    const mayBe = elements.nameEnd - elements.nameAt >= name.length;
+    if (mayBe && elements.name === name) found = elements.keep();
+  }
+  return found && geoValueOf(found);
+}
+
+/** The values of an array or a document; none for other types. */
+export function partsOf(value: GeoValue | undefined): Iterable<GeoValue> {
+  if (value instanceof Encoded) return encodedParts(value.elements());
+  return isArray(value) ? value : isDocument(value) ? value.values() : [];
+}
+
+function* encodedParts(elements: Elements): Iterable<GeoValue> {
+  while (elements.next()) yield geoValueOf(elements);
+}
+
+/** showValue() that reads only the beginning of the value. */
+export function showPlace(value: GeoValue | undefined): string {
+  let left = SHOWN_VALUES_MAX;
+  const beginningOf = (part: GeoValue): BsonValue => {
+    if (!isList(part) && !isObject(part)) return decoded(part);
+    const kept = new Map<string, BsonValue>();
+    for (const [name, each] of entriesOf(part)) {
+      if (left-- <= 0) break;
+      kept.set(String(name), beginningOf(each));
+    }
+    return isList(part) ? [...kept.values()] : kept;
+  };
+  return showValue(value === undefined ? value : beginningOf(value));
+}
+
+function* entriesOf(value: GeoValue): Iterable<readonly [string | number, GeoValue]> {
+  if (value instanceof Encoded) {
+    for (const each = value.elements(); each.next(); ) yield [each.name, geoValueOf(each)];
+  } else if (isArray(value) || isDocument(value)) yield* value.entries();
+}

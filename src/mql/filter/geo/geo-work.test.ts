@@ -1,0 +1,89 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { bson, documentOf, encoded } from "../../../../test/support/documents-fixture.ts";
+import { coast, islands, multiPolygon } from "../../../../test/support/large-shapes.ts";
+import { polygon, star } from "../../../../test/support/large-shapes.ts";
+import { workMeter } from "../../../base/work-meter.ts";
+import { bsonTypes } from "../../../bson/types.ts";
+import { ATTEMPT_WORK, pausing, withPauses } from "../../pauses.ts";
+import { compileFilter } from "../compile-filter.ts";
+import { CheckBudget, checkGeometry } from "./check-geometry.ts";
+import { geoValueAt } from "./geo-value.ts";
+import { SphereCells } from "./sphere-cells.ts";
+
+/** 100 ms. */
+const UNPAUSED_WORK_MAX = 2_000_000;
+
+function workOf(run: () => void): number {
+  const before = workMeter.done;
+  run();
+  return workMeter.done - before;
+}
+
+const within = ($geometry: object) => ({ $geoWithin: { $geometry } });
+const intersects = ($geometry: object) => ({ $geoIntersects: { $geometry } });
+const points = (coordinates: unknown) => ({ type: "MultiPoint", coordinates });
+
+test("geo conditions pause within large shapes", () => {
+  const [outer, inner] = [coast(5_000), coast(25_000, 9.9)];
+  const cases = [
+    [within(polygon(outer)), polygon(inner), true],
+    [within(polygon(outer)), polygon(outer), true],
+    [within(polygon(outer)), multiPolygon(islands(1_000)), true],
+    [intersects({ type: "LineString", coordinates: outer }), polygon(inner), false],
+    [intersects(points(outer)), points(coast(300, 5)), false],
+    [{ $geoWithin: { $polygon: outer } }, coast(300, 30), false],
+    [{ $geoWithin: { $centerSphere: [[20, 40], 1] } }, polygon(inner), true],
+    [{ $nearSphere: [0, 0] }, polygon(inner), true],
+  ] as const;
+  for (const [at, [condition, a, expected]] of cases.entries()) {
+    const { matches } = compileFilter(documentOf({ a: condition }), { now: 0 });
+    const steps = pausing(matches, encoded({ a }));
+    for (let pauses = 0; ; pauses++) {
+      const before = workMeter.done;
+      const { done, value } = withPauses(undefined, () => steps.next());
+      assert.ok(workMeter.done - before < 2 * ATTEMPT_WORK, `case ${at}`);
+      if (done !== true) continue;
+      assert.deepEqual([value, pauses > 3], [expected, true], `case ${at}`);
+      break;
+    }
+  }
+});
+
+test("a geo condition that cannot pause has a limit", () => {
+  const filter = documentOf({ a: intersects(points(coast(7_000))) });
+  const { matches } = compileFilter(filter, { now: 0 });
+  assert.throws(() => matches(encoded({ a: points(coast(7_000, 5)) })), /more than 10000000 steps/);
+});
+
+test("large borders are validated and covered with little work", () => {
+  const lakes = islands(3_000);
+  const shapes = [polygon(coast(100_000)), multiPolygon(lakes), polygon(coast(9_000), ...lakes)];
+  for (const shape of shapes) {
+    const value = geoValueAt(encoded(shape), bsonTypes.document, 0);
+    const work = workOf(() => {
+      checkGeometry(value);
+      assert.notEqual(new SphereCells().cellsOf(value).length, 0);
+    });
+    assert.ok(work > 100_000 && work < UNPAUSED_WORK_MAX, `${work} units`);
+  }
+});
+
+test("validation finds one wrong vertex anywhere in a ring", () => {
+  const ring = coast(100);
+  for (let at = 1; at < 100; at++) {
+    const [x = 0, y = 0] = ring[(at + 50) % 100] ?? [];
+    const check = (place: number[]) => () => checkGeometry(bson(polygon(ring.with(at, place))));
+    assert.throws(check([x, y]), /duplicate vertices/);
+    assert.throws(check([2 * x - 20, 2 * y - 40]), /edges cross/);
+  }
+});
+
+test("quadratic validation ends with an error, also when it is spread over several shapes", () => {
+  for (const shapes of [[star(20_000)], Array.from({ length: 8 }, () => star(4_000))]) {
+    const budget = new CheckBudget();
+    const check = () => shapes.forEach((ring) => checkGeometry(bson(polygon(ring)), budget));
+    const work = workOf(() => assert.throws(check, /more than \d+ steps to validate/));
+    assert.ok(work < UNPAUSED_WORK_MAX, `${work} units`);
+  }
+});

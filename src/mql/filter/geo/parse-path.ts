@@ -1,0 +1,123 @@
+/** Reads the coordinates of GeoJSON lines and rings into typed arrays. */
+import { countWork } from "../../../base/work-meter.ts";
+import type { Elements } from "../../../bson/read.ts";
+import { bsonTypes } from "../../../bson/types.ts";
+import type { BsonArray } from "../../../bson/types.ts";
+import type { Working } from "../../steps.ts";
+import { Encoded, geoValueOf, isList, showPlace } from "./geo-value.ts";
+import type { GeoValue } from "./geo-value.ts";
+import { isSliceOver } from "./geo-work.ts";
+import { Path } from "./path.ts";
+import { parsePlace, pointOfPlace, refuse } from "./place.ts";
+import type { Place } from "./place.ts";
+import { Ring } from "./ring.ts";
+
+/** Vertices between two chances to pause. */
+const BATCH = 1_024;
+/** Allocating the arrays of a path. */
+const PATH_WORK = 30;
+
+export function* parseLine(value: GeoValue): Working<Path> {
+  const numbers = yield* readPlaces(value);
+  yield* toVectors(numbers);
+  if (numbers.length / 3 >= 2) return new Path(numbers);
+  throw refuse(`GeoJSON LineString must have at least 2 vertices: ${showPlace(value)}`);
+}
+
+export function* parseRing(value: GeoValue): Working<Ring> {
+  if (!isList(value)) throw refuse("Polygon coordinates must be an array of arrays");
+  const numbers = yield* readPlaces(value);
+  if (numbers.length === 0 || !areEqual(numbers, 0, numbers.length - 3)) {
+    throw refuse(`Loop is not closed: ${showPlace(value)}`);
+  }
+  if (countDifferent(numbers) < 3) {
+    throw refuse(`Loop must have at least 3 different vertices: ${showPlace(value)}`);
+  }
+  yield* toVectors(numbers);
+  return new Ring(numbers);
+}
+
+/** Longitude, latitude and a free number for each element of an array. */
+function* readPlaces(list: GeoValue): Working<Float64Array> {
+  const { count, next } = list instanceof Encoded ? encodedPlaces(list) : places(list as BsonArray);
+  const numbers = new Float64Array(3 * count);
+  countWork(PATH_WORK);
+  yield* inBatches(count, (from, to) => {
+    for (let at = from; at < to; at++) {
+      const { x, y } = next();
+      numbers[3 * at] = x;
+      numbers[3 * at + 1] = y;
+    }
+  });
+  return numbers;
+}
+
+interface PlaceReader {
+  readonly count: number;
+  readonly next: () => Place;
+}
+
+function places(list: BsonArray): PlaceReader {
+  let at = 0;
+  return { count: list.length, next: () => parsePlace(list[at++]) };
+}
+
+function encodedPlaces(list: Encoded): PlaceReader {
+  let count = 0;
+  for (const each = list.elements(); each.next(); ) count++;
+  countWork(count / 4);
+  const elements = list.elements();
+  const { buffer, byteOffset, length } = elements.bytes;
+  const view = new DataView(buffer, byteOffset, length);
+  const next = (): Place => {
+    elements.next();
+    return pairOfDoubles(elements, view) ?? parsePlace(geoValueOf(elements));
+  };
+  return { count, next };
+}
+
+/** The usual vertex: length i32, then twice the type, a name of one byte, 00 and a double. */
+function pairOfDoubles({ bytes, type, at }: Elements, view: DataView): Place | undefined {
+  if (type !== bsonTypes.array) return undefined;
+  if (!beginsDouble(bytes, at + 4) || !beginsDouble(bytes, at + 15)) return undefined;
+  const x = view.getFloat64(at + 7, true);
+  const y = view.getFloat64(at + 18, true);
+  return Number.isFinite(x + y) ? { x, y } : undefined;
+}
+
+function beginsDouble(bytes: Buffer, at: number): boolean {
+  return bytes[at] === bsonTypes.double && bytes[at + 1] !== 0 && bytes[at + 2] === 0;
+}
+
+/** Replaces the places with their points on the sphere. */
+function toVectors(numbers: Float64Array): Working<void> {
+  return inBatches(numbers.length / 3, (from, to) => {
+    for (let at = 3 * from; at < 3 * to; at += 3) {
+      const { x, y, z } = pointOfPlace({ x: numbers[at] as number, y: numbers[at + 1] as number });
+      numbers[at] = x;
+      numbers[at + 1] = y;
+      numbers[at + 2] = z;
+    }
+  });
+}
+
+function* inBatches(count: number, run: (from: number, to: number) => void): Working<void> {
+  for (let from = 0; from < count; from += BATCH) {
+    const to = Math.min(from + BATCH, count);
+    run(from, to);
+    if (isSliceOver(1.5 * (to - from))) yield undefined;
+  }
+}
+
+function areEqual(numbers: Float64Array, a: number, b: number): boolean {
+  return numbers[a] === numbers[b] && numbers[a + 1] === numbers[b + 1];
+}
+
+/** The number of different places, up to 3. */
+function countDifferent(numbers: Float64Array): number {
+  const found: number[] = [];
+  for (let at = 0; at < numbers.length && found.length < 3; at += 3) {
+    if (!found.some((other) => areEqual(numbers, at, other))) found.push(at);
+  }
+  return found.length;
+}

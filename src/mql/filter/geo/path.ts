@@ -1,0 +1,150 @@
+/**
+ * A line on the sphere: x, y and z of each vertex in one typed array, and a tree of boxes over its
+ * arcs. Arc n leads from vertex n to the next one. Only arcs that a search finds become objects.
+ */
+import { countWork } from "../../../base/work-meter.ts";
+import { boxOfArc, BoxTree, bulgeOf, doOverlap, MARGIN, probeAround, widened } from "./box-tree.ts";
+import type { Box, Probe } from "./box-tree.ts";
+import { doPass, isOnArc, length, normalOf } from "./sphere.ts";
+import type { Arc, Point3 } from "./sphere.ts";
+
+const LEAF_ARCS = 8;
+/** Finding the sides of a plane that the vertices of a leaf are on; an exact test of two arcs. */
+const SIDES_WORK = 1;
+const TEST_WORK = 4;
+
+export function probeAlong(arc: Arc): Probe {
+  return { box: boxOfArc(arc), normal: normalOf(arc) };
+}
+
+export class Path {
+  readonly coordinates: Float64Array;
+  /** The number of vertices. */
+  readonly size: number;
+  readonly tree: BoxTree;
+
+  constructor(coordinates: Float64Array) {
+    this.coordinates = coordinates;
+    this.size = coordinates.length / 3;
+    const leaves = Math.ceil((this.size - 1) / LEAF_ARCS);
+    this.tree = new BoxTree(leaves, (leaf) => this.#boxOf(leaf));
+  }
+
+  get box(): Box {
+    return this.tree.box;
+  }
+
+  point(at: number): Point3 {
+    const all = this.coordinates;
+    return { x: all[3 * at] as number, y: all[3 * at + 1] as number, z: all[3 * at + 2] as number };
+  }
+
+  arc(at: number): Arc {
+    return { from: this.point(at), to: this.point(at + 1) };
+  }
+
+  *points(): Iterable<Point3> {
+    for (let at = 0; at < this.size; at++) yield this.point(at);
+  }
+
+  *arcs(): Iterable<Arc> {
+    for (let at = 0; at < this.size - 1; at++) yield this.arc(at);
+  }
+
+  /** The dot product of a vertex and a vector. */
+  dot(at: number, { x, y, z }: Point3): number {
+    const all = this.coordinates;
+    const own = 3 * at;
+    return x * (all[own] as number) + y * (all[own + 1] as number) + z * (all[own + 2] as number);
+  }
+
+  #lastVertexOf(leaf: number): number {
+    return Math.min((leaf + 1) * LEAF_ARCS, this.size - 1);
+  }
+
+  #boxOf(leaf: number): Box {
+    const box: [...Box] = [0, 0, 0, 0, 0, 0];
+    const end = 3 * this.#lastVertexOf(leaf) + 3;
+    let squaredChord = 0;
+    for (let axis = 0; axis < 3; axis++) {
+      let low = 1;
+      let high = -1;
+      for (let at = 3 * leaf * LEAF_ARCS + axis; at < end; at += 3) {
+        low = Math.min(low, this.coordinates[at] as number);
+        high = Math.max(high, this.coordinates[at] as number);
+      }
+      box[axis] = low;
+      box[axis + 3] = high;
+      squaredChord += (high - low) ** 2;
+    }
+    countWork(2);
+    return widened(box, bulgeOf(squaredChord));
+  }
+
+  /** Whether the test holds for an arc that the probe may meet. */
+  some(probe: Probe, test: (arc: Arc) => boolean): boolean {
+    const { box, normal } = probe;
+    const margin = normal === undefined ? 0 : MARGIN * length(normal);
+    return this.tree.some(probe, (leaf) => {
+      countWork(2 * SIDES_WORK);
+      for (let at = leaf * LEAF_ARCS, end = this.#lastVertexOf(leaf); at < end; at++) {
+        if (normal !== undefined) {
+          const from = this.dot(at, normal);
+          const to = this.dot(at + 1, normal);
+          if (Math.min(from, to) > margin || Math.max(from, to) < -margin) continue;
+        }
+        countWork(TEST_WORK);
+        const arc = this.arc(at);
+        if (doOverlap(box, boxOfArc(arc)) && test(arc)) return true;
+      }
+      return false;
+    });
+  }
+
+  /** Whether the point is on one of the arcs. */
+  has(point: Point3): boolean {
+    return this.some(probeAround(point), (arc) => isOnArc(point, arc));
+  }
+
+  /** Whether it crosses a path, which may be itself. `check` is called often, and may throw. */
+  crosses(other: Path, check: () => void): boolean {
+    check();
+    return this.tree.somePair(other.tree, (own, others) => {
+      check();
+      for (let at = own * LEAF_ARCS, end = this.#lastVertexOf(own); at < end; at++) {
+        if (this.#crossesLeaf(at, other, others)) return true;
+      }
+      return false;
+    });
+  }
+
+  #crossesLeaf(own: number, other: Path, leaf: number): boolean {
+    // Neighbours share a vertex, and so cannot cross.
+    const first = Math.max(leaf * LEAF_ARCS, other === this ? own + 2 : 0);
+    const end = other.#lastVertexOf(leaf);
+    if (first >= end) return false;
+    countWork(SIDES_WORK);
+    const normal = this.#normalOf(own);
+    let wasLeft = other.dot(first, normal) >= 0;
+    for (let at = first; at < end; at++) {
+      const isLeft = other.dot(at + 1, normal) >= 0;
+      if (isLeft !== wasLeft && this.#passes(own, other, at)) return true;
+      wasLeft = isLeft;
+    }
+    return false;
+  }
+
+  #normalOf(at: number): Point3 {
+    return normalOf(this.arc(at));
+  }
+
+  #passes(own: number, other: Path, others: number): boolean {
+    countWork(SIDES_WORK);
+    const normal = other.#normalOf(others);
+    if (this.dot(own, normal) >= 0 === this.dot(own + 1, normal) >= 0) return false;
+    countWork(TEST_WORK);
+    const [a, b] = [this.arc(own), other.arc(others)];
+    // For separate arcs of one great circle, the sides are only rounding errors.
+    return doOverlap(boxOfArc(a), boxOfArc(b)) && doPass(a, b);
+  }
+}

@@ -1,0 +1,45 @@
+/** An area on the sphere: a shell without its holes. */
+import { probeAround } from "./box-tree.ts";
+import type { Box } from "./box-tree.ts";
+import { probeAlong } from "./path.ts";
+import { sphereBox } from "./ring.ts";
+import type { Ring } from "./ring.ts";
+import { ShapeSet } from "./shape-set.ts";
+import type { Arc, Point3 } from "./sphere.ts";
+
+const noHoles = new ShapeSet<Ring>([]);
+
+export class Polygon {
+  readonly shell: Ring;
+  readonly holes: ShapeSet<Ring>;
+  /** It is all that is not inside its shell: see `strictCrs` in geometry.ts. */
+  readonly isOutside: boolean;
+
+  constructor(shell: Ring, holes: readonly Ring[], isOutside: boolean) {
+    this.shell = shell;
+    this.holes = holes.length === 0 ? noHoles : new ShapeSet(holes);
+    this.isOutside = isOutside;
+  }
+
+  get box(): Box {
+    return this.isOutside ? sphereBox : this.shell.box;
+  }
+
+  hasOnEdge(point: Point3): boolean {
+    return this.shell.has(point) || this.holes.some(probeAround(point), (hole) => hole.has(point));
+  }
+
+  /** Points on the edge are inside; those on the edge of a hole, too. */
+  contains(point: Point3): boolean {
+    if (this.hasOnEdge(point)) return true;
+    if (this.shell.encloses(point) === this.isOutside) return false;
+    return !this.holes.some(probeAround(point), (hole) => hole.encloses(point));
+  }
+
+  /** Whether the test holds for an edge that may have a point in common with the arc. */
+  someEdge(arc: Arc, test: (arc: Arc, edge: Arc) => boolean): boolean {
+    const probe = probeAlong(arc);
+    const holdsIn = (ring: Ring) => ring.some(probe, (edge) => test(arc, edge));
+    return holdsIn(this.shell) || this.holes.some(probe, holdsIn);
+  }
+}

@@ -1,0 +1,62 @@
+/** Shapes that come in any order, such as islands or lakes, found by where they are. */
+import { countWork } from "../../../base/work-meter.ts";
+import { BoxTree } from "./box-tree.ts";
+import type { Box, Probe } from "./box-tree.ts";
+
+/** A sort key is a position on the Z-order curve and an index, within the 53 bits of a double. */
+const AXIS_BITS = 10;
+const INDEXES = 2 ** 23;
+const SORT_WORK = 6;
+const UNSORTED_MAX = 8;
+
+export class ShapeSet<T extends { readonly box: Box }> {
+  /** In their original order. */
+  readonly all: readonly T[];
+  readonly #sorted: readonly T[];
+  readonly #tree: BoxTree;
+
+  constructor(all: readonly T[]) {
+    const treeOf = (list: readonly T[]) => new BoxTree(list.length, (at) => (list[at] as T).box);
+    this.all = this.#sorted = all;
+    this.#tree = treeOf(all);
+    if (all.length <= UNSORTED_MAX) return;
+    const bounds = this.#tree.box;
+    const keys = new Float64Array(all.map(({ box }, at) => zOrderOf(box, bounds) * INDEXES + at));
+    this.#sorted = Array.from(keys.sort(), (key) => all[key % INDEXES] as T);
+    this.#tree = treeOf(this.#sorted);
+    countWork(SORT_WORK * all.length);
+  }
+
+  /** Whether the test holds for a shape whose box the probe meets. */
+  some(probe: Probe, test: (shape: T) => boolean): boolean {
+    return this.#tree.some(probe, (at) => test(this.#sorted[at] as T));
+  }
+
+  /** The shapes whose boxes the probe meets. */
+  near(probe: Probe): readonly T[] {
+    const found: T[] = [];
+    this.some(probe, (shape) => {
+      found.push(shape);
+      return false;
+    });
+    return found;
+  }
+
+  /** Whether the test holds for two different shapes whose boxes overlap. */
+  somePair(test: (a: T, b: T) => boolean): boolean {
+    const sorted = this.#sorted;
+    return this.#tree.somePair(this.#tree, (a, b) => {
+      return a !== b && test(sorted[a] as T, sorted[b] as T);
+    });
+  }
+}
+
+function zOrderOf(box: Box, bounds: Box): number {
+  const size = Math.max(bounds[3] - bounds[0], bounds[4] - bounds[1], bounds[5] - bounds[2]);
+  let order = 0;
+  for (let axis = 0; axis < 3; axis++) {
+    const cell = (((box[axis] as number) - (bounds[axis] as number)) / size) * 2 ** AXIS_BITS;
+    for (let bit = 0; bit < AXIS_BITS; bit++) order |= ((cell >> bit) & 1) << (3 * bit + axis);
+  }
+  return order;
+}

@@ -1,0 +1,64 @@
+/** The vertices of a ring in a hash table with linear probing. A slot has an index, or 0. */
+import { countWork } from "../../../base/work-meter.ts";
+import type { Path } from "./path.ts";
+
+const number = new Float64Array(1);
+const words = new Int32Array(number.buffer);
+
+export class VertexSet {
+  /** The closing vertex, and vertices that repeat the one before, are no duplicates. */
+  readonly hasDuplicates: boolean = false;
+  readonly #ring: Path;
+  readonly #slots: Int32Array;
+  readonly #check: () => void;
+
+  /** `check` is called for each collision, and may throw. */
+  constructor(ring: Path, check: () => void) {
+    this.#ring = ring;
+    this.#check = check;
+    this.#slots = new Int32Array(2 << (32 - Math.clz32(ring.size)));
+    for (let at = 1, previous = -1; at < ring.size; at++) {
+      if (previous < 0 && this.#isSame(0, ring, at)) continue;
+      const slot = this.#slotOf(ring, at);
+      if (slot !== previous && this.#slots[slot] !== 0) this.hasDuplicates = true;
+      previous = slot;
+      this.#slots[slot] = at;
+    }
+  }
+
+  /** How many different vertices it has in common with another ring. */
+  countShared(other: Path): number {
+    const shared = new Set<number>();
+    for (let at = 1; at < other.size; at++) {
+      const slot = this.#slotOf(other, at);
+      if (this.#slots[slot] !== 0) shared.add(slot);
+    }
+    return shared.size;
+  }
+
+  /** The slot that has this vertex, or the free one for it. */
+  #slotOf(path: Path, vertex: number): number {
+    const mask = this.#slots.length - 1;
+    const at = 3 * vertex;
+    let hash = 0;
+    for (let axis = 0; axis < 3; axis++) {
+      // The sum turns -0 into 0.
+      number[0] = (path.coordinates[at + axis] as number) + 0;
+      hash = Math.imul(hash ^ (words[0] as number) ^ (words[1] as number), 0x9e3779b1);
+      hash ^= hash >>> 15;
+    }
+    for (let slot = hash & mask; ; slot = (slot + 1) & mask) {
+      countWork(1);
+      const found = this.#slots[slot] as number;
+      if (found === 0 || this.#isSame(found, path, vertex)) return slot;
+      this.#check();
+    }
+  }
+
+  #isSame(own: number, { coordinates }: Path, vertex: number): boolean {
+    for (let axis = 0; axis < 3; axis++) {
+      if (this.#ring.coordinates[3 * own + axis] !== coordinates[3 * vertex + axis]) return false;
+    }
+    return true;
+  }
+}
