@@ -3,9 +3,9 @@
  * strings may be compared by a collation.
  */
 import { compareKeys } from "../base/key.ts";
-import { countWork } from "../base/work-meter.ts";
+import { countBytes, countWork, workMeter } from "../base/work-meter.ts";
 import { classOfType, orderedKey, typeClasses } from "./ordered-key.ts";
-import { BsonSymbol, Double, isArray, isDocument, typeOf } from "./types.ts";
+import { BsonSymbol, Decimal128, Double, isArray, isDocument, typeOf } from "./types.ts";
 import type { Binary, BsonArray, BsonDate, BsonDocument, BsonValue, ObjectId } from "./types.ts";
 
 /** Compares strings: negative, 0 or positive. */
@@ -22,6 +22,27 @@ export function compareValues(
   return compareAny(a ?? null, b ?? null, compareText);
 }
 
+/** Work after which compareUnlessLong() gives up. */
+const SHORT_WORK = 8_192;
+/** Beyond this reading of the meter, comparisons of arrays and documents return NaN. */
+const limit = { stopAt: Number.POSITIVE_INFINITY };
+
+/** As compareValues(); undefined: they are arrays or documents with a long common prefix. */
+export function compareUnlessLong(
+  a: BsonValue,
+  b: BsonValue,
+  compareText?: CompareText,
+): number | undefined {
+  if (typeof a !== "object") return compareValues(a, b, compareText);
+  limit.stopAt = workMeter.done + SHORT_WORK;
+  try {
+    const order = compareValues(a, b, compareText);
+    return Number.isNaN(order) && isNested(a) ? undefined : order;
+  } finally {
+    limit.stopAt = Number.POSITIVE_INFINITY;
+  }
+}
+
 /** Whether the values are the same to MongoDB: 5 and 5.0 are, {a, b} and {b, a} are not. */
 export function areEqual(
   a: BsonValue | undefined,
@@ -32,20 +53,19 @@ export function areEqual(
 }
 
 function compareAny(a: BsonValue, b: BsonValue, compareText: CompareText): number {
+  if (a === b) return 0;
+  if (isDocument(a) && isDocument(b)) return compareDocuments(a, b, compareText);
+  if (isArray(a) && isArray(b)) return compareArrays(a, b, compareText);
   const classOfA = classOfType(typeOf(a));
   const order = classOfA - classOfType(typeOf(b));
   if (order !== 0) return order;
   switch (classOfA) {
     case typeClasses.number: {
       const [x, y] = [plainNumber(a), plainNumber(b)];
-      return x === undefined || y === undefined ? compareByKeys(a, b) : compareNumbers(x, y);
+      return x === undefined || y === undefined ? compareDecimals(a, b) : compareNumbers(x, y);
     }
     case typeClasses.string:
       return compareText(textOf(a), textOf(b));
-    case typeClasses.document:
-      return compareDocuments(a as BsonDocument, b as BsonDocument, compareText);
-    case typeClasses.array:
-      return compareArrays(a as BsonArray, b as BsonArray, compareText);
     case typeClasses.date:
       return (a as BsonDate).ms - (b as BsonDate).ms;
     case typeClasses.objectId:
@@ -62,8 +82,8 @@ function compareAny(a: BsonValue, b: BsonValue, compareText: CompareText): numbe
 /** By the bytes of UTF-8, which is the order of code points and not that of JavaScript. */
 export function compareUtf8(a: string, b: string): number {
   const length = Math.min(a.length, b.length);
-  countWork(length >> 4);
-  for (let at = 0; at < length; at++) {
+  countWork(length >> 5);
+  for (let at = length > BLOCK_LENGTH ? equalBlocksEnd(a, b, length) : 0; at < length; at++) {
     const [x, y] = [a.charCodeAt(at), b.charCodeAt(at)];
     if (x === y) continue;
     // Surrogates stand for code points above all others.
@@ -71,6 +91,17 @@ export function compareUtf8(a: string, b: string): number {
     return isHighX === isHighY ? x - y : isHighX ? 1 : -1;
   }
   return a.length - b.length;
+}
+
+const BLOCK_LENGTH = 1_024;
+
+/** The engine tests strings for equality many times faster than a loop does. */
+function equalBlocksEnd(a: string, b: string, length: number): number {
+  let at = 0;
+  while (at < length && a.slice(at, at + BLOCK_LENGTH) === b.slice(at, at + BLOCK_LENGTH)) {
+    at += BLOCK_LENGTH;
+  }
+  return at;
 }
 
 /** JavaScript compares its two number types exactly. NaN is below all and equal to itself. */
@@ -86,6 +117,12 @@ function plainNumber(value: BsonValue): number | bigint | undefined {
   return value instanceof Double ? value.value : undefined;
 }
 
+/** At least one of the numbers is a decimal, whose key is expensive. */
+function compareDecimals(a: BsonValue, b: BsonValue): number {
+  const isSame = a instanceof Decimal128 && b instanceof Decimal128 && a.bytes.equals(b.bytes);
+  return isSame ? 0 : compareByKeys(a, b);
+}
+
 function compareByKeys(a: BsonValue, b: BsonValue): number {
   return compareKeys(orderedKey(a), orderedKey(b));
 }
@@ -95,30 +132,36 @@ function textOf(value: BsonValue): string {
 }
 
 function compareBinary(a: Binary, b: Binary): number {
+  countBytes(Math.min(a.bytes.length, b.bytes.length));
   return a.bytes.length - b.bytes.length || a.subtype - b.subtype || a.bytes.compare(b.bytes);
 }
 
 /** Field by field, in their order: the class of the value, the name, the value. */
 function compareDocuments(a: BsonDocument, b: BsonDocument, compareText: CompareText): number {
   const others = b.entries();
-  for (const [name, value] of a) {
-    countWork(2);
-    const step = others.next();
-    if (step.done === true) return 1;
-    const [otherName, other] = step.value;
-    const order =
-      classOfType(typeOf(value)) - classOfType(typeOf(other)) ||
-      compareUtf8(name, otherName) ||
-      compareValues(value, other, compareText);
+  for (const field of a) {
+    if (++workMeter.done > limit.stopAt) return Number.NaN;
+    const other = others.next().value;
+    if (other === undefined) return 1;
+    if (field[0] !== other[0]) return compareFieldHeads(field, other);
+    const order = compareValues(field[1], other[1], compareText);
     if (order !== 0) return order;
   }
   return others.next().done === true ? 0 : -1;
 }
 
+type Field = readonly [name: string, value: BsonValue];
+
+/** The order of fields with different names; 0: the names are equal, and the values decide. */
+export function compareFieldHeads(a: Field, b: Field): number {
+  if (a[0] === b[0]) return 0;
+  return classOfType(typeOf(a[1])) - classOfType(typeOf(b[1])) || compareUtf8(a[0], b[0]);
+}
+
 function compareArrays(a: BsonArray, b: BsonArray, compareText: CompareText): number {
   const length = Math.min(a.length, b.length);
   for (let at = 0; at < length; at++) {
-    countWork(1);
+    if (++workMeter.done > limit.stopAt) return Number.NaN;
     const order = compareValues(a[at], b[at], compareText);
     if (order !== 0) return order;
   }

@@ -168,11 +168,18 @@ function rareKey(value: Binary | Timestamp | BsonRegex | Code | DbPointer): Key 
 function documentKey(document: BsonDocument): Key {
   countWork(8 * document.size);
   let key = "";
-  for (const [name, value] of document) {
-    const own = orderedKey(value);
-    key += own.slice(0, 1) + keyText(name) + own.slice(1);
-  }
+  for (const [name, value] of document) key += fieldKey(name, orderedKey(value));
   return key + end;
+}
+
+/** The part of a document's key for one field, from the key of the field's value. */
+export function fieldKey(name: string, valueKey: Key): Key {
+  return valueKey.slice(0, 1) + keyText(name) + valueKey.slice(1);
+}
+
+/** The key of an array or a document, from the keys of its elements or fields. */
+export function nestedKey(value: BsonArray | BsonDocument, parts: readonly Key[]): Key {
+  return [isArray(value) ? arrayStart : documentStart, ...parts, end].join("");
 }
 
 function arrayKey(array: BsonArray): Key {
@@ -209,7 +216,10 @@ function int64Key(value: bigint): Key {
   return doubleKey(floor) + above + digitsKey({ isNegative, coefficient, exponent: 0 });
 }
 
+const DECIMAL_WORK = 40;
+
 function decimalKey(value: Decimal128): Key {
+  countWork(DECIMAL_WORK);
   const decimal = readDecimal(value);
   if (decimal.kind === "nan") return doubleKey(Number.NaN) + exact;
   if (decimal.kind === "infinity") {
@@ -280,6 +290,7 @@ function nextBelow(double: number): number {
 
 /** A key in the opposite order, for the descending fields of an index. */
 export function invertedKey(key: Key): Key {
+  countWork(key.length >> 5);
   const bytes = Buffer.from(key, "latin1");
   for (let at = 0; at < bytes.length; at++) bytes[at] = 0xff - (bytes[at] as number);
   return bytes.toString("latin1");

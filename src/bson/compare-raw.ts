@@ -1,0 +1,74 @@
+/**
+ * Compares a value in BSON with a decoded one. Arrays and documents are not decoded, and the first
+ * difference ends the walk, so a small operand is cheap however large the stored value is.
+ */
+import { countWork } from "../base/work-meter.ts";
+import { compareUtf8, compareValues } from "./compare.ts";
+import type { CompareText } from "./compare.ts";
+import { classOfType } from "./ordered-key.ts";
+import { Elements, readValue } from "./read.ts";
+import type { RawValue } from "./read.ts";
+import { bsonTypes, typeOf } from "./types.ts";
+import type { BsonArray, BsonDocument, BsonValue } from "./types.ts";
+
+/** Decoding is faster than a loop for longer strings. */
+const SHORT_TEXT = 64;
+
+/** As compareValues(), except that a repeated field name counts each time. */
+export function compareRaw(raw: RawValue, value: BsonValue, compareText?: CompareText): number {
+  return compareClasses(raw, value) || compareInClass(raw, value, compareText);
+}
+
+function compareClasses({ type }: RawValue, value: BsonValue): number {
+  const other = typeOf(value);
+  return type === other ? 0 : classOfType(type) - classOfType(other);
+}
+
+function compareInClass(raw: RawValue, value: BsonValue, compareText?: CompareText): number {
+  const { bytes, type, at, end } = raw;
+  if (type === bsonTypes.array) return compareElements(raw, value as BsonArray, compareText);
+  if (type === bsonTypes.document) return compareFields(raw, value as BsonDocument, compareText);
+  const isSameLength = typeof value === "string" && value.length === end - at - 5;
+  if (isSameLength && hasShortAscii(bytes, at + 4, value)) return 0;
+  return compareValues(readValue(raw), value, compareText);
+}
+
+function compareElements(raw: RawValue, array: BsonArray, compareText?: CompareText): number {
+  const elements = new Elements(raw.bytes, raw.at);
+  for (let at = 0; at < array.length; at++) {
+    countWork(1);
+    if (!elements.next()) return -1;
+    const order = compareRaw(elements, array[at] as BsonValue, compareText);
+    if (order !== 0) return order;
+  }
+  return Number(elements.next());
+}
+
+function compareFields(raw: RawValue, document: BsonDocument, compareText?: CompareText): number {
+  const elements = new Elements(raw.bytes, raw.at);
+  for (const [name, value] of document) {
+    countWork(1);
+    if (!elements.next()) return -1;
+    const order =
+      compareClasses(elements, value) ||
+      compareName(elements, name) ||
+      compareInClass(elements, value, compareText);
+    if (order !== 0) return order;
+  }
+  return Number(elements.next());
+}
+
+function compareName(element: Elements, name: string): number {
+  const { bytes, nameAt, nameEnd } = element;
+  const isSame = nameEnd - nameAt === name.length && hasShortAscii(bytes, nameAt, name);
+  return isSame ? 0 : compareUtf8(element.name, name);
+}
+
+function hasShortAscii(bytes: Buffer, start: number, text: string): boolean {
+  if (text.length > SHORT_TEXT) return false;
+  for (let at = 0; at < text.length; at++) {
+    const code = text.charCodeAt(at);
+    if (code > 0x7f || code !== bytes[start + at]) return false;
+  }
+  return true;
+}
