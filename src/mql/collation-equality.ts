@@ -8,6 +8,7 @@
  * everywhere: in filters, sorts, groups and indexes.
  */
 import { memoize } from "../base/maps.ts";
+import { countWork } from "../base/work-meter.ts";
 import { compareUtf8 } from "../bson/compare.ts";
 import type { CompareText } from "../bson/compare.ts";
 import { Alphabet } from "./collation-alphabet.ts";
@@ -15,19 +16,22 @@ import { contractionsOf } from "./collation-contractions.ts";
 import { TextFolder } from "./collation-fold.ts";
 import { collatorOf, compareLevels, withoutSpace } from "./collation-order.ts";
 import type { CollationLevel, Sensitivity } from "./collation-order.ts";
+import { foldInPieces, PIECE_LENGTH } from "./collation-pieces.ts";
 import { Speller } from "./collation-speller.ts";
 import type { Collation } from "./collation.ts";
+import type { Working } from "./steps.ts";
 
 type Fold = (text: string) => string;
 
 export function compareAndFold(
   levels: readonly CollationLevel[],
   strength: number,
-): Pick<Collation, "compareText" | "foldText"> {
+): Pick<Collation, "compareText" | "foldText" | "foldInSteps"> {
   const compare = compareLevels(levels);
   if (strength > 4) return { compareText: compareIdentical(compare), foldText: decomposed };
   const folders = levels.map(folderOf);
-  const foldText = foldOf(levels, folders);
+  const folds = foldsOf(levels, folders);
+  const foldText = foldOf(folds);
   const recentFold = remembering(foldText);
   const [only] = levels.length === 1 && levels[0]?.hidesSpace === false ? folders : [];
   const compareFolded: CompareText = (a, b) => {
@@ -35,10 +39,22 @@ export function compareAndFold(
     return left === right ? 0 : compareUtf8(left, right);
   };
   const compareText: CompareText = (a, b) => {
+    countWork(Math.min(a.length, b.length) >> 4);
+    if (a.length > PIECE_LENGTH && a !== b) {
+      // The collator skips a long common prefix faster than the test for ASCII does.
+      return compare(a, b) || (only?.areSameAscii(a, b) === true ? 0 : compareFolded(a, b));
+    }
     if (a.length === b.length && (a === b || only?.areSameAscii(a, b) === true)) return 0;
     return compare(a, b) || compareFolded(a, b);
   };
-  return { compareText, foldText };
+  return {
+    compareText,
+    foldText(text) {
+      countWork(folds.length * text.length);
+      return foldText(text);
+    },
+    foldInSteps: (text) => foldInSteps(text, folds),
+  };
 }
 
 function decomposed(text: string): string {
@@ -57,15 +73,24 @@ function compareIdentical(compare: CompareText): CompareText {
   };
 }
 
-/** One text for all levels: each of them tells texts apart that are equal to the others. */
-function foldOf(levels: readonly CollationLevel[], folders: readonly TextFolder[]): Fold {
-  const folds = folders.map((folder, at): Fold => {
+function foldsOf(levels: readonly CollationLevel[], folders: readonly TextFolder[]): Fold[] {
+  return folders.map((folder, at): Fold => {
     if (levels[at]?.hidesSpace === true) return (text) => folder.fold(withoutSpace(text));
     return (text) => folder.fold(text);
   });
+}
+
+/** One text for all levels: each of them tells texts apart that are equal to the others. */
+function foldOf(folds: readonly Fold[]): Fold {
   const [first, ...others] = folds;
   if (first !== undefined && others.length === 0) return first;
   return (text) => folds.map((fold) => fold(text)).join("\0");
+}
+
+function* foldInSteps(text: string, folds: readonly Fold[]): Working<string> {
+  const levels: string[] = [];
+  for (const fold of folds) levels.push(yield* foldInPieces(text, fold));
+  return levels.join("\0");
 }
 
 /** Folded texts that are remembered for each collation, and the length of each. */

@@ -1,0 +1,32 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import * as fc from "fast-check";
+import { documentOf } from "../../test/support/documents-fixture.ts";
+import { must } from "../base/assert.ts";
+import { foldInPieces } from "./collation-pieces.ts";
+import { makeCollation } from "./make-collation.ts";
+import { completed } from "./pauses.ts";
+
+const parts = [..."aAchdzséßåи017 ,-'かーゝเก한中😀𐐀", "\u0301", "\u0306", "aaa", "c'h", "dzs"];
+const texts = fc.string({ unit: fc.constantFrom(...parts), maxLength: 60, size: "max" });
+
+test("foldInPieces() returns the same as folding at once", () => {
+  for (const spec of [
+    { locale: "en", strength: 2, numericOrdering: true, alternate: "shifted" },
+    { locale: "da", strength: 1 },
+    { locale: "hu" },
+    { locale: "ja" },
+  ]) {
+    const { foldText } = must(makeCollation(documentOf(spec)));
+    const isSame = (text: string, length: number): void => {
+      assert.equal(completed(foldInPieces(text, foldText, length)), foldText(text));
+    };
+    fc.assert(fc.property(texts, fc.integer({ min: 2, max: 9 }), isSame), { numRuns: 300 });
+  }
+});
+
+test("foldInSteps() joins the levels of a collation as foldText() does", () => {
+  const collation = must(makeCollation(documentOf({ locale: "en", caseLevel: true })));
+  const text = "Crème brûlée, ".repeat(2_000);
+  assert.ok(completed(must(collation.foldInSteps)(text)) === collation.foldText(text));
+});

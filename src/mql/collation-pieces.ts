@@ -1,0 +1,46 @@
+/**
+ * Folds a long text piece by piece, with pauses. The text is cut only where the collation sees no
+ * connection, so the result is that of folding it at once. Text without such places is one piece.
+ */
+import { countWork } from "../base/work-meter.ts";
+import { isTurnDue } from "./pauses.ts";
+import type { Working } from "./steps.ts";
+
+type Fold = (text: string) => string;
+
+/** Characters that are folded in one go: about a millisecond. */
+export const PIECE_LENGTH = 8_192;
+/** Characters on each side of a cut that are tested; more than a contraction has. */
+const CONTEXT_LENGTH = 16;
+/** Begins the folded form of a text without units; see collation-fold.ts. */
+const UNFOLDED = "\u0003";
+
+/** No accent, digit or mark of repetition, which all depend on what is before them. */
+const independent = /[\p{Lu}\p{Ll}\p{Lo},.;]/gu;
+
+/** `fold` is that of one level. */
+export function* foldInPieces(text: string, fold: Fold, length = PIECE_LENGTH): Working<string> {
+  const pieces: string[] = [];
+  for (let [start, end] = [0, 0]; start < text.length; ) {
+    if (isTurnDue()) yield undefined;
+    independent.lastIndex = end + length;
+    end = independent.exec(text)?.index ?? text.length;
+    if (end < text.length && !canCut(text, end, fold)) continue;
+    countWork(end - start);
+    const piece = fold(text.slice(start, end));
+    if (piece.startsWith(UNFOLDED)) return fold(text);
+    pieces.push(piece);
+    start = end;
+  }
+  return pieces.join("");
+}
+
+/** The short context finds a run such as Danish "aaaa", where the long one may pair differently. */
+function canCut(text: string, at: number, fold: Fold): boolean {
+  countWork(8 * CONTEXT_LENGTH);
+  const after = text.slice(at, at + CONTEXT_LENGTH);
+  return [1, CONTEXT_LENGTH].every((length) => {
+    const before = text.slice(Math.max(0, at - length), at);
+    return fold(before + after) === fold(before) + fold(after);
+  });
+}
