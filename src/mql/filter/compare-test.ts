@@ -3,14 +3,16 @@
  * is equal to missing, and everything is above MinKey and below MaxKey. NaN is equal to itself, and
  * neither above nor below another number.
  */
+import { compareRaw } from "../../bson/compare-raw.ts";
 import { compareValues } from "../../bson/compare.ts";
 import type { CompareText } from "../../bson/compare.ts";
 import { decimalToDouble } from "../../bson/decimal.ts";
 import { classOfType, typeClasses } from "../../bson/ordered-key.ts";
-import { int32At, int64NumberAt } from "../../bson/read.ts";
+import { endOfValue, int32At, int64NumberAt, readValue } from "../../bson/read.ts";
 import { BsonDate, BsonSymbol, bsonTypes, Decimal128, Double } from "../../bson/types.ts";
 import { isNumeric, ObjectId, typeOf } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
+import { isLargeRaw } from "../large-values.ts";
 import type { CompareOperator } from "./filter-node.ts";
 import { always, isString, MISSING, never, textAt, valueAt } from "./value-test.ts";
 import type { ValueTest } from "./value-test.ts";
@@ -172,13 +174,15 @@ function objectIdTest(operator: CompareOperator, { hex }: ObjectId): ValueTest {
   };
 }
 
-/** The slow way, for types that are rare in filters: the value is decoded. */
+/** The slow way, for types that are rare in filters: a small value is decoded. */
 function otherTest({ operator, value, compareText }: Comparison): ValueTest {
   const accepts = accepting[operator];
   const wanted = classOfType(typeOf(value));
   return (bytes, type, at) => {
     if (type === MISSING || classOfType(type) !== wanted) return false;
-    const found = valueAt(bytes, type, at);
+    const raw = { bytes, type, at, end: endOfValue(bytes, type, at) };
+    if (isLargeRaw(raw)) return accepts(compareRaw(raw, value, compareText));
+    const found = readValue(raw);
     if (wanted === typeClasses.number && isNaNNumber(found)) return false;
     return accepts(compareValues(found, value, compareText));
   };

@@ -1,12 +1,15 @@
 /** $in: sets of the wanted values, so that a list of thousands costs as much as one of three. */
-import { areEqual, isNested } from "../../bson/compare.ts";
+import { partitionPoint } from "../../base/partition-point.ts";
+import { compareValues, isNested } from "../../bson/compare.ts";
 import { orderedKey, orderedKeyOf } from "../../bson/ordered-key.ts";
 import { endOfValue, int32At, int64NumberAt } from "../../bson/read.ts";
 import { bsonTypes, isNumeric, ObjectId, typeOf } from "../../bson/types.ts";
 import type { BsonArray, BsonSymbol, BsonValue } from "../../bson/types.ts";
+import { PIECE_LENGTH } from "../collation-pieces.ts";
 import type { Collation } from "../collation.ts";
+import { isLargeRaw, isLargeValue } from "../large-values.ts";
 import { exactNumber } from "./compare-test.ts";
-import { isString, MISSING, textAt, valueAt } from "./value-test.ts";
+import { comparerOf, isString, MISSING, textAt } from "./value-test.ts";
 import type { ValueTest } from "./value-test.ts";
 
 /**
@@ -61,14 +64,24 @@ function textOf(value: string | BsonSymbol): string {
 function textsTest(values: BsonArray, collation: Collation | undefined): ValueTest {
   const wanted = values.filter(isText).map(textOf);
   if (wanted.length === 0) return () => false;
-  if (collation !== undefined) {
-    const folded = new Set(wanted.map((text) => collation.foldText(text)));
-    return (bytes, _type, at) => folded.has(collation.foldText(textAt(bytes, at)));
-  }
+  if (collation !== undefined) return collatedTest(wanted, collation);
   // One character for each byte: faster than decoding.
   const texts = new Set(wanted.map(bytesOfText));
   return (bytes, _type, at) => {
     return texts.has(bytes.toString("latin1", at + 4, at + 3 + int32At(bytes, at)));
+  };
+}
+
+/** Long texts are compared, which is much faster than folding them. */
+function collatedTest(wanted: readonly string[], collation: Collation): ValueTest {
+  const { compareText } = collation;
+  const hasLong = wanted.some((text) => text.length > PIECE_LENGTH);
+  const folded = hasLong ? undefined : new Set(wanted.map((text) => collation.foldText(text)));
+  let sorted: readonly string[] | undefined;
+  return (bytes, _type, at) => {
+    const text = textAt(bytes, at);
+    if (folded && text.length <= PIECE_LENGTH) return folded.has(collation.foldText(text));
+    return hasEqual((sorted ??= wanted.toSorted(compareText)), (each) => compareText(text, each));
   };
 }
 
@@ -82,14 +95,29 @@ function othersTest(values: BsonArray, collation: Collation | undefined): ValueT
   const others = values.filter((value) => {
     return value !== null && !isText(value) && !(value instanceof ObjectId);
   });
-  const nested = collation === undefined ? [] : others.filter(isNested);
-  const keys = new Set(others.map(orderedKey));
-  if (keys.size === 0) return () => false;
+  if (others.length === 0) return () => false;
+  const compareText = collation?.compareText;
+  const small = others.filter((value) => !isLargeValue(value));
+  const keys = new Set(small.map(orderedKey));
+  const hasAllKeys = collation === undefined && small.length === others.length;
+  let nested: BsonArray | undefined;
   return (bytes, type, at) => {
-    if (nested.length > 0 && (type === bsonTypes.document || type === bsonTypes.array)) {
-      const value = valueAt(bytes, type, at);
-      return nested.some((each) => areEqual(value, each, collation?.compareText));
-    }
-    return keys.has(orderedKeyOf({ bytes, type, at, end: endOfValue(bytes, type, at) }));
+    const raw = { bytes, type, at, end: endOfValue(bytes, type, at) };
+    const isScalar = type !== bsonTypes.document && type !== bsonTypes.array;
+    if (isScalar || (hasAllKeys && !isLargeRaw(raw))) return keys.has(orderedKeyOf(raw));
+    // A key needs the whole value, while a comparison ends at the first difference.
+    nested ??= others.filter(isNested).toSorted((a, b) => compareValues(a, b, compareText));
+    return hasEqual(nested, comparerOf(raw, compareText));
   };
+}
+
+/** A binary search; `compare` compares the sought value with one of the list. */
+function hasEqual<T>(sorted: readonly T[], compare: (each: T) => number): boolean {
+  let isFound = false;
+  partitionPoint(sorted, (each) => {
+    const order = compare(each);
+    isFound ||= order === 0;
+    return order > 0;
+  });
+  return isFound;
 }

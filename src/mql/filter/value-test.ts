@@ -5,9 +5,14 @@
  * They take the bytes, the type and where the value begins, as numbers: an object for each value
  * would cost more than most tests do. A missing value has the type 0, which BSON does not use.
  */
+import { compareRaw } from "../../bson/compare-raw.ts";
+import { compareValues } from "../../bson/compare.ts";
+import type { CompareText } from "../../bson/compare.ts";
 import { endOfValue, int32At, readValue } from "../../bson/read.ts";
+import type { RawValue } from "../../bson/read.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import { bsonTypes } from "../../bson/types.ts";
+import { isLargeRaw } from "../large-values.ts";
 
 export type ValueTest = (bytes: Buffer, type: number, at: number) => boolean;
 
@@ -23,6 +28,13 @@ export const never: ValueTest = () => false;
 export function valueAt(bytes: Buffer, type: number, at: number): BsonValue | undefined {
   if (type === MISSING) return undefined;
   return readValue({ bytes, type, at, end: endOfValue(bytes, type, at) });
+}
+
+/** Compares a stored value with others. A small one is decoded once, a large one never. */
+export function comparerOf(raw: RawValue, compareText?: CompareText): (other: BsonValue) => number {
+  if (isLargeRaw(raw)) return (other) => compareRaw(raw, other, compareText);
+  const value = readValue(raw);
+  return (other) => compareValues(value, other, compareText);
 }
 
 /** All of the tests hold, in their order. */
