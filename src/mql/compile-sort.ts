@@ -3,18 +3,20 @@ import { isBytes } from "../base/any-realm.ts";
 import { compareValues } from "../bson/compare.ts";
 import { invertedKey } from "../bson/ordered-key.ts";
 import { isDocument, isNumeric } from "../bson/types.ts";
-import type { BsonDocument, BsonValue } from "../bson/types.ts";
-import { encodeDocument } from "../bson/write.ts";
+import type { BsonArray, BsonDocument, BsonValue } from "../bson/types.ts";
+import { bytesIfSmall, encodeInSteps, interruptible } from "./large-values.ts";
+import { LARGE_BYTES, readInSteps } from "./large-values.ts";
 import { isMetaName, metaOf } from "./meta-number.ts";
 import type { Meta, MetaContext } from "./meta-number.ts";
-import { bytesOf } from "./mql-document.ts";
 import type { MqlDocument } from "./mql-document.ts";
 import { mqlError } from "./mql-error.ts";
 import { fieldPath } from "./pipeline/field-path.ts";
 import { showField, showValue } from "./show-value.ts";
-import { firstKey, keepKey, keepValue, plainKey, sortPath } from "./sort-order-keys.ts";
+import { firstKey, firstKeyInSteps, keepKey, keepLargeKey, keepValue } from "./sort-order-keys.ts";
+import { plainKey, sortPath } from "./sort-order-keys.ts";
 import type { SortKeyReader } from "./sort-order-keys.ts";
 import type { SortField, SortKey, SortOrder } from "./sort-order.ts";
+import type { Working } from "./steps.ts";
 import { isWhole, wholeNumber } from "./whole-number.ts";
 
 /** As many as an index may have. */
@@ -31,20 +33,30 @@ export function compileSort(spec: BsonDocument, context: MetaContext): SortOrder
   const compare = inOrder(parts, context);
   const own = parts.filter(({ meta }) => meta === undefined);
   const paths = own.map(({ field }) => field.path);
-  const readFields = fieldReader({
+  const reader: SortKeyReader = {
     paths: paths.map(sortPath),
     keep: context.collation === undefined ? keepKey : keepValue,
+    keepLarge: context.collation === undefined ? keepLargeKey : readInSteps,
     compare: inOrder(own, context),
-  });
+  };
+  const readFields = fieldReader(reader);
   const tops = own.length < parts.length ? undefined : new Set(paths.map(topOf));
+  const withMeta = (values: readonly unknown[], bytes: Buffer): BsonArray => {
+    if (tops !== undefined) return values as BsonArray;
+    let next = 0;
+    return parts.map(({ meta }) => (meta?.(bytes) ?? values[next++]) as BsonValue);
+  };
+  function* largeKey(document: MqlDocument): Working<BsonArray> {
+    const bytes = yield* encodeInSteps(document);
+    return withMeta(yield* firstKeyInSteps(bytes, reader), bytes);
+  }
   return {
     fields: parts.map(({ field }) => field),
     keyOf: (document) => {
-      const bytes = tops === undefined ? bytesOf(document) : bytesWith(tops, document);
-      const values = readFields(bytes);
-      if (tops !== undefined) return values as SortKey;
-      let next = 0;
-      return parts.map(({ meta }) => (meta?.(bytes) ?? values[next++]) as BsonValue);
+      const needed = tops === undefined ? document : withOnly(tops, document);
+      const bytes = bytesIfSmall(needed);
+      const isSmall = bytes !== undefined && bytes.length <= LARGE_BYTES;
+      return isSmall ? withMeta(readFields(bytes), bytes) : interruptible(largeKey(needed));
     },
     compare,
     bytesOf: tops === undefined || context.collation !== undefined ? undefined : joiner(parts),
@@ -64,14 +76,14 @@ function joiner(parts: readonly Part[]): (key: SortKey) => string {
 }
 
 /** Of a document that was changed, only the fields that are needed are made bytes. */
-function bytesWith(tops: ReadonlySet<string>, document: MqlDocument): Buffer {
+function withOnly(tops: ReadonlySet<string>, document: MqlDocument): MqlDocument {
   if (isBytes(document)) return document;
   const fields = new Map<string, BsonValue>();
   for (const name of tops) {
     const value = document.get(name);
     if (value !== undefined) fields.set(name, value);
   }
-  return encodeDocument(fields);
+  return fields;
 }
 
 function topOf(path: string): string {

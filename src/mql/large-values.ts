@@ -15,6 +15,8 @@ import type { Working } from "./steps.ts";
 export const LARGE_BYTES = 64 * 1024;
 /** Fewer values than this are encoded in one go. */
 const LARGE_PARTS = 8_192;
+/** A string counts as one more value for every 32 characters. */
+const TEXT_PART_BITS = 5;
 /** Arrays up to this length are walked without preparing for a pause. */
 const SHORT_LENGTH = 16;
 /** Values that share their parts can be much larger in BSON than any memory. */
@@ -40,8 +42,15 @@ export function isLargeRaw({ type, at, end }: RawValue): boolean {
 
 /** As readValue(), for a function that can be interrupted; see pauses.ts. */
 export function readLarge(raw: RawValue): BsonValue {
-  if (!isLargeRaw(raw)) return readValue(raw);
-  return inFrame(() => finished(readInSteps(raw)))(undefined) as BsonValue;
+  return isLargeRaw(raw) ? interruptible(readInSteps(raw)) : readValue(raw);
+}
+
+/**
+ * The result of steps, in a function that can be interrupted. A resumed call continues the steps of
+ * the first call. Generators must use `yield*` instead: an interruption would end them.
+ */
+export function interruptible<T extends BsonValue>(steps: Working<T>): T {
+  return inFrame(() => finished(steps))(undefined) as T;
 }
 
 /** The defined results of `change` for the elements, in a function that can be interrupted. */
@@ -87,12 +96,14 @@ function partsLeft(value: BsonValue, count: number): number {
     for (let at = 0; at < value.length && left >= 0; at++) {
       const each = value[at] as BsonValue;
       if (typeof each === "object") left = partsLeft(each, left);
+      else if (typeof each === "string") left -= each.length >> TEXT_PART_BITS;
     }
   } else if (isDocument(value)) {
     left -= value.size;
     for (const each of value.values()) {
       if (left < 0) break;
       if (typeof each === "object") left = partsLeft(each, left);
+      else if (typeof each === "string") left -= each.length >> TEXT_PART_BITS;
     }
   }
   return left;

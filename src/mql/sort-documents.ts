@@ -5,6 +5,7 @@
 import { Heap } from "../base/heap.ts";
 import type { BsonArray } from "../bson/types.ts";
 import type { MqlDocument } from "./mql-document.ts";
+import { attempt, resumed, unfinished } from "./pauses.ts";
 import { bytesOfDocument, spillingOf, stageBytesMax } from "./pipeline/held-bytes.ts";
 import { isTurnAfter } from "./pipeline/stage.ts";
 import type { SharedMemory } from "./query-context.ts";
@@ -61,7 +62,8 @@ function* sorted<K>(
     for (const document of documents) {
       if (document === undefined || isTurnAfter(document)) yield undefined;
       if (document === undefined) continue;
-      const key = order.keyOf(document);
+      let key = attempt(order.keyOf, document);
+      if (key === unfinished) key = yield* resumed(order.keyOf, document);
       if (first === undefined) {
         if (all.add(convert(key), document)) yield* all.flush();
       } else if (!first.add(key, document)) {

@@ -5,12 +5,13 @@ import { orderedKey } from "../bson/ordered-key.ts";
 import { undefinedValue } from "../bson/types.ts";
 import type { BsonValue } from "../bson/types.ts";
 import { encodeDocument } from "../bson/write.ts";
-import { firstKey, keepKey, plainKey, sortPath } from "./sort-order-keys.ts";
+import { firstKey, keepKey, keepLargeKey, plainKey, sortPath } from "./sort-order-keys.ts";
 
 function keyOf(paths: string, document: string): readonly unknown[] {
   return firstKey(encodeDocument(parseExtendedDocument(document)), {
     paths: paths.split(" ").map(sortPath),
     keep: keepKey,
+    keepLarge: keepLargeKey,
     compare: (a, b) => {
       const [x, y] = [a.join(), b.join()];
       return x < y ? -1 : Number(x > y);

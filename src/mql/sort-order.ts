@@ -13,8 +13,11 @@ export type SortKey = readonly (BsonValue | undefined)[];
 
 export interface SortOrder {
   readonly fields: readonly SortField[];
-  /** An array has its smallest element for an ascending field, its largest for a descending one. */
-  keyOf(document: MqlDocument): SortKey;
+  /**
+   * An array has its smallest element for an ascending field, its largest for a descending one.
+   * It can be interrupted; see pauses.ts.
+   */
+  readonly keyOf: (document: MqlDocument) => SortKey;
   compare(a: SortKey, b: SortKey): number;
   /** A key as bytes that have its order; absent: a collation or $meta decides the order. */
   readonly bytesOf?: ((key: SortKey) => string) | undefined;

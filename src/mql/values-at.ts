@@ -1,8 +1,15 @@
 /** The values at a path of a document, as distinct lists them: those of arrays one by one. */
+import { countWork } from "../base/work-meter.ts";
 import { Elements, findElement, readValue } from "../bson/read.ts";
 import type { RawValue } from "../bson/read.ts";
 import { bsonTypes, isArray } from "../bson/types.ts";
 import type { BsonValue } from "../bson/types.ts";
+import { isLargeRaw, readInSteps } from "./large-values.ts";
+import { isTurnDue } from "./pauses.ts";
+import type { Steps, Working } from "./steps.ts";
+
+/** Following a path into one element of an array. */
+const ELEMENT_WORK = 4;
 
 export function valuesAt(document: Buffer, path: string): readonly BsonValue[] {
   return wholeValuesAt(document, path).flatMap((value) => (isArray(value) ? value : [value]));
@@ -14,6 +21,33 @@ export function wholeValuesAt(document: Buffer, path: string): readonly BsonValu
   const values: BsonValue[] = [];
   follow({ bytes: document, type: bsonTypes.document, at: 0, end: document.length }, names, values);
   return values;
+}
+
+/** As valuesAt(), for a large document. */
+export function* valuesAtInSteps(document: Buffer, path: string): Steps<BsonValue> {
+  const names = path.split(".").map((name) => Buffer.from(name, "utf8"));
+  const values: BsonValue[] = [];
+  const start = { bytes: document, type: bsonTypes.document, at: 0, end: document.length };
+  yield* followInSteps(start, names, values);
+  for (const value of values) yield* isArray(value) ? value : [value];
+}
+
+function* followInSteps(raw: RawValue, names: readonly Buffer[], into: BsonValue[]): Working<void> {
+  if (!isLargeRaw(raw)) return follow(raw, names, into);
+  const [name, ...rest] = names;
+  if (name === undefined) {
+    into.push(yield* readInSteps(raw));
+    return;
+  }
+  const named = findElement(raw.bytes, raw.at, name);
+  if (named !== undefined) yield* followInSteps(named, rest, into);
+  if (raw.type !== bsonTypes.array) return;
+  const elements = new Elements(raw.bytes, raw.at);
+  while (elements.next()) {
+    if (elements.type === bsonTypes.document) yield* followInSteps(elements, names, into);
+    countWork(ELEMENT_WORK + ((elements.end - elements.at) >> 5));
+    if (isTurnDue()) yield undefined;
+  }
 }
 
 function follow(value: RawValue, names: readonly Buffer[], values: BsonValue[]): void {

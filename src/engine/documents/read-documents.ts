@@ -1,9 +1,10 @@
 /** Finds, counts and lists distinct values. */
 import { must } from "../../base/assert.ts";
-import { orderedKey } from "../../bson/ordered-key.ts";
 import type { BsonArray, BsonValue } from "../../bson/types.ts";
 import type { Collation } from "../../mql/collation.ts";
 import { compileProjection } from "../../mql/compile-projection.ts";
+import { distinctEntries } from "../../mql/distinct-entries.ts";
+import type { DistinctEntry } from "../../mql/distinct-entries.ts";
 import { compileFilter } from "../../mql/filter/compile-filter.ts";
 import { LargeMap } from "../../mql/large-map.ts";
 import { mqlError } from "../../mql/mql-error.ts";
@@ -11,7 +12,6 @@ import { eachDocument } from "../../mql/pipeline/each-document.ts";
 import type { Projection } from "../../mql/projection.ts";
 import type { QueryContext } from "../../mql/query-context.ts";
 import type { Steps } from "../../mql/steps.ts";
-import { valuesAt } from "../../mql/values-at.ts";
 import type { Bucket } from "../../models/documents/bucket.ts";
 import { DOCUMENT_BYTES_MAX } from "../../models/documents/bucket-writer.ts";
 import { directPlan } from "../../models/documents/plan/direct-plan.ts";
@@ -197,9 +197,9 @@ export function distinctValues(
   const compiled = compileRead(parts, session, request);
   const selectionIn = selections(parts, request, compiled);
   const values = new DistinctValues(request.path, compiled.context.collation);
-  return reduce<Buffer, BsonArray>({ ...parts, session, maxTimeMs: request.maxTimeMs }, {
-    open: (view) => selectionIn(view).withDistinct(view, request.path),
-    add: (document) => values.add(document),
+  return reduce<DistinctEntry, BsonArray>({ ...parts, session, maxTimeMs: request.maxTimeMs }, {
+    open: (view) => values.entriesOf(selectionIn(view).withDistinct(view, request.path)),
+    add: (entry) => values.addEntry(entry),
     clear: () => values.clear(),
     result: () => values.all,
   });
@@ -237,16 +237,20 @@ export class DistinctValues {
     return this.#values.values();
   }
 
+  entriesOf(documents: Steps<Buffer>): Steps<DistinctEntry> {
+    return distinctEntries(documents, this.#path, this.#collation);
+  }
+
+  addEntry({ key, value }: DistinctEntry): void {
+    if (this.#values.get(key) !== undefined) return;
+    this.#values.add(key, value);
+    this.#bytes += key.length;
+    if (this.#bytes > DOCUMENT_BYTES_MAX) throw mqlError(17_217, "distinct too big, 16mb cap");
+  }
+
+  /** Adds the values of a document without a pause. */
   add(document: Buffer): void {
-    const collation = this.#collation;
-    for (const value of valuesAt(document, this.#path)) {
-      const isFolded = collation !== undefined && typeof value === "string";
-      const key = orderedKey(isFolded ? collation.foldText(value) : value);
-      if (this.#values.get(key) !== undefined) continue;
-      this.#values.add(key, value);
-      this.#bytes += key.length;
-      if (this.#bytes > DOCUMENT_BYTES_MAX) throw mqlError(17_217, "distinct too big, 16mb cap");
-    }
+    for (const entry of this.entriesOf([document])) if (entry !== undefined) this.addEntry(entry);
   }
 
   clear(): void {

@@ -2,7 +2,9 @@
 import { isDocument, typeName } from "../../bson/types.ts";
 import type { BsonArray, BsonValue } from "../../bson/types.ts";
 import { compileSort } from "../compile-sort.ts";
+import type { MqlDocument } from "../mql-document.ts";
 import { mqlError } from "../mql-error.ts";
+import { inFrame } from "../pauses.ts";
 import type { QueryContext } from "../query-context.ts";
 import { showValue } from "../show-value.ts";
 import type { SortKey } from "../sort-order.ts";
@@ -40,6 +42,10 @@ export function chosenRule(
   const compare = isTop ? order.compare : (a: SortKey, b: SortKey) => order.compare(b, a) || -1;
   const tops = order.fields.map(({ path }) => path.split(".")[0] as string);
   const readsAll = expression.fields === undefined || tops.includes("$meta");
+  // In a frame, so that large keys are not compared again after each later pause.
+  const takes = inFrame((document: MqlDocument, chosen?: FirstByKey<SortKey>) => {
+    return chosen?.takes(order.keyOf(document));
+  });
   return {
     input: {
       isConstant: false,
@@ -52,7 +58,7 @@ export function chosenRule(
     create(key) {
       const chosen = new FirstByKey(countOf(key), compare);
       return {
-        needs: (document) => chosen.takes(order.keyOf(document)),
+        needs: (document) => takes(document, chosen) === true,
         add(candidate) {
           if (candidate === undefined) return;
           const [sortKey, value] = candidate as Candidate;

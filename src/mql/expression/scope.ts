@@ -1,7 +1,7 @@
 /** What an expression is compiled with: its query, and the variables that exist where it stands. */
-import { compareValues } from "../../bson/compare.ts";
 import { minKey, undefinedValue } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
+import { compareLarge } from "../compare-large.ts";
 import { checkpoint, inFrame } from "../pauses.ts";
 import type { QueryContext } from "../query-context.ts";
 import type { Expression } from "./expression.ts";
@@ -66,11 +66,14 @@ export class Scope {
     return new Scope({ query, compile: this.#compile, work, names: all, hasFrames });
   }
 
-  /** Compares by the query's collation. Other than in filters, a missing value is before null. */
+  /**
+   * Compares by the query's collation. Other than in filters, a missing value is before null.
+   * It can be interrupted, like an operand.
+   */
   compare(a: Value, b: Value): number {
     if (a !== undefined && b !== undefined) {
       if (typeof a !== "number") checkpoint();
-      return compareValues(a, b, this.query.collation?.compareText);
+      return compareLarge(a, b, this.query.collation?.compareText);
     }
     if (a === b || a === undefinedValue || b === undefinedValue) return 0;
     const isBefore = a === undefined ? b !== minKey : a === minKey;

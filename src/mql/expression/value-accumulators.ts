@@ -5,9 +5,11 @@ import { compareValues } from "../../bson/compare.ts";
 import { doubleOf, isDocument, isNumeric } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import type { Collation } from "../collation.ts";
+import { compareInSteps } from "../compare-large.ts";
 import { LargeMap } from "../large-map.ts";
 import type { MqlDocument } from "../mql-document.ts";
-import { groupKey } from "../pipeline/group-key.ts";
+import { groupKey, keyInSteps } from "../pipeline/group-key.ts";
+import type { Working } from "../steps.ts";
 import { bytesOfValue } from "../value-memory.ts";
 import { FirstByKey, LastValues } from "./chosen-values.ts";
 import { mergeInto } from "./merge-into.ts";
@@ -17,6 +19,8 @@ import type { Value } from "./scope.ts";
 
 export interface ValueAccumulator {
   add(value: Value): void;
+  /** As add(), for a large value. Absent: add() does not compare its values. */
+  addInSteps?(value: BsonValue): Working<void>;
   /** Undefined: the field is missing. It may be called more than once, and before more add(). */
   result(): Value;
   /** Further values change nothing. */
@@ -113,7 +117,18 @@ class Extreme implements ValueAccumulator {
     const isBetter =
       current === undefined ||
       compareValues(value, current, this.#collation?.compareText) * this.#sign > 0;
-    if (!isBetter) return;
+    if (isBetter) this.#keep(value);
+  }
+
+  *addInSteps(value: BsonValue): Working<void> {
+    const current = this.#value;
+    const isBetter =
+      current === undefined ||
+      (yield* compareInSteps(value, current, this.#collation?.compareText)) * this.#sign > 0;
+    if (isBetter) this.#keep(value);
+  }
+
+  #keep(value: BsonValue): void {
     this.#value = value;
     this.#bytes = undefined;
   }
@@ -196,8 +211,14 @@ class ValueSet implements ValueAccumulator {
   }
 
   add(value: Value): void {
-    if (value === undefined) return;
-    const key = groupKey(value, this.#collation);
+    if (value !== undefined) this.#keep(groupKey(value, this.#collation), value);
+  }
+
+  *addInSteps(value: BsonValue): Working<void> {
+    this.#keep(yield* keyInSteps(value, this.#collation), value);
+  }
+
+  #keep(key: string, value: BsonValue): void {
     if (this.#values.get(key) !== undefined) return;
     this.#values.add(key, value);
     this.#bytes += MEMBER_BYTES + bytesOfValue(value) + key.length;

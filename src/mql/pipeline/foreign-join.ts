@@ -12,7 +12,7 @@ import type { BsonValue } from "../../bson/types.ts";
 import { filterOf } from "../filter/compile-filter.ts";
 import type { FilterNode } from "../filter/filter-node.ts";
 import type { Filter } from "../filter/filter.ts";
-import { LARGE_BYTES, valuesInSteps } from "../large-values.ts";
+import { isLargeRaw, isLargeValue, LARGE_BYTES } from "../large-values.ts";
 import type { MqlDocument } from "../mql-document.ts";
 import { bytesOf, hasValues } from "../mql-document.ts";
 import { isTurnDue } from "../pauses.ts";
@@ -20,15 +20,17 @@ import type { QueryContext } from "../query-context.ts";
 import type { SharedPart } from "../shared-part.ts";
 import type { Steps, Working } from "../steps.ts";
 import type { FieldPath } from "./field-path.ts";
-import { groupKey } from "./group-key.ts";
+import { groupKey, keyIfSmall, keyInSteps, needsSteps } from "./group-key.ts";
 import { bytesOfDocument } from "./held-bytes.ts";
-import { isPlace, joinFilter, joinValues } from "./join-values.ts";
+import { isPlace, joinFilter, joinValues, joinValuesInSteps } from "./join-values.ts";
 import { isTurnAfter } from "./stage.ts";
 
 /** Values that one query looks for: planning it cannot pause. */
 const VALUES_MAX = 16_384;
 /** Making a key of a value, and later a range of an index. */
 const VALUE_WORK = 32;
+/** Making a key and looking it up. */
+const KEY_WORK = 8;
 
 /** The documents that a filter matches. */
 export type FindForeign = (filter: FilterNode) => Steps<MqlDocument>;
@@ -55,11 +57,14 @@ export function* joinAll(
   const sought = new Sought(rule);
   for (const [at, document] of documents.entries()) {
     const isLarge = !hasValues(document) && document.length > LARGE_BYTES;
-    const values = joinValues(isLarge ? yield* valuesInSteps(document) : document, rule.local);
+    const values = isLarge
+      ? yield* joinValuesInSteps(document, rule.local)
+      : joinValues(document, rule.local);
     if (sought.count + values.length > VALUES_MAX) {
       return documents.length > 1 ? undefined : yield* joinInParts(values, rule, search);
     }
-    sought.add(values, at);
+    const isLong = values.length === 1 ? needsSteps(values[0] ?? null) : isLargeValue(values);
+    sought.add(values, at, isLong ? yield* keysOf(values, rule.context) : undefined);
     if (isTurnDue()) yield undefined;
   }
   const results: MqlDocument[][] = documents.map(() => []);
@@ -67,7 +72,7 @@ export function* joinAll(
   for (const found of find(sought.filter)) {
     if (found === undefined || isTurnAfter(found)) yield undefined;
     if (found === undefined) continue;
-    const places = sought.placesOf(found);
+    const places = sought.placesByBytes(found) ?? (yield* sought.placesOf(found));
     for (const at of places) results[at]?.push(found);
     held += places.length * bytesOfDocument(found);
     if (held > bytesMax) return undefined;
@@ -86,7 +91,7 @@ function* joinInParts(
   const parts: (readonly BsonValue[])[] = [];
   for (let at = 0; at < values.length; at += VALUES_MAX) {
     const own = values.slice(at, at + VALUES_MAX);
-    sought.add(own, parts.push(own) - 1);
+    sought.add(own, parts.push(own) - 1, yield* keysOf(own, rule.context));
     yield undefined;
   }
   const results: MqlDocument[] = [];
@@ -95,7 +100,7 @@ function* joinInParts(
     for (const found of find(joinFilter(rule.foreign.join("."), own))) {
       if (found === undefined || isTurnAfter(found)) yield undefined;
       // Several parts may find the same document: it belongs to the first of them.
-      if (found === undefined || Math.min(...sought.placesOf(found)) !== at) continue;
+      if (found === undefined || Math.min(...(yield* sought.placesOf(found))) !== at) continue;
       results.push(found);
       if ((held += bytesOfDocument(found)) > bytesMax) return undefined;
       part?.set(held);
@@ -103,6 +108,16 @@ function* joinInParts(
     yield undefined;
   }
   return [results];
+}
+
+function* keysOf(values: readonly BsonValue[], { collation }: QueryContext): Working<string[]> {
+  const keys: string[] = [];
+  for (const value of values) {
+    keys.push(keyIfSmall(value, collation) ?? (yield* keyInSteps(value, collation)));
+    countWork(KEY_WORK);
+    if (isTurnDue()) yield undefined;
+  }
+  return keys;
 }
 
 const nowhere: readonly number[] = [];
@@ -140,7 +155,8 @@ class Sought {
     return joinFilter(this.#path, this.#values);
   }
 
-  add(own: readonly BsonValue[], at: number): void {
+  /** `keys` are those of the values, if they were made in advance. */
+  add(own: readonly BsonValue[], at: number, keys?: readonly string[]): void {
     const { context } = this.#rule;
     countWork(VALUE_WORK * (1 + own.length));
     if (own.every((each) => each === null)) {
@@ -148,8 +164,9 @@ class Sought {
       this.#nullFilter = filterOf(joinFilter(this.#path, []), context);
       this.#values.push(null);
     } else if (this.#isPlain && own.every((each) => each !== null && !isArray(each))) {
-      for (const value of own) {
-        const key = groupKey(value, context.collation);
+      for (let each = 0; each < own.length; each++) {
+        const value = own[each] as BsonValue;
+        const key = keys?.[each] ?? groupKey(value, context.collation);
         const places = this.#byKey.get(key);
         if (places === undefined) this.#values.push(value);
         if (places?.at(-1) !== at) pushTo(this.#byKey, key, at);
@@ -161,8 +178,30 @@ class Sought {
   }
 
   /** The documents that one of the other collection is joined with, each once. */
-  placesOf(found: MqlDocument): readonly number[] {
-    const equal = this.#byKey.size === 0 ? nowhere : this.#withEqualValue(found);
+  *placesOf(found: MqlDocument): Working<readonly number[]> {
+    const { foreign, context } = this.#rule;
+    const { collation } = context;
+    const equal = new Set<number>();
+    for (const value of this.#byKey.size === 0 ? [] : yield* joinValuesInSteps(found, foreign)) {
+      const key = keyIfSmall(value, collation) ?? (yield* keyInSteps(value, collation));
+      for (const at of this.#byKey.get(key) ?? nowhere) equal.add(at);
+      countWork(KEY_WORK);
+      if (isTurnDue()) yield undefined;
+    }
+    return this.#withTested(found, [...equal]);
+  }
+
+  /** As placesOf(), for one small value in a field at the top; otherwise undefined. */
+  placesByBytes(found: MqlDocument): readonly number[] | undefined {
+    if (this.#name === undefined || hasValues(found)) return undefined;
+    const raw = findElement(found, 0, this.#name);
+    if (raw === undefined) return this.#withTested(found, nowhere);
+    if (raw.type === bsonTypes.array || isLargeRaw(raw)) return undefined;
+    return this.#withTested(found, this.#byKey.get(orderedKeyOf(raw)) ?? nowhere);
+  }
+
+  /** Adds the documents whose filters match. */
+  #withTested(found: MqlDocument, equal: readonly number[]): readonly number[] {
     countWork(equal.length);
     if (this.#tests.length === 0 && this.#nullFilter === undefined) return equal;
     const bytes = bytesOf(found);
@@ -170,20 +209,5 @@ class Sought {
     for (const { at, filter } of this.#tests) if (filter.matches(bytes)) places.push(at);
     countWork(places.length + 4 * this.#tests.length);
     return places;
-  }
-
-  #withEqualValue(found: MqlDocument): readonly number[] {
-    if (this.#name !== undefined && !hasValues(found)) {
-      const raw = findElement(found, 0, this.#name);
-      if (raw === undefined) return nowhere;
-      if (raw.type !== bsonTypes.array) return this.#byKey.get(orderedKeyOf(raw)) ?? nowhere;
-    }
-    const { foreign, context } = this.#rule;
-    const places = new Set<number>();
-    for (const value of joinValues(found, foreign)) {
-      const same = this.#byKey.get(groupKey(value, context.collation)) ?? nowhere;
-      for (const at of same) places.add(at);
-    }
-    return [...places];
   }
 }

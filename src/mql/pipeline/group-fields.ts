@@ -11,7 +11,10 @@ import { LARGE_BYTES } from "../large-values.ts";
 import type { MqlDocument } from "../mql-document.ts";
 import { hasValues } from "../mql-document.ts";
 import { mqlError } from "../mql-error.ts";
+import { isTurnDue } from "../pauses.ts";
+import type { Working } from "../steps.ts";
 import { FieldSlots } from "./field-slots.ts";
+import { needsSteps } from "./group-key.ts";
 import type { StageContext } from "./stage.ts";
 import { joinFields, variablesOf } from "./stage.ts";
 
@@ -106,6 +109,31 @@ export class GroupFields {
       const before = isSmall ? 0 : accumulator.heldBytes;
       accumulator.add(inputs[at]);
       if (!isSmall) more += accumulator.heldBytes - before;
+    }
+    return more;
+  }
+
+  /** Whether the inputs need addInSteps(). */
+  hasLarge(values: GroupValues, inputs: readonly Value[]): boolean {
+    for (let at = 0; at < inputs.length; at++) {
+      const input = inputs[at] ?? null;
+      if (typeof input === "object" && values[at]?.addInSteps === undefined) continue;
+      if (needsSteps(input)) return true;
+    }
+    return false;
+  }
+
+  /** As add(). */
+  *addInSteps(values: GroupValues, inputs: readonly Value[]): Working<number> {
+    let more = 0;
+    for (const [at, accumulator] of values.entries()) {
+      const input = inputs[at];
+      const before = accumulator.heldBytes;
+      const isLarge = input !== undefined && needsSteps(input);
+      if (isLarge && accumulator.addInSteps) yield* accumulator.addInSteps(input);
+      else accumulator.add(input);
+      more += accumulator.heldBytes - before;
+      if (isTurnDue()) yield undefined;
     }
     return more;
   }

@@ -1,13 +1,54 @@
 /** Keys that are the same for all values that are equal, under the collation if there is one. */
-import { missingKey, orderedKey } from "../../bson/ordered-key.ts";
+import { countWork } from "../../base/work-meter.ts";
+import { fieldKey, missingKey, nestedKey, orderedKey } from "../../bson/ordered-key.ts";
 import { isArray, isDocument } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
+import { PIECE_LENGTH } from "../collation-pieces.ts";
 import type { Collation } from "../collation.ts";
+import { interruptible, isLargeValue } from "../large-values.ts";
+import { isTurnDue } from "../pauses.ts";
+import type { Working } from "../steps.ts";
+
+/** Keys of elements are joined early, so that the garbage collector never has to move them. */
+const JOINED_PARTS = 1_024;
+const PART_WORK = 6;
 
 /** A missing value has the key of null. */
 export function groupKey(value: BsonValue | undefined, collation?: Collation): string {
   if (value === undefined) return missingKey;
   return orderedKey(collation === undefined ? value : folded(value, collation));
+}
+
+/** Whether making its key or comparing it may take long. */
+export function needsSteps(value: BsonValue): boolean {
+  return typeof value === "string" ? value.length > PIECE_LENGTH : isLargeValue(value);
+}
+
+/** As groupKey(); undefined: the value is large, and needs keyInSteps(). */
+export function keyIfSmall(value: BsonValue, collation?: Collation): string | undefined {
+  return needsSteps(value) ? undefined : groupKey(value, collation);
+}
+
+/** As groupKey(), for a function that can be interrupted; see pauses.ts. */
+export function interruptibleKey(value: BsonValue, collation?: Collation): string {
+  return keyIfSmall(value, collation) ?? interruptible(keyInSteps(value, collation));
+}
+
+export function* keyInSteps(value: BsonValue, collation?: Collation): Working<string> {
+  if (typeof value === "string" && collation?.foldInSteps !== undefined) {
+    return orderedKey(yield* collation.foldInSteps(value));
+  }
+  if (!isLargeValue(value)) return groupKey(value, collation);
+  const joined: string[] = [];
+  const parts: string[] = [];
+  for (const [name, each] of value.entries()) {
+    const key = keyIfSmall(each, collation) ?? (yield* keyInSteps(each, collation));
+    parts.push(typeof name === "string" ? fieldKey(name, key) : key);
+    if (parts.length === JOINED_PARTS) joined.push(parts.splice(0).join(""));
+    countWork(PART_WORK + (key.length >> 6));
+    if (isTurnDue()) yield undefined;
+  }
+  return nestedKey(value, joined.concat(parts));
 }
 
 /** The value with all texts in it as the collation folds them. */

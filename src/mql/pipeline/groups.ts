@@ -24,7 +24,7 @@ import { bytesOfValue } from "../value-memory.ts";
 import { BytesMap } from "./bytes-map.ts";
 import { GroupFields } from "./group-fields.ts";
 import type { GroupValues, InputPlaces } from "./group-fields.ts";
-import { groupKey } from "./group-key.ts";
+import { interruptibleKey, needsSteps } from "./group-key.ts";
 import { HeldBytes, spillingOf } from "./held-bytes.ts";
 import { isTurnAfter, variablesOf } from "./stage.ts";
 import type { StageContext } from "./stage.ts";
@@ -118,7 +118,7 @@ class Groups {
     const known = isShort ? this.#byBytes.get(raw) : undefined;
     if (known !== undefined) return known;
     this.#id = isShort ? slots.value(0) : id.evaluate(document, variablesOf(context));
-    this.#key = groupKey(this.#id, context.collation);
+    this.#key = interruptibleKey(this.#id ?? null, context.collation);
     const group = this.#groups.get(this.#key);
     const isRemembered = isShort && group !== undefined && this.#byBytes.size < RAW_KEYS_MAX;
     if (isRemembered) this.#byBytes.add(raw, group);
@@ -138,10 +138,16 @@ class Groups {
       group = this.#create(this.#key, id);
       this.#groups.add(this.#key, group);
     }
+    if (this.#plan.fields.hasLarge(group.values, inputs)) return this.#addLarge(group, inputs);
     const more = this.#plan.fields.add(group.values, inputs);
     if (more === 0 && group === this.#group) return undefined;
     this.#held.add(more);
     return this.#isOverBudget() ? this.#spill() : undefined;
+  }
+
+  *#addLarge({ values }: Group, inputs: readonly Value[]): Working<void> {
+    this.#held.add(yield* this.#plan.fields.addInSteps(values, inputs));
+    if (this.#isOverBudget()) yield* this.#spill();
   }
 
   #create(key: string, id: BsonValue): Group {
@@ -214,20 +220,26 @@ class Groups {
       const record = yield* valuesInSteps(entry.document);
       const id = record.get("id");
       group ??= id === undefined ? this.#groups.get(entry.key) : this.#create(entry.key, id);
-      this.#held.add(this.#addRecord(group as Group, record));
+      this.#held.add(yield* this.#addRecord(group as Group, record));
     }
     if (group !== undefined) yield this.#resultOf(group);
   }
 
   /** Returns how many bytes more the group holds. */
-  #addRecord({ values }: Group, record: BsonDocument): number {
+  *#addRecord({ values }: Group, record: BsonDocument): Working<number> {
     const { fields } = this.#plan;
-    if (record.has("id")) return fields.add(values, fields.unpack(record));
+    if (record.has("id")) {
+      const inputs = fields.unpack(record);
+      if (fields.hasLarge(values, inputs)) return yield* fields.addInSteps(values, inputs);
+      return fields.add(values, inputs);
+    }
     const accumulator = values[record.get("field") as number] as ValueAccumulator;
     const before = accumulator.heldBytes;
     for (const value of record.get("values") as BsonArray) {
-      accumulator.add(value);
+      if (accumulator.addInSteps && needsSteps(value)) yield* accumulator.addInSteps(value);
+      else accumulator.add(value);
       countWork(VALUE_WORK);
+      if (isTurnDue()) yield undefined;
     }
     return accumulator.heldBytes - before;
   }

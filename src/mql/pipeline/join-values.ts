@@ -1,15 +1,28 @@
 /** The values by which $lookup and $graphLookup join documents: all at a path, through arrays. */
+import { findElement } from "../../bson/read.ts";
 import { isArray, isDocument } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import type { FilterNode } from "../filter/filter-node.ts";
-import { fieldOf } from "../mql-document.ts";
+import { LARGE_BYTES, readInSteps } from "../large-values.ts";
+import { fieldOf, hasValues } from "../mql-document.ts";
 import type { MqlDocument } from "../mql-document.ts";
+import type { Working } from "../steps.ts";
 import type { FieldPath } from "./field-path.ts";
 
 /** An array at the end of the path gives its elements. Missing values give none. */
 export function joinValues(document: MqlDocument, [top = "", ...rest]: FieldPath): BsonValue[] {
   const values: BsonValue[] = [];
   collect(fieldOf(document, top), rest, values);
+  return values;
+}
+
+/** As joinValues(); a large field is decoded with pauses. */
+export function* joinValuesInSteps(document: MqlDocument, path: FieldPath): Working<BsonValue[]> {
+  if (hasValues(document) || document.length <= LARGE_BYTES) return joinValues(document, path);
+  const [top = "", ...rest] = path;
+  const found = findElement(document, 0, Buffer.from(top, "utf8"));
+  const values: BsonValue[] = [];
+  if (found !== undefined) collect(yield* readInSteps(found), rest, values);
   return values;
 }
 

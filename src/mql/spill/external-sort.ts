@@ -81,12 +81,14 @@ export class ExternalSort<K> {
     const store = (this.#stores[0] ??= new RunStore(this.#stage, this.#memory));
     const writer = new RunWriter(store);
     for (const { key, document } of yield* this.#takeOpen()) {
-      const bytes = bytesIfSmall(document) ?? (yield* encodeInSteps(document));
-      writer.add(this.#order.encode(key), bytes);
-      countWork(ENTRY_WORK);
       if (isTurnDue()) yield undefined;
+      const bytes = bytesIfSmall(document) ?? (yield* encodeInSteps(document));
+      const large = this.#order.encodeLarge?.(key);
+      writer.add(large ? yield* large : this.#order.encode(key), bytes);
+      countWork(ENTRY_WORK);
     }
     this.#runs.push(writer.finish());
+    if (isTurnDue()) yield undefined;
     this.#openBytes = 0;
   }
 
@@ -133,7 +135,9 @@ export class ExternalSort<K> {
       const writer = new RunWriter(store);
       for (const entry of this.#merged(this.#runs.slice(from, end))) {
         if (entry === undefined) yield undefined;
-        else writer.add(this.#order.encode(entry.key), entry.document as Buffer);
+        if (entry === undefined) continue;
+        const large = this.#order.encodeLarge?.(entry.key);
+        writer.add(large ? yield* large : this.#order.encode(entry.key), entry.document as Buffer);
       }
       longer.push(writer.finish());
       from = end;
@@ -143,12 +147,15 @@ export class ExternalSort<K> {
   }
 
   *#merged(runs: readonly Run[]): Steps<Entry<K>> {
-    const { compare, decode } = this.#order;
+    const { compare, decode, decodeLarge } = this.#order;
     const heads = new Heap<Head<K>>((a, b) => (compare(a.key, b.key) || a.place - b.place) < 0);
     let bytes = 0;
     for (const [place, run] of runs.entries()) {
       const reader = new RunReader(this.#stores[0] as RunStore, run);
-      if (reader.next()) heads.push({ reader, place, key: decode(reader.key) });
+      if (reader.next()) {
+        const large = decodeLarge?.(reader.key);
+        heads.push({ reader, place, key: large ? yield* large : decode(reader.key) });
+      }
       this.#part.set((bytes += run.readerBytes));
       if (isTurnDue()) yield undefined;
     }
@@ -157,7 +164,8 @@ export class ExternalSort<K> {
       const document = reader.document();
       yield { key, document };
       if (reader.next()) {
-        head.key = decode(reader.key);
+        const large = decodeLarge?.(reader.key);
+        head.key = large ? yield* large : decode(reader.key);
         heads.replace(head);
       } else heads.pop();
       if (isTurnAfter(document)) yield undefined;

@@ -1,5 +1,6 @@
 /** Operators that order the elements of arrays, or choose the first ones, and $zip. */
 import { countWork } from "../../../base/work-meter.ts";
+import { compareValues } from "../../../bson/compare.ts";
 import { isArray, typeName } from "../../../bson/types.ts";
 import type { BsonArray, BsonValue } from "../../../bson/types.ts";
 import { mqlError } from "../../mql-error.ts";
@@ -21,10 +22,12 @@ export const orderOperators: Operators = {
   $firstN: chosen((array, count) => array.slice(0, count)),
   $lastN: chosen((array, count) => array.slice(-count)),
   $minN: chosen((array, count, { scope }) => {
-    return finished(firstInOrder(array, count, (a, b) => scope.compare(a, b)));
+    const compareText = scope.query.collation?.compareText;
+    return finished(firstInOrder(array, count, (a, b) => compareValues(a, b, compareText)));
   }),
   $maxN: chosen((array, count, { scope }) => {
-    return finished(firstInOrder(array, count, (a, b) => scope.compare(b, a)));
+    const compareText = scope.query.collation?.compareText;
+    return finished(firstInOrder(array, count, (a, b) => compareValues(b, a, compareText)));
   }),
   $sortArray: compileSortArray,
   $zip: compileZip,

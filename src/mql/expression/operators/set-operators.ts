@@ -5,7 +5,7 @@ import type { BsonArray, BsonValue } from "../../../bson/types.ts";
 import { LargeMap } from "../../large-map.ts";
 import { mqlError } from "../../mql-error.ts";
 import { eachIndex, finished, isTurnDue, keepBytes } from "../../pauses.ts";
-import { groupKey } from "../../pipeline/group-key.ts";
+import { keyIfSmall, keyInSteps } from "../../pipeline/group-key.ts";
 import { sortedInSteps } from "../../sorted-runs.ts";
 import type { Working } from "../../steps.ts";
 import { binary, unary, variadic } from "../operator.ts";
@@ -58,8 +58,9 @@ interface Adding {
 
 function* setOf(array: BsonArray, { scope }: Call, adding: Adding = {}): Working<ValueSet> {
   const { into = new LargeMap<Member>(), isWanted } = adding;
+  const { collation } = scope.query;
   for (const value of array) {
-    const key = groupKey(value, scope.query.collation);
+    const key = keyIfSmall(value, collation) ?? (yield* keyInSteps(value, collation));
     if (into.get(key) === undefined && isWanted?.(key) !== false) {
       into.add(key, { key, value });
       keepBytes(MEMBER_BYTES + key.length);

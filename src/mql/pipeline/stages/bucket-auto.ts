@@ -165,7 +165,10 @@ function* bucketsOf(
       bucket = new Bucket(rule, lower ?? value, wanted);
       bucket.takes(value);
     }
-    held.add(fields.add(bucket.values, fields.unpack(yield* valuesInSteps(entry.document))));
+    const { values } = bucket;
+    const inputs = fields.unpack(yield* valuesInSteps(entry.document));
+    const isLarge = fields.hasLarge(values, inputs);
+    held.add(isLarge ? yield* fields.addInSteps(values, inputs) : fields.add(values, inputs));
   }
   if (bucket !== undefined) yield bucket.result(undefined);
 }

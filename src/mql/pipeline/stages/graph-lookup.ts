@@ -18,10 +18,10 @@ import { bytesOfValue } from "../../value-memory.ts";
 import { checkCollection } from "../collection-argument.ts";
 import { fieldPath, withDocumentsAt, withValueAt } from "../field-path.ts";
 import type { FieldPath } from "../field-path.ts";
-import { groupKey } from "../group-key.ts";
+import { groupKey, keyIfSmall, keyInSteps } from "../group-key.ts";
 import { bytesOfDocument, HeldBytes } from "../held-bytes.ts";
 import { indexable } from "../indexable-filter.ts";
-import { joinValues } from "../join-values.ts";
+import { joinValuesInSteps } from "../join-values.ts";
 import type { CollectionName, PipelineSources } from "../pipeline.ts";
 import type { Stage, StageContext } from "../stage.ts";
 import { documentArgument, isTurnAfter, variablesOf } from "../stage.ts";
@@ -165,7 +165,8 @@ class Search {
     for (const value of values) {
       countWork(VALUE_WORK);
       if (isTurnDue()) yield undefined;
-      const key = groupKey(value, this.#graph.context.collation);
+      const { collation } = this.#graph.context;
+      const key = keyIfSmall(value, collation) ?? (yield* keyInSteps(value, collation));
       if (this.#asked.get(key) !== undefined) continue;
       this.#asked.add(key, true);
       this.#held.add(ENTRY_BYTES + key.length + bytesOfValue(value));
@@ -193,7 +194,7 @@ class Search {
         depthField === undefined ? document : withValueAt(document, depthField, BigInt(depth));
       this.#found.add(key, result);
       this.#held.add(ENTRY_BYTES + key.length + bytesOfDocument(result));
-      yield* this.#addNew(joinValues(result, connectFrom), next);
+      yield* this.#addNew(yield* joinValuesInSteps(result, connectFrom), next);
     }
   }
 

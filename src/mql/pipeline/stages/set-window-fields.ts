@@ -1,7 +1,6 @@
 /** $setWindowFields: fields that are computed from the documents around each one. */
 import { keyU32, readKeyU32 } from "../../../base/key.ts";
 import { compareValues } from "../../../bson/compare.ts";
-import { orderedKey } from "../../../bson/ordered-key.ts";
 import { isArray } from "../../../bson/types.ts";
 import type { BsonArray, BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { compileSort } from "../../compile-sort.ts";
@@ -16,6 +15,7 @@ import { byteOrder, valueOrder } from "../../spill/key-order.ts";
 import type { KeyOrder } from "../../spill/key-order.ts";
 import type { Steps } from "../../steps.ts";
 import { eachDocument } from "../each-document.ts";
+import { interruptibleKey } from "../group-key.ts";
 import { fieldPath } from "../field-path.ts";
 import { topOf } from "../filter-fields.ts";
 import { newNode, projector } from "../projection-tree.ts";
@@ -101,7 +101,7 @@ function byteKeys({ order, context }: WindowStage): Keys<string> | undefined {
   return {
     order: byteOrder,
     keyOf(partition, document) {
-      const start = orderedKey(partition);
+      const start = interruptibleKey(partition);
       return start + (order?.bytesOf?.(order.keyOf(document)) ?? "") + keyU32(start.length);
     },
     isSamePartition: (a, b) => b.startsWith(a.slice(0, readKeyU32(a, a.length - LENGTH_BYTES))),

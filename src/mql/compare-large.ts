@@ -1,0 +1,40 @@
+/** Compares large arrays and documents with pauses. */
+import { compareFieldHeads, compareUnlessLong } from "../bson/compare.ts";
+import type { CompareText } from "../bson/compare.ts";
+import type { BsonArray, BsonDocument, BsonValue } from "../bson/types.ts";
+import { interruptible } from "./large-values.ts";
+import { isTurnDue } from "./pauses.ts";
+import type { Working } from "./steps.ts";
+
+type Nested = BsonArray | BsonDocument;
+
+/** As compareValues(), for a function that can be interrupted; see pauses.ts. */
+export function compareLarge(a: BsonValue, b: BsonValue, compareText?: CompareText): number {
+  return compareUnlessLong(a, b, compareText) ?? interruptible(compareParts(a, b, compareText));
+}
+
+export function* compareInSteps(
+  a: BsonValue,
+  b: BsonValue,
+  compareText?: CompareText,
+): Working<number> {
+  return compareUnlessLong(a, b, compareText) ?? (yield* compareParts(a, b, compareText));
+}
+
+/** Both values are arrays, or both are documents. */
+function* compareParts(a: BsonValue, b: BsonValue, compareText?: CompareText): Working<number> {
+  const others = (b as Nested).entries();
+  for (const part of (a as Nested).entries()) {
+    if (isTurnDue()) yield undefined;
+    const other = others.next().value;
+    if (other === undefined) return 1;
+    const order =
+      (typeof part[0] === "string" && compareFieldHeads(part as Field, other as Field)) ||
+      (compareUnlessLong(part[1], other[1], compareText) ??
+        (yield* compareParts(part[1], other[1], compareText)));
+    if (order !== 0) return order;
+  }
+  return others.next().done === true ? 0 : -1;
+}
+
+type Field = [name: string, value: BsonValue];

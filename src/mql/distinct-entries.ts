@@ -1,0 +1,39 @@
+/** The values that distinct finds in documents, each with a key that equal values share. */
+import { countWork } from "../base/work-meter.ts";
+import type { BsonValue } from "../bson/types.ts";
+import type { Collation } from "./collation.ts";
+import { LARGE_BYTES } from "./large-values.ts";
+import { isTurnDue } from "./pauses.ts";
+import { keyIfSmall, keyInSteps } from "./pipeline/group-key.ts";
+import type { Steps } from "./steps.ts";
+import { valuesAt, valuesAtInSteps } from "./values-at.ts";
+
+export interface DistinctEntry {
+  readonly key: string;
+  readonly value: BsonValue;
+}
+
+/** Making a key and looking it up. */
+const ENTRY_WORK = 8;
+
+/** Equal values are not removed. */
+export function* distinctEntries(
+  documents: Steps<Buffer>,
+  path: string,
+  collation: Collation | undefined,
+): Steps<DistinctEntry> {
+  for (const document of documents) {
+    countWork(ENTRY_WORK + ((document?.length ?? 0) >> 5));
+    if (document === undefined || isTurnDue()) yield undefined;
+    if (document === undefined) continue;
+    const read = document.length > LARGE_BYTES ? valuesAtInSteps : valuesAt;
+    for (const value of read(document, path)) {
+      countWork(ENTRY_WORK);
+      if (value === undefined || isTurnDue()) yield undefined;
+      if (value === undefined) continue;
+      const own = typeof value === "string" ? collation : undefined;
+      const key = keyIfSmall(value, own) ?? (yield* keyInSteps(value, own));
+      yield { key, value };
+    }
+  }
+}
