@@ -166,8 +166,8 @@ export class Documents extends BucketDefinitions {
   }
 
   /** Reads all documents and entries of indexes. Throws NamespaceNotFound. */
-  check(session: Session, bucket: string): MaybePromise<BucketCheck> {
-    return checkDocuments(this.#parts, session, bucket);
+  check(session: Session, bucket: string, maxTimeMs?: number): MaybePromise<BucketCheck> {
+    return checkDocuments(this.#parts, session, { bucket, maxTimeMs });
   }
 
   /** Buckets that do not exist are created. Resolves when the indexes are ready. */

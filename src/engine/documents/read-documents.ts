@@ -209,11 +209,11 @@ export function distinctValues(
 export function checkDocuments(
   parts: ReadParts,
   session: Session,
-  name: string,
+  { bucket: name, maxTimeMs }: { readonly bucket: string; readonly maxTimeMs: number | undefined },
 ): MaybePromise<BucketCheck> {
   parts.buckets.get(session.view(), session, name);
   let result: BucketCheck | undefined;
-  return reduce<BucketCheck, BucketCheck>({ ...parts, session, maxTimeMs: undefined }, {
+  return reduce<BucketCheck, BucketCheck>({ ...parts, session, maxTimeMs }, {
     open: (view) => checkBucket(view, parts.buckets.get(view, session, name)),
     add: (check) => (result = check),
     clear: () => (result = undefined),

@@ -13,6 +13,7 @@ import { onCollection, onDatabase, placeOf, withAction } from "../access.ts";
 import type { Call, CommandRows } from "../command.ts";
 import { wholeNumber } from "../request/answer.ts";
 import { collectionIn, splitNamespace } from "../request/names.ts";
+import { maxTimeIn } from "../request/query-options.ts";
 import { isViewInfo } from "../view-options.ts";
 
 const nothing: BucketStats = { documents: 0, bytes: 0, indexes: [] };
@@ -133,7 +134,7 @@ function validate(call: Call): MaybePromise<BsonDocument> {
   const skipped = client.server.documents.listIndexes(session, bucket)
     .filter(({ state }) => state !== "ready")
     .map(({ name, error = "it is being built" }) => `Index '${name}' was not checked: ${error}`);
-  return afterwards(client.server.documents.check(session, bucket), (check) => {
+  return afterwards(client.server.documents.check(session, bucket, maxTimeIn(args)), (check) => {
     const fields = checkFields(check, skipped);
     return new Map([["ns", ns], ["uuid", new Binary(4, info.uuid)], ...fields]);
   });
