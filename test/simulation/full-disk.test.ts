@@ -6,9 +6,12 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { isCronosError } from "../../src/base/errors.ts";
 import type { Engine } from "../../src/engine/engine.ts";
+import { numbered } from "../support/documents-database.ts";
+import { documentOf, encoded } from "../support/documents-fixture.ts";
 import { Inbox } from "../support/engine-fixture.ts";
 import { SimulatedNode } from "../support/simulated-node.ts";
 import { seeds } from "../support/torture.ts";
+import { until } from "../support/until.ts";
 
 const topic = "t";
 const farFuture = Date.UTC(2040, 0, 1);
@@ -179,5 +182,37 @@ test("on a full disk all goes on that frees space", async () => {
   await node.clock.advance(1000);
   assert.equal(db.notWritable(), undefined);
   await keys.set("new", "x");
+  await db.close();
+});
+
+test("createIndexes() fails when the disk fills up, and a background build pauses", async (t) => {
+  const node = new SimulatedNode(1, settings);
+  const db = await node.open();
+  const { documents } = db;
+  const session = db.openSession();
+  const rows = numbered(3_000, (id) => ({ a: `${id}`.repeat(20), b: `${id}`.repeat(20) }));
+  await documents.insert(session, { bucket: "b", documents: rows.map(encoded) });
+  await session.settled();
+  const states = (): string => {
+    return documents.listIndexes(session, "b").map(({ name, state }) => `${name} ${state}`).join();
+  };
+  // Only the reserve is left, which the database notices after its next write.
+  await node.clock.advance(2 * recoveryMs);
+  const full = t.mock.method(node.disk, "freeBytes", async () => 1_000_000);
+  const indexes = [{ key: documentOf({ a: 1 }) }, { key: documentOf({ b: 1 }) }];
+  documents.beginIndexes(session, "b", indexes.slice(0, 1));
+  const created = Promise.resolve(documents.createIndexes(session, "b", indexes));
+  const refused = assert.rejects(created, (error) => isCronosError(error, "DISK_FULL"));
+  await until(() => node.warnings.some((each) => each.startsWith("Index cannot be built now")));
+  await node.clock.advance(2 * recoveryMs);
+  await refused;
+  await node.settle();
+  assert.equal(states(), "a_1 building");
+
+  full.mock.restore();
+  await node.clock.advance(3 * recoveryMs);
+  await until(() => states() === "a_1 ready");
+  await documents.createIndexes(session, "b", indexes);
+  assert.equal(states(), "a_1 ready,b_1 ready");
   await db.close();
 });

@@ -51,8 +51,8 @@ export interface IndexBuilderParts extends WriteParts {
 interface Build {
   readonly indexId: number;
   readonly done: Promise<void>;
-  /** Somebody waits for it, and gets the error. */
-  isAwaited: boolean;
+  /** Each rejects a request that waits for the build. */
+  readonly waiters: ((error: CronosError) => void)[];
   /** Called when the index has all entries, or will not have them soon. */
   readonly onFilled: (() => void)[];
 }
@@ -92,31 +92,36 @@ export class IndexBuilder {
     const { buckets, shard } = this.#parts;
     for (const { indexes } of buckets.catalog.list(shard.tip)) {
       for (const { id, state, isRebuilding } of indexes) {
-        if (state === "building" && isRebuilding !== true) this.build(id, false);
+        if (state === "building" && isRebuilding !== true) this.build(id);
       }
     }
   }
 
   /** Builds an index that is defined; resolves when it is ready. `name` saves a search. */
-  build(indexId: number, isAwaited: boolean, name?: BucketName): Promise<void> {
+  build(indexId: number, name?: BucketName): Promise<void> {
     const running = this.#builds.get(indexId);
-    if (running !== undefined) {
-      running.isAwaited ||= isAwaited;
-      return running.done;
-    }
+    if (running !== undefined) return running.done;
     const done = this.#build(indexId, name).finally(() => {
       this.#tellFilled(indexId);
       this.#builds.delete(indexId);
       this.#fills.delete(indexId);
     });
-    this.#builds.set(indexId, { indexId, done, isAwaited, onFilled: [] });
-    if (!isAwaited) done.catch(() => {});
+    this.#builds.set(indexId, { indexId, done, waiters: [], onFilled: [] });
+    done.catch(() => {});
     return done;
+  }
+
+  /** Like build(), but rejects when the disk is full, which can last until an operator acts. */
+  buildForRequest(indexId: number): Promise<void> {
+    return new Promise((resolve, reject) => {
+      this.build(indexId).then(resolve, reject);
+      this.#builds.get(indexId)?.waiters.push(reject);
+    });
   }
 
   /** Builds a unique index now; resolves when it has all entries, or its build ends or pauses. */
   filled(indexId: number, name: BucketName): Promise<void> {
-    void this.build(indexId, false, name);
+    void this.build(indexId, name);
     return new Promise((resolve) => this.#builds.get(indexId)?.onFilled.push(resolve));
   }
 
@@ -153,6 +158,10 @@ export class IndexBuilder {
         if (!canPass(error)) throw error;
         this.#tellFilled(indexId);
         await this.#pause(error);
+        // The request drops its indexes, which needs the log to have recovered during the pause.
+        if (error.code === "DISK_FULL" && !this.#isClosed) {
+          for (const reject of this.#builds.get(indexId)?.waiters.splice(0) ?? []) reject(error);
+        }
       }
     }
   }
@@ -261,7 +270,7 @@ export class IndexBuilder {
   }
 
   async #fail(indexId: number, error: string): Promise<void> {
-    const isAwaited = this.#builds.get(indexId)?.isAwaited === true;
+    const isAwaited = (this.#builds.get(indexId)?.waiters.length ?? 0) > 0;
     const kept = await this.#parts.shard.execute((tx) => {
       const place = this.#find(tx, indexId, undefined);
       if (place === undefined) return undefined;

@@ -39,7 +39,7 @@ export interface CreatedIndexes {
   readonly isNewBucket: boolean;
 }
 
-/** All or none: if one is refused or the time is over, the others are dropped again. */
+/** All or none: if one is refused, the time is over or the disk is full, all are dropped again. */
 export function createIndexes(
   parts: IndexParts,
   session: Session,
@@ -60,7 +60,7 @@ export function beginIndexes(
   { bucket, indexes }: AddedIndexes,
 ): void {
   const { ids } = addIndexes(parts, session, { bucket, indexes, keepsFailed: true });
-  for (const id of ids) void parts.builder.build(id, false);
+  for (const id of ids) void parts.builder.build(id);
 }
 
 interface Builds extends Pick<AddedIndexes, "bucket" | "maxTimeMs"> {
@@ -78,10 +78,11 @@ async function build(parts: IndexParts, session: Session, builds: Builds): Promi
     if (maxTimeMs) timer = parts.clock.after(maxTimeMs, () => reject(late()));
   });
   try {
-    await Promise.race([expired, Promise.all(ids.map((id) => parts.builder.build(id, true)))]);
+    await Promise.race([expired, Promise.all(ids.map((id) => parts.builder.buildForRequest(id)))]);
   } catch (error) {
     // After other errors, such as a shutdown, the builds go on later.
-    if (!isOfDocument(error) && !isCronosError(error, "TIMEOUT")) throw error;
+    const isAtLimit = isCronosError(error, "TIMEOUT") || isCronosError(error, "DISK_FULL");
+    if (!isOfDocument(error) && !isAtLimit) throw error;
     const left = parts.buckets.find(parts.shard.tip, session, bucket)?.indexes ?? [];
     for (const { id, name } of left) {
       if (added.includes(id)) dropIndexes(parts, session, { bucket, index: name });

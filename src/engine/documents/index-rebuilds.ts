@@ -107,7 +107,7 @@ export class IndexRebuilds {
     this.#running++;
     for (let place = places.pop(); place !== undefined && !this.#isClosed; place = places.pop()) {
       const { bucket, index } = place;
-      await this.#builder.build(index.id, false, bucket).catch((error: unknown) => {
+      await this.#builder.build(index.id, bucket).catch((error: unknown) => {
         // The builder has reported an error of a document.
         if (this.#isClosed || isOfDocument(error) || isCronosError(error, "CLOSED")) return;
         const { message } = toCronosError(error);
