@@ -18,3 +18,14 @@ test("a descending key that ends with ff can be followed by another field", asyn
   const { ids } = await plannedBucket(t, [{ at: -1, b: 1 }], [{ _id: 0, at, b: 1 }]);
   assert.deepEqual(await ids({ at, b: 1 }), [0]);
 });
+
+test("entries with a value that fails a test are sought past, in both directions", async (t) => {
+  const rows = numbered(1_000, (id) => ({ a: id < 3 ? 2 * id + 1 : 2 * (id % 4) }));
+  const filter = { a: { $mod: [2, 1] } };
+  for (const direction of [1, -1]) {
+    const { ids, cost } = await plannedBucket(t, [{ a: direction }], rows);
+    assert.deepEqual(await ids(filter, { a: 1 }), [0, 1, 2]);
+    assert.deepEqual(await ids(filter, { a: -1 }), [2, 1, 0]);
+    for (const a of [1, -1]) assert.ok((await cost(filter, { a })).keys < 70);
+  }
+});

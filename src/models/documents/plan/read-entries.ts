@@ -95,7 +95,7 @@ export function* checkedRows(
       skipped = 0;
       const outcome = check(row[0], path);
       const bound = (yield outcome === true ? row : undefined) ?? outcome;
-      if (typeof bound === "boolean") continue;
+      if (bound === true) continue;
       if (isReversed) end = bound;
       else start = bound;
       if (start >= end) return;
@@ -105,7 +105,7 @@ export function* checkedRows(
 }
 
 /** Whether an entry passes; or, if it does not, the bound of the rows that may come next. */
-function check(row: Key, { fields, checks, order }: AccessPath): boolean | Key {
+function check(row: Key, { fields, checks, order }: AccessPath): true | Key {
   let from = HEAD_BYTES;
   let at = 0;
   for (const each of checks) {
@@ -114,8 +114,10 @@ function check(row: Key, { fields, checks, order }: AccessPath): boolean | Key {
     const key = row.slice(from, endOfKey(row, from, isDescending));
     const next = nextRange(key, each, order === "reverse");
     if (next === true) {
-      if (each.test?.(isDescending ? invertedKey(key) : key) === false) return false;
-      continue;
+      if (each.test?.(isDescending ? invertedKey(key) : key) !== false) continue;
+      // All entries with this value fail the test.
+      const rejected = row.slice(0, from + key.length);
+      return order === "reverse" ? rejected : after(rejected);
     }
     const before = row.slice(0, from);
     if (order === "reverse") return before + (next?.end ?? "");
