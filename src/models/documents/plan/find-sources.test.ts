@@ -33,3 +33,13 @@ test("planning a huge filter takes bounded work, and the query still has its res
     assert.deepEqual(await ids(given), [2]);
   }
 });
+
+test("a partial index that begins with the sort is a source without bounds", async (t) => {
+  const rows = numbered(600, (id) => ({ a: id, ...(id % 20 === 0 ? { rare: id } : {}) }));
+  const { cost, documents, session } = await plannedBucket(t, [{ a: 1 }], rows);
+  const partialFilter = documentOf({ rare: { $exists: true } });
+  await documents.createIndexes(session, "b", [{ key: documentOf({ a: 1, b: 1 }), partialFilter }]);
+  await session.settled();
+  const found = await cost({ rare: { $gte: 500 } }, { a: 1 }, 10);
+  assert.deepEqual([found.returned, found.documents], [5, 30]);
+});

@@ -52,7 +52,10 @@ export class SourceFinder {
     const paths = all.some(({ path }) => path === "_id") ? [primaryPath(wanted)] : [];
     for (const rules of this.#indexes) {
       const first = rules.index.fields[0]?.path;
-      if (all.some(({ path }) => path === first)) paths.push(...indexPaths(rules, wanted));
+      const isBounded = all.some(({ path }) => path === first);
+      // A sparse or partial index leaves out documents even without bounds.
+      const isSorting = lacksDocuments(rules) && wanted.sort?.[0]?.path === first;
+      if (isBounded || isSorting) paths.push(...indexPaths(rules, wanted));
     }
     return paths.filter(({ boundFields, checks, rules }) => {
       return boundFields > 0 || checks.length > 0 || lacksDocuments(rules);
