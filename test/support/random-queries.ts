@@ -16,11 +16,7 @@ export interface RandomQuery {
 
 export class RandomQueries {
   readonly #random: SeededRandom;
-  /**
-   * Fields that decide whether a sparse or partial index applies. They get no $expr: mongod cannot
-   * use such an index for it, and then may read many more entries but fewer documents than we do.
-   */
-  readonly #selecting = new Set<string>();
+  readonly #sparseFields = new Set<string>();
 
   constructor(seed: number) {
     this.#random = new SeededRandom(seed);
@@ -43,8 +39,7 @@ export class RandomQueries {
       const key = Object.fromEntries(own.map((field) => [field, this.#pick([1, 1, -1] as const)]));
       const options = this.#pick<Document>([{}, {}, {}, {}, { sparse: true }, this.#partial()]);
       byKey.set(own.join(), { key, ...options });
-      const partial = Object.keys(options["partialFilterExpression"] ?? {});
-      for (const field of options["sparse"] === true ? own : partial) this.#selecting.add(field);
+      if (options["sparse"] === true) for (const field of own) this.#sparseFields.add(field);
     }
     return [...byKey.values()];
   }
@@ -56,7 +51,8 @@ export class RandomQueries {
     const parts = conditions.map((field) => this.#condition(field));
     if (parts.length === 0 || this.#chance(0.4)) {
       const branch = (): Document => {
-        return { $and: this.#some(unused, this.#pick([1, 1, 2])).map((f) => this.#condition(f)) };
+        const own = this.#some(unused, this.#pick([1, 1, 2]));
+        return { $and: own.map((field) => this.#condition(field, true)) };
       };
       parts.push({ $or: this.#several(1, 3, branch) });
     }
@@ -74,7 +70,7 @@ export class RandomQueries {
     return { partialFilterExpression: this.#pick([{ flag: 1 }, { rare: { $exists: true } }]) };
   }
 
-  #condition(field: Field | "_id"): Document {
+  #condition(field: Field | "_id", isInOr = false): Document {
     const value = (): string | number => this.#value(field === "_id" ? "rank" : field);
     const [low, high] = [value(), value()].sort((a, b) => (a < b ? -1 : 1));
     const common = [
@@ -92,8 +88,10 @@ export class RandomQueries {
       name: [new RegExp(`^${String(value()).slice(0, -1)}`), /37/],
       tags: [{ $all: [value(), value()] }, { $size: 0 }],
     };
-    if (field !== "tags" && !this.#selecting.has(field) && this.#chance(0.1)) {
-      return { $expr: { [this.#pick(["$eq", "$eq", "$gt", "$lte"])]: [`$${field}`, value()] } };
+    if (field !== "tags" && this.#chance(0.1)) {
+      // In an $or, mongod 8 uses a sparse index for $lte, and loses documents without the field.
+      const range = isInOr && this.#sparseFields.has(field) ? "$gte" : "$lte";
+      return { $expr: { [this.#pick(["$eq", "$eq", "$gt", range])]: [`$${field}`, value()] } };
     }
     return { [field]: this.#pick([...common, ...(own[field] ?? [])]) };
   }

@@ -21,7 +21,7 @@ import type { AccessPath } from "./access-path.ts";
 import { Lane } from "./lane.ts";
 import type { LaneOptions } from "./lane.ts";
 import type { Reading } from "./read-entries.ts";
-import { hasDoubles, LOOK_AHEAD_ENTRIES } from "./source.ts";
+import { hasDoubles, LOOK_AHEAD_ENTRIES, mayBeShorter, SPARSE_ROWS_MAX } from "./source.ts";
 import type { Source } from "./source.ts";
 
 /** Entries that are read before others have a turn: well below a millisecond. */
@@ -30,8 +30,6 @@ export const STEP_ROWS = 128;
 const FIRST_ENTRIES = 16;
 /** A source is read ahead until it has so many times the rows of the shortest. */
 const LONGER_MAX = 3;
-/** A source whose checks reject most of its rows is read so far in search of its next entries. */
-const SPARSE_ROWS_MAX = 4_096;
 /** After so many documents the source stays the same, so that no more need to be remembered. */
 const REMEMBERED_MAX = 200_000;
 
@@ -180,7 +178,9 @@ export class Race {
   #isInRace(lane: Lane): boolean {
     const [shortest] = this.#ended;
     if (shortest === undefined || !lane.canReadAhead) return lane.canReadAhead;
-    return lane.rows <= LONGER_MAX * shortest.rows + FIRST_ENTRIES;
+    if (lane.rows <= LONGER_MAX * shortest.rows + FIRST_ENTRIES) return true;
+    // The source with the fewest rows need not have the fewest candidates.
+    return mayBeShorter(lane, shortest);
   }
 
   #noteEnd(lane: Lane): void {

@@ -18,3 +18,14 @@ test("a branch with two indexes is read through the shorter one", async (t) => {
   assert.equal(returned, 11);
   assert.ok(documents <= 25, String(documents));
 });
+
+test("a source with more rows but far fewer candidates wins, at a bounded cost", async (t) => {
+  const { cost } = await plannedBucket(t, [{ b: 1 }, { c: 1, b: 1 }], rows);
+  const filter = { b: { $in: [7, 8] }, c: { $gt: 850 } };
+  const alone = await cost(filter);
+  const inBranch = await cost({ $or: [filter, { _id: -1 }] });
+  assert.deepEqual([alone.returned, inBranch.returned], [2, 2]);
+  for (const { documents } of [alone, inBranch]) assert.ok(documents <= 6, String(documents));
+  const { keys } = await cost({ b: 7, c: { $gt: 300 } });
+  assert.ok(keys < 200, String(keys));
+});

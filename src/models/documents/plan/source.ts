@@ -14,6 +14,22 @@ import type { Entries, Entry, Reading } from "./read-entries.ts";
 export const LOOK_AHEAD_ENTRIES = 6;
 /** Entries of one source that are held in memory: about 20 MB. */
 export const HELD_ENTRIES_MAX = 100_000;
+/** A source whose checks reject most of its rows is read so far in search of its next entries. */
+export const SPARSE_ROWS_MAX = 4_096;
+/** Rows of such a source that are read for each document that it may save. */
+const ROWS_PER_SAVED_DOCUMENT = 16;
+
+interface Progress {
+  readonly rows: number;
+  /** The rows that passed the checks. */
+  readonly found: number;
+}
+
+/** Whether a source has so few candidates that it is worth reading after another one has ended. */
+export function mayBeShorter({ rows, found }: Progress, ended: Progress): boolean {
+  const rowsMax = Math.min(ROWS_PER_SAVED_DOCUMENT * (ended.found - found), SPARSE_ROWS_MAX);
+  return 2 * found < ended.found && rows < ended.rows + rowsMax;
+}
 
 export type Source =
   | { readonly kind: "path"; readonly path: AccessPath }
@@ -106,28 +122,34 @@ function* merged(parts: readonly Entries[]): Entries {
 }
 
 /**
- * The entries of the part that ends first. Until that is known it passes on a few of the part that
- * has found the fewest, so that a query with a limit need not wait for the end of a long race.
+ * The entries of the part that has the fewest. Until a part ends it passes on a few of the part
+ * that has found the fewest, so that a query with a limit need not wait for the end of a long race.
  */
 function* shortestOf(parts: readonly Entries[]): Entries {
   const racing = parts.map((part) => {
-    return { rest: part[Symbol.iterator](), held: new Fifo<Entry>(), found: 0 };
+    return { rest: part[Symbol.iterator](), held: new Fifo<Entry>(), rows: 0, found: 0 };
   });
   let [winner] = racing;
+  let hasEnded = false;
   try {
-    race: for (let round = 1; round <= HELD_ENTRIES_MAX; round++) {
+    for (let round = 1; round <= HELD_ENTRIES_MAX; round++) {
+      let isOpen = false;
       for (const part of racing) {
+        if (hasEnded && winner !== undefined && !mayBeShorter(part, winner)) continue;
+        isOpen = true;
         const step = part.rest.next();
+        part.rows++;
         if (step.done === true) {
           winner = part;
-          break race;
+          hasEnded = true;
+        } else if (step.value !== undefined) {
+          part.held.push(step.value);
+          part.found++;
         }
-        if (step.value === undefined) continue;
-        part.held.push(step.value);
-        part.found++;
       }
-      winner = racing.reduce((fewest, part) => (part.found < fewest.found ? part : fewest));
-      yield round % LOOK_AHEAD_ENTRIES === 0 ? winner?.held.shift() : undefined;
+      if (!isOpen) break;
+      if (!hasEnded) winner = racing.reduce((a, b) => (b.found < a.found ? b : a));
+      yield !hasEnded && round % LOOK_AHEAD_ENTRIES === 0 ? winner?.held.shift() : undefined;
     }
     if (winner === undefined) return;
     const { rest, held } = winner;
