@@ -12,3 +12,12 @@ test("a union is sorted by its entries, and by the documents of those that canno
   await insert({ _id: 300, c: [1], d: 0 }, { _id: 301, c: 1, b: [0, 500] });
   assert.deepEqual(await ids(...query), [301, 199, 299, 198]);
 });
+
+test("entries whose sorting needs many documents wait for the index of the sort", async (t) => {
+  const rows = numbered(1_000, (id) => ({ a: id, b: id % 2, c: id }));
+  const { cost } = await plannedBucket(t, [{ a: 1 }, { b: 1 }], rows);
+  const filter = { c: { $gt: 150 }, $or: [{ a: { $gt: 990 } }, { b: 1 }] };
+  const { returned, documents } = await cost(filter, { a: 1 }, 5);
+  assert.equal(returned, 5);
+  assert.ok(documents <= 160, String(documents));
+});

@@ -35,6 +35,8 @@ export class Lane {
   rows = 0;
   /** Entries among them. */
   found = 0;
+  /** Entries without the fields of the sort: sortEntries() reads their documents. */
+  withoutSortKey = 0;
   readonly #entries: Iterator<Entry | undefined>;
 
   constructor(source: Source, reading: Reading, { isSorted, hasLimit }: LaneOptions) {
@@ -72,6 +74,7 @@ export class Lane {
     const step = this.#entries.next();
     this.rows++;
     if (step.value !== undefined) this.found++;
+    if (step.value !== undefined && step.value.sortKey === undefined) this.withoutSortKey++;
     return step;
   }
 

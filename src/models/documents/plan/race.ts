@@ -111,7 +111,7 @@ export class Race {
       const isSettled = this.#seen.size >= REMEMBERED_MAX && lane !== undefined;
       if (!isSettled && (lane === undefined || credit > 0)) {
         const isWanted = needsOrder && !this.#ended.some((each) => each.isInOrder);
-        const sortable = isWanted ? this.#ended.find((each) => each.isSortable) : undefined;
+        const sortable = isWanted ? this.#ended.find(this.#isWorthSorting) : undefined;
         if (sortable !== undefined) yield* sortable.sortEntries(this.#host);
         lane = this.#bestLane(needsOrder);
         if (needsOrder && lane?.rest === undefined && !this.#mayFindOrder(lane)) return false;
@@ -138,6 +138,13 @@ export class Race {
 
   readonly #lagsBehind = (lane: Lane): boolean => {
     return lane.found < this.#credited && lane.rows < SPARSE_ROWS_MAX && this.#isInRace(lane);
+  };
+
+  /** A source in order may reach the limit first, so it gets as many documents as sorting reads. */
+  readonly #isWorthSorting = (lane: Lane): boolean => {
+    if (!lane.isSortable) return false;
+    const isLastResort = this.#patience <= 0 || this.#bestLane(true) === undefined;
+    return isLastResort || lane.withoutSortKey <= this.#seen.size;
   };
 
   #isComplete(): boolean {
