@@ -1,0 +1,50 @@
+/** Runs steps and pipelines, and asserts a limit on the work between two pauses. */
+import assert from "node:assert/strict";
+import { workMeter } from "../../src/base/work-meter.ts";
+import type { BsonArray } from "../../src/bson/types.ts";
+import type { Collation } from "../../src/mql/collation.ts";
+import { filterOf } from "../../src/mql/filter/compile-filter.ts";
+import { fieldOf } from "../../src/mql/mql-document.ts";
+import { ATTEMPT_WORK, TURN_WORK, withPauses } from "../../src/mql/pauses.ts";
+import { compilePipeline } from "../../src/mql/pipeline/compile-pipeline.ts";
+import { InnerPipeline } from "../../src/mql/pipeline/inner-pipeline.ts";
+import { matching } from "../../src/mql/pipeline/stages/match.ts";
+import type { Steps } from "../../src/mql/steps.ts";
+import { bson } from "./documents-fixture.ts";
+import { testContext } from "./pipeline-cases.ts";
+
+/** Elements of a large value. */
+export const LENGTH = 40_000;
+/** An abandoned attempt, and one pass that allocates nothing, such as measuring the memory. */
+const WORK_MAX = ATTEMPT_WORK + 2 * TURN_WORK + LENGTH;
+
+export function paused<T>(steps: Steps<T>, name: string, workMax = WORK_MAX): readonly T[] {
+  const results: T[] = [];
+  let last = workMeter.done;
+  const pause = (): void => {
+    assert.ok(workMeter.done - last <= workMax, `${workMeter.done - last} units in ${name}`);
+    last = workMeter.done;
+  };
+  withPauses(undefined, () => {
+    for (const step of steps) {
+      if (step === undefined) pause();
+      else results.push(step);
+    }
+  });
+  pause();
+  return results;
+}
+
+/** The field n of a pipeline's results. Other collections have the same documents. */
+export function pausedResults(
+  stages: readonly unknown[],
+  documents: readonly Buffer[],
+  collation?: Collation,
+): readonly unknown[] {
+  const context = { ...testContext, collation };
+  const compiled = compilePipeline(bson(stages) as BsonArray, context);
+  const steps = new InnerPipeline(compiled, context).runOn(documents, {
+    find: (_, filter) => (filter ? matching(documents, filterOf(filter, context)) : documents),
+  });
+  return paused(steps, JSON.stringify(stages).slice(0, 200)).map((each) => fieldOf(each, "n"));
+}
