@@ -8,6 +8,14 @@ import type { Working } from "./steps.ts";
 
 type Nested = BsonArray | BsonDocument;
 
+/** Negative, 0 or positive; for a long comparison, the steps that compute it. */
+export type Order = number | Working<number>;
+
+/** As compareInSteps(), without the cost of a generator for a short comparison. */
+export function orderOf(a: BsonValue, b: BsonValue, compareText?: CompareText): Order {
+  return compareUnlessLong(a, b, compareText) ?? compareParts(a, b, compareText);
+}
+
 /** As compareValues(), for a function that can be interrupted; see pauses.ts. */
 export function compareLarge(a: BsonValue, b: BsonValue, compareText?: CompareText): number {
   return compareUnlessLong(a, b, compareText) ?? interruptible(compareParts(a, b, compareText));

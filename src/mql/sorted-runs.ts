@@ -1,78 +1,88 @@
 /**
- * Sorting that never takes long at a time: items are sorted in runs of a few thousand as they come,
- * and the runs are merged as they are read. Equal items stay in their order.
+ * A stable merge sort that can pause after any comparison, and inside of a long one. It begins with
+ * the runs that the input already has, so sorted or reversed input takes one pass.
  */
-import { Heap } from "../base/heap.ts";
-import { countWork } from "../base/work-meter.ts";
-import { isTurnDue } from "./pauses.ts";
+import { workMeter } from "../base/work-meter.ts";
+import type { Order } from "./compare-large.ts";
+import { TURN_WORK } from "./pauses.ts";
 import type { Working } from "./steps.ts";
 
-/** Items that are sorted in one go. */
-const RUN_ITEMS = 2048;
+type Compare<T> = (a: T, b: T) => Order;
 
-/** Comparisons that one item takes part in while it is sorted, and again while it is merged. */
-const ITEM_WORK = 12;
-
-type Compare<T> = (a: T, b: T) => number;
-
-interface Run<T> {
-  /** Sorted from the end, so that the first item can be taken off. */
-  readonly items: T[];
-  readonly place: number;
-}
-
-export class SortedRuns<T> {
-  readonly #compare: Compare<T>;
-  readonly #runs: Heap<Run<T>>;
-  #open: T[] = [];
-
-  constructor(compare: Compare<T>) {
-    this.#compare = compare;
-    this.#runs = new Heap((a, b) => {
-      return (compare(a.items.at(-1) as T, b.items.at(-1) as T) || a.place - b.place) < 0;
-    });
-  }
-
-  add(item: T): void {
-    this.#open.push(item);
-    if (this.#open.length === RUN_ITEMS) this.#closeRun();
-  }
-
-  #closeRun(): void {
-    const items = this.#open.sort(this.#compare).toReversed();
-    this.#runs.push({ items, place: this.#runs.size });
-    this.#open = [];
-  }
-
-  /** Takes all items out, after the last add(). */
-  *sorted(): Iterable<T> {
-    if (this.#open.length > 0) this.#closeRun();
-    const runs = this.#runs;
-    for (let run = runs.peek(); run !== undefined; run = runs.peek()) {
-      yield run.items.pop() as T;
-      if (run.items.length > 0) runs.replace(run);
-      else runs.pop();
-    }
-  }
-}
-
-/** What toSorted() returns; it yields where others may have a turn. */
+/** What toSorted() returns. A short sort does not yield. */
 export function* sortedInSteps<T>(items: readonly T[], compare: Compare<T>): Working<T[]> {
-  if (items.length <= RUN_ITEMS) {
-    countWork(ITEM_WORK * items.length);
-    return items.toSorted(compare);
+  const sort = new MergeSort(items, compare);
+  let ends = yield* sort.findRuns();
+  while (ends.length > 1) ends = yield* sort.mergePairs(ends);
+  return sort.items;
+}
+
+class MergeSort<T> {
+  items: T[];
+  #spare: T[] | undefined;
+  readonly #compare: Compare<T>;
+  #pauseAt = workMeter.done + TURN_WORK;
+
+  constructor(items: readonly T[], compare: Compare<T>) {
+    this.items = items.slice();
+    this.#compare = compare;
   }
-  const runs = new SortedRuns(compare);
-  for (const item of items) {
-    runs.add(item);
-    countWork(ITEM_WORK);
-    if (isTurnDue()) yield undefined;
+
+  /** Returns where the runs end. Strictly descending runs are reversed. */
+  *findRuns(): Working<readonly number[]> {
+    const { items } = this;
+    const ends: number[] = [];
+    for (let start = 0, end = 0; start < items.length; start = end) {
+      let isDescending: boolean | undefined;
+      for (end++; end < items.length; end++) {
+        if (this.#isPauseDue()) yield undefined;
+        const order = this.#compare(items[end] as T, items[end - 1] as T);
+        const isBefore = (typeof order === "number" ? order : yield* order) < 0;
+        if (isBefore !== (isDescending ??= isBefore)) break;
+      }
+      if (isDescending === true) reverse(items, start, end);
+      ends.push(end);
+    }
+    return ends;
   }
-  const sorted: T[] = [];
-  for (const item of runs.sorted()) {
-    sorted.push(item);
-    countWork(ITEM_WORK);
-    if (isTurnDue()) yield undefined;
+
+  /** Returns where the merged runs end. */
+  *mergePairs(ends: readonly number[]): Working<readonly number[]> {
+    const from = this.items;
+    const into = this.#spare ?? from.slice();
+    const merged: number[] = [];
+    for (let run = 0, at = 0; run < ends.length; run += 2) {
+      const middle = ends[run] as number;
+      const end = ends[run + 1] ?? middle;
+      let left = at;
+      let right = middle;
+      while (left < middle && right < end) {
+        if (this.#isPauseDue()) yield undefined;
+        const order = this.#compare(from[right] as T, from[left] as T);
+        const isBefore = (typeof order === "number" ? order : yield* order) < 0;
+        into[at++] = from[isBefore ? right++ : left++] as T;
+      }
+      workMeter.done += (end - at) >> 3;
+      while (left < middle) into[at++] = from[left++] as T;
+      while (right < end) into[at++] = from[right++] as T;
+      merged.push(end);
+    }
+    this.items = into;
+    this.#spare = from;
+    return merged;
   }
-  return sorted;
+
+  #isPauseDue(): boolean {
+    if (++workMeter.done < this.#pauseAt) return false;
+    this.#pauseAt = workMeter.done + TURN_WORK;
+    return true;
+  }
+}
+
+function reverse<T>(items: T[], start: number, end: number): void {
+  for (let low = start, high = end - 1; low < high; low++, high--) {
+    const item = items[low] as T;
+    items[low] = items[high] as T;
+    items[high] = item;
+  }
 }

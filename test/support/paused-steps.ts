@@ -4,7 +4,8 @@ import { workMeter } from "../../src/base/work-meter.ts";
 import type { BsonArray } from "../../src/bson/types.ts";
 import type { Collation } from "../../src/mql/collation.ts";
 import { filterOf } from "../../src/mql/filter/compile-filter.ts";
-import { fieldOf } from "../../src/mql/mql-document.ts";
+import { bytesOf, fieldOf } from "../../src/mql/mql-document.ts";
+import type { MqlDocument } from "../../src/mql/mql-document.ts";
 import { ATTEMPT_WORK, TURN_WORK, withPauses } from "../../src/mql/pauses.ts";
 import { compilePipeline } from "../../src/mql/pipeline/compile-pipeline.ts";
 import { InnerPipeline } from "../../src/mql/pipeline/inner-pipeline.ts";
@@ -38,13 +39,16 @@ export function paused<T>(steps: Steps<T>, name: string, workMax = WORK_MAX): re
 /** The field n of a pipeline's results. Other collections have the same documents. */
 export function pausedResults(
   stages: readonly unknown[],
-  documents: readonly Buffer[],
+  documents: readonly MqlDocument[],
   collation?: Collation,
 ): readonly unknown[] {
   const context = { ...testContext, collation };
   const compiled = compilePipeline(bson(stages) as BsonArray, context);
   const steps = new InnerPipeline(compiled, context).runOn(documents, {
-    find: (_, filter) => (filter ? matching(documents, filterOf(filter, context)) : documents),
+    find(_, filter) {
+      const all = documents.map(bytesOf);
+      return filter ? matching(all, filterOf(filter, context)) : all;
+    },
   });
   return paused(steps, JSON.stringify(stages).slice(0, 200)).map((each) => fieldOf(each, "n"));
 }

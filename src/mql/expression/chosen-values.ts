@@ -2,6 +2,8 @@
 import { partitionPoint } from "../../base/partition-point.ts";
 import { countWork } from "../../base/work-meter.ts";
 import type { BsonValue } from "../../bson/types.ts";
+import { isTurnDue } from "../pauses.ts";
+import type { Working } from "../steps.ts";
 import { bytesOfValue } from "../value-memory.ts";
 import { checkElements } from "./work.ts";
 
@@ -37,10 +39,23 @@ export class FirstByKey<Key> {
   }
 
   add(key: Key, valueOf: () => BsonValue): void {
-    if (!this.takes(key)) return;
+    if (this.takes(key)) this.#insert(this.#placeOf(key), key, valueOf());
+  }
+
+  /** As add(), for a large key. `compare` compares it with another key. */
+  *addInSteps(key: Key, value: BsonValue, compare: (other: Key) => Working<number>): Working<void> {
+    let [low, high] = [0, this.#keys.length];
+    while (low < high) {
+      const middle = (low + high) >>> 1;
+      if ((yield* compare(this.#keys[middle] as Key)) >= 0) low = middle + 1;
+      else high = middle;
+      if (isTurnDue()) yield undefined;
+    }
+    if (low < this.#count) this.#insert(low, key, value);
+  }
+
+  #insert(place: number, key: Key, value: BsonValue): void {
     const [keys, values] = [this.#keys, this.#values];
-    const place = this.#placeOf(key);
-    const value = valueOf();
     countWork(16 + ((keys.length - place) >> 4));
     keys.splice(place, 0, key);
     values.splice(place, 0, value);

@@ -1,21 +1,23 @@
 /** The order of $sortArray, $top, $bottom and the like: by fields, or by the values themselves. */
-import { compareValues } from "../../bson/compare.ts";
 import { isArray, isDocument, isNumeric } from "../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../bson/types.ts";
 import { toWhole } from "../../bson/arithmetic.ts";
 import type { Collation } from "../collation.ts";
+import { orderOf } from "../compare-large.ts";
+import type { Order } from "../compare-large.ts";
 import { mqlError } from "../mql-error.ts";
+import type { Working } from "../steps.ts";
 
-/** Negative, 0 or positive, as in sort(). */
-export type CompareElements = (a: BsonValue, b: BsonValue) => number;
+export type CompareElements = (a: BsonValue, b: BsonValue) => Order;
 
 /** `pattern` is 1 or -1 for the values themselves, or such as {"a.b": 1, c: -1}. */
 export function sortPattern(pattern: BsonValue, collation?: Collation): CompareElements {
   const compareText = collation?.compareText;
-  if (!isDocument(pattern)) {
-    const sign = directionOf(pattern);
-    return (a, b) => sign * compareValues(a, b, compareText);
-  }
+  const inDirection = (direction: BsonValue): CompareElements => {
+    if (directionOf(direction) > 0) return (a, b) => orderOf(a, b, compareText);
+    return (a, b) => orderOf(b, a, compareText);
+  };
+  if (!isDocument(pattern)) return inDirection(pattern);
   if (pattern.size === 0) {
     const text = "The $sort pattern is empty when it should be a set of fields.";
     throw mqlError("BadValue", text);
@@ -24,16 +26,25 @@ export function sortPattern(pattern: BsonValue, collation?: Collation): CompareE
     if (path === "" || path.split(".").includes("")) {
       throw mqlError("BadValue", "The $sort field cannot be empty, nor end or begin with a dot");
     }
-    return { names: path.split("."), sign: directionOf(direction) };
+    return { names: path.split("."), compare: inDirection(direction) };
   });
-  return (a, b) => {
-    for (const { names, sign } of fields) {
-      const order = compareValues(valueAt(a, names), valueAt(b, names), compareText);
-      if (order !== 0) return sign * order;
+  function compareFrom(a: BsonValue, b: BsonValue, first = 0): Order {
+    for (let at = first; at < fields.length; at++) {
+      const { names, compare } = fields[at] as (typeof fields)[number];
+      const order = compare(valueAt(a, names) ?? null, valueAt(b, names) ?? null);
+      if (typeof order !== "number") return thenFrom(order, [a, b], at + 1);
+      if (order !== 0) return order;
     }
     return 0;
-  };
+  }
+  function* thenFrom(steps: Working<number>, pair: Pair, next: number): Working<number> {
+    const order = (yield* steps) || compareFrom(...pair, next);
+    return typeof order === "number" ? order : yield* order;
+  }
+  return compareFrom;
 }
+
+type Pair = readonly [BsonValue, BsonValue];
 
 function directionOf(value: BsonValue): number {
   const direction = isNumeric(value) ? toWhole(value) : undefined;

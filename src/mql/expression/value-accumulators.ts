@@ -8,7 +8,7 @@ import type { Collation } from "../collation.ts";
 import { compareInSteps } from "../compare-large.ts";
 import { LargeMap } from "../large-map.ts";
 import type { MqlDocument } from "../mql-document.ts";
-import { groupKey, keyInSteps } from "../pipeline/group-key.ts";
+import { groupKey, keyInSteps, needsSteps } from "../pipeline/group-key.ts";
 import type { Working } from "../steps.ts";
 import { bytesOfValue } from "../value-memory.ts";
 import { FirstByKey, LastValues } from "./chosen-values.ts";
@@ -29,6 +29,15 @@ export interface ValueAccumulator {
   needs?(document: MqlDocument): boolean;
   /** About how much memory it holds. */
   readonly heldBytes: number;
+}
+
+/** Adds a small value at once. For a large value it returns the steps that add it. */
+export function addOrSteps(accumulator: ValueAccumulator, value: Value): Working<void> | undefined {
+  if (accumulator.addInSteps !== undefined && value !== undefined && needsSteps(value)) {
+    return accumulator.addInSteps(value);
+  }
+  accumulator.add(value);
+  return undefined;
 }
 
 type CreateAccumulator = (collation: Collation | undefined) => ValueAccumulator;
@@ -329,8 +338,12 @@ class LastN implements ValueAccumulator {
 /** Null and missing do not count. */
 class ExtremeN implements ValueAccumulator {
   readonly #values: FirstByKey<BsonValue>;
+  readonly #sign: 1 | -1;
+  readonly #collation: Collation | undefined;
 
   constructor(count: number, sign: 1 | -1, collation: Collation | undefined) {
+    this.#sign = sign;
+    this.#collation = collation;
     const compareText = collation?.compareText;
     this.#values = new FirstByKey(count, (a, b) => sign * compareValues(a, b, compareText));
   }
@@ -341,6 +354,13 @@ class ExtremeN implements ValueAccumulator {
 
   add(value: Value): void {
     if (!isNullish(value)) this.#values.add(value, () => value);
+  }
+
+  addInSteps(value: BsonValue): Working<void> {
+    return this.#values.addInSteps(value, value, (other) => {
+      const [a, b] = this.#sign > 0 ? [value, other] : [other, value];
+      return compareInSteps(a, b, this.#collation?.compareText);
+    });
   }
 
   result(): Value {

@@ -3,13 +3,14 @@ import { must } from "../../../base/assert.ts";
 import { countWork } from "../../../base/work-meter.ts";
 import { isArray } from "../../../bson/types.ts";
 import type { BsonValue } from "../../../bson/types.ts";
-import { eachIndex } from "../../pauses.ts";
+import { eachIndex, finished, isTurnDue } from "../../pauses.ts";
+import type { Working } from "../../steps.ts";
 import type { Expression } from "../expression.ts";
 import { combined, variadic } from "../operator.ts";
 import type { Call, Operator, Operators } from "../operator.ts";
 import { Percentile, percentileRule } from "../percentile.ts";
 import type { Value } from "../scope.ts";
-import { valueAccumulators } from "../value-accumulators.ts";
+import { addOrSteps, valueAccumulators } from "../value-accumulators.ts";
 import type { ValueAccumulator } from "../value-accumulators.ts";
 
 export const accumulatorOperators: Operators = {
@@ -48,11 +49,23 @@ function compilePercentile(argument: BsonValue, { name, scope }: Call): Expressi
 const SHORT_LENGTH = 64;
 
 function accumulated(accumulator: ValueAccumulator, elements: readonly Value[]): Value {
+  if (accumulator.addInSteps !== undefined && elements.some((each) => typeof each !== "number")) {
+    return finished(accumulatedInSteps(accumulator, elements));
+  }
   if (elements.length > SHORT_LENGTH) {
     const add = (at: number): void => accumulator.add(elements[at]);
     return eachIndex(elements.length, add, () => accumulator.result());
   }
   countWork(elements.length);
   for (const element of elements) accumulator.add(element);
+  return accumulator.result();
+}
+
+function* accumulatedInSteps(accumulator: ValueAccumulator, all: readonly Value[]): Working<Value> {
+  for (const element of all) {
+    const steps = addOrSteps(accumulator, element);
+    if (steps !== undefined) yield* steps;
+    if (isTurnDue()) yield undefined;
+  }
   return accumulator.result();
 }

@@ -1,6 +1,5 @@
 /** Operators that order the elements of arrays, or choose the first ones, and $zip. */
 import { countWork } from "../../../base/work-meter.ts";
-import { compareValues } from "../../../bson/compare.ts";
 import { isArray, typeName } from "../../../bson/types.ts";
 import type { BsonArray, BsonValue } from "../../../bson/types.ts";
 import { mqlError } from "../../mql-error.ts";
@@ -22,12 +21,10 @@ export const orderOperators: Operators = {
   $firstN: chosen((array, count) => array.slice(0, count)),
   $lastN: chosen((array, count) => array.slice(-count)),
   $minN: chosen((array, count, { scope }) => {
-    const compareText = scope.query.collation?.compareText;
-    return finished(firstInOrder(array, count, (a, b) => compareValues(a, b, compareText)));
+    return finished(firstInOrder(array, count, sortPattern(1, scope.query.collation)));
   }),
   $maxN: chosen((array, count, { scope }) => {
-    const compareText = scope.query.collation?.compareText;
-    return finished(firstInOrder(array, count, (a, b) => compareValues(b, a, compareText)));
+    return finished(firstInOrder(array, count, sortPattern(-1, scope.query.collation)));
   }),
   $sortArray: compileSortArray,
   $zip: compileZip,

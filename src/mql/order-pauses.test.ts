@@ -1,0 +1,34 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { documentOf, encoded } from "../../test/support/documents-fixture.ts";
+import { LENGTH, pausedResults } from "../../test/support/paused-steps.ts";
+
+/** Values in the order of `end`, with a long common prefix. */
+function valuesOf(ends: readonly number[], length: number): readonly object[] {
+  return ends.map((end) => ({ list: Array.from({ length }, () => 0), end }));
+}
+
+test("operators that order values pause between and inside of comparisons", () => {
+  for (const [count, length] of [[3, 4 * LENGTH], [100, 1_000]] as const) {
+    const ends = Array.from({ length: count }, (_, at) => at);
+    const documents = [documentOf({ v: valuesOf(ends.map((at) => (at * 17) % count), length) })];
+    for (const [found, expected] of [
+      [{ $sortArray: { input: "$v", sortBy: 1 } }, ends],
+      [{ $sortArray: { input: "$v", sortBy: { list: 1, end: -1 } } }, ends.toReversed()],
+      [{ $minN: { input: "$v", n: 2 } }, [0, 1]],
+      [{ $maxN: { input: "$v", n: 2 } }, [count - 1, count - 2]],
+      [{ $max: "$v" }, count - 1],
+    ]) {
+      const stages = [{ $project: { found } }, { $project: { n: "$found.end" } }];
+      assert.deepEqual(pausedResults(stages, documents), [expected]);
+    }
+  }
+});
+
+test("$minN and $maxN of a group pause in their search", () => {
+  const documents = valuesOf([3, 1, 4, 0, 5, 2], LENGTH).map((v) => encoded({ v }));
+  for (const [name, ends] of [["$minN", [0, 1, 2, 3]], ["$maxN", [5, 4, 3, 2]]] as const) {
+    const $group = { _id: 0, m: { [name]: { input: "$v", n: 4 } } };
+    assert.deepEqual(pausedResults([{ $group }, { $project: { n: "$m.end" } }], documents), [ends]);
+  }
+});
