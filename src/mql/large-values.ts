@@ -78,6 +78,12 @@ export function* valuesInSteps(document: MqlDocument): Working<BsonDocument> {
   return (yield* readInSteps(raw)) as BsonDocument;
 }
 
+/** As valuesOf(), for a function that can be interrupted; see pauses.ts. */
+export function interruptibleValues(document: MqlDocument): BsonDocument {
+  const isSmall = hasValues(document) || document.length <= LARGE_BYTES;
+  return isSmall ? valuesOf(document) : interruptible(valuesInSteps(document));
+}
+
 /** As bytesOf(); undefined: it is large, and needs encodeInSteps(). */
 export function bytesIfSmall(document: MqlDocument): Buffer | undefined {
   return hasValues(document) && isLargeValue(document) ? undefined : bytesOf(document);

@@ -32,3 +32,20 @@ test("$minN and $maxN of a group pause in their search", () => {
     assert.deepEqual(pausedResults([{ $group }, { $project: { n: "$m.end" } }], documents), [ends]);
   }
 });
+
+test("window functions pause inside of large values", () => {
+  const documents = valuesOf([2, 1, 2], LENGTH).map((v) => encoded({ v }));
+  const output = { set: { $addToSet: "$v" }, max: { $max: "$v" }, rank: { $rank: {} } };
+  const n = [{ $size: "$set" }, "$max.end", "$rank"];
+  const stages = [{ $setWindowFields: { sortBy: { v: 1 }, output } }, { $project: { n } }];
+  assert.deepEqual(pausedResults(stages, documents), [[2, 2, 1], [2, 2, 2], [2, 2, 2]]);
+});
+
+test("a sliding $max pauses while one value replaces all others", () => {
+  const ends = Array.from({ length: 100 }, (_, at) => (at === 99 ? 1 : -at - 1));
+  const documents = valuesOf(ends, 2_000).map((v, at) => encoded({ at, v }));
+  const output = { max: { $max: "$v", window: { documents: [-90, 0] } } };
+  const $setWindowFields = { sortBy: { at: 1 }, output };
+  const found = pausedResults([{ $setWindowFields }, { $project: { n: "$max.end" } }], documents);
+  assert.deepEqual(found.slice(-3), [-8, -9, 1]);
+});

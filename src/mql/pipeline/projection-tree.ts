@@ -12,12 +12,13 @@
 import { getOrCreate } from "../../base/maps.ts";
 import { countWork } from "../../base/work-meter.ts";
 import { Elements, readValue } from "../../bson/read.ts";
-import { bsonTypes, isArray, isDocument } from "../../bson/types.ts";
+import { isArray, isDocument } from "../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../bson/types.ts";
 import { written } from "../../bson/write.ts";
 import type { Expression, Variables } from "../expression/expression.ts";
-import { changedElements, isLargeValue, LARGE_BYTES, readLarge } from "../large-values.ts";
-import { fieldOf, hasValues, valuesOf } from "../mql-document.ts";
+import { changedElements, interruptibleValues, isLargeValue } from "../large-values.ts";
+import { LARGE_BYTES, readLarge } from "../large-values.ts";
+import { fieldOf, hasValues } from "../mql-document.ts";
 import type { MqlDocument } from "../mql-document.ts";
 import { fieldPicker, PICKED_FIELDS_MAX } from "./field-picker.ts";
 import { joinFields } from "./stage.ts";
@@ -75,9 +76,8 @@ export function projector(
     const bytes = document;
     if (bytes.length > LARGE_BYTES && node.children.size > 0) {
       // Decoding and encoding can pause only for whole values.
-      const whole = { bytes, type: bsonTypes.document, at: 0, end: bytes.length };
-      const values = kind === "inclusion" ? fieldsNamed(bytes, names) : readLarge(whole);
-      return apply.toDocument(node, values as BsonDocument);
+      const values = kind === "inclusion" ? fieldsNamed(bytes, names) : interruptibleValues(bytes);
+      return apply.toDocument(node, values);
     }
     if (kind === "addition") return apply.addToBytes(node, bytes);
     if (!isComputing) return apply.toBytes(node, bytes);
@@ -197,7 +197,7 @@ class Application {
       isLarge ||= typeof value === "object" && isLargeValue(value);
     }
     // Large values are encoded in steps, by whoever needs their bytes.
-    if (isLarge) return withFields(valuesOf(bytes), values);
+    if (isLarge) return withFields(interruptibleValues(bytes), values);
     const elements = new Elements(bytes);
     return written((writer) => {
       let copied = 4;

@@ -5,17 +5,21 @@
 import { isInt64 } from "../../base/bigints.ts";
 import { divide, isInteger, shortestInt, toDouble } from "../../bson/arithmetic.ts";
 import type { BsonNumber } from "../../bson/arithmetic.ts";
-import { compareValues } from "../../bson/compare.ts";
+import { compareValues, isNested } from "../../bson/compare.ts";
 import type { CompareText } from "../../bson/compare.ts";
 import { Decimal128, doubleOf, isNumeric, undefinedValue } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
+import { compareInSteps } from "../compare-large.ts";
 import { NumberSum } from "../expression/number-sum.ts";
+import { isTurnDue } from "../pauses.ts";
+import type { Working } from "../steps.ts";
 
 type Value = BsonValue | undefined;
 
 /** Values enter at the end of the window and leave at its start. */
 export interface Sliding {
-  add(value: Value, index: number): void;
+  /** If it returns steps, they add the value. */
+  add(value: Value, index: number): Working<void> | void;
   remove(value: Value, index: number): void;
   /** Undefined: these values cannot be taken out; the window has to be read anew. */
   result(): BsonValue | undefined;
@@ -94,6 +98,12 @@ class SlidingAverage extends SlidingSum {
   }
 }
 
+const SHORT_TEXT = 64;
+
+function isLongText(value: BsonValue): boolean {
+  return typeof value === "string" && value.length > SHORT_TEXT;
+}
+
 /** Keeps only values that can still become the result: each is better than all behind it. */
 class SlidingExtreme implements Sliding {
   readonly #sign: number;
@@ -106,14 +116,26 @@ class SlidingExtreme implements Sliding {
     this.#compareText = compareText;
   }
 
-  add(value: Value, index: number): void {
+  add(value: Value, index: number): Working<void> | void {
     if (value === undefined || value === null || value === undefinedValue) return;
+    if (isNested(value) || isLongText(value)) return this.#addInSteps(value, index);
     const best = this.#best;
     while (best.length > this.#first) {
       const last = best.at(-1)?.value;
       // Of equal values the first one is the result.
       if (this.#sign * compareValues(value, last, this.#compareText) <= 0) break;
       best.pop();
+    }
+    best.push({ value, index });
+  }
+
+  *#addInSteps(value: BsonValue, index: number): Working<void> {
+    const best = this.#best;
+    while (best.length > this.#first) {
+      const last = best.at(-1)?.value ?? null;
+      if (this.#sign * (yield* compareInSteps(value, last, this.#compareText)) <= 0) break;
+      best.pop();
+      if (isTurnDue()) yield undefined;
     }
     best.push({ value, index });
   }

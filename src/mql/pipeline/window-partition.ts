@@ -7,7 +7,7 @@ import type { BsonValue } from "../../bson/types.ts";
 import type { Expression } from "../expression/expression.ts";
 import type { Value } from "../expression/scope.ts";
 import type { MqlDocument } from "../mql-document.ts";
-import { attempt, resumed, unfinished } from "../pauses.ts";
+import { attempt, isTurnDue, resumed, unfinished } from "../pauses.ts";
 import { Spool } from "../spill/spool.ts";
 import type { Steps, Working } from "../steps.ts";
 import { bytesOfValue } from "../value-memory.ts";
@@ -67,12 +67,15 @@ export class WindowPartition {
     let bytes = TIE_BYTES;
     this.#ties.push(isTied);
     if (sortValue !== undefined) {
-      const value = sortValue.evaluate(document, variablesOf(context));
+      const evaluate = (own: MqlDocument): Value => sortValue.evaluate(own, variablesOf(context));
+      const first = attempt(evaluate, document);
+      const value = first === unfinished ? yield* resumed(evaluate, document) : first;
       this.#sortValues.push(value);
       bytes += bytesOfValue(value);
     }
     for (const columns of this.#columns) {
       for (const { evaluate, cells } of columns) {
+        if (isTurnDue()) yield undefined;
         try {
           const first = attempt(evaluate, document);
           const value = first === unfinished ? yield* resumed(evaluate, document) : first;
@@ -99,7 +102,10 @@ export class WindowPartition {
         while ((value = run.next().value as BsonValue | undefined) === undefined) yield undefined;
         values.push(value);
       }
-      yield this.#plan.withValues(document, values);
+      if (isTurnDue()) yield undefined;
+      const complete = (own: MqlDocument): MqlDocument => this.#plan.withValues(own, values);
+      const result = attempt(complete, document);
+      yield result === unfinished ? yield* resumed(complete, document) : result;
       if (isTurnAfter(document)) yield undefined;
     }
   }

@@ -2,6 +2,7 @@
 import { countWork } from "../../base/work-meter.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import type { AccumulatorRule } from "../expression/accumulator.ts";
+import { addOrSteps } from "../expression/value-accumulators.ts";
 import type { Partition } from "../expression/window-function.ts";
 import { isTurnDue } from "../pauses.ts";
 import type { Steps, Working } from "../steps.ts";
@@ -38,7 +39,8 @@ export function* accumulatedValues(
     if (result === undefined) {
       if (start !== from || end < to) [accumulator, from, to] = [rule.create(), start, start];
       for (; to < end; to++) {
-        if (accumulator.isFull !== true) accumulator.add(inputAt(to));
+        const steps = accumulator.isFull ? undefined : addOrSteps(accumulator, inputAt(to));
+        if (steps !== undefined) yield* steps;
         countWork(VALUE_WORK);
         if (isTurnDue()) yield undefined;
       }
@@ -73,8 +75,10 @@ class MovingWindow {
     }
     const content = this.#content;
     while (this.#end < end || this.#start < start) {
-      if (this.#end < end) content.add(this.#inputAt(this.#end), this.#end++);
-      else {
+      if (this.#end < end) {
+        const steps = content.add(this.#inputAt(this.#end), this.#end++);
+        if (steps !== undefined) yield* steps;
+      } else {
         content.remove(this.#inputAt(this.#start), this.#start++);
         this.#removed++;
       }
