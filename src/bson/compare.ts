@@ -9,7 +9,12 @@ import { BsonSymbol, Decimal128, Double, isArray, isDocument, typeOf } from "./t
 import type { Binary, BsonArray, BsonDate, BsonDocument, BsonValue, ObjectId } from "./types.ts";
 
 /** Compares strings: negative, 0 or positive. */
-export type CompareText = (a: string, b: string) => number;
+export interface CompareText {
+  (a: string, b: string): number;
+  /** Present if long strings are slow. It returns NaN for those that need inSteps(). */
+  readonly unlessLong?: CompareText;
+  readonly inSteps?: (a: string, b: string) => Generator<undefined, number, undefined>;
+}
 
 /** Negative, 0 or positive, as `a` is before, equal to or after `b`. A missing value is null. */
 export function compareValues(
@@ -27,17 +32,19 @@ const SHORT_WORK = 8_192;
 /** Beyond this reading of the meter, comparisons of arrays and documents return NaN. */
 const limit = { stopAt: Number.POSITIVE_INFINITY };
 
-/** As compareValues(); undefined: they are arrays or documents with a long common prefix. */
+/** As compareValues(); undefined: they have a long common prefix, or long collated strings. */
 export function compareUnlessLong(
   a: BsonValue,
   b: BsonValue,
   compareText?: CompareText,
 ): number | undefined {
-  if (typeof a !== "object") return compareValues(a, b, compareText);
+  const isPlainText = typeof a === "string" && compareText === undefined;
+  if (typeof a === "number" || isPlainText) return compareValues(a, b);
   limit.stopAt = workMeter.done + SHORT_WORK;
   try {
-    const order = compareValues(a, b, compareText);
-    return Number.isNaN(order) && isNested(a) ? undefined : order;
+    const order = compareValues(a, b, compareText?.unlessLong ?? compareText);
+    if (!Number.isNaN(order)) return order;
+    return isNested(a) || classOfType(typeOf(a)) === typeClasses.string ? undefined : order;
   } finally {
     limit.stopAt = Number.POSITIVE_INFINITY;
   }
@@ -127,7 +134,8 @@ function compareByKeys(a: BsonValue, b: BsonValue): number {
   return compareKeys(orderedKey(a), orderedKey(b));
 }
 
-function textOf(value: BsonValue): string {
+/** Of a string or a symbol. */
+export function textOf(value: BsonValue): string {
   return value instanceof BsonSymbol ? value.text : (value as string);
 }
 

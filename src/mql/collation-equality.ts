@@ -19,6 +19,7 @@ import type { CollationLevel, Sensitivity } from "./collation-order.ts";
 import { foldInPieces, PIECE_LENGTH } from "./collation-pieces.ts";
 import { Speller } from "./collation-speller.ts";
 import type { Collation } from "./collation.ts";
+import { isTurnDue } from "./pauses.ts";
 import type { Working } from "./steps.ts";
 
 type Fold = (text: string) => string;
@@ -31,7 +32,12 @@ export function compareAndFold(
   if (strength > 4) return { compareText: compareIdentical(compare), foldText: decomposed };
   const folders = levels.map(folderOf);
   const folds = foldsOf(levels, folders);
-  const foldText = foldOf(folds);
+  const foldAll = foldOf(folds);
+  const foldText: Fold = (text) => {
+    countWork(folds.length * text.length);
+    return foldAll(text);
+  };
+  const foldInSteps = (text: string): Working<string> => foldLevels(text, levels, folds);
   const recentFold = remembering(foldText);
   const [only] = levels.length === 1 && levels[0]?.hidesSpace === false ? folders : [];
   const compareFolded: CompareText = (a, b) => {
@@ -47,14 +53,19 @@ export function compareAndFold(
     if (a.length === b.length && (a === b || only?.areSameAscii(a, b) === true)) return 0;
     return compare(a, b) || compareFolded(a, b);
   };
-  return {
-    compareText,
-    foldText(text) {
-      countWork(folds.length * text.length);
-      return foldText(text);
-    },
-    foldInSteps: (text) => foldInSteps(text, folds),
+  const unlessLong: CompareText = (a, b) => {
+    return Math.max(a.length, b.length) > PIECE_LENGTH && a !== b ? Number.NaN : compareText(a, b);
   };
+  function* inSteps(a: string, b: string): Working<number> {
+    countWork(Math.min(a.length, b.length) >> 4);
+    // The collator needs whole texts: a letter at the end outweighs an accent at the beginning.
+    const order = compare(a, b);
+    if (isTurnDue()) yield undefined;
+    if (order !== 0 || only?.areSameAscii(a, b) === true) return order;
+    return compareUtf8(yield* foldInSteps(a), yield* foldInSteps(b));
+  }
+  const withSteps = Object.assign(compareText, { unlessLong, inSteps });
+  return { compareText: withSteps, foldText, foldInSteps };
 }
 
 function decomposed(text: string): string {
@@ -87,10 +98,18 @@ function foldOf(folds: readonly Fold[]): Fold {
   return (text) => folds.map((fold) => fold(text)).join("\0");
 }
 
-function* foldInSteps(text: string, folds: readonly Fold[]): Working<string> {
-  const levels: string[] = [];
-  for (const fold of folds) levels.push(yield* foldInPieces(text, fold));
-  return levels.join("\0");
+function* foldLevels(
+  text: string,
+  levels: readonly CollationLevel[],
+  folds: readonly Fold[],
+): Working<string> {
+  const folded: string[] = [];
+  for (const [at, fold] of folds.entries()) {
+    // A number or a contraction continues across any number of hidden spaces.
+    const own = levels[at]?.hidesSpace === true ? yield* foldInPieces(text, withoutSpace) : text;
+    folded.push(yield* foldInPieces(own, fold));
+  }
+  return folded.join("\0");
 }
 
 /** Folded texts that are remembered for each collation, and the length of each. */

@@ -30,3 +30,10 @@ test("foldInSteps() joins the levels of a collation as foldText() does", () => {
   const text = "Crème brûlée, ".repeat(2_000);
   assert.ok(completed(must(collation.foldInSteps)(text)) === collation.foldText(text));
 });
+
+test("foldInSteps() keeps a number together across hidden spaces", () => {
+  const spec = { locale: "en", numericOrdering: true, alternate: "shifted", maxVariable: "space" };
+  const collation = must(makeCollation(documentOf(spec)));
+  const text = `1${" ".repeat(20_000)}2`;
+  assert.equal(completed(must(collation.foldInSteps)(text)), collation.foldText(text));
+});

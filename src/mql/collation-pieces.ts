@@ -15,8 +15,9 @@ const CONTEXT_LENGTH = 16;
 /** Begins the folded form of a text without units; see collation-fold.ts. */
 const UNFOLDED = "\u0003";
 
-/** No accent, digit or mark of repetition, which all depend on what is before them. */
-const independent = /[\p{Lu}\p{Ll}\p{Lo},.;]/gu;
+/** No accent, control character or mark of repetition, which depend on what is before them. */
+const independent = /[\p{Lu}\p{Ll}\p{Lo}\p{N}\p{P}\p{S}\p{Z}\t\n\r]/gu;
+let baseCollator: Intl.Collator | undefined;
 
 /** `fold` is that of one level. */
 export function* foldInPieces(text: string, fold: Fold, length = PIECE_LENGTH): Working<string> {
@@ -39,6 +40,9 @@ export function* foldInPieces(text: string, fold: Fold, length = PIECE_LENGTH): 
 function canCut(text: string, at: number, fold: Fold): boolean {
   countWork(8 * CONTEXT_LENGTH);
   const after = text.slice(at, at + CONTEXT_LENGTH);
+  // A few symbols are ignored, so a connection could reach beyond the context.
+  baseCollator ??= new Intl.Collator("en", { sensitivity: "base" });
+  if (baseCollator.compare([...after][0] ?? "", "") === 0) return false;
   return [1, CONTEXT_LENGTH].every((length) => {
     const before = text.slice(Math.max(0, at - length), at);
     return fold(before + after) === fold(before) + fold(after);

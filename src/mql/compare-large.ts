@@ -1,5 +1,6 @@
-/** Compares large arrays and documents with pauses. */
-import { compareFieldHeads, compareUnlessLong } from "../bson/compare.ts";
+/** Compares large arrays, documents and collated strings with pauses. */
+import { must } from "../base/assert.ts";
+import { compareFieldHeads, compareUnlessLong, isNested, textOf } from "../bson/compare.ts";
 import type { CompareText } from "../bson/compare.ts";
 import type { BsonArray, BsonDocument, BsonValue } from "../bson/types.ts";
 import { interruptible } from "./large-values.ts";
@@ -29,10 +30,11 @@ export function* compareInSteps(
   return compareUnlessLong(a, b, compareText) ?? (yield* compareParts(a, b, compareText));
 }
 
-/** Both values are arrays, or both are documents. */
+/** Both values are arrays, documents or collated strings. */
 function* compareParts(a: BsonValue, b: BsonValue, compareText?: CompareText): Working<number> {
+  if (!isNested(a)) return yield* must(compareText?.inSteps)(textOf(a), textOf(b));
   const others = (b as Nested).entries();
-  for (const part of (a as Nested).entries()) {
+  for (const part of a.entries()) {
     if (isTurnDue()) yield undefined;
     const other = others.next().value;
     if (other === undefined) return 1;

@@ -12,7 +12,10 @@ import { endOfValue, int32At, int64NumberAt, readValue } from "../../bson/read.t
 import { BsonDate, BsonSymbol, bsonTypes, Decimal128, Double } from "../../bson/types.ts";
 import { isNumeric, ObjectId, typeOf } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
-import { isLargeRaw } from "../large-values.ts";
+import { PIECE_LENGTH } from "../collation-pieces.ts";
+import { compareInSteps } from "../compare-large.ts";
+import { interruptible, isLargeRaw } from "../large-values.ts";
+import type { Working } from "../steps.ts";
 import type { CompareOperator } from "./filter-node.ts";
 import { always, isString, MISSING, never, textAt, valueAt } from "./value-test.ts";
 import type { ValueTest } from "./value-test.ts";
@@ -153,7 +156,17 @@ function collatedTest(
   compareText: CompareText,
 ): ValueTest {
   const accepts = accepting[operator];
-  return (bytes, type, at) => isString(type) && accepts(compareText(textAt(bytes, at), text));
+  // Decoding is one of the steps, so that it is not repeated after each pause.
+  function* compareLong(bytes: Buffer, at: number): Working<number> {
+    return yield* compareInSteps(textAt(bytes, at), text, compareText);
+  }
+  return (bytes, type, at) => {
+    if (!isString(type)) return false;
+    if (text.length > PIECE_LENGTH && int32At(bytes, at) > PIECE_LENGTH) {
+      return accepts(interruptible(compareLong(bytes, at)));
+    }
+    return accepts(compareText(textAt(bytes, at), text));
+  };
 }
 
 function dateTest(operator: CompareOperator, { ms }: BsonDate): ValueTest {
