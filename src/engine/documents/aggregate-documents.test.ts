@@ -60,3 +60,20 @@ test("an inner pipeline searches by the indexes of its own collection", async (t
   assert.deepEqual(await found(near("$$home")), ["coffee", "bread"]);
   assert.deepEqual(await found({ $match: { $text: { $search: "breads" } } }), ["bread", "bread"]);
 });
+
+test("$lookup finds large values with a common beginning in an index", async (t) => {
+  const { engine, documents, session, insert, aggregate } = await documentsDatabase();
+  t.after(() => engine.close());
+  const keys = [{ up: 1, n: 1 }, { down: -1 }].map((key) => ({ key: documentOf(key) }));
+  await documents.createIndexes(session, "b", keys);
+  const list = Array.from({ length: 9_000 }, (_, at) => at);
+  const values = [{ list, end: 0 }, { list, end: 1 }, "é".repeat(9_000)];
+  await insert(...values.map((_id, n) => ({ _id, up: _id, down: _id, n })));
+  for (const foreignField of ["_id", "up", "down"]) {
+    const $lookup = { from: "b", localField: "_id", foreignField, as: "all" };
+    const $project = { _id: 0, n: "$all.n" };
+    for (const n of [1, 2]) {
+      assert.deepEqual(await aggregate({ $match: { n } }, { $lookup }, { $project }), [{ n: [n] }]);
+    }
+  }
+});

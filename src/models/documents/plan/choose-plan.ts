@@ -8,6 +8,7 @@ import { isArray, isDocument } from "../../../bson/types.ts";
 import type { BsonValue } from "../../../bson/types.ts";
 import type { FilterNode } from "../../../mql/filter/filter-node.ts";
 import type { Collation } from "../../../mql/collation.ts";
+import { isLargeValue } from "../../../mql/large-values.ts";
 import type { QueryContext } from "../../../mql/query-context.ts";
 import type { SortField } from "../../../mql/sort-order.ts";
 import { rulesOf } from "../bucket-rules.ts";
@@ -54,7 +55,7 @@ export interface Plan {
 export function choosePlan(request: PlanRequest): Plan {
   const { bucket, filter, collation, hint, context } = request;
   const id = hint === undefined ? idIn(filter, collation !== undefined) : undefined;
-  if (id !== undefined) {
+  if (id !== undefined && !isLargeValue(id)) {
     const idKey = shortKey(orderedKey(id), ID_KEY_BYTES_MAX);
     return { read: { kind: "document", idKey }, isSorted: true };
   }

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import * as fc from "fast-check";
 import { documentOf, encoded } from "../../../../test/support/documents-fixture.ts";
+import { workMeter } from "../../../base/work-meter.ts";
 import { invertedKey, orderedKey } from "../../../bson/ordered-key.ts";
 import { BsonDate, BsonRegex, maxKey, minKey, undefinedValue } from "../../../bson/types.ts";
 import type { BsonValue } from "../../../bson/types.ts";
@@ -71,4 +72,12 @@ test("joined() and intersection() have the keys of any and of both", () => {
     assert.equal(isIn(key, intersection(a, b).ranges), isIn(key, one) && isIn(key, other));
   });
   fc.assert(property);
+});
+
+test("keyRangesOf() reads only the beginning of a large value", () => {
+  const value = documentOf({ list: Array.from({ length: 20_000 }, (_, at) => at) });
+  const before = workMeter.done;
+  const keys = keyRangesOf({ kind: "compare", path: "a", operator: "eq", value });
+  assert.ok(workMeter.done - before < 1_000);
+  assert.ok(keys?.isExact === false && isIn(orderedKey(value), keys.ranges));
 });

@@ -12,7 +12,10 @@ import { isArray, isDocument, typeOf, undefinedValue } from "../../../bson/types
 import type { BsonRegex, BsonValue } from "../../../bson/types.ts";
 import type { Collation } from "../../../mql/collation.ts";
 import type { FilterNode } from "../../../mql/filter/filter-node.ts";
+import { needsSteps } from "../../../mql/pipeline/group-key.ts";
+import { FIELDS_BYTES_MAX } from "../rows.ts";
 import type { RowRange } from "../rows.ts";
+import { keyPrefix } from "./key-prefix.ts";
 
 export interface KeyRanges {
   /** In order, without a key in common. */
@@ -37,6 +40,8 @@ export interface KeyField {
 
 /** The planner cannot pause: sorting more values of $in or $or would hold the thread too long. */
 const POINTS_MAX = 50_000;
+/** Folding a longer string would, too. The beginning of its key depends on all of it. */
+const FOLDED_LENGTH_MAX = 131_072;
 /** Units of work for making a range and sorting it among others. */
 export const RANGE_WORK = 20;
 
@@ -92,23 +97,32 @@ function pointsOf(values: readonly BsonValue[], field: KeyField): KeyRanges | un
   countWork(RANGE_WORK * values.length);
   const keys = new Set<Key>();
   let isExact = true;
+  let arePoints = true;
+  const keyOf = (value: BsonValue): Key => {
+    if (!needsSteps(value)) return orderedKey(value);
+    arePoints = false;
+    return keyPrefix(value, FIELDS_BYTES_MAX);
+  };
   for (const value of values) {
     if (!isPlain(value) && (skipsText || collation !== undefined)) {
       if (collation === undefined || typeof value !== "string") return undefined;
+      if (value.length > FOLDED_LENGTH_MAX) return undefined;
       keys.add(orderedKey(collation.foldText(value)));
       isExact = false;
       continue;
     }
-    keys.add(orderedKey(value));
+    keys.add(keyOf(value));
     // An empty array is an entry of its own, and a whole array is found by its first element.
     if (isArray(value) && !isScalar) {
       isExact = false;
-      keys.add(value[0] === undefined ? undefinedKey : orderedKey(value[0]));
+      keys.add(value[0] === undefined ? undefinedKey : keyOf(value[0]));
     }
     // Below an array, an element that is no document has the key of null, but does not match.
     if (value === null && !isScalar && field.isTopLevel !== true) isExact = false;
   }
-  return { ranges: [...keys].sort(compareKeys).map(point), arePoints: true, isExact };
+  const ranges = [...keys].sort(compareKeys).map(point);
+  if (arePoints) return { ranges, arePoints, isExact };
+  return { ranges: joined(ranges), arePoints, isExact: false };
 }
 
 function unionOf(parts: readonly (KeyRanges | undefined)[]): KeyRanges | undefined {

@@ -1,0 +1,16 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import * as fc from "fast-check";
+import { bsonValues } from "../../../../test/support/bson-values.ts";
+import { orderedKey } from "../../../bson/ordered-key.ts";
+import { keyPrefix } from "./key-prefix.ts";
+
+test("keyPrefix() is the beginning of orderedKey()", () => {
+  fc.assert(
+    fc.property(bsonValues(), fc.integer({ min: 1, max: 60 }), (value, length) => {
+      for (const each of [value, ["ab😀", value], new Map([["a", value], ["b", [value]]])]) {
+        assert.equal(keyPrefix(each, length), orderedKey(each).slice(0, length));
+      }
+    }),
+  );
+});
