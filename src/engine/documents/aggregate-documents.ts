@@ -24,6 +24,7 @@ import type { AggregateRequest, DocumentCursor, MaybePromise } from "./documents
 import { vectorResults } from "./find-vectors.ts";
 import type { VectorParts } from "./find-vectors.ts";
 import { writeResults } from "./write-results.ts";
+import { distinctIn } from "./read-documents.ts";
 import type { ReadParts } from "./read-documents.ts";
 import { queryContext, Selection } from "./selection.ts";
 import type { SelectionContext } from "./selection.ts";
@@ -53,6 +54,20 @@ export function aggregate(
     skipsValidator: request.bypassValidation,
     deadline: parts.buckets.locks.deadlineOf(maxTimeMs),
   });
+}
+
+/** The distinct values in the results of a pipeline, for a view. */
+export function distinctResults(
+  given: ReadParts & UpdateParts,
+  session: Session,
+  request: AggregateRequest & { readonly path: string },
+): MaybePromise<BsonArray> {
+  const { path, maxTimeMs, allowDiskUse } = request;
+  const parts = { ...given, session, maxTimeMs, memory: given.use?.memoryOfCursor(allowDiskUse) };
+  const compiled = compileAggregate(parts, session, request);
+  const run = new PipelineRun(parts, session, { request, ...compiled });
+  const { collation } = compiled.context;
+  return distinctIn(parts, (view) => run.documents(view), { path, collation });
 }
 
 interface CompiledAggregate {

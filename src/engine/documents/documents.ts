@@ -21,7 +21,7 @@ import type { ReadView } from "../../store/base-tree.ts";
 import type { EngineStats } from "../common/metrics.ts";
 import type { Session } from "../sessions/session.ts";
 import type { EngineSettings } from "../common/settings.ts";
-import { aggregate, compileAggregate } from "./aggregate-documents.ts";
+import { aggregate, distinctResults } from "./aggregate-documents.ts";
 import { BucketDefinitions } from "./bucket-definitions.ts";
 import { Buckets, noBucket } from "./buckets.ts";
 import { BucketFeed, ChangeSignal } from "./change-feeds.ts";
@@ -48,7 +48,6 @@ import { insertDocuments } from "./insert-documents.ts";
 import {
   checkDocuments,
   countDocuments,
-  DistinctValues,
   distinctValues,
   findDocuments,
 } from "./read-documents.ts";
@@ -58,7 +57,7 @@ import { afterwards } from "./soon.ts";
 import { TurnCursor } from "./turn-cursor.ts";
 import { deleteDocuments, findAndModify, updateDocuments } from "./update-documents.ts";
 import type { UpdateParts } from "./update-documents.ts";
-import { aggregationOf, countIn, countRequest, eachOf, isRefusedView } from "./views.ts";
+import { aggregationOf, countIn, countRequest, isRefusedView } from "./views.ts";
 import { WriteReceipts } from "./write-receipts.ts";
 import { dropUnfinished } from "./write-results.ts";
 
@@ -246,13 +245,8 @@ export class Documents extends BucketDefinitions {
       return distinctValues(this.#parts, session, request);
     } catch (error) {
       if (!isRefusedView(error)) throw error;
-      const { path, ...found } = request;
-      const { collation } = compileAggregate(this.#parts, session, aggregationOf(found)).context;
-      const values = new DistinctValues(path, collation);
-      return afterwards(this.aggregate(session, aggregationOf(found)), (all) => {
-        const cursor = this.withTurns(session, all);
-        return afterwards(eachOf(cursor, (document) => values.add(document)), () => values.all);
-      });
+      const onView = { ...aggregationOf(request), path: request.path };
+      return this.#pausing(session, onView, (parts) => distinctResults(parts, session, onView));
     }
   }
 

@@ -196,9 +196,21 @@ export function distinctValues(
 ): MaybePromise<BsonArray> {
   const compiled = compileRead(parts, session, request);
   const selectionIn = selections(parts, request, compiled);
-  const values = new DistinctValues(request.path, compiled.context.collation);
-  return reduce<DistinctEntry, BsonArray>({ ...parts, session, maxTimeMs: request.maxTimeMs }, {
-    open: (view) => values.entriesOf(selectionIn(view).withDistinct(view, request.path)),
+  const { path, maxTimeMs } = request;
+  const open = (view: ReadView): Steps<Buffer> => selectionIn(view).withDistinct(view, path);
+  const { collation } = compiled.context;
+  return distinctIn({ ...parts, session, maxTimeMs }, open, { path, collation });
+}
+
+/** The distinct values of any source of documents. */
+export function distinctIn(
+  parts: ReduceParts,
+  open: (view: ReadView) => Steps<Buffer>,
+  { path, collation }: { readonly path: string; readonly collation: Collation | undefined },
+): MaybePromise<BsonArray> {
+  const values = new DistinctValues(path, collation);
+  return reduce<DistinctEntry, BsonArray>(parts, {
+    open: (view) => values.entriesOf(open(view)),
     add: (entry) => values.addEntry(entry),
     clear: () => values.clear(),
     result: () => values.all,
@@ -222,7 +234,7 @@ export function checkDocuments(
 }
 
 /** The values that documents have at a path, each once. */
-export class DistinctValues {
+class DistinctValues {
   readonly #path: string;
   readonly #collation: Collation | undefined;
   #values = new LargeMap<BsonValue>();
@@ -246,11 +258,6 @@ export class DistinctValues {
     this.#values.add(key, value);
     this.#bytes += key.length;
     if (this.#bytes > DOCUMENT_BYTES_MAX) throw mqlError(17_217, "distinct too big, 16mb cap");
-  }
-
-  /** Adds the values of a document without a pause. */
-  add(document: Buffer): void {
-    for (const entry of this.entriesOf([document])) if (entry !== undefined) this.addEntry(entry);
   }
 
   clear(): void {

@@ -3,6 +3,9 @@ import { test } from "node:test";
 import { allOf, documentOf, encoded } from "../../../test/support/documents-fixture.ts";
 import { documentsDatabase, isCode } from "../../../test/support/documents-database.ts";
 import type { DocumentsDatabase } from "../../../test/support/documents-database.ts";
+import { workMeter } from "../../base/work-meter.ts";
+import { ATTEMPT_WORK } from "../../mql/pauses.ts";
+import { RealClock } from "../../ports/real-clock.ts";
 
 type Fields = Readonly<Record<string, unknown>>;
 
@@ -103,4 +106,23 @@ test("a view is only made with a pipeline that can be one", async () => {
   create("w", "b", { $lookup: { from: "w", pipeline: [], as: "w" } })();
   await assert.rejects(database.find({}, "w"), isCode(165));
   await database.engine.close();
+});
+
+test("distinct on a view can pause inside of a large value", async (t) => {
+  const clock = new RealClock();
+  const database = await documentsDatabase(clock);
+  t.after(() => database.engine.close());
+  await database.insert({ v: { list: Array.from({ length: 40_000 }, (_, at) => at) } });
+  createView(database, "all", { on: "b", stages: [] });
+  // The reader looks at the clock wherever it can pause.
+  const monotonic = clock.monotonic.bind(clock);
+  let [last, most] = [workMeter.done, 0];
+  t.mock.method(clock, "monotonic", () => {
+    [last, most] = [workMeter.done, Math.max(most, workMeter.done - last)];
+    return monotonic();
+  });
+  const values = await database.documents.distinct(database.session, { bucket: "all", path: "v" });
+  clock.monotonic();
+  assert.equal(values.length, 1);
+  assert.ok(most < ATTEMPT_WORK, `${most} units`);
 });

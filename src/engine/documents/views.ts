@@ -108,7 +108,7 @@ export function countIn(cursor: DocumentCursor): MaybePromise<number> {
 }
 
 /** Hands over all documents of a cursor, and closes it. */
-export function eachOf(
+function eachOf(
   cursor: DocumentCursor,
   take: (document: Buffer) => void,
 ): MaybePromise<void> {

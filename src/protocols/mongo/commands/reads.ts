@@ -1,13 +1,14 @@
 /** find, count and distinct. */
-import { compareValues } from "../../../bson/compare.ts";
 import { bsonTypes, documentOf } from "../../../bson/types.ts";
 import type { BsonArray, BsonValue } from "../../../bson/types.ts";
 import { BsonWriter } from "../../../bson/write.ts";
 import type { FindRequest, MaybePromise } from "../../../engine/documents/documents-api.ts";
 import { inSlices } from "../../../engine/common/in-slices.ts";
 import { documentOperations } from "../../../engine/operations/document-operations.ts";
+import { orderOf } from "../../../mql/compare-large.ts";
 import { compileProjection } from "../../../mql/compile-projection.ts";
 import { compileFilter } from "../../../mql/filter/compile-filter.ts";
+import { encodeInSteps, isLargeValue } from "../../../mql/large-values.ts";
 import { makeCollation } from "../../../mql/make-collation.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
 import { sortedInSteps } from "../../../mql/sorted-runs.ts";
@@ -112,10 +113,13 @@ const distinct: CommandRow = {
 
 /** The values in their order as an array in BSON; it yields where others may have a turn. */
 function* sortedArray(values: BsonArray): Generator<undefined, Buffer> {
-  const sorted = yield* sortedInSteps(values, compareValues);
+  const sorted = yield* sortedInSteps(values, orderOf);
   const writer = new BsonWriter();
   for (const [at, value] of sorted.entries()) {
-    writer.item(at, value);
+    if (isLargeValue(value)) {
+      const bytes = yield* encodeInSteps(new Map([[String(at), value]]));
+      writer.elements(bytes, 4, bytes.length - 1);
+    } else writer.item(at, value);
     if ((at + 1) % STEP_VALUES === 0) yield undefined;
   }
   return writer.finish();
