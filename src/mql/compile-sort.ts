@@ -8,6 +8,7 @@ import { bytesIfSmall, encodeInSteps, interruptible } from "./large-values.ts";
 import { LARGE_BYTES, readInSteps } from "./large-values.ts";
 import { isMetaName, metaOf } from "./meta-number.ts";
 import type { Meta, MetaContext } from "./meta-number.ts";
+import { bytesOf } from "./mql-document.ts";
 import type { MqlDocument } from "./mql-document.ts";
 import { mqlError } from "./mql-error.ts";
 import { fieldPath } from "./pipeline/field-path.ts";
@@ -41,14 +42,14 @@ export function compileSort(spec: BsonDocument, context: MetaContext): SortOrder
   };
   const readFields = fieldReader(reader);
   const tops = own.length < parts.length ? undefined : new Set(paths.map(topOf));
-  const withMeta = (values: readonly unknown[], bytes: Buffer): BsonArray => {
+  const withMeta = (values: readonly unknown[], document: MqlDocument): BsonArray => {
     if (tops !== undefined) return values as BsonArray;
+    const bytes = bytesOf(document);
     let next = 0;
     return parts.map(({ meta }) => (meta?.(bytes) ?? values[next++]) as BsonValue);
   };
   function* largeKey(document: MqlDocument): Working<BsonArray> {
-    const bytes = yield* encodeInSteps(document);
-    return withMeta(yield* firstKeyInSteps(bytes, reader), bytes);
+    return (yield* firstKeyInSteps(yield* encodeInSteps(document), reader)) as BsonArray;
   }
   return {
     fields: parts.map(({ field }) => field),
@@ -56,7 +57,9 @@ export function compileSort(spec: BsonDocument, context: MetaContext): SortOrder
       const needed = tops === undefined ? document : withOnly(tops, document);
       const bytes = bytesIfSmall(needed);
       const isSmall = bytes !== undefined && bytes.length <= LARGE_BYTES;
-      return isSmall ? withMeta(readFields(bytes), bytes) : interruptible(largeKey(needed));
+      // A distance can be interrupted, so it must not be computed inside of the generator.
+      const values = isSmall ? readFields(bytes) : interruptible(largeKey(needed));
+      return withMeta(values, bytes ?? needed);
     },
     compare,
     bytesOf: tops === undefined || context.collation !== undefined ? undefined : joiner(parts),

@@ -8,6 +8,7 @@ import { must } from "../../../base/assert.ts";
 import type { Key } from "../../../base/key.ts";
 import type { Filter } from "../../../mql/filter/filter.ts";
 import { isNear, parseNear } from "../../../mql/filter/geo/near-distance.ts";
+import { pausing } from "../../../mql/pauses.ts";
 import type { Steps } from "../../../mql/steps.ts";
 import type { IndexRules } from "../bucket-rules.ts";
 import { idKeyOf } from "../bucket-writer.ts";
@@ -104,10 +105,12 @@ export function* documentsByDistance(plan: NearPlan, host: NearHost): Steps<Buff
 function* after(last: Buffer | undefined, documents: Steps<Buffer>, filter: Filter): Steps<Buffer> {
   if (last === undefined) return yield* documents;
   const distanceOf = (document: Buffer): number => filter.distance?.(document) ?? 0;
-  const [distance, idKey] = [distanceOf(last), idKeyOf(last)];
+  const [distance, idKey] = [yield* pausing(distanceOf, last), idKeyOf(last)];
   const isLater = (document: Buffer): boolean => {
     const own = distanceOf(document);
     return own > distance || (own === distance && idKeyOf(document) > idKey);
   };
-  for (const document of documents) yield document && isLater(document) ? document : undefined;
+  for (const document of documents) {
+    yield document && (yield* pausing(isLater, document)) ? document : undefined;
+  }
 }

@@ -11,6 +11,7 @@ import type { Key } from "../../../base/key.ts";
 import type { CellId, Reach } from "../../../mql/filter/geo/cell-space.ts";
 import type { Near } from "../../../mql/filter/geo/near-distance.ts";
 import { loadS2 } from "../../../mql/filter/search-packages.ts";
+import { pausing } from "../../../mql/pauses.ts";
 import type { Steps } from "../../../mql/steps.ts";
 import type { ReadView, Row } from "../../../store/base-tree.ts";
 import { documentAt } from "../bucket-writer.ts";
@@ -109,7 +110,7 @@ class NearReader {
       this.#seen.add(key);
     }
     for (const document of examine(key)) {
-      const distance = document && distanceOf(document);
+      const distance = document && (yield* pausing(distanceOf, document));
       if (distance === undefined) yield undefined;
       else this.#heap.push({ distance, key, cell: undefined });
     }

@@ -3,9 +3,12 @@ import { test } from "node:test";
 import { bson, documentOf, encoded } from "../../../../test/support/documents-fixture.ts";
 import { coast, islands, multiPolygon } from "../../../../test/support/large-shapes.ts";
 import { polygon, star } from "../../../../test/support/large-shapes.ts";
+import { paused, pausedResults } from "../../../../test/support/paused-steps.ts";
 import { workMeter } from "../../../base/work-meter.ts";
 import { bsonTypes } from "../../../bson/types.ts";
+import { compileSort } from "../../compile-sort.ts";
 import { ATTEMPT_WORK, pausing, withPauses } from "../../pauses.ts";
+import { sortDocuments } from "../../sort-documents.ts";
 import { compileFilter } from "../compile-filter.ts";
 import { CheckBudget, checkGeometry } from "./check-geometry.ts";
 import { geoValueAt } from "./geo-value.ts";
@@ -86,4 +89,17 @@ test("quadratic validation ends with an error, also when it is spread over sever
     const work = workOf(() => assert.throws(check, /more than \d+ steps to validate/));
     assert.ok(work < UNPAUSED_WORK_MAX, `${work} units`);
   }
+});
+
+test("$geoNear and sorts by distance pause within large shapes", () => {
+  const documents = [coast(30_000, 5), coast(100)].map((ring, n) => {
+    return encoded({ n, a: polygon(ring) });
+  });
+  for (const options of [{ key: "a", includeLocs: "place" }, {}]) {
+    const $geoNear = { near: [0, 0], spherical: true, distanceField: "d", ...options };
+    assert.deepEqual(pausedResults([{ $geoNear }], documents), [1, 0]);
+  }
+  const filter = compileFilter(documentOf({ a: { $nearSphere: [0, 0] } }), { now: 0 });
+  const order = compileSort(documentOf({ d: { $meta: "geoNearDistance" } }), { now: 0, filter });
+  assert.deepEqual(paused(sortDocuments(documents, order, {}), "sort"), documents.toReversed());
 });

@@ -3,19 +3,23 @@
  * a $near query. In an inner pipeline it sorts the documents itself, and its place may be a
  * variable. Without a `key` or known indexes, as on a view, the first field with places is used.
  */
+import { getOrCreate } from "../../../base/maps.ts";
 import { toDouble } from "../../../bson/arithmetic.ts";
 import { doubleOf, isArray, isDocument, isNumeric, typeName } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { compileExpression } from "../../expression/compile-expression.ts";
 import { compileFilter } from "../../filter/compile-filter.ts";
-import { decoded } from "../../filter/geo/geo-value.ts";
+import { Encoded } from "../../filter/geo/geo-value.ts";
 import { parseNear } from "../../filter/geo/near-distance.ts";
 import { nearestOf, nearestPlace } from "../../filter/geo/nearest-place.ts";
 import type { NearestPlace } from "../../filter/geo/nearest-place.ts";
 import type { SearchIndexes } from "../../filter/search-indexes.ts";
-import { bytesOf, valuesOf } from "../../mql-document.ts";
+import { interruptibleValues, isLargeValue, readInSteps } from "../../large-values.ts";
+import { valuesInSteps } from "../../large-values.ts";
+import { bytesOf, hasValues } from "../../mql-document.ts";
 import type { MqlDocument } from "../../mql-document.ts";
 import { mqlError } from "../../mql-error.ts";
+import { pausing } from "../../pauses.ts";
 import type { SharedMemory } from "../../query-context.ts";
 import { sortDocuments } from "../../sort-documents.ts";
 import type { SortOrder } from "../../sort-order.ts";
@@ -177,9 +181,16 @@ function onlyGeoField(indexes: SearchIndexes | undefined): string | undefined {
 
 function nearestFinder(key: string | undefined, conditions: BsonDocument): Near["nearest"] {
   const near = parseNear(conditions);
-  if (key === undefined) return (document) => nearestOf(firstPlaces(valuesOf(document)), near);
+  if (key === undefined) {
+    return (document) => nearestOf(firstPlaces(interruptibleValues(document)), near);
+  }
   const find = nearestPlace(key, near);
-  return (document) => find(bytesOf(document));
+  // The function is called again after each pause, and must not encode the document each time.
+  const encoded = new WeakMap<BsonDocument, Buffer>();
+  return (document) => {
+    if (!hasValues(document)) return find(document);
+    return find(getOrCreate(encoded, document, () => bytesOf(document)));
+  };
 }
 
 function* withDistances(
@@ -188,15 +199,18 @@ function* withDistances(
   variables: Map<string, BsonValue>,
 ): Steps<MqlDocument> {
   for (const document of documents) {
-    const own = document && nearest(document);
+    const own = document && (yield* pausing(nearest, document));
     if (document === undefined || own === undefined) {
       yield undefined;
       continue;
     }
     const distance = doubleOf(own.distance * multiplier);
-    const place = decoded(own.place);
+    const place = own.place instanceof Encoded ? yield* readInSteps(own.place.raw) : own.place;
+    // Adding a large place to BSON would encode it without a pause.
+    const isLarge = placeField !== undefined && isLargeValue(place);
+    const target = isLarge ? yield* valuesInSteps(document) : document;
     variables.set("meta.geoNearDistance", distance).set("meta.geoNearPoint", place);
-    const result = withValueAt(document, distanceField, distance);
+    const result = withValueAt(target, distanceField, distance);
     yield placeField === undefined ? result : withValueAt(result, placeField, place);
   }
 }
@@ -214,7 +228,7 @@ function inOrder(documents: Steps<MqlDocument>, near: Near): Steps<MqlDocument> 
 function* withPlaces(documents: Steps<MqlDocument>, { nearest }: Near): Steps<MqlDocument> {
   let dropped = 0;
   for (const document of documents) {
-    if (document === undefined || nearest(document) !== undefined) yield document;
+    if (document === undefined || (yield* pausing(nearest, document)) !== undefined) yield document;
     else if (++dropped % TURN_DOCUMENTS === 0) yield undefined;
   }
 }
