@@ -7,8 +7,9 @@
  * empty spread is built the ordinary way, with the same result. The sources keep the plain form.
  */
 import { readFile } from "node:fs/promises";
-import { join } from "node:path";
+import { basename, join } from "node:path";
 import type { Plugin } from "esbuild";
+import { withConstantsInlined } from "./inline-constants.ts";
 
 /** The bundler prints it without the parentheses, except inside a string: so a test finds those. */
 export const emptySpread = "...(null)";
@@ -21,7 +22,7 @@ export function withEmptySpreads(source: string): string {
   return source.replaceAll(spreadAndMore, `{ ${emptySpread},`);
 }
 
-/** Applies it to the sources below `root`, not to packages. */
+/** Applies it and inline-constants.ts to the sources below `root`, not to packages. */
 export function fastSpreads(root: string): Plugin {
   const sources = join(root, "src/");
   return {
@@ -29,7 +30,9 @@ export function fastSpreads(root: string): Plugin {
     setup({ onLoad }) {
       onLoad({ filter: /\.ts$/ }, async ({ path }) => {
         if (!path.startsWith(sources)) return undefined;
-        return { contents: withEmptySpreads(await readFile(path, "utf8")), loader: "ts" };
+        const source = withEmptySpreads(await readFile(path, "utf8"));
+        const code = await withConstantsInlined(source, basename(path));
+        return { contents: code ?? source, loader: code === undefined ? "ts" : "js" };
       });
     },
   };
