@@ -4,6 +4,7 @@ import { createRequire } from "node:module";
 import { join } from "node:path";
 import { setFlagsFromString } from "node:v8";
 import { cacheDirectory, loadScript } from "./code-cache.ts";
+import { controlHeapGrowth } from "./heap-growth.ts";
 import type * as Program from "./program.ts";
 
 const { version } = createRequire(import.meta.url)("../../../package.json") as { version: string };
@@ -25,6 +26,7 @@ function onStarted(): void {
   // this, the first 20,000 reads of documents take half the time. During the start it would only
   // optimise code that runs once.
   if (process.versions.node.startsWith("20.")) setFlagsFromString("--interrupt-budget=20000");
+  if (command === "serve") controlHeapGrowth();
 }
 
 const { runProgram } = script.exports as typeof Program;
