@@ -2,6 +2,7 @@
  * Buffers of a few kB, cut from larger ones. Node pools only 8 kB at a time, and each new
  * ArrayBuffer costs microseconds to allocate and to collect: more than copying a row of that size.
  */
+import { bufferView } from "./buffer-view.ts";
 
 const SLAB_BYTES = 64 * 1024;
 /** A buffer keeps its whole slab alive, so small ones stay in Node's smaller pool. */
@@ -18,7 +19,7 @@ export function allocate(bytes: number): Buffer {
     slab = Buffer.allocUnsafeSlow(SLAB_BYTES).buffer;
     used = 0;
   }
-  const cut = Buffer.from(slab, used, bytes);
+  const cut = bufferView(slab, used, bytes);
   // Aligned as in Node's pool, for readers that use typed arrays.
   used += (bytes + 7) & ~7;
   return cut;

@@ -7,6 +7,7 @@
  * FoundationDB's tuple layer uses the same trick).
  */
 import { assert } from "./assert.ts";
+import { latin1Of } from "./buffer-view.ts";
 
 /** One character per byte, compared as bytes. */
 export type Key = string;
@@ -115,7 +116,7 @@ export function joinKey(prefix: Key, rest: Key): Key {
   if (end > joined.length) return prefix + rest;
   for (let at = 0; at < length; at++) joined[at] = prefix.charCodeAt(at);
   for (let at = length; at < end; at++) joined[at] = rest.charCodeAt(at - length);
-  return joined.toString("latin1", 0, end);
+  return latin1Of(joined, 0, end);
 }
 
 /** The smallest key that is larger than every key starting with `prefix`; undefined if none is. */

@@ -11,6 +11,7 @@
  * may be written to.
  */
 import { assert } from "../base/assert.ts";
+import { bufferView } from "../base/buffer-view.ts";
 import type { Key } from "../base/key.ts";
 import { mutationOps } from "./mutation-codec.ts";
 
@@ -25,7 +26,7 @@ export interface Mark {
 const firstChunkBytes = 64 * 1024;
 const chunkBytesMax = 1024 * 1024;
 /** Up to this length a loop writes a latin1 string faster than the call into native code. */
-const shortKeyLengthMax = 20;
+const shortKeyLengthMax = 40;
 /** Bytes of a mutation beside its key and value: the op and two varints of up to 5 bytes. */
 export const mutationOverheadMax = 11;
 
@@ -43,6 +44,8 @@ export class MutationArena {
   readonly #full: FullChunk[] = [];
   #fullBytes = 0;
   #current: Buffer;
+  /** All of the current chunk. */
+  #memory: ArrayBufferLike;
   /** Where this batch starts in the current chunk: behind 0 when another arena filled that part. */
   #start: number;
   #at: number;
@@ -52,6 +55,7 @@ export class MutationArena {
   /** `rest`: where the arena before stopped; see next(). */
   constructor(rest?: { readonly buffer: Buffer; readonly start: number }) {
     this.#current = rest?.buffer ?? Buffer.allocUnsafeSlow(firstChunkBytes);
+    this.#memory = this.#current.buffer;
     this.#start = rest?.start ?? 0;
     this.#at = this.#start;
   }
@@ -79,7 +83,7 @@ export class MutationArena {
     this.#writeVarint(length);
     const start = this.#at;
     this.#at = start + length;
-    return length === 0 ? noBytes : this.#current.subarray(start, this.#at);
+    return length === 0 ? noBytes : bufferView(this.#memory, start, length);
   }
 
   delete(key: Key): void {
@@ -114,6 +118,7 @@ export class MutationArena {
         this.#fullBytes -= end - start;
       }
       this.#current = chunk.buffer;
+      this.#memory = chunk.buffer.buffer;
       this.#start = chunk.start;
     }
     this.#at = mark.at;
@@ -149,6 +154,7 @@ export class MutationArena {
     this.#fullBytes += this.#at - this.#start;
     const regular = Math.min(chunkBytesMax, 2 * this.#current.length);
     this.#current = Buffer.allocUnsafeSlow(Math.max(regular, bytes + mutationOverheadMax));
+    this.#memory = this.#current.buffer;
     this.#start = 0;
     this.#at = 0;
   }
@@ -158,9 +164,8 @@ export class MutationArena {
     this.#writeVarint(length);
     const at = this.#at;
     if (length <= shortKeyLengthMax) {
-      for (let index = 0; index < length; index++) {
-        this.#current[at + index] = key.charCodeAt(index);
-      }
+      const chunk = this.#current;
+      for (let index = 0; index < length; index++) chunk[at + index] = key.charCodeAt(index);
     } else {
       this.#current.write(key, at, length, "latin1");
     }

@@ -18,6 +18,7 @@
 import type { Timer } from "../../ports/clock.ts";
 import { isTracing } from "../../ports/tracing.ts";
 import type { ClientSocket, RelayedConnection } from "../open-port.ts";
+import { useSharedReadBuffer } from "../shared-read-buffer.ts";
 import { ConnectedClient } from "./client.ts";
 import { CommandSpans } from "./command-spans.ts";
 import { admission as admissionOf } from "./command-writes.ts";
@@ -136,6 +137,7 @@ export class Connection implements ClientConnection {
     });
     server.add(this.client);
     this.#relay = server.leader && new Relay(server.leader);
+    useSharedReadBuffer(socket);
     socket.on("data", this.#onData);
     socket.on("end", this.#onEnd);
     // The reason does not matter: "close" follows.

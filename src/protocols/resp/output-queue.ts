@@ -13,7 +13,7 @@ import type { ExpectedReplies } from "./command.ts";
 
 class Entry implements ExpectedReplies {
   /** What has come of it, and was not sent. */
-  readonly pieces: Buffer[] = [];
+  pieces: Buffer[] = [];
   /** How many replies it still waits for. */
   left = 0;
   readonly #filled: (bytes: Buffer) => void;
@@ -27,7 +27,9 @@ class Entry implements ExpectedReplies {
   }
 
   fill(bytes: Buffer, count: number): void {
-    this.pieces.push(bytes);
+    // The first push() would allocate room for 17.
+    if (this.pieces.length === 0) this.pieces = [bytes];
+    else this.pieces.push(bytes);
     this.left -= count;
     this.#filled(bytes);
   }
@@ -69,7 +71,7 @@ export class OutputQueue {
   readonly #turn: WriteTurn;
   readonly #entries: Entry[] = [];
   /** To be written at the end of the turn. */
-  #outgoing: Buffer[] = [];
+  readonly #outgoing: Buffer[] = [];
   /** Of the entries and of what is outgoing. */
   #waitingBytes = 0;
   #curious: ((isSent: boolean) => void)[] = [];
@@ -141,8 +143,8 @@ export class OutputQueue {
   write(): void {
     const outgoing = this.#outgoing;
     if (outgoing.length === 0) return;
-    this.#outgoing = [];
-    const bytes = outgoing.length === 1 ? (outgoing[0] as Buffer) : Buffer.concat(outgoing);
+    const isOne = outgoing.length === 1;
+    const bytes = isOne ? (outgoing.pop() as Buffer) : Buffer.concat(outgoing.splice(0));
     this.#waitingBytes -= bytes.length;
     if (this.#socket.writable) {
       const { counts } = this.#listener;
@@ -169,7 +171,7 @@ export class OutputQueue {
     this.#waitingBytes += bytes.length;
     for (let first = this.#entries[0]; first !== undefined; first = this.#entries[0]) {
       for (const piece of first.pieces) this.#send(piece);
-      first.pieces.length = 0;
+      first.pieces = [];
       if (first.left > 0) return;
       this.#entries.shift();
     }

@@ -14,6 +14,7 @@
  * Invariant: memory is bounded by limits.queryBytes and at most twice what has arrived, whatever
  * length a header claims.
  */
+import { bufferView } from "../../base/buffer-view.ts";
 
 export interface RequestLimits {
   /** Arguments of a command, its name among them. */
@@ -68,6 +69,9 @@ export class RequestParser {
   /** May be changed between two commands. */
   limits: RequestLimits;
   #buffer: Buffer = nothing;
+  /** Where the buffer is, for views of it. */
+  #memory: ArrayBufferLike = nothing.buffer;
+  #offset = 0;
   /** Next byte to read, and the end of what has arrived. */
   #at = 0;
   #end = 0;
@@ -110,7 +114,7 @@ export class RequestParser {
   push(chunk: Buffer): void {
     const left = this.#end - this.#at;
     if (left === 0) {
-      this.#buffer = chunk;
+      this.#use(chunk);
       this.#at = 0;
       this.#end = chunk.length;
       this.#owned = false;
@@ -152,7 +156,7 @@ export class RequestParser {
       const end = start + this.#bulkLength;
       if (end + 2 > this.#end) return false;
       if (this.#name === undefined) this.#name = this.#nameAt(start, end);
-      else this.#args.push(this.#buffer.subarray(start, end));
+      else this.#args.push(bufferView(this.#memory, this.#offset + start, end - start));
       this.#commandBytes += this.#bulkLength;
       this.#at = end + 2;
       this.#bulkLength = -1;
@@ -229,6 +233,12 @@ export class RequestParser {
     return true;
   }
 
+  #use(buffer: Buffer): void {
+    this.#buffer = buffer;
+    this.#memory = buffer.buffer;
+    this.#offset = buffer.byteOffset;
+  }
+
   /** Allocates our own buffer for `bytes`, of which `left` have arrived. */
   #move(left: number, bytes: number): void {
     // Never more than twice what has arrived: a length that is only claimed takes no memory.
@@ -236,7 +246,7 @@ export class RequestParser {
     const capacity = Math.max(bytes, expected, this.#owned ? 2 * bytes : 0);
     const buffer = Buffer.allocUnsafeSlow(capacity);
     this.#buffer.copy(buffer, 0, this.#at, this.#end);
-    this.#buffer = buffer;
+    this.#use(buffer);
     this.#at = 0;
     this.#end = left;
     this.#owned = true;

@@ -134,11 +134,9 @@ export class ReplyWriter {
   }
 
   integer(value: number | bigint): void {
-    if (typeof value === "number" && value >= 0 && value < 0x7fffffff) {
-      this.#header(0x3a, value);
-    } else {
-      this.#line(":", String(value));
-    }
+    const number = Number(value);
+    if (number >= 0 && number < 0x7fffffff) this.#header(0x3a, number | 0);
+    else this.#line(":", String(value));
   }
 
   /** A string of bytes. */
@@ -311,19 +309,15 @@ export class ReplyWriter {
     this.#at += this.#buffer.write(line, this.#at, length, "utf8");
   }
 
-  /** A type byte, a number of 0 or more, CRLF. */
+  /** A type byte, a number from 0 to 2^32, CRLF. */
   #header(type: number, value: number): void {
     this.#reserve(HEADER_BYTES_MAX);
     const buffer = this.#buffer;
     let at = this.#at;
     buffer[at++] = type;
-    let power = 1;
-    while (value / power >= 10) power *= 10;
-    for (let rest = value; power >= 1; power = Math.floor(power / 10)) {
-      const digit = Math.floor(rest / power);
-      buffer[at++] = ZERO + digit;
-      rest -= digit * power;
-      if (power === 1) break;
+    for (let rest = value; rest >= 10; rest = (rest / 10) >>> 0) at++;
+    for (let rest = value, to = at++; to > this.#at; rest = (rest / 10) >>> 0) {
+      buffer[to--] = ZERO + (rest % 10);
     }
     buffer[at] = CR;
     buffer[at + 1] = LF;

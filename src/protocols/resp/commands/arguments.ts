@@ -1,4 +1,5 @@
 /** Helpers for commands: building their tables, and converting arguments for the models. */
+import { latin1Of } from "../../../base/buffer-view.ts";
 import type { Key } from "../../../base/key.ts";
 import { parseInt64 } from "../../../models/keys/numbers.ts";
 import type { CommandFlag, CommandHandler } from "../command.ts";
@@ -40,7 +41,8 @@ export function family<Shared extends keyof CommandFields>(
 
 /** The argument at `at` as a key. The arity says that it is there. */
 export function keyAt(args: readonly Buffer[], at: number): Key {
-  return (args[at] as Buffer).toString("latin1");
+  const bytes = args[at] as Buffer;
+  return latin1Of(bytes, 0, bytes.length);
 }
 
 /** The argument at `at`. The arity says that it is there. */
@@ -92,5 +94,5 @@ export function isWord(argument: Buffer | undefined, word: string): boolean {
 
 /** The argument as a word in capitals, to switch on. */
 export function wordAt(args: readonly Buffer[], at: number): string {
-  return argumentAt(args, at).toString("latin1").toUpperCase();
+  return keyAt(args, at).toUpperCase();
 }

@@ -1,0 +1,25 @@
+/** Buffers and strings from existing memory, for hot paths. */
+
+type ViewConstructor = new (memory: ArrayBufferLike, offset: number, length: number) => Buffer;
+
+/** The class behind Buffer, which subarray() also uses. Other runtimes may not expose it. */
+const species: unknown = Reflect.get(Buffer, Symbol.species);
+const View = species === Buffer ? undefined : (species as ViewConstructor | undefined);
+
+/**
+ * As Buffer.from(memory, offset, length) or subarray(), in half the time: both read properties of
+ * the memory that V8 does not inline.
+ */
+export function bufferView(memory: ArrayBufferLike, offset: number, length: number): Buffer {
+  if (View === undefined) return Buffer.from(memory, offset, length);
+  return new View(memory, offset, length);
+}
+
+/** As toString("latin1", start, end) for bounds within the bytes, without its argument checks. */
+export function latin1Of(bytes: Buffer, start: number, end: number): string {
+  return (bytes as Buffer & Latin1Slice).latin1Slice(start, end);
+}
+
+interface Latin1Slice {
+  latin1Slice(start: number, end: number): string;
+}
