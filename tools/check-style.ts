@@ -54,6 +54,7 @@ const bannedInSource: readonly BannedWord[] = [
  * "/" at the end), and what tests them.
  */
 const untested: Readonly<Record<string, string>> = {
+  "src/models/keys/rows.ts": "every test of the keys model",
   "src/client/remote-acks.ts": "remote-subscription.test.ts",
   "src/cli/cluster/try-cluster.ts": "test/server/try-cluster.test.ts, real servers",
   "src/cli/inspect/format-report.ts": "inspect-data.test.ts",

@@ -33,7 +33,7 @@ export function emptyDamagedKey(tx: Transaction, space: Keyspace, key: Key): Uin
   tx.deleteRange(fields, keyAfterPrefix(fields));
   const header = tx.reserve(space.header(key), headerSize(key, 0));
   const expiry = findExpiry(tx, space, { key, rowsMax: EXPIRY_ROWS_MAX });
-  writeHeaderStart(header, { key, type: keyTypes.string, expiry });
+  writeHeaderStart(header, { key, type: keyTypes.string }, expiry);
   return header;
 }
 

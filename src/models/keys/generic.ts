@@ -316,7 +316,7 @@ function copyTo(
   const header = putHeader(tx, to.keys, {
     key: to.key,
     type,
-    expiry: headerExpiry(from.row),
+    expiry: headerExpiry(from.row) || "none",
     before: undefined,
     bodyBytes: body?.length ?? 4,
   });

@@ -10,10 +10,10 @@ import { must } from "../../base/assert.ts";
 import type { Assumption, Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import { isRowThere } from "./damaged-key.ts";
-import { hashCount, headerExpiry, keyTypes } from "./header.ts";
+import { hashCount, keyTypes } from "./header.ts";
 import { KeyError, hashNotFloat, hashNotInteger, incrementOverflow } from "./key-error.ts";
 import type { KeyContext } from "./keys.ts";
-import { changed, findForChange, findForWrite, readHeader, putHeader } from "./keys.ts";
+import { changed, findForChange, findForWrite, readHeader, putHeaderRow } from "./keys.ts";
 import { removeKey, requireType } from "./keys.ts";
 import { parseLongDouble, sumText } from "./long-double.ts";
 import type { LongDouble } from "./long-double.ts";
@@ -88,10 +88,12 @@ export function setFields(
   const before = findForChange(tx, keys, { key, restsOn: "type" });
   requireType(before, keyTypes.hash);
   const prefix = keys.space.hashFields(key);
+  // A new hash has no rows to look for, but the command may repeat a name.
+  const names = before === undefined && tx.assume === undefined ? new Set<Key>() : undefined;
   let added = 0;
   for (const [name, value] of fields) {
     const row = prefix + shortened(name);
-    const isNew = !isRowThere(tx, row);
+    const isNew = names === undefined ? !isRowThere(tx, row) : names.add(name).size > added;
     tx.assume?.(row, isNew ? staysAbsent : staysPresent);
     if (isNew) added++;
     putField(tx, row, { name, value });
@@ -214,9 +216,9 @@ function putCount(
   const { key, before, added } = change;
   if (before !== undefined && added === 0) return;
   const count = (before === undefined ? 0 : hashCount(before)) + added;
-  const expiry = before === undefined ? 0 : headerExpiry(before);
-  const header = { key, type: keyTypes.hash, expiry, before, bodyBytes: 4 };
-  putHeader(tx, keys, header).writeUInt32LE(count, 0);
+  const header = { key, type: keyTypes.hash, expiry: "keep", before, bodyBytes: 4 } as const;
+  const row = putHeaderRow(tx, keys, header);
+  row.writeUInt32LE(count, row.length - 4);
 }
 
 /** For transactions: others may add fields until the commit. */

@@ -49,12 +49,10 @@ export function headerKey(tail: Key, row: Uint8Array): Key {
   return bytes.toString("latin1", start, start + bytes.readUInt32LE(FIXED_BYTES));
 }
 
-/** What a header says beside its body. */
+/** What a header says beside its expiry and its body. */
 export interface HeaderStart {
   readonly key: Key;
   readonly type: KeyType;
-  /** Unix ms; 0 = none. */
-  readonly expiry: number;
 }
 
 /** Bytes of a header with a body of `bodyBytes`. */
@@ -62,8 +60,8 @@ export function headerSize(key: Key, bodyBytes: number): number {
   return FIXED_BYTES + (isLong(key) ? 4 + key.length : 0) + bodyBytes;
 }
 
-/** Writes everything before the body; returns where the body goes. */
-export function writeHeaderStart(into: Buffer, { key, type, expiry }: HeaderStart): number {
+/** Writes everything before the body; returns where the body goes. Expiry: Unix ms; 0 = none. */
+export function writeHeaderStart(into: Buffer, { key, type }: HeaderStart, expiry: number): number {
   const long = isLong(key);
   into[0] = long ? type | LONG : type;
   into.writeUIntLE(expiry, 1, 6);

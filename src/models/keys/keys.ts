@@ -204,8 +204,21 @@ export function requireType(row: Uint8Array | undefined, type: KeyType): void {
   if (row !== undefined && headerType(row) !== type) throw new KeyError(wrongType);
 }
 
+/**
+ * When a key expires: at a time in Unix ms, never, or as before. "Never" is not 0, because Node 20
+ * keeps converting objects whose field has held a small integer and then a large one.
+ */
+export type NewExpiry = number | "none" | "keep";
+
+/** Unix ms; 0 = none. */
+export function expiryTimeOf(expiry: NewExpiry, before: Uint8Array | undefined): number {
+  if (typeof expiry === "number") return expiry;
+  return expiry === "none" || before === undefined ? 0 : headerExpiry(before);
+}
+
 /** What a new header replaces, and what it holds. */
 export interface NewHeader extends HeaderStart {
+  readonly expiry: NewExpiry;
   /** The header that was there. */
   readonly before: Uint8Array | undefined;
   readonly bodyBytes: number;
@@ -222,7 +235,8 @@ export function putHeader(tx: Transaction, keys: KeyContext, header: NewHeader):
 
 /** The same, returning the row: its last `bodyBytes` are the body. */
 export function putHeaderRow(tx: Transaction, keys: KeyContext, header: NewHeader): Buffer {
-  const { key, before, expiry } = header;
+  const { key, before } = header;
+  const expiry = expiryTimeOf(header.expiry, before);
   const expiryBefore = before === undefined ? 0 : headerExpiry(before);
   if (expiryBefore !== expiry) {
     if (expiryBefore !== 0) tx.delete(keys.space.expiry(key, expiryBefore));
@@ -234,7 +248,7 @@ export function putHeaderRow(tx: Transaction, keys: KeyContext, header: NewHeade
     changed(tx, keys, { event: "new", key });
   } else if (timed !== 0) addToCount(tx, keys.space, { keys: 0, timed });
   const row = tx.reserve(keys.space.header(key), headerSize(key, header.bodyBytes));
-  writeHeaderStart(row, header);
+  writeHeaderStart(row, header, expiry);
   return row;
 }
 

@@ -12,6 +12,15 @@ export function isInt64Text(text: Uint8Array): boolean {
   return /^(?:0|-?[1-9]\d*)$/.test(word) && isInt64(BigInt(word));
 }
 
+/** The text of an integer. */
+export function int64Text(value: bigint): Uint8Array {
+  const number = Number(value);
+  const text = Number.isSafeInteger(number) ? String(number) : value.toString();
+  const bytes = new Uint8Array(text.length);
+  for (let at = 0; at < text.length; at++) bytes[at] = text.charCodeAt(at);
+  return bytes;
+}
+
 /** The integer in `text`, in its only form: no spaces, no +, no leading zeros. */
 export function parseInt64(text: Uint8Array, error: string = notInteger): bigint {
   const length = text.length;

@@ -32,7 +32,7 @@ function rebuildHeader(view: ReadView, row: Key): Uint8Array | undefined {
   if (count === 0) return undefined;
   const header = Buffer.alloc(headerSize(key, FIELD_COUNT_BYTES));
   const expiry = findExpiry(view, space, { key, rowsMax: Number.POSITIVE_INFINITY });
-  const bodyAt = writeHeaderStart(header, { key, type: keyTypes.hash, expiry });
+  const bodyAt = writeHeaderStart(header, { key, type: keyTypes.hash }, expiry);
   header.writeUInt32LE(count, bodyAt);
   return header;
 }

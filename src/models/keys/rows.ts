@@ -56,12 +56,16 @@ export class Keyspace {
   readonly fields: Key;
   readonly fieldsEnd: Key;
   readonly #namespace: Key;
+  /** A write asks for the same header several times. */
+  #lastKey: Key = "";
+  #lastHeader: Key;
 
   constructor(namespaceId: number) {
     this.namespaceId = namespaceId;
     this.#namespace = keyU32(namespaceId);
     this.countKey = countPrefix + this.#namespace;
     this.headers = headerKind + this.#namespace;
+    this.#lastHeader = this.headers;
     this.headersEnd = keyAfterPrefix(this.headers) as Key;
     this.fields = fieldKind + this.#namespace;
     this.fieldsEnd = keyAfterPrefix(this.fields) as Key;
@@ -69,7 +73,12 @@ export class Keyspace {
 
   /** Row of a key's header. */
   header(key: Key): Key {
-    return joinKey(this.headers, shortened(key));
+    const tail = shortened(key);
+    if (tail !== this.#lastKey) {
+      this.#lastKey = tail;
+      this.#lastHeader = joinKey(this.headers, tail);
+    }
+    return this.#lastHeader;
   }
 
   /** Prefix of a hash's fields. */

@@ -14,7 +14,7 @@ import {
   offsetOutOfRange,
   stringTooLong,
 } from "./key-error.ts";
-import type { KeyContext, RestsOn } from "./keys.ts";
+import type { KeyContext, NewExpiry, RestsOn } from "./keys.ts";
 import {
   changed,
   countRead,
@@ -29,10 +29,7 @@ import {
   requireType,
 } from "./keys.ts";
 import { parseLongDouble, sumText } from "./long-double.ts";
-import { parseInt64 } from "./numbers.ts";
-
-/** When a key goes: a time in Unix ms, never, or as it was. */
-export type NewExpiry = number | "none" | "keep";
+import { int64Text, parseInt64 } from "./numbers.ts";
 
 export interface SetOptions {
   readonly expiry: NewExpiry;
@@ -81,7 +78,7 @@ export function setString(
   checkLength(value.length);
   const before = findForChange(tx, keys, { key, restsOn: "nothing" });
   if (before !== undefined) removeBody(tx, keys, { key, row: before });
-  store(tx, keys, { key, value, before, expiry: 0 });
+  store(tx, keys, { key, value, before, expiry: "none" });
   changed(tx, keys, { event: "set", key });
 }
 
@@ -99,15 +96,13 @@ export function setStringIf(
   if (set.only === "absent" && before !== undefined) return { stored: false, old };
   if (set.only === "present" && before === undefined) return { stored: false, old };
   if (before !== undefined) removeBody(tx, keys, { key, row: before });
-  const kept = before === undefined ? 0 : headerExpiry(before);
-  const expiresAt = expiry === "none" ? 0 : expiry === "keep" ? kept : expiry;
-  if (expiresAt !== 0 && expiresAt <= keys.now) {
+  if (typeof expiry === "number" && expiry <= keys.now) {
     // Due already: as if it had been stored and had expired.
     if (before !== undefined) removeKey(tx, keys, { key, row: withoutBody(before) });
     changed(tx, keys, { event: "del", key });
     return { stored: true, old };
   }
-  store(tx, keys, { key, value, before, expiry: expiresAt });
+  store(tx, keys, { key, value, before, expiry });
   changed(tx, keys, { event: "set", key });
   if (typeof expiry === "number") changed(tx, keys, { event: "expire", key });
   return { stored: true, old };
@@ -176,8 +171,7 @@ export function appendString(
   const old = before === undefined ? noBytes : stringValue(before);
   const length = old.length + value.length;
   checkLength(length);
-  const expiry = before === undefined ? 0 : headerExpiry(before);
-  const header = { key, type: keyTypes.string, expiry, before, bodyBytes: length };
+  const header = { key, type: keyTypes.string, expiry: "keep", before, bodyBytes: length } as const;
   // The old value may be a view of a row that the new one replaces, never of the same bytes.
   const body = putHeader(tx, keys, header);
   body.set(old);
@@ -209,11 +203,10 @@ export function overwriteString(
   if (value.length === 0) return old.length;
   const length = Math.max(old.length, offset + value.length);
   checkLength(length);
-  const expiry = before === undefined ? 0 : headerExpiry(before);
   const body = putHeader(tx, keys, {
     key,
     type: keyTypes.string,
-    expiry,
+    expiry: "keep",
     before,
     bodyBytes: length,
   });
@@ -248,8 +241,7 @@ export function changeBytes<T>(
   const result = change(bytes);
   // What stays as it was does not count as a change, as in Redis.
   if (before !== undefined && bytes.equals(old)) return result;
-  const expiry = before === undefined ? 0 : headerExpiry(before);
-  putHeader(tx, keys, { key, type: keyTypes.string, expiry, before, bodyBytes }).set(bytes);
+  store(tx, keys, { key, value: bytes, before, expiry: "keep" });
   changed(tx, keys, { event: "setbit", key });
   return result;
 }
@@ -264,8 +256,7 @@ export function incrementString(
   requireType(before, keyTypes.string);
   const value = (before === undefined ? 0n : parseInt64(stringValue(before))) + by;
   if (!isInt64(value)) throw new KeyError(incrementOverflow);
-  const expiry = before === undefined ? 0 : headerExpiry(before);
-  store(tx, keys, { key, value: Buffer.from(value.toString(), "latin1"), before, expiry });
+  store(tx, keys, { key, value: int64Text(value), before, expiry: "keep" });
   changed(tx, keys, { event: "incrby", key });
   return value;
 }
@@ -280,8 +271,7 @@ export function incrementFloat(
   requireType(before, keyTypes.string);
   const old = before === undefined ? zero : stringValue(before);
   const text = sumText(parseLongDouble(old), parseLongDouble(by));
-  const expiry = before === undefined ? 0 : headerExpiry(before);
-  store(tx, keys, { key, value: Buffer.from(text, "latin1"), before, expiry });
+  store(tx, keys, { key, value: Buffer.from(text, "latin1"), before, expiry: "keep" });
   changed(tx, keys, { event: "incrbyfloat", key });
   return text;
 }
@@ -293,7 +283,7 @@ function store(
     readonly key: Key;
     readonly value: Uint8Array;
     readonly before: Uint8Array | undefined;
-    readonly expiry: number;
+    readonly expiry: NewExpiry;
   },
 ): void {
   const { key, value, before, expiry } = row;

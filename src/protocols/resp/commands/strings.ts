@@ -16,7 +16,8 @@ import {
   setStringIf,
   substring,
 } from "../../../models/keys/strings.ts";
-import type { NewExpiry, SetResult } from "../../../models/keys/strings.ts";
+import type { NewExpiry } from "../../../models/keys/keys.ts";
+import type { SetResult } from "../../../models/keys/strings.ts";
 import type { RespClient } from "../command.ts";
 import { arityError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
