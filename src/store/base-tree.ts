@@ -19,6 +19,9 @@ export const keyBytesMax = 1900;
 /** A key and its value. */
 export type Row = readonly [key: Key, value: Uint8Array];
 
+/** A value, or null where the key is deleted. */
+export type Entry = Uint8Array | null;
+
 export interface RangeOptions {
   /** From the end of the range to its start. */
   readonly reverse?: boolean;
@@ -60,6 +63,9 @@ export type Mutation =
   | { readonly kind: "delete"; readonly key: Key }
   | { readonly kind: "deleteRange"; readonly start: Key; readonly end: Key | undefined };
 
+/** How many rows the next slice of a write should have to keep up with new writes. */
+export type Pace = () => number;
+
 export interface BaseTreeStats {
   /** Bytes of the files on disk, and of them those that rows occupy, as far as is known. */
   readonly bytesOnDisk: number;
@@ -83,7 +89,7 @@ export interface BaseTree extends ReadView {
    * in the last slice only. A crash between slices leaves rows of records after appliedIndex in the
    * tree; replaying those records makes it right. Durable when it resolves. One call at a time.
    */
-  write(mutations: Iterable<Mutation>, appliedIndex: LogIndex): Promise<void>;
+  write(mutations: Iterable<Mutation>, appliedIndex: LogIndex, pace?: Pace): Promise<void>;
   snapshot(): TreeSnapshot;
   stats(): BaseTreeStats;
   close(): Promise<void>;

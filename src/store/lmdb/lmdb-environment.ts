@@ -11,6 +11,8 @@
  *   background.
  * - eventTurnBatching off: only an explicit batch is a transaction, so its promise tells all
  *   failures.
+ * - txnStartThreshold: the writing thread starts when a batch is complete. Following it row by row
+ *   costs a wake-up and a cache miss for each.
  * - no noMemInit (it would write uninitialized memory to disk), no cache (rows would stay in the
  *   heap).
  */
@@ -81,6 +83,7 @@ export function openEnvironment(
       readOnly,
       overlappingSync: false,
       eventTurnBatching: false,
+      txnStartThreshold: Number.MAX_SAFE_INTEGER,
       // Not in the types of lmdb-js: it counts the pages that are written; and mode of new files.
       trackMetrics: true,
       permissionsMode: 0o600,

@@ -58,6 +58,10 @@ function numericCode(thrown: unknown): number {
 
 /** Whether the disk that `file` is on has next to nothing left. */
 export function isAlmostFull(file: string): boolean {
+  return freeBytesBeside(file) < freeBytesAlmostFull;
+}
+
+export function freeBytesBeside(file: string): number {
   const { bavail, bsize } = statfsSync(dirname(file));
-  return bavail * bsize < freeBytesAlmostFull;
+  return bavail * bsize;
 }

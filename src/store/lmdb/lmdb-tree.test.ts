@@ -12,6 +12,7 @@ import type { Mutation, ReadView } from "../base-tree.ts";
 import { LayeredView } from "../layered-view.ts";
 import { Memtable } from "../memtable.ts";
 import { openLmdbTree } from "./lmdb-tree.ts";
+import { RowCodec } from "./row-codec.ts";
 
 async function freshDirectory(context: TestContext): Promise<string> {
   const directory = await mkdtemp(join(tmpdir(), "cronosdb-lmdb-"));
@@ -238,5 +239,38 @@ test("`where` tests each row once, and the rows of its scan outlast other reads"
   await damage(join(directory, "base.mdb"), "v 42");
   const rows = view.range("", undefined, { where: () => false });
   assert.throws(() => Array.from(rows, (row) => row[1]), { code: "CORRUPTION" });
+  await tree.close();
+});
+
+test("LmdbTree: a deleted range takes only its own rows from the cache", async (context) => {
+  const tree = openLmdbTree(await freshDirectory(context));
+  await tree.write(puts(100, "one"), logIndex(1));
+  const keys = keysOf(tree);
+  for (const key of keys) tree.get(key);
+  await tree.write([{ kind: "deleteRange", start: "k00010", end: "k00020" }], logIndex(2));
+  const reads = context.mock.method(RowCodec.prototype, "take");
+  assert.deepEqual(keys.filter((key) => tree.get(key) === undefined), keys.slice(10, 20));
+  assert.equal(reads.mock.callCount(), 0);
+  await tree.close();
+});
+
+test("LmdbTree does not cache a row that a running commit replaces", async (context) => {
+  const tree = openLmdbTree(await freshDirectory(context));
+  await tree.write(puts(100, "one"), logIndex(1));
+  const writing = tree.write(puts(100, "two"), logIndex(2));
+  assert.equal(String(tree.get("k00050")), "one 50");
+  await writing;
+  assert.equal(String(tree.get("k00050")), "two 50");
+  await tree.close();
+});
+
+test("LmdbTree makes its slices as large as the pace asks, within limits", async (context) => {
+  const tree = openLmdbTree(await freshDirectory(context));
+  const wanted = [0, 3_000, 1e9, 0];
+  const committed: number[] = [];
+  await tree.write(puts(12_500, "one"), logIndex(1), () => {
+    return wanted[committed.push(tree.stats().rows) - 1] ?? assert.fail();
+  });
+  assert.deepEqual(committed, [0, 1_000, 4_000, 12_000]);
   await tree.close();
 });

@@ -1,13 +1,11 @@
 /**
  * The base tree on LMDB. Reads are synchronous and read the newest commit; every value is checked.
  *
- * write() commits in slices: a slice is made on the event loop (about 0.7 µs a row), then applied
+ * write() commits in slices: a slice is made on the event loop (about 1.5 µs a row), then applied
  * and synced by lmdb-js in another thread. One slice at a time, so the loop and the disk are free
  * in between, and memory holds one slice. `applied` is in the last slice's commit.
  *
- * A deleted range is walked by key and its rows removed one by one, in slices too: LMDB has nothing
- * better. Rows read for that are those of the commit before, which is right because write() gets
- * all deleted ranges first.
+ * Reads by key outside of snapshots go through a cache (row-cache.ts), which follows each commit.
  *
  * Snapshots are LMDB read transactions, one per commit that is in use, counted. A pinned commit
  * keeps LMDB from using the pages again that were freed after it: the file grows while one is held
@@ -31,13 +29,15 @@ import type {
   BaseTree,
   BaseTreeStats,
   Mutation,
+  Pace,
   RangeOptions,
   Row,
   TreeSnapshot,
 } from "../base-tree.ts";
+import type { Span } from "../range-tombstones.ts";
 import { openEnvironment, pinsMax, putMeta, readMeta } from "./lmdb-environment.ts";
 import type { EnvironmentOptions, LmdbEnvironment } from "./lmdb-environment.ts";
-import { commitFailure, lmdbError } from "./lmdb-errors.ts";
+import { commitFailure, freeBytesBeside, lmdbError } from "./lmdb-errors.ts";
 import { syncLastCommit } from "./lmdb-file.ts";
 import { readMapUse, readStats } from "./lmdb-stats.ts";
 import { LmdbRows, noRows } from "./lmdb-rows.ts";
@@ -45,10 +45,15 @@ import { checkMapRoom } from "./map-size.ts";
 import { Pin } from "./pin.ts";
 import { ReplacedPages } from "./replaced-pages.ts";
 import type { HeldPages } from "./replaced-pages.ts";
+import { RowCache } from "./row-cache.ts";
+import { SliceWriter } from "./slice-writer.ts";
 
-/** A slice's limits: 1 to 2 ms of event loop, whichever is reached first. */
-const sliceRowsMax = 1000;
-const sliceBytesMax = 1024 * 1024;
+/** Rows of a slice: about 2 ms of the event loop, and more only under as many new writes. */
+const sliceRowsMin = 1000;
+const sliceRowsMax = 8000;
+/** Each row of a slice may need a copy of a page. They may take a sixteenth of the free disk. */
+const freeBytesPerRow = 16 * 4096;
+const cacheBytesMax = 128 * 1024 * 1024;
 
 /**
  * Opens the tree in `directory`, which must exist and be locked by the caller. With `readOnly` it
@@ -61,18 +66,14 @@ export function openLmdbTree(
   return new LmdbTree(() => openEnvironment(directory, options), options.pinsMax);
 }
 
-/** What is left of a deleted range that a slice did not finish. */
-interface RangeLeft {
-  readonly start: Key;
-  readonly end: Key | undefined;
-}
-
 export class LmdbTree implements BaseTree {
   readonly #open: () => LmdbEnvironment;
   readonly #pinsMax: number;
+  readonly #cache = new RowCache(cacheBytesMax);
   #environment: LmdbEnvironment;
   #appliedIndex: LogIndex;
   #writing: Promise<void> | undefined = undefined;
+  #writer: SliceWriter | undefined = undefined;
   /** The pin of the newest commit, while it has holders. */
   #newestPin: Pin | undefined = undefined;
   readonly #pins = new Set<Pin>();
@@ -98,21 +99,27 @@ export class LmdbTree implements BaseTree {
   }
 
   get(key: Key): Uint8Array | undefined {
-    return this.#get(key);
+    this.#checkReadable();
+    const cached = this.#cache.get(key);
+    if (cached !== undefined) return cached ?? undefined;
+    const value = this.#get(key);
+    if (this.#writer?.mayChange(key) !== true) this.#cache.add(key, value ?? null);
+    return value;
   }
 
   range(start: Key, end: Key | undefined, options: RangeOptions = {}): Iterable<Row> {
     return this.#range({ start, end }, options);
   }
 
-  async write(mutations: Iterable<Mutation>, appliedIndex: LogIndex): Promise<void> {
+  async write(mutations: Iterable<Mutation>, appliedIndex: LogIndex, pace?: Pace): Promise<void> {
     assert(!this.#isClosed, "Tree must not be written after close()");
     assert(this.#writing === undefined, "Only one write may run at a time");
-    this.#writing = this.#write(mutations, appliedIndex);
+    this.#writing = this.#write(mutations, appliedIndex, pace);
     try {
       await this.#writing;
     } finally {
       this.#writing = undefined;
+      this.#writer = undefined;
     }
     this.#appliedIndex = appliedIndex;
   }
@@ -162,7 +169,7 @@ export class LmdbTree implements BaseTree {
     return typeof size === "number" ? codec.take(key, size) : undefined;
   }
 
-  #range(span: RangeLeft, options: RangeOptions, pin = this.#lastCommit): Iterable<Row> {
+  #range(span: Span, options: RangeOptions, pin = this.#lastCommit): Iterable<Row> {
     this.#checkReadable();
     if (span.end !== undefined && span.end <= span.start) return noRows;
     return new LmdbRows(this.#environment, span, pin === undefined ? options : { ...options, pin });
@@ -173,12 +180,20 @@ export class LmdbTree implements BaseTree {
     if (this.#away !== undefined) throw this.#away;
   }
 
-  async #write(mutations: Iterable<Mutation>, appliedIndex: LogIndex): Promise<void> {
+  async #write(mutations: Iterable<Mutation>, appliedIndex: LogIndex, pace?: Pace): Promise<void> {
     if (this.#lastCommit !== undefined || this.#away !== undefined) await this.#openAnew();
     // A backup that was killed would keep freed pages from being used again.
     this.#environment.root.readerCheck();
-    await this.#writeSlices(mutations, appliedIndex);
     const { file } = this.#environment;
+    const writer = new SliceWriter(this.#environment, this.#cache, mutations);
+    this.#writer = writer;
+    do {
+      const rows = sliceRows(file, pace?.() ?? 0);
+      await this.#commit(() => {
+        writer.putSlice(rows);
+        if (writer.isDone) putMeta(this.#environment, "applied", appliedIndex);
+      });
+    } while (!writer.isDone);
     await syncLastCommit(file).catch((error: unknown) => {
       throw lmdbError(error, "sync", file);
     });
@@ -190,6 +205,8 @@ export class LmdbTree implements BaseTree {
     const lost = new CronosError("UNAVAILABLE", `Cannot continue reading ${file}: ${state}`);
     for (const pin of this.#pins) pin.lose(lost);
     this.#pins.clear();
+    // The failed commit may have reached the file.
+    this.#cache.clear();
     this.#lastCommit = undefined;
     this.#newestPin = undefined;
     if (this.#away === undefined) {
@@ -205,30 +222,24 @@ export class LmdbTree implements BaseTree {
     this.#away = undefined;
   }
 
-  async #writeSlices(mutations: Iterable<Mutation>, appliedIndex: LogIndex): Promise<void> {
+  async #commit(batch: () => void): Promise<void> {
     const { rows, file } = this.#environment;
-    const writer = new SliceWriter(this.#environment, mutations);
-    while (!writer.isDone) {
-      checkMapRoom(file, readMapUse(this.#environment));
-      // If this commit fails, only a transaction that was begun before can be read.
-      const before = this.#hold();
-      try {
-        const slice = (): void => {
-          writer.putSlice();
-          if (writer.isDone) putMeta(this.#environment, "applied", appliedIndex);
-        };
-        await withTrueTimers(() => rows.batch(slice));
-      } catch (error) {
-        this.#lastCommit = before;
-        this.#newestPin = before;
-        throw lmdbError(await commitFailure(error), "write to", file);
-      }
-      // Otherwise the rest of this turn would go on reading the commit before.
-      rows.resetReadTxn();
-      this.#newestPin = undefined;
-      this.#unpin(before);
-      this.#replaced.count(this.#environment);
+    checkMapRoom(file, readMapUse(this.#environment));
+    // If this commit fails, only a transaction that was begun before can be read.
+    const before = this.#hold();
+    try {
+      await withTrueTimers(() => rows.batch(batch));
+    } catch (error) {
+      this.#cache.clear();
+      this.#lastCommit = before;
+      this.#newestPin = before;
+      throw lmdbError(await commitFailure(error), "write to", file);
     }
+    // Otherwise the rest of this turn would go on reading the commit before.
+    rows.resetReadTxn();
+    this.#newestPin = undefined;
+    this.#unpin(before);
+    this.#replaced.count(this.#environment);
   }
 
   #hold(): Pin {
@@ -254,79 +265,16 @@ export class LmdbTree implements BaseTree {
   }
 }
 
-/** Puts mutations into batches, a slice at a time. */
-class SliceWriter {
-  readonly #environment: LmdbEnvironment;
-  readonly #mutations: Iterator<Mutation>;
-  #next: IteratorResult<Mutation, unknown>;
-  #rangeLeft: RangeLeft | undefined = undefined;
-  #rowsLeft = 0;
-  #bytesLeft = 0;
-
-  constructor(environment: LmdbEnvironment, mutations: Iterable<Mutation>) {
-    this.#environment = environment;
-    this.#mutations = mutations[Symbol.iterator]();
-    this.#next = this.#mutations.next();
-  }
-
-  /** Nothing is left; true after the last slice, which may be the first. */
-  get isDone(): boolean {
-    return this.#next.done === true && this.#rangeLeft === undefined && this.#rowsLeft > 0;
-  }
-
-  /** To be called inside a batch. */
-  putSlice(): void {
-    this.#rowsLeft = sliceRowsMax;
-    this.#bytesLeft = sliceBytesMax;
-    while (this.#rowsLeft > 0 && this.#bytesLeft > 0) {
-      if (this.#rangeLeft !== undefined) {
-        this.#removeRange(this.#rangeLeft);
-      } else if (this.#next.done === true) {
-        return;
-      } else {
-        this.#apply(this.#next.value);
-        this.#next = this.#mutations.next();
-      }
-    }
-  }
-
-  #apply(mutation: Mutation): void {
-    this.#rowsLeft--;
-    if (mutation.kind === "put") this.#put(mutation.key, mutation.value);
-    else if (mutation.kind === "delete") this.#remove(mutation.key);
-    else this.#rangeLeft = { start: mutation.start, end: mutation.end };
-  }
-
-  #put(key: Key, value: Uint8Array): void {
-    assert(key.length >= 1 && key.length <= keyBytesMax, "Key must have 1 to keyBytesMax bytes");
-    const { rows, codec } = this.#environment;
-    this.#bytesLeft -= key.length + value.length;
-    void rows.put(key, codec.store(key, value));
-  }
-
-  #remove(key: Key): void {
-    if (key.length >= 1 && key.length <= keyBytesMax) void this.#environment.rows.remove(key);
-  }
-
-  #removeRange(range: RangeLeft): void {
-    this.#rangeLeft = undefined;
-    if (range.end !== undefined && range.end <= range.start) return;
-    const keys = LmdbRows.keys(this.#environment, range);
-    for (const key of keys) {
-      if (this.#rowsLeft <= 0) {
-        this.#rangeLeft = { start: key, end: range.end };
-        return;
-      }
-      this.#rowsLeft--;
-      this.#remove(key);
-    }
-  }
+function sliceRows(file: string, wanted: number): number {
+  if (wanted <= sliceRowsMin) return sliceRowsMin;
+  const fitting = freeBytesBeside(file) / freeBytesPerRow;
+  return Math.max(sliceRowsMin, Math.min(wanted, fitting, sliceRowsMax));
 }
 
 /** What a snapshot asks of its tree. */
 interface SnapshotReader {
   get(key: Key, pin: Pin): Uint8Array | undefined;
-  range(span: RangeLeft, options: RangeOptions, pin: Pin): Iterable<Row>;
+  range(span: Span, options: RangeOptions, pin: Pin): Iterable<Row>;
   release(pin: Pin): void;
 }
 

@@ -12,41 +12,21 @@
  * checks it and copies it. In between nothing else may be read. This way a read makes one small
  * copy, while the library's own binary encoding makes an ArrayBuffer for every key and value.
  */
-import { crc32 } from "node:zlib";
 import { allocate } from "../../base/allocate.ts";
 import { must } from "../../base/assert.ts";
+import { latin1Of } from "../../base/buffer-view.ts";
 import { CronosError } from "../../base/errors.ts";
 import type { Key } from "../../base/key.ts";
 import type { Damage, NameDamage } from "../name-damage.ts";
+import { rowChecksum } from "./row-checksum.ts";
 
 /** Bytes that a row takes besides its key and value. */
 export const rowChecksumBytes = 4;
 
 /** Up to this length a loop is faster than a call that leaves JavaScript. */
 const loopBytesMax = 32;
-const checksumLoopBytesMax = 80;
 /** For longer values, making a view costs little beside their checksum. */
 const viewBytesMax = 2048;
-
-/** The table of zlib's CRC-32. */
-const crcTable = Int32Array.from({ length: 256 }, (_, byte) => {
-  let crc = byte;
-  for (let bit = 0; bit < 8; bit++) crc = crc & 1 ? (crc >>> 1) ^ 0xedb88320 : crc >>> 1;
-  return crc;
-});
-
-/** Leaving JavaScript costs as much as a hundred bytes in a loop: keys and small values stay. */
-function checksumOf(key: Key, value: Uint8Array): number {
-  let crc = -1;
-  if (value.length > checksumLoopBytesMax) crc = ~crc32(value);
-  else for (let i = 0; i < value.length; i++) crc = nextCrc(crc, byteAt(value, i));
-  for (let i = 0; i < key.length; i++) crc = nextCrc(crc, key.charCodeAt(i));
-  return ~crc >>> 0;
-}
-
-function nextCrc(crc: number, byte: number): number {
-  return (crcTable[(crc ^ byte) & 0xff] as number) ^ (crc >>> 8);
-}
 
 function writeLatin1(text: string, target: Buffer, start: number): void {
   const { length } = text;
@@ -68,7 +48,7 @@ export const latin1Keys = {
     return end;
   },
   readKey(source: Buffer, start: number, end: number): Key {
-    return source.toString("latin1", start, end);
+    return latin1Of(source, start, end);
   },
 };
 
@@ -87,12 +67,12 @@ export class RowCodec {
     this.#nameDamage = nameDamage;
   }
 
-  /** The stored form of a row's value. */
-  store(key: Key, value: Uint8Array): Buffer {
+  /** The stored form of a row's value. `into` has exactly its size. */
+  store(key: Key, value: Uint8Array, into?: Buffer): Buffer {
     const { length } = value;
-    const stored = allocate(length + rowChecksumBytes);
+    const stored = into ?? allocate(length + rowChecksumBytes);
     stored.set(value);
-    stored.writeUInt32LE(checksumOf(key, value), length);
+    stored.writeUInt32LE(rowChecksum(key, value), length);
     return stored;
   }
 
@@ -116,12 +96,11 @@ export class RowCodec {
 
   /** As take(), but undefined if the checksum is wrong. */
   takeIfSound(key: Key, size: number): Buffer | undefined {
-    const length = size - rowChecksumBytes;
-    if (length < 0) return undefined;
-    const read = must(this.#read);
-    const value = allocate(length);
-    copyBytes(read, value, length);
-    return checksumOf(key, value) === checksumAt(read, length) ? value : undefined;
+    const borrowed = this.borrowIfSound(key, size);
+    if (borrowed === undefined) return undefined;
+    const value = allocate(borrowed.length);
+    value.set(borrowed);
+    return value;
   }
 
   /** As takeIfSound(), but without a copy: valid until the next read. */
@@ -138,7 +117,7 @@ export class RowCodec {
       value = Buffer.from(read.buffer, read.byteOffset, length);
       if (length <= viewBytesMax) this.#views.set(length, value);
     }
-    return checksumOf(key, value) === checksumAt(read, length) ? value : undefined;
+    return rowChecksum(key, value) === checksumAt(read, length) ? value : undefined;
   }
 
   /** The stored bytes of the value that was read last, as they are. */

@@ -1,0 +1,209 @@
+/**
+ * Rows that were read from LMDB lately, and keys that it does not have. A row that is here costs a
+ * fifth of a read of LMDB, and is no object for the garbage collector.
+ *
+ *   ring    entries one behind the other, the oldest overwritten by the newest
+ *           entry, in words: bytes of the value (-1: there is no such row), packed key, value
+ *   slots   buckets of 8; slot: position of the entry, hash of its key
+ *
+ * A position counts words since the cache was empty, so it shows whether its entry has been
+ * overwritten. The cache is emptied before positions leave 31 bits.
+ *
+ * Invariant: it answers what LMDB would answer, provided that changed() is called for each write.
+ * Memory is taken as it is used: ring and slots double when the ring is full for the first time.
+ */
+import { bufferView } from "../../base/buffer-view.ts";
+import type { Key } from "../../base/key.ts";
+import type { Entry } from "../base-tree.ts";
+import { packed } from "../packed-key.ts";
+import type { PackedKey } from "../packed-key.ts";
+import { prefetched } from "../prefetch.ts";
+
+const SLOT_WORDS = 2;
+const BUCKET_WORDS = 8 * SLOT_WORDS;
+const LAST_WORD = BUCKET_WORDS - 1;
+/** Of a line of the processor's cache. */
+const LINE_WORDS = 16;
+/** Larger rows are not kept. */
+const ENTRY_WORDS_MAX = 1024;
+const POSITION_MAX = 2 ** 31 - 4 * ENTRY_WORDS_MAX;
+const FIRST_RING_WORDS = 64 * 1024;
+/** There is a slot for each 64 bytes of the ring. */
+const RING_WORDS_PER_BUCKET = 128;
+/** Copies of values are cut from buffers of this size. */
+const SLAB_WORDS = 8 * 1024;
+/** Up to this length a loop is faster than a call that needs a view. */
+const LOOP_WORDS_MAX = 64;
+const NO_ROW = -1;
+
+export interface RowChange {
+  readonly key: Key;
+  /** Of the packed key. */
+  readonly hash: number;
+  readonly entry: Entry;
+}
+
+export class RowCache {
+  /** A power of two, as is the length of the ring. */
+  readonly #wordsMax: number;
+  #ring = new Int32Array(0);
+  #ringBytes = new Uint8Array(0);
+  #slots = new Int32Array(BUCKET_WORDS);
+  /** Where the next entry goes. Not 0: that is an empty slot. */
+  #head = 1;
+  /** The slot that #find() found. */
+  #found = 0;
+  #slabMemory = new ArrayBuffer(0);
+  #slab = new Int32Array(0);
+  #slabUsed = 0;
+
+  /** A cache whose ring has at most so many bytes; 0: none. */
+  constructor(bytesMax: number) {
+    this.#wordsMax = Math.floor(2 ** Math.floor(Math.log2(bytesMax / 4)));
+  }
+
+  /** The row's value, a copy; null: the tree has no such row; undefined: not known here. */
+  get(text: Key): Entry | undefined {
+    const key = packed(text);
+    const at = this.#find(key);
+    if (at < 0) return undefined;
+    const length = this.#ring[at] as number;
+    return length === NO_ROW ? null : this.#copy(at + 1 + key.wordCount, length);
+  }
+
+  /** Keeps the tree's answer for a key that is not here. */
+  add(text: Key, value: Entry): void {
+    const key = packed(text);
+    const words = 1 + key.wordCount + wordsOf(value?.length ?? 0);
+    if (words > Math.min(ENTRY_WORDS_MAX, this.#wordsMax)) return;
+    const position = this.#place(words);
+    this.#head = position + words;
+    const at = position & (this.#ring.length - 1);
+    key.copyTo(this.#ring, at + 1);
+    this.#writeValue(at, key, value);
+    this.#point(key.hash, position);
+  }
+
+  /** The row in the tree is another one now, or null: none. Kept if the one before was. */
+  changed(text: Key, value: Entry): void {
+    const key = packed(text);
+    const at = this.#find(key);
+    if (at < 0) return;
+    const fits = wordsOf(value?.length ?? 0) <= wordsOf(this.#ring[at] as number);
+    if (fits) return this.#writeValue(at, key, value);
+    this.#slots[this.#found] = 0;
+    this.add(text, value);
+  }
+
+  /** changed() for several rows in order, with overlapping cache misses: see prefetch.ts. */
+  changedAll(changes: readonly RowChange[]): void {
+    const slots = this.#slots;
+    const ring = this.#ring;
+    const buckets = slots.length - BUCKET_WORDS;
+    let sum = 0;
+    for (const { hash } of changes) {
+      sum ^= (slots[hash & buckets] as number) ^ (slots[(hash & buckets) + LAST_WORD] as number);
+    }
+    const cached: RowChange[] = [];
+    const places: number[] = [];
+    for (const change of changes) {
+      const bucket = change.hash & buckets;
+      for (let slot = bucket; slot < bucket + BUCKET_WORDS; slot += SLOT_WORDS) {
+        if (slots[slot + 1] !== change.hash || slots[slot] === 0) continue;
+        cached.push(change);
+        places.push(slots[slot] as number);
+        break;
+      }
+    }
+    const mask = ring.length - 1;
+    for (const at of places) {
+      sum ^= (ring[at & mask] as number) ^ (ring[(at + LINE_WORDS) & mask] as number);
+    }
+    prefetched.sum = sum & 1;
+    for (const { key, entry } of cached) this.changed(key, entry);
+  }
+
+  /** Forgets everything. */
+  clear(): void {
+    this.#slots.fill(0);
+    this.#head = 1;
+  }
+
+  /** Where the entry of a key is in the ring, -1 if it is not there. */
+  #find(key: PackedKey): number {
+    const slots = this.#slots;
+    const { hash } = key;
+    const bucket = hash & (slots.length - BUCKET_WORDS);
+    for (let slot = bucket; slot < bucket + BUCKET_WORDS; slot += SLOT_WORDS) {
+      if (slots[slot + 1] !== hash) continue;
+      const position = slots[slot] as number;
+      if (position === 0 || this.#head - position > this.#ring.length) continue;
+      const at = position & (this.#ring.length - 1);
+      if (!key.equals(this.#ring, at + 1)) continue;
+      this.#found = slot;
+      return at;
+    }
+    return -1;
+  }
+
+  /** Puts an entry into an empty slot of its bucket, else into the oldest. */
+  #point(hash: number, position: number): void {
+    const slots = this.#slots;
+    const bucket = hash & (slots.length - BUCKET_WORDS);
+    let chosen = bucket;
+    for (let slot = bucket + SLOT_WORDS; slot < bucket + BUCKET_WORDS; slot += SLOT_WORDS) {
+      if ((slots[slot] as number) < (slots[chosen] as number)) chosen = slot;
+    }
+    slots[chosen] = position;
+    slots[chosen + 1] = hash;
+  }
+
+  /** Where an entry of so many words goes: never over the end of the ring. */
+  #place(words: number): number {
+    if (this.#head > POSITION_MAX) this.clear();
+    if (this.#head + words > this.#ring.length && this.#ring.length < this.#wordsMax) this.#grow();
+    const { length } = this.#ring;
+    const left = length - (this.#head & (length - 1));
+    return left < words ? this.#head + left : this.#head;
+  }
+
+  /** Doubles the ring, which is full for the first time: positions are places in it. */
+  #grow(): void {
+    const words = Math.min(this.#wordsMax, Math.max(FIRST_RING_WORDS, 2 * this.#ring.length));
+    const ring = new Int32Array(words);
+    ring.set(this.#ring);
+    this.#ring = ring;
+    this.#ringBytes = new Uint8Array(ring.buffer);
+    const old = this.#slots;
+    this.#slots = new Int32Array(Math.ceil(words / RING_WORDS_PER_BUCKET) * BUCKET_WORDS);
+    for (let slot = 0; slot < old.length; slot += SLOT_WORDS) {
+      if (old[slot] !== 0) this.#point(old[slot + 1] as number, old[slot] as number);
+    }
+  }
+
+  #writeValue(at: number, key: PackedKey, value: Entry): void {
+    this.#ring[at] = value === null ? NO_ROW : value.length;
+    if (value !== null) this.#ringBytes.set(value, 4 * (at + 1 + key.wordCount));
+  }
+
+  #copy(from: number, length: number): Buffer {
+    const words = wordsOf(length);
+    if (this.#slabUsed + words > this.#slab.length) {
+      this.#slabMemory = Buffer.allocUnsafeSlow(4 * SLAB_WORDS).buffer;
+      this.#slab = new Int32Array(this.#slabMemory);
+      this.#slabUsed = 0;
+    }
+    const ring = this.#ring;
+    const slab = this.#slab;
+    const to = this.#slabUsed;
+    if (words > LOOP_WORDS_MAX) slab.set(ring.subarray(from, from + words), to);
+    else for (let i = 0; i < words; i++) slab[to + i] = ring[from + i] as number;
+    // Aligned to 8 bytes as in Node's pool, for readers that use typed arrays.
+    this.#slabUsed += words + (words & 1);
+    return bufferView(this.#slabMemory, 4 * to, length);
+  }
+}
+
+function wordsOf(bytes: number): number {
+  return (bytes + 3) >> 2;
+}

@@ -1,0 +1,119 @@
+/**
+ * Puts the mutations of a flush into batches of lmdb-js, a slice at a time, and into the row cache.
+ *
+ * A deleted range is walked by key and its rows removed one by one: LMDB has nothing better. The
+ * keys come from the commit before, which is right because deleted ranges precede all puts.
+ */
+import { assert } from "../../base/assert.ts";
+import { bufferView } from "../../base/buffer-view.ts";
+import type { Key } from "../../base/key.ts";
+import { keyBytesMax } from "../base-tree.ts";
+import type { Entry, Mutation } from "../base-tree.ts";
+import { packed } from "../packed-key.ts";
+import { PREFETCH_ROWS } from "../prefetch.ts";
+import type { Span } from "../range-tombstones.ts";
+import type { LmdbEnvironment } from "./lmdb-environment.ts";
+import { LmdbRows } from "./lmdb-rows.ts";
+import type { RowCache, RowChange } from "./row-cache.ts";
+import { rowChecksumBytes } from "./row-codec.ts";
+
+const SLICE_BYTES_MAX = 1024 * 1024;
+/** Opening a cursor for a range takes as long as so many rows. */
+const RANGE_ROWS = 4;
+
+export class SliceWriter {
+  readonly #environment: LmdbEnvironment;
+  readonly #cache: RowCache;
+  readonly #mutations: Iterator<Mutation>;
+  #next: IteratorResult<Mutation, unknown>;
+  /** What is left of a deleted range that a slice did not finish. */
+  #rangeLeft: Span | undefined = undefined;
+  #rowsLeft = 0;
+  #bytes = 0;
+  /** What the cache has yet to follow. */
+  #changes: RowChange[] = [];
+  /** The stored values of a slice. LMDB reads them until its commit has ended. */
+  readonly #memory = Buffer.allocUnsafeSlow(SLICE_BYTES_MAX).buffer;
+  /** The smallest and the largest key of the slice; "" while it has none. */
+  #first: Key = "";
+  #last: Key = "";
+
+  constructor(environment: LmdbEnvironment, cache: RowCache, mutations: Iterable<Mutation>) {
+    this.#environment = environment;
+    this.#cache = cache;
+    this.#mutations = mutations[Symbol.iterator]();
+    this.#next = this.#mutations.next();
+  }
+
+  get isDone(): boolean {
+    return this.#next.done === true && this.#rangeLeft === undefined;
+  }
+
+  /** Whether the newest slice may change the row. Its old value must not be cached then. */
+  mayChange(key: Key): boolean {
+    return key <= this.#last && key >= this.#first;
+  }
+
+  /** To be called inside a batch, after the commit of the one before. */
+  putSlice(rowsMax: number): void {
+    this.#rowsLeft = rowsMax;
+    this.#bytes = 0;
+    this.#first = this.#last = "";
+    while (this.#rowsLeft > 0 && this.#bytes < SLICE_BYTES_MAX) {
+      if (this.#rangeLeft !== undefined) {
+        this.#removeRange(this.#rangeLeft);
+      } else if (this.#next.done === true) {
+        break;
+      } else {
+        this.#apply(this.#next.value);
+        this.#next = this.#mutations.next();
+      }
+    }
+    this.#updateCache();
+  }
+
+  #updateCache(): void {
+    this.#cache.changedAll(this.#changes);
+    this.#changes = [];
+  }
+
+  #apply(mutation: Mutation): void {
+    if (mutation.kind === "deleteRange") {
+      this.#rowsLeft -= RANGE_ROWS;
+      this.#rangeLeft = mutation;
+      return;
+    }
+    const { key } = mutation;
+    const isValid = key.length >= 1 && key.length <= keyBytesMax;
+    assert(isValid || mutation.kind === "delete", "Key must have 1 to keyBytesMax bytes");
+    if (isValid) this.#write(key, mutation.kind === "put" ? mutation.value : null);
+  }
+
+  #removeRange(range: Span): void {
+    this.#rangeLeft = undefined;
+    if (range.end !== undefined && range.end <= range.start) return;
+    for (const key of LmdbRows.keys(this.#environment, range)) {
+      if (this.#rowsLeft <= 0) {
+        this.#rangeLeft = { start: key, end: range.end };
+        return;
+      }
+      this.#write(key, null);
+    }
+  }
+
+  #write(key: Key, entry: Entry): void {
+    const { rows, codec } = this.#environment;
+    this.#rowsLeft--;
+    if (this.#first === "") this.#first = key;
+    if (key > this.#last) this.#last = key;
+    else if (key < this.#first) this.#first = key;
+    if (this.#changes.length === PREFETCH_ROWS) this.#updateCache();
+    this.#changes.push({ key, hash: packed(key).hash, entry });
+    if (entry === null) return void rows.remove(key);
+    const at = this.#bytes;
+    const length = entry.length + rowChecksumBytes;
+    this.#bytes += key.length + length;
+    const into = at + length > SLICE_BYTES_MAX ? undefined : bufferView(this.#memory, at, length);
+    void rows.put(key, codec.store(key, entry, into));
+  }
+}

@@ -1,0 +1,123 @@
+/**
+ * Keys in an Int32Array, where they are hashed, compared and copied four bytes at a time, and where
+ * the garbage collector does not see them.
+ *
+ *   word 0     length in bytes
+ *   word 1…    the bytes, big-endian, padded with zeros
+ */
+import { latin1Of } from "../base/buffer-view.ts";
+import type { Key } from "../base/key.ts";
+import { keyBytesMax } from "./base-tree.ts";
+
+/** A longer bound is cut to this. It then lies between the same rows, and still equals none. */
+const PACKED_BYTES_MAX = keyBytesMax + 1;
+const SIGN = -0x80000000;
+
+/** Words of a key with so many bytes, including its length. */
+export function packedWords(length: number): number {
+  return (length + 7) >> 2;
+}
+
+/** A key that is being searched for. */
+export class PackedKey {
+  readonly words = new Int32Array(packedWords(PACKED_BYTES_MAX));
+  wordCount = 1;
+  hash = 0;
+  text: Key = "";
+
+  pack(key: Key): this {
+    if (key === this.text) return this;
+    const { words } = this;
+    const length = Math.min(key.length, PACKED_BYTES_MAX);
+    let hash = length;
+    let count = 1;
+    let word = 0;
+    for (let at = 0; at < length; at++) {
+      word = (word << 8) | (key.charCodeAt(at) & 0xff);
+      if ((at & 3) !== 3) continue;
+      words[count++] = word;
+      hash = mix(hash, word);
+    }
+    if ((length & 3) !== 0) {
+      word <<= 32 - 8 * (length & 3);
+      words[count++] = word;
+      hash = mix(hash, word);
+    }
+    words[0] = length;
+    this.wordCount = count;
+    this.hash = mix(hash, 0);
+    this.text = key;
+    return this;
+  }
+
+  equals(other: Int32Array, at: number): boolean {
+    const { words, wordCount } = this;
+    for (let i = 0; i < wordCount; i++) if (words[i] !== other[at + i]) return false;
+    return true;
+  }
+
+  /** Negative if this key comes first. Both are known to begin with `sharedBytes` equal bytes. */
+  compare(other: Int32Array, at: number, sharedBytes = 0): number {
+    const { words } = this;
+    const otherLength = other[at] as number;
+    const end = Math.min(this.wordCount, packedWords(otherLength));
+    for (let i = 1 + (sharedBytes >> 2); i < end; i++) {
+      const own = words[i] as number;
+      const theirs = other[at + i] as number;
+      if (own !== theirs) return (own ^ SIGN) < (theirs ^ SIGN) ? -1 : 1;
+    }
+    return (words[0] as number) - otherLength;
+  }
+
+  copyTo(target: Int32Array, at: number): void {
+    const { words, wordCount } = this;
+    for (let i = 0; i < wordCount; i++) target[at + i] = words[i] as number;
+  }
+}
+
+function mix(hash: number, word: number): number {
+  const product = Math.imul(hash ^ word, 0x9e3779b1);
+  const again = Math.imul(product ^ (product >>> 16), 0x85ebca6b);
+  return again ^ (again >>> 15);
+}
+
+const current = new PackedKey();
+
+/**
+ * Valid until the next call. A key that is looked up in several layers and then written is packed
+ * only once.
+ */
+export function packed(key: Key): PackedKey {
+  return current.pack(key);
+}
+
+const unpackedBytes = Buffer.alloc(4 * packedWords(PACKED_BYTES_MAX));
+const unpackedWords = new DataView(unpackedBytes.buffer, unpackedBytes.byteOffset);
+
+export function unpackKey(words: Int32Array, at: number): Key {
+  const length = words[at] as number;
+  for (let byte = 0; byte < length; byte += 4) {
+    unpackedWords.setInt32(byte, words[at + 1 + (byte >> 2)] as number);
+  }
+  return latin1Of(unpackedBytes, 0, length);
+}
+
+/** Four bytes of a key from `offset` on, as a signed number that sorts as they do. */
+export function keyHead(words: Int32Array, at: number, offset: number): number {
+  const end = at + packedWords(words[at] as number);
+  const first = at + 1 + (offset >> 2);
+  const shift = 8 * (offset & 3);
+  const high = first < end ? (words[first] as number) << shift : 0;
+  const low = shift > 0 && first + 1 < end ? (words[first + 1] as number) >>> (32 - shift) : 0;
+  return (high | low) ^ SIGN;
+}
+
+/** Length of the common prefix of two keys, in bytes. */
+export function sharedPrefix(words: Int32Array, a: number, b: number): number {
+  const length = Math.min(words[a] as number, words[b] as number);
+  for (let i = 1; i < packedWords(length); i++) {
+    const difference = (words[a + i] as number) ^ (words[b + i] as number);
+    if (difference !== 0) return Math.min(length, 4 * (i - 1) + (Math.clz32(difference) >> 3));
+  }
+  return length;
+}
