@@ -55,7 +55,9 @@ const bannedInSource: readonly BannedWord[] = [
  */
 const untested: Readonly<Record<string, string>> = {
   "src/models/keys/rows.ts": "every test of the keys model",
+  "src/shard/write-index.ts": "write-overlay.fuzz.test.ts",
   "src/store/lmdb/slice-writer.ts": "lmdb-tree.test.ts",
+  "src/store/memtable/": "memtable.fuzz.test.ts",
   "src/store/packed-key.ts": "memtable.fuzz.test.ts",
   "src/client/remote-acks.ts": "remote-subscription.test.ts",
   "src/cli/cluster/try-cluster.ts": "test/server/try-cluster.test.ts, real servers",

@@ -16,7 +16,8 @@ import type { Key } from "../base/key.ts";
 import type { Clock } from "../ports/clock.ts";
 import { sleep } from "../ports/sleep.ts";
 import type { BaseTree } from "../store/base-tree.ts";
-import { imageMutations, Memtable } from "../store/memtable.ts";
+import { Memtable } from "../store/memtable.ts";
+import { imageMutations } from "../store/memtable/image-mutations.ts";
 import { pageQuestion, readPage } from "./row-pages.ts";
 import type { StateFile } from "./state-file.ts";
 

@@ -4,7 +4,8 @@ import { hasCode } from "../../test/support/test-shard.ts";
 import { logIndex } from "../base/ids.ts";
 import type { Key } from "../base/key.ts";
 import type { Mutation } from "../store/base-tree.ts";
-import { imageMutations, Memtable } from "../store/memtable.ts";
+import { Memtable } from "../store/memtable.ts";
+import { imageMutations } from "../store/memtable/image-mutations.ts";
 import { MemoryTreeStorage, openMemoryTree } from "../store/memory/memory-tree.ts";
 import { pageOf, pageQuestion, readPage } from "./row-pages.ts";
 

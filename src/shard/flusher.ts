@@ -141,7 +141,7 @@ export class Flusher {
   /** Tells whether there was a layer to flush. */
   async #flushOldest(): Promise<boolean> {
     const { store, log, clock, durableIndex, hasRoom, onFlush, onProgress } = this.#options;
-    if (!(await hasRoom(store.frozenBytes))) {
+    if (!(await hasRoom(store.frozenRowBytes))) {
       throw new CronosError("DISK_FULL", "Disk is full: there is no room for the rows in memory");
     }
     const start = clock.monotonic();

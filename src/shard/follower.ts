@@ -82,7 +82,7 @@ export class Follower {
     decodeMutations(Buffer.from(record.body), store);
     replica.index = record.index;
     this.#time = record.time;
-    if (!freezeRule.isDue(store.activeBytes, record.body.length)) return;
+    if (!freezeRule.isDue(store, record.body.length)) return;
     store.freeze(record.index);
     this.#flusher.start();
   }

@@ -23,7 +23,7 @@ type Hooks = readonly (() => void)[];
 const noHooks: Hooks = [];
 
 export class Operation implements Transaction {
-  readonly #overlay = new WriteOverlay();
+  readonly #overlay = new WriteOverlay({ isBelowFixed: true });
   readonly #tip: ReadView;
   readonly #bytesMax: number;
   readonly #stamp: () => Uint8Array;

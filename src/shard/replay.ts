@@ -33,8 +33,8 @@ export async function replay(
     // The record's body is only lent: the rows keep a copy of it.
     decodeMutations(Buffer.from(record.body), store);
     replica.index = record.index;
-    if (!freezeRule.isDue(store.activeBytes, record.body.length)) continue;
-    if (!(await hasRoom(store.activeBytes))) continue;
+    if (!freezeRule.isDue(store, record.body.length)) continue;
+    if (!(await hasRoom(store.activeRowBytes))) continue;
     store.freeze(record.index);
     await store.flush(record.index);
   }

@@ -149,7 +149,7 @@ export class Shard {
       base,
       clock,
       snapshots,
-      memoryBytes: () => this.#memtableBytes,
+      memoryBytes: () => store.activeRowBytes + store.frozenRowBytes,
       flush: () => this.flush(),
       moveOn: () => this.#transactions.moveOn(0),
       onChange: () => this.#tellState(),
@@ -512,7 +512,7 @@ export class Shard {
   }
 
   #seal(index: LogIndex, batch: Batch): Seal {
-    const isDue = this.#freezeRule.isDue(this.#store.activeBytes, batch.arena.byteLength);
+    const isDue = this.#freezeRule.isDue(this.#store, batch.arena.byteLength);
     // On a full disk #disk decides: there may be no room for it, and deletions still make it small.
     if (isDue && this.#disk?.cause === undefined) this.#store.freeze(index);
     this.#disk?.wrote(batch.arena.byteLength);

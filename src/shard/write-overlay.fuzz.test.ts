@@ -3,7 +3,7 @@ import { test } from "node:test";
 import fc from "fast-check";
 import type { Key } from "../base/key.ts";
 import type { RangeOptions, ReadView, Row } from "../store/base-tree.ts";
-import { Memtable } from "../store/memtable.ts";
+import { WriteIndex } from "./write-index.ts";
 import { WriteOverlay } from "./write-overlay.ts";
 
 type Rows = ReadonlyMap<Key, string>;
@@ -36,6 +36,7 @@ const aLimit = fc.option(fc.nat(5), { nil: undefined });
 const aStep = fc.oneof(
   { weight: 4, arbitrary: fc.record({ put: aKey, value: fc.string({ maxLength: 2 }) }) },
   { weight: 2, arbitrary: fc.record({ delete: aKey }) },
+  { weight: 1, arbitrary: fc.record({ deleteEach: fc.array(aKey, { minLength: 20 }) }) },
   { weight: 2, arbitrary: fc.record({ deleteFrom: aKey, end: anEnd }) },
   { weight: 2, arbitrary: fc.record({ get: aKey }) },
   {
@@ -58,10 +59,10 @@ function texts(rows: Iterable<Row>): string[] {
 test("WriteOverlay reads as a map does, and replays to the same rows", () => {
   const property = fc.property(
     fc.dictionary(aKey, fc.string({ maxLength: 2 })),
-    fc.array(aStep, { maxLength: 40 }),
+    fc.array(aStep, { maxLength: 80, size: "max" }),
     (initial, steps) => {
       const below = new MapView(new Map(Object.entries(initial)));
-      const overlay = new WriteOverlay();
+      const overlay = new WriteOverlay({ isBelowFixed: true });
       let model = new Map(below.rows);
       /** Sizes that can be gone back to, with the rows of then. */
       let marks: { readonly size: number; readonly rows: Rows }[] = [];
@@ -72,6 +73,9 @@ test("WriteOverlay reads as a map does, and replays to the same rows", () => {
         } else if ("delete" in step) {
           overlay.delete(step.delete);
           model.delete(step.delete);
+        } else if ("deleteEach" in step) {
+          for (const key of step.deleteEach) overlay.delete(key);
+          for (const key of step.deleteEach) model.delete(key);
         } else if ("deleteFrom" in step) {
           overlay.deleteRange(step.deleteFrom, step.end);
           removeRange(model, step.deleteFrom, step.end);
@@ -125,7 +129,7 @@ test("WriteOverlay.over() stays as it was when more is written", () => {
 });
 
 test("WriteOverlay makes no index of many writes for a few reads beside them", (t) => {
-  const indexed = t.mock.method(Memtable.prototype, "set");
+  const indexed = t.mock.method(WriteIndex.prototype, "set");
   const overlay = new WriteOverlay();
   const below = new MapView(new Map());
   for (let at = 0; at < 100; at++) overlay.put(`a${at}`, Buffer.from("1"));

@@ -3,22 +3,21 @@
  *
  * Writes are kept in order in parallel arrays (most operations write and never read back, so a put
  * costs three array pushes). Reads look through them while the writes or the reads are few; else
- * the first read that follows a write puts them into a memtable, which finds keys and ranges fast.
+ * the first read that follows a write puts them into an index, which finds keys and ranges fast.
  * A write is a put (value), a delete (undefined) or a deleteRange (`ends` holds its end).
  */
 import type { Key } from "../base/key.ts";
-import type { ReadView } from "../store/base-tree.ts";
+import type { Entry, ReadView } from "../store/base-tree.ts";
 import { LayeredView } from "../store/layered-view.ts";
 import type { Layer } from "../store/layered-view.ts";
-import { Memtable } from "../store/memtable.ts";
-import type { Entry } from "../store/memtable.ts";
+import { WriteIndex } from "./write-index.ts";
 
 /** Marks an entry of `ends` that is not a deleteRange. */
 const single = Symbol("single key");
 type End = Key | undefined | typeof single;
 
 /** Up to so many writes a key is looked for among all of them. */
-const scannedWritesMax = 8;
+const scannedWritesMax = 32;
 
 /** So many reads look through more writes: an index of them costs as much as dozens of looks. */
 const longScansMax = 8;
@@ -36,17 +35,23 @@ export interface WriteSink {
 }
 
 export class WriteOverlay {
+  readonly #isBelowFixed: boolean;
   #keys: Key[] = [];
   #values: (Uint8Array | undefined)[] = [];
   #ends: End[] = [];
   /** The first `#indexedCount` writes, for reading. */
-  #index: Memtable | undefined;
+  #index: WriteIndex | undefined;
   #indexedCount = 0;
   #longScans = 0;
   /** Writes may be taken back one by one. */
   #isMarked = false;
   /** What the index had for the key of each write that came into it since; newest last. */
   #replaced: (Entry | undefined)[] = [];
+
+  /** `isBelowFixed`: until clear(), it is always laid over the same rows. */
+  constructor({ isBelowFixed = false } = {}) {
+    this.#isBelowFixed = isBelowFixed;
+  }
 
   /** How many writes there are. */
   get size(): number {
@@ -59,9 +64,11 @@ export class WriteOverlay {
       this.#values = [];
       this.#ends = [];
     } else {
-      this.#keys.length = 0;
-      this.#values.length = 0;
-      this.#ends.length = 0;
+      // Setting their length to 0 would free the arrays' memory, in a call out of JavaScript.
+      while (this.#keys.pop() !== undefined) {
+        this.#values.pop();
+        this.#ends.pop();
+      }
     }
     this.#forgetIndex();
     this.#isMarked = false;
@@ -152,8 +159,8 @@ export class WriteOverlay {
     this.#ends.push(end);
   }
 
-  #indexed(): Memtable {
-    const index = (this.#index ??= new Memtable());
+  #indexed(): WriteIndex {
+    const index = (this.#index ??= new WriteIndex(this.#isBelowFixed));
     for (; this.#indexedCount < this.#keys.length; this.#indexedCount++) {
       const key = this.#keys[this.#indexedCount] as Key;
       const end = this.#ends[this.#indexedCount] as End;

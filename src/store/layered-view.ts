@@ -6,16 +6,18 @@
  *   base    the base tree, or a snapshot of it
  *
  * The newest layer that knows a key decides. A scan merges one cursor per layer; each cursor jumps
- * over the deleted ranges of newer layers, so a long hidden stretch costs one seek.
+ * over the deleted ranges of newer layers, so a long hidden stretch costs one seek. So does a run
+ * of tombstones, once a scan has passed it (gaps.ts).
  */
 import type { Key } from "../base/key.ts";
-import type { RangeOptions, ReadView, Row } from "./base-tree.ts";
+import type { Entry, RangeOptions, ReadView, Row } from "./base-tree.ts";
 import { ownedRow } from "./borrowed-row.ts";
-import { MergedRows, VisibleSource } from "./merged-rows.ts";
-import type { EntrySource } from "./merged-rows.ts";
+import { GAP_ROWS_MIN } from "./gaps.ts";
+import type { LayerImage } from "./layer-image.ts";
+import { isWithin, MergedRows, VisibleSource } from "./merged-rows.ts";
+import type { EntrySource, Tombstones } from "./merged-rows.ts";
 import { emptyImage } from "./memtable.ts";
-import type { Entry, MemtableImage } from "./memtable.ts";
-import { TreeCursor } from "./ordered-tree.ts";
+import type { MemtableImage } from "./memtable.ts";
 import type { HiddenRanges, Span } from "./range-tombstones.ts";
 
 /** A frozen memtable's place in the stack. Empty once the base tree has its rows. */
@@ -50,12 +52,12 @@ export function getBelow(
 }
 
 /** Layers that do not change, or only in ways that leave what is read as it is. */
-export class LayeredView implements ReadView {
-  readonly top: MemtableImage;
+export class LayeredView<Top extends LayerImage = LayerImage> implements ReadView {
+  readonly top: Top;
   readonly layers: readonly Layer[];
   readonly base: ReadView;
 
-  constructor(top: MemtableImage, layers: readonly Layer[], base: ReadView) {
+  constructor(top: Top, layers: readonly Layer[], base: ReadView) {
     this.top = top;
     this.layers = layers;
     this.base = base;
@@ -68,50 +70,8 @@ export class LayeredView implements ReadView {
   }
 
   range(start: Key, end: Key | undefined, options: RangeOptions = {}): Iterable<Row> {
-    return new MergedRows(() => openSources(this, { start, end }, options), options);
-  }
-}
-
-class ImageSource implements EntrySource {
-  key: Key | undefined = undefined;
-  value: Entry | undefined = undefined;
-  readonly #cursor: TreeCursor<Entry>;
-  readonly #reverse: boolean;
-  #span: Span | undefined = undefined;
-
-  constructor(image: MemtableImage, reverse: boolean) {
-    this.#cursor = new TreeCursor(image.entries);
-    this.#reverse = reverse;
-  }
-
-  seek(span: Span): void {
-    this.#span = span;
-    if (this.#reverse) this.#cursor.seekBefore(span.end);
-    else this.#cursor.seek(span.start);
-    this.#take(span);
-  }
-
-  advance(): void {
-    if (this.#span === undefined) return;
-    if (this.#reverse) this.#cursor.previous();
-    else this.#cursor.next();
-    this.#take(this.#span);
-  }
-
-  close(): void {
-    this.#span = undefined;
-    this.key = undefined;
-  }
-
-  #take(span: Span): void {
-    const { key } = this.#cursor;
-    if (key === undefined) this.close();
-    else if (this.#reverse ? key < span.start : span.end !== undefined && key >= span.end) {
-      this.close();
-    } else {
-      this.key = key;
-      this.value = this.#cursor.value;
-    }
+    const scan = new LayeredScan(this, { start, end }, options);
+    return new MergedRows(() => scan.open(), options, scan);
   }
 }
 
@@ -160,20 +120,82 @@ class BaseSource implements EntrySource {
   }
 }
 
-function openSources(view: LayeredView, span: Span, options: RangeOptions): EntrySource[] {
-  const { reverse = false } = options;
-  const sources: EntrySource[] = [];
-  let hidden: HiddenRanges[] = [];
-  const open = (source: EntrySource): void => {
-    const visible = hidden.length === 0 ? source : new VisibleSource(source, hidden, reverse);
-    visible.seek(span);
-    sources.push(visible);
-  };
-  for (let layer = -1; layer < view.layers.length; layer++) {
-    const image = layer < 0 ? view.top : (view.layers[layer] as Layer).image;
-    if (image.entryCount > 0) open(new ImageSource(image, reverse));
-    if (image.hidden !== undefined) hidden = [...hidden, image.hidden];
+/** The cursors of one scan, and the run of tombstones that it is in. */
+class LayeredScan implements Tombstones {
+  readonly #view: LayeredView;
+  readonly #span: Span;
+  readonly #options: RangeOptions;
+  readonly #reverse: boolean;
+  /** Newest first. The last source, the base, has no image. */
+  readonly #sources: EntrySource[] = [];
+  readonly #images: LayerImage[] = [];
+  #lastRow: Key | undefined = undefined;
+  #lastTombstone: Key = "";
+  #tombstones = 0;
+
+  constructor(view: LayeredView, span: Span, options: RangeOptions) {
+    this.#view = view;
+    this.#span = span;
+    this.#options = options;
+    this.#reverse = options.reverse ?? false;
   }
-  open(new BaseSource(view.base, options));
-  return sources;
+
+  open(): EntrySource[] {
+    const { top, layers, base } = this.#view;
+    let span: Span | undefined = this.#span;
+    let hidden: HiddenRanges[] = [];
+    for (let layer = -1; layer < layers.length; layer++) {
+      const image = layer < 0 ? top : (layers[layer] as Layer).image;
+      if (image.gaps !== undefined) span = image.gaps.skip(span, this.#reverse);
+      if (span === undefined) return this.#sources;
+      if (image.entryCount > 0 || image.gaps !== undefined) {
+        this.#images.push(image);
+        this.#add(image.openCursor(this.#reverse), hidden, span);
+      }
+      if (image.hidden !== undefined) hidden = [...hidden, image.hidden];
+    }
+    this.#add(new BaseSource(base, this.#options), hidden, span);
+    return this.#sources;
+  }
+
+  pass(key: Key, source: EntrySource): void {
+    this.#lastTombstone = key;
+    this.#tombstones++;
+    const layer = this.#sources.indexOf(source);
+    for (let upper = 0; upper <= layer; upper++) {
+      const { gaps } = this.#images[upper] as LayerImage;
+      if (gaps?.has(key) !== true) continue;
+      const { start, end } = this.#span;
+      const rest = this.#reverse ? { start, end: `${key}\0` } : { start: key, end };
+      // Two jumps in a row are worth joining.
+      this.#tombstones += GAP_ROWS_MIN / 2;
+      return this.#jump(this.#sources.slice(upper), gaps.skip(rest, this.#reverse));
+    }
+  }
+
+  endAt(row: Key | undefined): void {
+    if (this.#tombstones >= GAP_ROWS_MIN) {
+      const before = this.#lastRow;
+      const last = this.#lastTombstone;
+      const gap = this.#reverse
+        ? { start: last, end: before ?? this.#span.end }
+        : { start: before === undefined ? this.#span.start : `${before}\0`, end: `${last}\0` };
+      this.#view.top.addGap(gap, this.#tombstones);
+    }
+    this.#tombstones = 0;
+    this.#lastRow = row;
+  }
+
+  #add(source: EntrySource, hidden: readonly HiddenRanges[], span: Span): void {
+    const visible = hidden.length === 0 ? source : new VisibleSource(source, hidden, this.#reverse);
+    visible.seek(span);
+    this.#sources.push(visible);
+  }
+
+  #jump(sources: readonly EntrySource[], rest: Span | undefined): void {
+    for (const source of sources) {
+      if (rest === undefined) source.close();
+      else if (source.key !== undefined && !isWithin(rest, source.key)) source.seek(rest);
+    }
+  }
 }

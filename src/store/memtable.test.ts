@@ -1,6 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { entryOverheadBytes, imageMutations, Memtable } from "./memtable.ts";
+import { Memtable } from "./memtable.ts";
+import { imageMutations } from "./memtable/image-mutations.ts";
+import { rowOverheadBytes } from "./memtable/versioned-rows.ts";
 
 const bytes = (text: string): Uint8Array => Buffer.from(text);
 
@@ -45,19 +47,19 @@ test("Memtable: an image stays as it was, and is the same while nothing is writt
   assert.equal(resumed.image().entryCount, 2);
 });
 
-test("Memtable: bytes follow puts, overwrites, deletions and deleted ranges", () => {
+test("Memtable: rowBytes follow puts, overwrites, deletions and deleted ranges", () => {
   const memtable = new Memtable();
   memtable.set("key", bytes("four"));
-  assert.equal(memtable.bytes, entryOverheadBytes + 3 + 4);
+  assert.equal(memtable.rowBytes, rowOverheadBytes + 3 + 4);
   memtable.set("key", bytes("sixsix"));
-  assert.equal(memtable.bytes, entryOverheadBytes + 3 + 6);
+  assert.equal(memtable.rowBytes, rowOverheadBytes + 3 + 6);
   memtable.set("key", null);
-  assert.equal(memtable.bytes, entryOverheadBytes + 3);
+  assert.equal(memtable.rowBytes, rowOverheadBytes + 3);
   memtable.deleteRange("a", "z");
-  const rangeBytes = memtable.bytes;
+  const rangeBytes = memtable.rowBytes;
   memtable.deleteRange("b", "c");
-  assert.equal(memtable.bytes, rangeBytes);
-  assert.equal(new Memtable(memtable.image()).bytes, rangeBytes);
+  assert.equal(memtable.rowBytes, rangeBytes);
+  assert.equal(new Memtable(memtable.image()).rowBytes, rangeBytes);
 });
 
 test("imageMutations() gives deleted ranges first, then entries by key", () => {
@@ -91,7 +93,7 @@ test("Memtable: a deleted range with many entries is as one with few", () => {
   const memtable = new Memtable();
   const keys = Array.from({ length: 5_000 }, (_, at) => `k${String(at).padStart(4, "0")}`);
   memtable.set("j", bytes("0"));
-  const { bytes: before } = memtable;
+  const { rowBytes: before } = memtable;
   for (const key of keys) memtable.set(key, bytes("1"));
   const image = memtable.image();
   memtable.deleteRange("k", "k4990");
@@ -110,6 +112,6 @@ test("Memtable: a deleted range with many entries is as one with few", () => {
   assert.deepEqual(read(memtable), ["0", "2", null, "3", "2", "1"]);
   assert.deepEqual(read(new Memtable(later)), ["0", "2", null, "2", "2", "1"]);
   memtable.deleteRange("k", "l");
-  const rest = memtable.bytes - before;
-  assert.ok(rest > 0 && rest <= 4 * entryOverheadBytes, `${rest}`);
+  const rest = memtable.rowBytes - before;
+  assert.ok(rest > 0 && rest <= 4 * rowOverheadBytes, `${rest}`);
 });

@@ -6,302 +6,167 @@
  * written later stands on its own. So a key is decided by its entry, else by the deleted ranges,
  * else by the layers below.
  *
- * Single keys are found by a hash table beside the tree: it has the newest entry of every key and
- * when it was written. An image looks there too, and in its tree only for what was written since.
- *
- * `image()` is the memtable as it is now, for the price of one small object (none when nothing was
- * written since the last one): see ordered-tree.ts.
+ * Rows are kept with their old versions in a few typed arrays (memtable/), so `image()` costs one
+ * small object, and memory is only given back with the whole memtable.
  */
 import type { Key } from "../base/key.ts";
-import type { Mutation } from "./base-tree.ts";
-import { OrderedTree, TreeCursor, treeFloor, treeGet } from "./ordered-tree.ts";
-import type { TreeNode } from "./ordered-tree.ts";
-import { hideRange, hides } from "./range-tombstones.ts";
+import type { Entry } from "./base-tree.ts";
+import { GAP_ROWS_MIN, Gaps } from "./gaps.ts";
+import type { LayerImage } from "./layer-image.ts";
+import { RowsCursor, SpanCursor } from "./memtable/rows-cursor.ts";
+import { DELETED, rowOverheadBytes, SWEPT } from "./memtable/versioned-rows.ts";
+import { UNWRITTEN, VersionedRows } from "./memtable/versioned-rows.ts";
+import type { RowsReader } from "./memtable/versioned-rows.ts";
+import type { EntrySource } from "./merged-rows.ts";
+import { OrderedTree, treeFloor } from "./ordered-tree.ts";
+import { packed, PackedKey } from "./packed-key.ts";
+import { firstVisible, hideRange, hides } from "./range-tombstones.ts";
 import type { HiddenRanges, Span } from "./range-tombstones.ts";
 
-/** A value, or null where the key is deleted. */
-export type Entry = Uint8Array | null;
+/** Memory of a deleted range: two short strings on the heap, and their slots. */
+const RANGE_BYTES = 480;
+/** Checking so many writes against a gap costs as much as passing one of its tombstones again. */
+const WRITES_PER_TOMBSTONE = 128;
 
-/**
- * What a row costs in memory besides the bytes of key and value: the string's and the array's
- * headers, two slots in a half-full node, and its place in the hash table. Measured with 20-byte
- * keys on Node 20.
- */
-export const entryOverheadBytes = 240;
+const gapStart = new PackedKey();
+const gapEnd = new PackedKey();
 
-/** The newest entry of a key. */
-interface Newest {
-  entry: Entry;
-  /** The memtable's count of writes by then; without end once a range took the entry away. */
-  write: number;
-}
-
-/**
- * A deleted range that had many entries. Looking each of them up in the hash table would take tens
- * of milliseconds: it keeps them, and what was written before the deletion does not count.
- */
-interface Swept extends Span {
-  readonly write: number;
-}
-
-/** Entries that a deleted range takes out of the hash table one by one. */
-const forgottenMax = 1_000;
-const sweptMax = 32;
-
-/** Whether one of the ranges, as of so many writes, took away what was written then. */
-function isSwept(key: Key, written: number, { swept, writes }: SweptAt): boolean {
-  for (const { start, end, write } of swept) {
-    if (write > written && write <= writes && key >= start && (end === undefined || key < end)) {
-      return true;
-    }
-  }
-  return false;
-}
-
-interface SweptAt {
-  readonly swept: readonly Swept[];
-  readonly writes: number;
-}
-
-/** What a deleted range costs: two short keys and their slots. */
-const rangeBytes = 2 * entryOverheadBytes;
-
-/** A memtable as it was at some moment. Never changes. */
-export class MemtableImage {
-  readonly entries: TreeNode<Entry>;
+/** A memtable as it was at some moment. Its rows never change. */
+export class MemtableImage implements LayerImage, RowsReader {
+  readonly rows: VersionedRows;
+  readonly version: number;
   readonly entryCount: number;
-  /** The deleted ranges; undefined when there are none, the usual case. */
   readonly hidden: HiddenRanges | undefined;
   readonly hiddenCount: number;
   readonly bytes: number;
-  /** Of the memtable, with what was written after the image too. */
-  readonly newest: ReadonlyMap<Key, Newest>;
-  /** The memtable's count of writes at the image. */
-  readonly writes: number;
-  /** Of the memtable, with later ones too. */
-  readonly swept: readonly Swept[];
+  readonly rowBytes: number;
+  gaps: Gaps | undefined;
+  shortcuts: RowsReader["shortcuts"];
+  readonly #memtable: Memtable;
 
-  constructor(content: Omit<MemtableImage, "lookup">) {
-    this.entries = content.entries;
-    this.entryCount = content.entryCount;
-    this.hidden = content.hidden;
-    this.hiddenCount = content.hiddenCount;
-    this.bytes = content.bytes;
-    this.newest = content.newest;
-    this.writes = content.writes;
-    this.swept = content.swept;
+  constructor(memtable: Memtable, hidden: OrderedTree<Key | null>, gaps: Gaps | undefined) {
+    this.#memtable = memtable;
+    this.rows = memtable.rows;
+    this.version = this.rows.pin();
+    this.entryCount = this.rows.keys.count;
+    this.hidden = hidden.size === 0 ? undefined : hidden.capture();
+    this.hiddenCount = hidden.size;
+    this.bytes = memtable.bytes;
+    this.rowBytes = memtable.rowBytes;
+    this.gaps = gaps?.copy();
   }
 
-  /** The value; null when the key is deleted here; undefined when lower layers decide. */
   lookup(key: Key): Entry | undefined {
-    const newest = this.newest.get(key);
-    if (newest !== undefined) {
-      const isOfImage = newest.write <= this.writes;
-      if (isOfImage && (this.swept.length === 0 || !isSwept(key, newest.write, this))) {
-        return newest.entry;
-      }
-      const entry = treeGet(this.entries, key);
-      if (entry !== undefined) return entry;
-    }
-    if (this.hidden === undefined) return undefined;
+    const entry = entryOf(this.rows, key, this);
+    if (entry !== undefined || this.hidden === undefined) return entry;
     return hides(treeFloor(this.hidden, key), key) ? null : undefined;
   }
-}
 
-/** The image of a memtable that nothing was written to. */
-export const emptyImage = new MemtableImage({
-  entries: new OrderedTree<Entry>().capture(),
-  entryCount: 0,
-  hidden: undefined,
-  hiddenCount: 0,
-  bytes: 0,
-  newest: new Map(),
-  writes: 0,
-  swept: [],
-});
-
-/** Told each mutation before it is handed out. */
-type OnMutation = (mutation: Mutation) => void;
-
-const unheard: OnMutation = () => {};
-
-/** What the base tree must be told: deleted ranges first, then entries in the order of keys. */
-export function imageMutations(image: MemtableImage, onMutation = unheard): ImageMutations {
-  return new ImageMutations({ image, onMutation }, [{ start: "", end: undefined }]);
-}
-
-interface ImageSource {
-  readonly image: MemtableImage;
-  readonly onMutation: OnMutation;
-}
-
-export class ImageMutations implements Iterable<Mutation> {
-  readonly #source: ImageSource;
-  readonly #spans: readonly Span[];
-
-  /** The spans come in the order of keys and do not overlap. */
-  constructor(source: ImageSource, spans: readonly Span[]) {
-    this.#source = source;
-    this.#spans = spans;
+  openCursor(reverse: boolean): EntrySource {
+    return new RowsCursor(this.rows, this, reverse);
   }
 
-  /** Those of the keys in the spans. Entries in between are not walked over. */
-  within(spans: readonly Span[]): ImageMutations {
-    return new ImageMutations(this.#source, spans);
-  }
-
-  *[Symbol.iterator](): IterableIterator<Mutation> {
-    const { onMutation } = this.#source;
-    for (const mutation of this.#mutations()) {
-      onMutation(mutation);
-      yield mutation;
-    }
-  }
-
-  *#mutations(): IterableIterator<Mutation> {
-    const { hidden, entries } = this.#source.image;
-    if (hidden !== undefined) for (const span of this.#spans) yield* rangesWithin(hidden, span);
-    const cursor = new TreeCursor(entries);
-    for (const { start, end } of this.#spans) {
-      for (cursor.seek(start); cursor.key !== undefined; cursor.next()) {
-        const { key, value } = cursor;
-        if (end !== undefined && key >= end) break;
-        yield value ? { kind: "put", key, value } : { kind: "delete", key };
-      }
-    }
+  addGap(gap: Span, tombstones: number): void {
+    (this.gaps ??= new Gaps()).add(gap);
+    const isWorthIt = this.rows.writesSince(this.version) <= tombstones * WRITES_PER_TOMBSTONE;
+    if (isWorthIt) this.#memtable.addGap(gap, this.version);
   }
 }
 
-/** The deleted ranges, cut to the span. */
-function* rangesWithin(hidden: HiddenRanges, span: Span): IterableIterator<Mutation> {
-  const ranges = new TreeCursor(hidden);
-  ranges.seekBefore(span.start);
-  if (ranges.key === undefined) ranges.seek(span.start);
-  for (; ranges.key !== undefined; ranges.next()) {
-    if (span.end !== undefined && ranges.key >= span.end) return;
-    const start = ranges.key > span.start ? ranges.key : span.start;
-    const to = ranges.value ?? undefined;
-    const end = span.end === undefined || (to !== undefined && to < span.end) ? to : span.end;
-    if (end === undefined || start < end) yield { kind: "deleteRange", start, end };
-  }
+function entryOf(rows: VersionedRows, key: Key, reader?: RowsReader): Entry | undefined {
+  const id = rows.keys.find(packed(key));
+  const length = id === 0 ? UNWRITTEN : rows.lengthOf(id, reader);
+  if (length >= 0) return rows.valueFound(length);
+  return length === UNWRITTEN ? undefined : null;
 }
 
 export class Memtable {
-  readonly #entries: OrderedTree<Entry>;
+  readonly rows: VersionedRows;
   readonly #hidden: OrderedTree<Key | null>;
-  readonly #newest: Map<Key, Newest>;
-  readonly #swept: Swept[] = [];
-  #writes: number;
-  #bytes: number;
+  #gaps: Gaps | undefined;
   #image: MemtableImage | undefined;
-  readonly #forget = (key: Key, entry: Entry): void => {
-    this.#bytes -= entryBytes(key, entry);
-    const newest = this.#newest.get(key);
-    // Not removed: older images must not take it for a key that was never here.
-    if (newest !== undefined) newest.write = Number.POSITIVE_INFINITY;
-  };
 
-  /** A memtable that goes on from an image. */
-  constructor(image: MemtableImage = emptyImage) {
-    this.#entries = new OrderedTree(image.entries, image.entryCount);
-    this.#hidden = new OrderedTree(image.hidden, image.hiddenCount);
-    this.#bytes = image.bytes;
-    this.#writes = image.writes;
-    this.#newest = newestOf(image);
-    // The image's own hash table goes on with another memtable.
-    this.#image = undefined;
+  /** An empty memtable, or one that goes on from an image. */
+  constructor(image?: MemtableImage) {
+    this.rows = image?.rows.copyFor(image) ?? new VersionedRows();
+    this.#hidden = new OrderedTree(image?.hidden, image?.hiddenCount);
+    this.#gaps = image?.gaps?.copy();
   }
 
-  /** Memory that the entries and deleted ranges take, estimated. */
+  /** Memory in use, including replaced values. */
   get bytes(): number {
-    return this.#bytes;
+    return this.rows.bytes + this.#hidden.size * RANGE_BYTES;
+  }
+
+  /** Estimated size of what a flush would write. Deletions make it smaller. */
+  get rowBytes(): number {
+    return this.rows.rowBytes + this.#hidden.size * rowOverheadBytes;
   }
 
   /** The value; null when the key is deleted here; undefined when lower layers decide. */
   lookup(key: Key): Entry | undefined {
-    const newest = this.#newest.get(key);
-    if (newest !== undefined && newest.write <= this.#writes) {
-      const swept = this.#swept;
-      const isGone =
-        swept.length > 0 && isSwept(key, newest.write, { swept, writes: this.#writes });
-      if (!isGone) return newest.entry;
-    }
-    if (this.#hidden.size === 0) return undefined;
+    const entry = entryOf(this.rows, key);
+    if (entry !== undefined || this.#hidden.size === 0) return entry;
     return hides(this.#hidden.floor(key), key) ? null : undefined;
   }
 
-  /** Sets the entry of a key and returns the one it replaced; the value is kept, not copied. */
-  set(key: Key, entry: Entry): Entry | undefined {
+  /** Sets the entry of a key. The value may be kept, so it must not change any more. */
+  set(key: Key, entry: Entry): void {
     this.#image = undefined;
-    const write = ++this.#writes;
-    const newest = this.#newest.get(key);
-    if (newest === undefined) {
-      this.#newest.set(key, { entry, write });
-    } else {
-      newest.entry = entry;
-      newest.write = write;
-    }
-    const replaced = this.#entries.set(key, entry);
-    if (replaced === undefined) this.#bytes += entryBytes(key, entry);
-    else this.#bytes += (entry?.byteLength ?? 0) - (replaced?.byteLength ?? 0);
-    return replaced;
-  }
-
-  /** Takes a set() back, of which nothing but later ones of that key came after it. */
-  unset(key: Key, replaced: Entry | undefined): void {
-    if (replaced !== undefined) {
-      this.set(key, replaced);
-      return;
-    }
-    this.#image = undefined;
-    this.#entries.deleteRange(key, `${key}\0`, this.#forget);
+    const id = this.rows.idFor(packed(key));
+    if (entry === null) return this.rows.mark(id, DELETED);
+    this.rows.put(id, entry);
+    this.#gaps?.exclude(key);
   }
 
   /** Deletes the entries with start <= key < end and hides such rows of lower layers. */
   deleteRange(start: Key, end: Key | undefined): void {
     if (end !== undefined && end <= start) return;
     this.#image = undefined;
-    this.#removeEntries(start, end);
-    const before = this.#hidden.size;
+    this.#sweep({ start, end });
     hideRange(this.#hidden, start, end);
-    this.#bytes += (this.#hidden.size - before) * rangeBytes;
   }
 
-  #removeEntries(start: Key, end: Key | undefined): void {
-    const max = this.#swept.length < sweptMax ? forgottenMax : Number.POSITIVE_INFINITY;
-    let count = 0;
-    this.#entries.deleteRange(start, end, (key, entry) => {
-      if (++count <= max) this.#forget(key, entry);
-      else this.#bytes -= entryBytes(key, entry);
+  /** Notes a gap that a reader has found at an earlier version. */
+  addGap(gap: Span, version: number): void {
+    const { rows } = this;
+    const gaps = (this.#gaps ??= new Gaps());
+    gaps.add(gap);
+    if (version === rows.version) return;
+    gapStart.pack(gap.start);
+    gapEnd.pack(gap.end ?? "");
+    const { words } = rows.keys.list;
+    rows.eachWriteSince(version, (id) => {
+      if (rows.lengthOf(id) < 0 || gapStart.compare(words, id) > 0) return;
+      if (gap.end === undefined || gapEnd.compare(words, id) > 0) gaps.exclude(rows.keys.keyOf(id));
     });
-    if (count > max) this.#swept.push({ start, end, write: ++this.#writes });
   }
 
   /** The memtable as it is now. */
   image(): MemtableImage {
-    this.#image ??= new MemtableImage({
-      entries: this.#entries.capture(),
-      entryCount: this.#entries.size,
-      hidden: this.#hidden.size === 0 ? undefined : this.#hidden.capture(),
-      hiddenCount: this.#hidden.size,
-      bytes: this.#bytes,
-      newest: this.#newest,
-      writes: this.#writes,
-      swept: this.#swept,
-    });
-    return this.#image;
+    return (this.#image ??= new MemtableImage(this, this.#hidden, this.#gaps));
+  }
+
+  /** Skips gaps, because models delete ever longer ranges from the same start. */
+  #sweep({ start, end }: Span): void {
+    const { rows } = this;
+    const gaps = this.#gaps === undefined ? [] : [this.#gaps.captured];
+    const cursor = new SpanCursor(rows);
+    let count = 0;
+    let last = 0;
+    let part = firstVisible(gaps, { start, end });
+    while (part !== undefined) {
+      for (cursor.seek(part); cursor.id !== 0; cursor.advance()) {
+        last = cursor.id;
+        count++;
+        if (rows.lengthOf(last) >= DELETED) rows.mark(last, SWEPT);
+      }
+      part = part.end === end ? undefined : firstVisible(gaps, { start: part.end as Key, end });
+    }
+    if (count < GAP_ROWS_MIN) return;
+    this.addGap({ start, end: `${rows.keys.keyOf(last)}\0` }, rows.version);
   }
 }
 
-function newestOf({ entries, writes }: MemtableImage): Map<Key, Newest> {
-  const newest = new Map<Key, Newest>();
-  const cursor = new TreeCursor(entries);
-  for (cursor.seek(""); cursor.key !== undefined; cursor.next()) {
-    newest.set(cursor.key, { entry: cursor.value ?? null, write: writes });
-  }
-  return newest;
-}
-
-function entryBytes(key: Key, entry: Entry): number {
-  return entryOverheadBytes + key.length + (entry?.byteLength ?? 0);
-}
+/** The image of a memtable that nothing was written to. */
+export const emptyImage = new Memtable().image();

@@ -20,6 +20,14 @@ export interface EntrySource {
   close(): void;
 }
 
+/** Follows the runs of tombstones in a scan. */
+export interface Tombstones {
+  /** The scan is at a tombstone of this source. It may move sources past further deleted rows. */
+  pass(key: Key, source: EntrySource): void;
+  /** The scan has reached a row, or its end. */
+  endAt(row: Key | undefined): void;
+}
+
 /** A source without the entries that deleted ranges of newer layers hide. */
 export class VisibleSource implements EntrySource {
   readonly #source: EntrySource;
@@ -80,7 +88,7 @@ export class VisibleSource implements EntrySource {
   }
 }
 
-function isWithin(span: Span, key: Key): boolean {
+export function isWithin(span: Span, key: Key): boolean {
   return key >= span.start && (span.end === undefined || key < span.end);
 }
 
@@ -89,12 +97,14 @@ export class MergedRows implements IterableIterator<Row> {
   readonly #open: () => EntrySource[];
   readonly #reverse: boolean;
   readonly #where: RangeOptions["where"];
+  readonly #tombstones: Tombstones | undefined;
   #left: number;
   #sources: EntrySource[] | undefined = undefined;
 
   /** `open` gives the sources, newest first, each at its first entry in the scan's direction. */
-  constructor(open: () => EntrySource[], options: RangeOptions) {
+  constructor(open: () => EntrySource[], options: RangeOptions, tombstones?: Tombstones) {
     this.#open = open;
+    this.#tombstones = tombstones;
     this.#reverse = options.reverse ?? false;
     this.#where = options.where;
     this.#left = options.limit ?? Number.POSITIVE_INFINITY;
@@ -109,7 +119,10 @@ export class MergedRows implements IterableIterator<Row> {
     this.#sources ??= this.#open();
     for (;;) {
       const source = this.#nearest(this.#sources);
-      if (source?.key === undefined) return this.return();
+      if (source?.key === undefined) {
+        this.#tombstones?.endAt(undefined);
+        return this.return();
+      }
       const { key } = source;
       let value: Uint8Array | null | undefined;
       let damage: unknown;
@@ -118,6 +131,8 @@ export class MergedRows implements IterableIterator<Row> {
       } catch (error) {
         damage = error;
       }
+      if (value === null) this.#tombstones?.pass(key, source);
+      else this.#tombstones?.endAt(key);
       if (value && this.#where !== undefined) value = this.#ifWanted(source, value);
       // The limit counts rows, so the last row needs no look ahead.
       if (value !== null && --this.#left <= 0) this.return();

@@ -16,12 +16,13 @@ import type {
   BaseTree,
   BaseTreeStats,
   Mutation,
+  Pace,
   RangeOptions,
   ReadView,
   Row,
   TreeSnapshot,
 } from "./base-tree.ts";
-import { ImageMutations } from "./memtable.ts";
+import { ImageMutations } from "./memtable/image-mutations.ts";
 import { ChainedRows } from "./chained-rows.ts";
 import type { RowsPart } from "./chained-rows.ts";
 import type { Span } from "./range-tombstones.ts";
@@ -119,11 +120,11 @@ export class RoutedTree implements BaseTree {
     return this.#view.range(start, end, options);
   }
 
-  async write(mutations: Iterable<Mutation>, appliedIndex: LogIndex): Promise<void> {
+  async write(mutations: Iterable<Mutation>, appliedIndex: LogIndex, pace?: Pace): Promise<void> {
     const routed = mutationsOf(mutations, this.#routes, true);
     const isTouched = routed[Symbol.iterator]().next().done !== true;
     if (isTouched) await this.#routed.write(routed, appliedIndex);
-    await this.#main.write(mutationsOf(mutations, this.#routes, false), appliedIndex);
+    await this.#main.write(mutationsOf(mutations, this.#routes, false), appliedIndex, pace);
   }
 
   snapshot(): TreeSnapshot {

@@ -56,7 +56,17 @@ const aMutation: fc.Arbitrary<Mutation> = fc.oneof(
   },
 );
 
+/** Long runs of deleted rows become gaps. */
+const aRun: fc.Arbitrary<readonly Mutation[]> = fc
+  .tuple(fc.constantFrom("a", "b", "a\0"), fc.nat(3), fc.nat(255))
+  .map(([prefix, choice, byte]) => {
+    const keys = [..."ab\0\xff"].flatMap((a) => [..."ab\0"].map((b) => prefix + a + b));
+    const value = Uint8Array.of(byte);
+    return keys.map((key) => (choice > 0 ? { kind: "delete", key } : { kind: "put", key, value }));
+  });
+
 type Action =
+  | { readonly kind: "run"; readonly mutations: readonly Mutation[] }
   | { readonly kind: "write"; readonly mutation: Mutation }
   | { readonly kind: "durable" | "slices"; readonly count: number }
   | { readonly kind: "check"; readonly query: Query }
@@ -65,6 +75,7 @@ type Action =
 
 const anAction: fc.Arbitrary<Action> = fc.oneof(
   { weight: 12, arbitrary: aMutation.map((mutation): Action => ({ kind: "write", mutation })) },
+  { weight: 3, arbitrary: aRun.map((mutations): Action => ({ kind: "run", mutations })) },
   { weight: 3, arbitrary: fc.nat(3).map((count): Action => ({ kind: "durable", count })) },
   { weight: 3, arbitrary: fc.nat(3).map((count): Action => ({ kind: "slices", count })) },
   { weight: 4, arbitrary: aQuery.map((query): Action => ({ kind: "check", query })) },
@@ -144,6 +155,7 @@ class Harness {
 
   async run(action: Action): Promise<void> {
     if (action.kind === "write") this.#write(action.mutation);
+    else if (action.kind === "run") for (const each of action.mutations) this.#write(each);
     else if (action.kind === "seal") this.#seal();
     else if (action.kind === "durable") this.#advanceDurable(action.count);
     else if (action.kind === "freeze") this.#freeze();

@@ -3,7 +3,6 @@
  *
  *   active memtable    takes every write; its newest state is the tip
  *   frozen memtables   wait for their flush, oldest first
- *   row cache          rows of the base tree that were read lately (row-cache.ts)
  *   base tree          on disk
  *
  * A mark is the tip at a record boundary, kept as it was. The shard takes one per record: the
@@ -38,15 +37,12 @@ import { CronosError } from "../base/errors.ts";
 import type { LogIndex } from "../base/ids.ts";
 import type { Key } from "../base/key.ts";
 import { keyBytesMax } from "./base-tree.ts";
-import type { BaseTree, Mutation, RangeOptions, ReadView, Row } from "./base-tree.ts";
+import type { BaseTree, Pace, RangeOptions, ReadView, Row } from "./base-tree.ts";
 import type { TreeSnapshot } from "./base-tree.ts";
 import { getBelow, Layer, LayeredView } from "./layered-view.ts";
-import { imageMutations, Memtable } from "./memtable.ts";
+import { Memtable } from "./memtable.ts";
 import type { MemtableImage } from "./memtable.ts";
-import { RowCache } from "./row-cache.ts";
-
-/** Memory for rows of the base tree that were read lately. */
-const CACHE_BYTES_MAX = 128 * 1024 * 1024;
+import { imageMutations } from "./memtable/image-mutations.ts";
 
 /** The tip at some moment. Opaque: read it through view() or snapshot(). */
 export interface TipMark {
@@ -62,10 +58,10 @@ export interface StoreStats {
   readonly appliedIndex: LogIndex;
 }
 
-class Mark extends LayeredView implements TipMark {
+class Mark extends LayeredView<MemtableImage> implements TipMark {
   readonly version: number;
 
-  constructor(version: number, layers: LayeredView) {
+  constructor(version: number, layers: LayeredView<MemtableImage>) {
     super(layers.top, layers.layers, layers.base);
     this.version = version;
   }
@@ -120,9 +116,6 @@ class StoreSnapshot implements TreeSnapshot {
 export class Store {
   readonly tip: ReadView;
   readonly #base: BaseTree;
-  readonly #cache: RowCache;
-  /** The base tree through the cache. */
-  readonly #cachedBase: ReadView;
   #active = new Memtable();
   /** Newest first. The array is replaced, never changed: marks share it. */
   #frozen: readonly FrozenLayer[] = [];
@@ -133,13 +126,8 @@ export class Store {
   #snapshotCount = 0;
 
   /** Takes the base tree over: close() closes it. */
-  constructor(base: BaseTree, cacheBytesMax = CACHE_BYTES_MAX) {
+  constructor(base: BaseTree) {
     this.#base = base;
-    this.#cache = new RowCache(cacheBytesMax);
-    this.#cachedBase = {
-      get: (key) => this.#baseGet(key),
-      range: (start, end, options) => base.range(start, end, options),
-    };
     this.tip = {
       get: (key) => this.#tipGet(key),
       range: (start, end, options) => this.#tipLayers().range(start, end, options),
@@ -156,11 +144,25 @@ export class Store {
     return this.#active.bytes;
   }
 
+  get activeKeys(): number {
+    return this.#active.rows.keys.count;
+  }
+
   /** Estimated memory of the memtables that wait for their flush, in bytes. */
   get frozenBytes(): number {
     let bytes = 0;
     for (const layer of this.#frozen) bytes += layer.image.bytes;
     return bytes;
+  }
+
+  /** Estimated size of what a flush of the active memtable would write. */
+  get activeRowBytes(): number {
+    return this.#active.rowBytes;
+  }
+
+  /** The same for the frozen memtables. */
+  get frozenRowBytes(): number {
+    return this.#frozen.reduce((bytes, layer) => bytes + layer.image.rowBytes, 0);
   }
 
   /** How many memtables wait for their flush. */
@@ -178,7 +180,7 @@ export class Store {
     };
   }
 
-  /** Writes a row at the tip. The value is kept, not copied: it must not change any more. */
+  /** Writes a row at the tip. The value may be kept, so it must not change any more. */
   put(key: Key, value: Uint8Array): void {
     checkRowKey(key);
     this.#version++;
@@ -259,11 +261,8 @@ export class Store {
     const layer = this.#frozen.at(-1);
     if (layer === undefined || layer.index > durable) return this.#base.appliedIndex;
     this.#flushedVersion = layer.version;
-    const mutations = imageMutations(layer.image, (mutation) => {
-      this.#toCache(mutation);
-      onRow?.();
-    });
-    this.#flushing = this.#base.write(mutations, layer.index);
+    const mutations = imageMutations(layer.image, onRow);
+    this.#flushing = this.#base.write(mutations, layer.index, this.#pace());
     try {
       await this.#flushing;
     } finally {
@@ -280,31 +279,24 @@ export class Store {
     await this.#base.close();
   }
 
+  /** Twice the rate of new writes: a flush then ends before the next memtable is full. */
+  #pace(): Pace {
+    let before = this.#version;
+    return () => {
+      const writes = this.#version - before;
+      before = this.#version;
+      return 2 * writes;
+    };
+  }
+
   #tipGet(key: Key): Uint8Array | undefined {
     const entry = this.#active.lookup(key);
     if (entry !== undefined) return entry ?? undefined;
-    return getBelow(this.#frozen, this.#cachedBase, key);
+    return getBelow(this.#frozen, this.#base, key);
   }
 
-  #baseGet(key: Key): Uint8Array | undefined {
-    const cached = this.#cache.get(key);
-    if (cached !== undefined) return cached ?? undefined;
-    const value = this.#base.get(key);
-    this.#cache.add(key, value ?? null);
-    return value;
-  }
-
-  /**
-   * The cache follows what a flush changes, on the way: until the layer is forgotten every reader
-   * finds its rows before the cache, so it may hear of them early, and more than once.
-   */
-  readonly #toCache = (mutation: Mutation): void => {
-    if (mutation.kind === "deleteRange") this.#cache.clear();
-    else this.#cache.changed(mutation.key, mutation.kind === "put" ? mutation.value : null);
-  };
-
-  #tipLayers(): LayeredView {
-    return new LayeredView(this.#active.image(), this.#frozen, this.#cachedBase);
+  #tipLayers(): LayeredView<MemtableImage> {
+    return new LayeredView(this.#active.image(), this.#frozen, this.#base);
   }
 
   #checked(mark: TipMark): Mark {

@@ -1,0 +1,120 @@
+/**
+ * The writes of a transaction by key, with the entries and deleted ranges of a memtable. Unlike a
+ * memtable it is cheap to create, keeps values that are still being filled, and can undo a write.
+ */
+import type { Key } from "../base/key.ts";
+import type { Entry } from "../store/base-tree.ts";
+import { Gaps } from "../store/gaps.ts";
+import type { LayerImage } from "../store/layer-image.ts";
+import type { EntrySource } from "../store/merged-rows.ts";
+import { OrderedTree, TreeCursor, treeFloor, treeGet } from "../store/ordered-tree.ts";
+import type { TreeNode } from "../store/ordered-tree.ts";
+import { hideRange, hides } from "../store/range-tombstones.ts";
+import type { Span } from "../store/range-tombstones.ts";
+
+const ignore = (): void => {};
+
+export class WriteIndex {
+  readonly #entries = new OrderedTree<Entry>();
+  readonly #hidden = new OrderedTree<Key | null>();
+  readonly #keepsGaps: boolean;
+  #gaps: Gaps | undefined;
+  #writes = 0;
+
+  /** Gaps may be kept only if the rows below do not change during the transaction. */
+  constructor(keepsGaps: boolean) {
+    this.#keepsGaps = keepsGaps;
+  }
+
+  /** The value; null when the key is deleted here; undefined when the rows below decide. */
+  lookup(key: Key): Entry | undefined {
+    const entry = this.#entries.get(key);
+    if (entry !== undefined || this.#hidden.size === 0) return entry;
+    return hides(this.#hidden.floor(key), key) ? null : undefined;
+  }
+
+  /** Returns the entry that it replaced. */
+  set(key: Key, entry: Entry): Entry | undefined {
+    this.#writes++;
+    if (entry !== null) this.#gaps?.exclude(key);
+    return this.#entries.set(key, entry);
+  }
+
+  /** Undoes the newest set(). */
+  unset(key: Key, replaced: Entry | undefined): void {
+    this.#writes++;
+    this.#gaps?.exclude(key);
+    if (replaced === undefined) this.#entries.deleteRange(key, `${key}\0`, ignore);
+    else this.#entries.set(key, replaced);
+  }
+
+  deleteRange(start: Key, end: Key | undefined): void {
+    if (end !== undefined && end <= start) return;
+    this.#entries.deleteRange(start, end, ignore);
+    hideRange(this.#hidden, start, end);
+  }
+
+  /** The writes until now. */
+  image(): LayerImage {
+    const entries = this.#entries.capture();
+    const hidden = this.#hidden.size === 0 ? undefined : this.#hidden.capture();
+    const writes = this.#writes;
+    return {
+      entryCount: this.#entries.size,
+      hidden,
+      gaps: this.#gaps?.copy(),
+      lookup: (key) => {
+        const entry = treeGet(entries, key);
+        if (entry !== undefined || hidden === undefined) return entry;
+        return hides(treeFloor(hidden, key), key) ? null : undefined;
+      },
+      openCursor: (reverse) => new TreeSource(entries, reverse),
+      addGap: (gap) => {
+        if (this.#keepsGaps && writes === this.#writes) (this.#gaps ??= new Gaps()).add(gap);
+      },
+    };
+  }
+}
+
+class TreeSource implements EntrySource {
+  key: Key | undefined = undefined;
+  value: Entry | undefined = undefined;
+  readonly #cursor: TreeCursor<Entry>;
+  readonly #reverse: boolean;
+  #span: Span | undefined = undefined;
+
+  constructor(entries: TreeNode<Entry>, reverse: boolean) {
+    this.#cursor = new TreeCursor(entries);
+    this.#reverse = reverse;
+  }
+
+  seek(span: Span): void {
+    this.#span = span;
+    if (this.#reverse) this.#cursor.seekBefore(span.end);
+    else this.#cursor.seek(span.start);
+    this.#take(span);
+  }
+
+  advance(): void {
+    if (this.#span === undefined) return;
+    if (this.#reverse) this.#cursor.previous();
+    else this.#cursor.next();
+    this.#take(this.#span);
+  }
+
+  close(): void {
+    this.#span = undefined;
+    this.key = undefined;
+  }
+
+  #take(span: Span): void {
+    const { key } = this.#cursor;
+    if (key === undefined) this.close();
+    else if (this.#reverse ? key < span.start : span.end !== undefined && key >= span.end) {
+      this.close();
+    } else {
+      this.key = key;
+      this.value = this.#cursor.value;
+    }
+  }
+}

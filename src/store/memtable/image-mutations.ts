@@ -1,0 +1,85 @@
+/** What a flush writes to the base tree: deleted ranges first, then entries in key order. */
+import type { Mutation } from "../base-tree.ts";
+import type { MemtableImage } from "../memtable.ts";
+import { TreeCursor } from "../ordered-tree.ts";
+import { PREFETCH_ROWS } from "../prefetch.ts";
+import type { HiddenRanges, Span } from "../range-tombstones.ts";
+import { SpanCursor } from "./rows-cursor.ts";
+import { DELETED } from "./versioned-rows.ts";
+
+/** `onMutation` is called before each one is returned. */
+export function imageMutations(image: MemtableImage, onMutation?: () => void): ImageMutations {
+  return new ImageMutations({ image, onMutation }, [{ start: "", end: undefined }]);
+}
+
+interface ImageSource {
+  readonly image: MemtableImage;
+  readonly onMutation: (() => void) | undefined;
+}
+
+export class ImageMutations implements Iterable<Mutation> {
+  readonly #source: ImageSource;
+  readonly #spans: readonly Span[];
+
+  /** The spans come in the order of keys and do not overlap. */
+  constructor(source: ImageSource, spans: readonly Span[]) {
+    this.#source = source;
+    this.#spans = spans;
+  }
+
+  /** Those of the keys in the spans. Entries in between are not walked over. */
+  within(spans: readonly Span[]): ImageMutations {
+    return new ImageMutations(this.#source, spans);
+  }
+
+  *[Symbol.iterator](): IterableIterator<Mutation> {
+    const { image, onMutation } = this.#source;
+    const { hidden, rows } = image;
+    for (const span of this.#spans) {
+      for (const range of hidden === undefined ? [] : rangesWithin(hidden, span)) {
+        onMutation?.();
+        yield range;
+      }
+    }
+    const cursor = new SpanCursor(rows);
+    for (const span of this.#spans) {
+      for (cursor.seek(span); cursor.id !== 0; ) {
+        const mutations = nextEntries(image, cursor);
+        for (let at = 0; at < mutations.length; at++) {
+          onMutation?.();
+          yield mutations[at] as Mutation;
+        }
+      }
+    }
+  }
+}
+
+function nextEntries(image: MemtableImage, cursor: SpanCursor): Mutation[] {
+  const { rows } = image;
+  const ids: number[] = [];
+  for (; cursor.id !== 0 && ids.length < PREFETCH_ROWS; cursor.advance()) ids.push(cursor.id);
+  rows.prefetch(ids);
+  const mutations: Mutation[] = [];
+  for (const id of ids) {
+    const length = rows.lengthOf(id, image);
+    if (length < DELETED) continue;
+    const key = rows.keys.keyOf(id);
+    if (length === DELETED) mutations.push({ kind: "delete", key });
+    else mutations.push({ kind: "put", key, value: rows.valueFound(length) });
+  }
+  return mutations;
+}
+
+/** The deleted ranges, cut to the span. */
+function* rangesWithin(hidden: HiddenRanges, span: Span): IterableIterator<Mutation> {
+  const ranges = new TreeCursor(hidden);
+  ranges.seekBefore(span.start);
+  if (ranges.key === undefined) ranges.seek(span.start);
+  for (; ranges.key !== undefined; ranges.next()) {
+    if (span.end !== undefined && ranges.key >= span.end) return;
+    const start = ranges.key > span.start ? ranges.key : span.start;
+    const to = ranges.value ?? undefined;
+    const end = span.end === undefined || (to !== undefined && to < span.end) ? to : span.end;
+    if (end === undefined || start < end) yield { kind: "deleteRange", start, end };
+  }
+}

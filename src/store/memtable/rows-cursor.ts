@@ -1,0 +1,85 @@
+/** Scans of a memtable's rows. */
+import type { Key } from "../../base/key.ts";
+import type { Entry } from "../base-tree.ts";
+import type { EntrySource } from "../merged-rows.ts";
+import { packed } from "../packed-key.ts";
+import type { Span } from "../range-tombstones.ts";
+import { OrderCursor } from "./key-order.ts";
+import { UNWRITTEN } from "./versioned-rows.ts";
+import type { RowsReader, VersionedRows } from "./versioned-rows.ts";
+
+/** The ids of the keys in a span. It may pass keys outside that were added after seek(). */
+export class SpanCursor {
+  /** 0 at the end. */
+  id = 0;
+  readonly #cursor: OrderCursor;
+  readonly #reverse: boolean;
+  /** The first key behind the span. */
+  #stop = 0;
+
+  constructor(rows: VersionedRows, reverse = false) {
+    this.#cursor = new OrderCursor(rows.order, reverse);
+    this.#reverse = reverse;
+  }
+
+  seek({ start, end }: Span): void {
+    this.id = 0;
+    if (end !== undefined && end <= start) return;
+    this.#stop = this.#seek(this.#reverse ? start : end);
+    const first = this.#seek(this.#reverse ? end : start);
+    if (first !== this.#stop) this.id = first;
+  }
+
+  advance(): void {
+    if (this.id === 0) return;
+    this.#cursor.advance();
+    this.id = this.#cursor.id === this.#stop ? 0 : this.#cursor.id;
+  }
+
+  #seek(bound: Key | undefined): number {
+    this.#cursor.seek(bound === undefined ? undefined : packed(bound));
+    return this.#cursor.id;
+  }
+}
+
+/** The entries at one version. */
+export class RowsCursor implements EntrySource {
+  key: Key | undefined = undefined;
+  value: Entry | undefined = undefined;
+  readonly #rows: VersionedRows;
+  readonly #reader: RowsReader;
+  readonly #ids: SpanCursor;
+
+  constructor(rows: VersionedRows, reader: RowsReader, reverse: boolean) {
+    this.#rows = rows;
+    this.#reader = reader;
+    this.#ids = new SpanCursor(rows, reverse);
+  }
+
+  seek(span: Span): void {
+    this.#ids.seek(span);
+    this.#read();
+  }
+
+  advance(): void {
+    this.#ids.advance();
+    this.#read();
+  }
+
+  close(): void {
+    this.#ids.id = 0;
+    this.key = undefined;
+  }
+
+  #read(): void {
+    const rows = this.#rows;
+    for (const ids = this.#ids; ids.id !== 0; ids.advance()) {
+      const length = rows.lengthOf(ids.id, this.#reader);
+      if (length === UNWRITTEN) continue;
+      this.value = length < 0 ? null : rows.valueFound(length);
+      this.key = rows.keys.keyOf(ids.id);
+      return;
+    }
+    this.key = undefined;
+  }
+}

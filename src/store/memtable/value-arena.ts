@@ -1,0 +1,70 @@
+/**
+ * The values of a memtable. Small ones are copied into chunks, so that they are no objects for the
+ * garbage collector; large ones are kept as they are. Stored bytes never change or move.
+ *
+ * The address of a small value is its chunk and its offset, that of a large one its number.
+ */
+import { bufferView } from "../../base/buffer-view.ts";
+
+/** A value that a reader keeps holds its chunk in memory, so chunks are small. */
+const OFFSET_BITS = 16;
+const CHUNK_BYTES = 1 << OFFSET_BITS;
+const COPIED_BYTES_MAX = 512;
+/** Memory of a Buffer object. */
+const OBJECT_BYTES = 112;
+
+const noBytes = Buffer.alloc(0);
+
+export class ValueArena {
+  bytes: number;
+  readonly #chunks: Uint8Array[];
+  /** Of each chunk: asking the chunk for it is slow. */
+  readonly #memories: ArrayBufferLike[];
+  readonly #large: Uint8Array[];
+  #current: Uint8Array = noBytes;
+  #used = 0;
+
+  /** An empty arena, or one that shares the values that another has now. */
+  constructor(original?: ValueArena) {
+    this.bytes = original?.bytes ?? 0;
+    this.#chunks = original === undefined ? [] : [...original.#chunks];
+    this.#memories = this.#chunks.map((chunk) => chunk.buffer);
+    this.#large = original === undefined ? [] : [...original.#large];
+  }
+
+  /** Returns the value's address. The value must not change any more. */
+  add(value: Uint8Array): number {
+    const { length } = value;
+    if (length === 0) return 0;
+    this.bytes += length;
+    if (length > COPIED_BYTES_MAX) {
+      this.bytes += OBJECT_BYTES;
+      return this.#large.push(value) - 1;
+    }
+    if (this.#used + length > this.#current.length) {
+      this.#current = Buffer.allocUnsafeSlow(CHUNK_BYTES);
+      this.#chunks.push(this.#current);
+      this.#memories.push(this.#current.buffer);
+      this.#used = 0;
+    }
+    const offset = this.#used;
+    this.#current.set(value, offset);
+    this.#used += length;
+    return ((this.#chunks.length - 1) << OFFSET_BITS) | offset;
+  }
+
+  /** Reads both ends of a small value: see prefetch.ts. */
+  touch(address: number, length: number): number {
+    if (length <= 0 || length > COPIED_BYTES_MAX) return 0;
+    const chunk = this.#chunks[address >>> OFFSET_BITS] as Uint8Array;
+    const offset = address & (CHUNK_BYTES - 1);
+    return (chunk[offset] as number) ^ (chunk[offset + length - 1] as number);
+  }
+
+  get(address: number, length: number): Uint8Array {
+    if (length === 0) return noBytes;
+    if (length > COPIED_BYTES_MAX) return this.#large[address] as Uint8Array;
+    const memory = this.#memories[address >>> OFFSET_BITS] as ArrayBufferLike;
+    return bufferView(memory, address & (CHUNK_BYTES - 1), length);
+  }
+}

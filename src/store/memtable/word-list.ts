@@ -1,0 +1,28 @@
+/** A growing Int32Array whose parts are addressed by position. Position 0 means "none". */
+export class WordList {
+  /** Replaced when it grows: read it again after append(). */
+  words: Int32Array;
+  length: number;
+
+  /** An empty list, or a copy. */
+  constructor(original?: WordList) {
+    this.words = original?.words.slice(0, original.length) ?? new Int32Array(16);
+    this.length = original?.length ?? 1;
+  }
+
+  get bytes(): number {
+    return 4 * (this.length - 1);
+  }
+
+  /** Adds so many zeros, and returns the position of the first. */
+  append(count: number): number {
+    const at = this.length;
+    this.length += count;
+    if (this.length > this.words.length) {
+      const grown = new Int32Array(2 * this.length);
+      grown.set(this.words);
+      this.words = grown;
+    }
+    return at;
+  }
+}
