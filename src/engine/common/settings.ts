@@ -102,7 +102,7 @@ export const defaultEngineSettings: EngineSettings = Object.freeze({
   retryBackoffMs: 1_000,
   maxCredits: 10_000,
   dedupTtlMs: 168 * 60 * 60 * 1_000,
-  memtableBytes: 16 * 1024 * 1024,
+  memtableBytes: 64 * 1024 * 1024,
   diskReserveBytes: 64 * 1024 * 1024,
   seriesHeadBytes: 64 * 1024 * 1024,
   seriesPerDatabaseMax: 100_000_000,
