@@ -3,7 +3,7 @@
  * difference ends the walk, so a small operand is cheap however large the stored value is.
  */
 import { countWork } from "../base/work-meter.ts";
-import { compareUtf8, compareValues } from "./compare.ts";
+import { compareUtf8, compareValues, forParts } from "./compare.ts";
 import type { CompareText } from "./compare.ts";
 import { classOfType } from "./ordered-key.ts";
 import { Elements, readValue } from "./read.ts";
@@ -26,8 +26,11 @@ function compareClasses({ type }: RawValue, value: BsonValue): number {
 
 function compareInClass(raw: RawValue, value: BsonValue, compareText?: CompareText): number {
   const { bytes, type, at, end } = raw;
-  if (type === bsonTypes.array) return compareElements(raw, value as BsonArray, compareText);
-  if (type === bsonTypes.document) return compareFields(raw, value as BsonDocument, compareText);
+  if (type === bsonTypes.array || type === bsonTypes.document) {
+    const inParts = compareText && forParts(compareText);
+    if (type === bsonTypes.array) return compareElements(raw, value as BsonArray, inParts);
+    return compareFields(raw, value as BsonDocument, inParts);
+  }
   const isSameLength = typeof value === "string" && value.length === end - at - 5;
   if (isSameLength && hasShortAscii(bytes, at + 4, value)) return 0;
   return compareValues(readValue(raw), value, compareText);

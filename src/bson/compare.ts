@@ -14,6 +14,13 @@ export interface CompareText {
   /** Present if long strings are slow. It returns NaN for those that need inSteps(). */
   readonly unlessLong?: CompareText;
   readonly inSteps?: (a: string, b: string) => Generator<undefined, number, undefined>;
+  /** Present if one comparison has a limit. All calls of the result count as one comparison. */
+  readonly forParts?: () => CompareText;
+}
+
+/** The function for the strings in one comparison of arrays or documents. */
+export function forParts(compareText: CompareText): CompareText {
+  return compareText.forParts?.() ?? compareText;
 }
 
 /** Negative, 0 or positive, as `a` is before, equal to or after `b`. A missing value is null. */
@@ -61,8 +68,8 @@ export function areEqual(
 
 function compareAny(a: BsonValue, b: BsonValue, compareText: CompareText): number {
   if (a === b) return 0;
-  if (isDocument(a) && isDocument(b)) return compareDocuments(a, b, compareText);
-  if (isArray(a) && isArray(b)) return compareArrays(a, b, compareText);
+  if (isDocument(a) && isDocument(b)) return compareDocuments(a, b, forParts(compareText));
+  if (isArray(a) && isArray(b)) return compareArrays(a, b, forParts(compareText));
   const classOfA = classOfType(typeOf(a));
   const order = classOfA - classOfType(typeOf(b));
   if (order !== 0) return order;

@@ -14,22 +14,22 @@ import type { CompareText } from "../bson/compare.ts";
 import { Alphabet } from "./collation-alphabet.ts";
 import { contractionsOf } from "./collation-contractions.ts";
 import { TextFolder } from "./collation-fold.ts";
-import { collatorOf, compareLevels, withoutSpace } from "./collation-order.ts";
+import { checkCollated, checkMarks, limitedCompare } from "./collation-limits.ts";
+import { FOLDED_LENGTH_MAX, COMPARED_LENGTH_MAX } from "./collation-limits.ts";
+import { collatorOf, withoutSpace } from "./collation-order.ts";
 import type { CollationLevel, Sensitivity } from "./collation-order.ts";
-import { foldInPieces, PIECE_LENGTH } from "./collation-pieces.ts";
+import { changeInPieces, foldInPieces, PIECE_LENGTH } from "./collation-pieces.ts";
 import { Speller } from "./collation-speller.ts";
 import type { Collation } from "./collation.ts";
 import { isTurnDue } from "./pauses.ts";
 import type { Working } from "./steps.ts";
 
 type Fold = (text: string) => string;
+type Equality = Pick<Collation, "compareText" | "foldText" | "foldInSteps">;
 
-export function compareAndFold(
-  levels: readonly CollationLevel[],
-  strength: number,
-): Pick<Collation, "compareText" | "foldText" | "foldInSteps"> {
-  const compare = compareLevels(levels);
-  if (strength > 4) return { compareText: compareIdentical(compare), foldText: decomposed };
+export function compareAndFold(levels: readonly CollationLevel[], strength: number): Equality {
+  if (strength > 4) return identicalEquality(levels);
+  const compare = limitedCompare(levels);
   const folders = levels.map(folderOf);
   const folds = foldsOf(levels, folders);
   const foldAll = foldOf(folds);
@@ -40,32 +40,76 @@ export function compareAndFold(
   const foldInSteps = (text: string): Working<string> => foldLevels(text, levels, folds);
   const recentFold = remembering(foldText);
   const [only] = levels.length === 1 && levels[0]?.hidesSpace === false ? folders : [];
-  const compareFolded: CompareText = (a, b) => {
+  const compareFolded: CountedCompare = (a, b, spent) => {
+    const what = "characters of equal but not identical strings in one comparison";
+    checkCollated(spend(a, b, spent), FOLDED_LENGTH_MAX, what);
     const [left, right] = [recentFold(a), recentFold(b)];
     return left === right ? 0 : compareUtf8(left, right);
   };
-  const compareText: CompareText = (a, b) => {
+  const atOnce: CountedCompare = (a, b, spent) => {
     countWork(Math.min(a.length, b.length) >> 4);
-    if (a.length > PIECE_LENGTH && a !== b) {
-      // The collator skips a long common prefix faster than the test for ASCII does.
-      return compare(a, b) || (only?.areSameAscii(a, b) === true ? 0 : compareFolded(a, b));
-    }
-    if (a.length === b.length && (a === b || only?.areSameAscii(a, b) === true)) return 0;
-    return compare(a, b) || compareFolded(a, b);
-  };
-  const unlessLong: CompareText = (a, b) => {
-    return Math.max(a.length, b.length) > PIECE_LENGTH && a !== b ? Number.NaN : compareText(a, b);
-  };
-  function* inSteps(a: string, b: string): Working<number> {
-    countWork(Math.min(a.length, b.length) >> 4);
-    // The collator needs whole texts: a letter at the end outweighs an accent at the beginning.
+    if (a === b) return 0;
+    // The collator skips a long common prefix faster than the test for ASCII does.
+    const isLong = a.length > PIECE_LENGTH;
+    if (!isLong && only?.areSameAscii(a, b) === true) return 0;
+    checkMarks(a);
+    checkMarks(b);
     const order = compare(a, b);
-    if (isTurnDue()) yield undefined;
+    if (order !== 0 || (isLong && only?.areSameAscii(a, b) === true)) return order;
+    return compareFolded(a, b, spent);
+  };
+  const compareLong = levelsInSteps(levels);
+  function* inSteps(a: string, b: string): Working<number> {
+    const order = yield* compareLong(a, b);
     if (order !== 0 || only?.areSameAscii(a, b) === true) return order;
     return compareUtf8(yield* foldInSteps(a), yield* foldInSteps(b));
   }
-  const withSteps = Object.assign(compareText, { unlessLong, inSteps });
-  return { compareText: withSteps, foldText, foldInSteps };
+  return { compareText: compareTextOf(atOnce, inSteps), foldText, foldInSteps };
+}
+
+/** The characters that one comparison of arrays or documents has folded or normalized. */
+interface Spent {
+  length: number;
+}
+
+type CountedCompare = (a: string, b: string, spent?: Spent) => number;
+type CompareInSteps = (a: string, b: string) => Working<number>;
+
+/** Returns the total. */
+function spend(a: string, b: string, spent: Spent = { length: 0 }): number {
+  return (spent.length += Math.max(a.length, b.length));
+}
+
+function compareTextOf(atOnce: CountedCompare, inSteps: CompareInSteps): CompareText {
+  const unlessLong: CompareText = (a, b) => {
+    return Math.max(a.length, b.length) > PIECE_LENGTH && a !== b ? Number.NaN : atOnce(a, b);
+  };
+  const forParts = (): CompareText => {
+    const spent = { length: 0 };
+    return (a, b) => atOnce(a, b, spent);
+  };
+  return Object.assign(atOnce, { unlessLong, inSteps, forParts });
+}
+
+/** As compareLevels(), with pauses between the calls of the collators. */
+function levelsInSteps(levels: readonly CollationLevel[]): CompareInSteps {
+  const collators = levels.map((level) => [level, collatorOf(level)] as const);
+  return function* (a, b) {
+    checkMarks(a);
+    checkMarks(b);
+    for (const [level, compare] of collators) {
+      // The collator needs whole texts: a letter at the end outweighs an accent at the beginning.
+      const order = compare(yield* visibleText(a, level), yield* visibleText(b, level));
+      countWork(Math.min(a.length, b.length) >> 4);
+      if (isTurnDue()) yield undefined;
+      if (order !== 0) return order;
+    }
+    return 0;
+  };
+}
+
+function* visibleText(text: string, { hidesSpace }: CollationLevel): Working<string> {
+  return hidesSpace ? yield* changeInPieces(text, withoutSpace) : text;
 }
 
 function decomposed(text: string): string {
@@ -76,12 +120,42 @@ function decomposed(text: string): string {
 const fromAccents = /[\u0300-\uffff]/;
 
 /** Strength 5: texts are equal if their normal forms are, which ICU does not always see. */
-function compareIdentical(compare: CompareText): CompareText {
-  return (a, b) => {
-    const isPlain = !fromAccents.test(a) && !fromAccents.test(b);
-    const order = isPlain ? compare(a, b) : compare(decomposed(a), decomposed(b));
-    return order || compareUtf8(decomposed(a), decomposed(b));
+function identicalEquality(levels: readonly CollationLevel[]): Equality {
+  const [compare, compareLong] = [limitedCompare(levels), levelsInSteps(levels)];
+  const foldText: Fold = (text) => {
+    countWork(text.length >> 2);
+    return decomposed(text);
   };
+  const atOnce: CountedCompare = (a, b, spent) => {
+    countWork(Math.min(a.length, b.length) >> 4);
+    if (a === b) return 0;
+    const isPlain = arePlain(a, b);
+    const order = isPlain ? compare(a, b) : 0;
+    if (order !== 0) return order;
+    const what = "characters in one comparison at strength 5";
+    checkCollated(spend(a, b, spent), COMPARED_LENGTH_MAX, what);
+    checkMarks(a);
+    checkMarks(b);
+    const [left, right] = [foldText(a), foldText(b)];
+    return (isPlain ? 0 : compare(left, right)) || compareUtf8(left, right);
+  };
+  function* foldInSteps(text: string): Working<string> {
+    checkMarks(text);
+    return yield* changeInPieces(text, decomposed);
+  }
+  function* inSteps(a: string, b: string): Working<number> {
+    const isPlain = arePlain(a, b);
+    const order = isPlain ? yield* compareLong(a, b) : 0;
+    if (order !== 0) return order;
+    const [left, right] = [yield* foldInSteps(a), yield* foldInSteps(b)];
+    if (left === right) return 0;
+    return (isPlain ? 0 : yield* compareLong(left, right)) || compareUtf8(left, right);
+  }
+  return { compareText: compareTextOf(atOnce, inSteps), foldText, foldInSteps };
+}
+
+function arePlain(a: string, b: string): boolean {
+  return !fromAccents.test(a) && !fromAccents.test(b);
 }
 
 function foldsOf(levels: readonly CollationLevel[], folders: readonly TextFolder[]): Fold[] {
@@ -103,10 +177,11 @@ function* foldLevels(
   levels: readonly CollationLevel[],
   folds: readonly Fold[],
 ): Working<string> {
+  checkMarks(text);
   const folded: string[] = [];
   for (const [at, fold] of folds.entries()) {
     // A number or a contraction continues across any number of hidden spaces.
-    const own = levels[at]?.hidesSpace === true ? yield* foldInPieces(text, withoutSpace) : text;
+    const own = yield* visibleText(text, levels[at] as CollationLevel);
     folded.push(yield* foldInPieces(own, fold));
   }
   return folded.join("\0");

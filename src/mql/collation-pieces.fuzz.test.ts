@@ -3,7 +3,8 @@ import { test } from "node:test";
 import * as fc from "fast-check";
 import { documentOf } from "../../test/support/documents-fixture.ts";
 import { must } from "../base/assert.ts";
-import { foldInPieces } from "./collation-pieces.ts";
+import { withoutSpace } from "./collation-order.ts";
+import { changeInPieces, foldInPieces } from "./collation-pieces.ts";
 import { makeCollation } from "./make-collation.ts";
 import { completed } from "./pauses.ts";
 
@@ -36,4 +37,14 @@ test("foldInSteps() keeps a number together across hidden spaces", () => {
   const collation = must(makeCollation(documentOf(spec)));
   const text = `1${" ".repeat(20_000)}2`;
   assert.equal(completed(must(collation.foldInSteps)(text)), collation.foldText(text));
+});
+
+test("changeInPieces() returns the same as changing at once", () => {
+  const unit = fc.constantFrom(..."a é한😀", "\u0301", "\u0323", "\u0f73", "\u{1d165}");
+  for (const change of [withoutSpace, (text: string) => text.normalize("NFD")]) {
+    const isSame = (text: string, length: number): void => {
+      assert.equal(completed(changeInPieces(text, change, length)), change(text));
+    };
+    fc.assert(fc.property(fc.string({ unit }), fc.integer({ min: 2, max: 5 }), isSame));
+  }
 });

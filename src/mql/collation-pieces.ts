@@ -1,8 +1,10 @@
 /**
  * Folds a long text piece by piece, with pauses. The text is cut only where the collation sees no
- * connection, so the result is that of folding it at once. Text without such places is one piece.
+ * connection, so the result is that of folding it at once. Text without such places is one piece,
+ * whose length is limited.
  */
 import { countWork } from "../base/work-meter.ts";
+import { checkCollated, FOLDED_LENGTH_MAX } from "./collation-limits.ts";
 import { isTurnDue } from "./pauses.ts";
 import type { Working } from "./steps.ts";
 
@@ -26,12 +28,39 @@ export function* foldInPieces(text: string, fold: Fold, length = PIECE_LENGTH): 
     if (isTurnDue()) yield undefined;
     independent.lastIndex = end + length;
     end = independent.exec(text)?.index ?? text.length;
+    checkUncut(end - start);
     if (end < text.length && !canCut(text, end, fold)) continue;
     countWork(end - start);
     const piece = fold(text.slice(start, end));
-    if (piece.startsWith(UNFOLDED)) return fold(text);
+    if (piece.startsWith(UNFOLDED)) {
+      checkUncut(text.length);
+      return fold(text);
+    }
     pieces.push(piece);
     start = end;
+  }
+  return pieces.join("");
+}
+
+function checkUncut(length: number): void {
+  checkCollated(length, FOLDED_LENGTH_MAX, "characters of a string that cannot be split");
+}
+
+const noMark = /\P{M}/gu;
+
+/** For a change that only connects a character with its marks, in a text after checkMarks(). */
+export function* changeInPieces(
+  text: string,
+  change: Fold,
+  length = PIECE_LENGTH,
+): Working<string> {
+  const pieces: string[] = [];
+  for (let [start, end] = [0, 0]; start < text.length; start = end) {
+    if (isTurnDue()) yield undefined;
+    noMark.lastIndex = start + length;
+    end = noMark.exec(text)?.index ?? text.length;
+    countWork((end - start) >> 1);
+    pieces.push(change(text.slice(start, end)));
   }
   return pieces.join("");
 }

@@ -3,6 +3,7 @@ import { countWork } from "../../base/work-meter.ts";
 import { fieldKey, missingKey, nestedKey, orderedKey } from "../../bson/ordered-key.ts";
 import { isArray, isDocument } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
+import { checkMarks } from "../collation-limits.ts";
 import { PIECE_LENGTH } from "../collation-pieces.ts";
 import type { Collation } from "../collation.ts";
 import { interruptible, isLargeValue } from "../large-values.ts";
@@ -53,7 +54,10 @@ export function* keyInSteps(value: BsonValue, collation?: Collation): Working<st
 
 /** The value with all texts in it as the collation folds them. */
 function folded(value: BsonValue, collation: Collation): BsonValue {
-  if (typeof value === "string") return collation.foldText(value);
+  if (typeof value === "string") {
+    checkMarks(value);
+    return collation.foldText(value);
+  }
   if (isArray(value)) return value.map((each) => folded(each, collation));
   if (!isDocument(value)) return value;
   return new Map([...value].map(([name, each]) => [name, folded(each, collation)]));
