@@ -208,6 +208,37 @@ export function completed<T>(steps: Working<T>): T {
   }
 }
 
+/**
+ * A value that is computed at its first use, and then shared by all calls. An interruption keeps
+ * the progress here and not in a frame.
+ */
+export function lazyInSteps<T extends object>(begin: () => Working<T>): () => T {
+  let value: T | undefined;
+  // A call that creates the function would create it again after a pause, and lose the progress.
+  if (isInterruptible()) return () => (value ??= apart(() => completed(begin())) as T);
+  let paused: Working<T> | undefined;
+  const compute = (): T => {
+    // Steps that throw begin again, and so throw again, at the next use.
+    const steps = paused ?? begin();
+    paused = undefined;
+    if (state.repeatsFrom >= 0) beginSlice();
+    state.repeatsFrom = -1;
+    for (;;) {
+      const step = steps.next();
+      if (step.done === true) return step.value;
+      if (workMeter.done <= state.stopAt) continue;
+      paused = steps;
+      throw interruption;
+    }
+  };
+  return () => (value ??= compute());
+}
+
+/** At least half of each slice is new work, however long it takes to get back to it. */
+function beginSlice(): void {
+  state.stopAt = workMeter.done + Math.max(TURN_WORK, workMeter.done - state.repeatsFrom);
+}
+
 /** An operator that remembers its result until the operator around it has finished. */
 export function inFrame<D, V>(
   evaluate: (document: D, variables?: V) => Value,
@@ -227,8 +258,7 @@ export function inFrame<D, V>(
 function enter(outer: Frame): Frame {
   const frame = (outer.inner ??= new Frame());
   if (state.repeatsFrom >= 0) {
-    // At least half of each slice is new work, however long it takes to get back here.
-    state.stopAt = workMeter.done + Math.max(TURN_WORK, workMeter.done - state.repeatsFrom);
+    beginSlice();
     if (!frame.isOpen) state.repeatsFrom = -1;
   }
   if (!frame.isOpen) {

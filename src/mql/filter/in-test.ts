@@ -1,87 +1,116 @@
 /** $in: sets of the wanted values, so that a list of thousands costs as much as one of three. */
 import { partitionPoint } from "../../base/partition-point.ts";
-import { compareValues, isNested } from "../../bson/compare.ts";
+import { countBytes, countWork } from "../../base/work-meter.ts";
+import { isNested, textOf } from "../../bson/compare.ts";
 import { orderedKey, orderedKeyOf } from "../../bson/ordered-key.ts";
 import { endOfValue, int32At, int64NumberAt } from "../../bson/read.ts";
 import { bsonTypes, isNumeric, ObjectId, typeOf } from "../../bson/types.ts";
-import type { BsonArray, BsonSymbol, BsonValue } from "../../bson/types.ts";
+import type { BsonArray, BsonValue } from "../../bson/types.ts";
 import { PIECE_LENGTH } from "../collation-pieces.ts";
 import type { Collation } from "../collation.ts";
+import { orderOf } from "../compare-large.ts";
 import { isLargeRaw, isLargeValue } from "../large-values.ts";
+import { isTurnDue, lazyInSteps } from "../pauses.ts";
+import { sortedInSteps } from "../sorted-runs.ts";
+import type { Working } from "../steps.ts";
 import { exactNumber } from "./compare-test.ts";
 import { comparerOf, isString, MISSING, textAt } from "./value-test.ts";
 import type { ValueTest } from "./value-test.ts";
+
+/** Adding a value to a large set. */
+const VALUE_WORK = 4;
 
 /**
  * Whether a value is equal to one of these; null is equal to missing. Each set is made when the
  * first value of its kind is met: most filters need one, and those that are only checked none.
  */
 export function inTest(values: BsonArray, collation?: Collation): ValueTest {
-  let numbers: ReadonlySet<number> | undefined;
-  let texts: ValueTest | undefined;
-  let objectIds: ValueTest | undefined;
-  let others: ValueTest | undefined;
-  const hasNumber = (number: number): boolean => (numbers ??= numbersOf(values)).has(number);
+  const numbers = lazyInSteps(() => numbersOf(values));
+  const sortedTexts = lazyInSteps(() => sortedBy(values.filter(isText), collation));
+  const sortedNested = lazyInSteps(() => sortedBy(values.filter(isNested), collation));
+  const texts = lazyInSteps(() => {
+    return collation ? collatedTest(values, sortedTexts, collation) : textsTest(values);
+  });
+  const objectIds = lazyInSteps(() => objectIdsTest(values));
+  const others = lazyInSteps(() => othersTest(values, sortedNested, collation));
+  const hasNumber = (number: number): boolean => numbers().has(number);
   const hasNull = values.includes(null);
   return (bytes, type, at) => {
     if (type === bsonTypes.int32) return hasNumber(int32At(bytes, at));
     if (type === bsonTypes.double) return hasNumber(bytes.readDoubleLE(at));
-    if (isString(type)) return (texts ??= textsTest(values, collation))(bytes, type, at);
-    if (type === bsonTypes.objectId) return (objectIds ??= objectIdsTest(values))(bytes, type, at);
+    if (isString(type)) return texts()(bytes, type, at);
+    if (type === bsonTypes.objectId) return objectIds()(bytes, type, at);
     if (type === MISSING || type === bsonTypes.null) return hasNull;
     if (type === bsonTypes.int64) {
       const number = int64NumberAt(bytes, at);
       if (Number.isSafeInteger(number)) return hasNumber(number);
     }
-    return (others ??= othersTest(values, collation))(bytes, type, at);
+    return others()(bytes, type, at);
   };
 }
 
-function objectIdsTest(values: BsonArray): ValueTest {
-  const ids = new Set<string>();
-  for (const value of values) if (value instanceof ObjectId) ids.add(value.hex);
+type Sorted = () => BsonArray;
+
+function sortedBy(values: BsonArray, collation: Collation | undefined): Working<BsonArray> {
+  return sortedInSteps(values, (a, b) => orderOf(a, b, collation?.compareText));
+}
+
+/** The keys that are defined. */
+function* setOf<T>(values: BsonArray, keyOf: (value: BsonValue) => T | undefined): Working<Set<T>> {
+  const keys = new Set<T>();
+  for (let at = 0; at < values.length; at++) {
+    const key = keyOf(values[at] as BsonValue);
+    if (key !== undefined) keys.add(key);
+    if (typeof key === "string") countBytes(key.length);
+    countWork(VALUE_WORK);
+    if (isTurnDue()) yield undefined;
+  }
+  return keys;
+}
+
+function* objectIdsTest(values: BsonArray): Working<ValueTest> {
+  const ids = yield* setOf(values, (value) => (value instanceof ObjectId ? value.hex : undefined));
   return (bytes, type, at) => ids.has(bytes.toString("hex", at, endOfValue(bytes, type, at)));
 }
 
 /** A Set takes NaN for equal to itself and -0 for 0, as MongoDB does. */
-function numbersOf(values: BsonArray): ReadonlySet<number> {
-  const numbers = new Set<number>();
-  for (const value of values) {
-    const number = isNumeric(value) ? exactNumber(value) : undefined;
-    if (number !== undefined) numbers.add(number);
-  }
-  return numbers;
+function numbersOf(values: BsonArray): Working<ReadonlySet<number>> {
+  return setOf(values, (value) => (isNumeric(value) ? exactNumber(value) : undefined));
 }
 
-function isText(value: BsonValue): value is string | BsonSymbol {
+function isText(value: BsonValue): boolean {
   return isString(typeOf(value));
 }
 
-function textOf(value: string | BsonSymbol): string {
-  return typeof value === "string" ? value : value.text;
-}
-
-function textsTest(values: BsonArray, collation: Collation | undefined): ValueTest {
-  const wanted = values.filter(isText).map(textOf);
-  if (wanted.length === 0) return () => false;
-  if (collation !== undefined) return collatedTest(wanted, collation);
+function* textsTest(values: BsonArray): Working<ValueTest> {
+  if (!values.some(isText)) return () => false;
   // One character for each byte: faster than decoding.
-  const texts = new Set(wanted.map(bytesOfText));
+  const texts = yield* setOf(values, (value) => {
+    return isText(value) ? bytesOfText(textOf(value)) : undefined;
+  });
   return (bytes, _type, at) => {
     return texts.has(bytes.toString("latin1", at + 4, at + 3 + int32At(bytes, at)));
   };
 }
 
 /** Long texts are compared, which is much faster than folding them. */
-function collatedTest(wanted: readonly string[], collation: Collation): ValueTest {
+function* collatedTest(
+  values: BsonArray,
+  sorted: Sorted,
+  collation: Collation,
+): Working<ValueTest> {
   const { compareText } = collation;
-  const hasLong = wanted.some((text) => text.length > PIECE_LENGTH);
-  const folded = hasLong ? undefined : new Set(wanted.map((text) => collation.foldText(text)));
-  let sorted: readonly string[] | undefined;
+  const wanted = values.filter(isText);
+  if (wanted.length === 0) return () => false;
+  const hasLong = wanted.some((each) => textOf(each).length > PIECE_LENGTH);
+  const fold = (each: BsonValue): string => collation.foldText(textOf(each));
+  const folded = hasLong ? undefined : yield* setOf(wanted, fold);
   return (bytes, _type, at) => {
-    const text = textAt(bytes, at);
-    if (folded && text.length <= PIECE_LENGTH) return folded.has(collation.foldText(text));
-    return hasEqual((sorted ??= wanted.toSorted(compareText)), (each) => compareText(text, each));
+    const isShort = int32At(bytes, at) <= PIECE_LENGTH;
+    if (folded && isShort) return folded.has(fold(textAt(bytes, at)));
+    // In this order, the text is not decoded again after each pause.
+    const [list, text] = [sorted(), textAt(bytes, at)];
+    return hasEqual(list, (each) => compareText(text, textOf(each)));
   };
 }
 
@@ -91,23 +120,24 @@ function bytesOfText(text: string): string {
   return beyondAscii.test(text) ? Buffer.from(text, "utf8").toString("latin1") : text;
 }
 
-function othersTest(values: BsonArray, collation: Collation | undefined): ValueTest {
-  const others = values.filter((value) => {
-    return value !== null && !isText(value) && !(value instanceof ObjectId);
-  });
-  if (others.length === 0) return () => false;
+function* othersTest(values: BsonArray, sorted: Sorted, collation?: Collation): Working<ValueTest> {
   const compareText = collation?.compareText;
-  const small = others.filter((value) => !isLargeValue(value));
-  const keys = new Set(small.map(orderedKey));
-  const hasAllKeys = collation === undefined && small.length === others.length;
-  let nested: BsonArray | undefined;
+  let hasNested = false;
+  let hasAllKeys = collation === undefined;
+  const keys = yield* setOf(values, (value) => {
+    if (value === null || isText(value) || value instanceof ObjectId) return undefined;
+    if (!isNested(value)) return orderedKey(value);
+    hasNested = true;
+    hasAllKeys &&= !isLargeValue(value);
+    return hasAllKeys ? orderedKey(value) : undefined;
+  });
+  if (keys.size === 0 && !hasNested) return () => false;
   return (bytes, type, at) => {
     const raw = { bytes, type, at, end: endOfValue(bytes, type, at) };
     const isScalar = type !== bsonTypes.document && type !== bsonTypes.array;
     if (isScalar || (hasAllKeys && !isLargeRaw(raw))) return keys.has(orderedKeyOf(raw));
     // A key needs the whole value, while a comparison ends at the first difference.
-    nested ??= others.filter(isNested).toSorted((a, b) => compareValues(a, b, compareText));
-    return hasEqual(nested, comparerOf(raw, compareText));
+    return hasEqual(sorted(), comparerOf(raw, compareText));
   };
 }
 

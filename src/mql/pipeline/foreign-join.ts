@@ -15,7 +15,7 @@ import type { Filter } from "../filter/filter.ts";
 import { isLargeRaw, isLargeValue, LARGE_BYTES } from "../large-values.ts";
 import type { MqlDocument } from "../mql-document.ts";
 import { bytesOf, hasValues } from "../mql-document.ts";
-import { isTurnDue } from "../pauses.ts";
+import { attempt, isTurnDue, resumed, unfinished } from "../pauses.ts";
 import type { QueryContext } from "../query-context.ts";
 import type { SharedPart } from "../shared-part.ts";
 import type { Steps, Working } from "../steps.ts";
@@ -31,6 +31,8 @@ const VALUES_MAX = 16_384;
 const VALUE_WORK = 32;
 /** Making a key and looking it up. */
 const KEY_WORK = 8;
+/** Calling a filter. */
+const TEST_WORK = 4;
 
 /** The documents that a filter matches. */
 export type FindForeign = (filter: FilterNode) => Steps<MqlDocument>;
@@ -188,26 +190,31 @@ class Sought {
       countWork(KEY_WORK);
       if (isTurnDue()) yield undefined;
     }
-    return this.#withTested(found, [...equal]);
+    if (this.#tests.length === 0) return this.#withNulls(found, [...equal]);
+    const bytes = bytesOf(found);
+    for (const { at, filter } of this.#tests) {
+      const result = attempt(filter.matches, bytes);
+      if (result === unfinished ? yield* resumed(filter.matches, bytes) : result) equal.add(at);
+      countWork(TEST_WORK);
+      if (isTurnDue()) yield undefined;
+    }
+    return this.#withNulls(bytes, [...equal]);
   }
 
   /** As placesOf(), for one small value in a field at the top; otherwise undefined. */
   placesByBytes(found: MqlDocument): readonly number[] | undefined {
-    if (this.#name === undefined || hasValues(found)) return undefined;
+    if (this.#name === undefined || this.#tests.length > 0 || hasValues(found)) return undefined;
     const raw = findElement(found, 0, this.#name);
-    if (raw === undefined) return this.#withTested(found, nowhere);
+    if (raw === undefined) return this.#withNulls(found, nowhere);
     if (raw.type === bsonTypes.array || isLargeRaw(raw)) return undefined;
-    return this.#withTested(found, this.#byKey.get(orderedKeyOf(raw)) ?? nowhere);
+    return this.#withNulls(found, this.#byKey.get(orderedKeyOf(raw)) ?? nowhere);
   }
 
-  /** Adds the documents whose filters match. */
-  #withTested(found: MqlDocument, equal: readonly number[]): readonly number[] {
-    countWork(equal.length);
-    if (this.#tests.length === 0 && this.#nullFilter === undefined) return equal;
-    const bytes = bytesOf(found);
-    const places = equal.concat(this.#nullFilter?.matches(bytes) === true ? this.#withNull : []);
-    for (const { at, filter } of this.#tests) if (filter.matches(bytes)) places.push(at);
-    countWork(places.length + 4 * this.#tests.length);
+  /** Adds the documents without a value, if they match. */
+  #withNulls(found: MqlDocument, equal: readonly number[]): readonly number[] {
+    const isNull = this.#nullFilter?.matches(bytesOf(found)) === true;
+    const places = isNull ? equal.concat(this.#withNull) : equal;
+    countWork(places.length);
     return places;
   }
 }

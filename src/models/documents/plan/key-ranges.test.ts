@@ -81,3 +81,11 @@ test("keyRangesOf() reads only the beginning of a large value", () => {
   assert.ok(workMeter.done - before < 1_000);
   assert.ok(keys?.isExact === false && isIn(orderedKey(value), keys.ranges));
 });
+
+test("keyRangesOf() gives up on a $in whose keys take too long to make", () => {
+  const rangesOfList = (length: number) => {
+    const list = Array.from({ length }, (_, at) => new Map([["a", `${at}`.padEnd(1_000)]]));
+    return keyRangesOf({ kind: "in", path: "v", values: list, regexes: [] })?.ranges.length;
+  };
+  assert.deepEqual([rangesOfList(1_000), rangesOfList(1_100)], [1_000, undefined]);
+});

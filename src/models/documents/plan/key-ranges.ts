@@ -10,6 +10,7 @@ import { invertedKey, missingKey, orderedKey, typeClasses } from "../../../bson/
 import { classOfType } from "../../../bson/ordered-key.ts";
 import { isArray, isDocument, typeOf, undefinedValue } from "../../../bson/types.ts";
 import type { BsonRegex, BsonValue } from "../../../bson/types.ts";
+import { checkMarks, FOLDED_LENGTH_MAX } from "../../../mql/collation-limits.ts";
 import type { Collation } from "../../../mql/collation.ts";
 import type { FilterNode } from "../../../mql/filter/filter-node.ts";
 import { needsSteps } from "../../../mql/pipeline/group-key.ts";
@@ -40,8 +41,8 @@ export interface KeyField {
 
 /** The planner cannot pause: sorting more values of $in or $or would hold the thread too long. */
 const POINTS_MAX = 50_000;
-/** Folding a longer string would, too. The beginning of its key depends on all of it. */
-const FOLDED_LENGTH_MAX = 131_072;
+/** So would making longer keys, in total, of collated strings, arrays and documents. */
+const SLOW_KEYS_LENGTH_MAX = 1_048_576;
 /** Units of work for making a range and sorting it among others. */
 export const RANGE_WORK = 20;
 
@@ -98,20 +99,27 @@ function pointsOf(values: readonly BsonValue[], field: KeyField): KeyRanges | un
   const keys = new Set<Key>();
   let isExact = true;
   let arePoints = true;
+  let slowLength = 0;
   const keyOf = (value: BsonValue): Key => {
     if (!needsSteps(value)) return orderedKey(value);
     arePoints = false;
     return keyPrefix(value, FIELDS_BYTES_MAX);
   };
   for (const value of values) {
+    if (slowLength > SLOW_KEYS_LENGTH_MAX) return undefined;
     if (!isPlain(value) && (skipsText || collation !== undefined)) {
       if (collation === undefined || typeof value !== "string") return undefined;
+      // The beginning of a folded key depends on all of the string.
       if (value.length > FOLDED_LENGTH_MAX) return undefined;
+      checkMarks(value);
+      slowLength += value.length;
       keys.add(orderedKey(collation.foldText(value)));
       isExact = false;
       continue;
     }
-    keys.add(keyOf(value));
+    const key = keyOf(value);
+    keys.add(key);
+    if (isArray(value) || isDocument(value)) slowLength += key.length;
     // An empty array is an entry of its own, and a whole array is found by its first element.
     if (isArray(value) && !isScalar) {
       isExact = false;
