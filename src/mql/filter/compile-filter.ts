@@ -9,7 +9,7 @@ import type { BsonDocument } from "../../bson/types.ts";
 import { compileExpression } from "../expression/compile-expression.ts";
 import type { QueryContext } from "../query-context.ts";
 import { compareTest } from "./compare-test.ts";
-import { distanceOf, scoreOf } from "./document-rank.ts";
+import { checkShapesIn, distanceOf, scoreOf } from "./document-rank.ts";
 import { fieldsTest } from "./field-test.ts";
 import type { Filter } from "./filter.ts";
 import type { FilterNode } from "./filter-node.ts";
@@ -35,6 +35,7 @@ export function compileFilter(filter: BsonDocument, context: QueryContext): Filt
 
 /** The same for a filter that was parsed. */
 export function filterOf(node: FilterNode, context: QueryContext): Filter {
+  checkShapesIn(node, context);
   const compiler = new FilterCompiler(context);
   const test = compiler.document(node);
   let position: ((document: Buffer) => number | undefined) | undefined;

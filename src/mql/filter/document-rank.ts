@@ -2,6 +2,7 @@
 import type { QueryContext } from "../query-context.ts";
 import type { FilterNode } from "./filter-node.ts";
 import { checkQueryGeometries } from "./geo/check-geometry.ts";
+import { checkShapeSizes } from "./geo/check-shape-sizes.ts";
 import { indexKindsFor, isNear, parseNear } from "./geo/near-distance.ts";
 import { nearestPlace } from "./geo/nearest-place.ts";
 import { refuse } from "./geo/place.ts";
@@ -9,6 +10,13 @@ import { checkGeoIndex, checkTextPrefix } from "./search-indexes.ts";
 import { textSearch } from "./text/text-search.ts";
 
 type Rank<T> = ((document: Buffer) => T) | undefined;
+
+/** Only in queries: a stored validator or partial filter must always compile. */
+export function checkShapesIn(node: FilterNode, { searchIndexes }: QueryContext): void {
+  if (searchIndexes === undefined) return;
+  const geo = nodesIn(node).filter((each) => each.kind === "geo");
+  if (geo.length > 0) checkShapeSizes(geo.map(({ shape }) => shape));
+}
 
 /** The distance of the nearest place that a document has; undefined: there is no $near. */
 export function distanceOf(

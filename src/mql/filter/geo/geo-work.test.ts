@@ -103,3 +103,15 @@ test("$geoNear and sorts by distance pause within large shapes", () => {
   const order = compileSort(documentOf({ d: { $meta: "geoNearDistance" } }), { now: 0, filter });
   assert.deepEqual(paused(sortDocuments(documents, order, {}), "sort"), documents.toReversed());
 });
+
+test("a query with too many vertices or rings is rejected before its shapes are parsed", () => {
+  const half = { a: within(multiPolygon(islands(2_501))) };
+  for (const [given, message] of [
+    [{ a: within(polygon(coast(150_000))) }, /150001 vertices in 1 rings/],
+    [{ $or: [half, half] }, /in 5002 rings/],
+  ] as const) {
+    const filter = documentOf(given);
+    const compile = () => compileFilter(filter, { now: 0, searchIndexes: {} });
+    assert.ok(workOf(() => assert.throws(compile, message)) < 100);
+  }
+});

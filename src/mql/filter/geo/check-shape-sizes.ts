@@ -1,0 +1,30 @@
+/** Limits the shapes of a query before they are parsed and validated, which cannot pause. */
+import { isNested } from "../../../bson/compare.ts";
+import { isNumeric } from "../../../bson/types.ts";
+import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
+import { refuse } from "./place.ts";
+
+const VERTICES_MAX = 150_000;
+const RINGS_MAX = 5_000;
+
+/** Each shape is a geo operator with its argument. The limits are for all of them together. */
+export function checkShapeSizes(shapes: readonly BsonDocument[]): void {
+  let [vertices, rings] = [0, 0];
+  /** Returns whether the value is a vertex. */
+  const count = (value: BsonValue): boolean => {
+    if (!isNested(value)) return false;
+    let numbers = 0;
+    let own = 0;
+    for (const each of value.values()) {
+      if (isNumeric(each)) numbers++;
+      else if (count(each)) own++;
+    }
+    vertices += own;
+    if (own > 1) rings++;
+    return numbers > 1;
+  };
+  for (const shape of shapes) count(shape);
+  if (vertices <= VERTICES_MAX && rings <= RINGS_MAX) return;
+  const found = `Shapes of a filter have ${vertices} vertices in ${rings} rings or lines`;
+  throw refuse(`${found}: expected at most ${VERTICES_MAX} vertices and ${RINGS_MAX} rings`);
+}
