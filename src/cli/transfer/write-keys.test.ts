@@ -54,3 +54,19 @@ test("writeKeys() splits large hashes, and refuses the same keys in a dry run", 
   const bad = ["DEL bad", "HSET bad f1", "DEL bad"];
   assert.deepEqual(done, [...bad, "DEL wide", "HSET wide f1", "HSET wide f3"]);
 });
+
+test("writeKeys() sends at most 1,000 fields in one command", async () => {
+  const lengths: number[] = [];
+  const link: Pick<RespLink, "run"> = {
+    run: async (commands) => {
+      lengths.push(...commands.map((command) => command.length - 2));
+      return commands.map(() => "OK");
+    },
+  };
+  async function* keys() {
+    const value = Array.from({ length: 5_000 }, (_, at) => Buffer.from(String(at)));
+    yield { key: Buffer.from("h"), value, expiresAt: undefined };
+  }
+  await summaryOf((tally) => writeKeys(keys(), { to: link }, tally));
+  assert.deepEqual(lengths, [0, 2_000, 2_000, 1_000]);
+});

@@ -11,6 +11,8 @@ import type { RespCommand, RespLink } from "./resp-link.ts";
 import type { TransferTally } from "./transfer-tally.ts";
 
 const COMMANDS_MAX = 500;
+/** Of one HSET: the lowest value of --command-max-items. */
+const FIELDS_MAX = 1000;
 const BATCH_BYTES = 4 * 1024 * 1024;
 
 /** Among the keys: is called when those before it are stored. */
@@ -132,14 +134,15 @@ function limitFault(part: RedisKey, { stringBytes, writeBytes }: KeyLimits): str
   return `with ${what} it has ${sizeOf(part)} bytes: expected at most ${writeBytes}`;
 }
 
-/** Splits a hash so that each part has at most BATCH_BYTES, or one field. */
+/** Splits a hash so that each part has at most FIELDS_MAX fields and BATCH_BYTES, or one field. */
 function* partsOf(whole: RedisKey): Generator<RedisKey, void> {
   const { value } = whole;
-  if (Buffer.isBuffer(value) || chunksByteLength(value) <= BATCH_BYTES) return yield whole;
+  if (Buffer.isBuffer(value)) return yield whole;
+  if (value.length <= 2 * FIELDS_MAX && chunksByteLength(value) <= BATCH_BYTES) return yield whole;
   let [first, bytes] = [0, 0];
   for (let at = 0; at <= value.length; at += 2) {
     const size = at < value.length ? chunksByteLength(value.slice(at, at + 2)) : Infinity;
-    if (at > first && bytes + size > BATCH_BYTES) {
+    if (at > first && (bytes + size > BATCH_BYTES || at - first === 2 * FIELDS_MAX)) {
       yield { ...whole, value: value.slice(first, at), isMore: whole.isMore === true || first > 0 };
       [first, bytes] = [at, 0];
     }
