@@ -122,6 +122,7 @@ export class Engine implements EmbeddedDatabase, StatsSource {
   readonly webhooks: Webhooks;
   /** Rates and quotas of users, keys, namespaces and databases. */
   readonly limits: Limits;
+  commandItemsMax: number;
   /** Set while this is one of several shards. */
   shards: OtherShards | undefined;
   /** Set by open() with `listen`. Runs after the handlers, which may depend on remote clients. */
@@ -146,18 +147,18 @@ export class Engine implements EmbeddedDatabase, StatsSource {
 
   private constructor(parts: EngineParts, running: RunningParts) {
     this.#parts = parts;
+    this.commandItemsMax = parts.settings.commandItemsMax;
     this.#warnings = new RareWarnings(parts);
     this.clock = new MachineClock(parts.clock);
-    this.#transactions = new RunningTransactions(parts.clock, () => this.converse());
+    this.#transactions = new RunningTransactions(parts.clock, this);
     this.#shard = running.shard;
     this.#keysShard = running.keysShard ?? running.shard;
     this.#model = running.model;
     this.#namespaces = this.#openNamespaces();
-    const queryMemory = new QueryMemory(parts.settings.queryMemoryBytes);
-    this.#queryMemory = queryMemory;
+    this.#queryMemory = new QueryMemory(parts.settings.queryMemoryBytes);
     this.documents = new Documents({
       ...parts,
-      memory: queryMemory,
+      memory: this.#queryMemory,
       shard: this.#keysShard,
       namespaceName: (id) => this.#namespaces.pathOf(id),
     });
@@ -202,10 +203,10 @@ export class Engine implements EmbeddedDatabase, StatsSource {
     this.seriesKeys = new SeriesKeys({ ...parts, shard: this.#shard, models: this.seriesModels });
     const { users, seriesKeys: keys } = this;
     this.seriesAccess = new SeriesAccess({ users, keys, catalog: series, clock });
-    this.seriesWork = this.#openSeriesWork(running, queryMemory);
+    this.seriesWork = this.#openSeriesWork(running, this.#queryMemory);
     const { shard } = running;
     const onPolicies = (): void => this.#retention.changed();
-    this.queries = openQueries(this, { ...parts, shard, memory: queryMemory, onPolicies });
+    this.queries = openQueries(this, { ...parts, shard, memory: this.#queryMemory, onPolicies });
     this.documentBindings = this.#openBindings(running);
     this.monitors = new Monitors(this.#eventParts(running));
     this.webhooks = new Webhooks(this.#eventParts(running));
@@ -353,6 +354,7 @@ export class Engine implements EmbeddedDatabase, StatsSource {
 
   /** Takes over the limits of queries and series, and the defaults of topics and subscriptions. */
   changeSettings(settings: EngineSettings): void {
+    this.commandItemsMax = settings.commandItemsMax;
     this.#queryMemory.limitTo(settings.queryMemoryBytes);
     this.documents.changeSettings(settings);
     this.queries.changeLimits(queryLimits(settings));

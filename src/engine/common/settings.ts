@@ -84,6 +84,8 @@ export interface EngineSettings {
   readonly queryMemoryBytes: number;
   /** Maximum number of rows in a query result. */
   readonly queryRowsMax: number;
+  /** Maximum number of keys, fields or other items in one command. */
+  readonly commandItemsMax: number;
 }
 
 /** The defaults. */
@@ -115,6 +117,7 @@ export const defaultEngineSettings: EngineSettings = Object.freeze({
   queryHeldMax: 10_000_000,
   queryMemoryBytes: 512 * 1024 * 1024,
   queryRowsMax: 50_000_000,
+  commandItemsMax: 100_000,
 });
 
 /** The defaults with some of them replaced, frozen. */

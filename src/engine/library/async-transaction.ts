@@ -23,6 +23,7 @@ import {
   checkNamespace,
 } from "./transact-arguments.ts";
 import { TransactionSlots } from "./transaction-slots.ts";
+import type { ItemLimit } from "../operations/item-limit.ts";
 
 /** Concurrent transactions of one database object; further ones wait. */
 const TRANSACTIONS_MAX = 64;
@@ -30,7 +31,7 @@ const TRANSACTIONS_MAX = 64;
 const checkedEventChanges = checkedBy<RemoteTransactionEvents>("tx.events", remoteEventScopeRows);
 
 /** The data that a transaction works on. Without a namespace, the default one is meant. */
-export interface TransactionData {
+export interface TransactionData extends ItemLimit {
   readonly now: number;
   events(namespace?: string): RemoteTransactionEvents;
   keys(namespace?: string): KeysApi;
@@ -80,7 +81,7 @@ export function checkedTransaction(data: TransactionData, calls: AwaitedCalls): 
     },
     keys: (namespace) => {
       if (namespace !== undefined) checkNamespace(namespace, "keys");
-      return calls.watched(checkedRemoteKeys(data.keys(namespace)), "keys.");
+      return calls.watched(checkedRemoteKeys(data.keys(namespace), data.commandItemsMax), "keys.");
     },
     zmap: (namespace) => {
       if (namespace !== undefined) checkNamespace(namespace, "zmap");

@@ -17,6 +17,7 @@ import { namespaceName, optional, text } from "../common/shape.ts";
 import { checkedScope } from "./checked-scope.ts";
 import type { CoreDatabase, CoreNamespace, CoreScope } from "./database-api.ts";
 import type { TransactForms } from "./either-transact.ts";
+import type { ItemLimit } from "../operations/item-limit.ts";
 
 const bucket = gives(takes({ name: bucketName }), checkedBucket);
 
@@ -40,22 +41,22 @@ const checkedFunctions = checkedBy<Functions>("db", {
   series: gives(takes({ database: text }), checkedSeries),
 });
 
-export interface EmbeddedDatabase extends CoreDatabase {
+export interface EmbeddedDatabase extends CoreDatabase, ItemLimit {
   readonly transactAsync: AsyncTransact;
 }
 
 export function checkedTransact(db: EmbeddedDatabase): TransactForms<CoreScope, CoreTransaction> {
   return {
-    sync: (operation) => db.transact((tx) => operation(checkedScope(tx))),
+    sync: (operation) => db.transact((tx) => operation(checkedScope(tx, db.commandItemsMax))),
     async: db.transactAsync,
   };
 }
 
-export function checkedMembers(db: Members): Members {
+export function checkedMembers(db: Members & ItemLimit): Members {
   const eventsOf = remembered(checkedEvents);
-  const keysOf = remembered(checkedKeys);
+  const keysOf = remembered((keys: Members["keys"]) => checkedKeys(keys, db.commandItemsMax));
   const namespacesOf = remembered(checkedNamespaces);
-  const { namespace, bucket: bucketOf, zmap, series } = checkedFunctions(db);
+  const { namespace, bucket: bucketOf, zmap, series } = checkedFunctions(db, db.commandItemsMax);
   const close = async (options?: unknown): Promise<void> => {
     return db.close({ timeoutMs: closeTimeoutMs(options) });
   };

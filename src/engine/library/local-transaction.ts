@@ -18,6 +18,7 @@ import { asyncTransact, checkedTransaction, transactionEnded } from "./async-tra
 import { AwaitedCalls } from "./awaited-calls.ts";
 import type { Conversation } from "./conversation.ts";
 import type { Loan, TransactionConnection } from "./run-transaction.ts";
+import type { ItemLimit } from "../operations/item-limit.ts";
 
 interface Target {
   readonly conversation: Conversation;
@@ -25,14 +26,14 @@ interface Target {
   readonly enqueue: <T>(name: string, call: () => T | Promise<T>) => Promise<T>;
 }
 
-export function localTransact(
-  converse: () => Conversation,
-  clock: Clock,
-  track: Track,
-): AsyncTransact {
+export interface LocalDatabase extends ItemLimit {
+  converse(): Conversation;
+}
+
+export function localTransact(db: LocalDatabase, clock: Clock, track: Track): AsyncTransact {
   const openLane = () => {
-    const conversation = converse();
-    const connection = new LocalConnection(conversation, clock);
+    const conversation = db.converse();
+    const connection = new LocalConnection(conversation, clock, db);
     return { connected: async () => connection, close: () => conversation.close() };
   };
   return asyncTransact(openLane, track);
@@ -42,11 +43,13 @@ class LocalConnection implements TransactionConnection<CoreTransaction> {
   readonly isLost = false;
   readonly #conversation: Conversation;
   readonly #clock: Clock;
+  readonly #limit: ItemLimit;
   #lastCall: Promise<unknown> = Promise.resolve();
 
-  constructor(conversation: Conversation, clock: Clock) {
+  constructor(conversation: Conversation, clock: Clock, limit: ItemLimit) {
     this.#conversation = conversation;
     this.#clock = clock;
+    this.#limit = limit;
   }
 
   lend(): Loan<CoreTransaction> {
@@ -60,6 +63,7 @@ class LocalConnection implements TransactionConnection<CoreTransaction> {
     };
     const data: TransactionData = {
       now: this.#clock.now(),
+      commandItemsMax: this.#limit.commandItemsMax,
       events: (namespace) => queuedEvents(target(namespace)),
       keys: (namespace) => queuedKeys(target(namespace)),
       zmap: (namespace) => queuedMap(target(namespace)),

@@ -3,17 +3,17 @@ import type { Clock } from "../../ports/clock.ts";
 import { RealClock } from "../../ports/real-clock.ts";
 import { within } from "../../ports/sleep.ts";
 import type { AsyncTransact } from "./async-transaction.ts";
-import type { Conversation } from "./conversation.ts";
 import { localTransact } from "./local-transaction.ts";
+import type { LocalDatabase } from "./local-transaction.ts";
 
 export class RunningTransactions {
   readonly #running = new Set<Promise<unknown>>();
   readonly #clock: Clock;
   readonly run: AsyncTransact;
 
-  constructor(clock: Clock, converse: () => Conversation) {
+  constructor(clock: Clock, db: LocalDatabase) {
     this.#clock = clock;
-    this.run = localTransact(converse, clock, (transact) => this.#track(transact));
+    this.run = localTransact(db, clock, (transact) => this.#track(transact));
   }
 
   #track<T>(transact: () => Promise<T>): Promise<T> {

@@ -13,6 +13,7 @@ import { assert } from "../../base/assert.ts";
 import type { CronosError } from "../../base/errors.ts";
 import { refusalOf } from "../common/shape.ts";
 import type { Shape } from "../common/shape.ts";
+import { tooManyItems } from "./item-limit.ts";
 
 /** The arguments of one function, in their order. */
 export interface Row {
@@ -20,10 +21,12 @@ export interface Row {
   readonly shapes: readonly Shape[];
   /** Of all further arguments. */
   readonly rest?: Shape;
+  /** Counts the items in an argument, for the limit of item-limit.ts. Default: those of `rest`. */
+  readonly countItems?: (args: readonly unknown[]) => number;
   /** Its answer is no promise, whatever the others have. */
   readonly isAtOnce: boolean;
   /** Creates a checked one of what it returns. */
-  readonly checkResult?: (result: unknown) => unknown;
+  readonly checkResult?: (result: unknown, itemsMax?: number) => unknown;
 }
 
 /** A row for each function, a table for each object with functions, "data" for what has none. */
@@ -45,15 +48,25 @@ export function takesMany(row: Row, name: string, rest: Shape): Row {
   return { ...row, names: [...row.names, name], rest };
 }
 
+/** The last argument is an object or a list whose entries count as items. */
+export function withItems(row: Row): Row {
+  return { ...row, countItems: (args) => sizeOf(args[row.shapes.length - 1]) };
+}
+
+function sizeOf(value: unknown): number {
+  if (Array.isArray(value)) return value.length;
+  return typeof value === "object" && value !== null ? Object.keys(value).length : 0;
+}
+
 /** A function whose answer is no promise. */
 export function atOnce<Kind extends Row>(row: Kind): Kind {
   return { ...row, isAtOnce: true };
 }
 
 /** One that gives an object, whose functions check their arguments, too. */
-export function gives<Api>(row: Row, checked: (api: Api) => Api): Row {
+export function gives<Api>(row: Row, checked: (api: Api, itemsMax?: number) => Api): Row {
   // It returns what its interface says; the tables of both are made for that.
-  return { ...row, isAtOnce: true, checkResult: (result) => checked(result as Api) };
+  return { ...row, isAtOnce: true, checkResult: (result, max) => checked(result as Api, max) };
 }
 
 /**
@@ -64,10 +77,10 @@ export function checkedBy<Api extends object>(
   name: string,
   rows: Rows<Api>,
   answers: "promises" | "values" = "promises",
-): (api: Api) => Api {
+): (api: Api, itemsMax?: number) => Api {
   const check = checkedMembers(name, rows, answers);
   // It has the members of the rows, which are those of the interface.
-  return (api) => check(api, api) as Api;
+  return (api, itemsMax) => check(api, api, itemsMax) as Api;
 }
 
 interface Table {
@@ -75,7 +88,7 @@ interface Table {
 }
 
 /** Creates a checked member of an object out of its own one. */
-type Wrap = (member: unknown, api: object) => unknown;
+type Wrap = (member: unknown, api: object, itemsMax: number | undefined) => unknown;
 
 /**
  * Each function is created on demand: an object that lives for one call, or for one
@@ -84,24 +97,26 @@ type Wrap = (member: unknown, api: object) => unknown;
 function checkedMembers(name: string, rows: Table, answers: "promises" | "values"): Wrap {
   class Checked {
     readonly #api: object;
+    readonly #itemsMax: number | undefined;
 
-    constructor(api: object) {
+    constructor(api: object, itemsMax: number | undefined) {
       this.#api = api;
+      this.#itemsMax = itemsMax;
     }
 
     static {
       for (const [member, row] of Object.entries(rows)) {
         const wrap = wrapOf(`${name}.${member}`, row, answers);
         const get = function (this: Checked): unknown {
-          return wrap(Reflect.get(this.#api, member), this.#api);
+          return wrap(Reflect.get(this.#api, member), this.#api, this.#itemsMax);
         };
         Object.defineProperty(this.prototype, member, { get, enumerable: true });
       }
     }
   }
-  return (api) => {
+  return (api, _owner, itemsMax) => {
     assert(typeof api === "object" && api !== null, "What has members must be an object");
-    return new Checked(api);
+    return new Checked(api, itemsMax);
   };
 }
 
@@ -117,24 +132,26 @@ function isRow(row: Row | Table): row is Row {
 
 function callOf(name: string, row: Row, rejects: boolean): Wrap {
   const { checkResult = (result: unknown): unknown => result } = row;
-  return (method, api) => {
+  return (method, api, itemsMax) => {
     assert(typeof method === "function", "What takes arguments must be a function");
     return (...args: unknown[]): unknown => {
-      const refusal = refusalIn(name, row, args);
-      if (refusal === undefined) return checkResult(Reflect.apply(method, api, args));
+      const refusal = refusalIn(row, args, { name, itemsMax });
+      if (refusal === undefined) return checkResult(Reflect.apply(method, api, args), itemsMax);
       if (rejects) return Promise.reject(refusal);
       throw refusal;
     };
   };
 }
 
-/** The error for the first argument that is wrong. */
+/** The error for too many items, or for the first argument that is wrong. */
 export function refusalIn(
-  name: string,
-  { names, shapes, rest }: Row,
+  { names, shapes, rest, countItems }: Row,
   args: readonly unknown[],
+  { name, itemsMax }: { readonly name: string; readonly itemsMax: number | undefined },
 ): CronosError | undefined {
   const count = shapes.length;
+  const excess = tooManyItems(name, countItems?.(args) ?? args.length - count, itemsMax);
+  if (excess !== undefined) return excess;
   for (let at = 0; at < count; at++) {
     const shape = shapes[at] as Shape;
     if (!shape.accepts(args[at])) return refusalOf(shape, args[at], `${name} ${names[at]}`);

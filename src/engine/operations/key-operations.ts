@@ -12,7 +12,7 @@ import type { Shape } from "../common/shape.ts";
 import type { KeyScanOptions, KeysApi, KeySetOptions } from "../keys/keys-api.ts";
 import type { NamespacesApi } from "../keys/namespaces-api.ts";
 import type { ZMapApi, ZMapBounds, ZMapRange } from "../keys/zmap-api.ts";
-import { atOnce, checkedBy, takes, takesMany } from "./check-calls.ts";
+import { atOnce, checkedBy, takes, takesMany, withItems } from "./check-calls.ts";
 import type { Row } from "./check-calls.ts";
 import { fieldOf, requestIn, ruleOf } from "./operation.ts";
 import type { Arguments, Operation } from "./operation.ts";
@@ -89,7 +89,7 @@ export const keyOperations = {
   type: on("type", ofKey),
   hash: {
     get: on("hget", takes({ key: bytes, field: bytes })),
-    set: on("hset", takes({ key: bytes, fields: recordOf(value) })),
+    set: on("hset", withItems(takes({ key: bytes, fields: recordOf(value) }))),
     delete: on("hdel", takesMany(ofKey, "fields", bytes)),
     getAll: on("hgetall", ofKey),
     increment: on("hincrby", takes({ key: bytes, field: bytes, by: optional(int64) })),

@@ -175,6 +175,8 @@ function addServices(
   const { data, seriesAccess, limits } = engine;
   if (data === undefined) return;
   const parts = { ...engineParts(engine), ...withoutUndefined({ seriesAccess, limits }), data };
+  // A reload can change the setting.
+  Object.defineProperty(parts, "commandItemsMax", { get: () => engine.commandItemsMax });
   const handlers = {
     ...dataServiceHandlers(parts, live),
     ...documentHandlers(parts, live),

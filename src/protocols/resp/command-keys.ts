@@ -16,3 +16,9 @@ export function keysOf(spec: CommandSpec, args: readonly Buffer[]): readonly Buf
   }
   return keys;
 }
+
+/** Its keys, fields or other repeated items. The shortest form of a command has one. */
+export function countItems({ arity, keys, itemArguments }: CommandSpec, args: number): number {
+  const further = args + 1 - Math.max(Math.abs(arity), 2);
+  return 1 + Math.ceil(further / (itemArguments ?? Math.max(keys?.step ?? 1, 1)));
+}

@@ -29,6 +29,7 @@ import type { CommandCounts } from "./command-stats.ts";
 import type { ReplyWriter, RespVersion } from "./reply-writer.ts";
 import type { SessionAttributes } from "./session-attributes.ts";
 import type { Subscriptions } from "./subscriptions.ts";
+import type { ItemLimit } from "../../engine/operations/item-limit.ts";
 
 /**
  * Runs the command. Writes exactly one reply, or throws: a ReplyError or CronosError becomes the
@@ -104,6 +105,8 @@ export interface CommandSpec {
   /** For commands without the flag "write" that write with some arguments. */
   readonly writes?: (args: readonly Buffer[]) => boolean;
   readonly keys?: KeyPositions;
+  /** Arguments of one repeated item, such as 2 for a field and its value. Default: `keys.step`. */
+  readonly itemArguments?: number;
   /** For commands whose keys are not at fixed places: indexes of the keys in `args`. */
   readonly findKeys?: (args: readonly Buffer[]) => readonly number[];
   /** For commands that name a range of keys: all that they may read or change. */
@@ -187,7 +190,7 @@ export interface CommandLookup {
 }
 
 /** What the protocol needs of an open database. */
-export interface RespEngine {
+export interface RespEngine extends ItemLimit {
   readonly users: Users;
   readonly pubsub: PubSub;
   readonly keyspaceEvents: KeyspaceEvents;

@@ -5,8 +5,10 @@
  *   within the limits? ─ queued by MULTI? ─ handler
  */
 import { isCronosError } from "../../base/errors.ts";
+import { tooManyItems } from "../../engine/operations/item-limit.ts";
 import { accessDenial, checkAccess } from "./access.ts";
 import { admitCommand } from "./admit-command.ts";
+import { countItems } from "./command-keys.ts";
 import { checkInTransaction } from "./in-transaction.ts";
 import type { CommandCounts } from "./command-stats.ts";
 import type { CommandSpec, CountedCommand, RespClient } from "./command.ts";
@@ -130,7 +132,7 @@ function refusalOf(
   client: RespClient,
   spec: CommandSpec | undefined,
   count: number,
-): ReplyError | undefined {
+): Error | undefined {
   if (!client.authenticated && spec?.flags.includes("no-auth") !== true) {
     return new ReplyError("NOAUTH Authentication required.");
   }
@@ -139,7 +141,9 @@ function refusalOf(
     if (!spec.flags.includes("when-subscribed")) return subscribedError(spec.name);
   }
   const { arity } = spec;
-  return (arity >= 0 ? count === arity : count >= -arity) ? undefined : arityError(spec.name);
+  if (arity >= 0 ? count !== arity : count < -arity) return arityError(spec.name);
+  const { commandItemsMax: max = 0 } = client.server.engine;
+  return count > max ? tooManyItems(spec.name, countItems(spec, count - 1), max) : undefined;
 }
 
 function unknownCommand(name: Buffer): ReplyError {

@@ -489,6 +489,15 @@ export const declaration = {
     check: integer(0, Number.MAX_SAFE_INTEGER),
     reload: "yes",
   },
+  "command-max-items": {
+    form: "number",
+    default: String(engine.commandItemsMax),
+    help: "Keys, fields or other items that one command may have, at least 1000; 0: no limit",
+    check: integer(0, Number.MAX_SAFE_INTEGER).refine((max) => max === 0 || max >= 1000, {
+      error: "0, or a whole number of at least 1000",
+    }),
+    reload: "yes",
+  },
   "rates-interval": {
     form: "duration",
     default: "10s",

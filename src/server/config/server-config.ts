@@ -138,6 +138,7 @@ export function serverConfig(values: SettingValues): ServerConfig {
       queryHeldMax: values["query-max-held"],
       queryMemoryBytes: values["query-max-memory"],
       queryRowsMax: values["query-max-rows"],
+      commandItemsMax: values["command-max-items"],
     }),
     ...Object.fromEntries(enabledListeners(values)),
     ...publicAddress(values["mongo-public-address"]),

@@ -45,6 +45,7 @@ export interface DataDatabase {
 
 export interface DataCaller extends Caller {
   readonly database: DataDatabase;
+  readonly itemsMax: number | undefined;
   /** Of an operation that may block: aborted when its client is gone or the server stops. */
   readonly signal?: AbortSignal | undefined;
 }
@@ -95,7 +96,7 @@ function served(prefix: string, table: Table, apiOf: ApiOf): [string, DataOperat
     const [name, call] = [`${prefix}.${member}`, invoker(member)];
     const run: DataOperation["run"] = async (caller, args) => {
       gate(caller, operation, args);
-      const refusal = refusalIn(name, operation, args);
+      const refusal = refusalIn(operation, args, { name, itemsMax: caller.itemsMax });
       if (refusal !== undefined) throw refusal;
       return special[name]?.(caller, args) ?? call(apiOf(caller, operation, args), args);
     };

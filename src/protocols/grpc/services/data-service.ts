@@ -43,7 +43,8 @@ export function dataServiceHandlers(
         const namespace = namespaceOf(request, account);
         const mayBlock = operation.operation.rule.categories.includes("blocking");
         const blocking = mayBlock ? blockingCall(call, live) : undefined;
-        const caller = { database: data, account, namespace, signal: blocking?.signal };
+        const itemsMax = engine.commandItemsMax;
+        const caller = { database: data, account, namespace, itemsMax, signal: blocking?.signal };
         try {
           return encodeData((await operation.run(caller, values)) as DataValue);
         } finally {

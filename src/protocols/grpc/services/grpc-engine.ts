@@ -12,8 +12,9 @@ import type { QueryService } from "../../../engine/series/statements/query-servi
 import type { SeriesStreams } from "../../../engine/series/standing/series-streams.ts";
 import type { SeriesWriteService } from "../../../engine/series/results/write-service.ts";
 import type { DataDatabase } from "./data-operations.ts";
+import type { ItemLimit } from "../../../engine/operations/item-limit.ts";
 
-export interface GrpcEngine {
+export interface GrpcEngine extends ItemLimit {
   /** Keys, ordered maps, namespaces. Without it there is no DataService. */
   readonly data?: DataDatabase;
   /** Opens a session for transactions. Without it there are none over gRPC. */

@@ -166,5 +166,6 @@ async function run(
     return cursors.run({ account, namespace, args, operation: request.operation });
   }
   const operation = findOperation(request.operation);
-  return (await operation.run({ database: conversation, account, namespace }, values)) as DataValue;
+  const caller = { database: conversation, account, namespace, itemsMax: engine.commandItemsMax };
+  return (await operation.run(caller, values)) as DataValue;
 }

@@ -35,6 +35,7 @@ import { hscan } from "./scan.ts";
 export const hashCommands = family({ group: "hash", keys: firstKey }, {
   hset: {
     arity: -4,
+    itemArguments: 2,
     flags: writeFast,
     since: "2.0.0",
     summary: "Stores fields and returns how many of them are new",
@@ -42,6 +43,7 @@ export const hashCommands = family({ group: "hash", keys: firstKey }, {
   },
   hmset: {
     arity: -4,
+    itemArguments: 2,
     flags: writeFast,
     since: "2.0.0",
     summary: "Stores fields; the old form of HSET",
