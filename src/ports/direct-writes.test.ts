@@ -17,6 +17,14 @@ test("small writes are direct once the disk has proved to be fast", () => {
   assert.equal(after(...fast).allows(20_000), false);
 });
 
+test("the write behind a large one is not direct", () => {
+  const writes = after(...fast);
+  writes.took(0.2, 20_000);
+  assert.equal(writes.allows(400), false);
+  writes.took(0.2, 400);
+  assert.equal(writes.allows(400), true);
+});
+
 test("a slow disk or one stall ends direct writes, and a single slow write does not", () => {
   assert.equal(after(...fast, 2).allows(400), true);
   assert.equal(after(...fast, ...slow).allows(400), false);

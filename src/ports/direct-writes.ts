@@ -15,14 +15,17 @@ const STALL_MS = 10;
 export class DirectWrites {
   #trust = 0;
   #isOn = false;
+  /** A small write behind a large one belongs to the same many callers. */
+  #wasLarge = false;
 
   allows(byteLength: number): boolean {
-    return this.#isOn && byteLength <= DIRECT_BYTES_MAX;
+    return this.#isOn && !this.#wasLarge && byteLength <= DIRECT_BYTES_MAX;
   }
 
   /** To be called after each write, wherever it was made. */
   took(durationMs: number, byteLength: number): void {
-    if (byteLength > DIRECT_BYTES_MAX) return;
+    this.#wasLarge = byteLength > DIRECT_BYTES_MAX;
+    if (this.#wasLarge) return;
     const step = durationMs < FAST_MS ? 1 : durationMs < STALL_MS ? -1 : -TRUST_MAX;
     this.#trust = Math.max(0, Math.min(TRUST_MAX, this.#trust + step));
     if (this.#trust === TRUST_MAX) this.#isOn = true;
