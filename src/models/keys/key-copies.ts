@@ -56,7 +56,8 @@ export function replaceKey(
   if (copy === undefined) return;
   const { header, fields } = copy;
   const body = header.subarray(bodyAt(header));
-  const about = { type: headerType(header), expiry: headerExpiry(header), bodyBytes: body.length };
+  const expiry = headerExpiry(header) || "none";
+  const about = { type: headerType(header), expiry, bodyBytes: body.length } as const;
   putHeader(tx, keys, { key, ...about, before: undefined }).set(body);
   const prefix = space.hashFields(key);
   for (const [tail, value] of fields) tx.put(prefix + tail, value);
