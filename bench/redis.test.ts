@@ -6,7 +6,7 @@ import { benchRedis, formatRedisBench } from "./redis.ts";
 test("benchRedis() has every figure, no conflicts, and a table with a row for each", async (t) => {
   if (requireServer(t, "redis-server") === undefined) return;
   if (requireServer(t, "redis-benchmark") === undefined) return;
-  const result = await benchRedis({ runs: 1, scale: 0.02 });
+  const result = await benchRedis({ runs: 1, scale: 0.005 });
   for (const { what, ours, theirs } of result.rows) {
     assert.ok((ours["perSecond"] ?? 0) > 0, what);
     assert.ok((theirs["perSecond"] ?? 0) > 0, what);
@@ -17,6 +17,6 @@ test("benchRedis() has every figure, no conflicts, and a table with a row for ea
     assert.ok((result.etcd.transactions["perSecond"] ?? 0) > 0);
     assert.equal(result.etcd.transactions["conflicts"], 0);
   }
-  const row = /^\| SET, depth 1 \| [\d.,]+ \| [\d.,]+ \| [\d.]+ \| ≥ 0\.75 \|/m;
+  const row = /^\| SET, depth 1 \| [\d.,]+ \| [\d.,]+ \| [\d.]+ \| ≥ 0\.8 \|/m;
   assert.match(formatRedisBench(result), row);
 });

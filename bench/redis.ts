@@ -1,12 +1,15 @@
 /**
  * Keys, ordered maps and transactions beside redis-server and etcd: one machine, one run.
  *
- *   GET, SET     redis-benchmark: 50 clients, 64 bytes, a million keys; 1 and 16 commands at a time
- *   ZGET, ZSET   the same on an ordered map, which Redis has not: beside its GET and SET
- *   MSET         ten keys each
- *   transaction  two reads, two writes; 32 connections, each command answered before the next
+ * The client is redis-benchmark: 50 connections, values of 64 bytes, a million keys, 1 or 16
+ * commands at a time. Each group of loads has new servers, filled by its first command:
  *
- *   --runs 5  so many rounds      --scale 0.1  shorter, not recorded
+ *   strings   GET, SET, MSET of ten keys; transactions of two reads and two writes
+ *   maps      ZGET and ZSET on an ordered map, which Redis has not: beside its GET and SET
+ *   hashes, counters, expiring   HSET, INCR, SET with EX
+ *   large     SET with ten million keys
+ *
+ *   --runs 5  so many rounds    --only strings,large    --scale 0.1  shorter, not recorded
  *
  * Every answered write is durable on all sides: redis-server runs with `appendfsync always`, etcd
  * as it comes. In each round the loads run on one server after the other, so that a slow moment of
@@ -20,6 +23,7 @@ import { withServer } from "./support/cronosdb.ts";
 import { etcdPuts, etcdTransactions, withEtcd } from "./support/etcd.ts";
 import { formatFigure, medianFigures } from "./support/figures.ts";
 import type { Figures } from "./support/figures.ts";
+import { residentMb } from "./support/process-usage.ts";
 import { formatMachine, machine } from "./support/machine.ts";
 import { anyKey, anyValue, clients, runRedisBenchmark } from "./support/redis-benchmark.ts";
 import type { Target } from "./support/redis-benchmark.ts";
@@ -36,8 +40,9 @@ interface Case {
   readonly what: string;
   readonly depth: number;
   readonly requests: number;
-  readonly ours: Command;
-  readonly theirs: Command;
+  readonly command: Command;
+  /** What redis-server gets instead. */
+  readonly theirs?: Command;
   /** The least share of redis-server's speed that is aimed at. */
   readonly bar?: number;
 }
@@ -47,20 +52,50 @@ const set: Command = ["SET", anyKey, anyValue];
 const zget: Command = ["ZGET", anyKey];
 const zset: Command = ["ZSET", anyKey, anyValue];
 const mset: Command = ["MSET", ...Array.from({ length: 10 }, () => [anyKey, anyValue]).flat()];
+const hset: Command = ["HSET", "hash", anyKey, anyValue];
 
-const cases: readonly Case[] = [
-  { what: "SET", depth: 1, requests: 100_000, ours: set, theirs: set, bar: 0.75 },
-  { what: "GET", depth: 1, requests: 150_000, ours: get, theirs: get, bar: 0.85 },
-  { what: "SET", depth: 16, requests: 400_000, ours: set, theirs: set, bar: 0.5 },
-  { what: "GET", depth: 16, requests: 800_000, ours: get, theirs: get, bar: 0.35 },
-  { what: "ZSET", depth: 16, requests: 400_000, ours: zset, theirs: set },
-  { what: "ZGET", depth: 16, requests: 800_000, ours: zget, theirs: get },
-  { what: "MSET (10 keys)", depth: 1, requests: 20_000, ours: mset, theirs: mset },
-];
+interface Group {
+  readonly keys?: number;
+  readonly cases: readonly [Case, ...Case[]];
+}
+
+function atBothDepths(what: string, command: Command, bars = [0.45, 0.45]): [Case, Case] {
+  const [pipelined = 0, single = 0] = bars;
+  return [
+    // Long enough for a flush or two.
+    { what, depth: 16, requests: 1_000_000, command, bar: pipelined },
+    { what, depth: 1, requests: 100_000, command, bar: single },
+  ];
+}
+
+const groups: Readonly<Record<string, Group>> = {
+  strings: {
+    cases: [
+      ...atBothDepths("SET", set, [0.6, 0.8]),
+      ...atBothDepths("GET", get, [0.45, 0.85]),
+      { what: "MSET (10 keys)", depth: 1, requests: 60_000, command: mset, bar: 0.45 },
+    ],
+  },
+  maps: {
+    cases: [
+      { what: "ZSET", depth: 16, requests: 600_000, command: zset, theirs: set },
+      { what: "ZGET", depth: 16, requests: 600_000, command: zget, theirs: get },
+    ],
+  },
+  hashes: { cases: atBothDepths("HSET", hset) },
+  counters: { cases: atBothDepths("INCR", ["INCR", anyKey]) },
+  expiring: { cases: atBothDepths("SET with expiry", [...set, "EX", "3600"]) },
+  large: {
+    keys: 10_000_000,
+    cases: [{ what: "SET, ten million keys", depth: 16, requests: 1_000_000, command: set }],
+  },
+};
 
 export interface RedisBenchOptions {
   readonly runs: number;
   readonly scale: number;
+  /** Names of groups; default: all. */
+  readonly only?: readonly string[] | undefined;
 }
 
 export interface RedisBenchRow {
@@ -76,12 +111,22 @@ export interface RedisBenchResult extends RedisBenchOptions {
   readonly etcd: { readonly puts: Figures; readonly transactions: Figures } | undefined;
 }
 
-/** Runs everything; both servers are filled first. */
 export async function benchRedis(options: RedisBenchOptions): Promise<RedisBenchResult> {
-  const rows = await withServer((server) => {
-    const ours = { pid: server.pid, port: Number(server.ready.resp?.split(":").at(-1)) };
-    return withRedisProcess("always", (theirs) => benchBoth({ ours, theirs }, options));
-  });
+  const rows: RedisBenchRow[] = [];
+  let transactions: RedisBenchRow | undefined;
+  for (const name of options.only ?? Object.keys(groups)) {
+    const group = groups[name];
+    if (!group) throw new Error(`Unknown group ${name}: expected ${Object.keys(groups).join()}`);
+    await withServer((server) => {
+      const ours = { pid: server.pid, port: Number(server.ready.resp?.split(":").at(-1)) };
+      return withRedisProcess("always", async (theirs) => {
+        rows.push(...(await benchGroup({ ours, theirs }, group, options)));
+        if (name === "strings") transactions = await benchTransactions({ ours, theirs }, options);
+      });
+    });
+  }
+  if (transactions === undefined) return { ...options, rows, etcd: undefined };
+  rows.push(transactions);
   const durationMs = 5000 * options.scale;
   const etcd = await withEtcd(async (call) => {
     const puts = await etcdPuts(call, { clients, durationMs });
@@ -96,39 +141,48 @@ interface Servers {
   readonly theirs: Target;
 }
 
-async function benchBoth(servers: Servers, options: RedisBenchOptions): Promise<RedisBenchRow[]> {
-  const { runs, scale } = options;
-  const scaled = (requests: number): number => Math.max(500, Math.round(requests * scale));
-  const loads = cases.map((each) => ({
-    ...each,
-    requests: scaled(each.requests),
-    figures: { ours: [] as Figures[], theirs: [] as Figures[] },
-  }));
-  const transactions = { ours: [] as Figures[], theirs: [] as Figures[] };
-  const sides = ["ours", "theirs"] as const;
-  const fill = { depth: 64, requests: scaled(1_000_000) };
-  await runRedisBenchmark(servers.ours, { ...fill, command: set });
-  await runRedisBenchmark(servers.ours, { ...fill, command: zset });
-  await runRedisBenchmark(servers.theirs, { ...fill, command: set });
+const sides = ["ours", "theirs"] as const;
+
+async function benchGroup(
+  servers: Servers,
+  { keys = 1_000_000, cases }: Group,
+  { runs, scale }: RedisBenchOptions,
+): Promise<RedisBenchRow[]> {
+  const load = async (side: keyof Servers, each: Case): Promise<Figures> => {
+    const command = side === "ours" ? each.command : (each.theirs ?? each.command);
+    const requests = Math.max(500, Math.round(each.requests * scale));
+    const figures = await runRedisBenchmark(servers[side], { ...each, command, requests, keys });
+    return { ...figures, memoryMb: residentMb(servers[side].pid).own };
+  };
+  for (const side of sides) await load(side, { ...cases[0], depth: 64, requests: keys });
+  const loads = cases.map((each) => ({ each, ours: [] as Figures[], theirs: [] as Figures[] }));
   for (let run = 0; run < runs; run++) {
-    const order = run % 2 === 0 ? sides : sides.toReversed();
-    for (const load of loads) {
-      for (const side of order) {
-        const { depth, requests } = load;
-        const wanted = { command: load[side], depth, requests };
-        load.figures[side].push(await runRedisBenchmark(servers[side], wanted));
-      }
-    }
-    for (const side of order) {
-      transactions[side].push(await transact(servers[side], dialects[side], 4000 * scale));
+    for (const figures of loads) {
+      for (const side of sidesOf(run)) figures[side].push(await load(side, figures.each));
     }
   }
-  const rows = loads.map(({ what, depth, bar, figures }) => ({
+  return loads.map(({ each: { what, depth, bar }, ...figures }) => ({
     what: `${what}, depth ${depth}`,
     ...(bar === undefined ? {} : { bar }),
     ...medians(figures),
   }));
-  return [...rows, { what: `transactions, ${transactionConnections}`, ...medians(transactions) }];
+}
+
+async function benchTransactions(
+  servers: Servers,
+  { runs, scale }: RedisBenchOptions,
+): Promise<RedisBenchRow> {
+  const figures = { ours: [] as Figures[], theirs: [] as Figures[] };
+  for (let run = 0; run < runs; run++) {
+    for (const side of sidesOf(run)) {
+      figures[side].push(await transact(servers[side], dialects[side], 4000 * scale));
+    }
+  }
+  return { what: `transactions, ${transactionConnections}`, ...medians(figures) };
+}
+
+function sidesOf(run: number): readonly (keyof Servers)[] {
+  return run % 2 === 0 ? sides : sides.toReversed();
 }
 
 const dialects = { ours: "cronosdb", theirs: "redis" } as const satisfies Record<string, Dialect>;
@@ -144,7 +198,7 @@ function medians(figures: { readonly ours: Figures[]; readonly theirs: Figures[]
 
 /** The tables. */
 export function formatRedisBench({ rows, etcd }: RedisBenchResult): string {
-  const head = ["", "CronosDB/s", "redis-server/s", "ratio", "bar", "p99 ms", "us"];
+  const head = ["", "CronosDB/s", "redis-server/s", "ratio", "bar", "p99 ms", "us", "MB"];
   const pair = (row: RedisBenchRow, name: string): string => {
     const [ours, theirs] = [row.ours[name], row.theirs[name]];
     if (ours === undefined || theirs === undefined) return "";
@@ -155,16 +209,18 @@ export function formatRedisBench({ rows, etcd }: RedisBenchResult): string {
     const bar = row.bar === undefined ? "" : `≥ ${row.bar}`;
     const figures = [ours, theirs].map(formatFigure);
     const ratio = (ours / theirs).toFixed(2);
-    return [row.what, ...figures, ratio, bar, pair(row, "p99Ms"), pair(row, "cpuUs")];
+    const pairs = ["p99Ms", "cpuUs", "memoryMb"].map((name) => pair(row, name));
+    return [row.what, ...figures, ratio, bar, ...pairs];
   });
   const last = rows.at(-1);
-  const conflicts = `Conflicts: ${last?.ours["conflicts"] ?? 0} of CronosDB's transactions`;
+  if (last?.ours["conflicts"] === undefined) return markdownTable([head, ...body]);
+  const conflicts = `Conflicts: ${last.ours["conflicts"]} of CronosDB's transactions`;
   return [markdownTable([head, ...body]), `${conflicts}.`, formatEtcd(etcd, rows)].join("\n\n");
 }
 
 function formatEtcd(etcd: RedisBenchResult["etcd"], rows: RedisBenchResult["rows"]): string {
   if (etcd === undefined) return "etcd is not installed (etcd-server in Debian): left out.";
-  const puts = rows[0]?.ours["perSecond"] ?? 0;
+  const puts = rows.find(({ what }) => what === "SET, depth 1")?.ours["perSecond"] ?? 0;
   const transactions = rows.at(-1)?.ours["perSecond"] ?? 0;
   const theirs = { puts: etcd.puts["perSecond"] ?? 0, tx: etcd.transactions["perSecond"] ?? 0 };
   const line = (what: string, a: number, b: number): string[] => {
@@ -181,11 +237,13 @@ if (process.argv[1] === import.meta.filename) {
   const { values } = parseArgs({
     options: {
       runs: { type: "string", default: "5" },
+      only: { type: "string" },
       scale: { type: "string", default: "1" },
     },
   });
   const where = { machine: machine(), versions: { redis: redisVersion() } };
-  const result = await benchRedis({ runs: Number(values.runs), scale: Number(values.scale) });
+  const only = values.only?.split(",");
+  const result = await benchRedis({ runs: Number(values.runs), scale: Number(values.scale), only });
   const run = `redis ${where.versions.redis}; medians of ${result.runs}`;
   console.log(`${formatMachine(where.machine)}; ${run}\n`);
   console.log(formatRedisBench(result));
