@@ -6,6 +6,7 @@ import type { FieldInfo, TypeRange } from "../../../influxql/select-data.ts";
 import type { Field, Measurement } from "../../../models/series/catalog/measurement.ts";
 import { secondOf } from "../../../models/series/catalog/series-time.ts";
 import { allSeconds, GroupSpan } from "../../../models/series/catalog/shard-groups.ts";
+import type { GroupCache } from "../../../models/series/catalog/shard-groups.ts";
 import { strongestType } from "../../../models/series/columns/field-type.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 
@@ -13,8 +14,13 @@ export interface TypedSpan extends TypeRange {
   readonly policyIds: readonly number[];
 }
 
-export function groupSpan(view: ReadView, { policyIds, from, to }: TypedSpan): GroupSpan {
+export function groupSpan(
+  view: ReadView,
+  { policyIds, from, to }: TypedSpan,
+  cache?: GroupCache,
+): GroupSpan {
   return new GroupSpan(view, {
+    cache,
     policyIds,
     from: from === undefined ? allSeconds.from : secondOf(from),
     to: to === undefined ? allSeconds.to : secondOf(to),

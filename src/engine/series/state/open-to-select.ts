@@ -23,7 +23,8 @@ export interface OpenToSelect {
 /** With the points of this shard alone: enough to plan. To be released. */
 export function storedData({ shard, models, tags }: StoredParts): StoredSelectData {
   const [snapshot, points] = [shard.snapshot(), models.storage.view()];
-  return new StoredSelectData({ models, tags, snapshot, points });
+  const lookups = models.lookups.current();
+  return new StoredSelectData({ models, tags, snapshot, points, lookups });
 }
 
 /** With one shard at once. */

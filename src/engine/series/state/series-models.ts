@@ -2,6 +2,7 @@
  * The models of time series of one shard, which the services for writing, querying and streaming
  * share. Each follows automatically when the tip rolls back.
  */
+import { LookupCache } from "./lookup-cache.ts";
 import { Catalog } from "../../../models/series/catalog/catalog.ts";
 import { Definitions, definitionKind } from "../../../models/series/catalog/definitions.ts";
 import { SeriesIndex } from "../../../models/series/index/series-index.ts";
@@ -21,6 +22,7 @@ import type { PointStore } from "../points/point-store.ts";
 export interface SeriesModels {
   readonly catalog: Catalog;
   readonly index: SeriesIndex;
+  readonly lookups: LookupCache;
   /** Of this shard. What is meant for all points goes through `points`. */
   readonly storage: SeriesStorage;
   /** `own` or `spread`, whichever has them now. */
@@ -58,6 +60,7 @@ export function openSeriesModels(shard: Shard, background: SeriesBackground): Se
   return {
     catalog,
     index,
+    lookups: new LookupCache(shard, index),
     storage,
     own,
     spread,

@@ -17,6 +17,7 @@ import type {
   SeriesView,
 } from "../../../models/series/columns/series-scan.ts";
 import type { Snapshot } from "../../../store/base-tree.ts";
+import type { Lookups } from "./lookup-cache.ts";
 import { fieldsOf, groupSpan } from "./measurement-fields.ts";
 import type { SeriesModels } from "./series-models.ts";
 
@@ -72,6 +73,8 @@ export interface StoredState {
   /** Of the index's rows and of the points; of one moment. */
   readonly snapshot: Snapshot;
   readonly points: SeriesView;
+  /** Cached lookups that are valid for the snapshot. */
+  readonly lookups?: Lookups;
 }
 
 export class StoredSelectData implements SelectData {
@@ -121,8 +124,8 @@ export class StoredSelectData implements SelectData {
   }
 
   seriesWithTag({ measurementId }: MeasurementInfo, key: string, value: string): Uint32Array {
-    const { models, snapshot } = this.#state;
-    return models.index.seriesWithTag(snapshot, measurementId, { key, value });
+    const { models, snapshot, lookups } = this.#state;
+    return (lookups ?? models).index.seriesWithTag(snapshot, measurementId, { key, value });
   }
 
   tagValues({ measurementId }: MeasurementInfo, key: string): Iterable<TagValue> {
@@ -158,7 +161,8 @@ export class StoredSelectData implements SelectData {
   #spanOf(policyId: number, range: TypeRange): GroupSpan {
     const key = `${policyId} ${range.from} ${range.to}`;
     return getOrCreate(this.#spans, key, () => {
-      return groupSpan(this.#state.snapshot, { ...range, policyIds: [policyId] });
+      const { snapshot, lookups } = this.#state;
+      return groupSpan(snapshot, { ...range, policyIds: [policyId] }, lookups?.groups);
     });
   }
 }
@@ -193,8 +197,8 @@ class StoredMeasurement implements MeasurementInfo {
   }
 
   get tagKeys(): readonly string[] {
-    const { models, snapshot } = this.#state;
-    return (this.#tagKeys ??= models.index.tagKeys(snapshot, this.measurementId));
+    const { models, snapshot, lookups } = this.#state;
+    return (this.#tagKeys ??= (lookups ?? models).index.tagKeys(snapshot, this.measurementId));
   }
 
   isKnownField(name: string): boolean {

@@ -12,7 +12,7 @@
  * altered has groups of several lengths, which never overlap. *Old* groups have points from before
  * there were groups: where they have no row of a measurement, they have all its fields from then.
  *
- * Nothing of this is in memory: writers remember the groups that they write into.
+ * Writers remember the groups that they write into, and queries share a GroupCache.
  */
 import type { Key } from "../../../base/key.ts";
 import { keyU32, keyU48, keyU8, readKeyU48 } from "../../../base/key.ts";
@@ -118,6 +118,26 @@ export function fieldsIn(
   return measurement.fields.filter(({ isGrouped }) => isGrouped !== true).map(({ id }) => id);
 }
 
+const CACHED_GROUPS_MAX = 10_000;
+
+/** For views of one state: by measurement, a group that was found to have all its fields. */
+export class GroupCache {
+  readonly #complete = new Map<number, { readonly group: ShardGroup; readonly fields: number }>();
+
+  add({ id, fields }: Measurement, group: ShardGroup): void {
+    if (this.#complete.size >= CACHED_GROUPS_MAX) this.#complete.clear();
+    this.#complete.set(id, { group, fields: fields.length });
+  }
+
+  /** False: not known. */
+  hasAllFields({ id, fields }: Measurement, { policyIds, from, to }: Span): boolean {
+    const known = this.#complete.get(id);
+    if (known?.fields !== fields.length) return false;
+    const { group } = known;
+    return policyIds.includes(group.policyId) && group.from <= to && from < group.to;
+  }
+}
+
 /** Groups of some policies between two seconds, read once for all measurements. */
 export class GroupSpan {
   readonly #view: ReadView;
@@ -133,6 +153,8 @@ export class GroupSpan {
 
   /** Ids of the measurement's fields that were written into them; undefined: all of them. */
   fieldsOf(measurement: Measurement): ReadonlySet<number> | undefined {
+    const { cache } = this.#span;
+    if (cache?.hasAllFields(measurement, this.#span) === true) return undefined;
     this.#isKept ??= keepsGroups(this.#view);
     if (!this.#isKept) return undefined;
     const { length } = measurement.fields;
@@ -140,7 +162,10 @@ export class GroupSpan {
     this.#first ??= this.#read(1);
     const [first] = this.#first;
     if (first === undefined) return new Set();
-    if (fieldsIn(this.#view, first, measurement).length === length) return undefined;
+    if (fieldsIn(this.#view, first, measurement).length === length) {
+      cache?.add(measurement, first);
+      return undefined;
+    }
     this.#all ??= this.#read(GROUPS_SEEN_MAX);
     if (this.#all.length === GROUPS_SEEN_MAX) return undefined;
     const found = new Set<number>();
@@ -163,6 +188,7 @@ export class GroupSpan {
 }
 
 interface Span {
+  readonly cache?: GroupCache | undefined;
   readonly policyIds: readonly number[];
   readonly from: number;
   readonly to: number;

@@ -100,6 +100,7 @@ export class SeriesIndex implements DerivedState {
   #nextId = 1;
   #nextSegment = 1;
   #generation = 0;
+  #version = 0;
 
   /** Attach it to the shard, so that it follows when the tip rolls back. */
   constructor(view: ReadView, options: SeriesIndexOptions = {}) {
@@ -114,6 +115,11 @@ export class SeriesIndex implements DerivedState {
   /** Changes whenever ids that were given out may be void: caches of ids are void then, too. */
   get generation(): number {
     return this.#generation;
+  }
+
+  /** Changes whenever series are created or removed, a tag is renamed, or the tip rolls back. */
+  get version(): number {
+    return this.#version;
   }
 
   /** All series of a measurement. */
@@ -322,6 +328,7 @@ export class SeriesIndex implements DerivedState {
 
   /** Changes in memory are rolled back with the operation. */
   #watch(tx: Transaction): void {
+    this.#version++;
     if (this.#before !== undefined) return;
     const nextId = this.#nextId;
     const before = (this.#before = new Map<number, SeriesCounts | undefined>());
@@ -412,6 +419,7 @@ export class SeriesIndex implements DerivedState {
     this.#new.clear();
     this.#stored.clear();
     this.#generation++;
+    this.#version++;
   }
 }
 
