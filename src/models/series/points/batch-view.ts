@@ -1,4 +1,5 @@
 /** Reading points that were written lately, alone, as if nothing else were stored. */
+import { WindowCache } from "./window-stats.ts";
 import type { Snapshot } from "../../../store/base-tree.ts";
 import { Drops } from "./drop.ts";
 import { Head } from "./head.ts";
@@ -14,5 +15,5 @@ export function viewOfBatches(batches: readonly WriteBatch[]): SeriesView {
   const head = new Head(0);
   for (const batch of batches) head.append(batch);
   head.durableRows = head.rowCount;
-  return new StorageView(nothing, [head], new Drops());
+  return new StorageView(nothing, { heads: [head], drops: new Drops(), stored: new WindowCache() });
 }

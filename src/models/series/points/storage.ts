@@ -29,7 +29,7 @@ import { HOUR_NS_BIG, OFFSET_END } from "../catalog/series-time.ts";
 import { StorageView } from "./view.ts";
 import { hasPointsElsewhere, seriesWithBlocks } from "./window-series.ts";
 import type { Window } from "./window-stats.ts";
-import { noStats, readWindows } from "./window-stats.ts";
+import { noStats, readWindows, WindowCache } from "./window-stats.ts";
 import type { WriteBatch } from "../lines/write-batch.ts";
 import type { DroppedPoints } from "./drop.ts";
 import type { SeriesOutside } from "./window-series.ts";
@@ -66,6 +66,8 @@ export interface SeriesStorageOptions {
 
 export class SeriesStorage implements DerivedState {
   readonly #shard: Shard;
+  /** Shared by the views that are opened while this record is the last durable one. */
+  #stored = { record: -1, windows: new WindowCache() };
   readonly #heads: Heads;
   readonly #drops = new Drops();
   readonly #background: Background;
@@ -117,7 +119,10 @@ export class SeriesStorage implements DerivedState {
 
   /** What is durable now, as it is until it is released. */
   view(mayBeOld = false): StorageView {
-    return new StorageView(this.#shard.snapshot(mayBeOld), this.#heads.all, this.#drops);
+    const record = this.#shard.durableIndex;
+    if (this.#stored.record !== record) this.#stored = { record, windows: new WindowCache() };
+    const parts = { heads: this.#heads.all, drops: this.#drops, stored: this.#stored.windows };
+    return new StorageView(this.#shard.snapshot(mayBeOld), parts);
   }
 
   /** One of the next three. */

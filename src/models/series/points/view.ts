@@ -11,12 +11,11 @@ import type { Head, HeadWindow } from "./head.ts";
 import { HeadSource } from "./head-source.ts";
 import { readNewest } from "./newest-point.ts";
 import type { PointSource } from "./point-source.ts";
-import { windowsOf } from "../catalog/rows.ts";
 import { batchesOf } from "./scan.ts";
 import type { WindowPart } from "./scan.ts";
 import type { PointBatch, ScanRange, SeriesPlace, SeriesView } from "../columns/series-scan.ts";
 import { HOUR_NS_BIG, OFFSET_END } from "../catalog/series-time.ts";
-import { readWindows } from "./window-stats.ts";
+import type { WindowCache } from "./window-stats.ts";
 import type { Snapshot } from "../../../store/base-tree.ts";
 
 const OFFSET_END_BIG = BigInt(OFFSET_END);
@@ -68,14 +67,23 @@ interface PartEnd {
   readonly sources: readonly PointSource[];
 }
 
+interface ViewParts {
+  readonly heads: readonly Head[];
+  readonly drops: Drops;
+  /** Must be valid for the snapshot. */
+  readonly stored: WindowCache;
+}
+
 export class StorageView implements SeriesView {
   readonly #snapshot: Snapshot;
   readonly #heads: readonly HeadPart[];
   /** Windows of each policy that was requested, in the order of time. */
   readonly #windows = new Map<number, readonly WindowParts[]>();
+  readonly #stored: WindowCache;
   #isReleased = false;
 
-  constructor(snapshot: Snapshot, heads: readonly Head[], drops: Drops) {
+  constructor(snapshot: Snapshot, { heads, drops, stored }: ViewParts) {
+    this.#stored = stored;
     this.#snapshot = snapshot;
     this.#heads = heads.map((head) => {
       const windows = [...head.windows()].filter((each) => !drops.durableWindow(head, each));
@@ -212,7 +220,7 @@ export class StorageView implements SeriesView {
     const known = this.#windows.get(policyId);
     if (known !== undefined) return known;
     const windows = new Map<number, WindowParts>();
-    for (const { startHour, stats } of readWindows(this.#snapshot, windowsOf(policyId))) {
+    for (const { startHour, stats } of this.#stored.of(this.#snapshot, policyId)) {
       const { spans, newest } = stats;
       const hasNewest = newest === 1;
       const at = { policyId, startHour };

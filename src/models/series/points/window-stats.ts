@@ -10,9 +10,10 @@
  * the dirty offsets are from the first to the last of their points; 1 and 0 when there are none.
  * `newest` is 1 when series of the window may have rows of their newest points.
  */
+import { getOrCreate } from "../../../base/maps.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
-import { readWindowKey, windowKey } from "../catalog/rows.ts";
+import { readWindowKey, windowKey, windowsOf } from "../catalog/rows.ts";
 import type { KeyRange, WindowPlace } from "../catalog/rows.ts";
 import { corruption, SeriesReader, SeriesWriter } from "../columns/series-bytes.ts";
 
@@ -66,6 +67,15 @@ export function readWindows(view: ReadView, range: KeyRange): readonly Window[] 
   return Array.from(view.range(range.start, range.end), ([key, bytes]) => {
     return { ...readWindowKey(key), stats: decode(bytes) };
   });
+}
+
+/** The windows of policies, read once for all views of one state. */
+export class WindowCache {
+  readonly #windows = new Map<number, readonly Window[]>();
+
+  of(view: ReadView, policyId: number): readonly Window[] {
+    return getOrCreate(this.#windows, policyId, () => readWindows(view, windowsOf(policyId)));
+  }
 }
 
 function decode(bytes: Uint8Array): WindowStats {
