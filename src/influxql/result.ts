@@ -2,6 +2,7 @@
  * The result of a SELECT, chunks of series, and the context in which it runs. Times are ns since
  * 1970 as bigints; integers are doubles while they are safe integers, bigints beyond.
  */
+import type { CancelSignal } from "../base/cancellation.ts";
 import type { ColumnType } from "./column-type.ts";
 import type { HeldMemory } from "./held-memory.ts";
 import type { PointShards } from "./point-shards.ts";
@@ -70,7 +71,7 @@ export interface SelectContext {
   /** For a SELECT with GROUP BY time; absent: it reads what its condition says. */
   readonly seamless?: SeamlessSpan | undefined;
   /** Aborted: the query ends with the reason as its error. */
-  readonly signal: AbortSignal;
+  readonly signal: CancelSignal;
   /** Lets other work run. */
   readonly pause: () => Promise<void>;
   /** ms, monotonic. */

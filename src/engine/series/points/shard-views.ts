@@ -1,4 +1,5 @@
 /** One state of the points of each shard, for a statement that runs on the meta shard. */
+import type { CancelSignal } from "../../../base/cancellation.ts";
 import type { Service } from "../../../cluster/links.ts";
 import type { SlotMap } from "../../../cluster/slot-map.ts";
 import type { Answer, PointViews } from "./point-views.ts";
@@ -10,7 +11,7 @@ interface WantedViews {
   /** Their number. */
   readonly view: number;
   /** Ends what the shards do for the statement, which does not wait for that. */
-  readonly signal: AbortSignal;
+  readonly signal: CancelSignal;
 }
 
 export async function openViews(
@@ -51,7 +52,7 @@ export async function openViews(
 }
 
 /** A query that is killed does not wait for a shard. */
-export function unlessAborted<T>(work: Promise<T>, signal: AbortSignal): Promise<T> {
+export function unlessAborted<T>(work: Promise<T>, signal: CancelSignal): Promise<T> {
   return new Promise((resolve, reject) => {
     const abort = (): void => reject(signal.reason);
     if (signal.aborted) abort();

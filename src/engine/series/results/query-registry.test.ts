@@ -1,6 +1,7 @@
 /** Running queries: ids, kills, timeouts, how many at once. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import type { CancelSignal } from "../../../base/cancellation.ts";
 import { SimulatedClock } from "../../../ports/simulated-clock.ts";
 import { localAsker } from "./query-asker.ts";
 import type { QueryAsker } from "./query-asker.ts";
@@ -8,7 +9,7 @@ import { QueryRegistry, UNREAD_MS } from "./query-registry.ts";
 
 const asked = { text: "SELECT v FROM m", database: "db" };
 
-function reasonOf(signal: AbortSignal): string {
+function reasonOf(signal: CancelSignal): string {
   const { reason }: { reason: unknown } = signal;
   return reason instanceof Error ? reason.message : String(reason);
 }

@@ -4,6 +4,8 @@
  * A query *waits* while its client does not read results that are ready. It uses no CPU then, but
  * holds a slot and memory: when other queries need these, the one that has waited longest is ended.
  */
+import { Cancellation } from "../../../base/cancellation.ts";
+import type { CancelSignal } from "../../../base/cancellation.ts";
 import { CronosError } from "../../../base/errors.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { QueryAsker } from "./query-asker.ts";
@@ -15,7 +17,7 @@ export interface QueryInfo {
   /** Of the request. */
   readonly database: string;
   /** QueryAsker.id. */
-  readonly sender?: string;
+  readonly sender?: string | undefined;
   /** QueryAsker.label and its client. */
   readonly user?: string | undefined;
   readonly client?: string | undefined;
@@ -28,7 +30,7 @@ export interface RunningQuery extends QueryInfo {
   /** Monotonic, ms. */
   readonly startedAt: number;
   /** Aborted with the error that the query ends with. */
-  readonly signal: AbortSignal;
+  readonly signal: CancelSignal;
 }
 
 export interface RegistryLimits {
@@ -94,28 +96,40 @@ export class QueryRegistry {
   }
 
   /** Registers a query. `cancelled`: the client has gone. Call `end` whatever happens. */
-  start(query: QueryInfo, cancelled?: AbortSignal): StartedQuery {
+  start(query: QueryInfo, cancelled?: CancelSignal): StartedQuery {
     const { concurrentMax, timeoutMs } = this.limits;
     const isFull = concurrentMax > 0 && this.#running.size >= concurrentMax;
     if (isFull && !this.endUnread()) {
       const counts = `${this.#running.size}, ${concurrentMax}`;
       throw queryError("OVERLOADED", `max-concurrent-queries limit exceeded(${counts})`);
     }
-    const controller = new AbortController();
+    const signal = new Cancellation();
     const id = ++this.#lastId;
     const startedAt = this.#clock.monotonic();
-    const started = { ...query, id, startedAt, signal: controller.signal };
     const abort = (reason: CronosError): void => {
-      if (controller.signal.aborted) return;
-      controller.abort(reason);
+      if (signal.aborted) return;
+      signal.abort(reason);
       if (entry.waitsSince === undefined) return;
       this.#running.delete(id);
       entry.drop();
     };
-    const entry: Entry = { ...started, abort, waitsSince: undefined, drop: () => {} };
+    const entry: Entry = {
+      text: query.text,
+      database: query.database,
+      sender: query.sender,
+      user: query.user,
+      client: query.client,
+      databases: query.databases,
+      id,
+      startedAt,
+      signal,
+      abort,
+      waitsSince: undefined,
+      drop: () => {},
+    };
     this.#running.set(id, entry);
     const interrupt = (): void => abort(interrupted());
-    cancelled?.addEventListener("abort", interrupt, { once: true });
+    cancelled?.addEventListener("abort", interrupt);
     const timer =
       timeoutMs === 0
         ? undefined
@@ -131,7 +145,7 @@ export class QueryRegistry {
       entry.waitsSince = this.#clock.monotonic();
       entry.drop = drop;
     };
-    return { query: started, waits, goesOn: () => (entry.waitsSince = undefined), end };
+    return { query: entry, waits, goesOn: () => (entry.waitsSince = undefined), end };
   }
 
   /** Ends the query whose client has not read for longest; false: all clients read. */

@@ -2,6 +2,7 @@
  * Runs SELECT for background work: continuous queries, streams, subscriptions. It reads everything
  * that is stored, or only some written batches.
  */
+import type { CancelSignal } from "../../../base/cancellation.ts";
 import { getOrCreate } from "../../../base/maps.ts";
 import { executeSelect } from "../../../influxql/execute-select.ts";
 import { planAlone } from "../../../influxql/plan-alone.ts";
@@ -130,7 +131,7 @@ export class SelectRunner {
     }
   }
 
-  #open(signal?: AbortSignal): OpenToSelect | Promise<OpenToSelect> {
+  #open(signal?: CancelSignal): OpenToSelect | Promise<OpenToSelect> {
     const { models, clock } = this.#options;
     const open = () => openToSelect({ ...this.#options, tags: this.#tags }, paceOn(clock, signal));
     // Writes that began before the query was defined do not come through the feed.

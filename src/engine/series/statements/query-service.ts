@@ -7,6 +7,7 @@
  *
  * A statement that fails returns its error, and the statements after it are not executed.
  */
+import type { CancelSignal } from "../../../base/cancellation.ts";
 import { CronosError, toCronosError } from "../../../base/errors.ts";
 import type { ErrorCode } from "../../../base/errors.ts";
 import { must } from "../../../base/assert.ts";
@@ -105,7 +106,7 @@ export interface QueryRequest {
   /** Whether the answer is gathered before it is sent: then its rows count as held. */
   readonly isGathered?: boolean;
   /** Aborted when the client has gone. */
-  readonly signal?: AbortSignal;
+  readonly signal?: CancelSignal;
   /** Absent: this process. */
   readonly asker?: QueryAsker;
 }

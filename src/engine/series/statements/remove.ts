@@ -2,6 +2,7 @@
  * DROP SERIES, DROP MEASUREMENT, and DELETE where it takes whole series: what takes points away at
  * once. DELETE of some points of a series is in delete-points.ts.
  */
+import type { CancelSignal } from "../../../base/cancellation.ts";
 import type { Expression, Statement, StatementOf } from "../../../influxql/ast.ts";
 import { splitCondition } from "../../../influxql/select/compile/time-condition.ts";
 import type { SeriesDatabase } from "../../../models/series/catalog/catalog.ts";
@@ -33,7 +34,7 @@ export function isRemoving(statement: Statement): statement is Removing {
 export interface RemoveContext {
   readonly shard: Shard;
   /** Ends it. */
-  readonly signal: AbortSignal;
+  readonly signal: CancelSignal;
   /** Runs steps, and lets others have their turns. */
   readonly run: <T>(steps: Steps<T>) => Promise<T>;
 }

@@ -1,4 +1,5 @@
 /** Converts bodies of other formats to line protocol, with turns for other clients in between. */
+import type { CancelSignal } from "../../../base/cancellation.ts";
 import { CronosError } from "../../../base/errors.ts";
 import { monotonicTime, nextTurn } from "../../../ports/machine-time.ts";
 
@@ -16,7 +17,7 @@ export type LineSteps = Generator<string | undefined, void, undefined>;
 export async function eachInTurns<T>(
   steps: Iterable<T | undefined>,
   take: (item: T) => void,
-  signal?: AbortSignal,
+  signal?: CancelSignal,
 ): Promise<void> {
   let began = monotonicTime();
   for (const item of steps) {
@@ -29,7 +30,7 @@ export async function eachInTurns<T>(
 }
 
 /** Rejects with what the steps throw, and with TOO_LARGE. */
-export async function convertLines(steps: LineSteps, signal?: AbortSignal): Promise<Buffer> {
+export async function convertLines(steps: LineSteps, signal?: CancelSignal): Promise<Buffer> {
   const pieces: Buffer[] = [];
   let [text, length] = ["", 0];
   const flush = (): void => {

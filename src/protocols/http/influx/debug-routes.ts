@@ -41,8 +41,9 @@ const requests: InfluxRoute = {
       return influxError(400, `exceeded maximum interval time: ${asked} > 6h`);
     }
     const closing = new AbortController();
-    const signal = AbortSignal.any([request.signal, closing.signal]);
-    const body = Readable.from(watched(backend, seconds, signal));
+    request.signal.addEventListener("abort", () => closing.abort());
+    if (request.signal.aborted) closing.abort();
+    const body = Readable.from(watched(backend, seconds, closing.signal));
     return { status: 200, body, finish: () => closing.abort() };
   },
 };

@@ -4,6 +4,7 @@
  * are not in the table of our own routes nor in /openapi.json; docs/reference/http.md lists them.
  */
 import type { Readable } from "node:stream";
+import type { CancelSignal } from "../../../base/cancellation.ts";
 import type { SeriesAccess, SeriesCaller } from "../../../engine/operations/series-access.ts";
 import type { Limits } from "../../../engine/limits/limits.ts";
 import type { QueryService } from "../../../engine/series/statements/query-service.ts";
@@ -52,7 +53,7 @@ export interface InfluxRequest {
   /** The client's address. */
   readonly client: string;
   /** Aborted when the client disconnects before it has its response. */
-  readonly signal: AbortSignal;
+  readonly signal: CancelSignal;
   /** To be awaited by routes that read, if this request writes. */
   beforeWriting(): Promise<void> | undefined;
 }

@@ -3,6 +3,8 @@
  * they have their own body parsing and error format.
  */
 import type { FastifyInstance, FastifyReply, FastifyRequest } from "fastify";
+import { Cancellation } from "../../../base/cancellation.ts";
+import type { CancelSignal } from "../../../base/cancellation.ts";
 import type { CronosError } from "../../../base/errors.ts";
 import { isCronosError } from "../../../base/errors.ts";
 import type { SeriesCaller } from "../../../engine/operations/series-access.ts";
@@ -71,11 +73,11 @@ function addRoutes(
       if (request.method === "OPTIONS") return send(request, reply, { status: 200 });
       const route = routeOf(routes, request);
       if (route === undefined) return send(request, reply, notAllowed(routes));
-      const gone = new AbortController();
+      const gone = new Cancellation();
       reply.raw.once("close", () => {
         if (!reply.raw.writableFinished) gone.abort();
       });
-      const asked = requestOf(request, gone.signal);
+      const asked = requestOf(request, gone);
       const caller = route.isOpen === true ? "nobody" : await callerOf(asked, backend.access);
       const { limits } = backend;
       if (limits?.isOn === true && caller !== "nobody") {
@@ -117,7 +119,7 @@ function senderOf(caller: SeriesCaller, address: string): string {
   return isNamed ? `${caller.label}:${address}` : address;
 }
 
-function requestOf(request: FastifyRequest, signal: AbortSignal): Omit<InfluxRequest, "caller"> {
+function requestOf(request: FastifyRequest, signal: CancelSignal): Omit<InfluxRequest, "caller"> {
   const query = new Map<string, string>();
   for (const [name, value] of Object.entries(request.query as Record<string, unknown>)) {
     const first: unknown = Array.isArray(value) ? value[0] : value;
