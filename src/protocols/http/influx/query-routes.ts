@@ -1,6 +1,6 @@
 /** Queries: GET and POST /query of 1.x; and all other routes that read. */
 import { Readable } from "node:stream";
-import { constants, createGzip, gzipSync } from "node:zlib";
+import { constants, createGzip } from "node:zlib";
 import { isError } from "../../../base/any-realm.ts";
 import { isCronosError } from "../../../base/errors.ts";
 import { whileAllowed } from "../../../engine/auth/while-allowed.ts";
@@ -14,6 +14,7 @@ import { csvText } from "./encode-csv.ts";
 import { indentedJson, jsonChunks, jsonDocument } from "./encode-json.ts";
 import { msgpackBytes } from "./encode-msgpack.ts";
 import { gathered } from "./gather.ts";
+import { gzipWhole } from "./gzip-whole.ts";
 import type { InfluxAnswer, InfluxBackend, InfluxRequest, InfluxRoute } from "./influx-route.ts";
 import { influxError } from "./influx-route.ts";
 import { influxLegacyRoutes } from "./legacy-routes.ts";
@@ -212,7 +213,7 @@ function packed(
     return { status: 200, headers, body };
   }
   if (!(body instanceof Readable) && body.length <= GZIP_CHUNK_BYTES) {
-    const bytes = gzipSync(body, { level: constants.Z_BEST_SPEED });
+    const bytes = gzipWhole(typeof body === "string" ? Buffer.from(body) : body);
     return { status: 200, headers: { ...headers, "content-encoding": "gzip" }, body: bytes };
   }
   const source = body instanceof Readable ? body : Readable.from([body]);
