@@ -492,12 +492,13 @@ function observeResponses(server: FastifyInstance, options: HttpOptions): void {
   if (onResponse === undefined) return;
   const routes = [...options.routes, ...(options.influx?.routes ?? [])];
   const pathOf = new Map(routes.map(({ path }) => [fastifyPath(path), path]));
-  server.addHook("onResponse", async (request, reply) => {
+  server.addHook("onResponse", (request, reply, done) => {
     onResponse({
       method: request.method,
       path: pathOf.get(request.routeOptions.url ?? "") ?? "other",
       status: reply.statusCode,
       durationMs: reply.elapsedTime,
     });
+    done();
   });
 }

@@ -20,7 +20,7 @@ export class OpenConnections {
     });
     server.on("request", ({ socket }, response) => {
       this.#change(socket, 1);
-      response.once("close", () => this.#change(socket, -1));
+      response.on("close", () => this.#change(socket, -1));
     });
   }
 

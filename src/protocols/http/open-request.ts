@@ -34,7 +34,7 @@ export function listRequests(server: FastifyInstance, options: OpenRequestsOptio
     const client = new OpenRequest(request, options);
     clients.add(client);
     listed.set(request, client);
-    reply.raw.once("close", () => {
+    reply.raw.on("close", () => {
       client.closed();
       clients.remove(client);
     });

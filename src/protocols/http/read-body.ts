@@ -73,7 +73,9 @@ function formOf({ routeOptions }: FastifyRequest): BodyForm {
 
 /** Whether the body goes to the route while it comes, and is never in memory as a whole. */
 export function isStreamed(request: FastifyRequest): boolean {
-  const [type = ""] = (request.headers["content-type"] ?? "").toLowerCase().split(";");
+  const header = request.headers["content-type"];
+  if (header === undefined) return false;
+  const [type = ""] = header.toLowerCase().split(";");
   return formOf(request) === "text or lines" && lineTypes.includes(type.trim());
 }
 

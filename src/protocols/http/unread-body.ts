@@ -26,13 +26,14 @@ export interface UnreadBodyOptions {
 /** Installs this behaviour in the server. */
 export function answerBeforeBody(server: FastifyInstance, options: UnreadBodyOptions): void {
   askFirst(server);
-  server.addHook("onSend", async (request, reply, payload: unknown) => {
+  // oxlint-disable-next-line max-params -- the framework's hook
+  server.addHook("onSend", (request, reply, payload: unknown, done) => {
     const { raw, headers } = request;
     const isWhole = typeof payload === "string" || Buffer.isBuffer(payload);
     // If the body is complete, there is nothing to wait for.
-    if (!isWhole || raw.complete !== false || !hasBody(headers)) return payload;
+    if (!isWhole || raw.complete !== false || !hasBody(headers)) return done();
     reply.header("connection", "close").header("content-length", Buffer.byteLength(payload));
-    return untilBodyEnds(payload, raw, options);
+    done(null, untilBodyEnds(payload, raw, options));
   });
 }
 
@@ -68,8 +69,10 @@ function askFirst(server: FastifyInstance): void {
     asking.add(request);
     server.server.emit("request", request, response);
   });
-  server.addHook("preParsing", async (request, reply) => {
+  // oxlint-disable-next-line max-params -- the framework's hook
+  server.addHook("preParsing", (request, reply, _payload, done) => {
     if (asking.has(request.raw) && mayCome(request)) reply.raw.writeContinue();
+    done();
   });
 }
 

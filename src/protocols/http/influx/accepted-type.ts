@@ -1,4 +1,5 @@
 /** The form of an answer by the Accept header, as in 1.8: the first known one of most weight. */
+import { memoize } from "../../../base/maps.ts";
 import type { InfluxRequest } from "./influx-route.ts";
 
 export type AnswerType = "application/json" | "text/csv" | "application/x-msgpack";
@@ -13,7 +14,15 @@ const forms: readonly (readonly [type: string, subtype: string, answer: AnswerTy
 
 /** JSON for all types that are unknown. */
 export function acceptedType({ headers }: Pick<InfluxRequest, "headers">): AnswerType {
-  const ranges = String(headers["accept"] ?? "")
+  return cachedType(String(headers["accept"] ?? ""));
+}
+
+/** A client sends the same header with every request. */
+const HEADERS_MAX = 32;
+const cachedType = memoize(HEADERS_MAX, typeFor);
+
+function typeFor(accept: string): AnswerType {
+  const ranges = accept
     .split(",")
     .map(mediaRange)
     .filter(({ weight }) => weight > 0)

@@ -23,6 +23,7 @@ import { INFLUX_BODY_BYTES_MAX, influxError, influxVersion } from "./influx-rout
 import { goJson } from "./go-json.ts";
 import { readOnlyAccess } from "./read-only-access.ts";
 
+const noBody = Buffer.alloc(0);
 const allMethods = ["DELETE", "GET", "HEAD", "OPTIONS", "PATCH", "POST", "PUT"] as const;
 
 /** What the framework accepts as a Content-Type: type/subtype, with parameters or without. */
@@ -42,11 +43,13 @@ export function serveInflux(server: FastifyInstance, options: InfluxOptions): vo
     scope.removeAllContentTypeParsers();
     const read = { parseAs: "buffer", bodyLimit: INFLUX_BODY_BYTES_MAX } as const;
     scope.addContentTypeParser("*", read, (_request, body, done) => done(null, body));
-    scope.addHook("onRequest", async ({ raw }) => {
+    scope.addHook("onRequest", ({ raw }, _reply, done) => {
       // InfluxDB's clients send empty or made-up types, to which the framework would answer 415.
-      if (!mediaType.test(raw.headers["content-type"] ?? "")) delete raw.headers["content-type"];
+      const type = raw.headers["content-type"];
+      if (type !== undefined && !mediaType.test(type)) delete raw.headers["content-type"];
+      done();
     });
-    answerErrors(scope, options);
+    scope.setErrorHandler((thrown, _request, reply) => sendError(thrown, reply, options));
     const paths = new Set(options.routes.map(({ path }) => path));
     for (const path of paths) {
       addRoutes(scope, options.routes.filter((each) => each.path === path), options);
@@ -58,46 +61,60 @@ export function serveInflux(server: FastifyInstance, options: InfluxOptions): vo
 function addRoutes(
   scope: FastifyInstance,
   routes: readonly InfluxRoute[],
-  { backend, endless }: InfluxOptions,
+  options: InfluxOptions,
 ): void {
+  const { backend } = options;
   scope.route({
     method: [...allMethods],
     url: (routes[0]?.path ?? "").replaceAll(/\{(\w+)\}/g, ":$1"),
     bodyLimit: INFLUX_BODY_BYTES_MAX,
-    onRequest: async (request) => {
-      const route = routeOf(routes, request);
-      if (route === undefined || route.isOpen === true || !hasLargeBody(request.headers)) return;
-      await callerOf(requestOf(request, AbortSignal.abort()), backend.access);
+    onRequest: (request, _reply, done) => {
+      const route = hasLargeBody(request.headers) ? routeOf(routes, request) : undefined;
+      if (route === undefined || route.isOpen === true) return done();
+      callerOf(requestOf(request, new Cancellation()), backend.access).then(() => done(), done);
     },
-    handler: async (request, reply) => {
-      if (request.method === "OPTIONS") return send(request, reply, { status: 200 });
-      const route = routeOf(routes, request);
-      if (route === undefined) return send(request, reply, notAllowed(routes));
-      const gone = new Cancellation();
-      reply.raw.once("close", () => {
-        if (!reply.raw.writableFinished) gone.abort();
-      });
-      const asked = requestOf(request, gone);
-      const caller = route.isOpen === true ? "nobody" : await callerOf(asked, backend.access);
-      const { limits } = backend;
-      if (limits?.isOn === true && caller !== "nobody") {
-        const place = { account: caller.account, key: caller.key };
-        admitRequest(reply, { limits, place, bodyBytes: asked.body.length });
-      }
-      if (route.counts !== undefined) {
-        backend.requests.count(route.counts, senderOf(caller, request.ip));
-      }
-      const writes = route.reads !== true && !route.methods.includes("GET");
-      if (route.isOpen !== true) await beforeRunning(request, writes);
-      const answer = await route.handle({ ...asked, caller }, backendFor(request, backend));
-      const { finish } = answer;
-      if (finish !== undefined) {
-        endless?.add(finish);
-        reply.raw.once("close", () => endless?.delete(finish));
-      }
-      return send(request, reply, answer);
+    // The framework would watch the response stream if the handler returned a promise.
+    handler: (request, reply) => {
+      answerOf(reply, routes, options)
+        .then((answer) => void send(request, reply, answer))
+        .catch((thrown: unknown) => void sendError(thrown, reply, options));
     },
   });
+}
+
+async function answerOf(
+  reply: FastifyReply,
+  routes: readonly InfluxRoute[],
+  { backend, endless }: InfluxOptions,
+): Promise<InfluxAnswer> {
+  const { request } = reply;
+  if (request.method === "OPTIONS") return { status: 200 };
+  const route = routeOf(routes, request);
+  if (route === undefined) return notAllowed(routes);
+  const gone = new Cancellation();
+  reply.raw.on("close", () => {
+    if (!reply.raw.writableFinished) gone.abort();
+  });
+  const asked = requestOf(request, gone);
+  const caller = route.isOpen === true ? "nobody" : await callerOf(asked, backend.access);
+  const { limits } = backend;
+  if (limits?.isOn === true && caller !== "nobody") {
+    const place = { account: caller.account, key: caller.key };
+    admitRequest(reply, { limits, place, bodyBytes: asked.body.length });
+  }
+  if (route.counts !== undefined) {
+    backend.requests.count(route.counts, senderOf(caller, request.ip));
+  }
+  const writes = route.reads !== true && !route.methods.includes("GET");
+  const held = route.isOpen !== true && beforeRunning(request, writes);
+  if (held) await held;
+  const answer = await route.handle(Object.assign(asked, { caller }), backendFor(request, backend));
+  const { finish } = answer;
+  if (finish !== undefined) {
+    endless?.add(finish);
+    reply.raw.once("close", () => endless?.delete(finish));
+  }
+  return answer;
 }
 
 function backendFor(request: FastifyRequest, backend: InfluxBackend): InfluxBackend {
@@ -121,7 +138,9 @@ function senderOf(caller: SeriesCaller, address: string): string {
 
 function requestOf(request: FastifyRequest, signal: CancelSignal): Omit<InfluxRequest, "caller"> {
   const query = new Map<string, string>();
-  for (const [name, value] of Object.entries(request.query as Record<string, unknown>)) {
+  const parsed = request.query as Record<string, unknown>;
+  for (const name of Object.keys(parsed)) {
+    const value = parsed[name];
     const first: unknown = Array.isArray(value) ? value[0] : value;
     query.set(name, String(first));
   }
@@ -130,7 +149,7 @@ function requestOf(request: FastifyRequest, signal: CancelSignal): Omit<InfluxRe
     params: request.params as Record<string, string>,
     query,
     headers: request.headers,
-    body: Buffer.isBuffer(request.body) ? request.body : Buffer.alloc(0),
+    body: Buffer.isBuffer(request.body) ? request.body : noBody,
     client: `${request.ip}:${request.socket.remotePort ?? 0}`,
     signal,
     beforeWriting: () => beforeRunning(request, true),
@@ -145,7 +164,7 @@ function send(request: FastifyRequest, reply: FastifyReply, answer: InfluxAnswer
   reply.header("request-id", id).header("x-request-id", id);
   reply.header("x-influxdb-build", "OSS").header("x-influxdb-version", influxVersion);
   allowOrigin(request, reply);
-  for (const [name, value] of Object.entries(headers)) reply.header(name, value);
+  reply.headers(headers);
   const isPlain = typeof body === "object" && Object.getPrototypeOf(body) === Object.prototype;
   const sent = isPlain ? `${goJson(body)}\n` : body;
   // To the type of a text the framework would add a charset, which 1.x does not send.
@@ -193,18 +212,17 @@ function notAllowed(routes: readonly InfluxRoute[]): InfluxAnswer {
   };
 }
 
-function answerErrors(scope: FastifyInstance, { onFault }: InfluxOptions): void {
-  scope.setErrorHandler((thrown, request, reply) => {
-    const { status, body, fault } = httpError(thrown);
-    if (fault !== undefined) onFault(fault, shownRequest(request));
-    const isLongBody = status === 413 && !isCronosError(thrown);
-    const text = isLongBody ? "Request Entity Too Large" : body.error.message;
-    if (isCronosError(thrown, "UNAUTHENTICATED") && !isFromConsole(request.headers)) {
-      reply.header("www-authenticate", 'Basic realm="InfluxDB"');
-    }
-    if (isCronosError(thrown, "LIMIT_EXCEEDED")) {
-      reply.header("retry-after", secondsToRetry(thrown));
-    }
-    return send(request, reply, influxError(status, text));
-  });
+function sendError(thrown: unknown, reply: FastifyReply, { onFault }: InfluxOptions): FastifyReply {
+  const { request } = reply;
+  const { status, body, fault } = httpError(thrown);
+  if (fault !== undefined) onFault(fault, shownRequest(request));
+  const isLongBody = status === 413 && !isCronosError(thrown);
+  const text = isLongBody ? "Request Entity Too Large" : body.error.message;
+  if (isCronosError(thrown, "UNAUTHENTICATED") && !isFromConsole(request.headers)) {
+    reply.header("www-authenticate", 'Basic realm="InfluxDB"');
+  }
+  if (isCronosError(thrown, "LIMIT_EXCEEDED")) {
+    reply.header("retry-after", secondsToRetry(thrown));
+  }
+  return send(request, reply, influxError(status, text));
 }
