@@ -31,6 +31,8 @@ export async function* executeSelect(
     pacer: new Pacer(context),
     countPoints: pointCounter(context.limits.pointsMax),
   };
+  const { seamless, limits } = context;
+  const wanted = seamless && { from: seamless.from, to: seamless.to - 1n, isAscending: true };
   let hasRows = false;
   try {
     const run = prepareSelect(compiled, settings, []);
@@ -39,10 +41,19 @@ export async function* executeSelect(
         if (settings.pacer.isDue()) await settings.pacer.pause();
         continue;
       }
-      for await (const chunk of groupChunks(run, group, context)) {
-        hasRows = true;
-        yield chunk;
+      let kept: (readonly Value[])[] = [];
+      for await (const rows of run.rows(group, wanted)) {
+        for (const row of rows) {
+          if (kept.length === limits.chunkRows) {
+            yield chunkOf(run, group, { rows: kept, isPartial: true });
+            kept = [];
+          }
+          kept.push(row);
+        }
       }
+      if (kept.length === 0) continue;
+      hasRows = true;
+      yield chunkOf(run, group, { rows: kept, isPartial: false });
     }
   } finally {
     memory.end();
@@ -51,36 +62,12 @@ export async function* executeSelect(
   if (!hasRows) for (const message of warnings) given.warn(message);
 }
 
-/** The rows of a group in chunks of bounded size. */
-async function* groupChunks(
-  run: SelectRun,
-  group: Group,
-  context: SelectContext,
-): AsyncGenerator<SeriesChunk> {
-  const { columns, types, compiled } = run.plan;
-  const { timeZone } = compiled.statement;
-  const zone = timeZone === undefined ? {} : { timeZone };
-  const { chunkRows } = context.limits;
-  const chunk = (rows: readonly (readonly Value[])[], isPartial: boolean): SeriesChunk => ({
-    name: group.name,
-    tags: group.tags,
-    columns,
-    types,
-    rows,
-    isPartial,
-    ...zone,
-  });
-  let kept: (readonly Value[])[] = [];
-  const { seamless } = context;
-  const wanted = seamless && { from: seamless.from, to: seamless.to - 1n, isAscending: true };
-  for await (const rows of run.rows(group, wanted)) {
-    for (const row of rows) {
-      if (kept.length === chunkRows) {
-        yield chunk(kept, true);
-        kept = [];
-      }
-      kept.push(row);
-    }
-  }
-  if (kept.length > 0) yield chunk(kept, false);
+function chunkOf(
+  { plan }: SelectRun,
+  { name, tags }: Group,
+  { rows, isPartial }: Pick<SeriesChunk, "rows" | "isPartial">,
+): SeriesChunk {
+  const { timeZone } = plan.compiled.statement;
+  const chunk = { name, tags, columns: plan.columns, types: plan.types, rows, isPartial };
+  return timeZone === undefined ? chunk : { ...chunk, timeZone };
 }

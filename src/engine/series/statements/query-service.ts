@@ -183,11 +183,30 @@ export class QueryService {
         yield { kind: "end", statementId, messages: [], error: "not executed" };
         continue;
       }
-      const run = { request, query, memory, pause, statementId };
-      for await (const event of this.#runStatement(statement, run)) {
-        if (event.kind === "end") hasFailed = event.error !== undefined;
-        yield event;
+      const messages: Message[] = [];
+      const run = { request, query, memory, pause, statementId, messages };
+      let error: ReturnType<typeof toldError> | undefined;
+      let isEmpty = true;
+      try {
+        if (request.isReadOnly && changesSomething(statement)) {
+          messages.push({ level: "warning", text: deprecation(statement) });
+        }
+        for await (const series of this.#answer(statement, run)) {
+          query.signal.throwIfAborted();
+          if (request.isGathered === true) {
+            memory.hold(series.rows.length * series.columns.length * GATHERED_CELL_BYTES);
+          }
+          isEmpty = false;
+          yield { kind: "series", statementId, series };
+        }
+        messages.push(...retentionNotes(statement, this.#stateOf(request)));
+      } catch (thrown) {
+        error = toldError(thrown);
+        hasFailed = true;
       }
+      // Hints are for answers without rows; with an error there are no warnings.
+      const told = messages.filter(({ level }) => (level === "info" ? isEmpty : !error));
+      yield { kind: "end", statementId, messages: told, error: undefined, ...error };
     }
   }
 
@@ -196,42 +215,16 @@ export class QueryService {
     this.registry.killAll();
   }
 
-  async *#runStatement(
-    statement: Statement,
-    run: Omit<StatementRun, "messages"> & { readonly statementId: number },
-  ): AsyncGenerator<QueryEvent, void, undefined> {
-    const { request, statementId } = run;
-    const messages: Message[] = [];
-    let error: { readonly error: string; readonly code: ErrorCode } | undefined;
-    let isEmpty = true;
-    try {
-      if (request.isReadOnly && changesSomething(statement)) {
-        messages.push({ level: "warning", text: deprecation(statement) });
-      }
-      const answer = this.#answer(statement, { ...run, messages });
-      for await (const series of answer) {
-        run.query.signal.throwIfAborted();
-        if (request.isGathered === true) {
-          run.memory.hold(series.rows.length * series.columns.length * GATHERED_CELL_BYTES);
-        }
-        isEmpty = false;
-        yield { kind: "series", statementId, series };
-      }
-      messages.push(...retentionNotes(statement, this.#stateOf(request)));
-    } catch (thrown) {
-      error = toldError(thrown);
-    }
-    // Hints are for answers without rows; with an error there are no warnings.
-    const isWanted = ({ level }: Message): boolean =>
-      level === "info" ? isEmpty : error === undefined;
-    const told = messages.filter(isWanted);
-    yield { kind: "end", statementId, messages: told, error: undefined, ...error };
+  /** Not a generator itself: each level of generators costs several promises per chunk. */
+  #answer(statement: Statement, run: StatementRun): AsyncIterable<ResultSeries> {
+    run.query.signal.throwIfAborted();
+    if (statement.kind !== "select") return this.#command(statement, run);
+    if (statement.into !== undefined) return this.#selectInto(statement, run);
+    return this.#chunks(statement, run, { rowsMax: this.#limits.rowsMax });
   }
 
-  async *#answer(statement: Statement, run: StatementRun): AsyncGenerator<ResultSeries> {
+  async *#command(statement: Statement, run: StatementRun): AsyncGenerator<ResultSeries> {
     const { request, query } = run;
-    query.signal.throwIfAborted();
-    if (statement.kind === "select") return yield* this.#select(statement, run);
     if (statement.kind === "explain") return yield* this.#explain(statement, run);
     if (statement.kind === "kill query") return this.registry.kill(statement.id);
     const { shard, models, access, runContinuous } = this.#options;
@@ -339,12 +332,11 @@ export class QueryService {
     return { models, view: shard.tip, database, now: BigInt(clock.now()) * 1_000_000n };
   }
 
-  async *#select(
+  async *#selectInto(
     statement: SelectStatement,
     run: StatementRun,
   ): AsyncGenerator<ResultSeries, void, undefined> {
-    const { into } = statement;
-    if (into === undefined) return yield* this.#counted(this.#chunks(statement, run));
+    const into = must(statement.into);
     const database = into.database === "" ? run.request.database : into.database;
     this.#options.models.catalog.needDatabase(database);
     const chunks = this.#chunks(statement, run);
@@ -354,31 +346,30 @@ export class QueryService {
     yield writtenTable(count);
   }
 
-  /** Ends the query when it answers too many rows. */
-  async *#counted(chunks: AsyncIterable<SeriesChunk>): AsyncGenerator<SeriesChunk> {
-    const { rowsMax } = this.#limits;
-    let rows = 0;
-    for await (const chunk of chunks) {
-      rows += chunk.rows.length;
-      if (rowsMax > 0 && rows > rowsMax) {
-        throw new CronosError("TOO_LARGE", `max-select-rows limit exceeded: (${rows}/${rowsMax})`);
-      }
-      yield chunk;
-    }
-  }
-
+  /** Fails after more than `rowsMax` rows; 0: no limit. */
   async *#chunks(
     statement: SelectStatement,
     run: StatementRun,
-    counters?: ReadCounters,
+    { counters, rowsMax = 0 }: { readonly counters?: ReadCounters; readonly rowsMax?: number } = {},
   ): AsyncGenerator<SeriesChunk, void, undefined> {
-    const opening = openToSelect({ ...this.#options, tags: this.#tags }, this.#paceOf(run));
+    const { shard, models } = this.#options;
+    const opening = openToSelect({ shard, models, tags: this.#tags }, this.#paceOf(run));
     const { data, shards, release } = opening instanceof Promise ? await opening : opening;
     try {
-      yield* this.#options.select(statement, {
-        ...this.#contextOf(run, counters?.over(data) ?? data),
-        shards: shards && (counters?.overShards(shards) ?? shards),
-      });
+      const context = this.#contextOf(
+        run,
+        counters?.over(data) ?? data,
+        shards && (counters?.overShards(shards) ?? shards),
+      );
+      let rows = 0;
+      for await (const chunk of this.#options.select(statement, context)) {
+        rows += chunk.rows.length;
+        if (rowsMax > 0 && rows > rowsMax) {
+          const message = `max-select-rows limit exceeded: (${rows}/${rowsMax})`;
+          throw new CronosError("TOO_LARGE", message);
+        }
+        yield chunk;
+      }
     } finally {
       release();
     }
@@ -388,12 +379,15 @@ export class QueryService {
     return { signal: query.signal, pause, clock: () => this.#options.clock.monotonic() };
   }
 
-  #contextOf(run: StatementRun, data: SelectData): SelectContext {
+  #contextOf(run: StatementRun, data: SelectData, shards?: SelectContext["shards"]): SelectContext {
     const { request, memory, messages } = run;
     const { clock, random } = this.#options;
     return {
-      ...this.#paceOf(run),
+      signal: run.query.signal,
+      pause: run.pause,
+      clock: () => clock.monotonic(),
       data,
+      shards,
       database: request.database,
       policy: request.policy,
       now: BigInt(clock.now()) * 1_000_000n,
@@ -462,7 +456,7 @@ export class QueryService {
     const counters = new ReadCounters();
     let rows = 0;
     let series = 0;
-    for await (const chunk of this.#chunks(select, run, counters)) {
+    for await (const chunk of this.#chunks(select, run, { counters })) {
       rows += chunk.rows.length;
       if (!chunk.isPartial) series++;
     }

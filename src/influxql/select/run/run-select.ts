@@ -157,7 +157,9 @@ export class SelectRun {
     if (bounds.from > bounds.to) return;
     const filter = new RowFilter(this.plan, memory);
     const { isRaw } = this.plan.compiled;
-    const source = isRaw ? this.#rawRows(group, bounds) : this.#computedRows(group, bounds);
+    const source = isRaw
+      ? this.#rawRows(group, bounds)
+      : this.#joinCalls(await this.#compute(group, bounds));
     try {
       for await (const rows of source) {
         const kept = filter.take(rows);
@@ -208,34 +210,31 @@ export class SelectRun {
     }
   }
 
-  async *#computedRows(group: Group, all: TimeBounds): AsyncGenerator<Rows> {
+  async #compute(group: Group, all: TimeBounds): Promise<readonly CallSeries[]> {
     const { pacer } = this.#settings;
     if (this.#seamless !== undefined) {
       if (pacer.isDue()) await pacer.pause();
-      yield* this.#joinCalls(await this.#seamless.compute(group, all));
-      return;
+      return this.#seamless.compute(group, all);
     }
-    for await (const bounds of this.#firstBounds(group)) {
-      const part = new Aggregation({ ...this.#aggregateSettings(), bounds });
-      const found = await part.compute(group, pacer);
-      const wanted = rowsWanted(this.plan.compiled.statement) ?? Infinity;
-      if (!found.some(({ times }) => times.length >= wanted)) continue;
-      yield* this.#joinCalls(found);
-      return;
+    const wanted = rowsWanted(this.plan.compiled.statement);
+    if (wanted !== undefined) {
+      for await (const bounds of this.#firstBounds(group, wanted)) {
+        const part = new Aggregation({ ...this.#aggregateSettings(), bounds });
+        const found = await part.compute(group, pacer);
+        if (found.some(({ times }) => times.length >= wanted)) return found;
+      }
     }
-    const series = await this.#aggregation?.compute(group, pacer);
-    if (series !== undefined) yield* this.#joinCalls(series);
+    return (await this.#aggregation?.compute(group, pacer)) ?? [];
   }
 
   /**
    * With LIMIT the first windows may do: bounds to try before all is read, each some times as long
    * as the one before. None where a later point can change an earlier row.
    */
-  async *#firstBounds(group: Group): AsyncGenerator<TimeBounds> {
+  async *#firstBounds(group: Group, wanted: number): AsyncGenerator<TimeBounds> {
     const { plan } = this;
     const { interval, statement } = plan.compiled;
-    const wanted = rowsWanted(statement);
-    if (interval === undefined || wanted === undefined || interval.months > 0) return;
+    if (interval === undefined || interval.months > 0) return;
     if (statement.fill?.mode === "linear" || !plan.calls.every((call) => isOrderless(call))) return;
     if (plan.calls.some((call) => call.args[0]?.kind === "call")) return;
     const all = this.#bounds;
@@ -259,13 +258,17 @@ export class SelectRun {
     const { memory } = this.#settings.context;
     memory.hold(cells * CELL_BYTES);
     try {
-      yield* this.#joinedRows(series);
+      const { pacer } = this.#settings;
+      for (const rows of this.#joinedRows(series)) {
+        yield rows;
+        if (rows.length === ROWS_PER_STEP && pacer.isDue()) await pacer.pause();
+      }
     } finally {
       memory.release(cells * CELL_BYTES);
     }
   }
 
-  async *#joinedRows(series: readonly CallSeries[]): AsyncGenerator<Rows> {
+  *#joinedRows(series: readonly CallSeries[]): Generator<Rows> {
     const { plan } = this;
     const builder = (this.#builder ??= new RowBuilder(plan, this.#slots));
     const state = startRows();
@@ -295,7 +298,6 @@ export class SelectRun {
       if (rows.length < ROWS_PER_STEP) continue;
       yield rows;
       rows = [];
-      if (this.#settings.pacer.isDue()) await this.#settings.pacer.pause();
     }
     yield rows;
   }

@@ -100,9 +100,7 @@ async function answer(asked: Asked, backend: InfluxBackend): Promise<InfluxAnswe
     return { status: 204 };
   }
   try {
-    // Errors of the query as a whole are thrown when its first event is read.
-    const first = await events.next();
-    return await encoded(joined(first.done === true ? [] : [first.value], events), asked);
+    return await encoded(events, asked);
   } catch (error) {
     const isBusy = isCronosError(error, "OVERLOADED");
     if (isBusy || isCronosError(error)) return influxError(isBusy ? 503 : 500, error.message);
@@ -159,8 +157,14 @@ function isGathered({ request, parameters }: Asked): boolean {
   return type === "application/json" && isPretty && parameters.get("chunked") !== "true";
 }
 
+/** Errors of the query as a whole are thrown by its first event, and decide the status. */
+async function started(events: AsyncGenerator<QueryEvent>): Promise<AsyncIterable<QueryEvent>> {
+  const first = await events.next();
+  return joined(first.done === true ? [] : [first.value], events);
+}
+
 async function encoded(
-  events: AsyncIterable<QueryEvent>,
+  events: AsyncGenerator<QueryEvent>,
   asked: Asked,
 ): Promise<InfluxAnswer> {
   const { request, parameters } = asked;
@@ -170,12 +174,13 @@ async function encoded(
     return packed({ type, body: await msgpackBytes(events, unit) }, request);
   }
   if (type === "text/csv") {
-    return packed({ type, body: Readable.from(gathered(csvText(events, unit))) }, request);
+    const pieces = gathered(csvText(await started(events), unit));
+    return packed({ type, body: Readable.from(pieces) }, request);
   }
   if (parameters.get("chunked") === "true") {
-    return packed({ type, body: Readable.from(jsonChunks(events, unit)) }, request);
+    return packed({ type, body: Readable.from(jsonChunks(await started(events), unit)) }, request);
   }
-  const document = gathered(jsonDocument(events, unit));
+  const document = jsonDocument(events, unit);
   if (!isGathered(asked)) {
     return packed({ type, body: await shortOrStream(document) }, request);
   }
