@@ -4,6 +4,7 @@
  * read as another tree.
  */
 import { unreachable } from "../base/assert.ts";
+import { floorDivide } from "../base/bigints.ts";
 import { dayOf } from "../base/calendar.ts";
 import type { Binary, Expression, Reference } from "./ast.ts";
 import { formatDuration, formatMonths } from "./duration.ts";
@@ -102,17 +103,35 @@ export function printNumber(value: number): string {
   return Number.isInteger(value) ? `${BigInt(value)}.000` : plainDigits(value);
 }
 
+const DAY_NS = 86_400_000_000_000n;
+/** The day that was printed last: consecutive rows are mostly of one day. */
+let lastDay = { start: 0n, text: "1970-01-01T" };
+/** "hh:mm:" by minute of the day, and "ssZ" by second; filled on demand. */
+const minuteTexts = new Array<string | undefined>(1440);
+const secondTexts = new Array<string | undefined>(60);
+
 /** RFC 3339 in UTC, with as many decimals as it needs. */
 export function printTime(ns: bigint): string {
-  const nanos = ((ns % 1_000_000_000n) + 1_000_000_000n) % 1_000_000_000n;
-  const { days, secondOfDay } = daysOf((ns - nanos) / 1_000_000_000n);
-  const { year, month, day } = dayOf(days);
-  const clock = [secondOfDay / 3600, (secondOfDay / 60) % 60, secondOfDay % 60]
-    .map((part) => String(Math.floor(part)).padStart(2, "0"))
-    .join(":");
-  const fraction = nanos === 0n ? "" : `.${String(nanos).padStart(9, "0").replace(/0+$/, "")}`;
-  const date = `${String(year).padStart(4, "0")}-${pad(month)}-${pad(day)}`;
-  return `${date}T${clock}${fraction}Z`;
+  let inDay = Number(ns - lastDay.start);
+  if (inDay < 0 || inDay >= 86_400e9) {
+    lastDay = dayAt(ns);
+    inDay = Number(ns - lastDay.start);
+  }
+  const seconds = Math.floor(inDay / 1e9);
+  const nanos = inDay - seconds * 1e9;
+  const minute = Math.floor(seconds / 60);
+  const second = seconds - minute * 60;
+  const clock = (minuteTexts[minute] ??= `${pad(Math.floor(minute / 60))}:${pad(minute % 60)}:`);
+  if (nanos === 0) return lastDay.text + clock + (secondTexts[second] ??= `${pad(second)}Z`);
+  const fraction = String(nanos).padStart(9, "0").replace(/0+$/, "");
+  return `${lastDay.text}${clock}${pad(second)}.${fraction}Z`;
+}
+
+function dayAt(ns: bigint): typeof lastDay {
+  const days = floorDivide(ns, DAY_NS);
+  const { year, month, day } = dayOf(Number(days));
+  const text = `${String(year).padStart(4, "0")}-${pad(month)}-${pad(day)}T`;
+  return { start: days * DAY_NS, text };
 }
 
 /** RFC 3339 in a zone whose clock is `offset` ns ahead of UTC then. */
@@ -127,9 +146,4 @@ export function printLocalTime(ns: bigint, offset: bigint): string {
 
 function pad(part: number): string {
   return String(part).padStart(2, "0");
-}
-
-function daysOf(seconds: bigint): { days: number; secondOfDay: number } {
-  const secondOfDay = Number(((seconds % 86_400n) + 86_400n) % 86_400n);
-  return { days: Number((seconds - BigInt(secondOfDay)) / 86_400n), secondOfDay };
 }

@@ -154,7 +154,7 @@ export class SelectedBatch implements PointBatch {
     this.count = rows.length;
     this.#batch = batch;
     this.#rows = rows;
-    this.#offsets = Float64Array.from(rows, (row) => offsets[row] ?? 0);
+    this.#offsets = pickFloats(offsets, rows);
     this.firstOffset = this.#offsets[0] ?? 0;
     this.lastOffset = this.#offsets[rows.length - 1] ?? 0;
   }
@@ -179,14 +179,14 @@ export function selectRows(column: Column, rows: Uint32Array): Column {
     present === undefined ? undefined : Uint8Array.from(rows, (row) => present[row] ?? 0);
   switch (column.type) {
     case fieldType.float:
-      return { ...column, values: pickFloats(column.values, rows), present: kept };
+      return { type: column.type, values: pickFloats(column.values, rows), present: kept };
     case fieldType.integer: {
       const { values } = column;
       const picked =
         values instanceof Float64Array
           ? pickFloats(values, rows)
           : BigInt64Array.from(rows, (row) => values[row] ?? 0n);
-      return { ...column, values: picked, present: kept };
+      return { type: column.type, values: picked, present: kept };
     }
     case fieldType.unsigned: {
       const { values } = column;
@@ -194,7 +194,7 @@ export function selectRows(column: Column, rows: Uint32Array): Column {
         values instanceof Float64Array
           ? pickFloats(values, rows)
           : BigUint64Array.from(rows, (row) => values[row] ?? 0n);
-      return { ...column, values: picked, present: kept };
+      return { type: column.type, values: picked, present: kept };
     }
     case fieldType.string:
       return {

@@ -217,7 +217,8 @@ export class BestAccumulator implements Accumulator {
     return true;
   }
 
-  #bestRow({ column, from, to }: PointSpan): number {
+  #bestRow(span: PointSpan): number {
+    const { column, from, to } = span;
     switch (this.#kind) {
       case "first":
         for (let i = from; i < to; i++) if (has(column, i)) return i;
@@ -227,12 +228,12 @@ export class BestAccumulator implements Accumulator {
         return -1;
       case "min":
         return column.values instanceof Float64Array
-          ? leastFloat(column.values, column.present, [from, to])
-          : extremeRow(column, [from, to], -1);
+          ? leastFloat(column.values, column.present, span)
+          : extremeRow(column, span, -1);
       case "max":
         return column.values instanceof Float64Array
-          ? greatestFloat(column.values, column.present, [from, to])
-          : extremeRow(column, [from, to], 1);
+          ? greatestFloat(column.values, column.present, span)
+          : extremeRow(column, span, 1);
     }
   }
 
@@ -284,12 +285,12 @@ export function isBetterAtOneTime(
   return typeof value === "boolean" && kind === "first" ? value < before : value > before;
 }
 
-type Rows = readonly [from: number, to: number];
+type Rows = Pick<PointSpan, "from" | "to">;
 
 function leastFloat(
   values: Float64Array,
   present: Uint8Array | undefined,
-  [from, to]: Rows,
+  { from, to }: Rows,
 ): number {
   let best = Infinity;
   let row = -1;
@@ -306,7 +307,7 @@ function leastFloat(
 function greatestFloat(
   values: Float64Array,
   present: Uint8Array | undefined,
-  [from, to]: Rows,
+  { from, to }: Rows,
 ): number {
   let best = -Infinity;
   let row = -1;
@@ -320,7 +321,7 @@ function greatestFloat(
   return row;
 }
 
-function extremeRow(column: Column, [from, to]: Rows, sign: 1 | -1): number {
+function extremeRow(column: Column, { from, to }: Rows, sign: 1 | -1): number {
   let row = -1;
   let best: FieldValue = 0;
   for (let i = from; i < to; i++) {

@@ -266,10 +266,13 @@ export class Aggregation {
     const type = typeOf(call, plan.typeOfReference);
     const inOrder = scan.buckets.order();
     const slots = scan.bounds.isAscending ? inOrder : inOrder.toReversed();
+    /** Windows with exactly one result. */
+    let singles = 0;
     for (const slot of slots) {
       const start = scan.buckets.startOf(slot);
       const results = accumulator.results(slot);
       const cells = "next" in results ? await pacer.run(results) : results;
+      if (cells.length === 1) singles++;
       for (const cell of cells) {
         const row = cell.row ?? 0;
         times.push(ownTimes && cell.points !== undefined ? cell.points.time(row) : start);
@@ -283,7 +286,8 @@ export class Aggregation {
     const hasFill = interval !== undefined && fill?.mode !== "none";
     const isFilled = hasFill && factsOf(call).returnsRows !== true;
     if (!isFilled || times.length === 0) return times.length === 0 ? emptySeries : series;
-    if (leaf.grid.isFull(series)) return series;
+    const hasAllWindows = scan.buckets.isDense && !ownTimes && singles === slots.length;
+    if (hasAllWindows || leaf.grid.isFull(series)) return series;
     const filled = await pacer.run(leaf.grid.spread(series));
     fillValues(filled.values, { fill, isCount: call.name === "count", type });
     return filled;

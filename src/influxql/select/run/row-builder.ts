@@ -48,8 +48,12 @@ export class RowBuilder {
   }
 
   build(time: bigint, state: RowState): Value[] {
-    const row: Value[] = [time];
-    for (const column of this.#columns) row.push(finite(column.evaluate(state)));
+    const columns = this.#columns;
+    const row = new Array<Value>(columns.length + 1);
+    row[0] = time;
+    for (let at = 0; at < columns.length; at++) {
+      row[at + 1] = finite((columns[at] as Compiled<RowState>).evaluate(state));
+    }
     return row;
   }
 }

@@ -285,7 +285,8 @@ export class SelectRun {
       const time = nextTime(series, places, isAscending);
       if (time === undefined) break;
       state.points = undefined;
-      for (const [call, { times, values, points, rows: ownRows }] of series.entries()) {
+      for (let call = 0; call < series.length; call++) {
+        const { times, values, points, rows: ownRows } = series[call] as CallSeries;
         const place = places[call] ?? 0;
         if (times[place] === time) {
           state.values[call] = values[place] ?? null;
@@ -327,8 +328,8 @@ function nextTime(
   isAscending: boolean,
 ): bigint | undefined {
   let next: bigint | undefined;
-  for (const [call, { times }] of series.entries()) {
-    const time = times[places[call] ?? 0];
+  for (let call = 0; call < series.length; call++) {
+    const time = series[call]?.times[places[call] ?? 0];
     if (time === undefined) continue;
     if (next === undefined || (isAscending ? time < next : time > next)) next = time;
   }

@@ -87,11 +87,11 @@ export function decodeColumn(reader: SeriesReader, column: StoredColumn): Column
   }
   if (type === fieldType.boolean) {
     const values = decodeFlags(reader, count);
-    return { type, values: spread(values, new Uint8Array(points), present), present };
+    return { type, values: spread(values, Uint8Array, present), present };
   }
   if (type === fieldType.float) {
     const values = decodeFloats(reader, count);
-    return { type, values: spread(values, new Float64Array(points), present), present };
+    return { type, values: spread(values, Float64Array, present), present };
   }
   if ((column.kind & columnKinds.wide) !== 0) {
     const values = spreadBigs(new BigInt64Array(decodeBits(reader, count).buffer), points, present);
@@ -99,7 +99,7 @@ export function decodeColumn(reader: SeriesReader, column: StoredColumn): Column
     return { type, values: new BigUint64Array(values.buffer), present };
   }
   const values = decodeIntegers(reader, count);
-  return { type, values: spread(values, new Float64Array(points), present), present };
+  return { type, values: spread(values, Float64Array, present), present };
 }
 
 function readPresence(reader: SeriesReader, column: StoredColumn): Presence {
@@ -112,8 +112,13 @@ function readPresence(reader: SeriesReader, column: StoredColumn): Presence {
 }
 
 /** Puts the values where the points are that have them. */
-function spread<T extends Float64Array | Uint8Array>(values: T, into: T, present: Presence): T {
+function spread<T extends Float64Array | Uint8Array>(
+  values: T,
+  ArrayType: new (length: number) => T,
+  present: Presence,
+): T {
   if (present === undefined) return values;
+  const into = new ArrayType(present.length);
   let next = 0;
   for (let i = 0; i < present.length; i++) {
     if (present[i] === 1) into[i] = values[next++] as number;
