@@ -21,13 +21,14 @@ const unitSizes: ReadonlyMap<string, bigint> = new Map([...units, ["µ", 1000n]]
 
 /** Reads a span, ns. Fails with 1.x's text; `place` is put after it, as ` at line 1, char 9`. */
 export function parseDuration(text: string, place = ""): bigint {
-  const parts = /^-?(?:\d+(?:ns|ms|[uµmshdw]))+$/u.test(text)
-    ? [...text.matchAll(/(\d+)(ns|ms|[uµmshdw])/gu)]
-    : [];
-  if (parts.length === 0) throw new ParseError(`invalid duration${place}`);
+  if (!/^-?(?:\d+(?:ns|ms|[uµmshdw]))+$/u.test(text)) {
+    throw new ParseError(`invalid duration${place}`);
+  }
   let total = 0n;
   let last = "";
-  for (const [part, digits, unit] of parts) {
+  const parts = /(\d+)(ns|ms|[uµmshdw])/gu;
+  for (let found = parts.exec(text); found !== null; found = parts.exec(text)) {
+    const { 0: part, 1: digits, 2: unit } = found;
     const count = BigInt(digits ?? "0");
     if (count > INT64_MAX) throw new ParseError(`invalid duration${place}`);
     // 64 bits that wrap around, as in 1.x: what overflows twice is not noticed there either.

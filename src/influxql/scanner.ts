@@ -30,6 +30,15 @@ const singles: ReadonlyMap<string, Sign> = new Map(
   ),
 );
 
+/** Runs of characters, for #readWhile(). Each also matches the empty string. */
+const runs = {
+  whitespace: /[ \t\n]*/y,
+  name: /\w*/y,
+  digits: /\d*/y,
+  unit: /[a-zA-Z\d\u00b5]*/y,
+  plainText: /[^"'\\\n]*/y,
+} as const;
+
 export class Scanner {
   /** Without a byte-order mark, line ends made \n; cut at a NUL, which 1.x takes for the end. */
   readonly text: string;
@@ -108,10 +117,10 @@ export class Scanner {
     return char;
   }
 
-  /** Reads on while `isPart` holds; meeting the end there counts as having seen it. */
-  #readWhile(isPart: (char: string) => boolean): string {
+  #readWhile(run: RegExp): string {
     const from = this.#next;
-    while (isPart(this.#peek()) && this.#next < this.text.length) this.#next++;
+    run.lastIndex = from;
+    if (run.test(this.text)) this.#next = run.lastIndex;
     return this.text.slice(from, this.#next);
   }
 
@@ -120,13 +129,13 @@ export class Scanner {
   }
 
   #whitespace(first: string, at: number): Token {
-    const rest = this.#readWhile(isWhitespace);
+    const rest = this.#readWhile(runs.whitespace);
     this.#seeEnd();
     return token("WS", first + rest, at);
   }
 
   #name(first: string, at: number): Token {
-    const word = first + this.#readWhile(isNameChar);
+    const word = first + this.#readWhile(runs.name);
     // A quote inside a word: as in 1.x, only the quoted part counts.
     if (this.#peek() === '"') {
       this.#read();
@@ -148,6 +157,7 @@ export class Scanner {
     const at = Math.max(0, quoteAt - 1);
     let value = "";
     for (;;) {
+      value += this.#readWhile(runs.plainText);
       const char = this.#read();
       if (char === quote) return token("STRING", value, at);
       if (char === end || char === "\n") return token("BADSTRING", value, at);
@@ -170,23 +180,23 @@ export class Scanner {
       const kind = quoted.kind === "IDENT" ? "BOUNDPARAM" : quoted.kind;
       return token(kind, `$${quoted.text}`, at);
     }
-    const name = this.#readWhile(isNameChar);
+    const name = this.#readWhile(runs.name);
     this.#seeEnd();
     return token("BOUNDPARAM", `$${name}`, at);
   }
 
   /** A number, or a span of time when letters follow the digits. */
   #number(first: string, at: number): Token {
-    let digits = first === "." ? "" : first + this.#readWhile(isDigit);
+    let digits = first === "." ? "" : first + this.#readWhile(runs.digits);
     if (first === "." || this.#peek() === ".") {
       if (first !== ".") this.#read();
-      const fraction = this.#readWhile(isDigit);
+      const fraction = this.#readWhile(runs.digits);
       if (fraction !== "") digits += `.${fraction}`;
       return token("NUMBER", digits, at);
     }
     const next = this.#peek();
     if (!isLetter(next) && next !== "µ") return token("INTEGER", digits, at);
-    const rest = this.#readWhile((char) => isLetter(char) || isDigit(char) || char === "µ");
+    const rest = this.#readWhile(runs.unit);
     return token("DURATIONVAL", digits + rest, at);
   }
 

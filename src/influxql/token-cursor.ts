@@ -19,8 +19,9 @@ const DEPTH_MAX = 200;
 export class TokenCursor {
   readonly #scanner: Scanner;
   readonly #parameters: ReadonlyMap<string, BoundValue>;
-  /** The last tokens, newest last; the last #rewound of them are read again. */
+  /** A ring of the last tokens; the last #rewound of them are read again. */
   readonly #recent: Token[] = [];
+  #scanned = 0;
   #rewound = 0;
   #depth = 0;
 
@@ -31,7 +32,7 @@ export class TokenCursor {
 
   /** The next token, white space and comments too. */
   scan(): Token {
-    return this.#bound(this.#take(() => this.#scanner.scan()));
+    return this.#bound(this.#again() ?? this.#keep(this.#scanner.scan()));
   }
 
   /** The next token but white space and comments. */
@@ -44,7 +45,7 @@ export class TokenCursor {
 
   /** The next token read as a regular expression, unless it was taken back. */
   scanRegex(): Token {
-    return this.#bound(this.#take(() => this.#scanner.scanRegex()));
+    return this.#bound(this.#again() ?? this.#keep(this.#scanner.scanRegex()));
   }
 
   /** Undoes the last next(). */
@@ -127,15 +128,13 @@ export class TokenCursor {
     }
   }
 
-  #take(scan: () => Token): Token {
-    const again = this.#recent[this.#recent.length - this.#rewound];
-    if (this.#rewound > 0 && again !== undefined) {
-      this.#rewound--;
-      return again;
-    }
-    const token = scan();
-    this.#recent.push(token);
-    if (this.#recent.length > REWIND_MAX) this.#recent.shift();
+  #again(): Token | undefined {
+    if (this.#rewound === 0) return undefined;
+    return this.#recent[(this.#scanned - this.#rewound--) % REWIND_MAX];
+  }
+
+  #keep(token: Token): Token {
+    this.#recent[this.#scanned++ % REWIND_MAX] = token;
     return token;
   }
 

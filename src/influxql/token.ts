@@ -92,11 +92,15 @@ export function isWhitespace(char: string): boolean {
 }
 
 export function isDigit(char: string): boolean {
-  return char >= "0" && char <= "9" && char.length === 1;
+  if (char.length !== 1) return false;
+  const code = char.charCodeAt(0);
+  return code >= 0x30 && code <= 0x39;
 }
 
 export function isLetter(char: string): boolean {
-  return ((char >= "a" && char <= "z") || (char >= "A" && char <= "Z")) && char.length === 1;
+  if (char.length !== 1) return false;
+  const lower = char.charCodeAt(0) | 0x20;
+  return lower >= 0x61 && lower <= 0x7a;
 }
 
 /** Letters, digits and the underscore: what names without quotes are made of. */

@@ -217,16 +217,19 @@ const rfc3339Pattern = new RegExp(`${date}T${clock}(Z|[+-]\\d\\d:\\d\\d)$`);
 
 /** Reads a time: date, date and time, or RFC 3339; undefined: it is none. */
 export function parseTime(text: string, zone: string | undefined): bigint | undefined {
-  const [, year, month, day, hour, minute, second, fraction, offset] =
-    localPattern.exec(text) ?? rfc3339Pattern.exec(text) ?? [];
-  if (year === undefined) return undefined;
-  const fields = [month, day, hour, minute, second].map((part) => Number(part ?? 0));
-  const [m = 0, d = 0, h = 0, min = 0, s = 0] = fields;
+  const found = rfc3339Pattern.exec(text) ?? localPattern.exec(text);
+  if (found === null) return undefined;
+  const { 1: year, 7: fraction, 8: offset } = found;
+  const m = Number(found[2]);
+  const d = Number(found[3]);
+  const h = Number(found[4] ?? 0);
+  const min = Number(found[5] ?? 0);
+  const s = Number(found[6] ?? 0);
   if (m < 1 || m > 12 || d < 1 || h > 23 || min > 59 || s > 59) return undefined;
   if (d > daysInMonth(Number(year), m)) return undefined;
   const days = daysOf({ year: Number(year), month: m, day: d });
   const seconds = BigInt(days * 86_400 + h * 3600 + min * 60 + s);
-  const nanos = BigInt((fraction ?? "").padEnd(9, "0"));
+  const nanos = fraction === undefined ? 0n : BigInt(fraction.padEnd(9, "0"));
   const local = seconds * 1_000_000_000n + nanos;
   if (offset !== undefined) return local - offsetNs(offset);
   return zone === undefined ? local : instantOf(local, zoneOffset(zone));

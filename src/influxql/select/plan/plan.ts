@@ -130,13 +130,13 @@ function findInputs(
 }
 
 function measurementInput(info: MeasurementInfo): MeasurementInput {
-  const fields = new Map(
-    info.fields.map(({ name, type }): [string, ColumnType] => [name, fieldTypeName(type)]),
-  );
+  const fields = new Map<string, ColumnType>();
+  for (const { name, type } of info.fields) fields.set(name, fieldTypeName(type));
   return { kind: "measurement", info, columns: { fields, tags: new Set(info.tagKeys) } };
 }
 
 function mergedColumns(inputs: readonly Input[]): SourceColumns {
+  if (inputs.length === 1 && inputs[0]?.kind === "measurement") return inputs[0].columns;
   const fields = new Map<string, ColumnType>();
   const tags = new Set<string>();
   for (const { columns } of inputs) {
@@ -180,6 +180,11 @@ function uniqueCalls(fields: readonly Field[]): Call[] {
 
 /** Equal for equal calls. */
 export function callKey(call: Call): string {
+  const first = call.args[0];
+  // The usual call has one field. JSON with a replacer is slow, and never starts with a digit.
+  if (call.args.length === 1 && first?.kind === "reference") {
+    return `${call.name.length} ${call.name} ${first.cast} ${first.name}`;
+  }
   return JSON.stringify(call, (_key, value: unknown) =>
     typeof value === "bigint" ? `${value}n` : value,
   );
