@@ -8,9 +8,10 @@
  */
 import { assert } from "../../../base/assert.ts";
 import type { BatchBuilder } from "./batch-builder.ts";
+import { hasSpecialByte, wordsOf } from "./byte-words.ts";
 import { fieldType } from "../columns/field-type.ts";
 import type { HashedKey, KeyCache } from "./key-cache.ts";
-import { HASH_PRIME, hashSeed } from "./key-cache.ts";
+import { hashSeed, hashStep } from "./key-cache.ts";
 import { byte, KEY_BYTES_MAX, LINE_FIELDS_MAX } from "./line-scan.ts";
 import type { LineSource } from "./line-source.ts";
 import type { FieldSlot, GroupShape, MeasurementShape } from "./measurement-shape.ts";
@@ -45,6 +46,7 @@ export class FastLines {
   #source: LineSource | undefined;
   #batch: BatchBuilder | undefined;
   #bytes: Buffer = Buffer.alloc(0);
+  #words = wordsOf(this.#bytes);
   #end = 0;
   #seed = 0;
   #read = 0;
@@ -65,6 +67,7 @@ export class FastLines {
     this.#source = source;
     this.#batch = batch;
     this.#bytes = source.bytes;
+    this.#words = wordsOf(source.bytes);
     this.#end = source.bytes.length;
     this.#seed = hashSeed(source.database.id);
     this.#key.bytes = source.bytes;
@@ -151,24 +154,37 @@ export class FastLines {
 
   /** Hashes the measurement and tags; returns where the space after them is. */
   #readKey(start: number): number {
-    const bytes = this.#bytes;
-    const end = Math.min(this.#end, start + KEY_BYTES_MAX + 1);
+    const words = this.#words;
+    const limit = Math.min(this.#end, start + KEY_BYTES_MAX + 1);
     let hash = this.#seed;
+    let i = start;
+    for (; i + 4 <= limit; i += 4) {
+      const word = words.getInt32(i, true);
+      if (hasSpecialByte(word)) break;
+      hash = hashStep(hash, word);
+    }
+    const end = this.#endOfKey(i, limit);
+    if (end < 0) return GIVEN_UP;
+    for (; i + 4 <= end; i += 4) hash = hashStep(hash, words.getInt32(i, true));
+    for (; i < end; i++) hash = hashStep(hash, words.getUint8(i));
+    this.#key.start = start;
+    this.#key.end = end;
+    this.#key.hash = hash;
+    return end;
+  }
+
+  /** The first space that is not escaped. The key has no backslash before `from`. */
+  #endOfKey(from: number, limit: number): number {
+    const bytes = this.#bytes;
     this.#isEscaped = false;
-    for (let i = start; i < end; i++) {
+    for (let i = from; i < limit; i++) {
       const code = bytes[i] as number;
-      if (code === byte.space && bytes[i - 1] !== byte.backslash) {
-        this.#key.start = start;
-        this.#key.end = i;
-        this.#key.hash = hash;
-        return i;
-      }
+      if (code === byte.space && bytes[i - 1] !== byte.backslash) return i;
       if (code === byte.backslash) {
         // Whether the second of two escapes what follows, lines and keys see differently.
         if (bytes[i + 1] === byte.backslash) return GIVEN_UP;
         this.#isEscaped = true;
       } else if (code === byte.newline) return GIVEN_UP;
-      hash = Math.imul(hash ^ code, HASH_PRIME);
     }
     return GIVEN_UP;
   }
@@ -194,10 +210,14 @@ export class FastLines {
     return GIVEN_UP;
   }
 
-  #isNamed({ raw }: FieldSlot, at: number): boolean {
+  #isNamed({ raw, words }: FieldSlot, at: number): boolean {
     const bytes = this.#bytes;
     const { length } = raw;
-    for (let i = 0; i < length; i++) if (bytes[at + i] !== raw[i]) return false;
+    if (at + length >= this.#end) return false;
+    const body = this.#words;
+    const count = length >> 2;
+    for (let i = 0; i < count; i++) if (body.getInt32(at + i * 4, true) !== words[i]) return false;
+    for (let i = count * 4; i < length; i++) if (bytes[at + i] !== raw[i]) return false;
     return bytes[at + length] === byte.equals;
   }
 

@@ -5,6 +5,7 @@
  *
  *   bytes ─▶ hash table (open addressing) ─▶ entry: where the bytes are kept, series, measurement
  */
+import { wordsOf } from "./byte-words.ts";
 import { grown } from "./batch-builder.ts";
 
 /** Tables, chosen by the high bits of hashes: none becomes so large that growing takes long. */
@@ -23,7 +24,13 @@ export interface KeyedSeries<M> {
 /** The hash of bytes; `seed` identifies the database. */
 export function hashKey(bytes: Uint8Array, start: number, { end, seed }: HashEnd): number {
   let hash = hashSeed(seed);
-  for (let i = start; i < end; i++) hash = Math.imul(hash ^ (bytes[i] as number), HASH_PRIME);
+  let i = start;
+  for (; i + 4 <= end; i += 4) {
+    const low = (bytes[i] as number) | ((bytes[i + 1] as number) << 8);
+    const high = (bytes[i + 2] as number) | ((bytes[i + 3] as number) << 8);
+    hash = hashStep(hash, low | (high << 16));
+  }
+  for (; i < end; i++) hash = hashStep(hash, bytes[i] as number);
   return hash;
 }
 
@@ -32,7 +39,14 @@ interface HashEnd {
   readonly seed: number;
 }
 
-export const HASH_PRIME = 0x01000193;
+/**
+ * Adds a word, or one of the last bytes. The step is reversible, so the same key never has the same
+ * hash in two databases.
+ */
+export function hashStep(hash: number, value: number): number {
+  const product = Math.imul(hash ^ value, 0x2c1b3c6d);
+  return product ^ (product >>> 15);
+}
 
 /** What the hash of no bytes is. */
 export function hashSeed(seed: number): number {
@@ -41,13 +55,17 @@ export function hashSeed(seed: number): number {
 
 export class KeyCache<M> {
   #tables = newTables<M>();
+  /** The bytes of the last key: all keys of a body share one view. */
+  #bytes: Uint8Array = new Uint8Array(0);
+  #words = wordsOf(this.#bytes);
   /** Of the key that was found last. */
   seriesId = 0;
 
   /** The measurement of a key, its series in `seriesId`; undefined: it is not known. */
   find(key: HashedKey): M | undefined {
     const table = this.#tableOf(key);
-    const measurement = table.find(key);
+    if (key.bytes !== this.#bytes) this.#words = wordsOf((this.#bytes = key.bytes));
+    const measurement = table.find(key, this.#words);
     this.seriesId = table.seriesId;
     return measurement;
   }
@@ -80,13 +98,13 @@ class AgingTable<M> {
   seriesId = 0;
 
   /** The measurement of a key, its series in `seriesId`; undefined: it is not known. */
-  find(key: HashedKey): M | undefined {
-    let entry = this.#young.find(key);
+  find(key: HashedKey, words: DataView): M | undefined {
+    let entry = this.#young.find(key, words);
     if (entry >= 0) {
       this.seriesId = this.#young.seriesAt(entry);
       return this.#young.measurementAt(entry);
     }
-    entry = this.#old.find(key);
+    entry = this.#old.find(key, words);
     if (entry < 0) return undefined;
     this.seriesId = this.#old.seriesAt(entry);
     const measurement = this.#old.measurementAt(entry);
@@ -119,6 +137,7 @@ class KeyTable<M> {
   #ends = new Uint32Array(128);
   #series = new Uint32Array(128);
   #arena = Buffer.allocUnsafe(4096);
+  #arenaWords = wordsOf(this.#arena);
   readonly #measurements: M[] = [];
   #used = 0;
 
@@ -135,13 +154,14 @@ class KeyTable<M> {
   }
 
   /** The entry of a key, -1: none. */
-  find({ bytes, start, end, hash }: HashedKey): number {
+  find(key: HashedKey, words: DataView): number {
+    const { hash } = key;
     const slots = this.#slots;
     const mask = slots.length - 1;
     for (let slot = spread(hash) & mask; ; slot = (slot + 1) & mask) {
       const entry = (slots[slot] as number) - 1;
       if (entry < 0) return -1;
-      if (this.#hashes[entry] === hash && this.#isAt(entry, { bytes, start, end })) return entry;
+      if (this.#hashes[entry] === hash && this.#isAt(entry, key, words)) return entry;
     }
   }
 
@@ -164,12 +184,16 @@ class KeyTable<M> {
     this.#slots[slot] = entry + 1;
   }
 
-  #isAt(entry: number, { bytes, start, end }: Omit<HashedKey, "hash">): boolean {
+  #isAt(entry: number, { start, end }: HashedKey, words: DataView): boolean {
     const at = this.#starts[entry] as number;
     if ((this.#ends[entry] as number) - at !== end - start) return false;
-    const arena = this.#arena;
+    const arena = this.#arenaWords;
     const shift = at - start;
-    for (let i = start; i < end; i++) if (bytes[i] !== arena[i + shift]) return false;
+    let i = start;
+    for (; i + 4 <= end; i += 4) {
+      if (words.getInt32(i, true) !== arena.getInt32(i + shift, true)) return false;
+    }
+    for (; i < end; i++) if (words.getUint8(i) !== arena.getUint8(i + shift)) return false;
     return true;
   }
 
@@ -179,6 +203,7 @@ class KeyTable<M> {
       const arena = Buffer.allocUnsafe(Math.max(end, this.#arena.length * 2));
       this.#arena.copy(arena, 0, 0, this.#used);
       this.#arena = arena;
+      this.#arenaWords = wordsOf(arena);
     }
     this.#arena.set(key, this.#used);
     this.#used = end;

@@ -11,6 +11,8 @@ import type { ShardGroup } from "../catalog/shard-groups.ts";
 /** A field, and its name as lines have it. */
 export interface FieldSlot {
   readonly raw: Uint8Array;
+  /** The whole little-endian words at the start of `raw`. */
+  readonly words: Int32Array;
   readonly id: number;
   readonly type: FieldType;
 }
@@ -52,7 +54,9 @@ export class GroupShape {
 
   remember(raw: string, { id, type }: Pick<Field, "id" | "type">): FieldSlot {
     if (this.#byRaw.size >= SLOTS_MAX) this.#byRaw.clear();
-    const slot = { raw: Buffer.from(raw, "latin1"), id, type };
+    const bytes = Buffer.from(raw, "latin1");
+    const words = new Int32Array(bytes.length >> 2).map((_, at) => bytes.readInt32LE(at * 4));
+    const slot = { raw: bytes, words, id, type };
     this.#byRaw.set(raw, slot);
     return slot;
   }
