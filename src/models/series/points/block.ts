@@ -128,10 +128,11 @@ function encodeTimes(writer: SeriesWriter, offsets: Float64Array): void {
   const step = ((offsets[count - 1] as number) - first) / (count - 1);
   if (count <= 2 || offsets.every((offset, i) => offset - first === i * step)) return;
   let power = POWER_MAX;
+  let unit = 10 ** power;
   for (let i = 1; i < count; i++) {
-    while (((offsets[i] as number) - first) % 10 ** power !== 0) power--;
+    while (((offsets[i] as number) - first) % unit !== 0) unit = 10 ** --power;
   }
-  for (let i = 0; i < count; i++) scaled[i] = ((offsets[i] as number) - first) / 10 ** power;
+  for (let i = 0; i < count; i++) scaled[i] = ((offsets[i] as number) - first) / unit;
   writer.u8(power);
   encodeIntegers(writer, scaled, count);
 }

@@ -67,3 +67,13 @@ test("encodePoint() gives the block of a point, if it has numbers only", () => {
   });
   assert.deepEqual(encoded, fields.map((_, place) => place < 8));
 });
+
+test("HeadSource keeps equal times in order when points arrive newest first", () => {
+  const points = Array.from({ length: 400 }, (_, i) => {
+    return { time: BigInt(200 - (i >> 1)), fields: { 1: i } };
+  });
+  const expected = points.toSorted((a, b) => Number(a.time - b.time));
+  const source = sourceOf(points);
+  assert.deepEqual([...source.offsets()], expected.map(({ time }) => Number(time)));
+  assert.deepEqual([...(source.column(1)?.values ?? [])], expected.map(({ fields }) => fields[1]));
+});

@@ -16,6 +16,7 @@ export class HeadSource implements PointSource {
   readonly #offsets: Float64Array;
   /** The shape of all rows, if they have the same. */
   readonly #shape: Shape | undefined;
+  #firstValues: Uint32Array | undefined;
 
   private constructor(head: Head, rows: Int32Array) {
     this.sequence = head.sequence;
@@ -27,8 +28,10 @@ export class HeadSource implements PointSource {
     let order = orderOf(this.#offsets);
     if (order === "unordered") {
       // Equal times stay in the order in which they came.
-      rows.sort((a, b) => head.offsetOf(a) - head.offsetOf(b) || a - b);
-      this.#offsets = head.offsetsOf(rows);
+      if (!sortByInsertion(rows, this.#offsets)) {
+        rows.sort((a, b) => head.offsetOf(a) - head.offsetOf(b) || a - b);
+        this.#offsets = head.offsetsOf(rows);
+      }
       order = orderOf(this.#offsets);
     }
     this.hasRepeats = order !== "ascending";
@@ -98,7 +101,8 @@ export class HeadSource implements PointSource {
   /** Numbers that all points have; undefined if some of them are 64-bit. */
   #plainColumn(place: number, type: FieldType): Column | undefined {
     if (!isNumberType(type)) return undefined;
-    const values = this.#head.valuesOf(this.#rows, place);
+    this.#firstValues ??= this.#head.firstValuesOf(this.#rows);
+    const values = this.#head.valuesOf(this.#firstValues, place);
     return values === undefined ? undefined : { type, values, present: undefined };
   }
 
@@ -122,6 +126,31 @@ export class HeadSource implements PointSource {
     }
     return type;
   }
+}
+
+/** Average moves per row above which a general sort is faster. */
+const MOVES_MAX = 32;
+
+/**
+ * A stable sort for points that are nearly in order, as concurrent writers leave them. False: they
+ * are not, and are only partly sorted.
+ */
+function sortByInsertion(rows: Int32Array, offsets: Float64Array): boolean {
+  let moves = rows.length * MOVES_MAX;
+  for (let i = 1; i < rows.length; i++) {
+    const row = rows[i] as number;
+    const offset = offsets[i] as number;
+    let at = i;
+    for (; at > 0 && (offsets[at - 1] as number) > offset; at--) {
+      rows[at] = rows[at - 1] as number;
+      offsets[at] = offsets[at - 1] as number;
+    }
+    rows[at] = row;
+    offsets[at] = offset;
+    moves -= i - at;
+    if (moves < 0) return false;
+  }
+  return true;
 }
 
 function putValue(

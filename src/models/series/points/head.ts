@@ -187,14 +187,20 @@ export class Head {
     return this.#shapes.all[common];
   }
 
-  /** Numbers at a place of these rows' shape; undefined if one of them is kept apart. */
-  valuesOf(rows: Int32Array, place: number): Float64Array | undefined {
-    const values = new Float64Array(rows.length);
-    for (let i = 0; i < rows.length; i++) {
-      const row = rows[i] as number;
-      const segment = this.#rows[row >>> ROW_BITS] as RowSegment;
-      const number = (segment.values[row & ROW_MASK] as number) + place;
-      const value = (this.#values[number >>> VALUE_BITS] as Float64Array)[number & VALUE_MASK];
+  /** The number of each row's first value. */
+  firstValuesOf(rows: Int32Array): Uint32Array {
+    const firsts = new Uint32Array(rows.length);
+    for (let i = 0; i < rows.length; i++) firsts[i] = this.valueOf(rows[i] as number, 0);
+    return firsts;
+  }
+
+  /** Numbers at a place after these first values; undefined if one of them is kept apart. */
+  valuesOf(firsts: Uint32Array, place: number): Float64Array | undefined {
+    const values = new Float64Array(firsts.length);
+    const segments = this.#values;
+    for (let i = 0; i < firsts.length; i++) {
+      const number = (firsts[i] as number) + place;
+      const value = (segments[number >>> VALUE_BITS] as Float64Array)[number & VALUE_MASK];
       if (value !== value) return undefined;
       values[i] = value as number;
     }
@@ -230,19 +236,15 @@ export class Head {
     const newest = this.#newestBefore(window.series.get(seriesId), end);
     // Rows that came before one of this time are all before `from`.
     const past = from - window.lateness;
-    let count = 0;
-    let first = newest;
-    for (; first !== NO_ROW; first = this.#before(first)) {
-      const offset = this.offsetOf(first);
-      if (offset < past) break;
-      if (offset >= from && offset <= to) count++;
-    }
-    const rows = new Int32Array(count);
-    for (let row = newest; row !== first; row = this.#before(row)) {
+    // One walk: the rows of a series are far apart, so each step is a cache miss.
+    const rows: number[] = [];
+    for (let row = newest; row !== NO_ROW; row = this.#before(row)) {
       const offset = this.offsetOf(row);
-      if (offset >= from && offset <= to) rows[--count] = row;
+      if (offset < past) break;
+      if (offset >= from && offset <= to) rows.push(row);
     }
-    return rows;
+    rows.reverse();
+    return new Int32Array(rows);
   }
 
   /** The row of a series that has one before row `end`; NO_ROW: it has none, or several. */
