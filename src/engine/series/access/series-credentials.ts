@@ -26,9 +26,10 @@ export function seriesCredentials(
   if (name !== "" && password !== "") {
     return { kind: "password", name: binary(name), password: binary(password) };
   }
+  if (header === undefined) return { kind: "none" };
   const token = loginTokenIn(header);
   if (token !== undefined) return { kind: "login", name: userOfToken(token), token };
-  const [, scheme = "", rest = ""] = /^(Basic|Token|Bearer) +(\S.*?) *$/i.exec(header ?? "") ?? [];
+  const [, scheme = "", rest = ""] = /^(Basic|Token|Bearer) +(\S.*?) *$/i.exec(header) ?? [];
   switch (scheme.toLowerCase()) {
     case "basic":
       return withColon(Buffer.from(rest, "base64").toString("latin1")) ?? { kind: "none" };

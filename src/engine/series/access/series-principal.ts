@@ -2,6 +2,7 @@
  * The sender of a request on time series: a user, or the holder of an API key. Rights are looked up
  * for each request, so a change takes effect at once, also for open streams.
  */
+import { getOrCreate } from "../../../base/maps.ts";
 import type { SeriesDatabase } from "../../../models/series/catalog/catalog.ts";
 import type { MeasurementPattern, ShownKey } from "./series-keys.ts";
 import type { Account } from "../../auth/users.ts";
@@ -23,7 +24,14 @@ export interface SeriesPrincipal {
   readonly pattern: MeasurementPattern | undefined;
 }
 
+/** A principal holds no permissions: it reads them from the account at each check. */
+const principals = new WeakMap<Account, SeriesPrincipal>();
+
 export function userPrincipal(account: Account): SeriesPrincipal {
+  return getOrCreate(principals, account, () => newPrincipal(account));
+}
+
+function newPrincipal(account: Account): SeriesPrincipal {
   const name = Buffer.from(account.name, "latin1").toString("utf8");
   const rights = () => account.access.state.series;
   return {

@@ -105,14 +105,15 @@ export class StoredSelectData implements SelectData {
     name: string,
     range: TypeRange = {},
   ): MeasurementInfo | undefined {
-    const key = `${policyId} ${range.from} ${range.to} ${name}`;
+    const spanKey = `${policyId} ${range.from} ${range.to}`;
+    const key = `${spanKey} ${name}`;
     const known = this.#measurements.get(key);
     if (known !== undefined) return known;
     const database = this.#databaseOf(policyId);
     if (database === undefined) return undefined;
     const measurement = this.#state.models.catalog.measurement(database, name);
     if (measurement === undefined) return undefined;
-    const span = this.#spanOf(policyId, range);
+    const span = this.#spanOf(spanKey, policyId, range);
     const info = new StoredMeasurement(this.#state, measurement, { policyId, span });
     this.#measurements.set(key, info);
     return info;
@@ -158,11 +159,10 @@ export class StoredSelectData implements SelectData {
     );
   }
 
-  #spanOf(policyId: number, range: TypeRange): GroupSpan {
-    const key = `${policyId} ${range.from} ${range.to}`;
+  #spanOf(key: string, policyId: number, { from, to }: TypeRange): GroupSpan {
     return getOrCreate(this.#spans, key, () => {
       const { snapshot, lookups } = this.#state;
-      return groupSpan(snapshot, { ...range, policyIds: [policyId] }, lookups?.groups);
+      return groupSpan(snapshot, { from, to, policyIds: [policyId] }, lookups?.groups);
     });
   }
 }

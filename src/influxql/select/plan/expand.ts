@@ -2,6 +2,7 @@
  * Replaces wildcards and regular expressions among columns and GROUP BY by the matching names of
  * the sources: fields and tags in the order of their names, without the tags of GROUP BY.
  */
+import { anyExpression } from "../../walk.ts";
 import { compareKeys } from "../../../base/key.ts";
 import type { Call, Expression, Field } from "../../ast.ts";
 import type { ColumnType } from "../../column-type.ts";
@@ -43,14 +44,19 @@ export interface ExpandSettings {
 }
 
 export function expandFields(fields: readonly Field[], settings: ExpandSettings): Field[] {
+  if (!fields.some(({ expression }) => anyExpression(expression, isPattern))) return [...fields];
   const named = namedColumns(settings);
   return fields.flatMap((field) => expandField(field, named));
+}
+
+function isPattern({ kind }: Expression): boolean {
+  return kind === "wildcard" || kind === "regex";
 }
 
 function namedColumns({ columns, dimensions }: ExpandSettings): NamedColumn[] {
   const named: NamedColumn[] = [];
   for (const [name, type] of columns.fields) named.push({ name, isTag: type === "tag", type });
-  const takesAllTags = dimensions.some(({ kind }) => kind === "wildcard" || kind === "regex");
+  const takesAllTags = dimensions.some(isPattern);
   if (!takesAllTags && named.length > 0) {
     const grouped = new Set(dimensions.map((part) => (part.kind === "reference" ? part.name : "")));
     for (const name of columns.tags) {

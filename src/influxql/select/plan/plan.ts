@@ -67,13 +67,13 @@ export interface PlanSettings {
 export function planSelect(compiled: CompiledSelect, settings: PlanSettings): SelectPlan {
   const { statement } = compiled;
   // The dimensions of a subquery include those of the outer query.
-  const named = statement.dimensions.flatMap((part) =>
-    part.kind === "reference" ? [part.name] : [],
-  );
-  const inside = [...settings.outerDimensions, ...named];
-  const inputs = statement.sources.flatMap((source) =>
-    findInputs(source, settings, { dimensions: inside, range: compiled.typeRange }),
-  );
+  const inside = [...settings.outerDimensions];
+  for (const part of statement.dimensions) if (part.kind === "reference") inside.push(part.name);
+  const scope = { dimensions: inside, range: compiled.typeRange };
+  const inputs: Input[] = [];
+  for (const source of statement.sources) {
+    for (const input of findInputs(source, settings, scope)) inputs.push(input);
+  }
   const columns = mergedColumns(inputs);
   const own = expandDimensions(statement.dimensions, columns);
   const dimensions = [...new Set([...own, ...settings.outerDimensions])].toSorted(compareKeys);

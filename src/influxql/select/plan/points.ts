@@ -122,7 +122,7 @@ export class Points {
 
 /** Value of a tag; undefined: there is none, or an empty one. */
 export function tagValue(tags: Tags, key: string): string | undefined {
-  for (const [name, value] of tags) if (name === key) return value === "" ? undefined : value;
+  for (const tag of tags) if (tag[0] === key) return tag[1] === "" ? undefined : tag[1];
   return undefined;
 }
 

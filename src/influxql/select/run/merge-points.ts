@@ -44,12 +44,12 @@ export interface MergeOptions extends CursorOptions {
 }
 
 /** The points of a group as its functions and rows get them. */
-export async function* readPoints(
-  streams: List<Stream>,
-  options: MergeOptions,
-): AsyncGenerator<RowBlock> {
-  if (!areUnordered(streams)) yield* mergePoints(streams, options);
-  else for (const stream of streams) yield* mergePoints([stream], options);
+export function readPoints(streams: List<Stream>, options: MergeOptions): AsyncGenerator<RowBlock> {
+  return areUnordered(streams) ? readInTurn(streams, options) : mergePoints(streams, options);
+}
+
+async function* readInTurn(streams: List<Stream>, options: MergeOptions): AsyncGenerator<RowBlock> {
+  for (const stream of streams) yield* mergePoints([stream], options);
 }
 
 /** Gives the values that the points have in one slot. */

@@ -200,8 +200,8 @@ export class SelectRun {
     };
     for await (const block of readPoints(group.streams, options)) {
       const rows: Value[][] = [];
-      for (const [i, points] of block.points.entries()) {
-        const row = block.rows[i] ?? 0;
+      for (const points of block.points) {
+        const row = block.rows[rows.length] ?? 0;
         state.points = points;
         state.row = row;
         rows.push(builder.build(points.time(row), state));
