@@ -29,6 +29,15 @@ const TIME_DIGITS_MAX = 19;
 
 const GIVEN_UP = -1;
 
+/** For the innermost loops: the bundler inlines these, but not the properties of `byte`. */
+const ZERO = 48;
+const NINE = 57;
+const COMMA = 44;
+const EQUALS = 61;
+const LOWER_I = 105;
+/** Integers of so many digits fit into 31 bits. */
+const DIGITS_SMALL = 9;
+
 /** Creates series of keys without escapes; may give up, too. */
 export interface NewKeys {
   /** What is known of the measurement with this name (binary). */
@@ -56,6 +65,9 @@ export class FastLines {
   #isEscaped = false;
   #seconds = 0;
   #nanos = 0;
+  /** The text that they were read from, with the bytes before and after it; length 0: none. */
+  #timeStart = 0;
+  #timeLength = 0;
 
   constructor(keys: KeyCache<MeasurementShape>, newKeys: NewKeys) {
     this.#keys = keys;
@@ -66,6 +78,7 @@ export class FastLines {
   begin(source: LineSource, batch: BatchBuilder): void {
     this.#source = source;
     this.#batch = batch;
+    this.#timeLength = 0;
     this.#bytes = source.bytes;
     this.#words = wordsOf(source.bytes);
     this.#end = source.bytes.length;
@@ -137,7 +150,7 @@ export class FastLines {
   #endOfName(start: number, keyEnd: number): number {
     // Not by indexOf(), which would look for a comma in all that follows.
     let end = start;
-    while (end < keyEnd && this.#bytes[end] !== byte.comma) end++;
+    while (end < keyEnd && this.#bytes[end] !== COMMA) end++;
     return end;
   }
 
@@ -204,7 +217,7 @@ export class FastLines {
       }
       at = this.#readValue(batch, slot, at + slot.raw.length + 1);
       if (at < 0) return GIVEN_UP;
-      if (at === this.#end || bytes[at] !== byte.comma) return at;
+      if (at === this.#end || bytes[at] !== COMMA) return at;
       at++;
     }
     return GIVEN_UP;
@@ -218,17 +231,17 @@ export class FastLines {
     const count = length >> 2;
     for (let i = 0; i < count; i++) if (body.getInt32(at + i * 4, true) !== words[i]) return false;
     for (let i = count * 4; i < length; i++) if (bytes[at + i] !== raw[i]) return false;
-    return bytes[at + length] === byte.equals;
+    return bytes[at + length] === EQUALS;
   }
 
   #findSlot(shape: GroupShape, start: number): FieldSlot | undefined {
     const bytes = this.#bytes;
     for (let i = start; i < this.#end; i++) {
       switch (bytes[i]) {
-        case byte.equals:
+        case EQUALS:
           return shape.find(bytes.toString("latin1", start, i));
         case byte.space:
-        case byte.comma:
+        case COMMA:
         case byte.newline:
         case byte.quote:
         case byte.backslash:
@@ -239,9 +252,27 @@ export class FastLines {
     return undefined;
   }
 
-  #readValue(batch: BatchBuilder, slot: FieldSlot, at: number): number {
+  /** Small enough to be inlined; it reads the most common values itself, short integers. */
+  #readValue(batch: BatchBuilder, slot: FieldSlot, start: number): number {
+    if (slot.type !== fieldType.integer) return this.#readAnyValue(batch, slot, start);
+    const bytes = this.#bytes;
+    const end = Math.min(this.#end, start + DIGITS_SMALL);
+    let value = 0;
+    for (let i = start; i < end; i++) {
+      const code = bytes[i] as number;
+      if (code === LOWER_I && i > start) {
+        batch.addNumber(slot.id, slot.type, value);
+        return this.#endOfValue(i + 1);
+      }
+      if (code < ZERO || code > NINE) break;
+      value = value * 10 + code - ZERO;
+    }
+    return this.#readAnyValue(batch, slot, start);
+  }
+
+  #readAnyValue(batch: BatchBuilder, slot: FieldSlot, at: number): number {
     const code = at < this.#end ? (this.#bytes[at] as number) : 0;
-    if ((code >= byte.zero && code <= byte.nine) || code === byte.minus) {
+    if ((code >= ZERO && code <= NINE) || code === byte.minus) {
       return this.#readNumber(batch, slot, at);
     }
     return code === byte.quote
@@ -260,14 +291,14 @@ export class FastLines {
     let code = 0;
     for (; i < end; i++) {
       code = bytes[i] as number;
-      if (code < byte.zero || code > byte.nine) break;
-      value = value * 10 + (code - byte.zero);
+      if (code < ZERO || code > NINE) break;
+      value = value * 10 + (code - ZERO);
     }
     let digits = i - first;
     if (digits === 0) return GIVEN_UP;
-    if (i < end && (code === byte.lowerI || code === byte.lowerU)) {
+    if (i < end && (code === LOWER_I || code === byte.lowerU)) {
       const { type } = slot;
-      const written = code === byte.lowerI ? fieldType.integer : fieldType.unsigned;
+      const written = code === LOWER_I ? fieldType.integer : fieldType.unsigned;
       if (type !== written && type !== fieldType.float) return GIVEN_UP;
       if (digits > DIGITS_EXACT || (isNegative && code === byte.lowerU)) return GIVEN_UP;
       batch.addNumber(slot.id, type, isNegative ? 0 - value : value);
@@ -278,8 +309,8 @@ export class FastLines {
       const dot = i;
       for (i++; i < end; i++) {
         code = bytes[i] as number;
-        if (code < byte.zero || code > byte.nine) break;
-        value = value * 10 + (code - byte.zero);
+        if (code < ZERO || code > NINE) break;
+        value = value * 10 + (code - ZERO);
       }
       const fraction = i - dot - 1;
       digits += fraction;
@@ -330,12 +361,32 @@ export class FastLines {
   #endOfValue(at: number): number {
     if (at >= this.#end) return at === this.#end ? at : GIVEN_UP;
     const code = this.#bytes[at];
-    const ends = code === byte.comma || code === byte.space || code === byte.newline;
+    const ends = code === COMMA || code === byte.space || code === byte.newline;
     return ends ? at : GIVEN_UP;
   }
 
   /** Reads the timestamp after the fields, if any; returns where the line ends. */
-  #readTime({ now, precision: unit }: LineSource, fieldsEnd: number): number {
+  #readTime(source: LineSource, fieldsEnd: number): number {
+    if (this.#isSameTime(fieldsEnd)) return fieldsEnd + this.#timeLength - 1;
+    const lineEnd = this.#parseTime(source, fieldsEnd);
+    this.#timeStart = fieldsEnd;
+    this.#timeLength = lineEnd < 0 || lineEnd >= this.#end ? 0 : lineEnd + 1 - fieldsEnd;
+    return lineEnd;
+  }
+
+  /** Collectors send many lines with one timestamp. Others differ at the end, so start there. */
+  #isSameTime(start: number): boolean {
+    const length = this.#timeLength;
+    if (length < 4 || start + length > this.#end) return false;
+    const words = this.#words;
+    const last = this.#timeStart;
+    for (let i = length - 4; i > 0; i -= 4) {
+      if (words.getInt32(start + i, true) !== words.getInt32(last + i, true)) return false;
+    }
+    return words.getInt32(start, true) === words.getInt32(last, true);
+  }
+
+  #parseTime({ now, precision: unit }: LineSource, fieldsEnd: number): number {
     const bytes = this.#bytes;
     const end = this.#end;
     if (fieldsEnd === end || bytes[fieldsEnd] === byte.newline) {
@@ -345,20 +396,20 @@ export class FastLines {
     }
     let i = fieldsEnd + 1;
     const first = i;
-    while (i < end && (bytes[i] as number) >= byte.zero && (bytes[i] as number) <= byte.nine) i++;
+    while (i < end && (bytes[i] as number) >= ZERO && (bytes[i] as number) <= NINE) i++;
     if (i === first || i - first > TIME_DIGITS_MAX) return GIVEN_UP;
     const lineEnd = bytes[i] === byte.return ? i + 1 : i;
     if (lineEnd < end && bytes[lineEnd] !== byte.newline) return GIVEN_UP;
-    if (unit.isAuto === true && bytes[first] === byte.zero) return GIVEN_UP;
+    if (unit.isAuto === true && bytes[first] === ZERO) return GIVEN_UP;
     const precision = unit.isAuto === true ? precisionBySize(i - first, bytes[first] ?? 0) : unit;
     const wholeEnd = Math.max(first, i - precision.digits);
     let whole = 0;
     for (let at = first; at < wholeEnd; at++) {
-      whole = whole * 10 + (bytes[at] as number) - byte.zero;
+      whole = whole * 10 + (bytes[at] as number) - ZERO;
     }
     let fraction = 0;
     for (let at = wholeEnd; at < i; at++) {
-      fraction = fraction * 10 + (bytes[at] as number) - byte.zero;
+      fraction = fraction * 10 + (bytes[at] as number) - ZERO;
     }
     this.#seconds = whole * precision.secondsEach;
     this.#nanos = fraction * precision.nanosEach;
