@@ -21,5 +21,6 @@ test("tsbs() writes everything and asks every type of query on each engine", asy
   const result = await tsbs({ engines, shape, queries: 1, settle: false });
   assert.deepEqual(Object.keys(result.writes), engines);
   assert.equal(Object.keys(result.queries.cronosdb ?? {}).length, 15);
+  assert.equal(Object.values(result.early.cronosdb ?? {}).filter((ms) => ms > 0).length, 15);
   assert.match(formatTsbs(result), /^\| double-groupby-all \| [\d.,]+/m);
 });

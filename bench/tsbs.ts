@@ -3,43 +3,47 @@
  *
  *   --only cronosdb,influxdb   some of the engines
  *   --hosts 1000 --hours 24    how much data (default: 86 M values)
- *   --queries 1000             of each of the 15 types, as in TSBS, in 10 s at most; 0: none
+ *   --queries 1000             in each of three phases, of all 15 types together; 0: none
+ *   --no-settle                does not wait for the disk after writing
  *
- * Writing: bodies of 10,000 lines over 4 connections; values/s, values per second of processor time
- * and resident memory. Then it waits until the disk does not change any more: bytes per value. Then
- * queries, one at a time, the same on each engine: the median time of each type. VictoriaMetrics
- * has another query language and is left out. Prints Markdown; a run of 24 hours or more is
- * recorded in bench/results/tsbs.jsonl.
+ * Writing: bodies of 10,000 lines, generated in advance, over 4 connections; values/s, values per
+ * second of processor time and resident memory. Then it waits until the disk does not change any
+ * more: bytes per value. Then queries, one at a time, the same on each engine: the median time of
+ * each type in the first phase (early) and the third (warmed). VictoriaMetrics has another query
+ * language and is left out. Prints Markdown; a run of 24 hours or more is recorded in
+ * bench/results/tsbs.jsonl.
  */
 import { execFileSync } from "node:child_process";
+import { readFileSync, writeFileSync } from "node:fs";
 import { Agent, request } from "node:http";
+import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { SeededRandom } from "../src/ports/seeded-random.ts";
-import { formatFigure, median } from "./support/figures.ts";
+import { withDirectory } from "./support/cronosdb.ts";
+import { formatFigure } from "./support/figures.ts";
 import type { Figures } from "./support/figures.ts";
 import { formatMachine, machine } from "./support/machine.ts";
-import { engineNames, isInstalled, query, withEngine } from "./support/metrics-engines.ts";
+import { engineNames, isInstalled, withEngine } from "./support/metrics-engines.ts";
 import type { EngineName, MetricsEngine } from "./support/metrics-engines.ts";
 import { cpuMs, rssMb } from "./support/process-usage.ts";
 import { markdownTable, recordResult } from "./support/results.ts";
 import { cpuFields, lineBodies, rowCount } from "./support/tsbs-data.ts";
 import type { TsbsShape } from "./support/tsbs-data.ts";
 import { queryTypes } from "./support/tsbs-queries.ts";
+import { timeQueries } from "./support/tsbs-times.ts";
+import type { QueryTimes } from "./support/tsbs-times.ts";
 
 const LINES_PER_BODY = 10_000;
 const CONNECTIONS = 4;
 /** The disk is settled when its use was the same so many times in a row, a second apart. */
 const SETTLED_SECONDS = 60;
 const SETTLE_SECONDS_MAX = 300;
-/** A type of query is repeated for so long, but QUERIES_MIN times. */
-const TYPE_MS_MAX = 10_000;
-const QUERIES_MIN = 5;
 
 export interface TsbsOptions {
   readonly engines: readonly EngineName[];
   readonly shape: TsbsShape;
-  /** Of each type. */
+  /** In each phase. */
   readonly queries: number;
   /** Waits for the disk to settle. */
   readonly settle: boolean;
@@ -48,30 +52,48 @@ export interface TsbsOptions {
 export interface TsbsResult {
   readonly shape: TsbsShape;
   readonly writes: Readonly<Partial<Record<EngineName, Figures>>>;
-  /** Median ms by type. */
-  readonly queries: Readonly<Partial<Record<EngineName, Figures>>>;
+  readonly early: QueryTimes;
+  /** When the servers are warmed. */
+  readonly queries: QueryTimes;
 }
 
-export async function tsbs(options: TsbsOptions): Promise<TsbsResult> {
+export function tsbs(options: TsbsOptions): Promise<TsbsResult> {
+  const { shape, engines } = options;
   const writes: Partial<Record<EngineName, Figures>> = {};
-  const queries: Partial<Record<EngineName, Figures>> = {};
-  for (const name of options.engines) {
-    await withEngine(name, async (engine) => {
-      writes[name] = await load(engine, options);
-      if (engine.hasInfluxql && options.queries > 0) queries[name] = await ask(engine, options);
+  return withDirectory((directory) => {
+    // The generator would compete with the server for the processor.
+    const files = Array.from(lineBodies(shape, LINES_PER_BODY), (body, number) => {
+      const file = join(directory, String(number));
+      writeFileSync(file, body, { flush: true });
+      return file;
     });
-  }
-  return { shape: options.shape, writes, queries };
+    /** Engines that will be queried keep running while the next ones are loaded. */
+    const runFrom = async (at: number, running: readonly MetricsEngine[]): Promise<TsbsResult> => {
+      const name = engines[at];
+      if (name === undefined) return { shape, writes, ...(await ask(running, options)) };
+      const result = await withEngine(name, async (engine) => {
+        writes[name] = await load(engine, files, options);
+        const isQueried = engine.hasInfluxql && options.queries > 0;
+        return isQueried ? runFrom(at + 1, [...running, engine]) : undefined;
+      });
+      return result ?? runFrom(at + 1, running);
+    };
+    return runFrom(0, []);
+  });
 }
 
-async function load(engine: MetricsEngine, { shape, settle }: TsbsOptions): Promise<Figures> {
+async function load(
+  engine: MetricsEngine,
+  files: readonly string[],
+  { shape, settle }: TsbsOptions,
+): Promise<Figures> {
   const idleMb = rssMb(engine.pid);
   const values = rowCount(shape) * cpuFields.length;
-  const bodies = lineBodies(shape, LINES_PER_BODY);
+  const unsent = files.values();
   const agent = new Agent({ keepAlive: true, maxSockets: CONNECTIONS });
   const [cpuBefore, start] = [cpuMs(engine.pid), performance.now()];
   const connection = async (): Promise<void> => {
-    for (const body of bodies) await write(engine, agent, body);
+    for (const file of unsent) await write(engine, agent, readFileSync(file));
   };
   await Promise.all(Array.from({ length: CONNECTIONS }, connection));
   const seconds = (performance.now() - start) / 1000;
@@ -124,22 +146,15 @@ function diskBytes({ directory }: MetricsEngine): number {
   return Number.parseInt(String(text), 10) * 1024;
 }
 
-async function ask(engine: MetricsEngine, { shape, queries }: TsbsOptions): Promise<Figures> {
-  const figures: Record<string, number> = {};
-  for (const [type, make] of Object.entries(queryTypes)) {
-    const random = new SeededRandom(shape.seed);
-    const times: number[] = [];
-    const end = performance.now() + TYPE_MS_MAX;
-    while (times.length < queries) {
-      if (times.length >= QUERIES_MIN && performance.now() > end) break;
-      const text = make(shape, random);
-      const start = performance.now();
-      await query(engine, text);
-      times.push(performance.now() - start);
-    }
-    figures[type] = median(times);
-  }
-  return figures;
+async function ask(
+  engines: readonly MetricsEngine[],
+  { shape, queries }: TsbsOptions,
+): Promise<Pick<TsbsResult, "early" | "queries">> {
+  if (engines.length === 0) return { early: {}, queries: {} };
+  const phase = { shape, queries, random: new SeededRandom(shape.seed) };
+  const early = await timeQueries(engines, phase);
+  await timeQueries(engines, phase);
+  return { early, queries: await timeQueries(engines, phase) };
 }
 
 const writeRows: readonly { readonly what: string; readonly figure: string }[] = [
@@ -152,7 +167,7 @@ const writeRows: readonly { readonly what: string; readonly figure: string }[] =
 ];
 
 /** The tables: what writing cost, how long queries took. */
-export function formatTsbs({ writes, queries }: TsbsResult): string {
+export function formatTsbs({ writes, early, queries }: TsbsResult): string {
   const wrote = Object.keys(writes) as EngineName[];
   const asked = Object.keys(queries) as EngineName[];
   const cell = (figures: Figures | undefined, name: string): string =>
@@ -166,15 +181,19 @@ export function formatTsbs({ writes, queries }: TsbsResult): string {
   ];
   if (asked.length === 0) return markdownTable(writeTable);
   const compared = asked.includes("cronosdb") && asked.includes("influxdb");
-  const ratio = (type: string): string =>
-    formatFigure((queries.cronosdb?.[type] ?? 0) / (queries.influxdb?.[type] ?? 1));
+  const ratio = (times: QueryTimes, type: string): string =>
+    formatFigure((times.cronosdb?.[type] ?? 0) / (times.influxdb?.[type] ?? 1));
+  const titles = (phase: string): string[] =>
+    [...asked, ...(compared ? ["ratio"] : [])].map((name) => `${name}, ${phase}`);
+  const cells = (times: QueryTimes, type: string): string[] => [
+    ...asked.map((name) => cell(times[name], type)),
+    ...(compared ? [ratio(times, type)] : []),
+  ];
   const queryTable = [
-    ["median ms", ...asked, ...(compared ? ["ours / InfluxDB's"] : [])],
-    ...Object.keys(queryTypes).map((type) => [
-      type,
-      ...asked.map((name) => cell(queries[name], type)),
-      ...(compared ? [ratio(type)] : []),
-    ]),
+    ["median ms", ...titles("early"), ...titles("warmed")],
+    ...Object.keys(queryTypes).map((type) => {
+      return [type, ...cells(early, type), ...cells(queries, type)];
+    }),
   ];
   return `${markdownTable(writeTable)}\n\n${markdownTable(queryTable)}`;
 }
@@ -186,13 +205,15 @@ if (process.argv[1] === import.meta.filename) {
       hosts: { type: "string", default: "1000" },
       hours: { type: "string", default: "24" },
       queries: { type: "string", default: "1000" },
+      "no-settle": { type: "boolean", default: false },
     },
   });
   const wanted = values.only.split(",");
   const engines = engineNames.filter((name) => wanted.includes(name) && isInstalled(name));
   const shape = { hosts: Number(values.hosts), hours: Number(values.hours), seed: 123 };
   const where = machine();
-  const result = await tsbs({ engines, shape, queries: Number(values.queries), settle: true });
+  const settle = !values["no-settle"];
+  const result = await tsbs({ engines, shape, queries: Number(values.queries), settle });
   console.log(`${formatMachine(where)}; ${shape.hosts} hosts, ${shape.hours} h\n`);
   console.log(formatTsbs(result));
   if (shape.hours >= 24) recordResult("tsbs", { machine: where, ...result });
