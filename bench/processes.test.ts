@@ -20,7 +20,7 @@ test("benchProcesses() has every row, and no request fails while keys move", asy
   const table = formatProcesses(result);
   assert.match(table, /transactions\/s over two shards/);
   assert.match(table, /a GET at depth 16 \| [\d.]+ µs direct/);
-  assert.match(table, /one shard, SET\/s \| [\d,.]+ against [\d,.]+ at /);
+  assert.match(table, /one shard, SET\/s of processor time \| [\d,.]+ against [\d,.]+ at /);
   assert.doesNotMatch(table, /NaN|Infinity/);
 });
 

@@ -6,14 +6,27 @@ import { addressesOf, withServer } from "./cronosdb.ts";
 import { medianFigures } from "./figures.ts";
 import type { Figures } from "./figures.ts";
 import { commitOf } from "./machine.ts";
+import { cpuMs } from "./process-usage.ts";
 
 const MEASURED_MS = 5_000;
 
-/** By the titles of the loads, a second. */
+/** By the titles of the loads, per second of the server's processor time. */
 export interface OneShardFigures {
   readonly own: Figures;
   readonly beside: Figures;
   readonly besideCommit: string;
+}
+
+/** Divides the rate of a load by the cores that the server used in its last, measured part. */
+async function perCpuSecond(pid: number, lastMs: number, rate: Promise<number>): Promise<number> {
+  const sample = () => ({ at: performance.now(), cpu: cpuMs(pid) });
+  const start = sample();
+  const samples = [start];
+  const timer = setInterval(() => samples.push(sample()), 50);
+  const perSecond = await rate.finally(() => clearInterval(timer));
+  const end = sample();
+  const from = samples.findLast(({ at }) => at <= end.at - lastMs) ?? start;
+  return (perSecond * (end.at - from.at)) / Math.max(1, end.cpu - from.cpu);
 }
 
 export async function oneShardBeside(
@@ -25,7 +38,9 @@ export async function oneShardBeside(
     const figures: Record<string, number> = {};
     for (const { title, load } of shardLoads) {
       // A server of its own, or the faster one would pay for the rows of the load before.
-      figures[title] = await withServer((server) => load(addressesOf(server), timing), checkout);
+      figures[title] = await withServer((server) => {
+        return perCpuSecond(server.pid, timing.durationMs, load(addressesOf(server), timing));
+      }, checkout);
     }
     return figures;
   };

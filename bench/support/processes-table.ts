@@ -73,6 +73,6 @@ function oneShardRows(figures: OneShardFigures | null): string[][] {
     const beside = figures.beside[title] ?? 0;
     const before = `${formatFigure(beside)} at ${figures.besideCommit}`;
     const result = `${formatFigure(own)} against ${before} (${(own / beside).toFixed(2)} ×)`;
-    return [`one shard, ${title}`, result, "≥ 1 ×"];
+    return [`one shard, ${title} of processor time`, result, "≥ 1 ×"];
   });
 }
