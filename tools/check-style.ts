@@ -54,6 +54,8 @@ const bannedInSource: readonly BannedWord[] = [
  * "/" at the end), and what tests them.
  */
 const untested: Readonly<Record<string, string>> = {
+  "src/models/keys/header.ts": "every test of the keys model",
+  "src/models/keys/key-types.ts": "collection.test.ts",
   "src/models/keys/rows.ts": "every test of the keys model",
   "src/shard/write-index.ts": "write-overlay.fuzz.test.ts",
   "src/store/lmdb/slice-writer.ts": "lmdb-tree.test.ts",

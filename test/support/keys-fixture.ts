@@ -1,7 +1,9 @@
 /** A shard with the keys model and active expiry, in memory and simulated time. */
 import { Keyspace } from "../../src/models/keys/rows.ts";
+import { collectionIds } from "../../src/models/keys/collection-ids.ts";
 import { ExpiryRunner } from "../../src/models/keys/expiry-runner.ts";
 import type { KeyContext, KeyWatcher } from "../../src/models/keys/keys.ts";
+import { SeededRandom } from "../../src/ports/seeded-random.ts";
 import type { Transaction } from "../../src/shard/transaction.ts";
 import type { TestShard } from "./test-shard.ts";
 import { openTestShard, turn } from "./test-shard.ts";
@@ -35,6 +37,7 @@ export async function keysFixture(): Promise<KeysFixture> {
   });
   const watcher: KeyWatcher = {
     reads: { hits: 0, misses: 0 },
+    newId: collectionIds(clock, new SeededRandom(1)),
     enabled: true,
     changed: ({ event, key }) => {
       if (event !== "new") told.push(`${event} ${key}`);

@@ -51,6 +51,9 @@ export function rowName(
   const tail = row.slice(6);
   if (row.startsWith(rowKinds.count)) return inNamespace("the number of keys", id);
   if (row.startsWith(rowKinds.header)) return inNamespace(`key ${shown(tail)}`, id);
+  if (row.startsWith(rowKinds.element)) {
+    return inNamespace("an element of a list, set, sorted set or stream", id);
+  }
   const { bytes: key, next } = readKeyBytes(tail, 0);
   const field = tail.slice(next);
   const name = field === "" ? "fields" : `field ${shown(field)}`;

@@ -38,7 +38,7 @@ export interface HashEntry {
 export interface KeyScanOptions {
   /** A glob pattern, as in Redis: * ? [a-z] \x. */
   readonly match?: string;
-  readonly type?: "string" | "hash";
+  readonly type?: "string" | "hash" | "list" | "set" | "zset" | "stream";
   /** Only keys after this one. */
   readonly after?: Bytes;
 }
@@ -76,7 +76,7 @@ export interface KeyOperations {
   /** Adds `by` (default 1) to a 64-bit integer and returns the result. A missing key is 0. */
   increment(key: Bytes, by?: bigint | number): bigint;
   /** Returns the type of a key, or undefined if the key does not exist. */
-  type(key: Bytes): "string" | "hash" | undefined;
+  type(key: Bytes): "string" | "hash" | "list" | "set" | "zset" | "stream" | undefined;
   readonly hash: HashScope;
 }
 

@@ -14,11 +14,12 @@ import {
 import { deleteFields, getField, incrementField, listFields } from "../../models/keys/hashes.ts";
 import { setFields } from "../../models/keys/hashes.ts";
 import { keyTypes } from "../../models/keys/header.ts";
-import type { KeyType } from "../../models/keys/header.ts";
+import type { KeyType, KeyTypeName } from "../../models/keys/header.ts";
 import { KeyError } from "../../models/keys/key-error.ts";
 import type { KeyContext } from "../../models/keys/keys.ts";
 import { shortened } from "../../models/keys/rows.ts";
 import { getString, incrementString, setStringIf } from "../../models/keys/strings.ts";
+import { keyTypeRow } from "../../models/keys/key-types.ts";
 import type { NewExpiry } from "../../models/keys/keys.ts";
 import type { SetOptions } from "../../models/keys/strings.ts";
 import type { Transaction } from "../../shard/transaction.ts";
@@ -69,8 +70,6 @@ export function scanPage(
 
 /** Bytes of a key that stand in its row as they are, however long it is. */
 const PREFIX_BYTES_MAX = 800;
-
-const typeNames: Readonly<Record<KeyType, "string" | "hash">> = { 1: "string", 2: "hash" };
 
 /** Methods that are shared: it is made for every operation on a key. */
 class KeysInTransaction implements KeysScope {
@@ -131,9 +130,9 @@ class KeysInTransaction implements KeysScope {
     return change(this.#tx, key, () => incrementString(this.#tx, this.#keys, increment));
   }
 
-  type(key: Bytes): "string" | "hash" | undefined {
+  type(key: Bytes): KeyTypeName | undefined {
     const type = this.#typeOf(key);
-    return type === undefined ? undefined : typeNames[type];
+    return type === undefined ? undefined : keyTypeRow(type).name;
   }
 
   *scan(options: KeyScanOptions = {}): Generator<Buffer> {

@@ -2,7 +2,10 @@
  * What all sessions share for keys: keyspaces, cursors of listings, active expiry, and
  * notifications of changes.
  */
+import type { Key } from "../../base/key.ts";
+import { collectionIds } from "../../models/keys/collection-ids.ts";
 import { ExpiryRunner } from "../../models/keys/expiry-runner.ts";
+import { typeOfEvent } from "../../models/keys/key-types.ts";
 import type { KeyChange, KeyContext, KeyReads, KeyWatcher } from "../../models/keys/keys.ts";
 import { Keyspace } from "../../models/keys/rows.ts";
 import type { Clock } from "../../ports/clock.ts";
@@ -34,6 +37,7 @@ export class KeysShared implements KeyWatcher {
   readonly random: Random;
   readonly cursors: ScanCursors;
   readonly reads: KeyReads;
+  readonly newId: () => Key;
   readonly #events: KeyspaceEvents;
   readonly #runner: ExpiryRunner;
   readonly #current: NonNullable<KeysSharedOptions["current"]>;
@@ -43,6 +47,7 @@ export class KeysShared implements KeyWatcher {
     const { shard, clock, random, events, warn, current = (same) => same } = options;
     this.#current = current;
     this.random = random;
+    this.newId = collectionIds(clock, random);
     this.cursors = new ScanCursors(clock.now());
     this.#events = events;
     this.reads = events.reads;
@@ -108,17 +113,7 @@ export class KeysShared implements KeyWatcher {
   }
 }
 
-const stringEvents = new Set([
-  "set",
-  "setrange",
-  "setbit",
-  "append",
-  "incrby",
-  "incrbyfloat",
-]);
-
 function classOf(event: string): KeyspaceEventClass {
   if (event === "expired" || event === "new") return event;
-  if (stringEvents.has(event)) return "string";
-  return event.startsWith("h") ? "hash" : "generic";
+  return typeOfEvent(event) ?? "generic";
 }

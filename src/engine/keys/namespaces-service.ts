@@ -205,10 +205,9 @@ export class NamespacesService {
 
 /** Rows of expiry are left: they are removed when their time has come. */
 function keyRanges(namespaceId: number): ReturnType<RangesOf> {
-  const { headers, headersEnd, fields, fieldsEnd, countKey } = new Keyspace(namespaceId);
+  const { ranges, countKey } = new Keyspace(namespaceId);
   return [
-    { start: headers, end: headersEnd },
-    { start: fields, end: fieldsEnd },
+    ...ranges,
     { start: countKey, end: `${countKey}\0` },
   ];
 }

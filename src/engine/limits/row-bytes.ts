@@ -102,8 +102,7 @@ export class RowBytes {
 function partsOf(view: ReadView, path: string): Part[] {
   const parts: Part[] = [];
   for (const id of namespaceIdsFrom(view, path)) {
-    const { headers, headersEnd, fields, fieldsEnd } = new Keyspace(id);
-    parts.push({ start: headers, end: headersEnd }, { start: fields, end: fieldsEnd });
+    parts.push(...new Keyspace(id).ranges);
     parts.push(new ZSpace(id));
     const { start, end } = bucketsOf(id);
     for (const [key, value] of view.range(start, end)) {

@@ -23,6 +23,7 @@ const zmapPrefix = withoutId(new ZSpace(0).start);
 const kinds: ReadonlyMap<Key, RowKind> = new Map([
   [rowKinds.header, "data"],
   [rowKinds.field, "data"],
+  [rowKinds.element, "data"],
   [withoutId(documentsHead(0)), "document"],
   [withoutId(entriesHead(0)), "entry"],
   [withoutId(vectorsHead(0)), "entry"],

@@ -7,7 +7,7 @@
 import { CronosError } from "../../base/errors.ts";
 import type { Key } from "../../base/key.ts";
 import { keyAfterPrefix } from "../../base/key.ts";
-import { headerType, keyTypes } from "../../models/keys/header.ts";
+import { typeRowOf } from "../../models/keys/key-types.ts";
 import { findHeader } from "../../models/keys/keys.ts";
 import type { KeyContext } from "../../models/keys/keys.ts";
 import type { Shard } from "../../shard/shard.ts";
@@ -74,8 +74,8 @@ export class SessionWatches {
       const row = keys.space.header(key);
       const [newest, shown] = [tip.get(row), durable.get(row)];
       if (newest === undefined || shown === undefined) return newest !== shown;
-      // Fields of a hash may change without its header.
-      if (headerType(newest) === keyTypes.hash) return true;
+      // Elements may change while the header keeps its bytes.
+      if (typeRowOf(newest).rowsBy !== undefined) return true;
       return newest !== shown && Buffer.compare(newest, shown) !== 0;
     });
   }

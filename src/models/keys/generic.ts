@@ -6,21 +6,24 @@ import { keyAfterPrefix, keyU8 } from "../../base/key.ts";
 import type { Random } from "../../ports/random.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
-import { copyFields, listFields } from "./hashes.ts";
+import { listFields } from "./hashes.ts";
 import {
+  bodyAt,
   hashCount,
   headerExpiry,
   headerKey,
   headerType,
   keyTypes,
   stringValue,
+  writeCollectionBody,
 } from "./header.ts";
 import type { KeyType } from "./header.ts";
 import { KeyError, noSuchKey } from "./key-error.ts";
+import { elementsPrefix, typeRowOf } from "./key-types.ts";
 import { isInt64Text } from "./numbers.ts";
 import type { KeyContext } from "./keys.ts";
 import { changed, countKeys, findForChange, findForWrite, findHeader, readHeader } from "./keys.ts";
-import { putExpiry, putHeader, removeKey } from "./keys.ts";
+import { putExpiry, putHeaderRow, removeHeader, removeKey } from "./keys.ts";
 import {
   countPrefix,
   countPrefixEnd,
@@ -107,8 +110,13 @@ export function renameKey(
   if (row === undefined) throw new KeyError(noSuchKey);
   if (from === to) return !onlyIfAbsent;
   if (onlyIfAbsent && findForWrite(tx, keys, to) !== undefined) return false;
-  copyTo(tx, { keys, key: from, row }, { keys, key: to });
-  removeKey(tx, keys, { key: from, row });
+  if (typeRowOf(row).rowsBy === "name") {
+    copyTo(tx, { keys, key: from, row }, { keys, key: to });
+    removeKey(tx, keys, { key: from, row });
+  } else {
+    copyHeader(tx, row, { keys, key: to });
+    removeHeader(tx, keys, { key: from, row });
+  }
   changed(tx, keys, { event: "rename_from", key: from });
   changed(tx, keys, { event: "rename_to", key: to });
   return true;
@@ -159,8 +167,7 @@ export function listKeys(
 
 /** FLUSHDB: removes every key of the namespace. Expiry rows go when they are due. */
 export function removeAllKeys(tx: Transaction, space: Keyspace): void {
-  tx.deleteRange(space.headers, space.headersEnd);
-  tx.deleteRange(space.fields, space.fieldsEnd);
+  for (const { start, end } of space.ranges) tx.deleteRange(start, end);
   tx.delete(space.countKey);
 }
 
@@ -257,8 +264,8 @@ export function firstExpiry(view: ReadView): number | undefined {
 }
 
 /**
- * Bytes of the key's rows, names included; of a hash, as its first `samples` fields let it be
- * estimated. Undefined if there is no such key.
+ * Bytes of the key's rows, names included; for its elements an estimate from the first `samples`
+ * rows. Undefined if there is no such key.
  */
 export function bytesOfKey(
   view: ReadView,
@@ -268,15 +275,15 @@ export function bytesOfKey(
   const row = findHeader(view, keys, key);
   if (row === undefined) return undefined;
   const bytes = keys.space.header(key).length + row.length;
-  if (headerType(row) !== keyTypes.hash) return bytes;
-  const fields = keys.space.hashFields(key);
+  const fields = elementsPrefix(keys.space, key, row);
+  if (fields === undefined) return bytes;
   let sampled = 0;
   let sampledBytes = 0;
   for (const [name, value] of view.range(fields, keyAfterPrefix(fields), { limit: samples })) {
     sampled++;
     sampledBytes += name.length + value.length;
   }
-  return bytes + Math.round((sampledBytes * hashCount(row)) / Math.max(1, sampled));
+  return bytes + Math.round((sampledBytes * typeRowOf(row).size(row)) / Math.max(1, sampled));
 }
 
 /** Fields, and bytes of each, up to which Redis packs a hash. */
@@ -298,31 +305,47 @@ export function encodingOfKey(view: ReadView, keys: KeyContext, key: Key): strin
     );
     return isPacked ? "listpack" : "hashtable";
   }
+  const { encodings, size } = typeRowOf(row);
+  if (encodings !== undefined) return encodings[size(row) <= PACKED_FIELDS_MAX ? 0 : 1];
   const value = stringValue(row);
   if (isInt64Text(value)) return "int";
   return value.length <= EMBEDDED_BYTES_MAX ? "embstr" : "raw";
 }
 
+interface PlacedKey {
+  readonly keys: KeyContext;
+  readonly key: Key;
+}
+
 /** Replaces a key by a copy of another, expiry included. */
 function copyTo(
   tx: Transaction,
-  from: { readonly keys: KeyContext; readonly key: Key; readonly row: Uint8Array },
-  to: { readonly keys: KeyContext; readonly key: Key },
+  from: PlacedKey & { readonly row: Uint8Array },
+  to: PlacedKey,
 ): void {
-  const old = findForWrite(tx, to.keys, to.key);
-  if (old !== undefined) removeKey(tx, to.keys, { key: to.key, row: old });
-  const type = headerType(from.row);
-  const body = type === keyTypes.string ? stringValue(from.row) : undefined;
-  const header = putHeader(tx, to.keys, {
-    key: to.key,
-    type,
-    expiry: headerExpiry(from.row) || "none",
-    before: undefined,
-    bodyBytes: body?.length ?? 4,
-  });
-  if (body !== undefined) header.set(body);
-  else {
-    header.writeUInt32LE(hashCount(from.row), 0);
-    copyFields(tx, from, to);
+  const header = copyHeader(tx, from.row, to);
+  const { rowsBy, size } = typeRowOf(header);
+  if (rowsBy === "id") writeCollectionBody(header, size(header), to.keys.watcher.newId());
+  const source = elementsPrefix(from.keys.space, from.key, from.row);
+  const target = elementsPrefix(to.keys.space, to.key, header);
+  if (source === undefined || target === undefined) return;
+  for (const [row, value] of tx.range(source, keyAfterPrefix(source))) {
+    tx.put(target + row.slice(source.length), value);
   }
+}
+
+/** Replaces a key by one with the type, expiry and body of this header; returns the new header. */
+function copyHeader(tx: Transaction, row: Uint8Array, { keys, key }: PlacedKey): Buffer {
+  const old = findForWrite(tx, keys, key);
+  if (old !== undefined) removeKey(tx, keys, { key, row: old });
+  const body = row.subarray(bodyAt(row));
+  const header = putHeaderRow(tx, keys, {
+    key,
+    type: headerType(row),
+    expiry: headerExpiry(row) || "none",
+    before: undefined,
+    bodyBytes: body.length,
+  });
+  header.set(body, header.length - body.length);
+  return header;
 }

@@ -14,7 +14,7 @@ import { hashCount, keyTypes } from "./header.ts";
 import { KeyError, hashNotFloat, hashNotInteger, incrementOverflow } from "./key-error.ts";
 import type { KeyContext } from "./keys.ts";
 import { changed, findForChange, findForWrite, readHeader, putHeaderRow } from "./keys.ts";
-import { removeKey, requireType } from "./keys.ts";
+import { removeHeader, requireType } from "./keys.ts";
 import { parseLongDouble, sumText } from "./long-double.ts";
 import type { LongDouble } from "./long-double.ts";
 import { parseInt64 } from "./numbers.ts";
@@ -135,7 +135,7 @@ export function deleteFields(
   if (removed === 0) return 0;
   changed(tx, keys, { event: "hdel", key });
   if (hashCount(before) === removed) {
-    removeKey(tx, keys, { key, row: before });
+    removeHeader(tx, keys, { key, row: before });
     changed(tx, keys, { event: "del", key });
   } else putCount(tx, keys, { key, before, added: -removed });
   return removed;
@@ -166,19 +166,6 @@ export function incrementFieldFloat(
   const text = sumText(parseLongDouble(old, hashNotFloat), by);
   storeIncrement(tx, keys, { key, name, text, event: "hincrbyfloat" });
   return text;
-}
-
-/** Copies every field of a hash to another key, whose header is there already. */
-export function copyFields(
-  tx: Transaction,
-  from: { readonly keys: KeyContext; readonly key: Key },
-  to: { readonly keys: KeyContext; readonly key: Key },
-): void {
-  const source = from.keys.space.hashFields(from.key);
-  const target = to.keys.space.hashFields(to.key);
-  for (const [row, value] of tx.range(source, keyAfterPrefix(source))) {
-    tx.put(target + row.slice(source.length), value);
-  }
 }
 
 function storeIncrement(

@@ -2,14 +2,20 @@
  * Header rows: a key's type, expiry and, for a string, its value. Layout in rows.ts.
  */
 import { asBuffer } from "../../base/as-buffer.ts";
+import { latin1Of } from "../../base/buffer-view.ts";
 import type { Key } from "../../base/key.ts";
 import { isLong } from "./rows.ts";
 
-export const keyTypes = { string: 1, hash: 2 } as const;
-export type KeyType = (typeof keyTypes)[keyof typeof keyTypes];
+export const keyTypes = { string: 1, hash: 2, list: 3, set: 4, zset: 5, stream: 6 } as const;
+export type KeyTypeName = keyof typeof keyTypes;
+export type KeyType = (typeof keyTypes)[KeyTypeName];
 
 const LONG = 0x80;
 const FIXED_BYTES = 7;
+const COUNT_BYTES = 6;
+const ID_BYTES = 12;
+/** Of the body of a collection, before the state of its type. */
+export const COLLECTION_BYTES = COUNT_BYTES + ID_BYTES;
 
 /** The type in a header. */
 export function headerType(row: Uint8Array): KeyType {
@@ -39,6 +45,21 @@ export function stringValue(row: Uint8Array): Buffer {
 /** A hash's count of fields. */
 export function hashCount(row: Uint8Array): number {
   return asBuffer(row).readUInt32LE(bodyAt(row));
+}
+
+export function collectionCount(row: Uint8Array): number {
+  return asBuffer(row).readUIntLE(bodyAt(row), COUNT_BYTES);
+}
+
+export function collectionId(row: Uint8Array): Key {
+  const at = bodyAt(row) + COUNT_BYTES;
+  return latin1Of(asBuffer(row), at, at + ID_BYTES);
+}
+
+/** Into a header whose start is written. */
+export function writeCollectionBody(row: Buffer, count: number, id: Key): void {
+  const at = row.writeUIntLE(count, bodyAt(row), COUNT_BYTES);
+  for (let i = 0; i < ID_BYTES; i++) row[at + i] = id.charCodeAt(i);
 }
 
 /** The whole key of a header row; `tail` is the row key after the prefix. */

@@ -3,12 +3,13 @@ import { keyAfterPrefix } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
-import { bodyAt, headerExpiry, headerType, keyTypes } from "./header.ts";
+import { bodyAt, headerExpiry, headerType } from "./header.ts";
+import { elementsPrefix } from "./key-types.ts";
 import { putHeader, removeKey } from "./keys.ts";
 import type { KeyContext, KeyWatcher } from "./keys.ts";
 import type { Keyspace } from "./rows.ts";
 
-/** What is behind the hash's prefix in the key of a field's row, and the row's value. */
+/** What is behind elementsPrefix() in the key of a row, and the row's value. */
 export type FieldRow = readonly [tail: Key, value: Uint8Array];
 
 export interface KeyCopy {
@@ -22,12 +23,12 @@ export function copyOf(
   space: Keyspace,
   { key, header, bytesMax }: { key: Key; header: Uint8Array; bytesMax?: number },
 ): KeyCopy {
-  const isHash = headerType(header) === keyTypes.hash;
-  const fields = isHash ? fieldRows(view, space.hashFields(key), { bytesMax }) : [];
+  const prefix = elementsPrefix(space, key, header);
+  const fields = prefix === undefined ? [] : fieldRows(view, prefix, { bytesMax });
   return { header: Buffer.from(header), fields };
 }
 
-/** The rows with the prefix of a hash behind one of them, until they make so many bytes. */
+/** The rows with the prefix of a key behind one of them, until they make so many bytes. */
 export function fieldRows(
   view: ReadView,
   prefix: Key,
@@ -59,13 +60,15 @@ export function replaceKey(
   const expiry = headerExpiry(header) || "none";
   const about = { type: headerType(header), expiry, bodyBytes: body.length } as const;
   putHeader(tx, keys, { key, ...about, before: undefined }).set(body);
-  const prefix = space.hashFields(key);
+  const prefix = elementsPrefix(space, key, header);
+  if (prefix === undefined) return;
   for (const [tail, value] of fields) tx.put(prefix + tail, value);
 }
 
 function silent(watcher: KeyWatcher): KeyWatcher {
   return {
     reads: watcher.reads,
+    newId: watcher.newId,
     enabled: false,
     changed: () => {},
     get nextExpiry() {

@@ -5,7 +5,9 @@
 import { keyAfterPrefix } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
 import type { ReadView } from "../../store/base-tree.ts";
-import { hashCount, headerExpiry, headerKey, headerType, keyTypes, stringValue } from "./header.ts";
+import { headerExpiry, headerKey } from "./header.ts";
+import type { KeyTypeName } from "./header.ts";
+import { typeRowOf } from "./key-types.ts";
 import type { Keyspace } from "./rows.ts";
 
 /** Bytes of a key that stand in its row as they are, however long it is: see shortened(). */
@@ -16,8 +18,8 @@ const SLICE_BYTES = 1024 * 1024;
 
 export interface ListedKey {
   readonly key: Key;
-  readonly type: keyof typeof keyTypes;
-  /** Bytes of a string, fields of a hash. */
+  readonly type: KeyTypeName;
+  /** Bytes of a string; otherwise the number of elements. */
   readonly size: number;
   readonly expiresAt?: number;
 }
@@ -97,11 +99,11 @@ export function neighbourOf(
 function listedKey(place: Key, row: Uint8Array, now: number): ListedKey | undefined {
   const expiresAt = headerExpiry(row);
   if (expiresAt !== 0 && expiresAt <= now) return undefined;
-  const isHash = headerType(row) === keyTypes.hash;
+  const { name, size } = typeRowOf(row);
   return {
     key: headerKey(place, row),
-    type: isHash ? "hash" : "string",
-    size: isHash ? hashCount(row) : stringValue(row).length,
+    type: name,
+    size: size(row),
     ...(expiresAt === 0 ? {} : { expiresAt }),
   };
 }

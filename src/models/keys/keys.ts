@@ -11,16 +11,10 @@ import { keyAfterPrefix } from "../../base/key.ts";
 import type { Assumption, CheckedView, Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import { emptyDamagedKey } from "./damaged-key.ts";
-import {
-  hashCount,
-  headerExpiry,
-  headerSize,
-  headerType,
-  keyTypes,
-  writeHeaderStart,
-} from "./header.ts";
+import { headerExpiry, headerSize, headerType, writeHeaderStart } from "./header.ts";
 import type { HeaderStart, KeyType } from "./header.ts";
 import { KeyError, wrongType } from "./key-error.ts";
+import { elementsPrefix, typeRowOf } from "./key-types.ts";
 import { countPrefix, countPrefixEnd } from "./rows.ts";
 import type { Keyspace } from "./rows.ts";
 
@@ -53,6 +47,8 @@ export interface KeyWatcher {
   readonly nextExpiry: number;
   /** A key expires before that. */
   expiresAt(time: number): void;
+  /** For a new collection: see collection-ids.ts. */
+  readonly newId: () => Key;
 }
 
 /**
@@ -174,9 +170,13 @@ function replacing(
   const { key, seen, restsOn } = write;
   const was = countOf(seen);
   const expiryWas = seen === undefined ? 0 : headerExpiry(seen);
-  const hadBody = seen !== undefined && hasBody(seen);
+  const prefixOf = (row: Uint8Array | undefined) => row && elementsPrefix(space, key, row);
+  const removed = prefixOf(seen);
+  // The write deletes the rows under the id that it has seen. After a RENAME they are another's.
+  const needsSameRows = seen !== undefined && typeRowOf(seen).rowsBy === "id";
+  const holds = restsOn === "nothing" ? () => true : stays(isThere(seen, now), now);
   return {
-    holds: restsOn === "nothing" ? () => true : stays(isThere(seen, now), now),
+    holds: needsSameRows ? (row) => holds(row) && prefixOf(row) === removed : holds,
     // Count and expiry were computed for replacing the row that was seen, and are corrected for the
     // one that is there. If it is the same nothing is written, as the size of the commit assumes.
     mend: (tx, row) => {
@@ -188,7 +188,8 @@ function replacing(
         if (expiryIs !== 0) tx.delete(space.expiry(key, expiryIs));
         if (expiryWas !== 0) putExpiryRow(tx, { space, now, watcher }, { key, expiry: expiryWas });
       }
-      if (row !== undefined && !hadBody) removeBody(tx, { space, now, watcher }, { key, row });
+      if (row === undefined || prefixOf(row) === removed) return;
+      removeBody(tx, { space, now, watcher }, { key, row });
     },
   };
 }
@@ -289,26 +290,30 @@ export function removeKey(
   keys: KeyContext,
   { key, row }: { readonly key: Key; readonly row: Uint8Array },
 ): void {
+  removeHeader(tx, keys, { key, row });
+  removeBody(tx, keys, { key, row });
+}
+
+/** Removes a key, but not the rows of its elements. */
+export function removeHeader(
+  tx: Transaction,
+  keys: KeyContext,
+  { key, row }: { readonly key: Key; readonly row: Uint8Array },
+): void {
   tx.delete(keys.space.header(key));
   const expiry = headerExpiry(row);
   if (expiry !== 0) tx.delete(keys.space.expiry(key, expiry));
-  removeBody(tx, keys, { key, row });
   addToCount(tx, keys.space, { keys: -1, timed: expiry === 0 ? 0 : -1 });
 }
 
-/** Removes the rows beside the header: those of a hash. */
+/** Removes the rows beside the header. */
 export function removeBody(
   tx: Transaction,
   keys: KeyContext,
   { key, row }: { readonly key: Key; readonly row: Uint8Array },
 ): void {
-  if (!hasBody(row)) return;
-  const fields = keys.space.hashFields(key);
-  tx.deleteRange(fields, keyAfterPrefix(fields));
-}
-
-function hasBody(row: Uint8Array): boolean {
-  return headerType(row) === keyTypes.hash && hashCount(row) > 0;
+  const prefix = elementsPrefix(keys.space, key, row);
+  if (prefix !== undefined) tx.deleteRange(prefix, keyAfterPrefix(prefix));
 }
 
 /** How many keys the namespace has; expired ones count until they are removed. */

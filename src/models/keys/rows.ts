@@ -7,11 +7,13 @@
  *   1  header   namespace u32, key                           header, of a string the value too
  *   2  field    namespace u32, key (escaped, ended), field   one field of a hash
  *   3  expiry   expiry u48, namespace u32, key               empty: look at the key then
+ *   4  element  namespace u32, id, the type's own part       of a collection: see collection.ts
  *
- *   header   0   1   type: 1 string, 2 hash; bit 7: the key is long
+ *   header   0   1   type (header.ts); bit 7: the key is long
  *            1   6   expiry, Unix ms; 0 = none
  *            7       long key only: u32 length, key
- *            …       string: its bytes; hash: u32 count of fields
+ *            …       string: its bytes; hash: u32 count of fields;
+ *                    collection: u48 count of elements, id of 12 bytes, the state of its type
  *   field    0   1   bit 7: the field's name is long
  *            1       long name only: u32 length, name
  *            …       value
@@ -32,12 +34,14 @@ export const headerKind: Key = kind(1);
 export const fieldKind: Key = kind(2);
 export const expiryPrefix: Key = kind(3);
 export const expiryPrefixEnd: Key = kind(4);
+export const elementKind: Key = kind(4);
 /** What row keys of each kind start with. */
 export const rowKinds = {
   count: countPrefix,
   header: headerKind,
   field: fieldKind,
   expiry: expiryPrefix,
+  element: elementKind,
 } as const;
 /** All rows of the model. */
 export const keysPrefix: Key = "K";
@@ -55,6 +59,8 @@ export class Keyspace {
   readonly headersEnd: Key;
   readonly fields: Key;
   readonly fieldsEnd: Key;
+  readonly elements: Key;
+  readonly elementsEnd: Key;
   readonly #namespace: Key;
   /** A write asks for the same header several times. */
   #lastKey: Key = "";
@@ -69,6 +75,17 @@ export class Keyspace {
     this.headersEnd = keyAfterPrefix(this.headers) as Key;
     this.fields = fieldKind + this.#namespace;
     this.fieldsEnd = keyAfterPrefix(this.fields) as Key;
+    this.elements = elementKind + this.#namespace;
+    this.elementsEnd = keyAfterPrefix(this.elements) as Key;
+  }
+
+  /** All rows that hold its keys, in their order; without the count and the expiry rows. */
+  get ranges(): readonly { readonly start: Key; readonly end: Key }[] {
+    return [
+      { start: this.headers, end: this.headersEnd },
+      { start: this.fields, end: this.fieldsEnd },
+      { start: this.elements, end: this.elementsEnd },
+    ];
   }
 
   /** Row of a key's header. */

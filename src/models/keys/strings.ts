@@ -25,6 +25,7 @@ import {
   putHeaderRow,
   readHeader,
   removeBody,
+  removeHeader,
   removeKey,
   requireType,
 } from "./keys.ts";
@@ -98,7 +99,7 @@ export function setStringIf(
   if (before !== undefined) removeBody(tx, keys, { key, row: before });
   if (typeof expiry === "number" && expiry <= keys.now) {
     // Due already: as if it had been stored and had expired.
-    if (before !== undefined) removeKey(tx, keys, { key, row: withoutBody(before) });
+    if (before !== undefined) removeHeader(tx, keys, { key, row: before });
     changed(tx, keys, { event: "del", key });
     return { stored: true, old };
   }
@@ -295,13 +296,6 @@ function store(
 
 function checkLength(length: number): void {
   if (length > STRING_BYTES_MAX) throw new KeyError(stringTooLong);
-}
-
-/** A header whose fields were removed already: as that of a string. */
-function withoutBody(row: Uint8Array): Uint8Array {
-  const copy = Buffer.from(row.subarray(0, 7));
-  copy[0] = keyTypes.string;
-  return copy;
 }
 
 const noBytes = Buffer.alloc(0);

@@ -12,14 +12,13 @@ import type { KeyTracker, KeyTracking } from "../../engine/keys/key-tracking.ts"
 import type { ToldKey } from "../../engine/keys/pubsub.ts";
 import type { Client } from "../clients.ts";
 import { keysOf } from "./command-keys.ts";
-import type { CommandGroup, CommandSpec, RespClient } from "./command.ts";
+import { isKeyGroup } from "./key-groups.ts";
+import type { CommandSpec, RespClient } from "./command.ts";
 import type { SentCommand, Tracking, TrackingOptions } from "./command.ts";
 import { ReplyWriter } from "./reply-writer.ts";
 import type { RespVersion } from "./reply-writer.ts";
 import { withSecondWord } from "./subcommands.ts";
 
-/** Commands of these work on keys that change notifications are about. */
-const tracked: ReadonlySet<CommandGroup> = new Set(["string", "hash", "generic"]);
 const channel = "__redis__:invalidate";
 
 export class ClientTracking implements KeyTracker, Tracking {
@@ -108,7 +107,7 @@ export class ClientTracking implements KeyTracker, Tracking {
   }
 
   #remember(command: CommandSpec, args: readonly Buffer[], namespaceId?: number): void {
-    if (!tracked.has(command.group) || !command.flags.includes("readonly")) return;
+    if (!isKeyGroup(command.group) || !command.flags.includes("readonly")) return;
     const keys = keysOf(command, args).map(keyFromBytes);
     if (keys.length === 0) return;
     const { session } = this.#client;

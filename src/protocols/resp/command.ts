@@ -26,6 +26,7 @@ import type { Transaction } from "../../shard/transaction.ts";
 import type { LeaderRoute } from "../leader-route.ts";
 import type { Client, Clients, Consumption, WaitEnd } from "../clients.ts";
 import type { CommandCounts } from "./command-stats.ts";
+import type { KeyGroup } from "./key-groups.ts";
 import type { ReplyWriter, RespVersion } from "./reply-writer.ts";
 import type { SessionAttributes } from "./session-attributes.ts";
 import type { Subscriptions } from "./subscriptions.ts";
@@ -73,9 +74,7 @@ export type CommandGroup =
   | "connection"
   | "server"
   | "pubsub"
-  | "string"
-  | "hash"
-  | "generic"
+  | KeyGroup
   | "transactions"
   | "zmap"
   | "namespace"

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { respDatabase } from "../../../test/support/resp-database.ts";
 import type { CommandSpec } from "./command.ts";
+import { isKeyGroup } from "./key-groups.ts";
 import { commandTable } from "./commands.ts";
 import { decidedNames, transactionRole } from "./in-transaction.ts";
 
@@ -32,7 +33,7 @@ test("every command has a role in transactions, and no other name has", () => {
   const known = new Set(names.map((name) => name.toLowerCase()));
   const listed = new Set(decidedNames);
   for (const { name, group } of commandTable.all) {
-    if (["string", "hash", "generic", "zmap", "document"].includes(group)) continue;
+    if (isKeyGroup(group) || group === "zmap" || group === "document") continue;
     assert.ok(listed.has(name.toLowerCase()), `${name} must be in the table of in-transaction.ts`);
   }
   assert.deepEqual([...decidedNames].filter((name) => !known.has(name)), []);

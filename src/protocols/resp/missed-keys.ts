@@ -7,6 +7,7 @@ import type { Key } from "../../base/key.ts";
 import { findHeader } from "../../models/keys/keys.ts";
 import { optionsOf } from "./access.ts";
 import { keysOf } from "./command-keys.ts";
+import { isKeyGroup } from "./key-groups.ts";
 import type { CommandSpec, RespClient } from "./command.ts";
 
 /** Commands that look at a key without counting as its reader. */
@@ -36,7 +37,7 @@ export function tellMissed({ server, session }: RespClient, missed: readonly Key
 
 function keysRead(spec: CommandSpec, args: readonly Buffer[]): readonly Buffer[] {
   const { name, group, flags } = spec;
-  if (group !== "string" && group !== "hash" && group !== "generic") return [];
+  if (!isKeyGroup(group)) return [];
   const keys = keysOf(spec, args);
   if (flags.includes("readonly")) return silent.has(name) ? [] : keys;
   if (name === "bitop") return keys.slice(1);

@@ -1,8 +1,9 @@
 /**
- * The fields of a large hash that come ahead of the transaction that moves it. Nobody sees them:
+ * The elements of a large key that come ahead of the transaction that moves it. Nobody sees them:
  * the key is locked and has no header. A row marks them, so that they go if the header never comes.
+ * It has the prefix of their rows; earlier releases left it empty, and had only hashes.
  */
-import { keyAfterPrefix, keyBytes } from "../../base/key.ts";
+import { keyAfterPrefix, keyBytes, keyFromBytes, keyToBytes } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
 import type { FieldRow } from "../../models/keys/key-copies.ts";
 import { fieldKind, headerKind } from "../../models/keys/rows.ts";
@@ -10,11 +11,17 @@ import type { Transaction } from "../../shard/transaction.ts";
 import type { Branch } from "../transactions/branch.ts";
 import { retryUntilDone, voided, withoutQuotas } from "../links/own-shard.ts";
 import type { OwnShard } from "../links/own-shard.ts";
-import { arrivingKind, noBytes, rowsOf } from "../../engine/layout/rows.ts";
+import { arrivingKind, rowsOf } from "../../engine/layout/rows.ts";
+
+interface Arriving {
+  readonly name: Key;
+  readonly rows: readonly FieldRow[];
+  readonly prefix?: Key | undefined;
+}
 
 export class ArrivingFields {
   readonly #own: OwnShard;
-  /** Hashes of which something was stored for the branch. */
+  /** Keys of which something was stored for the branch. */
   readonly #begun = new WeakMap<Branch, Key>();
 
   /** After the locks of prepared transactions were taken: one of them may have the header. */
@@ -24,16 +31,12 @@ export class ArrivingFields {
   }
 
   /** `name` is the row of the header. Resolves when they are durable. */
-  async add(
-    branch: Branch,
-    { name, rows }: { readonly name: Key; readonly rows: readonly FieldRow[] },
-  ): Promise<void> {
+  async add(branch: Branch, { name, rows, prefix = fieldsOf(name) }: Arriving): Promise<void> {
     const { shard } = this.#own;
     await shard.room();
-    const prefix = fieldsOf(name);
     const store = (tx: Transaction): void => {
       if (tx.get(name) !== undefined) throw voided("the key has arrived already");
-      tx.put(arrivingKind + name, noBytes);
+      tx.put(arrivingKind + name, keyToBytes(prefix));
       for (const [tail, value] of rows) tx.put(prefix + tail, value);
     };
     branch.whileLocked(() => withoutQuotas(shard, () => shard.run(store)));
@@ -52,9 +55,11 @@ export class ArrivingFields {
     const { shard, locks } = this.#own;
     const lock = locks.take({ names: [name], isWrite: true });
     const remove = (tx: Transaction): void => {
-      if (tx.get(arrivingKind + name) === undefined) return;
+      const mark = tx.get(arrivingKind + name);
+      if (mark === undefined) return;
+      const prefix = keyFromBytes(mark) || fieldsOf(name);
       tx.delete(arrivingKind + name);
-      tx.deleteRange(fieldsOf(name), keyAfterPrefix(fieldsOf(name)));
+      tx.deleteRange(prefix, keyAfterPrefix(prefix));
     };
     const removed = retryUntilDone(this.#own, async () => {
       await lock.granted;

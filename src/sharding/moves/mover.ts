@@ -9,9 +9,10 @@ import { keySlot } from "../../base/crc16.ts";
 import { keyToBytes, readKeyU32 } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
 import type { Service } from "../../cluster/links.ts";
-import { hashCount, headerKey, headerType, keyTypes } from "../../models/keys/header.ts";
+import { headerKey } from "../../models/keys/header.ts";
 import { copyOf, fieldRows, replaceKey } from "../../models/keys/key-copies.ts";
 import type { FieldRow, KeyCopy } from "../../models/keys/key-copies.ts";
+import { elementsPrefix } from "../../models/keys/key-types.ts";
 import { fieldKind, headerKind, Keyspace } from "../../models/keys/rows.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ArrivingFields } from "./arriving-fields.ts";
@@ -34,7 +35,7 @@ type Moved = readonly [PlacedKey, copy: KeyCopy, isAhead: boolean];
 interface Calls {
   handOver(keys: readonly PlacedKey[], version: number): void;
   drain(version: number): void;
-  fields(client: number, key: PlacedKey, rows: readonly FieldRow[]): void;
+  fields(client: number, key: PlacedKey, ...rows: [rows: readonly FieldRow[], prefix?: Key]): void;
   take(client: number, moved: readonly Moved[]): void;
 }
 
@@ -52,8 +53,8 @@ export class Mover {
         await this.#handOver(keys, from, routes.map);
       },
       drain: (_from, version) => this.#drain(version),
-      fields: (...[from, client, key, rows]) => {
-        return arriving.add(branches.of(from, client), { name: nameOf(key), rows });
+      fields: (...[from, client, key, rows, prefix]) => {
+        return arriving.add(branches.of(from, client), { name: nameOf(key), rows, prefix });
       },
       take: (from, client, moved) => {
         const branch = branches.of(from, client);
@@ -175,7 +176,7 @@ export class Mover {
     }
   }
 
-  /** A hash may be larger than any transaction: then its fields go ahead. */
+  /** A key may be larger than any transaction: then its elements go ahead. */
   async #copy(
     { coordinator, owner }: { readonly coordinator: Coordinator; readonly owner: number },
     placed: PlacedKey,
@@ -184,13 +185,14 @@ export class Mover {
     const { tip } = this.#host.shard;
     const [space, key] = [new Keyspace(placed[0]), placed[1]];
     const copy = copyOf(tip, space, { key, header, bytesMax: STEP_BYTES / 2 });
-    const isHash = headerType(header) === keyTypes.hash;
-    if (!isHash || copy.fields.length >= hashCount(header)) return [placed, copy, false];
+    const prefix = elementsPrefix(space, key, header);
+    const last = { after: copy.fields.at(-1)?.[0], bytesMax: 1 };
+    if (!prefix || fieldRows(tip, prefix, last).length === 0) return [placed, copy, false];
     for (let rows = copy.fields; rows.length > 0;) {
       coordinator.use(owner, true);
-      await this.#service.call(owner, "fields", coordinator.client, placed, rows);
+      await this.#service.call(owner, "fields", coordinator.client, placed, rows, prefix);
       const next = { after: rows.at(-1)?.[0], bytesMax: STEP_BYTES / 2 };
-      rows = fieldRows(tip, space.hashFields(key), next);
+      rows = fieldRows(tip, prefix, next);
     }
     return [placed, { header: copy.header, fields: [] }, true];
   }

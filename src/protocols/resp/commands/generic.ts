@@ -9,7 +9,7 @@ import {
   renameKey,
   typeOfKey,
 } from "../../../models/keys/generic.ts";
-import { keyTypes } from "../../../models/keys/header.ts";
+import { keyTypeRow } from "../../../models/keys/key-types.ts";
 import type { KeyPositions, RespClient } from "../command.ts";
 import { ReplyError, syntaxError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
@@ -201,7 +201,7 @@ function exists({ session }: RespClient, args: readonly Buffer[], reply: ReplyWr
 function type({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
   const found = typeOfKey(session.view(), session.keys(), keyAt(args, 0));
   if (found === undefined) reply.simple("none");
-  else reply.simple(found === keyTypes.string ? "string" : "hash");
+  else reply.simple(keyTypeRow(found).name);
 }
 
 function expireAs(form: TimeForm, command: string) {

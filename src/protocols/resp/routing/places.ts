@@ -23,6 +23,11 @@ export type Place = "keys" | "keyspace" | "map" | "meta" | "all" | "shared" | "h
 const ofGroups: Readonly<Record<CommandGroup, Place>> = {
   string: "keys",
   hash: "keys",
+  list: "keys",
+  set: "keys",
+  "sorted-set": "keys",
+  stream: "keys",
+  hyperloglog: "keys",
   generic: "keys",
   zmap: "map",
   document: "meta",

@@ -1,0 +1,105 @@
+/**
+ * What lists, sets, sorted sets and streams share: a header with a count, an id and the type's own
+ * state, and rows under that id. So RENAME moves only the header, and DEL deletes one range.
+ *
+ * Invariant: every read of a collection reads its header, and every change writes it. The header
+ * therefore stands for the whole key in conflicts, WATCH, locks and blocking commands.
+ */
+import { asBuffer } from "../../base/as-buffer.ts";
+import { keyAfterPrefix } from "../../base/key.ts";
+import type { Key } from "../../base/key.ts";
+import type { CheckedView, Transaction } from "../../shard/transaction.ts";
+import { bodyAt, COLLECTION_BYTES, collectionCount, collectionId } from "./header.ts";
+import { writeCollectionBody } from "./header.ts";
+import type { HeaderStart, KeyType } from "./header.ts";
+import { keyTypeRow } from "./key-types.ts";
+import { changed, findForWrite, putHeaderRow, readHeader } from "./keys.ts";
+import { removeHeader, removeKey, requireType } from "./keys.ts";
+import type { KeyContext } from "./keys.ts";
+
+const noBytes = Buffer.alloc(0);
+
+/** One key during one command. Two objects for the same key do not see each other's changes. */
+export class Collection {
+  readonly key: Key;
+  readonly type: KeyType;
+  /** Of its rows. What follows belongs to the type, and may have 1,880 bytes. */
+  readonly prefix: Key;
+  /** Number of elements. */
+  count: number;
+  /** The type's part of the header; empty for a new key. Replace it; do not write into it. */
+  state: Buffer;
+  readonly #keys: KeyContext;
+  readonly #id: Key;
+  #header: Uint8Array | undefined;
+
+  /** For reading; undefined if the key does not exist. Throws WRONGTYPE. */
+  static read(view: CheckedView, keys: KeyContext, which: HeaderStart): Collection | undefined {
+    const header = readHeader(view, keys, which.key);
+    return header && new Collection(keys, which, header);
+  }
+
+  /** The same for a change. */
+  static find(tx: Transaction, keys: KeyContext, which: HeaderStart): Collection | undefined {
+    const header = findForWrite(tx, keys, which.key);
+    return header && new Collection(keys, which, header);
+  }
+
+  /** For a change that may create the key; it exists only after save(). */
+  static open(tx: Transaction, keys: KeyContext, which: HeaderStart): Collection {
+    return new Collection(keys, which, findForWrite(tx, keys, which.key));
+  }
+
+  /** A new one in the place of a key of any type, which is removed without a notification. */
+  static replacing(tx: Transaction, keys: KeyContext, which: HeaderStart): Collection {
+    const row = findForWrite(tx, keys, which.key);
+    if (row !== undefined) removeKey(tx, keys, { key: which.key, row });
+    return new Collection(keys, which, undefined);
+  }
+
+  private constructor(keys: KeyContext, which: HeaderStart, header: Uint8Array | undefined) {
+    requireType(header, which.type);
+    this.key = which.key;
+    this.type = which.type;
+    this.#keys = keys;
+    this.#header = header;
+    this.#id = header === undefined ? keys.watcher.newId() : collectionId(header);
+    this.prefix = keys.space.elements + this.#id;
+    this.count = header === undefined ? 0 : collectionCount(header);
+    this.state = header ? asBuffer(header).subarray(bodyAt(header) + COLLECTION_BYTES) : noBytes;
+  }
+
+  get isNew(): boolean {
+    return this.#header === undefined;
+  }
+
+  /** Deletes all of its rows. */
+  clear(tx: Transaction): void {
+    tx.deleteRange(this.prefix, keyAfterPrefix(this.prefix));
+    this.count = 0;
+  }
+
+  /**
+   * Ends a change, with its keyspace notification. A key without elements is removed; the caller
+   * has deleted its rows, because a range for each emptied queue would slow down all reads.
+   */
+  save(tx: Transaction, event: string | undefined): void {
+    const { key, type, count, state } = this;
+    const keys = this.#keys;
+    const before = this.#header;
+    const stays = count > 0 || keyTypeRow(type).mayBeEmpty === true;
+    if (stays) {
+      const bodyBytes = COLLECTION_BYTES + state.length;
+      const row = putHeaderRow(tx, keys, { key, type, expiry: "keep", before, bodyBytes });
+      writeCollectionBody(row, count, this.#id);
+      row.set(state, row.length - state.length);
+      this.#header = row;
+    } else {
+      if (before === undefined) return;
+      removeHeader(tx, keys, { key, row: before });
+      this.#header = undefined;
+    }
+    if (event !== undefined) changed(tx, keys, { event, key });
+    if (!stays) changed(tx, keys, { event: "del", key });
+  }
+}
