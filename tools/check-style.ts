@@ -57,6 +57,7 @@ const untested: Readonly<Record<string, string>> = {
   "src/models/keys/header.ts": "every test of the keys model",
   "src/models/keys/key-types.ts": "collection.test.ts",
   "src/models/keys/rows.ts": "every test of the keys model",
+  "src/lua/": "Lua programs in compile.test.ts, globals.test.ts and meter.test.ts",
   "src/shard/write-index.ts": "write-overlay.fuzz.test.ts",
   "src/store/lmdb/slice-writer.ts": "lmdb-tree.test.ts",
   "src/store/memtable/": "memtable.fuzz.test.ts",

@@ -14,7 +14,7 @@ export interface Layer {
 const ground = ["base", "ports"] as const;
 const kept = [...ground, "log", "store", "shard"] as const;
 const documents = ["bson", "mql"] as const;
-const belowEngine = [...kept, ...documents, "models", "influxql", "cluster"] as const;
+const belowEngine = [...kept, ...documents, "lua", "models", "influxql", "cluster"] as const;
 const served = [...belowEngine, "engine", "sharding", "jobs"] as const;
 
 /** From left to right: imports, of values and of types, go to the left only. */
@@ -33,6 +33,11 @@ export const layers: readonly Layer[] = [
     name: "mql",
     mayImport: ["base", "bson"],
     holds: "MongoDB's query language: filters, updates, projections, pipelines",
+  },
+  {
+    name: "lua",
+    mayImport: ["base"],
+    holds: "Lua 5.1 for scripts: compiler, runtime with limits, libraries",
   },
   {
     name: "ports",
@@ -147,6 +152,7 @@ export const rooms: readonly Rooms[] = [
       "auth",
       "keys",
       "sessions",
+      "scripts",
       "events",
       "series",
       "documents",
@@ -166,6 +172,7 @@ export const rooms: readonly Rooms[] = [
     folder: "src/engine/series/",
     names: ["points", "state", "access", "results", "show", "standing", "statements"],
   },
+  { folder: "src/lua/", names: ["runtime", "compiler", "library"] },
   { folder: "src/influxql/select/", names: ["compile", "plan", "run"] },
   { folder: "src/protocols/grpc/", names: ["messages", "services", "envelopes"] },
 ];
@@ -286,6 +293,7 @@ export const packagePlaces: readonly PackagePlace[] = [
   { name: "croner", layers: ["models"] },
   { name: "re2js", layers: ["influxql"] },
   { name: "re2js", layers: ["influxql", "mql"] },
+  { name: "luaparse", layers: ["lua"] },
   { name: "s2js", layers: ["mql"] },
   { name: "@msgpack/msgpack", layers: ["protocols"] },
   { name: "zod", layers: ["protocols", "server"] },

@@ -1,0 +1,95 @@
+/** Calls of functions. Tail calls of closures run in a loop and take no stack. */
+import { LimitExceeded, meter, spend } from "./meter.ts";
+import { errorAt, LuaError, state } from "./state.ts";
+import type { Site } from "./state.ts";
+import { Closure, isFunction, noValues, Table, typeName } from "./values.ts";
+import type { Frame, Results, Value } from "./values.ts";
+
+const CALL_STEPS = 4;
+/** Stack frames of a library function that calls back, such as table.sort(). */
+const LIBRARY_NESTING = 30;
+
+export function metatableOf(value: Value): Table | undefined {
+  if (value instanceof Table) return value.metatable;
+  return typeof value === "string" ? state.stringMetatable : undefined;
+}
+
+export function metamethod(value: Value, name: string): Value {
+  return metatableOf(value)?.get(name);
+}
+
+/** "local 'x' (a nil value)" */
+export function describeOperand(value: Value, site: Site | undefined, operand = 0): string {
+  const origin = site?.operands[operand];
+  const type = `a ${typeName(value)} value`;
+  return origin === undefined ? type : `${origin.kind} '${origin.name}' (${type})`;
+}
+
+/** The callee may change `args`. */
+export function call(callee: Value, args: Value[], site?: Site): Results {
+  if (typeof callee === "function") {
+    state.site = site;
+    return callee(args);
+  }
+  if (callee instanceof Closure) return callClosure(callee, args, site);
+  const handler = metamethod(callee, "__call");
+  if (isFunction(handler)) return call(handler, [callee, ...args], site);
+  throw errorAt(site, `attempt to call ${describeOperand(callee, site)}`);
+}
+
+/** A call by a library function. */
+export function callBack(callee: Value, args: Value[]): Results {
+  const { site } = state;
+  spend(CALL_STEPS + args.length);
+  enter(site);
+  meter.nesting += LIBRARY_NESTING;
+  const results = call(callee, args);
+  meter.nesting -= LIBRARY_NESTING;
+  meter.depth--;
+  state.site = site;
+  return results;
+}
+
+/** Returns a Lua error instead of throwing it. Limits and errors of the host pass through. */
+export function protect<T>(work: () => T): T | LuaError {
+  const { depth, nesting } = meter;
+  const { site } = state;
+  try {
+    return work();
+  } catch (error) {
+    if (!(error instanceof LuaError)) throw error;
+    meter.depth = depth;
+    meter.nesting = nesting;
+    state.site = site;
+    return error;
+  }
+}
+
+function enter(site: Site | undefined): void {
+  if (meter.depth >= meter.depthMax) throw new LimitExceeded("depth");
+  state.callers[meter.depth++] = site;
+}
+
+function callClosure(first: Closure, firstArgs: Value[], site: Site | undefined): Results {
+  const { nesting } = meter;
+  enter(site);
+  for (let closure = first, args = firstArgs; ; ) {
+    const { code, upvalues } = closure;
+    spend(CALL_STEPS + (code.slots >> 2));
+    meter.nesting = nesting + code.nesting;
+    const slots = new Array<Value>(code.slots);
+    const given = Math.min(code.parameters, args.length);
+    for (let at = 0; at < given; at++) slots[at] = args[at];
+    const varargs = code.hasVarargs ? args.slice(given) : noValues;
+    const frame: Frame = { slots, upvalues, varargs, results: noValues, tailCallee: undefined };
+    code.body(frame);
+    if (frame.tailCallee === undefined) {
+      meter.depth--;
+      meter.nesting = nesting;
+      return frame.results;
+    }
+    closure = frame.tailCallee;
+    args = frame.results as Value[];
+    state.callers[meter.depth - 1] = undefined;
+  }
+}

@@ -1,0 +1,136 @@
+/**
+ * The limits of a run. Runs are synchronous and never nested, so their counters are global.
+ *
+ * A step is roughly one node of the syntax tree, or 32 bytes that are copied or compared. Steps are
+ * granted in slices; the clock and the heap are checked only between two slices.
+ *
+ * Allocations are added up, but the runtime does not know which of them are garbage. So a run
+ * exceeds the memory limit when both that sum and the growth of the real heap do.
+ */
+import { assert } from "../../base/assert.ts";
+import { isError } from "../../base/any-realm.ts";
+
+export interface Limits {
+  readonly steps: number;
+  readonly memoryBytes: number;
+  /** Of nested calls. */
+  readonly depth: number;
+  readonly timeMs: number;
+}
+
+export interface Gauges {
+  monotonicMs(): number;
+  heapBytes(): number;
+}
+
+/** Ends a run. Lua code cannot catch it. "stack" is the fixed size of the JavaScript stack. */
+export class LimitExceeded extends Error {
+  readonly limit: keyof Limits | "stack";
+
+  constructor(limit: LimitExceeded["limit"]) {
+    super(`Script exceeded a limit: ${limit}`);
+    this.limit = limit;
+  }
+}
+
+const SLICE_STEPS = 50_000;
+const BYTES_PER_STEP = 32;
+/** Below the longest string of V8. */
+const ALLOCATION_BYTES_MAX = 500 * 1024 * 1024;
+/** Up to this nesting, most of the stack is certainly free. */
+const SHALLOW_NESTING = 400;
+/** As arguments of a call, these take 160 KiB of stack. */
+const stackFiller: readonly number[] = new Array<number>(20 * 1024).fill(0);
+
+interface Run {
+  readonly limits: Limits;
+  readonly gauges: Gauges;
+  readonly deadline: number;
+  /** Steps that are not granted yet. */
+  steps: number;
+  /** The smallest heap that was seen. */
+  heapBytes: number;
+}
+
+export const meter = {
+  /** Steps left in the slice. */
+  slice: 0,
+  allocatedBytes: 0,
+  depth: 0,
+  depthMax: 0,
+  /** The sum of the syntax depths of all active functions: an estimate of the stack in use. */
+  nesting: 0,
+};
+
+let current: Run | undefined;
+
+/** Throws LimitExceeded. */
+export function metered<T>(limits: Limits, gauges: Gauges, work: () => T): T {
+  assert(current === undefined, "Scripts must not be nested");
+  meter.slice = Math.min(limits.steps, SLICE_STEPS);
+  meter.allocatedBytes = meter.depth = meter.nesting = 0;
+  meter.depthMax = limits.depth;
+  const deadline = gauges.monotonicMs() + limits.timeMs;
+  current = { limits, gauges, deadline, steps: limits.steps - meter.slice, heapBytes: Infinity };
+  try {
+    return work();
+  } catch (error) {
+    throw isStackOverflow(error) ? new LimitExceeded("stack") : error;
+  } finally {
+    current = undefined;
+  }
+}
+
+export function isStackOverflow(error: unknown): boolean {
+  return isError(error) && error.name === "RangeError" && error.message.includes("call stack");
+}
+
+export function spend(steps: number): void {
+  if ((meter.slice -= steps) < 0) nextSlice(0);
+}
+
+/** Counts one pass of native code over so many bytes. */
+export function spendBytes(bytes: number): void {
+  spend((bytes / BYTES_PER_STEP) | 0);
+}
+
+/** To be called before the memory is taken. */
+export function allocate(bytes: number): void {
+  if (bytes > ALLOCATION_BYTES_MAX) throw new LimitExceeded("memoryBytes");
+  meter.allocatedBytes += bytes;
+  if ((meter.slice -= (bytes / BYTES_PER_STEP) | 0) < 0) nextSlice(bytes);
+}
+
+/** For work of the host, which steps do not measure. */
+export function checkTime(): void {
+  if (current !== undefined && current.gauges.monotonicMs() > current.deadline) {
+    throw new LimitExceeded("timeMs");
+  }
+}
+
+/** Overflows the stack now if it is nearly full, so that this cannot happen inside the host. */
+export function reserveStack(): void {
+  if (meter.nesting > SHALLOW_NESTING) Reflect.apply(Array.of, undefined, stackFiller);
+}
+
+function nextSlice(neededBytes: number): void {
+  const run = current;
+  if (run === undefined) {
+    // The libraries are being built.
+    meter.slice = SLICE_STEPS;
+    return;
+  }
+  checkMemory(run, neededBytes);
+  run.steps += meter.slice;
+  if (run.steps < 0) throw new LimitExceeded("steps");
+  meter.slice = Math.min(run.steps, SLICE_STEPS);
+  run.steps -= meter.slice;
+  checkTime();
+}
+
+function checkMemory(run: Run, neededBytes: number): void {
+  const heapBytes = run.gauges.heapBytes();
+  run.heapBytes = Math.min(run.heapBytes, heapBytes);
+  const usedBytes = Math.min(meter.allocatedBytes, heapBytes - run.heapBytes + neededBytes);
+  if (usedBytes > run.limits.memoryBytes) throw new LimitExceeded("memoryBytes");
+}

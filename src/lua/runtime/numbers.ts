@@ -1,0 +1,138 @@
+/** Conversions between numbers and text, with the results of C's strtod() and printf(). */
+import { spend } from "./meter.ts";
+import type { Value } from "./values.ts";
+
+const CONVERSION_STEPS = 10;
+const decimal = /^[+-]?(?:\d+(?:\.\d*)?|\.\d+)(?:e[+-]?\d+)?/i;
+const hexadecimal = /^[+-]?0x(?=\.?[\da-f])([\da-f]*)(?:\.([\da-f]*))?(?:p([+-]?\d+))?/i;
+const notFinite = /^[+-]?(?:(nan)|inf(?:inity)?)/i;
+
+/** The number at the start of the text, and its length. */
+export function readNumber(text: string): readonly [value: number, length: number] | undefined {
+  const sign = text.startsWith("-") ? -1 : 1;
+  const hex = hexadecimal.exec(text);
+  if (hex !== null) {
+    const [all, whole = "", fraction = "", exponent = "0"] = hex;
+    const scale = 2 ** (Number(exponent) - 4 * fraction.length);
+    return [sign * Number.parseInt(whole + fraction, 16) * scale, all.length];
+  }
+  const digits = decimal.exec(text)?.[0];
+  if (digits !== undefined) return [Number(digits), digits.length];
+  const word = notFinite.exec(text);
+  if (word === null) return undefined;
+  return [word[1] === undefined ? sign * Infinity : Number.NaN, word[0].length];
+}
+
+export function isSpace(byte: number): boolean {
+  return byte === 0x20 || (byte >= 0x09 && byte <= 0x0d);
+}
+
+/** The part of a string that C functions see. */
+export function beforeZero(text: string): string {
+  const end = text.indexOf("\0");
+  return end < 0 ? text : text.slice(0, end);
+}
+
+export function trimSpace(text: string): string {
+  let [start, end] = [0, text.length];
+  while (start < end && isSpace(text.charCodeAt(start))) start++;
+  while (start < end && isSpace(text.charCodeAt(end - 1))) end--;
+  return text.slice(start, end);
+}
+
+/** Lua's coercion to a number. */
+export function toNumber(value: Value): number | undefined {
+  if (typeof value === "number") return value;
+  if (typeof value !== "string") return undefined;
+  spend(CONVERSION_STEPS + value.length);
+  const plain = shortInteger(value);
+  if (plain !== undefined) return plain;
+  const text = trimSpace(beforeZero(value));
+  const found = readNumber(text);
+  return found?.[1] === text.length ? found[0] : undefined;
+}
+
+function shortInteger(text: string): number | undefined {
+  if (text.length === 0 || text.length > 15) return undefined;
+  let value = 0;
+  for (let at = 0; at < text.length; at++) {
+    const digit = text.charCodeAt(at) - 0x30;
+    if (digit < 0 || digit > 9) return undefined;
+    value = value * 10 + digit;
+  }
+  return value;
+}
+
+/** Lua's coercion to a string. */
+export function toText(value: Value): string | undefined {
+  if (typeof value === "string") return value;
+  return typeof value === "number" ? formatNumber(value, 14) : undefined;
+}
+
+/** C's conversion to a 64-bit integer on x86: what does not fit becomes the lowest value. */
+export function toInteger(value: number): number {
+  return Math.abs(value) < 2 ** 63 ? Math.trunc(value) + 0 : -(2 ** 63);
+}
+
+/** The same for an unsigned integer. */
+export function toUnsigned(value: number): bigint {
+  if (value >= 2 ** 64) return 0n;
+  return BigInt.asUintN(64, BigInt(value >= 2 ** 63 ? value : toInteger(value)));
+}
+
+/** NaN counts as negative, as the result of 0/0 is on x86. */
+export function hasMinus(value: number): boolean {
+  return !(value > 0) && !Object.is(value, 0);
+}
+
+/** %.{precision}g */
+export function formatNumber(value: number, precision: number): string {
+  spend(CONVERSION_STEPS);
+  const size = Math.abs(value);
+  const sign = hasMinus(value) ? "-" : "";
+  if (Number.isSafeInteger(size)) {
+    const digits = String(size);
+    if (digits.length <= precision) return sign + digits;
+  }
+  if (!Number.isFinite(size)) return sign + (size > 0 ? "inf" : "nan");
+  return sign + withoutTrailingZeros(generalForm(size, precision));
+}
+
+/** %g with trailing zeros. Here and below, `size` is finite and not negative. */
+export function generalForm(size: number, precision: number): string {
+  const text = exponentForm(size, precision - 1);
+  const exponent = Number(text.slice(text.indexOf("e") + 1));
+  if (exponent < -4 || exponent >= precision) return text;
+  const digits = text.slice(0, text.indexOf("e")).replace(".", "");
+  if (exponent < 0) return `0.${"0".repeat(-exponent - 1)}${digits}`;
+  const point = exponent + 1;
+  return point === precision ? digits : `${digits.slice(0, point)}.${digits.slice(point)}`;
+}
+
+export function withoutTrailingZeros(text: string): string {
+  return text.includes(".") ? text.replace(/\.?0*(e.*)?$/, "$1") : text;
+}
+
+/** %e */
+export function exponentForm(size: number, places: number): string {
+  spend(10 * CONVERSION_STEPS);
+  const [digits = "", exponent = ""] = size.toExponential(places).split("e");
+  const rounded = tieToEven(digits, size, places - Number(exponent));
+  return `${rounded}e${exponent.charAt(0)}${exponent.slice(1).padStart(2, "0")}`;
+}
+
+/** %f */
+export function fixedForm(size: number, places: number): string {
+  spend(10 * CONVERSION_STEPS);
+  if (size < 1e21) return tieToEven(size.toFixed(places), size, places);
+  return String(BigInt(size)) + (0).toFixed(places).slice(1);
+}
+
+/** JavaScript rounds an exact half up, C to the even digit. */
+function tieToEven(digits: string, size: number, places: number): string {
+  const last = Number(digits.at(-1));
+  if (last % 2 === 0) return digits;
+  const isHalf = (size * 2 ** (places + 1)) % 2 === 1;
+  const isTie = isHalf && (places >= 0 || BigInt(size) % 5n ** BigInt(-places) === 0n);
+  return isTie ? digits.slice(0, -1) + String(last - 1) : digits;
+}

@@ -1,0 +1,162 @@
+/** Lua's operators in full: coercions, metamethods and errors. Libraries pass no site. */
+import { call, callBack, describeOperand, metamethod } from "./calls.ts";
+import { allocate, spend, spendBytes } from "./meter.ts";
+import { toNumber, toText } from "./numbers.ts";
+import { errorAt } from "./state.ts";
+import type { LuaError, Site } from "./state.ts";
+import { firstOf, isFunction, isTruthy, Table, typeName } from "./values.ts";
+import type { Value } from "./values.ts";
+
+const METATABLE_CHAIN_MAX = 100;
+export const STRING_BYTES = 32;
+/** V8 joins strings lazily. Longer ones are copied at once, so that the heap shows their size. */
+const LAZY_BYTES_MAX = 256;
+export const readOnlyMessage = "Attempt to modify a readonly table";
+
+type Binary<T> = (left: Value, right: Value, site?: Site) => T;
+
+function callHandler(handler: Value, args: Value[], site: Site | undefined): Value {
+  if (site === undefined) return firstOf(callBack(handler, args));
+  return firstOf(call(handler, args, isFunction(handler) ? site : unnamed(site)));
+}
+
+function unnamed(site: Site | undefined): Site | undefined {
+  return site && { chunk: site.chunk, line: site.line, operands: [] };
+}
+
+function notIndexable(value: Value, site: Site | undefined): LuaError {
+  return errorAt(site, `attempt to index ${describeOperand(value, site)}`);
+}
+
+export function index(base: Value, key: Value, site?: Site): Value {
+  for (let object = base, hops = 0; hops < METATABLE_CHAIN_MAX; hops++) {
+    if (object instanceof Table) {
+      const value = object.get(key);
+      if (value !== undefined || object.metatable === undefined) return value;
+    }
+    spend(2);
+    const handler = metamethod(object, "__index");
+    if (isFunction(handler)) return callHandler(handler, [object, key], site);
+    if (handler === undefined) {
+      if (object instanceof Table) return undefined;
+      throw notIndexable(object, hops === 0 ? site : unnamed(site));
+    }
+    object = handler;
+  }
+  throw errorAt(site, "loop in gettable");
+}
+
+export function checkKey(key: Value, site?: Site): void {
+  if (key === undefined) throw errorAt(site, "table index is nil");
+  if (Number.isNaN(key)) throw errorAt(site, "table index is NaN");
+}
+
+/** The function that runs `base[key] = value` at a site. */
+export function assignerAt(site: Site): (base: Value, key: Value, value: Value) => unknown {
+  return (base, key, value) => {
+    for (let object = base, hops = 0; hops < METATABLE_CHAIN_MAX; hops++) {
+      const handler = metamethod(object, "__newindex");
+      if (object instanceof Table) {
+        if (object.isReadOnly) throw errorAt(site, readOnlyMessage);
+        checkKey(key, site);
+        if (handler === undefined || object.get(key) !== undefined) return object.set(key, value);
+      }
+      if (handler === undefined) throw notIndexable(object, hops === 0 ? site : unnamed(site));
+      if (isFunction(handler)) return callHandler(handler, [object, key, value], site);
+      spend(2);
+      object = handler;
+    }
+    throw errorAt(site, "loop in settable");
+  };
+}
+
+/** C's pow(), which differs from `**` where the base is 1 or -1. */
+export function power(base: number, exponent: number): number {
+  if (base === 1 || (base === -1 && Math.abs(exponent) === Infinity)) return 1;
+  // V8 misses the nearest double for some powers of ten, which scripts use for rounding.
+  if (base === 10 && (exponent | 0) === exponent) return Number(`1e${exponent}`);
+  return base ** exponent;
+}
+
+function arithmetic(event: string, compute: (a: number, b: number) => number): Binary<Value> {
+  return (left, right, site) => {
+    const a = toNumber(left);
+    const b = toNumber(right);
+    if (a !== undefined && b !== undefined) return compute(a, b);
+    const handler = metamethod(left, event) ?? metamethod(right, event);
+    if (handler !== undefined) return callHandler(handler, [left, right], site);
+    const culprit = a === undefined ? describeOperand(left, site) : describeOperand(right, site, 1);
+    throw errorAt(site, `attempt to perform arithmetic on ${culprit}`);
+  };
+}
+
+export const add = arithmetic("__add", (a, b) => a + b);
+export const subtract = arithmetic("__sub", (a, b) => a - b);
+export const multiply = arithmetic("__mul", (a, b) => a * b);
+export const divide = arithmetic("__div", (a, b) => a / b);
+export const modulo = arithmetic("__mod", (a, b) => a - Math.floor(a / b) * b);
+export const raise = arithmetic("__pow", power);
+/** Takes its operand twice, as its metamethod does. */
+export const negate = arithmetic("__unm", (a) => -a);
+
+export function concatenate(left: Value, right: Value, site: Site): Value {
+  const a = toText(left);
+  const b = toText(right);
+  if (a !== undefined && b !== undefined) {
+    const bytes = a.length + b.length;
+    allocate(STRING_BYTES + bytes);
+    return bytes <= LAZY_BYTES_MAX ? a + b : [a, b].join("");
+  }
+  const handler = metamethod(left, "__concat") ?? metamethod(right, "__concat");
+  if (handler !== undefined) return callHandler(handler, [left, right], site);
+  const culprit = a === undefined ? describeOperand(left, site) : describeOperand(right, site, 1);
+  throw errorAt(site, `attempt to concatenate ${culprit}`);
+}
+
+export function lengthOf(value: Value, site: Site): number {
+  if (typeof value === "string" || value instanceof Table) return value.length;
+  throw errorAt(site, `attempt to get length of ${describeOperand(value, site)}`);
+}
+
+export function rawEquals(left: Value, right: Value): boolean {
+  if (typeof left === "string" && typeof right === "string" && left.length === right.length) {
+    spendBytes(left.length);
+  }
+  return left === right;
+}
+
+export function equals(left: Value, right: Value, site: Site): boolean {
+  if (!(left instanceof Table) || left === right) return rawEquals(left, right);
+  const handler = sharedHandler(left, right, "__eq");
+  return handler !== undefined && isTruthy(callHandler(handler, [left, right], site));
+}
+
+export function isLess(left: Value, right: Value, site?: Site): boolean {
+  if (typeof left === "number" && typeof right === "number") return left < right;
+  if (typeof left === "string" && typeof right === "string") {
+    spendBytes(Math.min(left.length, right.length));
+    return left < right;
+  }
+  const handler = sharedHandler(left, right, "__lt");
+  if (handler === undefined) throw notComparable(left, right, site);
+  return isTruthy(callHandler(handler, [left, right], site));
+}
+
+export function isAtMost(left: Value, right: Value, site: Site): boolean {
+  if (typeof left === "number" && typeof right === "number") return left <= right;
+  if (typeof left === "string" && typeof right === "string") return !isLess(right, left);
+  const handler = sharedHandler(left, right, "__le");
+  if (handler !== undefined) return isTruthy(callHandler(handler, [left, right], site));
+  if (sharedHandler(left, right, "__lt") === undefined) throw notComparable(left, right, site);
+  return !isLess(right, left, site);
+}
+
+function sharedHandler(left: Value, right: Value, event: string): Value {
+  const handler = metamethod(left, event);
+  return handler === metamethod(right, event) ? handler : undefined;
+}
+
+function notComparable(left: Value, right: Value, site: Site | undefined): LuaError {
+  const [a, b] = [typeName(left), typeName(right)];
+  return errorAt(site, `attempt to compare ${a === b ? `two ${a} values` : `${a} with ${b}`}`);
+}

@@ -1,0 +1,91 @@
+/** The state of the running script, and Lua errors, which take their position from it. */
+import { allocate, meter, metered, spend } from "./meter.ts";
+import type { Gauges, Limits } from "./meter.ts";
+import type { Table, Value } from "./values.ts";
+
+/** Throwing an exception is slow. */
+const ERROR_STEPS = 300;
+
+/** How the source refers to a value: local 'x'. */
+export interface Origin {
+  readonly kind: "local" | "upvalue" | "global" | "field" | "method";
+  readonly name: string;
+}
+
+/** An operation in the source. */
+export interface Site {
+  readonly chunk: string;
+  readonly line: number;
+  readonly operands: readonly (Origin | undefined)[];
+}
+
+interface State {
+  /** The call of the running library function; undefined if another one has called it. */
+  site: Site | undefined;
+  /** The same for each active function, up to `meter.depth`. */
+  readonly callers: (Site | undefined)[];
+  stringMetatable: Table | undefined;
+  seed: number;
+  locals: Map<unknown, unknown> | undefined;
+}
+
+export const state: State = {
+  site: undefined,
+  callers: [],
+  stringMetatable: undefined,
+  seed: 0,
+  locals: undefined,
+};
+
+export interface RunOptions {
+  readonly limits: Limits;
+  readonly gauges: Gauges;
+  /** Of math.random(). */
+  readonly seed: number;
+}
+
+/** Compiling and calling must happen inside `work`. Throws LuaError and LimitExceeded. */
+export function runLua<T>({ limits, gauges, seed }: RunOptions, work: () => T): T {
+  state.seed = seed;
+  try {
+    return metered(limits, gauges, work);
+  } finally {
+    state.site = state.locals = undefined;
+  }
+}
+
+/** State of a library that is created on first use in each run, so that runs share nothing. */
+export function perRun<T>(create: () => T): () => T {
+  return () => {
+    const locals = (state.locals ??= new Map());
+    if (!locals.has(create)) locals.set(create, create());
+    return locals.get(create) as T;
+  };
+}
+
+/** What pcall() catches. It is no Error, because a JavaScript stack trace would only cost time. */
+export class LuaError {
+  readonly value: Value;
+  /** The innermost position in Lua code. */
+  readonly site: Site | undefined;
+
+  constructor(value: Value, site = state.site) {
+    spend(ERROR_STEPS);
+    this.value = value;
+    this.site = site ?? state.callers.findLast((each, at) => at < meter.depth && each);
+  }
+}
+
+export function withPosition(message: string, site: Site | undefined): string {
+  allocate(message.length);
+  return site === undefined ? message : [site.chunk, ":", site.line, ": ", message].join("");
+}
+
+export function errorAt(site: Site | undefined, message: string): LuaError {
+  return new LuaError(withPosition(message, site), site);
+}
+
+/** An error of a library function, at the position of its call. */
+export function libraryError(message: string): LuaError {
+  return errorAt(state.site, message);
+}

@@ -1,0 +1,234 @@
+/**
+ * The values of Lua 5.1.
+ *
+ *   nil        undefined
+ *   string     a string with one character per byte
+ *   function   a Closure if it is written in Lua, otherwise a JavaScript function
+ *   userdata   null; cjson.null is the only one
+ *
+ * Keys of tables are never names of JavaScript properties, so a script cannot reach a prototype.
+ */
+import { allocate, spend, spendBytes } from "./meter.ts";
+
+export type Value = undefined | null | boolean | number | string | Table | Closure | Native;
+/** What a call returns. A single value needs no array. */
+export type Results = Value | readonly Value[];
+/** It may change `args`. */
+export type Native = (args: Value[]) => Results;
+
+export const noValues: readonly Value[] = [];
+/** Memory of an array's element, with spare capacity and a boxed number. */
+export const VALUE_BYTES = 24;
+const TABLE_BYTES = 200;
+const ENTRY_BYTES = 80;
+/** Up to so many keys are searched without an index. */
+const SCANNED_KEYS_MAX = 8;
+
+/** A local variable that an inner function uses. */
+export interface Cell {
+  value: Value;
+}
+
+/** An active call of a closure. */
+export interface Frame {
+  readonly slots: (Value | Cell)[];
+  readonly upvalues: readonly Cell[];
+  readonly varargs: readonly Value[];
+  /** What it returns, or the arguments for `tailCallee`. */
+  results: Results;
+  tailCallee: Closure | undefined;
+}
+
+/** A compiled function. */
+export interface Prototype {
+  readonly parameters: number;
+  readonly hasVarargs: boolean;
+  readonly slots: number;
+  /** Depth of its syntax tree. */
+  readonly nesting: number;
+  readonly body: (frame: Frame) => unknown;
+}
+
+export class Closure {
+  readonly code: Prototype;
+  readonly upvalues: readonly Cell[];
+
+  constructor(code: Prototype, upvalues: readonly Cell[]) {
+    this.code = code;
+    this.upvalues = upvalues;
+  }
+}
+
+/** Traversal visits `items`, then the other keys in the order of their insertion. */
+export class Table {
+  /** Values of the keys 1 to n, some of which may be nil. The key n + 1 never has a value. */
+  readonly items: Value[];
+  metatable: Table | undefined = undefined;
+  /** Scripts cannot change it, so all runs can share it. */
+  isReadOnly = false;
+  /** Key, value, key, value. A removed key stays for a while, because next() may be given it. */
+  #entries: Value[] | undefined = undefined;
+  #index: Map<Value, number> | undefined = undefined;
+  #removed = 0;
+
+  constructor(items: Value[] = []) {
+    allocate(TABLE_BYTES + VALUE_BYTES * items.length);
+    this.items = items;
+  }
+
+  get(key: Value): Value {
+    if (typeof key === "number" && this.#isItem(key)) return this.items[key - 1];
+    const at = this.#find(key);
+    return at < 0 ? undefined : this.#entries?.[at + 1];
+  }
+
+  /** The key must not be nil or NaN. */
+  set(key: Value, value: Value): this {
+    if (typeof key === "number" && this.#isItem(key)) this.items[key - 1] = value;
+    else if (key !== this.items.length + 1) this.#setEntry(key, value);
+    else if (value !== undefined) this.#append(value);
+    return this;
+  }
+
+  /** The operator #: an index that has a value and is followed by nil, or 0. */
+  get length(): number {
+    const { items } = this;
+    let high = items.length;
+    if (high === 0 || items[high - 1] !== undefined) return high;
+    let low = 0;
+    while (high - low > 1) {
+      const middle = (low + high) >>> 1;
+      if (items[middle - 1] === undefined) high = middle;
+      else low = middle;
+    }
+    return low;
+  }
+
+  /** The position at which a traversal continues after a key; -1 if the key is unknown. */
+  positionAfter(key: Value): number {
+    if (key === undefined) return 0;
+    if (typeof key === "number" && this.#isItem(key)) return key;
+    const at = this.#find(key);
+    return at < 0 ? -1 : this.items.length + at / 2 + 1;
+  }
+
+  /** The first key with a value at or after a position. */
+  entryFrom(position: number): readonly [Value, Value] | undefined {
+    const { items } = this;
+    let at = position;
+    for (; at < items.length; at++) {
+      spend(1);
+      if (items[at] !== undefined) return [at + 1, items[at]];
+    }
+    const entries = this.#entries ?? noValues;
+    for (at = 2 * (at - items.length); at < entries.length; at += 2) {
+      spend(1);
+      if (entries[at + 1] !== undefined) return [entries[at], entries[at + 1]];
+    }
+    return undefined;
+  }
+
+  /** All keys that have a value. */
+  keys(): Value[] {
+    const { items } = this;
+    const entries = this.#entries ?? noValues;
+    allocate(VALUE_BYTES * (items.length + entries.length));
+    const keys: Value[] = [];
+    for (let at = 0; at < items.length; at++) if (items[at] !== undefined) keys.push(at + 1);
+    for (let at = 0; at < entries.length; at += 2) {
+      if (entries[at + 1] !== undefined) keys.push(entries[at]);
+    }
+    return keys;
+  }
+
+  #isItem(key: number): boolean {
+    return (key | 0) === key && key > 0 && key <= this.items.length;
+  }
+
+  #find(key: Value): number {
+    const entries = this.#entries;
+    if (entries === undefined) return -1;
+    if (typeof key === "string") spendBytes(key.length);
+    if (this.#index !== undefined) return this.#index.get(key) ?? -1;
+    for (let at = 0; at < entries.length; at += 2) if (entries[at] === key) return at;
+    return -1;
+  }
+
+  #append(value: Value): void {
+    const { items } = this;
+    for (let next = value; next !== undefined; ) {
+      allocate(VALUE_BYTES);
+      items.push(next);
+      next = this.get(items.length + 1);
+      if (next !== undefined) this.#setEntry(items.length + 1, undefined);
+    }
+  }
+
+  #setEntry(key: Value, value: Value): void {
+    const at = this.#find(key);
+    const entries = this.#entries;
+    if (entries !== undefined && at >= 0) {
+      this.#removed += Number(value === undefined) - Number(entries[at + 1] === undefined);
+      entries[at + 1] = value;
+      return;
+    }
+    if (value === undefined) return;
+    allocate(ENTRY_BYTES);
+    if (entries === undefined) {
+      this.#entries = [key, value];
+      return;
+    }
+    this.#index?.set(key, entries.length);
+    const count = entries.push(key, value) / 2;
+    const needsIndex = this.#index === undefined && count > SCANNED_KEYS_MAX;
+    if (needsIndex || 2 * this.#removed > count) this.#rebuild(entries);
+  }
+
+  #rebuild(old: readonly Value[]): void {
+    const entries: Value[] = [];
+    const index = new Map<Value, number>();
+    for (let at = 0; at < old.length; at += 2) {
+      if (old[at + 1] === undefined) continue;
+      index.set(old[at], entries.length);
+      entries.push(old[at], old[at + 1]);
+    }
+    this.#entries = entries;
+    this.#index = index;
+    this.#removed = 0;
+  }
+}
+
+export function tableOf(fields: Readonly<Record<string, Value>>): Table {
+  const table = new Table();
+  for (const [name, value] of Object.entries(fields)) table.set(name, value);
+  return table;
+}
+
+export function readOnlyTable(fields: Readonly<Record<string, Value>>): Table {
+  const table = tableOf(fields);
+  table.isReadOnly = true;
+  return table;
+}
+
+export function typeName(value: Value): string {
+  if (value === undefined) return "nil";
+  if (value === null) return "userdata";
+  if (typeof value !== "object") return typeof value;
+  return value instanceof Table ? "table" : "function";
+}
+
+export function isTruthy(value: Value): boolean {
+  return value !== undefined && value !== false;
+}
+
+export function isFunction(value: Value): value is Closure | Native {
+  return typeof value === "function" || value instanceof Closure;
+}
+
+export function firstOf(results: Results): Value {
+  return (Array.isArray(results) ? results[0] : results) as Value;
+}
+
+export function listOf(results: Results): readonly Value[] {
+  return Array.isArray(results) ? results : [results as Value];
+}
