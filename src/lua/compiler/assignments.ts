@@ -1,0 +1,91 @@
+/** Compiles assignments and declarations of local variables. */
+import type * as ast from "luaparse";
+import { assignerAt } from "../runtime/operators.ts";
+import type { Cell } from "../runtime/values.ts";
+import { storeAll } from "./control.ts";
+import type { Execute, Store } from "./control.ts";
+import { compileKey, compileList, compileValue, constant } from "./expressions.ts";
+import type { Evaluate, Local, Scope } from "./scope.ts";
+
+type Assignment = Pick<ast.AssignmentStatement, "variables" | "init">;
+
+interface FieldTarget {
+  readonly base: Evaluate;
+  readonly key: Evaluate;
+  readonly assign: ReturnType<typeof assignerAt>;
+}
+
+/** Each execution creates a new variable: closures from earlier ones keep theirs. */
+export function initializer({ slot, isCell }: Local): Store {
+  if (isCell) return (frame, value) => void (frame.slots[slot] = { value });
+  return (frame, value) => void (frame.slots[slot] = value);
+}
+
+export function declareAll(names: readonly ast.Identifier[], scope: Scope): Store[] {
+  return names.map((node) => initializer(scope.declare(node.name, node)));
+}
+
+export function compileLocal(
+  { variables, init }: Pick<ast.LocalStatement, "variables" | "init">,
+  scope: Scope,
+): Execute {
+  if (variables.length === 1 && init.length === 1) {
+    const value = compileValue(init[0] as ast.Expression, scope);
+    const store = declareAll(variables, scope)[0] as Store;
+    return (frame) => void store(frame, value(frame));
+  }
+  const values = compileList(init, scope);
+  const stores = declareAll(variables, scope);
+  return (frame) => void storeAll(frame, stores, values(frame));
+}
+
+export function compileAssignment({ variables, init }: Assignment, scope: Scope): Execute {
+  const targets: (Store | FieldTarget)[] = [];
+  for (const variable of variables) {
+    targets.push(compileTarget(variable, scope, init.at(-1) ?? variable));
+  }
+  if (targets.length === 1 && init.length === 1) {
+    const target = targets[0] as Store | FieldTarget;
+    const value = compileValue(init[0] as ast.Expression, scope);
+    if (typeof target === "function") return (frame) => void target(frame, value(frame));
+    const { base, key, assign } = target;
+    return (frame) => void assign(base(frame), key(frame), value(frame));
+  }
+  const list = compileList(init, scope);
+  return (frame) => {
+    // In `i, t[i] = 1, 2`, the key is the old i.
+    const stores = targets.map((target): Store => {
+      if (typeof target === "function") return target;
+      const [base, key] = [target.base(frame), target.key(frame)];
+      return (_frame, value) => target.assign(base, key, value);
+    });
+    const values = list(frame);
+    for (let at = stores.length - 1; at >= 0; at--) (stores[at] as Store)(frame, values[at]);
+    return undefined;
+  };
+}
+
+/** Lua reports a failed assignment on the line where its `last` value ends. */
+function compileTarget(
+  node: Assignment["variables"][number],
+  scope: Scope,
+  last: ast.Node,
+): Store | FieldTarget {
+  scope.steps++;
+  if (node.type !== "Identifier") {
+    const assign = assignerAt(scope.site(last, node.base));
+    return { base: compileValue(node.base, scope), key: compileKey(node, scope), assign };
+  }
+  const variable = scope.resolve(node.name);
+  if (variable === undefined) {
+    const assign = assignerAt(scope.site(last));
+    return { base: constant(scope.unit.globals), key: constant(node.name), assign };
+  }
+  if (typeof variable === "number") {
+    const at = variable;
+    return (frame, value) => void ((frame.upvalues[at] as Cell).value = value);
+  }
+  if (!variable.isCell) return initializer(variable);
+  const { slot } = variable;
+  return (frame, value) => void ((frame.slots[slot] as Cell).value = value);
+}

@@ -1,0 +1,57 @@
+/**
+ * Closures for the binary operators. Each operator has a function of its own, so that V8 compiles
+ * its case of two numbers without a further call.
+ */
+import { add, concatenate, divide, equals, isAtMost, isLess } from "../runtime/operators.ts";
+import { modulo, multiply, raise, subtract } from "../runtime/operators.ts";
+import type { Site } from "../runtime/state.ts";
+import { isTruthy } from "../runtime/values.ts";
+import type { Evaluate } from "./scope.ts";
+
+type Build = (left: Evaluate, right: Evaluate, site: Site) => Evaluate;
+
+export const binaryOperators: Readonly<Record<string, Build>> = {
+  "+": (left, right, site) => (frame) => {
+    const a = left(frame);
+    const b = right(frame);
+    return typeof a === "number" && typeof b === "number" ? a + b : add(a, b, site);
+  },
+  "-": (left, right, site) => (frame) => {
+    const a = left(frame);
+    const b = right(frame);
+    return typeof a === "number" && typeof b === "number" ? a - b : subtract(a, b, site);
+  },
+  "*": (left, right, site) => (frame) => {
+    const a = left(frame);
+    const b = right(frame);
+    return typeof a === "number" && typeof b === "number" ? a * b : multiply(a, b, site);
+  },
+  "/": (left, right, site) => (frame) => {
+    const a = left(frame);
+    const b = right(frame);
+    return typeof a === "number" && typeof b === "number" ? a / b : divide(a, b, site);
+  },
+  "%": (left, right, site) => (frame) => modulo(left(frame), right(frame), site),
+  "^": (left, right, site) => (frame) => raise(left(frame), right(frame), site),
+  "..": (left, right, site) => (frame) => concatenate(left(frame), right(frame), site),
+  "==": (left, right, site) => (frame) => equals(left(frame), right(frame), site),
+  "~=": (left, right, site) => (frame) => !equals(left(frame), right(frame), site),
+  "<": (left, right, site) => (frame) => isLess(left(frame), right(frame), site),
+  "<=": (left, right, site) => (frame) => isAtMost(left(frame), right(frame), site),
+  ">": (left, right, site) => (frame) => {
+    const a = left(frame);
+    return isLess(right(frame), a, site);
+  },
+  ">=": (left, right, site) => (frame) => {
+    const a = left(frame);
+    return isAtMost(right(frame), a, site);
+  },
+  and: (left, right) => (frame) => {
+    const a = left(frame);
+    return isTruthy(a) ? right(frame) : a;
+  },
+  or: (left, right) => (frame) => {
+    const a = left(frame);
+    return isTruthy(a) ? a : right(frame);
+  },
+};

@@ -1,0 +1,154 @@
+/** Compiles Lua source to a tree of JavaScript closures. No JavaScript source is generated. */
+import type * as ast from "luaparse";
+import { must } from "../../base/assert.ts";
+import { allocate } from "../runtime/meter.ts";
+import { Closure } from "../runtime/values.ts";
+import type { Cell, Prototype, Results, Table, Value } from "../runtime/values.ts";
+import { compileAssignment, compileLocal, declareAll } from "./assignments.ts";
+import { branching, breaking, breakingIf, discarding, endlessLoop } from "./control.ts";
+import { genericLoop, numericLoop, returning, sequence } from "./control.ts";
+import type { Clause, Execute } from "./control.ts";
+import { compileCall, compileList, compileValue, constant } from "./expressions.ts";
+import { fixedList, isCall, isOpen } from "./expressions.ts";
+import { parse } from "./parse.ts";
+import { Scope } from "./scope.ts";
+import type { Evaluate, Local, Unit } from "./scope.ts";
+
+const CLOSURE_BYTES = 100;
+const UPVALUE_BYTES = 56;
+
+/** `chunk` names the source in errors. `globals` must be read-only. Throws LuaError. */
+export function compile(source: string, chunk: string, globals: Table): Closure {
+  const captured = new Set<ast.Node>();
+  const unit: Unit = { ...parse(source, chunk), chunk, globals, captured, compileFunction };
+  const pass = (): Prototype => {
+    return compileBody(unit.tree.body, new Scope(unit), { parameters: [], hasVarargs: true });
+  };
+  // Only at the end of a pass is it known which variables need cells.
+  const first = pass();
+  return new Closure(captured.size === 0 ? first : pass(), []);
+}
+
+function compileFunction(node: ast.FunctionDeclaration, outer: Scope): Evaluate {
+  const scope = new Scope(outer.unit, outer);
+  const isMethod = node.identifier?.type === "MemberExpression" && node.identifier.indexer === ":";
+  const parameters = isMethod ? [scope.declare("self", node)] : [];
+  for (const each of node.parameters) {
+    if (each.type === "Identifier") parameters.push(scope.declare(each.name, each));
+  }
+  const hasVarargs = node.parameters.at(-1)?.type === "VarargLiteral";
+  const code = compileBody(node.body, scope, { parameters, hasVarargs });
+  const sources = [...scope.upvalues.keys()].map((name) => {
+    const variable = must(outer.resolve(name));
+    return typeof variable === "number" ? ~variable : variable.slot;
+  });
+  return instantiating(code, sources);
+}
+
+/** A source is a slot of the outer function, or the complement of one of its upvalues. */
+function instantiating(code: Prototype, sources: readonly number[]): Evaluate {
+  return ({ slots, upvalues }) => {
+    allocate(CLOSURE_BYTES + UPVALUE_BYTES * sources.length);
+    return new Closure(code, sources.map((at) => (at < 0 ? upvalues[~at] : slots[at]) as Cell));
+  };
+}
+
+function compileBody(
+  nodes: readonly ast.Statement[],
+  scope: Scope,
+  { parameters, hasVarargs }: { parameters: readonly Local[]; hasVarargs: boolean },
+): Prototype {
+  const prologue = parameters.filter(({ isCell }) => isCell).map(movingToCell);
+  const body = block(scope, () => [...prologue, ...compileAll(nodes, scope)]);
+  const { slots, nesting } = scope;
+  return { parameters: parameters.length, hasVarargs, slots, nesting, body };
+}
+
+function movingToCell({ slot }: Local): Execute {
+  return ({ slots }) => void (slots[slot] = { value: slots[slot] as Value });
+}
+
+function block(scope: Scope, statements: () => readonly Execute[]): Execute {
+  return scope.block(() => sequence(statements(), scope.steps));
+}
+
+function compileAll(nodes: readonly ast.Statement[], scope: Scope): Execute[] {
+  return nodes.map((node) => {
+    scope.enter(node);
+    return scope.leave(compileStatement(node, scope));
+  });
+}
+
+function compileStatement(node: ast.Statement, scope: Scope): Execute {
+  switch (node.type) {
+    case "LocalStatement":
+      return compileLocal(node, scope);
+    case "AssignmentStatement":
+      return compileAssignment(node, scope);
+    case "CallStatement":
+      return discarding(compileCall(node.expression, scope));
+    case "FunctionDeclaration":
+      return compileDeclaration(node, scope);
+    case "ReturnStatement":
+      return returning(compileResults(node.arguments, scope));
+    case "BreakStatement":
+      return breaking;
+    case "DoStatement":
+      return block(scope, () => compileAll(node.body, scope));
+    case "IfStatement":
+      return branching(node.clauses.map((clause) => compileClause(clause, scope)));
+    case "WhileStatement":
+    case "RepeatStatement":
+      return endlessLoop(block(scope, () => compileIteration(node, scope)));
+    case "ForNumericStatement":
+    case "ForGenericStatement":
+      return compileFor(node, scope);
+    default:
+      return scope.reject(node, "Lua 5.1 has no goto");
+  }
+}
+
+function compileDeclaration(node: ast.FunctionDeclaration, scope: Scope): Execute {
+  const name = must(node.identifier ?? undefined);
+  const assignment = { variables: [name], init: [node] };
+  if (!node.isLocal || name.type !== "Identifier") return compileAssignment(assignment, scope);
+  const declaration = compileLocal({ variables: [name], init: [] }, scope);
+  return sequence([declaration, compileAssignment(assignment, scope)], 0);
+}
+
+function compileResults(nodes: readonly ast.Expression[], scope: Scope): Evaluate<Results> {
+  const [only] = nodes;
+  if (only === undefined || nodes.length > 1) return compileList(nodes, scope);
+  if (!isOpen(only, scope)) return compileValue(only, scope);
+  return isCall(only) ? compileCall(only, scope, true) : compileList(nodes, scope);
+}
+
+function compileClause(node: ast.IfStatement["clauses"][number], scope: Scope): Clause {
+  return {
+    condition: node.type === "ElseClause" ? constant(true) : compileValue(node.condition, scope),
+    body: block(scope, () => compileAll(node.body, scope)),
+  };
+}
+
+/** The condition of `repeat` sees the variables of the body. */
+function compileIteration(node: ast.WhileStatement | ast.RepeatStatement, scope: Scope): Execute[] {
+  const { type, condition, body } = node;
+  return type === "WhileStatement"
+    ? [breakingIf(compileValue(condition, scope), false), ...compileAll(body, scope)]
+    : [...compileAll(body, scope), breakingIf(compileValue(condition, scope), true)];
+}
+
+function compileFor(node: ast.ForNumericStatement | ast.ForGenericStatement, scope: Scope) {
+  const isNumeric = node.type === "ForNumericStatement";
+  const bound = (part: ast.Expression | null) => (part ? compileValue(part, scope) : constant(1));
+  const header = isNumeric
+    ? fixedList([node.start, node.end, node.step].map(bound))
+    : compileList(node.iterators, scope);
+  const names = isNumeric ? [node.variable] : node.variables;
+  const site = scope.site(must(names[0]));
+  return scope.block(() => {
+    const variables = declareAll(names, scope);
+    const body = block(scope, () => compileAll(node.body, scope));
+    return (isNumeric ? numericLoop : genericLoop)({ header, variables, body, site });
+  });
+}

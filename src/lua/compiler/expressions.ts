@@ -1,0 +1,256 @@
+/** Compiles expressions to closures over a frame. */
+import type * as ast from "luaparse";
+import { must } from "../../base/assert.ts";
+import { call } from "../runtime/calls.ts";
+import { allocate } from "../runtime/meter.ts";
+import { checkKey, index, lengthOf, negate } from "../runtime/operators.ts";
+import type { Site } from "../runtime/state.ts";
+import { Closure, firstOf, isTruthy, listOf, Table, VALUE_BYTES } from "../runtime/values.ts";
+import type { Cell, Results, Value } from "../runtime/values.ts";
+import { binaryOperators } from "./binary-operators.ts";
+import { endOf, stringValue } from "./parse.ts";
+import type { Evaluate, Scope } from "./scope.ts";
+
+type Call = ast.CallExpression | ast.StringCallExpression | ast.TableCallExpression;
+
+/** The expression's first value. */
+export function compileValue(node: ast.Expression, scope: Scope): Evaluate {
+  scope.enter(node);
+  const known = libraryValue(node, scope);
+  return scope.leave(known === undefined ? compileNode(node, scope) : constant(known));
+}
+
+function compileNode(node: ast.Expression, scope: Scope): Evaluate {
+  switch (node.type) {
+    case "NilLiteral":
+      return constant(undefined);
+    case "BooleanLiteral":
+    case "NumericLiteral":
+      return constant(node.value);
+    case "StringLiteral":
+      return constant(stringValue(node.raw));
+    case "VarargLiteral":
+      return (frame) => frame.varargs[0];
+    case "Identifier":
+      return compileVariable(node, scope);
+    case "MemberExpression":
+    case "IndexExpression":
+      return indexing(
+        compileValue(node.base, scope),
+        compileKey(node, scope),
+        scope.site(node, node.base),
+      );
+    case "FunctionDeclaration":
+      return scope.unit.compileFunction(node, scope);
+    case "TableConstructorExpression":
+      return compileTable(node, scope);
+    case "UnaryExpression":
+      return compileUnary(node, scope);
+    case "BinaryExpression":
+    case "LogicalExpression":
+      return must(binaryOperators[node.operator])(
+        compileValue(node.left, scope),
+        compileValue(node.right, scope),
+        scope.site(node, node.left, node.right),
+      );
+    default: {
+      const results = compileCall(node, scope);
+      return (frame) => firstOf(results(frame));
+    }
+  }
+}
+
+export function constant(value: Value): Evaluate {
+  const shared = typeof value === "string" ? interned(value) : value;
+  return () => shared;
+}
+
+/** V8 keeps one copy of each property name, and compares such strings by their addresses. */
+function interned(text: string): string {
+  return Object.keys({ __proto__: null, [text]: true })[0] as string;
+}
+
+/** The value of `type` or `redis.call`: scripts cannot change these, so no run looks them up. */
+function libraryValue(node: ast.Expression, scope: Scope): Value {
+  if (node.type === "MemberExpression" && node.base.type === "Identifier") {
+    const library = libraryValue(node.base, scope);
+    return library instanceof Table ? ifFixed(library.get(node.identifier.name)) : undefined;
+  }
+  if (node.type !== "Identifier" || scope.resolve(node.name) !== undefined) return undefined;
+  return ifFixed(scope.unit.globals.get(node.name));
+}
+
+/** The host replaces writable tables, such as KEYS, for each run. */
+function ifFixed(value: Value): Value {
+  return value instanceof Table && !value.isReadOnly ? undefined : value;
+}
+
+function compileVariable(node: ast.Identifier, scope: Scope): Evaluate {
+  const variable = scope.resolve(node.name);
+  if (variable === undefined) {
+    const [{ globals }, name, site] = [scope.unit, interned(node.name), scope.site(node)];
+    return () => index(globals, name, site);
+  }
+  const slot = typeof variable === "number" ? variable : variable.slot;
+  if (typeof variable === "number") return (frame) => (frame.upvalues[slot] as Cell).value;
+  if (variable.isCell) return (frame) => (frame.slots[slot] as Cell).value;
+  return (frame) => frame.slots[slot] as Value;
+}
+
+export function compileKey(
+  node: ast.MemberExpression | ast.IndexExpression,
+  scope: Scope,
+): Evaluate {
+  if (node.type === "MemberExpression") return constant(node.identifier.name);
+  return compileValue(node.index, scope);
+}
+
+function indexing(base: Evaluate, key: Evaluate, site: Site): Evaluate {
+  return (frame) => index(base(frame), key(frame), site);
+}
+
+function compileUnary(node: ast.UnaryExpression, scope: Scope): Evaluate {
+  const operand = compileValue(node.argument, scope);
+  if (node.operator === "not") return (frame) => !isTruthy(operand(frame));
+  const site = scope.site(node, node.argument);
+  if (node.operator === "#") return (frame) => lengthOf(operand(frame), site);
+  return (frame) => {
+    const value = operand(frame);
+    return typeof value === "number" ? -value : negate(value, value, site);
+  };
+}
+
+export function isCall(node: ast.Expression): node is Call {
+  return node.type.endsWith("CallExpression");
+}
+
+/** Whether the last expression of a list yields all its values. `parent` has it as an argument. */
+export function isOpen(node: ast.Expression, scope: Scope, parent?: Call): boolean {
+  if (!isCall(node) && node.type !== "VarargLiteral") return false;
+  const closer = scope.unit.closers.get(endOf(node));
+  return closer === undefined || (parent !== undefined && closer === endOf(parent));
+}
+
+function compileOpen(node: ast.Expression, scope: Scope): Evaluate<Results> {
+  scope.enter(node);
+  return scope.leave(isCall(node) ? compileCall(node, scope) : (frame) => frame.varargs);
+}
+
+/** Evaluates to a new array. */
+export function compileList(
+  nodes: readonly ast.Expression[],
+  scope: Scope,
+  parent?: Call,
+): Evaluate<Value[]> {
+  const last = nodes.at(-1);
+  if (last === undefined || !isOpen(last, scope, parent)) {
+    return fixedList(compileEach(nodes, scope));
+  }
+  const head = fixedList(compileEach(nodes.slice(0, -1), scope));
+  const rest = compileOpen(last, scope);
+  return (frame) => appendResults(head(frame), rest(frame));
+}
+
+/** A function of its own, so that no closure of a script keeps the syntax tree in memory. */
+function compileEach(nodes: readonly ast.Expression[], scope: Scope): Evaluate[] {
+  return nodes.map((node) => compileValue(node, scope));
+}
+
+export function fixedList(parts: readonly Evaluate[]): Evaluate<Value[]> {
+  const [a, b, c, d, more] = parts;
+  if (a === undefined) return () => [];
+  if (b === undefined) return (frame) => [a(frame)];
+  if (c === undefined) return (frame) => [a(frame), b(frame)];
+  if (d === undefined) return (frame) => [a(frame), b(frame), c(frame)];
+  if (more === undefined) return (frame) => [a(frame), b(frame), c(frame), d(frame)];
+  return (frame) => {
+    allocate(VALUE_BYTES * parts.length);
+    return parts.map((part) => part(frame));
+  };
+}
+
+function appendResults(values: Value[], results: Results): Value[] {
+  const more = listOf(results);
+  allocate(VALUE_BYTES * more.length);
+  for (const value of more) values.push(value);
+  return values;
+}
+
+function argumentsOf(node: Call): readonly ast.Expression[] {
+  if (node.type === "CallExpression") return node.arguments;
+  return [node.type === "TableCallExpression" ? node.arguments : node.argument];
+}
+
+/** A tail call of a closure is left to the caller: see `Frame.tailCallee`. */
+export function compileCall(node: Call, scope: Scope, isTail = false): Evaluate<Results> {
+  const { base } = node;
+  const site = scope.site(base, base);
+  const list = compileList(argumentsOf(node), scope, node);
+  if (base.type === "MemberExpression" && base.indexer === ":") {
+    const receiver = compileValue(base.base, scope);
+    const [name, lookup] = [interned(base.identifier.name), scope.site(base, base.base)];
+    return (frame) => {
+      const self = receiver(frame);
+      const method = index(self, name, lookup);
+      const args = [self, ...list(frame)];
+      if (!isTail || !(method instanceof Closure)) return call(method, args, site);
+      frame.tailCallee = method;
+      return args;
+    };
+  }
+  const target = compileValue(base, scope);
+  return (frame) => {
+    const callee = target(frame);
+    const args = list(frame);
+    if (!isTail || !(callee instanceof Closure)) return call(callee, args, site);
+    frame.tailCallee = callee;
+    return args;
+  };
+}
+
+interface Field {
+  /** Undefined: it takes the next position. */
+  readonly key: Evaluate | undefined;
+  readonly value: Evaluate<Results>;
+}
+
+function compileTable(node: ast.TableConstructorExpression, scope: Scope): Evaluate {
+  if (node.fields.every(({ type }) => type === "TableValue")) {
+    const list = compileList(node.fields.map(({ value }) => value), scope);
+    return (frame) => new Table(list(frame));
+  }
+  const [fields, site] = [compileFields(node, scope), scope.site(node)];
+  return (frame) => {
+    const items: Value[] = [];
+    const entries: Value[] = [];
+    allocate(2 * VALUE_BYTES * fields.length);
+    for (const { key, value } of fields) {
+      if (key === undefined) appendResults(items, value(frame));
+      else {
+        entries.push(key(frame), value(frame) as Value);
+        checkKey(entries.at(-2), site);
+      }
+    }
+    const { length } = items;
+    const table = new Table(items);
+    for (let at = 0; at < entries.length; at += 2) {
+      const key = entries[at];
+      const isTaken = typeof key === "number" && Number.isInteger(key) && key > 0 && key <= length;
+      if (!isTaken) table.set(key, entries[at + 1]);
+    }
+    return table;
+  };
+}
+
+function compileFields({ fields }: ast.TableConstructorExpression, scope: Scope): Field[] {
+  return fields.map((field) => {
+    if (field.type === "TableValue") {
+      const hasSeveral = field === fields.at(-1) && isOpen(field.value, scope);
+      const compile = hasSeveral ? compileOpen : compileValue;
+      return { key: undefined, value: compile(field.value, scope) };
+    }
+    const isNamed = field.type === "TableKeyString";
+    const key = isNamed ? constant(field.key.name) : compileValue(field.key, scope);
+    return { key, value: compileValue(field.value, scope) };
+  });
+}

@@ -1,0 +1,117 @@
+/** The variables of a function that is being compiled, and what its code will cost. */
+import type { Expression, FunctionDeclaration, Node } from "luaparse";
+import { spend } from "../runtime/meter.ts";
+import type { Origin, Site } from "../runtime/state.ts";
+import type { Frame, Table, Value } from "../runtime/values.ts";
+import { stringValue, syntaxError, tooDeepMessage } from "./parse.ts";
+import type { Parsed } from "./parse.ts";
+
+const LOCALS_MAX = 200;
+/** Lua allows 200 levels, but does not count chains such as `a or b or c`, which nest here. */
+const NESTING_MAX = 1_000;
+
+export type Evaluate<T = Value> = (frame: Frame) => T;
+
+/** What the functions of a chunk share. */
+export interface Unit extends Parsed {
+  readonly chunk: string;
+  readonly globals: Table;
+  /** Declarations of the variables that inner functions use. */
+  readonly captured: Set<Node>;
+  /** Expressions contain statements, which contain expressions: this avoids an import cycle. */
+  readonly compileFunction: (node: FunctionDeclaration, outer: Scope) => Evaluate;
+}
+
+export interface Local {
+  readonly name: string;
+  readonly declaration: Node;
+  readonly slot: number;
+  /** The slot holds a Cell instead of the value. */
+  readonly isCell: boolean;
+}
+
+export class Scope {
+  readonly unit: Unit;
+  /** The variables of outer functions that it uses, with their indexes in `Frame.upvalues`. */
+  readonly upvalues = new Map<string, number>();
+  slots = 0;
+  nesting = 0;
+  /** Nodes of the current block, without those of its inner blocks. */
+  steps = 0;
+  readonly #outer: Scope | undefined;
+  readonly #locals: Local[] = [];
+  #level: number;
+
+  constructor(unit: Unit, outer?: Scope) {
+    this.unit = unit;
+    this.#outer = outer;
+    this.#level = outer === undefined ? 0 : outer.#level;
+  }
+
+  declare(name: string, declaration: Node): Local {
+    const slot = this.#locals.length;
+    if (slot === LOCALS_MAX) {
+      this.reject(declaration, `function has more than ${LOCALS_MAX} local variables`);
+    }
+    const local = { name, declaration, slot, isCell: this.unit.captured.has(declaration) };
+    this.slots = Math.max(this.slots, this.#locals.push(local));
+    return local;
+  }
+
+  /** A local variable, the index of an upvalue, or undefined for a global variable. */
+  resolve(name: string): Local | number | undefined {
+    spend(1 + this.#locals.length);
+    const own = this.#locals.findLast((local) => local.name === name) ?? this.upvalues.get(name);
+    if (own !== undefined) return own;
+    const outer = this.#outer?.resolve(name);
+    if (outer === undefined) return undefined;
+    if (typeof outer !== "number") this.unit.captured.add(outer.declaration);
+    return this.upvalues.set(name, this.upvalues.size).size - 1;
+  }
+
+  /** Variables that `compile` declares end with it. */
+  block<T>(compile: () => T): T {
+    const [{ length }, { steps }] = [this.#locals, this];
+    this.steps = 1;
+    const compiled = compile();
+    this.#locals.length = length;
+    this.steps = steps;
+    return compiled;
+  }
+
+  /** Counts a node; leave() follows when it is compiled. */
+  enter(node: Node): void {
+    this.steps++;
+    this.nesting = Math.max(this.nesting, ++this.#level);
+    if (this.#level > NESTING_MAX) this.reject(node, tooDeepMessage);
+  }
+
+  leave<T>(compiled: T): T {
+    this.#level--;
+    return compiled;
+  }
+
+  /** A site on the last line of `node`. */
+  site(node: Node, ...operands: readonly Expression[]): Site {
+    const origins = operands.map((operand) => this.#originOf(operand));
+    return { chunk: this.unit.chunk, line: node.loc?.end.line ?? 0, operands: origins };
+  }
+
+  reject(node: Node, message: string): never {
+    throw syntaxError(this.unit.chunk, node.loc?.start.line ?? 0, message);
+  }
+
+  #originOf(node: Expression): Origin | undefined {
+    if (node.type === "MemberExpression") {
+      return { kind: node.indexer === ":" ? "method" : "field", name: node.identifier.name };
+    }
+    if (node.type === "IndexExpression") {
+      const { index } = node;
+      return { kind: "field", name: index.type === "StringLiteral" ? stringValue(index.raw) : "?" };
+    }
+    if (node.type !== "Identifier") return undefined;
+    const variable = this.resolve(node.name);
+    if (variable === undefined) return { kind: "global", name: node.name };
+    return { kind: typeof variable === "number" ? "upvalue" : "local", name: node.name };
+  }
+}
