@@ -1,0 +1,171 @@
+/** Lua's string library, in the C locale. */
+import { callBack } from "../runtime/calls.ts";
+import { allocate, spend, spendBytes } from "../runtime/meter.ts";
+import { beforeZero, toText } from "../runtime/numbers.ts";
+import { index, STRING_BYTES } from "../runtime/operators.ts";
+import { libraryError } from "../runtime/state.ts";
+import { firstOf, isFunction, isTruthy, noValues, Table, typeName } from "../runtime/values.ts";
+import type { Results, Value } from "../runtime/values.ts";
+import { badArgument, functionAt, int32At, integerAt, stringAt, VALUES_MAX } from "./arguments.ts";
+import type { Arguments, Functions } from "./arguments.ts";
+import { format } from "./format.ts";
+import { isLower, isUpper, Matcher } from "./pattern.ts";
+import { bytesOf, substring, TextBuilder } from "./text-builder.ts";
+
+const MATCHER_BYTES = 300;
+/** indexOf() cannot be interrupted, and its worst case grows with the length of the needle. */
+const NEEDLE_BYTES_MAX = 16;
+
+export const stringFunctions: Functions = {
+  byte,
+  char,
+  dump: (args) => {
+    functionAt(args, 0);
+    throw libraryError("unable to dump given function");
+  },
+  find,
+  format,
+  gfind: gmatch,
+  gmatch,
+  gsub,
+  len: (args) => stringAt(args, 0).length,
+  lower: (args) => switchCase(stringAt(args, 0), isUpper),
+  match: (args) => {
+    const text = stringAt(args, 0);
+    const matcher = new Matcher(text, stringAt(args, 1));
+    return matcher.search(searchStart(args, text)) ? matcher.capturesOrMatch() : undefined;
+  },
+  rep: (args) => {
+    const text = stringAt(args, 0);
+    const bytes = text.length * Math.max(0, int32At(args, 1));
+    allocate(10 * STRING_BYTES + bytes);
+    return Buffer.alloc(bytes, text, "latin1").toString("latin1");
+  },
+  reverse: (args) => Buffer.from(bytesOf(stringAt(args, 0)).toReversed()).toString("latin1"),
+  sub: (args) => {
+    const text = stringAt(args, 0);
+    const start = Math.max(absolute(integerAt(args, 1), text), 1);
+    return substring(text, start - 1, absolute(integerAt(args, 2, -1), text));
+  },
+  upper: (args) => switchCase(stringAt(args, 0), isLower),
+};
+
+/** Negative positions count from the end. */
+function absolute(position: number, { length }: string): number {
+  return position < 0 ? Math.max(0, length + position + 1) : position;
+}
+
+function searchStart(args: Arguments, text: string): number {
+  return Math.min(Math.max(absolute(integerAt(args, 2, 1), text) - 1, 0), text.length);
+}
+
+function byte(args: Arguments): Results {
+  const text = stringAt(args, 0);
+  const first = absolute(integerAt(args, 1, 1), text);
+  const end = Math.min(absolute(integerAt(args, 2, first), text), text.length);
+  const start = Math.max(first, 1) - 1;
+  if (end - start + args.length > VALUES_MAX) {
+    throw libraryError("stack overflow (string slice too long)");
+  }
+  const bytes: Value[] = [];
+  for (let at = start; at < end; at++) bytes.push(text.charCodeAt(at));
+  spend(bytes.length);
+  return bytes;
+}
+
+function char(args: Arguments): Results {
+  const text = new TextBuilder();
+  for (let at = 0; at < args.length; at++) {
+    const code = int32At(args, at);
+    if (code < 0 || code > 0xff) throw badArgument(at, "invalid value");
+    text.add(String.fromCharCode(code));
+  }
+  return text.finish();
+}
+
+function switchCase(text: string, isAffected: (byte: number) => boolean): string {
+  spend(text.length);
+  const bytes = bytesOf(text);
+  for (let at = 0; at < bytes.length; at++) {
+    const code = bytes[at] as number;
+    if (isAffected(code)) bytes[at] = code ^ 0x20;
+  }
+  return bytes.toString("latin1");
+}
+
+function find(args: Arguments): Results {
+  const [text, pattern] = [stringAt(args, 0), stringAt(args, 1)];
+  const from = searchStart(args, text);
+  spend(pattern.length);
+  if (isTruthy(args[3]) || !/[$%(*+\-.?[^]/.test(beforeZero(pattern))) {
+    return findPlain(text, pattern, from);
+  }
+  const matcher = new Matcher(text, pattern);
+  return matcher.search(from) ? [matcher.start + 1, matcher.end, ...matcher.captures()] : undefined;
+}
+
+function findPlain(text: string, needle: string, from: number): Results {
+  const head = needle.slice(0, NEEDLE_BYTES_MAX);
+  for (let at = from; ; ) {
+    const found = text.indexOf(head, at);
+    spendBytes((found < 0 ? text.length : found) - at);
+    if (found < 0) return undefined;
+    spend(needle.length);
+    if (text.startsWith(needle, found)) return [found + 1, found + needle.length];
+    at = found + 1;
+  }
+}
+
+function gmatch(args: Arguments): Results {
+  allocate(MATCHER_BYTES);
+  const matcher = new Matcher(stringAt(args, 0), stringAt(args, 1), false);
+  let from = 0;
+  return () => {
+    if (!matcher.search(from)) return noValues;
+    from = matcher.resumeAt;
+    return matcher.capturesOrMatch();
+  };
+}
+
+function gsub(args: Arguments): Results {
+  const text = stringAt(args, 0);
+  const matcher = new Matcher(text, stringAt(args, 1));
+  const countMax = Math.min(int32At(args, 3, text.length + 1), matcher.isAnchored ? 1 : Infinity);
+  const template = toText(args[2]);
+  if (template === undefined && !isFunction(args[2]) && !(args[2] instanceof Table)) {
+    throw badArgument(2, "string/function/table expected");
+  }
+  const result = new TextBuilder();
+  let [count, copied] = [0, 0];
+  for (let from = 0; count < countMax && matcher.search(from); from = matcher.resumeAt) {
+    result.add(text.slice(copied, matcher.start));
+    if (template === undefined) result.add(replacementFrom(args[2], matcher));
+    else expand(template, matcher, result);
+    copied = matcher.end;
+    count++;
+  }
+  result.add(text.slice(copied));
+  return [result.finish(), count];
+}
+
+function replacementFrom(source: Value, matcher: Matcher): string {
+  const value = isFunction(source)
+    ? firstOf(callBack(source, matcher.capturesOrMatch()))
+    : index(source, matcher.capture(0));
+  const text = isTruthy(value) ? toText(value) : matcher.matched;
+  if (text === undefined) throw libraryError(`invalid replacement value (a ${typeName(value)})`);
+  return text;
+}
+
+function expand(template: string, matcher: Matcher, result: TextBuilder): void {
+  let from = 0;
+  for (let at = template.indexOf("%"); at >= 0; at = template.indexOf("%", from)) {
+    result.add(template.slice(from, at));
+    const escaped = template[at + 1] ?? "\0";
+    if (escaped === "0") result.add(matcher.matched);
+    else if (escaped < "1" || escaped > "9") result.add(escaped);
+    else result.add(String(matcher.capture(Number(escaped) - 1)));
+    from = at + 2;
+  }
+  result.add(template.slice(from));
+}
