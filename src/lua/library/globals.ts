@@ -1,0 +1,78 @@
+/** The global variables: everything that a script can reach. All of it is read-only. */
+import { compile } from "../compiler/compile.ts";
+import { callBack, protect } from "../runtime/calls.ts";
+import { beforeZero, toText } from "../runtime/numbers.ts";
+import { libraryError, LuaError, state } from "../runtime/state.ts";
+import { firstOf, readOnlyTable } from "../runtime/values.ts";
+import type { Results, Table, Value } from "../runtime/values.ts";
+import { functionAt, stringAt } from "./arguments.ts";
+import type { Arguments } from "./arguments.ts";
+import { baseFunctions } from "./base.ts";
+import { bitFunctions } from "./bit.ts";
+import { cjsonFields } from "./cjson.ts";
+import { cmsgpackFunctions } from "./cmsgpack.ts";
+import { mathFunctions } from "./math.ts";
+import { stringFunctions } from "./string.ts";
+import { structFunctions } from "./struct.ts";
+import { tableFunctions } from "./table.ts";
+import { TextBuilder } from "./text-builder.ts";
+
+/** How much of a chunk's name or source an error message shows. */
+const NAME_BYTES_MAX = 59;
+const QUOTED_BYTES_MAX = 43;
+
+const libraries = {
+  string: readOnlyTable(stringFunctions),
+  table: readOnlyTable(tableFunctions),
+  math: readOnlyTable({ ...mathFunctions, pi: Math.PI, huge: Infinity }),
+  bit: readOnlyTable(bitFunctions),
+  struct: readOnlyTable(structFunctions),
+  cjson: readOnlyTable(cjsonFields()),
+  cmsgpack: readOnlyTable(cmsgpackFunctions),
+};
+
+/** The standard libraries and the host's own variables. */
+export function createGlobals(ofHost: Readonly<Record<string, Value>>): Table {
+  state.stringMetatable ??= readOnlyTable({ __index: libraries.string });
+  const load = (read: () => string, name: string): Results => {
+    const outcome = protect(() => compile(read(), chunkName(name), globals));
+    return outcome instanceof LuaError ? [undefined, outcome.value] : outcome;
+  };
+  const globals: Table = readOnlyTable({
+    ...baseFunctions,
+    ...libraries,
+    loadstring: (args) => {
+      const source = stringAt(args, 0);
+      return load(() => source, stringAt(args, 1, source));
+    },
+    load: (args) => {
+      const reader = functionAt(args, 0);
+      return load(() => readPieces(reader), stringAt(args, 1, "=(load)"));
+    },
+    _VERSION: "Lua 5.1",
+    ...ofHost,
+  });
+  globals.metatable = readOnlyTable({ __index: unknownGlobal });
+  return globals.set("_G", globals);
+}
+
+function unknownGlobal(args: Arguments): never {
+  const name = beforeZero(stringAt(args, 1));
+  throw libraryError(`Script attempted to access nonexistent global variable '${name}'`);
+}
+
+function chunkName(name: string): string {
+  if (name.startsWith("=") || name.startsWith("@")) return name.slice(1, 1 + NAME_BYTES_MAX);
+  const [shown] = name.slice(0, QUOTED_BYTES_MAX).split(/[\n\r]/);
+  return `[string "${shown}${shown === name ? "" : "..."}"]`;
+}
+
+function readPieces(reader: Value): string {
+  const source = new TextBuilder();
+  for (;;) {
+    const piece = toText(firstOf(callBack(reader, [])) ?? "");
+    if (piece === undefined) throw libraryError("reader function must return a string");
+    if (piece === "") return source.finish();
+    source.add(piece);
+  }
+}

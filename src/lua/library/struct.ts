@@ -1,0 +1,136 @@
+/** The struct library: binary records, with the sizes of a 64-bit little-endian machine. */
+import { spend, spendBytes } from "../runtime/meter.ts";
+import { beforeZero, toNumber, toUnsigned } from "../runtime/numbers.ts";
+import { libraryError } from "../runtime/state.ts";
+import type { Results, Value } from "../runtime/values.ts";
+import { badArgument, integerAt, numberAt, stringAt, VALUES_MAX } from "./arguments.ts";
+import type { Arguments, Functions } from "./arguments.ts";
+import { bytesOf, substring, TextBuilder } from "./text-builder.ts";
+
+const FIELD_STEPS = 40;
+const INTEGER_BYTES_MAX = 32;
+/** After i, I, c and !, a number may replace the default. */
+const sizes: ReadonlyMap<string, number> = new Map([
+  ...Object.entries({ b: 1, B: 1, h: 2, H: 2, i: 4, I: 4, l: 8, L: 8, T: 8 }),
+  ...Object.entries({ f: 4, d: 8, x: 1, c: 1, s: 0, "!": 8, "<": 0, ">": 0, " ": 0 }),
+]);
+
+interface Field {
+  readonly type: string;
+  readonly size: number;
+  readonly alignment: number;
+  readonly isLittleEndian: boolean;
+}
+
+export const structFunctions: Functions = { pack, unpack, size: sizeOf };
+
+function* fieldsOf(layout: string, { skipsUnknownLetters = false } = {}): Iterable<Field> {
+  let [isLittleEndian, alignmentMax] = [true, 1];
+  spend(layout.length);
+  for (const [option] of beforeZero(layout).matchAll(/[iIc!]\d*|./gs)) {
+    spend(FIELD_STEPS);
+    const type = option.charAt(0);
+    const size = option.length > 1 ? Number(option.slice(1)) : sizes.get(type);
+    if (size === undefined && skipsUnknownLetters && /[a-z\d]/i.test(type)) continue;
+    if (size === undefined) throw badArgument(0, `invalid format option '${type}'`);
+    if (size >= 2 ** 31) throw libraryError("integral size overflow");
+    if (type === "<" || type === ">") isLittleEndian = type === "<";
+    else if (type === "!") {
+      const isPowerOfTwo = size > 0 && (size & (size - 1)) === 0;
+      if (!isPowerOfTwo) throw libraryError(`alignment ${size} is not a power of 2`);
+      alignmentMax = size;
+    } else if (type !== "c" && size > INTEGER_BYTES_MAX) {
+      throw libraryError(`integral size ${size} is larger than limit of ${INTEGER_BYTES_MAX}`);
+    } else if (type !== " ") {
+      const alignment = type === "c" || size === 0 ? 1 : Math.min(size, alignmentMax);
+      yield { type, size, alignment, isLittleEndian };
+    }
+  }
+}
+
+function paddingAt(offset: number, { alignment }: Field): number {
+  return (alignment - (offset & (alignment - 1))) & (alignment - 1);
+}
+
+function sizeOf(args: Arguments): Results {
+  let total = 0;
+  for (const field of fieldsOf(stringAt(args, 0), { skipsUnknownLetters: true })) {
+    if (field.type === "s") throw badArgument(0, "option 's' has no fixed size");
+    if (field.type === "c" && field.size === 0) {
+      throw badArgument(0, "option 'c0' has no fixed size");
+    }
+    total += paddingAt(total, field) + field.size;
+  }
+  return total;
+}
+
+function pack(args: Value[]): Results {
+  const fields = fieldsOf(stringAt(args, 0));
+  const result = new TextBuilder();
+  // Redis reports a missing value as nil.
+  args.push(undefined);
+  let at = 1;
+  for (const field of fields) {
+    const { type, size } = field;
+    result.add("\0".repeat(paddingAt(result.length, field)));
+    if (type === "x") result.add("\0");
+    else if (type === "s") result.add(`${stringAt(args, at++)}\0`);
+    else if (type === "c") {
+      const text = stringAt(args, at++);
+      if (text.length < size) throw badArgument(at, "string too short");
+      result.add(size === 0 ? text : text.slice(0, size));
+    } else result.add(packNumber(numberAt(args, at++), field));
+  }
+  return result.finish();
+}
+
+function inByteOrder(bytes: string, { isLittleEndian }: Field): string {
+  return isLittleEndian ? bytes : bytes.split("").toReversed().join("");
+}
+
+function packNumber(value: number, field: Field): string {
+  const bytes = Buffer.alloc(INTEGER_BYTES_MAX);
+  if (field.type === "f") bytes.writeFloatLE(value);
+  else if (field.type === "d") bytes.writeDoubleLE(value);
+  else bytes.writeBigUInt64LE(toUnsigned(value));
+  return inByteOrder(bytes.toString("latin1", 0, field.size), field);
+}
+
+function unpackNumber(packed: string, field: Field): number {
+  const bytes = bytesOf(inByteOrder(packed, field).padEnd(8, "\0"));
+  if (field.type === "f") return bytes.readFloatLE();
+  if (field.type === "d") return bytes.readDoubleLE();
+  const bits = bytes.readBigUInt64LE();
+  const isSigned = "bhil".includes(field.type);
+  return Number(isSigned ? BigInt.asIntN(8 * Math.min(field.size, 8), bits) : bits);
+}
+
+function unpack(args: Arguments): Results {
+  const [layout, data] = [stringAt(args, 0), stringAt(args, 1)];
+  let at = integerAt(args, 2, 1) - 1;
+  if (at < 0) throw badArgument(2, "offset must be 1 or greater");
+  const take = (size: number): string => {
+    if (size < 0 || !(at + size <= data.length)) throw badArgument(1, "data string too short");
+    return substring(data, at, (at += size));
+  };
+  // Even a layout without fields needs a valid offset.
+  if (layout !== "") take(0);
+  const values: Value[] = [];
+  for (const field of fieldsOf(layout)) {
+    if (values.length >= VALUES_MAX) throw libraryError("stack overflow (too many results)");
+    at += paddingAt(at, field);
+    const bytes = take(field.size);
+    if (field.type === "s") {
+      const end = data.indexOf("\0", at);
+      spendBytes((end < 0 ? data.length : end) - at);
+      if (end < 0) throw libraryError("unfinished string in data");
+      values.push(take(end + 1 - at).slice(0, -1));
+    } else if (field.type === "c" && field.size === 0) {
+      const size = toNumber(values.pop());
+      if (size === undefined) throw libraryError("format 'c0' needs a previous size");
+      values.push(take(Math.trunc(size)));
+    } else if (field.type === "c") values.push(bytes);
+    else if (field.type !== "x") values.push(unpackNumber(bytes, field));
+  }
+  return [...values, at + 1];
+}

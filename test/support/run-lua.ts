@@ -1,0 +1,19 @@
+/** Runs Lua source without a database. */
+import { compile } from "../../src/lua/compiler/compile.ts";
+import { createGlobals } from "../../src/lua/library/globals.ts";
+import { call } from "../../src/lua/runtime/calls.ts";
+import { meter } from "../../src/lua/runtime/meter.ts";
+import type { Gauges, Limits } from "../../src/lua/runtime/meter.ts";
+import { runLua } from "../../src/lua/runtime/state.ts";
+import type { Results } from "../../src/lua/runtime/values.ts";
+
+const globals = createGlobals({});
+
+/** By default no time passes, and no garbage is collected. */
+export function lua(source: string, options: Partial<Limits & Gauges> = {}): Results {
+  const limits = { steps: 1e8, memoryBytes: 1e8, depth: 200, timeMs: 1_000, ...options };
+  const gauges = { monotonicMs: () => 0, heapBytes: () => meter.allocatedBytes, ...options };
+  return runLua({ limits, gauges, seed: 1 }, () => {
+    return call(compile(source, "user_script", globals), []);
+  });
+}
