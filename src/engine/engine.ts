@@ -51,6 +51,7 @@ import { PubSub } from "./keys/pubsub.ts";
 import { globalNamespace } from "./common/session-namespace.ts";
 import { tellIfBehind } from "./parts/tell-if-behind.ts";
 import { RareWarnings } from "./common/rare-warnings.ts";
+import { Scripts } from "./scripts/scripts.ts";
 import { Session } from "./sessions/session.ts";
 import { QueryMemory } from "./series/results/query-memory.ts";
 import type { QueryService } from "./series/statements/query-service.ts";
@@ -98,6 +99,7 @@ export class Engine implements EmbeddedDatabase, StatsSource {
   readonly admin: AdminService;
   /** Who may do what. */
   readonly users: Users;
+  readonly scripts: Scripts;
   readonly pubsub = new PubSub();
   /** Called by the keys model when keys change. */
   readonly keyspaceEvents = new KeyspaceEvents(this.pubsub);
@@ -164,6 +166,7 @@ export class Engine implements EmbeddedDatabase, StatsSource {
     });
     this.#zmapWatches = new ZMapWatches(this.#keysShard);
     this.users = new Users(this.#keysShard, parts.random, parts.queryClock ?? parts.clock);
+    this.scripts = new Scripts(this.#keysShard, parts);
     this.#keys = new KeysShared({
       ...parts,
       shard: this.#keysShard,
@@ -192,12 +195,8 @@ export class Engine implements EmbeddedDatabase, StatsSource {
     });
     const { clock, warn } = parts;
     this.seriesModels = openSeries(running.shard, parts);
-    this.seriesWrites = new SeriesWriteService({
-      shard: running.shard,
-      clock,
-      models: this.seriesModels,
-      max: seriesMaxima(parts.settings),
-    });
+    const [models, max] = [this.seriesModels, seriesMaxima(parts.settings)];
+    this.seriesWrites = new SeriesWriteService({ shard: running.shard, clock, models, max });
     const { catalog: series } = this.seriesModels;
     this.seriesUsers = new SeriesUsers(this.users, series);
     this.seriesKeys = new SeriesKeys({ ...parts, shard: this.#shard, models: this.seriesModels });
@@ -357,6 +356,7 @@ export class Engine implements EmbeddedDatabase, StatsSource {
     this.commandItemsMax = settings.commandItemsMax;
     this.#queryMemory.limitTo(settings.queryMemoryBytes);
     this.documents.changeSettings(settings);
+    this.scripts.changeSettings(settings);
     this.queries.changeLimits(queryLimits(settings));
     this.seriesWrites.changeMaxima(seriesMaxima(settings));
     this.#model.catalog.defaults = topicDefaults(settings);

@@ -72,6 +72,7 @@ const modelNames = new Map([
   ["K", "keys"],
   ["L", "limits"],
   ["N", "namespaces"],
+  ["P", "scripts"],
   ["S", "time series"],
   ["T", "transactions"],
   ["Z", "ordered maps"],

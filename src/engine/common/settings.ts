@@ -86,6 +86,14 @@ export interface EngineSettings {
   readonly queryRowsMax: number;
   /** Maximum number of keys, fields or other items in one command. */
   readonly commandItemsMax: number;
+  /** Maximum number of steps of a Lua script. The limits of scripts cannot be turned off. */
+  readonly scriptStepsMax: number;
+  /** Maximum memory of a script. */
+  readonly scriptMemoryBytes: number;
+  /** Maximum number of nested calls in a script. */
+  readonly scriptDepthMax: number;
+  /** Maximum run time of a script. */
+  readonly scriptTimeoutMs: number;
 }
 
 /** The defaults. */
@@ -118,6 +126,10 @@ export const defaultEngineSettings: EngineSettings = Object.freeze({
   queryMemoryBytes: 512 * 1024 * 1024,
   queryRowsMax: 50_000_000,
   commandItemsMax: 100_000,
+  scriptStepsMax: 200_000_000,
+  scriptMemoryBytes: 256 * 1024 * 1024,
+  scriptDepthMax: 1_000,
+  scriptTimeoutMs: 5_000,
 });
 
 /** The defaults with some of them replaced, frozen. */

@@ -111,6 +111,7 @@ export class Session {
   #resets = 0;
   readonly #watches: SessionWatches;
   #inside: Transaction | undefined;
+  #frozenTime: WallTimeMs | undefined;
   #waiting: Pending | undefined;
   /** settled() has returned the promise of `#waiting`: it reports a loss. */
   #told = false;
@@ -185,7 +186,7 @@ export class Session {
 
   /** The keys of the session's namespace, with the present time. Valid until the next call. */
   keys(): SessionKeys {
-    this.#keys.move(this.namespace, this.#clock.now());
+    this.#keys.move(this.namespace, this.now);
     return this.#keys;
   }
 
@@ -196,7 +197,7 @@ export class Session {
 
   /** Wall-clock Unix ms: what expiry is compared with. */
   get now(): WallTimeMs {
-    return this.#clock.now();
+    return this.#frozenTime ?? this.#clock.now();
   }
 
   /** The state that the session sees now. Read it within this turn of the event loop. */
@@ -251,7 +252,7 @@ export class Session {
 
   #run<T>(operation: (tx: Transaction) => T): T {
     try {
-      const result = this.#shard.run(operation);
+      const result = this.#shard.run(operation, { mayRead: this.#frozenTime !== undefined });
       this.#waitForTip();
       return result;
     } catch (error) {
@@ -281,6 +282,18 @@ export class Session {
   /** Everything that `run` reads and writes through this session is one operation. */
   atomically<T>(run: () => T): T {
     return this.write((tx) => this.within(tx, run));
+  }
+
+  /** The same, but no key expires, the namespace is restored, and a read-only shard can read. */
+  asScript<T>(run: () => T): T {
+    const { name } = this.#namespace;
+    this.#frozenTime = this.#clock.now();
+    try {
+      return this.atomically(run);
+    } finally {
+      this.#frozenTime = undefined;
+      if (this.#namespace.name !== name) this.enterNamespace(name);
+    }
   }
 
   /** The same in an operation that is running already, such as the function of db.transact(). */

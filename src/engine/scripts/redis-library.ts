@@ -1,0 +1,154 @@
+/** The Lua table `redis`. Commands go to the host of the running script. */
+import { createHash } from "node:crypto";
+import { must } from "../../base/assert.ts";
+import type { Arguments } from "../../lua/library/arguments.ts";
+import { allocate, checkTime, reserveStack, spend } from "../../lua/runtime/meter.ts";
+import { beforeZero, formatNumber, toNumber, toText } from "../../lua/runtime/numbers.ts";
+import { LuaError, perRun } from "../../lua/runtime/state.ts";
+import { noValues, readOnlyTable, Table } from "../../lua/runtime/values.ts";
+import type { Results, Value } from "../../lua/runtime/values.ts";
+
+const COMMAND_STEPS = 100;
+const WORD_BYTES = 100;
+const LOG_WARNING = 3;
+const LOGGED_BYTES_MAX = 1_000;
+
+/** Marks the error reply of a command, so that it counts once even if the script returns it. */
+export const countedField = "ignore_error_stats_update";
+
+/** Runs the commands of a script. Words are binary strings. What it throws undoes the script. */
+export interface ScriptHost {
+  /** The reply in the forms of a RESP version; an error reply is the table {err = text}. */
+  call(words: readonly string[], version: 2 | 3): Value;
+  /** Whether the user may run the command; undefined if there is no such command. */
+  mayCall(words: readonly string[]): boolean | undefined;
+}
+
+interface RedisState {
+  host: ScriptHost | undefined;
+  warn: ((message: string) => void) | undefined;
+  version: 2 | 3;
+}
+
+export const redisState = perRun<RedisState>(() => {
+  return { host: undefined, warn: undefined, version: 2 };
+});
+
+export const redisLibrary = readOnlyTable({
+  call: (args) => {
+    const reply = callCommand(args);
+    if (reply instanceof Table && reply.get("err") !== undefined) throw new LuaError(reply);
+    return reply;
+  },
+  pcall: callCommand,
+  acl_check_cmd: (args) => {
+    const words = wordsOf(args);
+    if (words instanceof Table) throw new LuaError(words);
+    const isAllowed = must(redisState().host).mayCall(words);
+    return isAllowed ?? fail("Invalid command passed to redis.acl_check_cmd()");
+  },
+  error_reply: (args) => withText(args, errorReply),
+  status_reply: (args) => withText(args, (text) => new Table().set("ok", text)),
+  sha1hex: (args) => {
+    if (args.length !== 1) fail("wrong number of arguments");
+    const text = toText(args[0]) ?? "";
+    spend(COMMAND_STEPS + (text.length >> 2));
+    allocate(WORD_BYTES);
+    return sha1Hex(text);
+  },
+  setresp: (args) => {
+    if (args.length !== 1) fail("redis.setresp() requires one argument.");
+    const version = toNumber(args[0]);
+    if (version !== 2 && version !== 3) fail("RESP version must be 2 or 3.");
+    redisState().version = version;
+    return noValues;
+  },
+  log,
+  // Every write is replicated, and there is no debugger.
+  set_repl: (args) => {
+    if (args.length !== 1) fail("redis.set_repl() requires two arguments.");
+    if (((toNumber(args[0]) ?? 0) & ~3) === 0) return noValues;
+    return fail("Invalid replication flags. Use REPL_AOF, REPL_REPLICA, REPL_ALL or REPL_NONE.");
+  },
+  replicate_commands: () => true,
+  breakpoint: () => false,
+  debug: () => noValues,
+  LOG_DEBUG: 0,
+  LOG_VERBOSE: 1,
+  LOG_NOTICE: 2,
+  LOG_WARNING,
+  REPL_NONE: 0,
+  REPL_AOF: 1,
+  REPL_SLAVE: 2,
+  REPL_REPLICA: 2,
+  REPL_ALL: 3,
+  REDIS_VERSION: "7.0.15",
+  REDIS_VERSION_NUM: 0x07_00_0f,
+});
+
+export function sha1Hex(bytes: string): string {
+  return createHash("sha1").update(bytes, "latin1").digest("hex");
+}
+
+function errorTable(message: string): Table {
+  return new Table().set("err", `ERR ${message}`);
+}
+
+function fail(message: string): never {
+  throw new LuaError(errorTable(message));
+}
+
+function callCommand(args: Value[]): Value {
+  const words = wordsOf(args);
+  if (words instanceof Table) return words;
+  const { host, version } = redisState();
+  const reply = must(host).call(words, version);
+  checkTime();
+  return reply;
+}
+
+/** Converts the arguments in place and pays for the command, or returns an error reply. */
+function wordsOf(args: Value[]): readonly string[] | Table {
+  if (args.length === 0) {
+    return errorTable("Please specify at least one argument for this redis lib call");
+  }
+  let bytes = 0;
+  for (let at = 0; at < args.length; at++) {
+    const arg = args[at];
+    const word = typeof arg === "number" ? formatNumber(arg, 17) : arg;
+    if (typeof word !== "string") {
+      return errorTable("Lua redis lib command arguments must be strings or integers");
+    }
+    args[at] = word;
+    bytes += WORD_BYTES + word.length;
+  }
+  spend(COMMAND_STEPS);
+  allocate(bytes);
+  reserveStack();
+  return args as string[];
+}
+
+function withText(args: Arguments, reply: (text: string) => Table): Table {
+  const [text] = args;
+  if (args.length === 1 && typeof text === "string") return reply(text);
+  return errorTable("wrong number or type of arguments");
+}
+
+/** The first of several words is the error's code. */
+function errorReply(given: string): Table {
+  allocate(given.length);
+  const text = beforeZero(given.startsWith("-") ? given.slice(1) : given);
+  return text.includes(" ") ? new Table().set("err", text) : errorTable(text);
+}
+
+function log([first, ...parts]: Arguments): Results {
+  if (parts.length === 0) fail("redis.log() requires two arguments or more.");
+  const level = Math.trunc(toNumber(first) ?? fail("First argument must be a number (log level)."));
+  if (!(level >= 0 && level <= LOG_WARNING)) fail("Invalid debug level.");
+  if (level < LOG_WARNING) return noValues;
+  spend(COMMAND_STEPS * parts.length);
+  reserveStack();
+  const text = parts.flatMap((part) => toText(part)?.slice(0, LOGGED_BYTES_MAX) ?? []).join(" ");
+  redisState().warn?.(Buffer.from(text.slice(0, LOGGED_BYTES_MAX), "latin1").toString());
+  return noValues;
+}

@@ -1,0 +1,101 @@
+/**
+ * The stored sources of scripts: two bounded queues, from which the oldest script is removed first.
+ *
+ *   row key                        value
+ *   "Plg"                          the generation: how often scripts were flushed, in decimal
+ *   "P" + queue + "h"              JSON of QueueHead
+ *   "P" + queue + "q" + u32        the SHA-1 of the script with this number
+ *   "P" + queue + "s" + SHA-1      the source
+ *
+ * Queue "l" has the scripts of SCRIPT LOAD, and is copied from the meta shard to the others. Each
+ * shard writes its own queue "e" for EVAL, which counts as empty if it is of an older generation.
+ */
+import { keyAfterPrefix, keyFromBytes, keyToBytes, keyU32 } from "../../base/key.ts";
+import type { Key } from "../../base/key.ts";
+import type { Transaction } from "../../shard/transaction.ts";
+import type { ReadView } from "../../store/base-tree.ts";
+
+export const loadedScriptsPrefix: Key = "Pl";
+const generationKey: Key = "Plg";
+const MiB = 1024 * 1024;
+
+interface QueueHead {
+  readonly generation: number;
+  /** Number of the oldest script. */
+  first: number;
+  count: number;
+  bytes: number;
+}
+
+function textAt(view: ReadView, key: Key): string | undefined {
+  const value = view.get(key);
+  return value && keyFromBytes(value);
+}
+
+export function generationOf(view: ReadView): number {
+  return Number(textAt(view, generationKey) ?? 0);
+}
+
+class ScriptQueue {
+  readonly #prefix: Key;
+  readonly #max: Pick<QueueHead, "count" | "bytes">;
+
+  constructor(prefix: Key, max: Pick<QueueHead, "count" | "bytes">) {
+    this.#prefix = prefix;
+    this.#max = max;
+  }
+
+  source(view: ReadView, sha: string): string | undefined {
+    return this.#head(view) && textAt(view, this.#sourceKey(sha));
+  }
+
+  add(tx: Transaction, sha: string, source: string): void {
+    if (this.source(tx, sha) !== undefined) return;
+    const known = this.#head(tx);
+    if (known === undefined) this.clear(tx);
+    const head = known ?? { generation: generationOf(tx), first: 0, count: 0, bytes: 0 };
+    tx.put(this.#sourceKey(sha), keyToBytes(source));
+    tx.put(this.#numberKey(head.first + head.count++), keyToBytes(sha));
+    head.bytes += source.length;
+    while (head.count > this.#max.count || (head.bytes > this.#max.bytes && head.count > 1)) {
+      const numberKey = this.#numberKey(head.first++);
+      const sourceKey = this.#sourceKey(textAt(tx, numberKey) ?? "");
+      head.bytes -= tx.get(sourceKey)?.length ?? 0;
+      head.count--;
+      tx.delete(numberKey);
+      tx.delete(sourceKey);
+    }
+    tx.put(`${this.#prefix}h`, keyToBytes(JSON.stringify(head)));
+  }
+
+  clear(tx: Transaction): void {
+    tx.deleteRange(`${this.#prefix}h`, keyAfterPrefix(this.#prefix));
+  }
+
+  #head(view: ReadView): QueueHead | undefined {
+    const head = JSON.parse(textAt(view, `${this.#prefix}h`) ?? "null") as QueueHead | null;
+    return head?.generation === generationOf(view) ? head : undefined;
+  }
+
+  #sourceKey(sha: string): Key {
+    return `${this.#prefix}s${sha}`;
+  }
+
+  #numberKey(number: number): Key {
+    return `${this.#prefix}q${keyU32(number >>> 0)}`;
+  }
+}
+
+export const loadedScripts = new ScriptQueue(loadedScriptsPrefix, { count: 1e4, bytes: 16 * MiB });
+export const evaluatedScripts = new ScriptQueue("Pe", { count: 500, bytes: 8 * MiB });
+
+export function storedSource(view: ReadView, sha: string): string | undefined {
+  return loadedScripts.source(view, sha) ?? evaluatedScripts.source(view, sha);
+}
+
+export function flushScripts(tx: Transaction): void {
+  tx.useReserve();
+  loadedScripts.clear(tx);
+  evaluatedScripts.clear(tx);
+  tx.put(generationKey, keyToBytes(String(generationOf(tx) + 1)));
+}

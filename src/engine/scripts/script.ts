@@ -1,0 +1,71 @@
+/** A script in Redis' environment: its shebang line, KEYS and ARGV, and the texts of its errors. */
+import { CronosError } from "../../base/errors.ts";
+import { compile } from "../../lua/compiler/compile.ts";
+import { tostring } from "../../lua/library/base.ts";
+import { createGlobals } from "../../lua/library/globals.ts";
+import { call, protect } from "../../lua/runtime/calls.ts";
+import { toText } from "../../lua/runtime/numbers.ts";
+import { LuaError } from "../../lua/runtime/state.ts";
+import { firstOf, Table } from "../../lua/runtime/values.ts";
+import type { Closure, Value } from "../../lua/runtime/values.ts";
+import { countedField, redisLibrary } from "./redis-library.ts";
+
+const knownFlags = ["no-writes", "allow-oom", "allow-stale", "no-cluster", "allow-cross-slot-keys"];
+const noArguments = new Table();
+const globals = createGlobals({ redis: redisLibrary, KEYS: noArguments, ARGV: noArguments });
+
+export interface Script {
+  readonly sha: string;
+  /** A binary string. */
+  readonly source: string;
+  /** Undefined: it has no shebang line. */
+  readonly flags: readonly string[] | undefined;
+  readonly main: Closure;
+}
+
+/** Inside runLua(). Throws INVALID_ARGUMENT. */
+export function compileScript(source: string, sha: string): Script {
+  const start = source.startsWith("#!") ? source.indexOf("\n") : 0;
+  if (start < 0) throw invalid("Invalid script shebang");
+  const flags = start === 0 ? undefined : flagsOf(source.slice(0, start));
+  const main = protect(() => compile(source.slice(start), "user_script", globals));
+  if (!(main instanceof LuaError)) return { sha, source, flags, main };
+  throw invalid(`Error compiling script (new function): ${toText(main.value)}`);
+}
+
+function invalid(message: string): CronosError {
+  return new CronosError("INVALID_ARGUMENT", Buffer.from(message, "latin1").toString());
+}
+
+function flagsOf(shebang: string): readonly string[] {
+  const [engine, ...options] = shebang.trimEnd().split(/\s+/);
+  if (engine !== "#!lua") throw invalid(`Unexpected engine in script shebang: ${engine}`);
+  const flags = options.flatMap((option) => {
+    if (!option.startsWith("flags=")) throw invalid(`Unknown lua shebang option: ${option}`);
+    return option === "flags=" ? [] : option.slice("flags=".length).split(",");
+  });
+  const unknown = flags.find((flag) => !knownFlags.includes(flag));
+  if (unknown !== undefined) throw invalid(`Unexpected flag in script shebang: ${unknown}`);
+  return flags;
+}
+
+/** Inside runLua(). An uncaught Lua error is returned as the table {err = text}. */
+export function callScript(
+  { main, sha }: Script,
+  keys: readonly string[],
+  args: readonly string[],
+): Value {
+  globals.set("KEYS", new Table(keys.slice())).set("ARGV", new Table(args.slice()));
+  try {
+    const outcome = protect(() => call(main, []));
+    if (!(outcome instanceof LuaError)) return firstOf(outcome);
+    const { value, site } = outcome;
+    const text = value instanceof Table ? value.get("err") : `ERR ${toText(tostring([value]))}`;
+    const isCounted = value instanceof Table && value.get(countedField);
+    const position = site === undefined ? "" : `, on @${site.chunk}:${site.line}.`;
+    const message = `${toText(text) ?? "ERR unknown error"} script: ${sha}${position}`;
+    return new Table().set("err", message).set(countedField, isCounted);
+  } finally {
+    globals.set("KEYS", noArguments).set("ARGV", noArguments);
+  }
+}

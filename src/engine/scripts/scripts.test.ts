@@ -1,0 +1,43 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { memoryEngine } from "../../../test/support/memory-engine.ts";
+import { engineSettings } from "../common/settings.ts";
+import type { ScriptHost } from "./redis-library.ts";
+
+test("run() needs no protocol, repeats with its seed, and leaves stack to the host", async (t) => {
+  const { engine } = await memoryEngine();
+  t.after(() => engine.close());
+  const [{ scripts }, session] = [engine, engine.openSession()];
+  const run = (source: string, call: ScriptHost["call"], seed = 1): string => {
+    const [script, host] = [scripts.compile(session, source), { call, mayCall: () => true }];
+    return scripts.run(session, { script, host, seed, keys: ["k"], args: [], convert: String });
+  };
+  const drawing = "return redis.call(KEYS[1], math.random(1e6))";
+  assert.match(run(drawing, String), /^k,\d+$/);
+  assert.equal(run(drawing, String), run(drawing, String));
+  assert.notEqual(run(drawing, String), run(drawing, String, 2));
+
+  scripts.changeSettings(engineSettings({ scriptDepthMax: 20_000, scriptTimeoutMs: 600_000 }));
+  let unfinished = 0;
+  const descend = (levels: number): number => (levels === 0 ? 0 : 1 + descend(levels - 1));
+  const deepCommand = (): number => {
+    unfinished++;
+    descend(500);
+    return unfinished--;
+  };
+  const recursing = "local function f() redis.call('x') f() end f()";
+  assert.throws(() => run(recursing, deepCommand), { details: { limit: "stack" } });
+  assert.equal(unfinished, 0);
+});
+
+test("the cache is bounded, and keeps a script that is in use", async (t) => {
+  const { engine } = await memoryEngine();
+  t.after(() => engine.close());
+  const [{ scripts }, session] = [engine, engine.openSession()];
+  const [used, unused] = [scripts.compile(session, "--a"), scripts.compile(session, "--b")];
+  for (let n = 0; n < 1_100; n++) {
+    scripts.remember(`return ${n}`);
+    if (n % 100 === 0) assert.equal(scripts.find(session, used.sha), used);
+  }
+  assert.deepEqual([scripts.cached.count, scripts.has(session, unused.sha)], [1_000, false]);
+});

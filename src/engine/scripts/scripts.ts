@@ -1,0 +1,238 @@
+/**
+ * The scripts of a shard: compiles, caches, stores and runs them. It knows no protocol: the caller
+ * provides the commands. docs/design/scripts.md has the reasons.
+ */
+import { getHeapStatistics } from "node:v8";
+import { CronosError, isCronosError } from "../../base/errors.ts";
+import { SOURCE_BYTES_MAX } from "../../lua/compiler/parse.ts";
+import { LimitExceeded } from "../../lua/runtime/meter.ts";
+import type { Gauges, Limits } from "../../lua/runtime/meter.ts";
+import { runLua } from "../../lua/runtime/state.ts";
+import type { Value } from "../../lua/runtime/values.ts";
+import type { Clock } from "../../ports/clock.ts";
+import type { Random } from "../../ports/random.ts";
+import { isBug } from "../../shard/operation.ts";
+import type { Shard } from "../../shard/shard.ts";
+import type { ReadView } from "../../store/base-tree.ts";
+import { RareWarnings } from "../common/rare-warnings.ts";
+import type { EngineSettings } from "../common/settings.ts";
+import type { Session } from "../sessions/session.ts";
+import { redisState, sha1Hex } from "./redis-library.ts";
+import type { ScriptHost } from "./redis-library.ts";
+import { evaluatedScripts, flushScripts, generationOf } from "./script-rows.ts";
+import { loadedScripts, storedSource } from "./script-rows.ts";
+import { callScript, compileScript } from "./script.ts";
+import type { Script } from "./script.ts";
+
+const CACHED_SCRIPTS_MAX = 1_000;
+const SHA_LENGTH = 40;
+
+export interface ScriptsParts {
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly settings: EngineSettings;
+  readonly warn: (message: string) => void;
+}
+
+/** Keys and arguments are binary strings. */
+export interface ScriptRun<T> {
+  readonly script: Script;
+  readonly keys: readonly string[];
+  readonly args: readonly string[];
+  readonly host: ScriptHost;
+  /** Runs with the same seed and the same replies do the same. Default: a random one. */
+  readonly seed?: number;
+  /** Converts the result within the limits, because tables can share or contain each other. */
+  readonly convert: (result: Value, version: 2 | 3) => T;
+}
+
+interface Cached {
+  readonly script: Script;
+  /** The value of `#added` when it last moved to the end of the cache. */
+  usedAt: number;
+  isShared: boolean;
+  isStored: boolean;
+}
+
+export class Scripts {
+  /** With several shards: sends a source to remember() of the others. */
+  share: ((source: string) => void) | undefined;
+  readonly #shard: Shard;
+  readonly #random: Random;
+  readonly #gauges: Gauges;
+  readonly #warn: (message: string) => void;
+  /** The least recently used script is first. */
+  readonly #cache = new Map<string, Cached>();
+  #limits: Limits;
+  #cachedBytes = 0;
+  #added = 0;
+  #generation = 0;
+  /** Saves hashing a source twice for one EVAL. */
+  #last: Script | undefined;
+
+  constructor(shard: Shard, parts: ScriptsParts) {
+    const warnings = new RareWarnings(parts);
+    this.#shard = shard;
+    this.#random = parts.random;
+    this.#limits = limitsOf(parts.settings);
+    this.#gauges = { monotonicMs: () => parts.clock.monotonic(), heapBytes };
+    this.#warn = (message) => warnings.tell("log", `A script logged ${JSON.stringify(message)}`);
+  }
+
+  changeSettings(settings: EngineSettings): void {
+    this.#limits = limitsOf(settings);
+  }
+
+  /** How many scripts are compiled, and the size of their sources. */
+  get cached(): { readonly count: number; readonly bytes: number } {
+    this.#rows();
+    return { count: this.#cache.size, bytes: this.#cachedBytes };
+  }
+
+  /** Throws INVALID_ARGUMENT and TOO_LARGE. */
+  compile(session: Session, source: string): Script {
+    this.#rows(session);
+    return this.#compiled(source).script;
+  }
+
+  /** `sha` is in lower case. */
+  find(session: Session, sha: string): Script | undefined {
+    const rows = this.#rows(session);
+    const cached = this.#use(sha);
+    if (cached !== undefined || sha.length !== SHA_LENGTH) return cached?.script;
+    const source = storedSource(rows, sha);
+    return source === undefined ? undefined : this.#compiled(source).script;
+  }
+
+  has(session: Session, sha: string): boolean {
+    const rows = this.#rows(session);
+    if (sha.length !== SHA_LENGTH) return false;
+    return this.#cache.has(sha) || storedSource(rows, sha) !== undefined;
+  }
+
+  /**
+   * Makes a valid source known to all shards, and stores it if that is possible now. To be called
+   * outside of operations: a script stays known even if its transaction is rolled back.
+   */
+  remember(source: string, { isShared = false } = {}): void {
+    try {
+      this.#rows();
+      const cached = this.#compiled(source);
+      if (!isShared && !cached.isShared) this.share?.(source);
+      cached.isShared = true;
+      if (cached.isStored || this.#shard.room() !== undefined) return;
+      this.#shard.run((tx) => evaluatedScripts.add(tx, cached.script.sha, source));
+      cached.isStored = true;
+    } catch (error) {
+      if (!isCronosError(error) || isBug(error)) throw error;
+    }
+  }
+
+  /** Stores a script durably; with several shards, on the meta shard. Throws as compile(). */
+  load(session: Session, source: string): Script {
+    const script = this.compile(session, source);
+    try {
+      session.writeApart((tx) => loadedScripts.add(tx, script.sha, source));
+    } catch (error) {
+      // It is in the cache, and may be the script that frees space.
+      if (!isCronosError(error, "DISK_FULL") && !isCronosError(error, "READ_ONLY")) throw error;
+    }
+    return script;
+  }
+
+  flush(session: Session): void {
+    session.writeApart(flushScripts);
+  }
+
+  /** Runs it as one operation. A Lua error is a result; whatever is thrown has undone it. */
+  run<T>(session: Session, run: ScriptRun<T>): T {
+    const { script, keys, args, host, convert, seed = this.#random.below(2 ** 31) } = run;
+    return session.asScript(() => {
+      return this.#limited(seed, () => {
+        const redis = redisState();
+        redis.host = host;
+        redis.warn = this.#warn;
+        return convert(callScript(script, keys, args), redis.version);
+      });
+    });
+  }
+
+  #limited<T>(seed: number, work: () => T): T {
+    try {
+      return runLua({ limits: this.#limits, gauges: this.#gauges, seed }, work);
+    } catch (error) {
+      throw error instanceof LimitExceeded ? limitError(error, this.#limits) : error;
+    }
+  }
+
+  /** The newest rows. Empties the cache if they show a flush, which may come from elsewhere. */
+  #rows(session?: Session): ReadView {
+    const isInOperation = session?.isAtomic === true && session.transaction === undefined;
+    const rows = isInOperation ? session.view() : this.#shard.tip;
+    const generation = generationOf(rows);
+    if (generation !== this.#generation) {
+      this.#generation = generation;
+      this.#cache.clear();
+      this.#cachedBytes = 0;
+    }
+    return rows;
+  }
+
+  #use(sha: string): Cached | undefined {
+    const cached = this.#cache.get(sha);
+    if (cached === undefined || cached.usedAt === this.#added) return cached;
+    cached.usedAt = this.#added;
+    this.#cache.delete(sha);
+    this.#cache.set(sha, cached);
+    return cached;
+  }
+
+  #compiled(source: string): Cached {
+    if (source.length > SOURCE_BYTES_MAX) {
+      const text = `Script has ${source.length} bytes: expected at most ${SOURCE_BYTES_MAX}`;
+      throw new CronosError("TOO_LARGE", text);
+    }
+    const sha = this.#last?.source === source ? this.#last.sha : sha1Hex(source);
+    const cached = this.#use(sha) ?? this.#add(this.#limited(0, () => compileScript(source, sha)));
+    this.#last = cached.script;
+    return cached;
+  }
+
+  #add(script: Script): Cached {
+    this.#cachedBytes += script.source.length;
+    for (const [sha, oldest] of this.#cache) {
+      if (this.#cache.size < CACHED_SCRIPTS_MAX && this.#cachedBytes <= SOURCE_BYTES_MAX) break;
+      this.#cache.delete(sha);
+      this.#cachedBytes -= oldest.script.source.length;
+    }
+    const cached = { script, usedAt: ++this.#added, isShared: false, isStored: false };
+    this.#cache.set(script.sha, cached);
+    return cached;
+  }
+}
+
+function heapBytes(): number {
+  const heap = getHeapStatistics();
+  return heap.used_heap_size + heap.external_memory;
+}
+
+function limitsOf(settings: EngineSettings): Limits {
+  return {
+    steps: settings.scriptStepsMax,
+    memoryBytes: settings.scriptMemoryBytes,
+    depth: settings.scriptDepthMax,
+    timeMs: settings.scriptTimeoutMs,
+  };
+}
+
+function limitError({ limit }: LimitExceeded, limits: Limits): CronosError {
+  const reasons = {
+    steps: `it took more than ${limits.steps} steps (--script-max-steps)`,
+    memoryBytes: `it needed more than ${limits.memoryBytes} bytes (--script-max-memory)`,
+    depth: `it nested more than ${limits.depth} calls (--script-max-depth)`,
+    timeMs: `it ran for more than ${limits.timeMs} ms (--script-timeout)`,
+    stack: "its calls, patterns or data are nested too deeply for the stack",
+  };
+  const message = `Script was stopped and rolled back: ${reasons[limit]}`;
+  return new CronosError("TOO_LARGE", message, { details: { limit } });
+}
