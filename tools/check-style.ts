@@ -58,6 +58,8 @@ const untested: Readonly<Record<string, string>> = {
   "src/models/keys/key-types.ts": "collection.test.ts",
   "src/models/keys/rows.ts": "every test of the keys model",
   "src/lua/": "Lua programs in compile.test.ts, globals.test.ts and meter.test.ts",
+  "src/engine/scripts/redis-library.ts": "protocols/resp/commands/scripts.test.ts",
+  "src/protocols/resp/scripts/": "commands/scripts.test.ts",
   "src/shard/write-index.ts": "write-overlay.fuzz.test.ts",
   "src/store/lmdb/slice-writer.ts": "lmdb-tree.test.ts",
   "src/store/memtable/": "memtable.fuzz.test.ts",

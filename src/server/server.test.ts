@@ -39,6 +39,10 @@ class FakeEngine implements ServerEngine {
     throw new Error("Not used");
   }
 
+  get scripts(): never {
+    throw new Error("Not used");
+  }
+
   get documents(): never {
     throw new Error("Not used");
   }

@@ -52,6 +52,8 @@ import { ShardHealth } from "./links/shard-health.ts";
 import { SharedChanges } from "./links/shared-changes.ts";
 import { SharedChannels } from "./links/shared-channels.ts";
 import { SharedLimits } from "./links/shared-limits.ts";
+import { shareScripts } from "./links/shared-scripts.ts";
+import type { Scripts } from "../engine/scripts/scripts.ts";
 
 /** How long a report waits for a process. */
 const REPORT_MS_MAX = 2_000;
@@ -65,6 +67,7 @@ export interface ShardEngine extends MetaParts, StatsSource {
     readonly topics: EventParts;
   };
   readonly pubsub: PubSub;
+  readonly scripts: Scripts;
   readonly keyspaceEvents: KeyspaceEvents;
   shards: OtherShards | undefined;
 }
@@ -158,6 +161,7 @@ export class Shards implements OtherShards {
     this.changes = new SharedChanges(links, engine.keyspaceEvents.tracking, branches);
     void new SharedChannels(links, engine.pubsub);
     void new SharedLimits(own, engine.limits);
+    shareScripts(links, engine.scripts);
     this.health = new ShardHealth(own);
     this.readBack = new ReadBack(own);
     this.allKeys = new AllKeys(this.#alone);

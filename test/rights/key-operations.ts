@@ -65,6 +65,27 @@ const strings: readonly Operation[] = [
   },
 ];
 
+/** Of the script "return". */
+const sha = "63143b6f8007b98c53ca2149822777b3566f9241";
+
+const scripts: readonly Operation[] = [
+  {
+    does: "run a script",
+    needs: "+@all, reads and writes the key",
+    resp: ["EVAL return 1 {key}", `EVALSHA ${sha} 1 {key}`],
+  },
+  {
+    does: "run a read-only script",
+    needs: "+@all, reads the key",
+    resp: ["EVAL_RO return 1 {key}", `EVALSHA_RO ${sha} 1 {key}`],
+  },
+  {
+    does: "manage scripts",
+    needs: "+@all",
+    resp: ["FLUSH", "LOAD return", `EXISTS ${sha}`, "KILL", "HELP"].map((rest) => `SCRIPT ${rest}`),
+  },
+];
+
 const hashes: readonly Operation[] = [
   {
     does: "read a hash",
@@ -320,4 +341,5 @@ export const keyOperations: readonly Operation[] = [
   ...maps,
   ...namespaces,
   ...transactions,
+  ...scripts,
 ];

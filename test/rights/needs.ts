@@ -75,6 +75,10 @@ const allNeeds = {
   "@write @dangerous": { ...inside, categories: ["write", "dangerous"] },
   "@write @dangerous, all namespaces": { categories: ["write", "dangerous"], namespace: "below" },
 
+  // Scripts. The commands that they call have their own needs.
+  "+@all, reads the key": { ...inside, categories: [], key: "read" },
+  "+@all, reads and writes the key": { ...inside, categories: [], key: "read and write" },
+
   // Namespaces.
   "@read or @write": { categories: ["read", "write"] },
   "@read or @write, the namespace": { ...inside, categories: ["read", "write"] },

@@ -92,6 +92,11 @@ test("a server that filled its disk takes deletions, and writes again after them
     assert.equal(await isReadOnly(server, client), true);
     await scenarioPause(100);
   }
+  const sha = await client.scriptLoad("return redis.call(unpack(ARGV))");
+  const script = (...words: string[]) => client.evalSha(sha, { arguments: words });
+  assert.equal(await script("GET", "a0"), value);
+  await assert.rejects(script("SET", "more", value), /MISCONF/);
+  assert.equal(await script("DEL", `a${count - 1}`), 1);
   for (let n = 0; n < count / 2; n++) assert.equal(await client.del(`a${n}`), 1);
   await writable(client);
   assert.equal(await isReadOnly(server, client), false);

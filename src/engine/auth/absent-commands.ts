@@ -13,7 +13,7 @@ export const absentCommands: ReadonlySet<string> = new Set(
   cluster|count-failure-reports cluster|delslots cluster|delslotsrange cluster|failover
   cluster|flushslots cluster|forget cluster|meet cluster|myshardid cluster|replicas
   cluster|replicate cluster|saveconfig cluster|set-config-epoch cluster|setslot cluster|slaves
-  cluster|slot-stats debug dump eval eval_ro evalsha evalsha_ro failover
+  cluster|slot-stats debug dump failover
   fcall fcall_ro function function|delete function|dump function|flush function|help
   function|kill function|list function|load function|restore function|stats geoadd geodist
   geohash geopos georadius georadius_ro georadiusbymember georadiusbymember_ro geosearch
@@ -22,8 +22,8 @@ export const absentCommands: ReadonlySet<string> = new Set(
   llen lmove lmpop lolwut lpop lpos lpush lpushx lrange lrem lset ltrim memory|malloc-stats
   migrate module module|help module|list module|load module|loadex module|unload
   pfadd pfcount pfdebug pfmerge pfselftest psync replconf replicaof restore
-  restore-asking rpop rpoplpush rpush rpushx sadd scard script script|debug script|exists
-  script|flush script|help script|kill script|load sdiff sdiffstore shutdown sinter sintercard
+  restore-asking rpop rpoplpush rpush rpushx sadd scard script|debug
+  sdiff sdiffstore shutdown sinter sintercard
   sinterstore sismember slaveof smembers smismember smove sort sort_ro spop srandmember srem
   sscan sunion sunionstore swapdb sync waitaof xack xadd xautoclaim xclaim xdel xgroup
   xgroup|create xgroup|createconsumer xgroup|delconsumer xgroup|destroy xgroup|help xgroup|setid
@@ -41,14 +41,16 @@ const laterCommands: ReadonlySet<string> = new Set([
   "acl|save",
   "command|getkeysandflags",
   "memory|stats",
+  ..."@scripting eval eval_ro evalsha evalsha_ro script".split(" "),
+  ..."script|exists script|flush script|help script|kill script|load".split(" "),
 ]);
 
 /** Without the @. None of the commands is in them. */
 export const absentCategories: ReadonlySet<string> = new Set(
-  "set sortedset list hyperloglog geo stream scripting".split(" "),
+  "set sortedset list hyperloglog geo stream".split(" "),
 );
 
-/** Whether a rule is about nothing that there is: "-debug", "+@scripting". */
+/** Whether a rule is about nothing that there is: "-debug", "+@geo". */
 export function isAbsent(rule: string): boolean {
   const target = rule.slice(1);
   if (target.startsWith("@")) return absentCategories.has(target.slice(1));

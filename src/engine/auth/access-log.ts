@@ -10,7 +10,7 @@ const SAME_MS = 60_000;
 
 export interface AccessLogEntry {
   readonly reason: Denial["reason"] | "auth";
-  readonly context: "toplevel" | "multi";
+  readonly context: "toplevel" | "multi" | "lua";
   readonly object: string;
   readonly user: string;
   /** Its line of CLIENT LIST, or where it came from. */

@@ -79,7 +79,10 @@ test("Access is unrestricted only with everything", () => {
     return new Access({ ...stateOf(all), commands: commands.split(" ") }).isUnrestricted;
   };
   assert.equal(stored("+@all +get"), true);
-  assert.equal(stored("+@all -debug -@scripting"), true);
+  assert.equal(stored("+@all -debug -@geo"), true);
+  const withoutScripts = { ...stateOf(all), commands: ["+@all", "-@scripting"] };
+  const { isUnrestricted, isAdministrator } = new Access(withoutScripts);
+  assert.deepEqual([isUnrestricted, isAdministrator], [false, true]);
   assert.equal(stored("+get +@read"), false);
 });
 

@@ -55,8 +55,10 @@ const names: Readonly<Record<string, string>> = {
     cluster|shards cluster|nodes cluster|myid cluster|links cluster|countkeysinslot
     cluster|getkeysinslot cluster|info cluster|help config config|help memory memory|doctor
     memory|purge memory|stats memory|help slowlog slowlog|help latency latency|help pubsub
-    pubsub|help object`,
+    pubsub|help object script`,
   "slow string write": "set setex psetex mset msetnx setrange",
+  "scripting slow": `
+    eval evalsha eval_ro evalsha_ro script|load script|exists script|flush script|kill script|help`,
   "slow transaction": "exec",
 };
 

@@ -56,12 +56,13 @@ export function checkNeeds(client: RespClient, requests: readonly AccessRequest[
   if (denial !== undefined) refuse(client, denial);
 }
 
-function refuse(client: RespClient, denial: Denial): never {
+/** Logs the denial and throws NOPERM. */
+export function refuse(client: RespClient, denial: Denial, context?: "lua"): never {
   const { account, server, queue, session } = client;
   server.accessLog.add({
     reason: denial.reason,
     object: denial.object,
-    context: queue === undefined && !session.isAtomic ? "toplevel" : "multi",
+    context: context ?? (queue === undefined && !session.isAtomic ? "toplevel" : "multi"),
     user: account.name,
     client: clientLine(client, server.clients.isHeld),
     at: server.clock.now(),
@@ -164,7 +165,8 @@ function namespacesOf(
   }
   if (name === "flushall") return { namespaces: [], inOne: "FLUSHDB" };
   const isHelp = spec.subcommands !== undefined && args[0]?.toString().toLowerCase() === "help";
-  const isAnywhere = withoutNamespace.has(group) && !inNamespace.has(name);
+  const isAnywhere =
+    spec.name === "script" || (withoutNamespace.has(group) && !inNamespace.has(name));
   if (isAnywhere || isHelp || name === "wait") return { namespaces: [] };
   return { namespaces: [keyFromBytes(Buffer.from(session.namespaceName))] };
 }

@@ -32,13 +32,17 @@ const freeNames: ReadonlySet<string> = new Set([
   "BUCKET.CLOSE",
 ]);
 
+/** What the commands of a client's running script are admitted with. */
+const batches = new WeakMap<RespClient, object>();
+
 /** Throws LIMIT_EXCEEDED. What MULTI queues is admitted at EXEC, as one batch. */
 export function admitCommand(client: RespClient, limits: Limits, command: SentCommand): void {
   const { queue, session, account, slot } = client;
   const { name } = command.spec;
   if (queue !== undefined && transactionRole(name) !== "own") return;
   const { transaction } = session;
-  const batch = transaction ?? queue;
+  const batch = transaction ?? queue ?? (command.spec.group === "scripting" ? {} : undefined);
+  if (batch !== undefined) batches.set(client, batch);
   let current = session.namespaceName;
   let namespaces = [current];
   try {
@@ -57,6 +61,15 @@ export function admitCommand(client: RespClient, limits: Limits, command: SentCo
     if (isCronosError(error)) transaction?.end(error);
     throw error;
   }
+}
+
+/** In one batch with its script, which could otherwise take the last request of a rate. */
+export function admitInScript(client: RespClient, command: SentCommand, run: object): void {
+  const { account, session, server: { engine: { limits } } } = client;
+  if (limits?.isOn !== true) return;
+  if (freeGroups.has(command.spec.group) || freeNames.has(command.spec.name)) return;
+  const [namespaces, batch] = [[session.namespaceName], batches.get(client) ?? run];
+  limits.admit({ account, namespaces, amounts: amountsOf(command), batch });
 }
 
 /** Counts the connection for the user that it has become. Throws LIMIT_EXCEEDED. */

@@ -107,7 +107,9 @@ export class ClientTracking implements KeyTracker, Tracking {
   }
 
   #remember(command: CommandSpec, args: readonly Buffer[], namespaceId?: number): void {
-    if (!isKeyGroup(command.group) || !command.flags.includes("readonly")) return;
+    const isRead = isKeyGroup(command.group) && command.flags.includes("readonly");
+    // The commands of a script on another shard are not seen here, but its declared keys are.
+    if (!isRead && (command.group !== "scripting" || this.#client.router === undefined)) return;
     const keys = keysOf(command, args).map(keyFromBytes);
     if (keys.length === 0) return;
     const { session } = this.#client;

@@ -19,6 +19,7 @@ import type { PubSub } from "../../engine/keys/pubsub.ts";
 import type { Limits } from "../../engine/limits/limits.ts";
 import type { ConnectionSlot } from "../../engine/limits/connection-slot.ts";
 import type { SeriesStreams } from "../../engine/series/standing/series-streams.ts";
+import type { Scripts } from "../../engine/scripts/scripts.ts";
 import type { Session, Transactions } from "../../engine/sessions/session.ts";
 import type { Shards } from "../../sharding/shards.ts";
 import type { Clock } from "../../ports/clock.ts";
@@ -76,6 +77,7 @@ export type CommandGroup =
   | "pubsub"
   | KeyGroup
   | "transactions"
+  | "scripting"
   | "zmap"
   | "namespace"
   | "document"
@@ -131,6 +133,7 @@ export interface SentCommand {
 /** With what the server counts of it. */
 export interface CountedCommand extends SentCommand {
   readonly counts: CommandCounts;
+  readonly isOfScript?: boolean;
   /** Runs in the place of its handler: on several shards. */
   readonly run?: () => void | Promise<void>;
 }
@@ -192,6 +195,9 @@ export interface CommandLookup {
 export interface RespEngine extends ItemLimit {
   readonly users: Users;
   readonly pubsub: PubSub;
+  readonly scripts: Scripts;
+  /** For the commands of scripts, which the process of their client has not seen. */
+  readonly limits?: Limits | undefined;
   readonly keyspaceEvents: KeyspaceEvents;
   readonly encoded: EncodedEventsApi;
   /** The events of a namespace. */

@@ -20,6 +20,7 @@ import { namespaceCommands } from "./commands/namespace.ts";
 import { pubsubCommands } from "./commands/pubsub.ts";
 import { resultCommands } from "./commands/results.ts";
 import { scanCommands } from "./commands/scan.ts";
+import { scriptCommands } from "./commands/scripts.ts";
 import { seriesCommands } from "./commands/series.ts";
 import { serverCommands } from "./commands/server.ts";
 import { sessionCommands } from "./commands/session.ts";
@@ -59,6 +60,7 @@ export const commandTable = new CommandTable([
   bitCommands,
   hashCommands,
   transactionCommands,
+  scriptCommands,
   eventCommands,
   consumerCommands,
   takeCommands,

@@ -22,12 +22,13 @@ const names: Readonly<Record<TransactionRole, string>> = {
   part: `
     dbsize flushall flushdb
     event.publish event.cancel event.reschedule event.ack event.nack event.postpone
-    publish spublish commit|token`,
+    publish spublish commit|token
+    eval eval_ro evalsha evalsha_ro`,
   // Changes by NAMESPACE are part of MULTI, but not of BEGIN: see commands/namespace.ts.
   apart: `
     acl asking auth bgsave client cluster command config echo hello info kr.admin lastsave latency
     memory namespace ping pubsub readonly readwrite role select session.attribute slowlog tick time
-    unwatch volume.admin wait
+    script unwatch volume.admin wait
     subscribe psubscribe ssubscribe unsubscribe punsubscribe sunsubscribe`,
   own: `
     discard exec multi quit reset session.close watch`,

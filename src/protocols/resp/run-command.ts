@@ -42,7 +42,7 @@ function ended(client: RespClient, command: CountedCommand): void {
   client.ran = counts;
   client.tracking?.ran(command.spec, command.args);
   const { monitors } = client.server.clients;
-  if (monitors.isOn) monitors.tell(client.remoteAddress, command);
+  if (monitors.isOn) monitors.tell(command.isOfScript ? "lua" : client.remoteAddress, command);
 }
 
 function failed(client: RespClient, command: CountedCommand): void {

@@ -1,6 +1,6 @@
 /**
- * What all processes need of the meta shard: users, limits, namespaces and the slot map. Each other
- * shard has these rows among its own, so that its services read them as if it were the only one.
+ * What all processes need of the meta shard: users, limits, scripts, namespaces and the slot map.
+ * Each other shard has these rows among its own, and reads them as if it were the only one.
  *
  * A process gets all of them when its link to the meta shard begins, and then each change before
  * anybody is told that it was made. So a client can use a new user on any connection at once.
@@ -24,6 +24,7 @@ import type { Users } from "../../engine/auth/users.ts";
 import { databaseId } from "../../engine/common/database-id.ts";
 import type { Limits } from "../../engine/limits/limits.ts";
 import { limitsPrefix } from "../../engine/limits/subjects.ts";
+import { loadedScriptsPrefix } from "../../engine/scripts/script-rows.ts";
 import { retryUntilDone, withoutQuotas } from "./own-shard.ts";
 import type { OwnShard } from "./own-shard.ts";
 import {
@@ -45,6 +46,7 @@ const STEP_ROWS = 1_000;
 const prefixes: readonly Key[] = [
   usersPrefix,
   limitsPrefix,
+  loadedScriptsPrefix,
   nextIdKey,
   childKind,
   mapKey,

@@ -7,7 +7,10 @@
  * A transaction whose keys are known at the beginning, such as EXEC, has its lock from then on and
  * meets no conflicts. Any other takes it at the end, and is checked then.
  */
-import { assert } from "../../base/assert.ts";
+import { assert, must } from "../../base/assert.ts";
+import { keySlot } from "../../base/crc16.ts";
+import { CronosError } from "../../base/errors.ts";
+import { keyToBytes } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
 import { META } from "../../cluster/slot-map.ts";
 import type { Timer } from "../../ports/clock.ts";
@@ -101,6 +104,13 @@ interface Open extends Omit<BeginRequest, "lock"> {
   isEnding: boolean;
 }
 
+const bySession = new WeakMap<Session, Branch>();
+
+/** Of a session whose command was routed to this shard. */
+export function branchOf(session: Session): Branch {
+  return must(bySession.get(session));
+}
+
 export class Branch {
   readonly session: Session;
   /** Replies of what runs at commit; they go to the coordinator then. */
@@ -117,7 +127,14 @@ export class Branch {
     this.#host = host;
     this.session = session;
     this.#coordinator = coordinator;
+    bySession.set(session, this);
     session.checkMap = (namespaceId) => this.#checkHasMap(namespaceId);
+  }
+
+  /** This shard, and the map that the branch goes by. */
+  get place(): { readonly own: number; readonly map: Placement } {
+    const [open, { routes, links }] = [this.#open, this.#host];
+    return { own: links.own, map: (open?.lock && open.placement) ?? routes.map };
   }
 
   /** Whether a command needs no admit(). */
@@ -151,6 +168,29 @@ export class Branch {
     const isFree = (open !== undefined && !open.mayMiss) || locks.isFree(lock);
     if (fetched === undefined && isFree) return go();
     return Promise.resolve(fetched).then(() => locks.inTurn(lock, go)) as Promise<Awaited<T>>;
+  }
+
+  /**
+   * As admit(), for a command of a script, which cannot wait. Throws RowsLocked if another holds a
+   * key, and UNAVAILABLE if one may still be on its former shard. `admitted` keys were fetched.
+   */
+  require({ keys, entries, isWrite }: KeyNeed, admitted: readonly Key[]): void {
+    const [open, { locks, shard }, { map }] = [this.#open, this.#host, this.place];
+    const { space } = this.session.keys();
+    const mayBeAway = (key: Key): boolean => {
+      if (map.sourceOf(keySlot(keyToBytes(key))) === undefined) return false;
+      return !admitted.includes(key) && shard.tip.get(space.header(key)) === undefined;
+    };
+    if (map.isMoving && (keys?.some(mayBeAway) ?? true)) {
+      throw notRun(voided("the script uses an undeclared key of a slot that is moving"));
+    }
+    const headers = keys?.map((key) => space.header(key));
+    const lock = { names: headers?.concat(stripesOf(space.namespaceId, entries)), isWrite };
+    if (open === undefined) locks.require(lock);
+    else if (open.lock !== undefined && !covers(open.lock, lock)) {
+      const text = "Script was rolled back: in a MULTI over several shards, declare all its keys";
+      throw new CronosError("UNAVAILABLE", text, { details: { word: "CROSSSLOT" } });
+    } else if (open.mayMiss) this.#checkSeen(headers);
   }
 
   /** Resolves with whether something that the session watches has changed, for an EXEC. */
@@ -334,8 +374,7 @@ export class Branch {
 
   /** A name may have got another namespace since the command was routed. */
   #checkHasMap(namespaceId: number): void {
-    const [open, { routes, links, maps }] = [this.#open, this.#host];
-    const placement = (open?.lock && open.placement) ?? routes.map;
+    const [open, { links, maps }, placement] = [this.#open, this.#host, this.place.map];
     const source = placement.sourceOfMap(namespaceId);
     if (source !== undefined && open?.awaited.includes(source) === true) this.#fail();
     const hasArrived = source === undefined || !maps.awaited.includes(source);

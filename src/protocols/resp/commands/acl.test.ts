@@ -202,7 +202,7 @@ scenario("ACL rules hold for second words: without @admin nobody halts the serve
   }
   await bob.check("CLIENT SETNAME me", "+OK\r\n");
   await bob.check("CLIENT GETNAME", "$2\r\nme\r\n");
-  await admin.check("ACL CAT scripting", "*0\r\n");
+  await admin.check("ACL CAT geo", "*0\r\n");
 });
 
 scenario("ACL rules may still name @cluster, which Redis does not have", async (admin, connect) => {

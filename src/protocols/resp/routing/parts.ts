@@ -1,6 +1,7 @@
 /** What a command on several shards is made with, for one client. */
 import { keySlot } from "../../../base/crc16.ts";
 import type { Links } from "../../../cluster/links.ts";
+import { META } from "../../../cluster/slot-map.ts";
 import type { Coordinator } from "../../../sharding/transactions/coordinator.ts";
 import type { Shards } from "../../../sharding/shards.ts";
 import type { RespClient, SentCommand } from "../command.ts";
@@ -57,7 +58,8 @@ export class Parts implements Here {
       if (owner !== undefined && own !== owner) return SEVERAL;
       owner = own;
     }
-    return owner ?? this.links.own;
+    // A script without keys can then use events and documents.
+    return owner ?? (command.spec.group === "scripting" ? META : this.links.own);
   }
 
   /** The shard that has the ordered map of the client's namespace. */

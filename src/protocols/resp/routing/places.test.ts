@@ -26,6 +26,7 @@ test("placeOf() goes by the group, the command and its second word", () => {
 
 test("every command that runs where its keys are says which they are", () => {
   for (const spec of commandTable.all) {
-    if (placeOf({ spec, args: [] }) === "keys") assert.ok(spec.keys?.first, spec.name);
+    if (placeOf({ spec, args: [] }) !== "keys") continue;
+    assert.ok(spec.findKeys ?? spec.keys?.first, spec.name);
   }
 });

@@ -29,6 +29,7 @@ const ofGroups: Readonly<Record<CommandGroup, Place>> = {
   stream: "keys",
   hyperloglog: "keys",
   generic: "keys",
+  scripting: "keys",
   zmap: "map",
   document: "meta",
   event: "meta",
@@ -46,7 +47,7 @@ const names: Readonly<Record<Place, string>> = {
   keys: "memory|usage",
   keyspace: "dbsize flushall flushdb keys randomkey scan",
   map: "getreadversion",
-  meta: "acl kr.admin tick volume.admin",
+  meta: "acl kr.admin script tick volume.admin",
   all: `
     client|kill client|list client|pause client|unblock client|unpause config|resetstat config|set
     getapproximatesize info memory|stats slowlog|get slowlog|len slowlog|reset

@@ -14,6 +14,7 @@ import type { ReplyWriter } from "../reply-writer.ts";
 import type { Parts } from "./parts.ts";
 import { isWrite, keyNames } from "./places.ts";
 import { hasNamespace, replyOf } from "./run-here.ts";
+import { OnOtherShard } from "./script-places.ts";
 
 /** Writes the reply, when the transaction is over. */
 type Ending = (reply: ReplyWriter) => void;
@@ -35,6 +36,7 @@ export async function runSplit(
   reply: ReplyWriter,
 ): Promise<void> {
   const { coordinator, client } = parts;
+  if (command.spec.group === "scripting") throw new OnOtherShard("one of its declared keys");
   if (!hasNamespace(client)) return command.spec.handler(client, command.args, reply);
   const plan = new KeyPlan(coordinator).addKeys(client.session.namespace.id, keyNames(command));
   plan.isWrite = isWrite(command);

@@ -1,0 +1,72 @@
+/** Converts the reply of a command to a Lua value, by Redis' rules. The bytes are our own. */
+import { latin1Of } from "../../../base/buffer-view.ts";
+import { countedField } from "../../../engine/scripts/redis-library.ts";
+import { allocate } from "../../../lua/runtime/meter.ts";
+import { toNumber } from "../../../lua/runtime/numbers.ts";
+import { STRING_BYTES } from "../../../lua/runtime/operators.ts";
+import { Table, tableOf } from "../../../lua/runtime/values.ts";
+import type { Value } from "../../../lua/runtime/values.ts";
+
+const CR = 0x0d;
+
+interface Input {
+  readonly bytes: Buffer;
+  at: number;
+}
+
+export function replyToLua(bytes: Buffer): Value {
+  allocate(bytes.length);
+  return read({ bytes, at: 0 });
+}
+
+function read(input: Input): Value {
+  const { bytes, at } = input;
+  let end = at + 1;
+  while (end < bytes.length && bytes[end] !== CR) end++;
+  input.at = end + 2;
+  const type = String.fromCharCode(bytes[at] as number);
+  switch (type) {
+    case ":":
+      return integerIn(bytes, at + 1, end);
+    case "+":
+      return new Table().set("ok", latin1Of(bytes, at + 1, end));
+    case "-":
+      return new Table().set("err", latin1Of(bytes, at + 1, end)).set(countedField, true);
+    case "_":
+      return undefined;
+    case "#":
+      return latin1Of(bytes, at + 1, end) === "t";
+    case ",":
+      return new Table().set("double", toNumber(latin1Of(bytes, at + 1, end)));
+    case "(":
+      return new Table().set("big_number", latin1Of(bytes, at + 1, end));
+    default:
+      return readBody(input, type, integerIn(bytes, at + 1, end));
+  }
+}
+
+function readBody(input: Input, type: string, length: number): Value {
+  if (length < 0) return false;
+  if (type === "$" || type === "=") {
+    allocate(STRING_BYTES);
+    const text = latin1Of(input.bytes, input.at, input.at + length);
+    input.at += length + 2;
+    if (type === "$") return text;
+    const verbatim = tableOf({ format: text.slice(0, 3), string: text.slice(4) });
+    return new Table().set("verbatim_string", verbatim);
+  }
+  const table = new Table();
+  for (let key = 1; key <= length; key++) {
+    if (type === "*") table.set(key, read(input));
+    else table.set(read(input) ?? false, type === "%" ? read(input) : true);
+  }
+  return type === "*" ? table : new Table().set(type === "%" ? "map" : "set", table);
+}
+
+function integerIn(bytes: Buffer, start: number, end: number): number {
+  if (end - start > 15) return Number(latin1Of(bytes, start, end));
+  if (bytes[start] === 0x2d) return -integerIn(bytes, start + 1, end);
+  let value = 0;
+  for (let at = start; at < end; at++) value = 10 * value + (bytes[at] as number) - 0x30;
+  return value;
+}

@@ -1,0 +1,154 @@
+/**
+ * The commands that one run of a script calls. They pass the same checks as those of the client,
+ * and their handlers write RESP as always.
+ */
+import { must } from "../../../base/assert.ts";
+import { isCronosError } from "../../../base/errors.ts";
+import { tooManyItems } from "../../../engine/operations/item-limit.ts";
+import type { ScriptHost } from "../../../engine/scripts/redis-library.ts";
+import type { Value } from "../../../lua/runtime/values.ts";
+import { accessDenial, refuse } from "../access.ts";
+import { admitInScript } from "../admit-command.ts";
+import { countItems } from "../command-keys.ts";
+import { mayWrite } from "../command-writes.ts";
+import type { CommandSpec, CountedCommand, RespClient } from "../command.ts";
+import { transactionRole } from "../in-transaction.ts";
+import { errorText, isReply, ReplyError, TransactionError } from "../reply-error.ts";
+import { ReplyWriter } from "../reply-writer.ts";
+import type { RespVersion } from "../reply-writer.ts";
+import { checkIsLocal } from "../routing/script-places.ts";
+import type { Declared } from "../routing/script-places.ts";
+import { runCommand } from "../run-command.ts";
+import { withSecondWord } from "../subcommands.ts";
+import { replyToLua } from "./reply-to-lua.ts";
+
+/** Up to this length, a loop is faster than a call out of the VM. */
+const SHORT_BYTES_MAX = 48;
+
+/** Scripts may call these, besides the commands that take part in transactions. */
+const harmless: ReadonlySet<string> = new Set(
+  `cluster|info cluster|keyslot cluster|myid echo info lastsave memory|usage namespace|current ping
+  pubsub|channels pubsub|numpat pubsub|numsub pubsub|shardchannels pubsub|shardnumsub select time
+  wait`.split(/\s+/),
+);
+const allowedByName = new Map<string, boolean>();
+/** Scripts are never nested, so one writer serves all. */
+let writer = new ReplyWriter();
+
+export class ScriptCommands implements ScriptHost {
+  lastCommand: CountedCommand | undefined;
+  readonly #client: RespClient;
+  readonly #declared: Declared;
+  readonly #isReadOnly: boolean;
+
+  constructor(client: RespClient, keys: readonly string[], isReadOnly: boolean) {
+    this.#client = client;
+    this.#declared = { keys, namespace: client.session.namespaceName };
+    this.#isReadOnly = isReadOnly;
+  }
+
+  call(words: readonly string[], version: RespVersion): Value {
+    writer.version = version;
+    writer.onError = this.#client.server.clients.stats.error;
+    try {
+      this.#execute(this.#checked(words), writer);
+    } catch (error) {
+      writer.rewind(0);
+      if (!isCatchable(error)) throw error;
+      writer.error(errorText(error));
+    }
+    return replyToLua(must(writer.take()));
+  }
+
+  mayCall(words: readonly string[]): boolean | undefined {
+    const command = this.#parse(words);
+    if (command === undefined || !hasArity(command.spec, words.length)) return undefined;
+    return accessDenial(this.#client, command.spec, command.args) === undefined;
+  }
+
+  /** The only place where a script reaches data. */
+  #execute(command: CountedCommand, reply: ReplyWriter): void {
+    this.lastCommand = command;
+    checkIsLocal(this.#client, command, this.#declared);
+    const done = runCommand(this.#client, command, reply);
+    if (done === undefined) return;
+    // The late reply must not reach another script.
+    writer = new ReplyWriter();
+    done.catch(() => undefined);
+    throw new TransactionError(`ERR ${command.spec.name} must not wait inside a script`);
+  }
+
+  #parse(words: readonly string[]): CountedCommand | undefined {
+    const { table, clients } = this.#client.server;
+    const name = bytesOf(words[0] as string);
+    const spec = table.find(name);
+    if (spec === undefined) return undefined;
+    const args: Buffer[] = [];
+    for (let at = 1; at < words.length; at++) args.push(bytesOf(words[at] as string));
+    const named = withSecondWord(spec, args);
+    if (named.subcommands !== undefined && args.length > 0) return undefined;
+    return { name, spec, args, counts: clients.stats.of(named.name), isOfScript: true };
+  }
+
+  #checked(words: readonly string[]): CountedCommand {
+    const command = this.#parse(words);
+    if (command === undefined) throw new ReplyError("ERR Unknown Redis command called from script");
+    try {
+      this.#check(command);
+    } catch (error) {
+      command.counts.rejected++;
+      throw error;
+    }
+    return command;
+  }
+
+  #check(command: CountedCommand): void {
+    const client = this.#client;
+    const { spec, args } = command;
+    const named = withSecondWord(spec, args);
+    if (!hasArity(named, args.length + 1)) {
+      throw new ReplyError("ERR Wrong number of args calling Redis command from script");
+    }
+    if (!isAllowedInScripts(named)) {
+      throw new ReplyError("ERR This Redis command is not allowed from script");
+    }
+    const denial = accessDenial(client, spec, args);
+    if (denial !== undefined) refuse(client, denial, "lua");
+    if (this.#isReadOnly && mayWrite(command)) {
+      throw new ReplyError("ERR Write commands are not allowed from read-only scripts.");
+    }
+    const { commandItemsMax: max = 0 } = client.server.engine;
+    const excess = args.length > max && tooManyItems(spec.name, countItems(spec, args.length), max);
+    if (excess) throw excess;
+    admitInScript(client, command, this);
+  }
+}
+
+function hasArity({ arity }: CommandSpec, count: number): boolean {
+  return arity >= 0 ? count === arity : count >= -arity;
+}
+
+/** The name of a subcommand is `command|word`. */
+export function isAllowedInScripts({ name, group }: CommandSpec): boolean {
+  let isAllowed = allowedByName.get(name);
+  if (isAllowed === undefined) {
+    const [command = "", word] = name.split("|");
+    const isOfData = group !== "scripting" && transactionRole(command, word) === "part";
+    allowedByName.set(name, (isAllowed = isOfData || harmless.has(name)));
+  }
+  return isAllowed;
+}
+
+/** Whether the script gets it as an error reply. Limits and failures of the server undo it. */
+function isCatchable(error: unknown): boolean {
+  if (isReply(error)) return !(error instanceof TransactionError);
+  if (!isCronosError(error) || error.kind !== "request") return false;
+  return error.code !== "TOO_LARGE";
+}
+
+function bytesOf(word: string): Buffer {
+  if (word.length > SHORT_BYTES_MAX) return Buffer.from(word, "latin1");
+  const bytes = Buffer.allocUnsafe(word.length);
+  for (let at = 0; at < word.length; at++) bytes[at] = word.charCodeAt(at);
+  return bytes;
+}
