@@ -87,13 +87,19 @@ export class Balancer {
       tx.useReserve();
       if (next !== plan) tx.put(planKey, jsonValue(next));
     });
+    this.resume();
+  }
+
+  /** Reports the plan and works towards it, unless the shard was closed meanwhile. */
+  resume(): void {
+    if (this.#own.links.isClosed) return;
     this.onChange();
     void this.reached();
   }
 
   /** Resolves when all is where it belongs, or the shard is closed. */
   async reached(): Promise<void> {
-    while (this.isMoving && !this.#own.links.isClosed) await (this.#working ??= this.#work());
+    while (!this.#own.links.isClosed && this.isMoving) await (this.#working ??= this.#work());
     // Without the row, old reads only go to the leaders; the next start tries again.
     await this.#noteReached().catch(() => {});
   }

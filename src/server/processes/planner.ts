@@ -61,8 +61,7 @@ export class Planner {
       wasMoving = isMoving;
       this.#tell(engine, !isMoving);
     };
-    balancer.onChange();
-    void balancer.reached();
+    balancer.resume();
   }
 
   /** The same while it follows; the result ends that. */
