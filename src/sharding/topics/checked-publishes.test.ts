@@ -51,3 +51,27 @@ test("a priority, a replacement by key, a limit and a transaction gather the top
   world.all.shards(0).moveTopic({ namespace: "global", topic: "t", shard: 1, partitions: [1] });
   assert.match((await world.moved()) ?? "", /must stay together: its events have priorities/);
 });
+
+test("a duplicate gets the receipt of the oldest event with its id, on any shard", async (t) => {
+  const world = await TopicShards.start(t);
+  const { events } = world;
+  await world.divide("t", [0, 1, 2, 1]);
+  const keys = [0, 1, 2, 3, 4, 5];
+  const firsts: object[] = [];
+  for (const id of keys) {
+    firsts.push(await world.done(events.publish(keyed(`e${id}`, id))));
+    // Age is recorded in milliseconds.
+    await world.pass(5);
+    const repeats = keys.map((key) => keyed(`e${id}`, key));
+    await world.done(events.publishBatch(repeats, { allowDuplicate: true }));
+  }
+  for (const homes of [[0, 1, 2, 1], [2, 2, 2, 2]]) {
+    await world.divide("t", homes);
+    for (const [id, first] of firsts.entries()) {
+      for (const key of keys) {
+        const receipt = await world.done(events.publish(keyed(`e${id}`, key)));
+        assert.deepEqual(receipt, { ...first, duplicate: true });
+      }
+    }
+  }
+});

@@ -9,6 +9,8 @@
  */
 import type { Service } from "../../cluster/links.ts";
 import { META } from "../../cluster/slot-map.ts";
+import { isOlder } from "../../models/events/dedup/known-id.ts";
+import type { Origin } from "../../models/events/dedup/known-id.ts";
 import { eventError } from "../../models/events/messages/event-error.ts";
 import type { EventList } from "../../models/events/messages/event-list.ts";
 import { topicRef } from "../../models/events/messages/topic-ref.ts";
@@ -157,9 +159,29 @@ export class CheckedPublishes {
       return known;
     });
     if ((await Promise.all(answers)).includes(undefined)) return shards;
+    const elsewhere = items.filter((item) => shards.get(item.at) !== homeOf(item));
+    if (elsewhere.length > 0) await this.#chooseOldest(topic, elsewhere, shards);
     for (const [repeated, first] of repeatsIn(items))
       shards.set(repeated, shards.get(first) ?? META);
     return shards;
+  }
+
+  /** Several shards may know an id. The one with its oldest event must answer. */
+  async #chooseOldest(topic: Topic, items: readonly Item[], shards: Map<number, number>) {
+    const ids = packIds(items.map(({ id }) => id));
+    const oldest = new Map<number, Origin>();
+    const answers = shardsOf(topic).map(async (shard) => {
+      const asked = this.#parts.topicParts.call(shard, "origins", topic.id, ids);
+      // Nodes of older releases lack this call. Any shard that knows the id refuses the duplicate.
+      const origins = await asked.catch(() => []);
+      for (const [n, { at }] of items.entries()) {
+        const origin = origins[n];
+        if (origin === undefined || !isOlder(origin, oldest.get(at))) continue;
+        oldest.set(at, origin);
+        shards.set(at, shard);
+      }
+    });
+    await Promise.all(answers);
   }
 
   #send({ topic, request }: Job, shards: ReadonlyMap<number, number> | number) {

@@ -1,5 +1,6 @@
 /** What the meta shard asks of the shards that have parts of a divided topic. */
 import type { Service } from "../../cluster/links.ts";
+import type { Origin } from "../../models/events/dedup/known-id.ts";
 import type { Group } from "../../models/events/groups/group.ts";
 import { movedAway } from "../../models/events/topics/topic.ts";
 import type { Topic } from "../../models/events/topics/topic.ts";
@@ -17,6 +18,8 @@ export type GroupIdentity = Pick<Group, "id" | "moves">;
 export interface PartCalls {
   /** The positions of the ids that would be duplicates. Undefined: the topic remembers none. */
   known(topicId: number, ids: PackedIds): readonly number[] | undefined;
+  /** For each id, the event whose receipt a duplicate would get on this shard. */
+  origins(topicId: number, ids: PackedIds): readonly (Origin | undefined)[];
   /** Those that are not private, by name. */
   groups(topicId: number): ReadonlyMap<string, GroupIdentity>;
   /** Creates it if need be, without positions. */
@@ -43,6 +46,12 @@ export function offerParts({ links, model, shard, events }: TopicParts): Service
         if (model.changes.isKnown(ref, bytes.subarray(ends[at - 1] ?? 0, ends[at]))) known.push(at);
       }
       return known;
+    },
+    origins: (_from, topicId, { bytes, ends }) => {
+      const { ref } = open(topicId);
+      return Array.from(ends, (end, at) => {
+        return model.changes.originOf(ref, bytes.subarray(ends[at - 1] ?? 0, end));
+      });
     },
     groups: (_from, topicId) => {
       const shared = [...model.groups.of(open(topicId)).values()].filter((each) => !each.ephemeral);

@@ -22,7 +22,8 @@ import { ChangeCounts, isUnfinished } from "./event-state.ts";
 import type { EventState } from "./event-state.ts";
 import { stateAt } from "./fired-states.ts";
 import { findById, hashesOf, newestOf } from "../dedup/find-event.ts";
-import { isRemembered } from "../dedup/known-id.ts";
+import { isOlder, isRemembered } from "../dedup/known-id.ts";
+import type { Origin } from "../dedup/known-id.ts";
 import type { Place } from "../dedup/find-event.ts";
 import { FiredChanges } from "./fired-changes.ts";
 import type { FiredChangeHooks } from "./fired-changes.ts";
@@ -150,6 +151,20 @@ export class EventChanges {
 
   /** Whether an event with this id would be a duplicate. */
   isKnown(ref: TopicRef, id: Buffer): boolean {
+    return this.#someRemembered(ref, id, () => true);
+  }
+
+  /** The event whose receipt such a duplicate would get. */
+  originOf(ref: TopicRef, id: Buffer): Origin | undefined {
+    let oldest: Origin | undefined;
+    this.#someRemembered(ref, id, (origin) => {
+      if (isOlder(origin, oldest)) oldest = origin;
+      return false;
+    });
+    return oldest;
+  }
+
+  #someRemembered(ref: TopicRef, id: Buffer, accept: (origin: Origin) => boolean): boolean {
     const topic = this.#catalog.find(ref);
     if (topic === undefined) return false;
     const { tip } = this.#shard;
@@ -160,7 +175,8 @@ export class EventChanges {
       const stored = partition && findStored(tip, partition, offset);
       if (partition === undefined || stored === undefined) return false;
       if (!isRemembered(tip, { partition, offset, stored }, now)) return false;
-      return id.compare(stored.bytes, stored.idStart, stored.idEnd) === 0;
+      if (id.compare(stored.bytes, stored.idStart, stored.idEnd) !== 0) return false;
+      return accept([stored.createdAt, number, offset]);
     });
   }
 

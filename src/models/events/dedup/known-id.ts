@@ -16,6 +16,18 @@ export interface StoredAt {
   readonly stored: StoredPlace;
 }
 
+/** When and where an event was stored. */
+export type Origin = readonly [createdAt: number, partition: number, offset: number];
+
+/**
+ * `replace` and `allowDuplicate` can leave several remembered events with one id. A duplicate gets
+ * the receipt of the oldest, because the order of the index changes with restarts and moves.
+ */
+export function isOlder(event: Origin, other: Origin | undefined): boolean {
+  if (other === undefined) return true;
+  return (event[0] - other[0] || event[1] - other[1] || event[2] - other[2]) < 0;
+}
+
 /** `dead`: finished, but a redrive may bring it back. */
 export type Progress = "unfinished" | "dead" | "finished";
 

@@ -18,8 +18,8 @@ import { eventError } from "../messages/event-error.ts";
 import type { EventList } from "../messages/event-list.ts";
 import type { FiredSpan } from "../topics/due-span.ts";
 import { appendFired } from "../topics/fired.ts";
-import { isRemembered, progressOf } from "../dedup/known-id.ts";
-import type { StoredAt } from "../dedup/known-id.ts";
+import { isOlder, isRemembered, progressOf } from "../dedup/known-id.ts";
+import type { Origin, StoredAt } from "../dedup/known-id.ts";
 import { findStored } from "../topics/lookup.ts";
 import type { Partition } from "../topics/partition.ts";
 import { scheduleTime } from "../messages/schedule-time.ts";
@@ -228,7 +228,7 @@ export class Publisher {
       }
       const hash1 = mixHash1(topic.id, list.hash1[i] as number);
       const hash2 = mixHash2(topic.id, list.hash2[i] as number);
-      if (this.#isDuplicate(tx, list, { i, topic, hash1, hash2 })) {
+      if (this.#isDuplicate(tx, list, { i, topic, hash1, hash2, knownIds })) {
         if (knownIds === "refuse") {
           outcome.duplicate[i] = 1;
           outcome.duplicates++;
@@ -278,21 +278,28 @@ export class Publisher {
   #isDuplicate(
     tx: Transaction,
     list: EventList,
-    event: { i: number; topic: Topic; hash1: number; hash2: number },
+    event: { i: number; topic: Topic; hash1: number; hash2: number; knownIds: KnownIds },
   ): boolean {
-    const { i, topic, hash1, hash2 } = event;
+    const { i, topic, hash1, hash2, knownIds } = event;
     const { outcome } = this;
     this.#expired = undefined;
-    const isDuplicate = this.#dedup.candidates(hash1, hash2, tx, (number, offset) => {
+    let oldest: Origin | undefined;
+    this.#dedup.candidates(hash1, hash2, tx, (number, offset) => {
       const partition = topic.partitionAt(number);
       if (partition === undefined) return false;
-      if (!this.#isSame(tx, list, { i, topic, partition, offset })) return false;
+      const same = this.#findSame(tx, list, { i, topic, partition, offset });
+      if (same === undefined) return false;
+      const origin = [same.createdAt, number, offset] as const;
+      if (!isOlder(origin, oldest)) return false;
+      oldest = origin;
+      outcome.storedAt[i] = same.at;
       outcome.partition[i] = number;
       outcome.offset[i] = offset;
-      return true;
+      // An event that is stored anyway gets a receipt of its own.
+      return knownIds !== "refuse";
     });
     if (this.#expired !== undefined) this.#retire(tx, [hash1, hash2], this.#expired);
-    return isDuplicate;
+    return oldest !== undefined;
   }
 
   /** An id that is used again and again would leave more and more entries to visit. */
@@ -304,11 +311,12 @@ export class Publisher {
     if (progressOf(tx, expired) !== "finished") this.#dedup.addRepeat(hashes, tx, place);
   }
 
-  #isSame(
+  /** The times of the event at this place, if it makes event `i` a duplicate. */
+  #findSame(
     tx: Transaction,
     list: EventList,
     event: { i: number; topic: Topic; partition: Partition; offset: number },
-  ): boolean {
+  ): { readonly createdAt: number; readonly at: number } | undefined {
     const { i, partition, offset } = event;
     const idStart = list.idStart[i] as number;
     const idEnd = list.idEnd[i] as number;
@@ -316,30 +324,22 @@ export class Publisher {
       // It is earlier in this list, or the entry is left over from a publish that was undone.
       const share = this.#shares.get(partition);
       const k = offset - partition.nextOffset;
-      if (share === undefined || k >= share.count) return false;
+      if (share === undefined || k >= share.count) return undefined;
       const j = share.item(k);
-      this.outcome.storedAt[i] = list.at[j] as number;
-      return (
-        list.bytes.compare(
-          list.bytes,
-          idStart,
-          idEnd,
-          list.idStart[j] as number,
-          list.idEnd[j] as number,
-        ) === 0
-      );
+      const order = list.bytes.compare(list.bytes, idStart, idEnd, list.idStart[j], list.idEnd[j]);
+      return order === 0 ? { createdAt: tx.now, at: list.at[j] as number } : undefined;
     }
     const stored = findStored(tx, partition, offset);
-    if (stored === undefined) return false;
-    const { bytes } = stored;
-    if (list.bytes.compare(bytes, stored.idStart, stored.idEnd, idStart, idEnd) !== 0) return false;
+    if (stored === undefined) return undefined;
+    const { bytes, createdAt } = stored;
+    const order = list.bytes.compare(bytes, stored.idStart, stored.idEnd, idStart, idEnd);
+    if (order !== 0) return undefined;
     if (isRemembered(tx, { partition, offset, stored }, this.#wallNow)) {
       // Of an event that retention removed, only the id and the due time are left.
-      this.outcome.storedAt[i] = scheduleTime(bytes, stored.start, stored.end) || stored.due;
-      return true;
+      return { createdAt, at: scheduleTime(bytes, stored.start, stored.end) || stored.due };
     }
     this.#expired = { partition, offset, stored };
-    return false;
+    return undefined;
   }
 
   /** Second pass: the block and its due spans, then the partition's figures. */
