@@ -68,6 +68,10 @@ function startWorkers(db: Database): EventWorker[] {
   ];
 }
 
+function abandon(workers: readonly EventWorker[]): void {
+  for (const worker of workers) worker.close({ timeoutMs: 0 }).catch(() => {});
+}
+
 type Request = (db: Database) => Promise<unknown>;
 
 function orderRequests(id: string): Request[] {
@@ -127,15 +131,23 @@ async function simulate(t: TestContext, seed: number): Promise<void> {
   const plans = [...runIds.map(orderRequests), ...batchIds.map(batchRequests)];
   const clients = plans.map((requests) => new Client(requests));
   let db = libraryDatabase(fixture.engine);
-  let processes = [startWorkers(db), startWorkers(db)];
+  const started: EventWorker[] = [];
+  // The workers of a killed server would retry their set-up for ever, and keep this process alive.
+  t.after(() => abandon(started));
+  const start = (): EventWorker[] => {
+    const workers = startWorkers(db);
+    started.push(...workers);
+    return workers;
+  };
+  let processes = [start(), start()];
   const killServer = async (): Promise<void> => {
     await fixture.kill(random.below(2000));
     db = libraryDatabase(fixture.engine);
-    processes = [startWorkers(db), startWorkers(db)];
+    processes = [start(), start()];
   };
   const killWorker = (): void => {
-    for (const worker of processes.shift() ?? []) worker.close({ timeoutMs: 0 }).catch(() => {});
-    processes.push(startWorkers(db));
+    abandon(processes.shift() ?? []);
+    processes.push(start());
   };
   const loseWrites = async (): Promise<void> => {
     fixture.log.hold();

@@ -69,6 +69,12 @@ test("runProcess() ends a process that hangs", async (t) => {
   assert.match(failuresOf([result])[0]?.text ?? "", /no file ended within 100 ms/);
 });
 
+test("runProcess() names what keeps a process alive after its last test", async (t) => {
+  const text = 'test("a", () => void setInterval(() => {}, 1000));';
+  const result = await run(t, [text], { environment: { TEST_EXIT_MS: "1" } });
+  assert.match(failuresOf([result])[0]?.text ?? "", /left something running: .*Timeout/);
+});
+
 test("runProcess() ends what a test has left running", async (t) => {
   const { output } = await run(t, [`
     import { spawn } from "node:child_process";

@@ -14,6 +14,8 @@ import { loadNodeTest, stopPromiseTracking } from "./promise-tracking.ts";
 
 /** Linux reports processor time in hundredths of a second. */
 const TICK_MS = 10;
+/** From the end of the last test to the end of the process. */
+const EXIT_MS_MAX = Number(process.env["TEST_EXIT_MS"] ?? 60_000);
 
 const files = process.argv.splice(2);
 const { after, before, describe } = await loadNodeTest();
@@ -26,7 +28,13 @@ if (files.some((file) => /fast-check|-contract\.js/.test(readFileSync(compiled(f
 
 // Some tests wait for timers that do not keep a process alive, as those of a database do not.
 const awake = setInterval(() => {}, 1_000);
-after(() => clearInterval(awake));
+after(() => {
+  clearInterval(awake);
+  setTimeout(() => {
+    const open = process.getActiveResourcesInfo().join(", ");
+    endWith(`All tests have ended, but one of them has left something running: ${open}`);
+  }, EXIT_MS_MAX).unref();
+});
 
 // The test that was running may now wait for ever.
 process.on("uncaughtException", endWith).on("unhandledRejection", endWith);
