@@ -1,5 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { keyU32 } from "../base/key.ts";
+import { openMemoryTree } from "../store/memory/memory-tree.ts";
+import { Store } from "../store/store.ts";
 import { FreezeRule } from "./freeze-rule.ts";
 
 const MB = 1024 * 1024;
@@ -7,10 +10,21 @@ const MB = 1024 * 1024;
 test("FreezeRule lets only a memtable of small rows reach the full size", () => {
   const frozenAt = (sizeMb: number, rowBytes: number): number => {
     const rule = new FreezeRule(sizeMb * MB);
-    let mb = 1;
-    while (!rule.isDue({ activeBytes: mb * MB, activeKeys: (mb * MB) / rowBytes }, MB)) mb++;
-    return mb;
+    for (let mb = 1; ; mb++) {
+      const activeKeys = (mb * MB) / rowBytes;
+      if (rule.isDue({ activeBytes: mb * MB, activeKeys, activeJumps: activeKeys }, MB)) return mb;
+    }
   };
   assert.deepEqual([4, 64, 256].map((size) => frozenAt(size, 150)), [4, 64, 256]);
   assert.deepEqual([4, 64, 256].map((size) => frozenAt(size, 4_000)), [4, 16, 208]);
+});
+
+test("FreezeRule freezes small rows early if they arrive sorted", () => {
+  const frozenAt = (step: number): number => {
+    const [rule, store] = [new FreezeRule(20 * MB), new Store(openMemoryTree())];
+    const value = Buffer.alloc(200);
+    for (let n = 0; !rule.isDue(store, 0); n++) store.put(keyU32(Math.imul(n, step) >>> 0), value);
+    return Math.round(store.activeBytes / MB);
+  };
+  assert.deepEqual([1, -1, 0x9e3779b1].map(frozenAt), [16, 16, 20]);
 });

@@ -148,6 +148,11 @@ export class Store {
     return this.#active.rows.keys.count;
   }
 
+  /** How many of these keys were not added near the key before. */
+  get activeJumps(): number {
+    return this.#active.rows.order.jumps;
+  }
+
   /** Estimated memory of the memtables that wait for their flush, in bytes. */
   get frozenBytes(): number {
     let bytes = 0;

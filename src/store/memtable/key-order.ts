@@ -33,6 +33,9 @@ const SLOTS_MAX = 32;
 export class KeyOrder {
   readonly keys: WordList;
   readonly nodes: WordList;
+  /** Keys that went into another leaf than the key before. Few do if they arrive sorted. */
+  jumps: number;
+  #lastLeaf = 0;
   #root: number;
   /** Levels of branches. */
   #height: number;
@@ -41,6 +44,7 @@ export class KeyOrder {
   constructor(keys: WordList, original?: KeyOrder) {
     this.keys = keys;
     this.nodes = new WordList(original?.nodes);
+    this.jumps = original?.jumps ?? 0;
     this.#root = original === undefined ? this.#newNode(LEAF_SLOT) : original.#root;
     this.#height = original === undefined ? 0 : original.#height;
   }
@@ -61,6 +65,8 @@ export class KeyOrder {
         level--;
       }
     }
+    if (node !== this.#lastLeaf) this.jumps++;
+    this.#lastLeaf = node;
     const slot = this.#slotAfter(node, key, LEAF_SLOT);
     this.#openSlot(node, slot, LEAF_SLOT);
     this.#fillSlot(node, slot, id);
