@@ -72,6 +72,21 @@ test("DiskReserve notices what others write, and what they give back", async () 
   await put(parts, "c");
 });
 
+test("DiskReserve says how much to free when others have used up the reserve", async () => {
+  const disk = new TestDisk();
+  disk.totalBytes = 64 * KiB * KiB;
+  const parts = await disk.open();
+  await put(parts, "a");
+  disk.otherBytes = await disk.freeBytes();
+  await parts.clock.advance(1001);
+  await put(parts, "b");
+  await settle(parts);
+  await assert.rejects(put(parts, "c"), /free about 2 MB outside the database/);
+  disk.otherBytes -= 2 * KiB * KiB;
+  await settle(parts);
+  await put(parts, "c");
+});
+
 test("DiskReserve: an append that finds no space makes the disk full at once", async () => {
   const disk = new TestDisk();
   const parts = await disk.open();

@@ -145,7 +145,7 @@ export class DiskReserve {
   failed(cause: CronosError): void {
     // The log of a cluster is not on this disk, so the advice would be wrong.
     const isElsewhere = cause.details["stream"] !== undefined;
-    this.#become(isElsewhere ? cause : this.#fullError(cause.message, { cause }));
+    this.#become(isElsewhere ? cause : this.#fullError(cause.message, "delete data", { cause }));
     this.#lookLater();
   }
 
@@ -242,9 +242,19 @@ export class DiskReserve {
     const isFull = this.#isShort(room) || freeBytes < least;
     // A record takes its size in the log, and BASE_FACTOR times that later.
     this.#left = (isFull ? least : Math.min(rowBytes, freeBytes)) / 4;
-    const left =
-      `the remaining ${Math.floor(freeBytes / 1024)} KB are reserved for writes that free space`;
-    this.#become(isFull ? this.#fullError(`Disk is full: ${left}`) : undefined);
+    this.#become(isFull ? this.#causeOf(room) : undefined);
+  }
+
+  #causeOf(room: Room): CronosError {
+    const { freeBytes, rowBytes } = room;
+    const left = `Disk is full: the remaining ${Math.floor(freeBytes / 1024)} KB are`;
+    if (freeBytes >= leastOf(room)) {
+      return this.#fullError(`${left} reserved for writes that free space`, "delete data");
+    }
+    // The reserve is gone, and deleted rows only free pages inside the base tree's file.
+    const missingBytes = leastOf(room) - Math.min(freeBytes, rowBytes);
+    const remedy = `free about ${Math.ceil(missingBytes / 2 ** 20)} MB outside the database`;
+    return this.#fullError(`${left} not enough, and deleting data may not help`, remedy);
   }
 
   #become(cause: CronosError | undefined): void {
@@ -253,13 +263,13 @@ export class DiskReserve {
     if (isNew) this.#options.onChange();
   }
 
-  #fullError(state: string, options?: { readonly cause: CronosError }): CronosError {
+  #fullError(state: string, remedy: string, options?: { cause: CronosError }): CronosError {
     const { ageMs, pinnedBytes } = this.#options.snapshots.stats;
     const held =
       `a transaction or query open for ${Math.ceil(ageMs / 1000)} s prevents the reuse of`;
     const size = `${Math.ceil(pinnedBytes / 2 ** 20)} MB`;
     const pinned = pinnedBytes < PINNED_BYTES_TOLD ? "" : `${held} ${size}: end it, or `;
-    const advice = `${pinned}delete data or enlarge the disk`;
+    const advice = `${pinned}${remedy} or enlarge the disk`;
     return new CronosError("DISK_FULL", `${state}; ${advice}`, options);
   }
 
