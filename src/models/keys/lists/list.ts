@@ -1,0 +1,141 @@
+/**
+ * One list during one command, accessed by index. Each element is a row that never moves:
+ *
+ *   row key: prefix, lane u48, position u32      value: the element
+ *
+ * piece-tree.ts has their order. A new element takes the position next to one of its neighbours if
+ * that is free, and otherwise starts a new lane.
+ *
+ * Invariant: within a lane, positions are in list order. So the positions beyond both ends of the
+ * list are free, and a span of the list is one range of rows in each lane.
+ */
+import { joinKey, keyU32, keyU48 } from "../../../base/key.ts";
+import type { Key } from "../../../base/key.ts";
+import type { Transaction } from "../../../shard/transaction.ts";
+import type { ReadView } from "../../../store/base-tree.ts";
+import type { Collection } from "../collection.ts";
+import { damagedList, PieceTree } from "./piece-tree.ts";
+import type { Piece, Span } from "./piece-tree.ts";
+
+/** Positions of a lane; they stay small integers for V8. A lane starts in the middle. */
+const POSITIONS = 2 ** 30;
+/** Up to so many rows, point reads are cheaper than opening a range. */
+const POINT_READS_MAX = 8;
+/** Deleted ranges slow down all reads until the next flush. */
+const POINT_DELETES_MAX = 64;
+
+export class List {
+  readonly #view: ReadView;
+  readonly #collection: Collection;
+  readonly #pieces: PieceTree;
+
+  constructor(view: ReadView, collection: Collection) {
+    this.#view = view;
+    this.#collection = collection;
+    this.#pieces = new PieceTree(view, collection.prefix, collection.state);
+  }
+
+  get length(): number {
+    return this.#collection.count;
+  }
+
+  get(index: number): Uint8Array {
+    const { piece, offset } = this.#pieces.find(index);
+    return this.#read(piece.id, piece.start + offset);
+  }
+
+  set(tx: Transaction, index: number, value: Uint8Array): void {
+    const { piece, offset } = this.#pieces.find(index);
+    tx.put(this.#row(piece.id, piece.start + offset), value);
+  }
+
+  /** The list must not change meanwhile. */
+  *values({ from, to }: Span, reverse: boolean): Generator<Uint8Array, void> {
+    for (let done = 0; done < to - from; ) {
+      const { piece, offset } = this.#pieces.find(reverse ? to - 1 - done : from + done);
+      const position = piece.start + offset;
+      const count = Math.min(to - from - done, reverse ? offset + 1 : piece.count - offset);
+      // A search often ends at one of the first elements.
+      if (count <= POINT_READS_MAX || done === 0) {
+        for (let n = 0; n < Math.min(count, POINT_READS_MAX); n++, done++) {
+          yield this.#read(piece.id, reverse ? position - n : position + n);
+        }
+        continue;
+      }
+      const start = reverse ? position + 1 - count : position;
+      const [first, end] = [this.#row(piece.id, start), this.#row(piece.id, start + count)];
+      const expected = done + count;
+      for (const [, value] of this.#view.range(first, end, { reverse })) {
+        done++;
+        yield value;
+      }
+      if (done < expected) throw damagedList(`${expected - done} elements are missing`);
+    }
+  }
+
+  /** Inserts before the element at `index`. Several values may only go to an end of the list. */
+  insert(tx: Transaction, index: number, values: readonly Uint8Array[]): void {
+    const piece = this.#allocate(index, values.length);
+    let position = piece.start;
+    for (const value of values) tx.put(this.#row(piece.id, position++), value);
+    this.#pieces.insert(index, piece);
+    this.#collection.count += values.length;
+  }
+
+  remove(tx: Transaction, span: Span): void {
+    if (span.to <= span.from) return;
+    const pieces = this.#pieces.remove(span);
+    const count = span.to - span.from;
+    for (const { id, start, count: rows } of count > POINT_DELETES_MAX ? byLane(pieces) : pieces) {
+      const end = start + rows;
+      if (rows > POINT_DELETES_MAX) tx.deleteRange(this.#row(id, start), this.#row(id, end));
+      else for (let at = start; at < end; at++) tx.delete(this.#row(id, at));
+    }
+    this.#collection.count -= count;
+  }
+
+  /** See Collection.save(). */
+  save(tx: Transaction, event: string | undefined): void {
+    this.#collection.state = this.#pieces.save(tx);
+    this.#collection.save(tx, event);
+  }
+
+  #allocate(index: number, count: number): Piece {
+    const isAtEnd = index === 0 || index === this.length;
+    if (index > 0) {
+      const { piece, offset } = this.#pieces.find(index - 1);
+      const after = { count, id: piece.id, start: piece.start + offset + 1 };
+      if (after.start + count <= POSITIONS && (isAtEnd || this.#isFree(after))) return after;
+    }
+    if (index < this.length) {
+      const { piece, offset } = this.#pieces.find(index);
+      const before = { count, id: piece.id, start: piece.start + offset - count };
+      if (before.start >= 0 && (isAtEnd || this.#isFree(before))) return before;
+    }
+    return { count, id: this.#pieces.newId(), start: POSITIONS / 2 };
+  }
+
+  #isFree({ id, start }: Piece): boolean {
+    return this.#view.get(this.#row(id, start)) === undefined;
+  }
+
+  #read(lane: number, position: number): Uint8Array {
+    const value = this.#view.get(this.#row(lane, position));
+    if (value === undefined) throw damagedList(`element ${position} of lane ${lane} is missing`);
+    return value;
+  }
+
+  #row(lane: number, position: number): Key {
+    return joinKey(this.#collection.prefix, keyU48(lane) + keyU32(position));
+  }
+}
+
+/** For each lane, the positions from its first piece to its last. */
+function byLane(pieces: readonly Piece[]): readonly Piece[] {
+  const lanes = new Map<number, Piece>();
+  for (const { count, id, start } of pieces) {
+    const first = lanes.get(id)?.start ?? start;
+    lanes.set(id, { count: start + count - first, id, start: first });
+  }
+  return [...lanes.values()];
+}

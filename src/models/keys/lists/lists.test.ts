@@ -1,0 +1,75 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { keysFixture } from "../../../../test/support/keys-fixture.ts";
+import { countElementRows, rowWork } from "../../../../test/support/row-work.ts";
+import { seeds } from "../../../../test/support/torture.ts";
+import { SeededRandom } from "../../../ports/seeded-random.ts";
+import { getElement, getElements, insertElement, popElements } from "./lists.ts";
+import { pushElements, removeElements, setElement, trimList } from "./lists.ts";
+
+const key = "list";
+const bytes = (n: number | undefined) => Buffer.from(String(n));
+const numbers = (values: Uint8Array[] = []) => values.map((each) => Number(Buffer.from(each)));
+
+async function listOf(model: readonly number[]) {
+  const db = await keysFixture();
+  db.run((tx, at) => pushElements(tx, at, { key, end: "right", values: model.map(bytes) }));
+  return db;
+}
+
+for (const seed of seeds(1, 1)) {
+  test(`a fragmented list behaves as an array and leaves no rows, seed ${seed}`, async () => {
+    const random = new SeededRandom(seed);
+    let model = Array.from({ length: 900 }, (_, n) => (n < 750 && n % 3 === 0 ? 0 : n));
+    const db = await listOf(model);
+    db.run((tx, at) => removeElements(tx, at, { key, value: bytes(0), count: 0 }));
+    model = model.filter((n) => n !== 0);
+    for (let n = 1_000; model.length > 0; n++) {
+      const [index, side, choice] = [random.below(model.length), random.below(2), random.below(7)];
+      const [value, pivot] = [bytes(n), bytes(model[index])];
+      const end = side === 0 ? "left" : "right";
+      db.run((tx, at) => {
+        if (choice < 3) {
+          insertElement(tx, at, { key, pivot, value, isAfter: side === 1 });
+          model.splice(index + side, 0, n);
+        } else if (choice === 3) {
+          removeElements(tx, at, { key, value: pivot, count: -side });
+          model.splice(index, 1);
+        } else if (choice === 4) {
+          setElement(tx, at, { key, index, value });
+          model[index] = n;
+        } else if (choice === 5) {
+          pushElements(tx, at, { key, end, values: [value] });
+          model.splice(side * model.length, 0, n);
+        } else {
+          const count = 1 + random.below(n < 1_300 ? 4 : 120);
+          const popped = side === 0 ? model.splice(0, count) : model.splice(-count).toReversed();
+          assert.deepEqual(numbers(popElements(tx, at, { key, end, count })), popped);
+        }
+        const found = getElements(tx, at, { key, start: index, stop: index + 19 });
+        assert.deepEqual(numbers(found), model.slice(index, index + 20));
+      });
+    }
+    assert.equal(countElementRows(db), 0);
+  });
+}
+
+test("operations on a long list touch few rows, and its header stays small", async () => {
+  const db = await listOf(Array.from({ length: 10_000 }, (_, n) => (n % 20 === 0 ? 0 : n)));
+  const [value, pivot, end] = [bytes(0), bytes(5_001), "left" as const];
+  const work = rowWork.bind(undefined, db);
+  const push = work((tx, at) => pushElements(tx, at, { key, end, values: [value] }));
+  assert.deepEqual(push, { gets: 1, ranges: 0, writes: 2 });
+  const pop = work((tx, at) => popElements(tx, at, { key, end, count: 1 }));
+  assert.deepEqual(pop, { gets: 2, ranges: 0, writes: 2 });
+  const insertion = { key, pivot, value, isAfter: true };
+  assert.equal(work((tx, at) => insertElement(tx, at, insertion)).writes, 2);
+  assert.equal(work((tx, at) => removeElements(tx, at, { key, value: pivot, count: 1 })).writes, 2);
+
+  db.run((tx, at) => removeElements(tx, at, { key, value, count: 0 }));
+  assert.ok(Number(db.shard.tip.get(db.context().space.header(key))?.length) < 300);
+  const read = work((tx, at) => getElement(tx, at, { key, index: 4_000 }));
+  assert.deepEqual(read, { gets: 4, ranges: 0, writes: 0 });
+  assert.ok(work((tx, at) => trimList(tx, at, { key, start: 4_000, stop: 4_000 })).writes < 100);
+  assert.equal(countElementRows(db), 1);
+});

@@ -1,0 +1,260 @@
+/** The operations on lists, as in Redis 7. A negative index counts from the right end. */
+import type { Key } from "../../../base/key.ts";
+import type { Transaction } from "../../../shard/transaction.ts";
+import type { ReadView } from "../../../store/base-tree.ts";
+import { Collection } from "../collection.ts";
+import { keyTypes } from "../header.ts";
+import { KeyError, noSuchKey } from "../key-error.ts";
+import type { KeyContext } from "../keys.ts";
+import { ResultLimit } from "../result-limit.ts";
+import { List } from "./list.ts";
+import type { Span } from "./piece-tree.ts";
+
+export type ListEnd = "left" | "right";
+
+/** Both indexes are included. */
+export interface ListRange {
+  readonly key: Key;
+  readonly start: number;
+  readonly stop: number;
+}
+
+interface Element {
+  readonly key: Key;
+  readonly value: Uint8Array;
+}
+
+const type = keyTypes.list;
+
+/** LLEN. */
+export function listLength(view: ReadView, keys: KeyContext, key: Key): number {
+  return Collection.read(view, keys, { key, type })?.count ?? 0;
+}
+
+/** LINDEX. */
+export function getElement(
+  view: ReadView,
+  keys: KeyContext,
+  { key, index }: { readonly key: Key; readonly index: number },
+): Uint8Array | undefined {
+  const list = readList(view, keys, key);
+  const at = list && indexIn(list, index);
+  return at === undefined ? undefined : list?.get(at);
+}
+
+/** LRANGE. */
+export function getElements(view: ReadView, keys: KeyContext, range: ListRange): Uint8Array[] {
+  const list = readList(view, keys, range.key);
+  return list === undefined ? [] : collect(list, spanIn(list, range), false);
+}
+
+export interface Search {
+  readonly value: Uint8Array;
+  /** The first match to return, from 1; negative: searches from the right. */
+  readonly rank: number;
+  /** Most matches to return, and most elements to compare; 0: no limit. */
+  readonly count: number;
+  readonly comparedMax: number;
+}
+
+/** LPOS: the indexes of the matches. */
+export function findElements(view: ReadView, keys: KeyContext, search: Search & Element): number[] {
+  const list = readList(view, keys, search.key);
+  const limit = new ResultLimit();
+  return Array.from(list === undefined ? [] : matches(list, search), (index) => {
+    limit.add(0);
+    return index;
+  });
+}
+
+export interface Push {
+  readonly key: Key;
+  readonly end: ListEnd;
+  readonly values: readonly Uint8Array[];
+  readonly onlyIfExists?: boolean;
+}
+
+/** LPUSH, RPUSH, LPUSHX, RPUSHX: the new length. */
+export function pushElements(tx: Transaction, keys: KeyContext, push: Push): number {
+  const list = openList(tx, keys, push.key);
+  if (push.values.length > 0 && (list.length > 0 || push.onlyIfExists !== true)) {
+    pushTo(tx, list, push);
+  }
+  return list.length;
+}
+
+/** LPOP, RPOP. Undefined: the key does not exist. */
+export function popElements(
+  tx: Transaction,
+  keys: KeyContext,
+  { key, end, count }: { readonly key: Key; readonly end: ListEnd; readonly count: number },
+): Uint8Array[] | undefined {
+  const list = findList(tx, keys, key);
+  if (list === undefined) return undefined;
+  if (count === 0) return [];
+  const span = spanAt(list, end, count);
+  const values = collect(list, span, end === "right");
+  list.remove(tx, span);
+  list.save(tx, popEvent(end));
+  return values;
+}
+
+export interface Move {
+  readonly source: Key;
+  readonly destination: Key;
+  readonly from: ListEnd;
+  readonly to: ListEnd;
+}
+
+/** LMOVE: the element, if there is one. */
+export function moveElement(tx: Transaction, keys: KeyContext, move: Move): Uint8Array | undefined {
+  const { destination: key } = move;
+  const source = findList(tx, keys, move.source);
+  if (source === undefined) return undefined;
+  const destination = key === move.source ? source : openList(tx, keys, key);
+  const span = spanAt(source, move.from, 1);
+  const value = source.get(span.from);
+  source.remove(tx, span);
+  pushTo(tx, destination, { key, end: move.to, values: [value] });
+  source.save(tx, popEvent(move.from));
+  return value;
+}
+
+/** LSET. */
+export function setElement(
+  tx: Transaction,
+  keys: KeyContext,
+  { key, index, value }: Element & { readonly index: number },
+): void {
+  const list = findList(tx, keys, key);
+  if (list === undefined) throw new KeyError(noSuchKey);
+  const at = indexIn(list, index);
+  if (at === undefined) throw new KeyError("ERR index out of range");
+  list.set(tx, at, value);
+  list.save(tx, "lset");
+}
+
+/** LINSERT: the new length; 0 without the key, -1 without the pivot. */
+export function insertElement(
+  tx: Transaction,
+  keys: KeyContext,
+  insertion: Element & { readonly pivot: Uint8Array; readonly isAfter: boolean },
+): number {
+  const list = findList(tx, keys, insertion.key);
+  if (list === undefined) return 0;
+  const [index] = matches(list, { value: insertion.pivot, rank: 1, count: 1, comparedMax: 0 });
+  if (index === undefined) return -1;
+  list.insert(tx, insertion.isAfter ? index + 1 : index, [insertion.value]);
+  list.save(tx, "linsert");
+  return list.length;
+}
+
+/** LREM: how many were removed. A negative count starts at the right; 0 removes all. */
+export function removeElements(
+  tx: Transaction,
+  keys: KeyContext,
+  { key, value, count }: Element & { readonly count: number },
+): number {
+  const list = findList(tx, keys, key);
+  if (list === undefined) return 0;
+  const search = { value, rank: count < 0 ? -1 : 1, count: Math.abs(count), comparedMax: 0 };
+  const spans: { from: number; to: number }[] = [];
+  const limit = new ResultLimit();
+  for (const index of matches(list, search)) {
+    const last = spans.at(-1);
+    if (last?.to === index) last.to++;
+    else if (last?.from === index + 1) last.from--;
+    else {
+      limit.add(0);
+      spans.push({ from: index, to: index + 1 });
+    }
+  }
+  const before = list.length;
+  // From the right, so that the other indexes stay valid.
+  for (const span of count < 0 ? spans : spans.toReversed()) list.remove(tx, span);
+  if (spans.length > 0) list.save(tx, "lrem");
+  return before - list.length;
+}
+
+/** LTRIM: keeps only the range. */
+export function trimList(tx: Transaction, keys: KeyContext, range: ListRange): void {
+  const list = findList(tx, keys, range.key);
+  if (list === undefined) return;
+  const { from, to } = spanIn(list, range);
+  list.remove(tx, { from: to, to: list.length });
+  list.remove(tx, { from: 0, to: from });
+  list.save(tx, "ltrim");
+}
+
+export function readList(view: ReadView, keys: KeyContext, key: Key): List | undefined {
+  const collection = Collection.read(view, keys, { key, type });
+  return collection && new List(view, collection);
+}
+
+function findList(tx: Transaction, keys: KeyContext, key: Key): List | undefined {
+  const collection = Collection.find(tx, keys, { key, type });
+  return collection && new List(tx, collection);
+}
+
+function openList(tx: Transaction, keys: KeyContext, key: Key): List {
+  return new List(tx, Collection.open(tx, keys, { key, type }));
+}
+
+function pushTo(tx: Transaction, list: List, { end, values }: Push): void {
+  if (end === "right") list.insert(tx, list.length, values);
+  else list.insert(tx, 0, values.length === 1 ? values : values.toReversed());
+  list.save(tx, end === "left" ? "lpush" : "rpush");
+}
+
+function popEvent(end: ListEnd): string {
+  return end === "left" ? "lpop" : "rpop";
+}
+
+function* matches(list: List, search: Search): Generator<number, void> {
+  const { value, rank, count, comparedMax } = search;
+  const reverse = rank < 0;
+  const span = spanAt(list, reverse ? "right" : "left", comparedMax || list.length);
+  let index = reverse ? list.length - 1 : 0;
+  let found = 1 - Math.abs(rank);
+  for (const element of list.values(span, reverse)) {
+    if (isSame(element, value) && ++found > 0) {
+      yield index;
+      if (found === count) return;
+    }
+    index += reverse ? -1 : 1;
+  }
+}
+
+/** Ids mostly differ in their last byte, which saves the call out of JavaScript. */
+function isSame(a: Uint8Array, b: Uint8Array): boolean {
+  const { length } = a;
+  return length === b.length && a[length - 1] === b[length - 1] && Buffer.compare(a, b) === 0;
+}
+
+function collect(list: List, span: Span, reverse: boolean): Uint8Array[] {
+  if (span.to - span.from === 1) return [list.get(span.from)];
+  const limit = new ResultLimit();
+  const values: Uint8Array[] = [];
+  for (const value of list.values(span, reverse)) {
+    limit.add(value.length);
+    values.push(value);
+  }
+  return values;
+}
+
+function indexIn({ length }: List, index: number): number | undefined {
+  const at = index < 0 ? length + index : index;
+  return at >= 0 && at < length ? at : undefined;
+}
+
+function spanIn({ length }: List, { start, stop }: ListRange): Span {
+  const from = Math.max(0, start < 0 ? length + start : start);
+  const to = Math.min(length, (stop < 0 ? length + stop : stop) + 1);
+  return from < to ? { from, to } : { from: 0, to: 0 };
+}
+
+/** Up to `count` elements at one end. */
+function spanAt({ length }: List, end: ListEnd, count: number): Span {
+  const taken = Math.min(count, length);
+  return end === "left" ? { from: 0, to: taken } : { from: length - taken, to: length };
+}

@@ -1,0 +1,18 @@
+/** A collection may be larger than memory, so the elements that one command returns are limited. */
+import { CronosError } from "../../base/errors.ts";
+
+const RESULT_BYTES_MAX = 512 * 1024 * 1024;
+/** About what the object of an element takes on the heap. */
+const ELEMENT_OVERHEAD_BYTES = 128;
+
+export class ResultLimit {
+  #bytes = 0;
+
+  /** Counts one element. Throws TOO_LARGE. */
+  add(bytes: number): void {
+    this.#bytes += bytes + ELEMENT_OVERHEAD_BYTES;
+    if (this.#bytes <= RESULT_BYTES_MAX) return;
+    const text = `Result needs more than ${RESULT_BYTES_MAX} bytes of memory`;
+    throw new CronosError("TOO_LARGE", `${text}: request a smaller range or count`);
+  }
+}
