@@ -61,7 +61,6 @@ import { Stamps } from "./stamps.ts";
 import type { Transaction } from "./transaction.ts";
 import { Turns } from "./turns.ts";
 import { WatchedRows } from "./watched-rows.ts";
-import type { RowsWatch, WatchedRange } from "./watched-rows.ts";
 
 /** How often a read-only shard tries to append again. */
 const RECOVERY_INTERVAL_MS = 250;
@@ -81,6 +80,7 @@ export class Shard {
   readonly turns: Turns;
   readonly longWrites: LongWrites;
   readonly stamps: Stamps;
+  readonly watched = new WatchedRows();
   /** Sees each operation last, before it joins the tip, and may throw to undo it. */
   guard: ((operation: Operation) => void) | undefined;
   spread: Spread | undefined;
@@ -94,7 +94,6 @@ export class Shard {
   readonly #commits: GroupCommit;
   readonly #flusher: Flusher;
   readonly #operation: Operation;
-  readonly #watched = new WatchedRows();
   readonly #snapshots: HeldSnapshots;
   readonly #transactions: OpenTransactions;
   readonly #feed: ObserverFeed;
@@ -295,7 +294,7 @@ export class Shard {
     }
     const { history } = this.#transactions;
     if (history.active) tx.peek(history.noting(this.written + 1));
-    if (this.#watched.active) tx.peek(this.#watched);
+    if (this.watched.active) tx.peek(this.watched);
     const copy = this.spread?.copying(tx);
     if (copy !== undefined) (this.#commits.open.copies ??= []).push(copy);
     const wrote = tx.finish(this.#store);
@@ -414,14 +413,6 @@ export class Shard {
   }
 
   /**
-   * Tells from now on whether something in the ranges was written. Two ranges that are watched at a
-   * time are the same one or have no row in common.
-   */
-  watchRows(ranges: readonly WatchedRange[]): RowsWatch {
-    return this.#watched.watch(ranges);
-  }
-
-  /**
    * Durable records from `from` on, without end, in order. Throws OUT_OF_RANGE when they were
    * trimmed. End it by leaving the loop, or by return() from outside; it ends by itself when the
    * shard closes.
@@ -534,7 +525,7 @@ export class Shard {
   #lost(cause: CronosError): void {
     this.#store.rollback(this.#durableMark);
     this.#durableView = this.#store.view(this.#durableMark);
-    this.#watched.deleteRange("", undefined);
+    this.watched.deleteRange("", undefined);
     this.#transactions.lost(cause);
     if (this.#state !== "open") return;
     this.#state = "read-only";

@@ -9,8 +9,8 @@ test("WatchedRows tells each watch whether something in its ranges was written",
   const rows = new WatchedRows();
   assert.equal(rows.active, false);
   const [one, both, later] = [rows.watch([row("b")]), rows.watch([row("b"), row("d")]), row("b")];
-  rows.put("a");
-  rows.put("b0");
+  rows.put("a", Buffer.alloc(0));
+  rows.put("b0", Buffer.alloc(0));
   rows.deleteRange("b\0", "d");
   assert.deepEqual([one.isTouched, both.isTouched], [false, false]);
   rows.delete("d");
@@ -20,7 +20,7 @@ test("WatchedRows tells each watch whether something in its ranges was written",
   const young = rows.watch([later]);
   assert.equal(young.isTouched, false, "it began after that");
   for (const watch of [one, one, both]) watch.close();
-  rows.put("b");
+  rows.put("b", Buffer.alloc(0));
   assert.equal(young.isTouched, true);
   young.close();
   assert.equal(rows.active, false);
@@ -44,7 +44,7 @@ test("WatchedRows: a write touches exactly the watches of its rows", () => {
       const closed = watches.splice(0, watches.length >> 1);
       for (const { watch } of closed) watch.close();
       for (const [start, end] of written) {
-        if (start === end) rows.put(start);
+        if (start === end) rows.put(start, Buffer.alloc(0));
         else rows.deleteRange(start, end);
       }
       for (const { key, watch } of watches) {

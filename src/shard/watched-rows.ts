@@ -37,11 +37,13 @@ interface Entry {
 }
 
 export class WatchedRows implements WriteSink {
+  /** Sees every write before it joins the tip, and a rollback as a deletion of all rows. */
+  listener: WriteSink | undefined;
   readonly #entries = new OrderedTree<Entry>();
 
   /** Whether writes must be shown. */
   get active(): boolean {
-    return this.#entries.size > 0;
+    return this.#entries.size > 0 || this.listener !== undefined;
   }
 
   watch(ranges: readonly WatchedRange[]): RowsWatch {
@@ -57,16 +59,19 @@ export class WatchedRows implements WriteSink {
     };
   }
 
-  put(key: Key): void {
+  put(key: Key, value: Uint8Array): void {
+    this.listener?.put(key, value);
     this.#written(key, false);
   }
 
   delete(key: Key): void {
+    this.listener?.delete(key);
     this.#written(key, true);
   }
 
   deleteRange(start: Key, end: Key | undefined): void {
     if (end !== undefined && end <= start) return;
+    this.listener?.deleteRange(start, end);
     this.#written(start, true);
     const cursor = new TreeCursor(this.#entries.capture());
     for (cursor.seek(start); cursor.key !== undefined; cursor.next()) {

@@ -11,6 +11,7 @@ import { Keyspace } from "../../models/keys/rows.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Random } from "../../ports/random.ts";
 import type { Shard } from "../../shard/shard.ts";
+import { KeyWaiters } from "./key-waiters.ts";
 import type { KeyspaceEventClass, KeyspaceEvents } from "./keyspace-events.ts";
 import { ScanCursors } from "./scan-cursors.ts";
 import type { SessionNamespace } from "../common/session-namespace.ts";
@@ -36,6 +37,7 @@ interface KnownSpace {
 export class KeysShared implements KeyWatcher {
   readonly random: Random;
   readonly cursors: ScanCursors;
+  readonly waiters: KeyWaiters;
   readonly reads: KeyReads;
   readonly newId: () => Key;
   readonly #events: KeyspaceEvents;
@@ -49,6 +51,7 @@ export class KeysShared implements KeyWatcher {
     this.random = random;
     this.newId = collectionIds(clock, random);
     this.cursors = new ScanCursors(clock.now());
+    this.waiters = new KeyWaiters(shard, clock);
     this.#events = events;
     this.reads = events.reads;
     this.#runner = new ExpiryRunner({
@@ -105,6 +108,7 @@ export class KeysShared implements KeyWatcher {
 
   close(): void {
     this.#runner.close();
+    this.waiters.close();
   }
 
   #contextOf(namespaceId: number, now: number): KeyContext {

@@ -54,7 +54,7 @@ export class SessionWatches {
         ranges.push(...rowsOf(keys, key).map((range) => ({ ...range, isEmpty: !wasThere })));
       }
     }
-    this.#rows.push(this.#shard.watchRows(ranges));
+    this.#rows.push(this.#shard.watched.watch(ranges));
   }
 
   /** What a transaction that watches the keys reads and writes. */

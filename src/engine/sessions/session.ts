@@ -31,6 +31,7 @@ import type { Footprint, Turn } from "../../shard/turns.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import { liveNamespace } from "../keys/assumed-namespace.ts";
 import type { AssumedNamespace } from "../keys/assumed-namespace.ts";
+import type { KeyWaiters } from "../keys/key-waiters.ts";
 import type { KeysShared } from "../keys/keys-shared.ts";
 import type { EngineMetrics } from "../common/metrics.ts";
 import type { NamespacesService } from "../keys/namespaces-service.ts";
@@ -188,6 +189,10 @@ export class Session {
   keys(): SessionKeys {
     this.#keys.move(this.namespace, this.now);
     return this.#keys;
+  }
+
+  get waiters(): KeyWaiters {
+    return this.#keys.watcher.waiters;
   }
 
   /** What keys() returns, to recognise its operations by. */

@@ -54,3 +54,7 @@ export function decodeNamespace(bytes: Uint8Array): NamespaceRow {
   const row = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
   return { id: row.readUInt32LE(0), isRemoved: row[4] === 1 };
 }
+
+export function isNamespaceRow(row: Key): boolean {
+  return row.startsWith("N");
+}

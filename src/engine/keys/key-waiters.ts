@@ -1,0 +1,266 @@
+/**
+ * Callers that wait for keys, for the blocking commands of all types.
+ *
+ * Every change of a collection writes its header row, and the shard shows all writes here, whoever
+ * makes them. A written key is marked as ready. serve() then lets its waiters try again, in their
+ * order of arrival, each in an operation of its own. It runs in a microtask; a caller that runs
+ * several operations in a row calls it between them. Without waiters, writes pay nothing.
+ */
+import type { Key } from "../../base/key.ts";
+import { headerExpiry, headerType } from "../../models/keys/header.ts";
+import type { KeyType } from "../../models/keys/header.ts";
+import { fieldKind, headerKind } from "../../models/keys/rows.ts";
+import type { Keyspace } from "../../models/keys/rows.ts";
+import { isNamespaceRow } from "../../models/namespaces/rows.ts";
+import type { Clock, Timer } from "../../ports/clock.ts";
+import { closedError } from "../../shard/shard-errors.ts";
+import type { Shard } from "../../shard/shard.ts";
+import { RowsLocked } from "../../shard/spread.ts";
+import type { WriteSink } from "../../shard/write-overlay.ts";
+
+export interface AwaitedKeys {
+  /** Called again when namespaces have changed. A throw ends the wait. */
+  readonly space: () => Keyspace;
+  readonly keys: readonly Key[];
+  /** A key of another type counts as missing. */
+  readonly type: KeyType;
+  /** May be infinite. */
+  readonly timeoutMs: number;
+}
+
+export interface WaitRequest<T> extends AwaitedKeys {
+  /**
+   * Tries a key that was written, on the tip. A result or a throw ends the wait. If it returns
+   * undefined it must not have written the key, or it would be called forever.
+   */
+  readonly attempt: (key: Key) => T | undefined;
+  /** What must end before an attempt, such as a pause. */
+  readonly heldBy?: () => Promise<void> | undefined;
+  /** An attempt is also made when the key is missing. */
+  readonly noticesRemoval?: boolean;
+  /** When an attempt finds nothing, the other waiters of its group are skipped. */
+  readonly group?: string;
+}
+
+export interface KeyWait<T> {
+  /** Undefined after the timeout or cancel(). The attempt may not be durable yet. */
+  readonly result: Promise<T | undefined>;
+  /** No attempt is made from now on. */
+  cancel(): void;
+}
+
+interface Waiter {
+  readonly request: WaitRequest<unknown>;
+  readonly resolve: (result: unknown) => void;
+  readonly reject: (error: unknown) => void;
+  space: Keyspace;
+  queues: readonly Queue[];
+  timer: Timer | undefined;
+  /** By a pause, an exclusive transaction or a lock. */
+  isHeld: boolean;
+}
+
+interface Queue {
+  readonly key: Key;
+  readonly row: Key;
+  readonly waiters: Set<Waiter>;
+  noticesRemoval: boolean;
+}
+
+export class KeyWaiters {
+  readonly #shard: Shard;
+  readonly #clock: Clock;
+  readonly #waiters = new Set<Waiter>();
+  /** By header row. */
+  readonly #queues = new Map<Key, Queue>();
+  readonly #ready = new Set<Queue>();
+  #namespacesChanged = false;
+  #isDue = false;
+  #isClosed = false;
+
+  constructor(shard: Shard, clock: Clock) {
+    this.#shard = shard;
+    this.#clock = clock;
+  }
+
+  /** Waits for the next writes. The caller has just tried the keys, on the tip. */
+  wait<T>(request: WaitRequest<T>): KeyWait<T> {
+    if (this.#isClosed) throw closedError();
+    const space = request.space();
+    let waiter!: Waiter;
+    const result = new Promise((resolve, reject) => {
+      waiter = { request, resolve, reject, space, queues: [], timer: undefined, isHeld: false };
+    });
+    const cancel = (): void => this.#end(waiter).resolve(undefined);
+    const { timeoutMs } = request;
+    if (Number.isFinite(timeoutMs)) waiter.timer = this.#clock.after(timeoutMs, cancel);
+    this.#waiters.add(waiter);
+    this.#enqueue(waiter);
+    this.#shard.watched.listener = this.#listener;
+    return { result: result as Promise<T | undefined>, cancel };
+  }
+
+  /**
+   * Resolves with a key that exists on the tip, now or later, and takes nothing. `isReady` is a
+   * further condition, such as new entries in a stream.
+   */
+  whenReady(awaited: AwaitedKeys, isReady = (_key: Key) => true): KeyWait<Key> {
+    const space = awaited.space();
+    const ready = awaited.keys.find((key) => {
+      return this.#typeOf(space.header(key)) === awaited.type && isReady(key);
+    });
+    if (ready !== undefined) return { result: Promise.resolve(ready), cancel: () => {} };
+    return this.wait({ ...awaited, attempt: (key) => (isReady(key) ? key : undefined) });
+  }
+
+  /** Serves the waiters of the keys that were written. Not inside an operation. */
+  serve(): void {
+    if (!this.#isDue) return;
+    if (this.#namespacesChanged) this.#followNamespaces();
+    // Keys that the attempts write join the end of the set.
+    for (const queue of this.#ready) {
+      this.#ready.delete(queue);
+      try {
+        this.#serveQueue(queue);
+      } catch (error) {
+        for (const waiter of queue.waiters) this.#end(waiter).reject(error);
+      }
+    }
+    this.#isDue = false;
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    for (const waiter of this.#waiters) this.#end(waiter).reject(closedError());
+  }
+
+  readonly #listener: WriteSink = {
+    put: (row) => this.#written(row),
+    delete: (row) => this.#written(row),
+    deleteRange: (start, end = fieldKind) => {
+      if (start >= fieldKind || end <= headerKind) return;
+      for (const [row, queue] of this.#queues) if (row >= start && row < end) this.#mark(queue);
+    },
+  };
+
+  #written(row: Key): void {
+    if (row.startsWith(headerKind)) {
+      const queue = this.#queues.get(row);
+      if (queue !== undefined) this.#mark(queue);
+    } else if (isNamespaceRow(row)) {
+      this.#namespacesChanged = true;
+      this.#schedule();
+    }
+  }
+
+  #mark(queue: Queue): void {
+    this.#ready.add(queue);
+    this.#schedule();
+  }
+
+  #schedule(): void {
+    if (this.#isDue) return;
+    this.#isDue = true;
+    void Promise.resolve().then(() => this.serve());
+  }
+
+  #serveQueue(queue: Queue): void {
+    if (queue.waiters.size === 0) return;
+    const exhausted = new Set<string | undefined>();
+    let type = this.#typeOf(queue.row);
+    for (const waiter of queue.waiters) {
+      if (type === undefined && !queue.noticesRemoval) return;
+      const { request } = waiter;
+      if (waiter.isHeld || exhausted.has(request.group)) continue;
+      if (type !== request.type && request.noticesRemoval !== true) continue;
+      this.#attempt(waiter, queue);
+      if (!this.#waiters.has(waiter)) type = this.#typeOf(queue.row);
+      else if (!waiter.isHeld && request.group !== undefined) exhausted.add(request.group);
+    }
+  }
+
+  #attempt(waiter: Waiter, queue: Queue): void {
+    const { request } = waiter;
+    // It does not wait for room in the log: later commands would overtake it, and it adds little.
+    const held = request.heldBy?.() ?? this.#shard.turns.exclusive?.ended;
+    if (held !== undefined) {
+      waiter.isHeld = true;
+      void held.then(() => this.#release(waiter));
+      return;
+    }
+    try {
+      const result = request.attempt(queue.key);
+      if (result !== undefined) this.#end(waiter).resolve(result);
+    } catch (error) {
+      if (error instanceof RowsLocked) this.#retryInTurn(waiter, queue, error);
+      else this.#end(waiter).reject(error);
+    }
+  }
+
+  #retryInTurn(waiter: Waiter, queue: Queue, locked: RowsLocked): void {
+    waiter.isHeld = true;
+    const retry = async (): Promise<void> => {
+      this.#release(waiter);
+      const isReady = queue.waiters.has(waiter) && this.#typeOf(queue.row) === waiter.request.type;
+      if (isReady) this.#attempt(waiter, queue);
+    };
+    locked.rerun(retry).catch((error: unknown) => this.#end(waiter).reject(error));
+  }
+
+  /** It was skipped for all of its keys meanwhile. */
+  #release(waiter: Waiter): void {
+    waiter.isHeld = false;
+    for (const queue of waiter.queues) this.#mark(queue);
+  }
+
+  #followNamespaces(): void {
+    this.#namespacesChanged = false;
+    for (const waiter of this.#waiters) {
+      try {
+        const space = waiter.request.space();
+        if (space.namespaceId === waiter.space.namespaceId) continue;
+        this.#dequeue(waiter);
+        waiter.space = space;
+        this.#enqueue(waiter);
+        for (const queue of waiter.queues) this.#mark(queue);
+      } catch (error) {
+        this.#end(waiter).reject(error);
+      }
+    }
+  }
+
+  #typeOf(row: Key): KeyType | undefined {
+    const header = this.#shard.tip.get(row);
+    if (header === undefined) return undefined;
+    const expiry = headerExpiry(header);
+    return expiry === 0 || expiry > this.#clock.now() ? headerType(header) : undefined;
+  }
+
+  #enqueue(waiter: Waiter): void {
+    waiter.queues = waiter.request.keys.map((key) => {
+      const row = waiter.space.header(key);
+      let queue = this.#queues.get(row);
+      queue ??= { key, row, waiters: new Set(), noticesRemoval: false };
+      this.#queues.set(row, queue);
+      queue.waiters.add(waiter);
+      queue.noticesRemoval ||= waiter.request.noticesRemoval === true;
+      return queue;
+    });
+  }
+
+  #dequeue(waiter: Waiter): void {
+    for (const { row, waiters } of waiter.queues) {
+      waiters.delete(waiter);
+      if (waiters.size === 0) this.#queues.delete(row);
+    }
+    waiter.queues = [];
+  }
+
+  #end(waiter: Waiter): Waiter {
+    waiter.timer?.cancel();
+    this.#dequeue(waiter);
+    this.#waiters.delete(waiter);
+    if (this.#waiters.size === 0) this.#shard.watched.listener = undefined;
+    return waiter;
+  }
+}
