@@ -271,7 +271,8 @@ function allowedCommands(state: Partial<AccessState>): readonly string[] {
     return words.map(({ name, arity }) => ({ spec, name, count: Math.abs(arity) - 1 }));
   });
   return specs.flatMap(({ spec, name, count }) => {
-    const args = Array.from({ length: count }, (_, at) => Buffer.from(at === 0 ? name : "x"));
+    const word = (at: number) => (spec.keySearch !== undefined ? "1" : at === 0 ? name : "x");
+    const args = Array.from({ length: count }, (_, at) => Buffer.from(word(at)));
     if (denialOf(account, { spec, args, session, events: {} }) !== undefined) return [];
     return [spec.subcommands === undefined ? spec.name : `${spec.name}|${name}`];
   });

@@ -28,7 +28,7 @@ import type { LeaderRoute } from "../leader-route.ts";
 import type { Client, Clients, Consumption, WaitEnd } from "../clients.ts";
 import type { CommandCounts } from "./command-stats.ts";
 import type { KeyGroup } from "./key-groups.ts";
-import type { ReplyWriter, RespVersion } from "./reply-writer.ts";
+import type { ReplyValue, ReplyWriter, RespVersion } from "./reply-writer.ts";
 import type { SessionAttributes } from "./session-attributes.ts";
 import type { Subscriptions } from "./subscriptions.ts";
 import type { ItemLimit } from "../../engine/operations/item-limit.ts";
@@ -71,6 +71,12 @@ export interface KeyPositions {
   readonly step: number;
 }
 
+/** The parts `begin_search` and `find_keys` of a key specification of Redis 7. */
+export interface KeySearch {
+  readonly begin: ReplyValue;
+  readonly find: ReplyValue;
+}
+
 export type CommandGroup =
   | "connection"
   | "server"
@@ -110,6 +116,8 @@ export interface CommandSpec {
   readonly itemArguments?: number;
   /** For commands whose keys are not at fixed places: indexes of the keys in `args`. */
   readonly findKeys?: (args: readonly Buffer[]) => readonly number[];
+  /** How COMMAND describes the keys of findKeys() that `keys` does not cover. */
+  readonly keySearch?: KeySearch;
   /** For commands that name a range of keys: all that they may read or change. */
   readonly findRange?: (args: readonly Buffer[]) => KeyRange;
   readonly group: CommandGroup;
@@ -327,6 +335,8 @@ export interface ClientConnection {
   readonly socketBytes?: number;
   /** Closes once the replies until now are sent. */
   closeSoon(): void;
+  /** The client has gone or is about to, so no command may start to wait. */
+  readonly isEnding?: boolean;
   /** Closes at once. */
   destroy(): void;
   /** Whether the running command waits for other clients. */

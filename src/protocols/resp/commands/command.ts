@@ -4,7 +4,7 @@ import { optionsOf } from "../access.ts";
 import { isRefusedByMulti } from "../in-transaction.ts";
 import { categoriesOf, withSecondWords } from "../categories.ts";
 import { keysOf } from "../command-keys.ts";
-import type { CommandHandler, CommandSpec, KeyPositions } from "../command.ts";
+import type { CommandHandler, CommandSpec, KeyPositions, KeySearch } from "../command.ts";
 import type { RespClient, RespServer } from "../command.ts";
 import { keyFlags } from "../key-flags.ts";
 import { ReplyError, syntaxError } from "../reply-error.ts";
@@ -92,7 +92,7 @@ function describe(spec: CommandSpec, reply: ReplyWriter): void {
   reply.integer(keys?.step ?? 0);
   replyFlags(reply, categoriesOf(spec).map((category) => `@${category}`));
   reply.array(0); // Tips.
-  const specifications = keys === undefined ? [] : keySpecifications(spec, keys);
+  const specifications = keySpecifications(spec, keys);
   reply.array(specifications.length);
   for (const each of specifications) describeKeys(each, reply);
   const shapes = words === undefined ? [] : [...words, helpShape];
@@ -106,37 +106,48 @@ function replyFlags(reply: ReplyWriter, flags: readonly string[]): void {
 }
 
 /** Keys that a command uses alike, as in Redis 7. */
-interface KeySpecification extends KeyPositions {
+interface KeySpecification extends KeySearch {
   readonly flags: readonly string[];
 }
 
 /** One for all keys, or two if the first is used in another way, as by COPY. */
-function keySpecifications(spec: CommandSpec, keys: KeyPositions): readonly KeySpecification[] {
+function keySpecifications(spec: CommandSpec, keys?: KeyPositions): readonly KeySpecification[] {
   const name = spec.name.toLowerCase();
+  const { keySearch } = spec;
+  const [flags = [], others = []] = keyFlags({ name, writes: spec.flags.includes("write") }, 2);
+  if (keys === undefined) return keySearch === undefined ? [] : [{ ...keySearch, flags }];
+  const search = searchAt(keys);
+  if (keySearch !== undefined) return [{ ...search, flags }, { ...keySearch, flags: others }];
   // Shard channels are routed like keys.
-  if (spec.group === "pubsub") return [{ ...keys, flags: ["not_key"] }];
+  if (spec.group === "pubsub") return [{ ...search, flags: ["not_key"] }];
   // Their options decide. These flags cover all of them.
   if (name === "set" || name === "bitfield") {
-    return [{ ...keys, flags: ["RW", "access", "update", "variable_flags"] }];
+    return [{ ...search, flags: ["RW", "access", "update", "variable_flags"] }];
   }
-  const [flags = [], others = []] = keyFlags({ name, writes: spec.flags.includes("write") }, 2);
-  if (flags.join() === others.join()) return [{ ...keys, flags }];
+  if (flags.join() === others.join()) return [{ ...search, flags }];
   return [
-    { ...keys, last: keys.first, flags },
-    { ...keys, first: keys.first + keys.step, flags: others },
+    { ...searchAt({ ...keys, last: keys.first }), flags },
+    { ...searchAt({ ...keys, first: keys.first + keys.step }), flags: others },
   ];
 }
 
-function describeKeys({ first, last, step, flags }: KeySpecification, reply: ReplyWriter): void {
+function searchAt({ first, last, step }: KeyPositions): KeySearch {
+  // The last key is counted from the first, or from the end.
+  const lastkey = last < 0 ? last : last - first;
+  return {
+    begin: { type: "index", spec: { index: first } },
+    find: { type: "range", spec: { lastkey, keystep: step, limit: 0 } },
+  };
+}
+
+function describeKeys({ begin, find, flags }: KeySpecification, reply: ReplyWriter): void {
   reply.map(3);
   reply.text("flags");
   replyFlags(reply, flags);
   reply.text("begin_search");
-  reply.value({ type: "index", spec: { index: first } });
+  reply.value(begin);
   reply.text("find_keys");
-  // The last key is counted from the first, or from the end.
-  const lastkey = last < 0 ? last : last - first;
-  reply.value({ type: "range", spec: { lastkey, keystep: step, limit: 0 } });
+  reply.value(find);
 }
 
 /** The command of a name like GET, or OBJECT|ENCODING. */
