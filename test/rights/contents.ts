@@ -11,6 +11,7 @@ const filling: Requests = {
     "NAMESPACE CREATE {namespace}.old",
     "SET {key} text",
     "SET {number} 1",
+    "RPUSH {list} a b",
     "HSET {hash} field text count 1",
     "ZSET {entry} text",
     "ZSET.I64 {i64} 1",
@@ -43,6 +44,7 @@ const fillingSeries: Requests = {
 const lookingAtPlace: Requests = {
   resp: [
     "MGET {key} {number}",
+    "LRANGE {list} 0 -1",
     "HGETALL {hash}",
     "EVENT.PENDING {topic}",
     "EVENT.STATE {topic} due",

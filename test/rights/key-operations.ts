@@ -86,6 +86,44 @@ const scripts: readonly Operation[] = [
   },
 ];
 
+const lists: readonly Operation[] = [
+  {
+    does: "read a list",
+    needs: "@read, reads the key",
+    resp: ["LINDEX {list} 0", "LRANGE {list} 0 -1", "LPOS {list} a"],
+  },
+  {
+    does: "change a list",
+    needs: "@write, writes the key",
+    resp: [
+      "LPUSH {list} new",
+      "RPUSH {list} new",
+      "LPUSHX {list} new",
+      "RPUSHX {list} new",
+      "LSET {list} 0 new",
+      "LINSERT {list} AFTER a new",
+      "LREM {list} 1 a",
+      "LTRIM {list} 1 -1",
+    ],
+  },
+  {
+    does: "take from a list",
+    needs: "@write, reads and writes the key",
+    resp: [
+      "LPOP {list}",
+      "RPOP {list}",
+      "LMPOP 1 {list} LEFT",
+      "LMOVE {list} {list} LEFT RIGHT",
+      "RPOPLPUSH {list} {list}",
+      "BLPOP {list} 0.001",
+      "BRPOP {list} 0.001",
+      "BLMPOP 0.001 1 {list} LEFT",
+      "BLMOVE {list} {list} LEFT RIGHT 0.001",
+      "BRPOPLPUSH {list} {list} 0.001",
+    ],
+  },
+];
+
 const hashes: readonly Operation[] = [
   {
     does: "read a hash",
@@ -141,6 +179,7 @@ const anyKeys: readonly Operation[] = [
       "TOUCH {key}",
       "TYPE {key}",
       "STRLEN {key}",
+      "LLEN {list}",
       "HLEN {hash}",
       "HSTRLEN {hash} field",
       "HEXISTS {hash} field",
@@ -336,6 +375,7 @@ const transactions: readonly Operation[] = [
 
 export const keyOperations: readonly Operation[] = [
   ...strings,
+  ...lists,
   ...hashes,
   ...anyKeys,
   ...maps,

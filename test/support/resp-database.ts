@@ -1,11 +1,13 @@
 /**
  * A database in memory behind a RESP listener with every command, and connections to it.
  */
+import { connect } from "node:net";
 import type { Clock } from "../../src/ports/clock.ts";
 import { RealClock } from "../../src/ports/real-clock.ts";
 import { commandTable } from "../../src/protocols/resp/commands.ts";
 import { listenResp } from "../../src/protocols/resp/listen.ts";
 import { memoryEngine } from "./memory-engine.ts";
+import { PipeClient } from "./pipe-client.ts";
 import { RespConnection } from "./resp-connection.ts";
 
 export async function respDatabase(clock: Clock = new RealClock()) {
@@ -24,7 +26,7 @@ export async function respDatabase(clock: Clock = new RealClock()) {
       throw fault;
     },
   });
-  const clients: RespConnection[] = [];
+  const clients: (RespConnection | PipeClient)[] = [];
   return {
     engine,
     log,
@@ -32,6 +34,14 @@ export async function respDatabase(clock: Clock = new RealClock()) {
     server: listener.server,
     async connect(): Promise<RespConnection> {
       const client = await RespConnection.open(listener.port);
+      clients.push(client);
+      return client;
+    },
+    /** A client that parses its replies. */
+    pipe(): PipeClient {
+      const client = new PipeClient(listener.port);
+      const socket = connect(listener.port, "127.0.0.1").on("error", () => client.close());
+      client.socket.pipe(socket).pipe(client.socket).on("close", () => socket.destroy());
       clients.push(client);
       return client;
     },

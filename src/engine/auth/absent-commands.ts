@@ -8,7 +8,7 @@
 /** In small letters, second words as `command|word`. */
 export const absentCommands: ReadonlySet<string> = new Set(
   `
-  bgrewriteaof blmove blmpop blpop brpop brpoplpush bzmpop bzpopmax bzpopmin
+  bgrewriteaof bzmpop bzpopmax bzpopmin
   cluster|addslots cluster|addslotsrange cluster|bumpepoch
   cluster|count-failure-reports cluster|delslots cluster|delslotsrange cluster|failover
   cluster|flushslots cluster|forget cluster|meet cluster|myshardid cluster|replicas
@@ -18,11 +18,11 @@ export const absentCommands: ReadonlySet<string> = new Set(
   function|kill function|list function|load function|restore function|stats geoadd geodist
   geohash geopos georadius georadius_ro georadiusbymember georadiusbymember_ro geosearch
   geosearchstore hexpire hexpireat hexpiretime hgetdel hgetex hpersist hpexpire hpexpireat
-  hpexpiretime hpttl hsetex httl lindex linsert
-  llen lmove lmpop lolwut lpop lpos lpush lpushx lrange lrem lset ltrim memory|malloc-stats
+  hpexpiretime hpttl hsetex httl
+  lolwut memory|malloc-stats
   migrate module module|help module|list module|load module|loadex module|unload
   pfadd pfcount pfdebug pfmerge pfselftest psync replconf replicaof restore
-  restore-asking rpop rpoplpush rpush rpushx sadd scard script|debug
+  restore-asking sadd scard script|debug
   sdiff sdiffstore shutdown sinter sintercard
   sinterstore sismember slaveof smembers smismember smove sort sort_ro spop srandmember srem
   sscan sunion sunionstore swapdb sync waitaof xack xadd xautoclaim xclaim xdel xgroup
@@ -35,19 +35,20 @@ export const absentCommands: ReadonlySet<string> = new Set(
   `.trim().split(/\s+/),
 );
 
-/** Commands that a released version had in that list. */
-const laterCommands: ReadonlySet<string> = new Set([
-  "acl|load",
-  "acl|save",
-  "command|getkeysandflags",
-  "memory|stats",
-  ..."@scripting eval eval_ro evalsha evalsha_ro script".split(" "),
-  ..."script|exists script|flush script|help script|kill script|load".split(" "),
-]);
+/** Commands and @categories that were absent in a released version. */
+const laterCommands: ReadonlySet<string> = new Set(
+  `
+  acl|load acl|save command|getkeysandflags memory|stats
+  @list blmove blmpop blpop brpop brpoplpush lindex linsert llen lmove lmpop lpop lpos lpush
+  lpushx lrange lrem lset ltrim rpop rpoplpush rpush rpushx
+  @scripting eval eval_ro evalsha evalsha_ro script script|exists script|flush script|help
+  script|kill script|load
+  `.trim().split(/\s+/),
+);
 
 /** Without the @. None of the commands is in them. */
 export const absentCategories: ReadonlySet<string> = new Set(
-  "set sortedset list hyperloglog geo stream".split(" "),
+  "set sortedset hyperloglog geo stream".split(" "),
 );
 
 /** Whether a rule is about nothing that there is: "-debug", "+@geo". */

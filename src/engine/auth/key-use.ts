@@ -25,6 +25,7 @@ export interface UsingCommand {
 /** Commands that write and also return what was or is stored. */
 const tellingWrites: ReadonlySet<string> = new Set(
   (
+    "lpop rpop blpop brpop lmpop blmpop " +
     "incr incrby incrbyfloat decr decrby hincrby hincrbyfloat " +
     "setbit bitfield getdel getex getset move"
   ).split(" "),
@@ -33,7 +34,7 @@ const tellingWrites: ReadonlySet<string> = new Set(
 /** Commands that return facts about a key and nothing of its content: any pattern allows them. */
 const describing: ReadonlySet<string> = new Set(
   (
-    "exists type touch watch strlen hlen hstrlen hexists memory|usage " +
+    "exists type touch watch strlen hlen hstrlen hexists llen memory|usage " +
     "object|encoding object|freq object|idletime object|refcount"
   ).split(" "),
 );
@@ -47,6 +48,10 @@ const both: Use = { reads: true, writes: true };
 /** Commands whose first key is used in another way than the others. */
 const byPlace: ReadonlyMap<string, readonly [first: Use, others: Use]> = new Map([
   ["copy", [read, write]],
+  ["lmove", [both, write]],
+  ["blmove", [both, write]],
+  ["rpoplpush", [both, write]],
+  ["brpoplpush", [both, write]],
   ["rename", [both, write]],
   ["renamenx", [both, write]],
   ["bitop", [write, read]],

@@ -22,6 +22,7 @@ const names: Readonly<Record<string, string>> = {
   "bitmap fast read": "getbit bitfield_ro",
   "bitmap read slow": "bitcount bitpos",
   "bitmap slow write": "setbit bitop bitfield",
+  "blocking list slow write": "blpop brpop blmove brpoplpush blmpop",
   "connection fast": "ping echo hello auth quit reset select readonly readwrite asking",
   "connection slow": `
     client|id client|info client|getname client|setname client|reply client|getredir client|caching
@@ -36,6 +37,8 @@ const names: Readonly<Record<string, string>> = {
   "fast hash write": "hset hmset hsetnx hdel hincrby hincrbyfloat",
   "fast keyspace read": "dbsize exists touch type ttl pttl expiretime pexpiretime",
   "fast keyspace write": "move unlink expire pexpire expireat pexpireat persist renamenx",
+  "fast list read": "llen",
+  "fast list write": "lpush rpush lpushx rpushx lpop rpop",
   "fast pubsub": "publish spublish",
   "fast read string": "get mget strlen",
   "fast string write": "setnx getex getdel getset append incr decr incrby decrby incrbyfloat",
@@ -45,6 +48,8 @@ const names: Readonly<Record<string, string>> = {
     object|encoding object|freq object|idletime object|refcount scan randomkey`,
   "keyspace slow": "object|help",
   "keyspace slow write": "del rename copy",
+  "list read slow": "lindex lrange lpos",
+  "list slow write": "lset linsert lrem ltrim lmove rpoplpush lmpop",
   "pubsub slow": `
     subscribe psubscribe ssubscribe unsubscribe punsubscribe sunsubscribe pubsub|channels
     pubsub|numpat pubsub|numsub pubsub|shardchannels pubsub|shardnumsub`,

@@ -16,6 +16,8 @@ import { hashCommands } from "./commands/hashes.ts";
 import { infoCommands } from "./commands/info.ts";
 import { keyspaceCommands } from "./commands/keyspace.ts";
 import { krAdminCommands } from "./commands/kr-admin.ts";
+import { listPopCommands } from "./commands/list-pops.ts";
+import { listCommands } from "./commands/lists.ts";
 import { namespaceCommands } from "./commands/namespace.ts";
 import { pubsubCommands } from "./commands/pubsub.ts";
 import { resultCommands } from "./commands/results.ts";
@@ -58,6 +60,8 @@ export const commandTable = new CommandTable([
   scanCommands,
   stringCommands,
   bitCommands,
+  listCommands,
+  listPopCommands,
   hashCommands,
   transactionCommands,
   scriptCommands,

@@ -141,7 +141,7 @@ export class Connection implements ClientConnection {
     socket.on("data", this.#onData);
     socket.on("end", this.#onEnd);
     // The reason does not matter: "close" follows.
-    socket.on("error", () => {});
+    socket.on("error", () => this.client.cancelWait?.("gone"));
     this.closed = new Promise((resolve) => {
       this.#isOver = resolve;
     });
@@ -203,8 +203,14 @@ export class Connection implements ClientConnection {
     if (!this.#executing) this.#endIfDone();
   }
 
+  get isEnding(): boolean {
+    return this.#closing || this.#inputEnded;
+  }
+
   destroy(): void {
     this.#closing = true;
+    // The socket reports its end later; until then the client must not be served.
+    this.client.cancelWait?.("gone");
     this.#socket.destroy();
   }
 

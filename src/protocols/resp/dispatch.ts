@@ -39,6 +39,8 @@ export function dispatch(
 ): void | Promise<void> {
   const before = reply.length;
   client.ran = undefined;
+  // Clients that wait for what the last command has written come before this one.
+  if (!client.session.isAtomic) client.session.waiters.serve();
   try {
     const spec = checked(client, request);
     const command = withSecondWord(spec, request.args);

@@ -19,10 +19,18 @@ const takeFrom: Write = ["RW", "delete"];
 const writesByName: ReadonlyMap<string, Write> = new Map([
   ...writing("set setex psetex mset copy rename bitop", ["OW", "update"]),
   ...writing("setnx msetnx renamenx", ["OW", "insert"]),
+  ...writing("lpush rpush lpushx rpushx linsert", ["RW", "insert"]),
+  ...writing("lmove blmove rpoplpush brpoplpush", ["RW", "insert"]),
+  ...writing("lpop rpop blpop brpop lmpop blmpop lrem ltrim", takeFrom),
   ...writing("append hsetnx", ["RW", "insert"]),
   ...writing("getdel hdel", takeFrom),
   ...writing("del unlink", ["RM", "delete"]),
 ]);
+
+/** Commands that take from their first key. */
+const moves: ReadonlySet<string> = new Set(
+  "rename renamenx lmove blmove rpoplpush brpoplpush".split(" "),
+);
 
 /** The flags of each of the first `count` keys of a request. */
 export function keyFlags(command: UsingCommand, count: number): readonly (readonly string[])[] {
@@ -36,7 +44,7 @@ export function keyFlags(command: UsingCommand, count: number): readonly (readon
 }
 
 function writeOf({ name, getsOld = false }: UsingCommand, at: number): Write {
-  if (at === 0 && (name === "rename" || name === "renamenx")) return takeFrom;
+  if (at === 0 && moves.has(name)) return takeFrom;
   return getsOld ? change : (writesByName.get(name) ?? change);
 }
 

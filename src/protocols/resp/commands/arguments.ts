@@ -67,6 +67,17 @@ export function integerAt(args: readonly Buffer[], at: number): number {
   return Number(parseInt64(argumentAt(args, at)));
 }
 
+/** An integer with a lower bound, and one error for all invalid arguments. */
+export function integerFrom(
+  args: readonly Buffer[],
+  at: number,
+  { lowest, error }: { readonly lowest: number; readonly error: string },
+): number {
+  const value = Number(parseInt64(argumentAt(args, at), error));
+  if (value < lowest) throw new ReplyError(error);
+  return value;
+}
+
 /** A 32-bit integer. */
 export function int32At(args: readonly Buffer[], at: number): number {
   const value = integerAt(args, at);

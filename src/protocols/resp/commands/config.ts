@@ -35,6 +35,7 @@ interface Parameter {
 
 const packedEntries = remembered("hash-max-listpack-entries", "128");
 const packedValue = remembered("hash-max-listpack-value", "64");
+const listNodeSize = remembered("list-max-listpack-size", "-2", -(2 ** 31));
 /** Changed behind all others, because that must wait for the disk and cannot be undone. */
 const requirePass: Parameter = {
   get: ({ engine }) => (engine.users.default.access.state.noPassword ? "" : hiddenPassword),
@@ -77,6 +78,9 @@ const parameters: Readonly<Record<string, Parameter>> = {
       clients.stats.percentiles = percentiles(value);
     },
   },
+  "list-compress-depth": remembered("list-compress-depth", "0"),
+  "list-max-listpack-size": listNodeSize,
+  "list-max-ziplist-size": listNodeSize,
   maxclients: { get: ({ clientsMax }) => String(clientsMax) },
   maxmemory: fixed("0"),
   "maxmemory-policy": fixed("noeviction"),
@@ -180,11 +184,11 @@ function percentiles(value: string): readonly number[] {
 }
 
 /** A number that is stored but has no effect. */
-function remembered(name: string, initial: string): Parameter {
+function remembered(name: string, initial: string, min = 0): Parameter {
   return {
     get: ({ clients }) => clients.settings.get(name) ?? initial,
     set: ({ clients }, value) => {
-      integerIn(value, 0);
+      integerIn(value, min);
       clients.settings.set(name, value);
     },
   };

@@ -106,6 +106,7 @@ export class Guest implements ClientConnection, Here {
     });
     this.client.router = {
       run: (command, reply) => {
+        if (this.#isGone) return undefined;
         if (isCalm(this, command)) return runCommand(this.client, command, reply);
         const run = () => (this.#isGone ? undefined : runCommand(this.client, command, reply));
         return admitted(this, command, run);
@@ -125,8 +126,9 @@ export class Guest implements ClientConnection, Here {
   }
 
   cancel(why: WaitEnd): void {
+    if (this.client.cancelWait !== undefined) this.client.cancelWait(why);
     // A command that has just come may not wait yet.
-    this.#parts.server.clock.soon(() => this.client.cancelWait?.(why));
+    else this.#parts.server.clock.soon(() => this.client.cancelWait?.(why));
   }
 
   destroy(): void {

@@ -175,7 +175,9 @@ export class Router implements CommandRouter {
     const isBlocking = command.spec.flags.includes("blocking");
     if (isBlocking) client.cancelWait = (why) => guest.cancel(why);
     try {
-      reply.raw(await this.#orClose(forwarder.ask(shard, command, "commands"), isWrite(command)));
+      const asked = forwarder.ask(shard, command, "commands");
+      if (isBlocking && client.connection.isEnding === true) guest.cancel("timeout");
+      reply.raw(await this.#orClose(asked, isWrite(command)));
       if (isBlocking) client.connection.whenSent((isSent) => isSent && guest.sent());
     } finally {
       client.cancelWait = undefined;

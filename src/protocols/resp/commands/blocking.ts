@@ -1,0 +1,95 @@
+/** What the commands that wait for keys share, on top of engine/keys/key-waiters.ts. */
+import { must } from "../../../base/assert.ts";
+import type { Key } from "../../../base/key.ts";
+import type { WaitRequest } from "../../../engine/keys/key-waiters.ts";
+import { parseLongDouble } from "../../../models/keys/long-double.ts";
+import { checkAccess } from "../access.ts";
+import type { RespClient } from "../command.ts";
+import { ReplyError, unblockedError } from "../reply-error.ts";
+import { argumentAt, keyAt } from "./arguments.ts";
+
+export interface BlockingCommand<T> extends Omit<WaitRequest<T>, "space" | "heldBy"> {
+  /** Writes the reply. Undefined: nothing came in time. */
+  readonly answer: (result: T | undefined) => void;
+}
+
+/** Answers from the first key that has something; otherwise waits for one. */
+export function takeOrWait<T>(
+  client: RespClient,
+  args: readonly Buffer[],
+  command: BlockingCommand<T>,
+): void | Promise<void> {
+  const result = firstResult(command.keys, command.attempt);
+  return result === undefined ? waitForKeys(client, args, command) : command.answer(result);
+}
+
+export function firstResult<T>(
+  keys: readonly Key[],
+  attempt: (key: Key) => T | undefined,
+): T | undefined {
+  for (const key of keys) {
+    const result = attempt(key);
+    if (result !== undefined) return result;
+  }
+  return undefined;
+}
+
+/** In MULTI, scripts and BEGIN, blocking commands answer at once. */
+export function mayWait({ session, connection }: RespClient): boolean {
+  return !session.isAtomic && session.transaction === undefined && connection.isEnding !== true;
+}
+
+/** For a command that has just found nothing on the tip. */
+export function waitForKeys<T>(
+  client: RespClient,
+  args: readonly Buffer[],
+  command: BlockingCommand<T>,
+): void | Promise<void> {
+  if (!mayWait(client)) return command.answer(undefined);
+  const { session, server } = client;
+  const spec = must(client.lastCommand);
+  const wait = session.waiters.wait({
+    ...command,
+    space: () => session.keys().space,
+    heldBy: () => server.clients.pause.holds(spec.flags.includes("write")),
+    attempt: (key) => {
+      checkAccess(client, spec, args);
+      session.seeNewest();
+      const result = command.attempt(key);
+      if (result !== undefined) client.cancelWait = undefined;
+      return result;
+    },
+  });
+  let isRefused = false;
+  client.cancelWait = (why) => {
+    isRefused = why === "error";
+    client.cancelWait = undefined;
+    wait.cancel();
+  };
+  return wait.result
+    .finally(() => (client.cancelWait = undefined))
+    .then((result) => {
+      if (isRefused) throw unblockedError();
+      command.answer(result);
+    });
+}
+
+/** A timeout in seconds, with fractions, as milliseconds; 0 is infinite. */
+export function timeoutAt(args: readonly Buffer[], at: number): number {
+  const text = keyAt(args, at);
+  const seconds = /^\d{1,9}(?:\.\d{1,20})?$/.test(text) ? Number(text) : anySeconds(args, at);
+  return checkedTimeout(Math.ceil(seconds * 1_000));
+}
+
+/** The same for a timeout in milliseconds. */
+export function checkedTimeout(ms: number): number {
+  if (ms < 0) throw new ReplyError("ERR timeout is negative");
+  if (ms >= 2 ** 63) throw new ReplyError("ERR timeout is out of range");
+  return ms === 0 ? Number.POSITIVE_INFINITY : ms;
+}
+
+function anySeconds(args: readonly Buffer[], at: number): number {
+  const value = parseLongDouble(argumentAt(args, at), "ERR timeout is not a float or out of range");
+  if (value === "infinite") return Number.POSITIVE_INFINITY;
+  return Number(value.mantissa) * 2 ** value.exponent;
+}

@@ -1,0 +1,177 @@
+/** Commands that take elements from the ends of lists, and their blocking forms. */
+import type { Key } from "../../../base/key.ts";
+import { keyTypes } from "../../../models/keys/header.ts";
+import { moveElement, popElements } from "../../../models/keys/lists/lists.ts";
+import type { ListEnd } from "../../../models/keys/lists/lists.ts";
+import type { CommandHandler, RespClient } from "../command.ts";
+import { arityError, syntaxError } from "../reply-error.ts";
+import type { ReplyWriter } from "../reply-writer.ts";
+import { countedKeys } from "../command-keys.ts";
+import { family, firstKey, firstTwoKeys, integerFrom, isWord } from "./arguments.ts";
+import { keyAt, keysFrom, removeFast, writeSlow } from "./arguments.ts";
+import { firstResult, mayWait, takeOrWait, timeoutAt } from "./blocking.ts";
+
+const type = keyTypes.list;
+const plainPop = { arity: -2, flags: removeFast, keys: firstKey, since: "1.0.0" };
+const blockingPop = {
+  arity: -3,
+  flags: ["write", "blocking"],
+  keys: { first: 1, last: -2, step: 1 },
+  since: "2.0.0",
+} as const;
+const plainMove = { flags: writeSlow, keys: firstTwoKeys };
+const blockingMove = { flags: [...writeSlow, "blocking"], keys: firstTwoKeys } as const;
+
+export const listPopCommands = family({ group: "list" }, {
+  lpop: { ...plainPop, summary: "Removes and returns the first elements", run: pop("left") },
+  rpop: { ...plainPop, summary: "Removes and returns the last elements", run: pop("right") },
+  blpop: { ...blockingPop, summary: "LPOP that waits for one of the lists", run: bpop("left") },
+  brpop: { ...blockingPop, summary: "RPOP that waits for one of the lists", run: bpop("right") },
+  lmove: {
+    ...plainMove,
+    arity: 5,
+    since: "6.2.0",
+    summary: "Moves an element from one list to another and returns it",
+    run: lmove,
+  },
+  rpoplpush: {
+    ...plainMove,
+    arity: 3,
+    since: "1.2.0",
+    summary: "The old form of LMOVE RIGHT LEFT",
+    run: lmove,
+  },
+  blmove: {
+    ...blockingMove,
+    arity: 6,
+    since: "6.2.0",
+    summary: "LMOVE that waits for an element",
+    run: blmove,
+  },
+  brpoplpush: {
+    ...blockingMove,
+    arity: 4,
+    since: "2.2.0",
+    summary: "The old form of BLMOVE RIGHT LEFT",
+    run: blmove,
+  },
+  lmpop: {
+    arity: -4,
+    flags: ["write", "movablekeys"],
+    ...countedKeys(1),
+    since: "7.0.0",
+    summary: "Removes and returns elements of the first list that exists",
+    run: (client, args, reply) => {
+      const { keys, attempt, answer } = multiPop(client, args, reply);
+      answer(firstResult(keys, attempt));
+    },
+  },
+  blmpop: {
+    arity: -5,
+    flags: ["write", "blocking", "movablekeys"],
+    ...countedKeys(2),
+    since: "7.0.0",
+    summary: "LMPOP that waits for one of the lists",
+    run: (client, args, reply) => {
+      const command = multiPop(client, args.slice(1), reply);
+      return takeOrWait(client, args, { ...command, type, timeoutMs: timeoutAt(args, 0) });
+    },
+  },
+});
+
+interface Popped {
+  readonly key: Key;
+  readonly values: readonly Uint8Array[];
+}
+
+function popFrom(
+  { session }: RespClient,
+  request: { readonly key: Key; readonly end: ListEnd; readonly count: number },
+): Popped | undefined {
+  const at = session.keys();
+  const values = session.write((tx) => popElements(tx, at, request));
+  return values && { key: request.key, values };
+}
+
+function pop(end: ListEnd): CommandHandler {
+  const bounds = { lowest: 0, error: "ERR value is out of range, must be positive" };
+  return (client, args, reply) => {
+    if (args.length > 2) throw arityError(end === "left" ? "lpop" : "rpop");
+    const count = args.length === 1 ? 1 : integerFrom(args, 1, bounds);
+    const popped = popFrom(client, { key: keyAt(args, 0), end, count });
+    if (args.length === 1) reply.bulkOrNull(popped?.values[0]);
+    else if (popped === undefined) reply.nullArray();
+    else reply.value(popped.values);
+  };
+}
+
+function bpop(end: ListEnd): CommandHandler {
+  return (client, args, reply) => {
+    return takeOrWait(client, args, {
+      keys: keysFrom(args.slice(0, -1), 0),
+      type,
+      timeoutMs: timeoutAt(args, args.length - 1),
+      attempt: (key) => popFrom(client, { key, end, count: 1 }),
+      answer: (popped) => {
+        if (popped === undefined) return reply.nullArray();
+        reply.array(2);
+        reply.binary(popped.key);
+        reply.bulkOrNull(popped.values[0]);
+      },
+    });
+  };
+}
+
+/** numkeys key … LEFT|RIGHT [COUNT count] */
+function multiPop(client: RespClient, args: readonly Buffer[], reply: ReplyWriter) {
+  const positive = (at: number, name: string): number => {
+    return integerFrom(args, at, { lowest: 1, error: `ERR ${name} should be greater than 0` });
+  };
+  const next = 1 + positive(0, "numkeys");
+  const end = endAt(args, next);
+  const hasCount = isWord(args[next + 1], "COUNT") && next + 2 < args.length;
+  const count = hasCount ? positive(next + 2, "count") : 1;
+  if (args.length > next + (hasCount ? 3 : 1)) throw syntaxError();
+  return {
+    keys: keysFrom(args.slice(0, next), 1),
+    attempt: (key: Key) => popFrom(client, { key, end, count }),
+    answer: (popped: Popped | undefined): void => {
+      if (popped === undefined) return reply.nullArray();
+      reply.array(2);
+      reply.binary(popped.key);
+      reply.value(popped.values);
+    },
+  };
+}
+
+/** Parses the arguments, which name no ends in the old forms. */
+function moving({ session }: RespClient, args: readonly Buffer[]): () => Uint8Array | undefined {
+  const from = args.length < 4 ? "right" : endAt(args, 2);
+  const to = args.length < 4 ? "left" : endAt(args, 3);
+  const move = { source: keyAt(args, 0), destination: keyAt(args, 1), from, to };
+  return () => {
+    const at = session.keys();
+    return session.write((tx) => moveElement(tx, at, move));
+  };
+}
+
+function lmove(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
+  reply.bulkOrNull(moving(client, args)());
+}
+
+function blmove(client: RespClient, args: readonly Buffer[], reply: ReplyWriter) {
+  const waits = mayWait(client);
+  return takeOrWait(client, args, {
+    keys: [keyAt(args, 0)],
+    type,
+    attempt: moving(client, args),
+    timeoutMs: timeoutAt(args, args.length - 1),
+    answer: (value) => (value === undefined && waits ? reply.nullArray() : reply.bulkOrNull(value)),
+  });
+}
+
+function endAt(args: readonly Buffer[], at: number): ListEnd {
+  if (isWord(args[at], "LEFT")) return "left";
+  if (isWord(args[at], "RIGHT")) return "right";
+  throw syntaxError();
+}

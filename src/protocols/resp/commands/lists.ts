@@ -1,0 +1,159 @@
+/** Commands on lists, as in Redis 7. Those that pop are in list-pops.ts. */
+import { noSuchKey } from "../../../models/keys/key-error.ts";
+import { findElements, getElement, getElements } from "../../../models/keys/lists/lists.ts";
+import { insertElement, listLength, pushElements } from "../../../models/keys/lists/lists.ts";
+import { removeElements, setElement, trimList } from "../../../models/keys/lists/lists.ts";
+import type { ListEnd, ListRange } from "../../../models/keys/lists/lists.ts";
+import { isInt64Text } from "../../../models/keys/numbers.ts";
+import type { CommandHandler, RespClient } from "../command.ts";
+import { ReplyError, syntaxError } from "../reply-error.ts";
+import type { ReplyWriter } from "../reply-writer.ts";
+import { argumentAt, family, firstKey, integerAt, integerFrom, isWord } from "./arguments.ts";
+import { keyAt, readFast, readSlow, removeSlow, wordAt } from "./arguments.ts";
+import { writeFast, writeSlow } from "./arguments.ts";
+
+export const listCommands = family({ group: "list", keys: firstKey, since: "1.0.0" }, {
+  lpush: {
+    arity: -3,
+    flags: writeFast,
+    summary: "Adds elements at the left end and returns the length",
+    run: pushing("left", { onlyIfExists: false }),
+  },
+  rpush: {
+    arity: -3,
+    flags: writeFast,
+    summary: "Adds elements at the right end and returns the length",
+    run: pushing("right", { onlyIfExists: false }),
+  },
+  lpushx: {
+    arity: -3,
+    flags: writeFast,
+    since: "2.2.0",
+    summary: "Adds elements at the left end if the list exists",
+    run: pushing("left", { onlyIfExists: true }),
+  },
+  rpushx: {
+    arity: -3,
+    flags: writeFast,
+    since: "2.2.0",
+    summary: "Adds elements at the right end if the list exists",
+    run: pushing("right", { onlyIfExists: true }),
+  },
+  llen: {
+    arity: 2,
+    flags: readFast,
+    summary: "Returns the number of elements",
+    run: (client, args, reply) => reply.integer(lengthOf(client, args)),
+  },
+  lindex: { arity: 3, flags: readSlow, summary: "Returns the element at an index", run: lindex },
+  lrange: {
+    arity: 4,
+    flags: readSlow,
+    summary: "Returns the elements in a range of indexes",
+    run: ({ session }, args, reply) => {
+      reply.value(getElements(session.view(), session.keys(), rangeOf(args)));
+    },
+  },
+  lpos: {
+    arity: -3,
+    flags: readSlow,
+    since: "6.0.6",
+    summary: "Returns the indexes of matching elements",
+    run: lpos,
+  },
+  lset: { arity: 4, flags: writeSlow, summary: "Replaces the element at an index", run: lset },
+  linsert: {
+    arity: 5,
+    flags: writeSlow,
+    since: "2.2.0",
+    summary: "Inserts an element before or after another",
+    run: linsert,
+  },
+  lrem: { arity: 4, flags: removeSlow, summary: "Removes matching elements", run: lrem },
+  ltrim: { arity: 4, flags: removeSlow, summary: "Keeps only a range of indexes", run: ltrim },
+});
+
+function pushing(end: ListEnd, { onlyIfExists }: { onlyIfExists: boolean }): CommandHandler {
+  return ({ session }, args, reply) => {
+    const at = session.keys();
+    const push = { key: keyAt(args, 0), end, values: args.slice(1), onlyIfExists };
+    reply.integer(session.write((tx) => pushElements(tx, at, push)));
+  };
+}
+
+function lengthOf({ session }: RespClient, args: readonly Buffer[]): number {
+  return listLength(session.view(), session.keys(), keyAt(args, 0));
+}
+
+/** Redis looks at the key before the index. Undefined: it is invalid, but the key is missing. */
+function indexOf(client: RespClient, args: readonly Buffer[]): number | undefined {
+  const isParsed = isInt64Text(argumentAt(args, 1)) || lengthOf(client, args) > 0;
+  return isParsed ? integerAt(args, 1) : undefined;
+}
+
+function rangeOf(args: readonly Buffer[]): ListRange {
+  return { key: keyAt(args, 0), start: integerAt(args, 1), stop: integerAt(args, 2) };
+}
+
+function lindex(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
+  const { session } = client;
+  const index = indexOf(client, args);
+  if (index === undefined) reply.null();
+  else reply.bulkOrNull(getElement(session.view(), session.keys(), { key: keyAt(args, 0), index }));
+}
+
+function lset(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
+  const index = indexOf(client, args);
+  if (index === undefined) throw new ReplyError(noSuchKey);
+  const at = client.session.keys();
+  const change = { key: keyAt(args, 0), index, value: argumentAt(args, 2) };
+  client.session.write((tx) => setElement(tx, at, change));
+  reply.ok();
+}
+
+function lpos({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
+  const value = argumentAt(args, 1);
+  const search = { key: keyAt(args, 0), value, rank: 1, count: 1, comparedMax: 0 };
+  let hasCount = false;
+  for (let at = 2; at < args.length; at += 2) {
+    const word = wordAt(args, at);
+    const bounds = { lowest: 0, error: `ERR ${word} can't be negative` };
+    if (at + 1 === args.length) throw syntaxError();
+    if (word === "RANK") search.rank = rankAt(args, at + 1);
+    else if (word === "COUNT") search.count = integerFrom(args, at + 1, bounds);
+    else if (word === "MAXLEN") search.comparedMax = integerFrom(args, at + 1, bounds);
+    else throw syntaxError();
+    hasCount ||= word === "COUNT";
+  }
+  const indexes = findElements(session.view(), session.keys(), search);
+  reply.value(hasCount ? indexes : indexes[0]);
+}
+
+function rankAt(args: readonly Buffer[], at: number): number {
+  const rank = integerAt(args, at);
+  if (rank !== 0) return rank;
+  throw new ReplyError(
+    "ERR RANK can't be zero: use 1 to start from the first match, 2 from the second ... " +
+      "or use negative to start from the end of the list",
+  );
+}
+
+function linsert({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
+  const isAfter = isWord(args[1], "AFTER");
+  if (!isAfter && !isWord(args[1], "BEFORE")) throw syntaxError();
+  const at = session.keys();
+  const [key, pivot, value] = [keyAt(args, 0), argumentAt(args, 2), argumentAt(args, 3)];
+  reply.integer(session.write((tx) => insertElement(tx, at, { key, pivot, value, isAfter })));
+}
+
+function lrem({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
+  const at = session.keys();
+  const removal = { key: keyAt(args, 0), count: integerAt(args, 1), value: argumentAt(args, 2) };
+  reply.integer(session.write((tx) => removeElements(tx, at, removal)));
+}
+
+function ltrim({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
+  const [at, range] = [session.keys(), rangeOf(args)];
+  session.write((tx) => trimList(tx, at, range));
+  reply.ok();
+}
