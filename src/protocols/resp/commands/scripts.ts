@@ -3,6 +3,7 @@ import { countedField } from "../../../engine/scripts/redis-library.ts";
 import type { Script } from "../../../engine/scripts/script.ts";
 import { Table } from "../../../lua/runtime/values.ts";
 import type { Value } from "../../../lua/runtime/values.ts";
+import { countedKeys } from "../command-keys.ts";
 import type { CommandHandler, RespClient } from "../command.ts";
 import { ReplyError } from "../reply-error.ts";
 import type { ReplyWriter, RespVersion } from "../reply-writer.ts";
@@ -80,13 +81,6 @@ function remember({ server }: RespClient, args: readonly Buffer[]): undefined {
   server.engine.scripts.remember(keyAt(args, 0));
 }
 
-function findKeys(args: readonly Buffer[]): readonly number[] {
-  const count = Number(String(args[1]));
-  const places: number[] = [];
-  if (count <= args.length - 2) for (let at = 0; at < count; at++) places.push(2 + at);
-  return places;
-}
-
 function evaluating(name: string) {
   const [hasSource, isReadOnlyForm] = [!name.includes("sha"), name.endsWith("_ro")];
   const run: CommandHandler = (client, args, reply) => {
@@ -113,7 +107,7 @@ function evaluating(name: string) {
   };
   const flags = isReadOnlyForm ? (["readonly", ...evalFlags] as const) : evalFlags;
   const prepare = hasSource ? { prepare: remember } : {};
-  return { arity: -3, flags, writes: () => !isReadOnlyForm, findKeys, ...prepare, run };
+  return { arity: -3, flags, writes: () => !isReadOnlyForm, ...countedKeys(2), ...prepare, run };
 }
 
 function evaluate(
