@@ -8,6 +8,7 @@ import type { ReplyWriter, RespVersion } from "../reply-writer.ts";
 const DEPTH_MAX = 1_000;
 const ELEMENT_BYTES = 64;
 const LINE_STEPS = 50;
+const TABLE_STEPS = 20;
 
 export interface Output {
   readonly reply: ReplyWriter;
@@ -64,6 +65,7 @@ function writeTyped(reply: ReplyWriter, header: string, text: string): void {
 
 function writeCollection(table: Table, output: Output, depth: number): void {
   const { reply } = output;
+  spend(TABLE_STEPS);
   const [map, set] = [table.get("map"), table.get("set")];
   let elements: readonly Value[];
   if (map instanceof Table) {

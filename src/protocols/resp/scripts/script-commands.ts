@@ -3,6 +3,7 @@
  * and their handlers write RESP as always.
  */
 import { must } from "../../../base/assert.ts";
+import { bufferView } from "../../../base/buffer-view.ts";
 import { isCronosError } from "../../../base/errors.ts";
 import { tooManyItems } from "../../../engine/operations/item-limit.ts";
 import type { ScriptHost } from "../../../engine/scripts/redis-library.ts";
@@ -24,6 +25,8 @@ import { replyToLua } from "./reply-to-lua.ts";
 
 /** Up to this length, a loop is faster than a call out of the VM. */
 const SHORT_BYTES_MAX = 48;
+const SLAB_BYTES = 16 * 1024;
+const NAMES_MAX = 1_000;
 
 /** Scripts may call these, besides the commands that take part in transactions. */
 const harmless: ReadonlySet<string> = new Set(
@@ -34,6 +37,10 @@ const harmless: ReadonlySet<string> = new Set(
 const allowedByName = new Map<string, boolean>();
 /** Scripts are never nested, so one writer serves all. */
 let writer = new ReplyWriter();
+/** Short arguments are cut from this memory. */
+const slab = { memory: new ArrayBuffer(SLAB_BYTES), used: 0 };
+/** The bytes of command names, as scripts spell them. */
+const names = new Map<string, Buffer>();
 
 export class ScriptCommands implements ScriptHost {
   lastCommand: CountedCommand | undefined;
@@ -80,11 +87,14 @@ export class ScriptCommands implements ScriptHost {
 
   #parse(words: readonly string[]): CountedCommand | undefined {
     const { table, clients } = this.#client.server;
-    const name = bytesOf(words[0] as string);
+    const word = words[0] as string;
+    const known = names.get(word);
+    const name = known ?? Buffer.alloc(word.length, word, "latin1");
     const spec = table.find(name);
     if (spec === undefined) return undefined;
-    const args: Buffer[] = [];
-    for (let at = 1; at < words.length; at++) args.push(bytesOf(words[at] as string));
+    if (known === undefined && names.size < NAMES_MAX) names.set(name.toString("latin1"), name);
+    const args = new Array<Buffer>(words.length - 1);
+    for (let at = 1; at < words.length; at++) args[at - 1] = bytesOf(words[at] as string);
     const named = withSecondWord(spec, args);
     if (named.subcommands !== undefined && args.length > 0) return undefined;
     return { name, spec, args, counts: clients.stats.of(named.name), isOfScript: true };
@@ -148,7 +158,12 @@ function isCatchable(error: unknown): boolean {
 
 function bytesOf(word: string): Buffer {
   if (word.length > SHORT_BYTES_MAX) return Buffer.from(word, "latin1");
-  const bytes = Buffer.allocUnsafe(word.length);
+  if (slab.used + word.length > SLAB_BYTES) {
+    slab.memory = new ArrayBuffer(SLAB_BYTES);
+    slab.used = 0;
+  }
+  const bytes = bufferView(slab.memory, slab.used, word.length);
+  slab.used += word.length;
   for (let at = 0; at < word.length; at++) bytes[at] = word.charCodeAt(at);
   return bytes;
 }
