@@ -41,3 +41,18 @@ test("the cache is bounded, and keeps a script that is in use", async (t) => {
   }
   assert.deepEqual([scripts.cached.count, scripts.has(session, unused.sha)], [1_000, false]);
 });
+
+test("run() restores the session's namespace, however the script ends", async (t) => {
+  const { engine } = await memoryEngine();
+  t.after(() => engine.close());
+  const [{ scripts }, session] = [engine, engine.openSession()];
+  const host = { call: () => void session.enterNamespace("other"), mayCall: () => true };
+  const run = (rest: string): string => {
+    const script = scripts.compile(session, `redis.call('x') ${rest}`);
+    const convert = (): string => session.namespaceName;
+    return scripts.run(session, { script, host, keys: [], args: [], convert });
+  };
+  assert.deepEqual([run(""), session.namespaceName], ["other", "global"]);
+  assert.throws(() => run("string.rep('a', 2^30)"), { code: "TOO_LARGE" });
+  assert.equal(session.namespaceName, "global");
+});
