@@ -112,3 +112,14 @@ test("after READONLY a follower runs EVAL_RO itself, and passes EVAL on", async 
   await client.check(["EVAL_RO", source, "0"], "$3\r\nold\r\n");
   await client.check(["EVAL", source, "0"], "$3\r\nnew\r\n");
 });
+
+test("a script never blocks, and waiting clients get only what it has committed", async (t) => {
+  const { connect, run } = await start(t);
+  assert.equal(await run("return tostring(redis.call('blpop', 'jobs', 0))"), "false");
+  const waiter = await connect();
+  waiter.ask("PING", "BLPOP jobs 0");
+  await waiter.expect("+PONG\r\n");
+  assert.match(await run("redis.call('lpush', 'jobs', 'x') string.rep('a', 2^30)"), /rolled back/);
+  assert.equal(await run("for i = 1, 2 do redis.call('lpush', 'jobs', i) end return 1"), "1");
+  await waiter.expect("*2\r\n$4\r\njobs\r\n$1\r\n2\r\n");
+});
