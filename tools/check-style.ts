@@ -56,6 +56,10 @@ const bannedInSource: readonly BannedWord[] = [
 const untested: Readonly<Record<string, string>> = {
   "src/models/keys/header.ts": "every test of the keys model",
   "src/models/keys/key-types.ts": "collection.test.ts",
+  "src/models/keys/sets/": "sets.test.ts",
+  "src/models/keys/sorted/": "sorted-set.fuzz.test.ts, test/conformance/redis-sets.test.ts",
+  "src/protocols/resp/commands/sets.ts": "test/conformance/redis-sets.test.ts",
+  "src/protocols/resp/commands/sorted/": "test/conformance/redis-sets.test.ts",
   "src/models/keys/rows.ts": "every test of the keys model",
   "src/lua/": "Lua programs in compile.test.ts, globals.test.ts and meter.test.ts",
   "src/engine/scripts/redis-library.ts": "protocols/resp/commands/scripts.test.ts",

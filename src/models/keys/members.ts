@@ -1,0 +1,77 @@
+/**
+ * What sets and sorted sets share: members in row keys, and random samples.
+ *
+ * A short member is the end of its row's key, and the row's value is empty. A long one has its
+ * first bytes and its SHA-256 there, and is the value.
+ */
+import { keyFromBytes, keyToBytes } from "../../base/key.ts";
+import type { Key } from "../../base/key.ts";
+import { sha256 } from "../../base/sha256.ts";
+import type { Random } from "../../ports/random.ts";
+import { ResultLimit } from "./result-limit.ts";
+
+export const LONG_MEMBER_BYTES = 1800;
+/** Drawing one member costs as much as reading so many in order. */
+const DRAW_ROWS = 32;
+
+const noBytes = new Uint8Array(0);
+
+export function memberTail(member: Key): Key {
+  if (member.length < LONG_MEMBER_BYTES) return member;
+  return member.slice(0, LONG_MEMBER_BYTES) + sha256(member);
+}
+
+export function memberValue(member: Key): Uint8Array {
+  return member.length < LONG_MEMBER_BYTES ? noBytes : keyToBytes(member);
+}
+
+export function memberOf(tail: Key, value: Uint8Array): Key {
+  return value.length === 0 ? tail : keyFromBytes(value);
+}
+
+export interface Population<T> {
+  /** At least 1. */
+  readonly size: number;
+  readonly all: () => Iterable<T>;
+  readonly draw: () => T;
+  readonly memberOf: (item: T) => Key;
+}
+
+/** `count` different items, or all if there are fewer. Negative: so many, and they may repeat. */
+export function sample<T>(from: Population<T>, count: number, random: Random): T[] {
+  const wanted = count < 0 ? -count : Math.min(count, from.size);
+  const counted = (limit = new ResultLimit()) => (item: T): T => {
+    limit.add(from.memberOf(item).length);
+    return item;
+  };
+  const all = wanted * DRAW_ROWS >= from.size ? Array.from(from.all(), counted()) : undefined;
+  const keep = counted();
+  if (count < 0) {
+    const items: T[] = [];
+    while (items.length < wanted) items.push(keep(all?.[random.below(all.length)] ?? from.draw()));
+    return items;
+  }
+  if (all !== undefined) return shuffledStart(all, wanted, random);
+  const drawn = new Map<Key, T>();
+  while (drawn.size < wanted) {
+    const item = keep(from.draw());
+    drawn.set(from.memberOf(item), item);
+  }
+  return [...drawn.values()];
+}
+
+function shuffledStart<T>(items: T[], length: number, random: Random): T[] {
+  for (let at = 0; at < length && length < items.length; at++) {
+    const other = at + random.below(items.length - at);
+    const item = items[other] as T;
+    items[other] = items[at] as T;
+    items[at] = item;
+  }
+  return items.slice(0, length);
+}
+
+/** A step of SSCAN or ZSCAN; `next` is where the following one begins, undefined at the end. */
+export interface MemberPage<T> {
+  readonly items: readonly T[];
+  readonly next: Key | undefined;
+}

@@ -1,0 +1,108 @@
+/**
+ * The rows of a set: one for each member, under a hash of it (u32) and the member (members.ts).
+ * The hash spreads members evenly, so a random position finds a random member.
+ */
+import { keyAfterPrefix, keyU32 } from "../../../base/key.ts";
+import type { Key } from "../../../base/key.ts";
+import type { Random } from "../../../ports/random.ts";
+import type { Transaction } from "../../../shard/transaction.ts";
+import type { ReadView, Row } from "../../../store/base-tree.ts";
+import type { Collection } from "../collection.ts";
+import { isRowThere } from "../damaged-key.ts";
+import { memberOf, memberTail, memberValue, sample } from "../members.ts";
+import type { MemberPage } from "../members.ts";
+
+const HASH_BYTES = 4;
+/** A member behind a wide gap would be found more often, so one of so many is drawn. */
+const WINDOW_ROWS = 32;
+
+export class MemberSet {
+  readonly collection: Collection;
+  readonly #view: ReadView;
+
+  /** Changes must be made in `view`, and end with collection.save(). */
+  constructor(view: ReadView, collection: Collection) {
+    this.#view = view;
+    this.collection = collection;
+  }
+
+  get size(): number {
+    return this.collection.count;
+  }
+
+  has(member: Key): boolean {
+    return isRowThere(this.#view, this.#rowOf(member));
+  }
+
+  /** Returns whether it is new. */
+  add(tx: Transaction, member: Key): boolean {
+    const row = this.#rowOf(member);
+    if (this.size > 0 && isRowThere(tx, row)) return false;
+    tx.put(row, memberValue(member));
+    this.collection.count++;
+    return true;
+  }
+
+  /** Returns whether it was there. */
+  remove(tx: Transaction, member: Key): boolean {
+    const row = this.#rowOf(member);
+    if (!isRowThere(tx, row)) return false;
+    tx.delete(row);
+    this.collection.count--;
+    return true;
+  }
+
+  *members(): Generator<Key> {
+    for (const row of this.#rows("", this.size)) yield this.#memberOf(row);
+  }
+
+  page(from: Key, limit: number): MemberPage<Key> {
+    const rows = [...this.#rows(from, limit + 1)];
+    const next = rows[limit]?.[0].slice(this.collection.prefix.length);
+    return { items: rows.slice(0, limit).map((row) => this.#memberOf(row)), next };
+  }
+
+  /** See sample() in members.ts. */
+  sample(count: number, random: Random): Key[] {
+    const { size } = this;
+    // Members can be chosen to have the same hash. A window that grows still reaches them all.
+    let window = WINDOW_ROWS;
+    const seen = new Set<Key>();
+    const draw = (): Key => {
+      const member = this.#after(keyU32(random.below(2 ** 32)), random.below(window) % size);
+      if (seen.has(member)) window++;
+      else seen.add(member);
+      return member;
+    };
+    const all = () => this.members();
+    return sample({ size, all, draw, memberOf: (member) => member }, count, random);
+  }
+
+  /** The member so many rows after a position, continuing at the start. */
+  #after(position: Key, rows: number): Key {
+    const found = [...this.#rows(position, rows + 1)];
+    const row = found[rows] ?? [...this.#rows("", rows + 1 - found.length)].at(-1);
+    return this.#memberOf(row as Row);
+  }
+
+  #rows(from: Key, limit: number): Iterable<Row> {
+    const { prefix } = this.collection;
+    return this.#view.range(prefix + from, keyAfterPrefix(prefix), { limit });
+  }
+
+  #memberOf([row, value]: Row): Key {
+    return memberOf(row.slice(this.collection.prefix.length + HASH_BYTES), value);
+  }
+
+  #rowOf(member: Key): Key {
+    const tail = memberTail(member);
+    return this.collection.prefix + keyU32(hashOf(tail)) + tail;
+  }
+}
+
+/** FNV-1a, mixed once more because members often differ in their last byte. It is stored. */
+function hashOf(tail: Key): number {
+  let hash = 0x811c9dc5;
+  for (let at = 0; at < tail.length; at++) hash = Math.imul(hash ^ tail.charCodeAt(at), 0x01000193);
+  return Math.imul(hash ^ (hash >>> 15), 0x9e3779b1) >>> 0;
+}

@@ -1,0 +1,96 @@
+/** Unions, intersections and differences of sorted sets. A plain set counts with scores of 1. */
+import { compareKeys } from "../../../base/key.ts";
+import type { Key } from "../../../base/key.ts";
+import type { ReadView } from "../../../store/base-tree.ts";
+import { headerType, keyTypes } from "../header.ts";
+import { findHeader } from "../keys.ts";
+import type { KeyContext } from "../keys.ts";
+import { ResultLimit } from "../result-limit.ts";
+import { readSet } from "../sets/sets.ts";
+import type { SetOperation } from "../sets/sets.ts";
+import type { Scored, SortedSet } from "./sorted-set.ts";
+import { listScored, readSorted } from "./sorted-sets.ts";
+
+export type ScoredSource = Pick<SortedSet, "size" | "scoreOf" | "all">;
+
+export interface Combination {
+  readonly operation: SetOperation;
+  readonly sources: readonly ScoredSource[];
+  readonly weights?: readonly number[] | undefined;
+  readonly aggregate?: keyof typeof aggregates | undefined;
+}
+
+/** As in Redis, infinity minus infinity is 0, and a NaN from a weight of 0 never wins. */
+const aggregates = {
+  sum: (a: number, b: number): number => a + b || 0,
+  min: (a: number, b: number): number => (b < a ? b : a),
+  max: (a: number, b: number): number => (b > a ? b : a),
+};
+
+const empty: ScoredSource = { size: 0, scoreOf: () => undefined, all: () => [] };
+
+export function readScoredSource(view: ReadView, keys: KeyContext, key: Key): ScoredSource {
+  const header = findHeader(view, keys, key);
+  const set = header && headerType(header) === keyTypes.set && readSet(view, keys, key);
+  if (!set) return readSorted(view, keys, key) ?? empty;
+  return {
+    size: set.size,
+    scoreOf: (member) => (set.has(member) ? 1 : undefined),
+    *all() {
+      for (const member of set.members()) yield { member, score: 1 };
+    },
+  };
+}
+
+/** The result in order. */
+export function combineSorted(combination: Combination): Scored[] {
+  const entries = listScored(combined(combination));
+  return entries.sort((a, b) => a.score - b.score || compareKeys(a.member, b.member));
+}
+
+/** The result in any order. */
+export function combined(combination: Combination): Iterable<Scored> {
+  const { operation, sources, weights, aggregate = "sum" } = combination;
+  if (operation === "diff") return difference(sources);
+  // Sums round as in Redis if the smallest source comes first.
+  const weighted = sources
+    .map((source, at) => ({ source, weight: weights?.[at] ?? 1 }))
+    .sort((a, b) => a.source.size - b.source.size);
+  return (operation === "union" ? union : intersection)(weighted, aggregates[aggregate]);
+}
+
+type Weighted = readonly { readonly source: ScoredSource; readonly weight: number }[];
+type Join = typeof aggregates.sum;
+
+function* difference([first = empty, ...others]: readonly ScoredSource[]): Generator<Scored> {
+  for (const entry of first.all()) {
+    if (others.every((source) => source.scoreOf(entry.member) === undefined)) yield entry;
+  }
+}
+
+function* union(sources: Weighted, join: Join): Generator<Scored> {
+  const limit = new ResultLimit();
+  const scores = new Map<Key, number>();
+  for (const { source, weight } of sources) {
+    for (const { member, score } of source.all()) {
+      const own = score * weight || 0;
+      const before = scores.get(member);
+      if (before === undefined) limit.add(member.length);
+      scores.set(member, before === undefined ? own : join(before, own));
+    }
+  }
+  for (const [member, score] of scores) yield { member, score };
+}
+
+function* intersection([first, ...others]: Weighted, join: Join): Generator<Scored> {
+  if (first === undefined) return;
+  for (const { member, score: own } of first.source.all()) {
+    let score = own * first.weight || 0;
+    const isInAll = others.every(({ source, weight }) => {
+      const other = source.scoreOf(member);
+      if (other !== undefined) score = join(score, other * weight);
+      return other !== undefined;
+    });
+    if (isInAll) yield { member, score };
+  }
+}

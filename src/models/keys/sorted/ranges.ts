@@ -1,0 +1,64 @@
+/** Ranges of a sorted set: by rank, by score, or by member where all scores are equal. */
+import { keyAfterPrefix } from "../../../base/key.ts";
+import type { Key } from "../../../base/key.ts";
+import { lastPlace } from "./rank-index.ts";
+import { scoreKey } from "./scores.ts";
+import { allPlaces } from "./sorted-set.ts";
+import type { Places, Slice, SortedSet } from "./sorted-set.ts";
+
+export interface Bound<T> {
+  readonly value: T;
+  readonly isExclusive: boolean;
+}
+
+export type MemberBound = Bound<Key> | "first" | "last";
+
+export type ValueRange =
+  | { readonly by: "score"; readonly min: Bound<number>; readonly max: Bound<number> }
+  | { readonly by: "lex"; readonly min: MemberBound; readonly max: MemberBound };
+
+/** Ranks include both ends; negative ones count from the end. */
+export type SortedRange =
+  | ValueRange
+  | { readonly by: "rank"; readonly min: number; readonly max: number };
+
+export interface RangeQuery {
+  readonly range: SortedRange;
+  /** From the highest score down; ranks then count from there, too. */
+  readonly reverse?: boolean;
+  /** Not for ranks. A negative offset selects nothing, a negative count everything. */
+  readonly offset?: number;
+  readonly count?: number;
+}
+
+export function sliceOf(set: SortedSet, query: RangeQuery): Slice {
+  const { range, reverse = false, offset = 0, count = -1 } = query;
+  const { size } = set;
+  if (range.by !== "rank") {
+    const limit = offset < 0 ? 0 : count < 0 ? size : Math.min(count, size);
+    const skip = Math.max(0, Math.min(offset, size));
+    return { places: placesOf(set, range), reverse, skip, limit };
+  }
+  const skip = Math.min(size, Math.max(0, range.min < 0 ? size + range.min : range.min));
+  const last = Math.min(size - 1, range.max < 0 ? size + range.max : range.max);
+  return { places: allPlaces, reverse, skip, limit: Math.max(0, last - skip + 1) };
+}
+
+export function placesOf(set: SortedSet, range: ValueRange): Places {
+  if (range.by === "score") {
+    const { min, max } = range;
+    return { start: scoreBound(min, min.isExclusive), end: scoreBound(max, !max.isExclusive) };
+  }
+  const { score } = set.at(0);
+  const placeOf = (bound: MemberBound, isMin: boolean): Key => {
+    if (typeof bound === "string") return bound === "first" ? "" : lastPlace;
+    const side = bound.isExclusive === isMin ? "after" : "before";
+    return set.boundAt({ member: bound.value, score }, side);
+  };
+  return { start: placeOf(range.min, true), end: placeOf(range.max, false) };
+}
+
+function scoreBound({ value }: Bound<number>, isAfter: boolean): Key {
+  if (!isAfter) return value === -Infinity ? "" : scoreKey(value);
+  return value === Infinity ? lastPlace : (keyAfterPrefix(scoreKey(value)) as Key);
+}

@@ -1,0 +1,222 @@
+/**
+ * Ranks in a sorted set. Its ordered rows are divided into *blocks* of consecutive places, and a
+ * B-tree counts the members of each. A rank is the sum on one path, plus a scan of one block.
+ *
+ *   state in the header   nothing while there is one block; otherwise
+ *                         u32 root, u32 next id, i8 head delta, the end of the first block
+ *
+ * Queues take from the first block. Changes there are collected in the header, as the *head
+ * delta*, so most of them read and write no node.
+ *
+ * Invariants: every block but the first has a member. Empty blocks and nodes are removed; sparse
+ * ones are not merged, since they only make scans shorter.
+ */
+import { asBuffer } from "../../../base/as-buffer.ts";
+import { latin1Of } from "../../../base/buffer-view.ts";
+import { CronosError } from "../../../base/errors.ts";
+import { keyU32, sharedBytes } from "../../../base/key.ts";
+import type { Key } from "../../../base/key.ts";
+import type { Transaction } from "../../../shard/transaction.ts";
+import type { ReadView } from "../../../store/base-tree.ts";
+import type { Collection } from "../collection.ts";
+import { RankNode } from "./rank-node.ts";
+import type { Slot } from "./rank-node.ts";
+
+export const BLOCK_ROWS_MAX = 128;
+const SLOTS_MAX = 48;
+const HEAD_DELTA_MAX = 48;
+const HEAD_END_AT = 9;
+
+/** The kinds of rows of a sorted set, behind its prefix. */
+export const sortedRows = { counts: "c", member: "m", shape: "n", order: "s" } as const;
+/** Behind all places: no score has this key. */
+export const lastPlace: Key = "\xff\xff";
+
+const noBytes = Buffer.alloc(0);
+
+interface Step {
+  readonly node: RankNode;
+  readonly at: number;
+}
+
+/** The start of a block, and the number of members before it. */
+export interface Block {
+  readonly start: Key;
+  readonly rank: number;
+}
+
+export class RankIndex {
+  readonly #view: ReadView;
+  readonly #collection: Collection;
+  /** Those that this command has read or made. */
+  #nodes: Map<number, RankNode> | undefined;
+  /** 0: there is one block. */
+  #root = 0;
+  #nextId = 1;
+  #headDelta = 0;
+  #headEnd: Key = "";
+
+  constructor(view: ReadView, collection: Collection) {
+    this.#view = view;
+    this.#collection = collection;
+    const { state } = collection;
+    if (state.length === 0) return;
+    this.#root = state.readUInt32LE(0);
+    this.#nextId = state.readUInt32LE(4);
+    this.#headDelta = state.readInt8(8);
+    this.#headEnd = latin1Of(state, HEAD_END_AT, state.length);
+  }
+
+  /** The block that has a place, or the member with a rank. */
+  blockOf(target: Key | number): Block {
+    let start = "";
+    let rank = 0;
+    for (let id = this.#root; id !== 0; ) {
+      const node = this.#node(id);
+      const last = typeof target === "string" ? node.find(target) : node.length - 1;
+      let at = 0;
+      for (; at < last; at++) {
+        const count = node.countAt(at) + (at === 0 && start === "" ? this.#headDelta : 0);
+        if (typeof target === "number" && target < rank + count) break;
+        rank += count;
+      }
+      if (at > 0) start = node.startAt(at);
+      id = node.childAt(at);
+    }
+    return { start, rank };
+  }
+
+  /** To be called when a row was added or removed, and the collection has counted it. */
+  count(place: Key, delta: 1 | -1): void {
+    if (this.#root === 0) {
+      const { count } = this.#collection;
+      if (count <= BLOCK_ROWS_MAX) return;
+      this.#root = this.#newNode([{ start: "", child: 0, count }]).child;
+      return this.#change("", 0);
+    }
+    const isInHead = place < this.#headEnd;
+    if (isInHead) this.#headDelta += delta;
+    if (isInHead && Math.abs(this.#headDelta) < HEAD_DELTA_MAX) return;
+    if (this.#headDelta !== 0) this.#change("", this.#headDelta);
+    this.#headDelta = 0;
+    if (!isInHead) this.#change(place, delta);
+  }
+
+  /** Writes the nodes, and the collection's state. */
+  save(tx: Transaction): void {
+    for (const node of this.#nodes?.values() ?? []) {
+      if (node.changed === "nothing") continue;
+      const store = (kind: Key, value: Buffer): void => {
+        if (node.length === 0) tx.delete(this.#rowOf(kind, node.id));
+        else tx.put(this.#rowOf(kind, node.id), value);
+      };
+      store(sortedRows.counts, node.counts);
+      if (node.changed === "shape") store(sortedRows.shape, node.shape);
+      node.changed = "nothing";
+    }
+    this.#collection.state = this.#root === 0 ? noBytes : this.#state();
+  }
+
+  #state(): Buffer {
+    const end = this.#headEnd;
+    const state = Buffer.allocUnsafe(HEAD_END_AT + end.length);
+    state.writeUInt32LE(this.#root, 0);
+    state.writeUInt32LE(this.#nextId, 4);
+    state.writeInt8(this.#headDelta, 8);
+    for (let at = 0; at < end.length; at++) state[HEAD_END_AT + at] = end.charCodeAt(at);
+    return state;
+  }
+
+  #change(place: Key, delta: number): void {
+    const path = this.#pathTo(place);
+    for (const { node, at } of path) node.addToCount(at, delta);
+    const block = path.at(-1);
+    if (block === undefined) return;
+    const count = block.node.countAt(block.at);
+    if (count > 0 && count <= BLOCK_ROWS_MAX) return;
+    this.#replace(path, count === 0 ? [] : this.#halves(path, count));
+    while (this.#root !== 0 && this.#node(this.#root).length === 1) {
+      const root = this.#node(this.#root);
+      this.#root = root.childAt(0);
+      root.slots = [];
+    }
+    this.#headEnd = this.#pathTo("").findLast(({ node }) => node.length > 1)?.node.startAt(1) ?? "";
+  }
+
+  #pathTo(place: Key): Step[] {
+    const path: Step[] = [];
+    for (let id = this.#root; id !== 0; ) {
+      const node = this.#node(id);
+      const at = node.find(place);
+      path.push({ node, at });
+      id = node.childAt(at);
+    }
+    return path;
+  }
+
+  /** Splits a block, at the shortest key between its two middle rows. */
+  #halves(path: readonly Step[], count: number): Slot[] {
+    const bounded = path.findLast(({ at }) => at > 0);
+    const start = bounded?.node.startAt(bounded.at) ?? "";
+    const order = this.#collection.prefix + sortedRows.order;
+    const half = count >> 1;
+    const rows = [...this.#view.range(order + start, order + lastPlace, { limit: half + 1 })];
+    const before = rows[half - 1]?.[0];
+    const after = rows[half]?.[0];
+    if (before === undefined || after === undefined) throw this.#damaged();
+    const middle = after.slice(order.length, sharedBytes(before, after) + 1);
+    return [
+      { start, child: 0, count: half },
+      { start: middle, child: 0, count: count - half },
+    ];
+  }
+
+  /** Puts none or two slots in the place of the last one of a path. */
+  #replace(path: readonly Step[], others: readonly Slot[]): void {
+    const { node, at } = path.at(-1) as Step;
+    const slots = node.slots.toSpliced(at, 1, ...others);
+    const above = path.slice(0, -1);
+    const half = slots.length > SLOTS_MAX ? slots.length >> 1 : slots.length;
+    node.slots = slots.slice(0, half);
+    if (slots.length === 0) return this.#replace(above, []);
+    if (half === slots.length) return;
+    const parent = above.at(-1);
+    const start = parent?.node.startAt(parent.at) ?? "";
+    const left = { start, child: node.id, count: sumOf(slots.slice(0, half)) };
+    const halves = [left, this.#newNode(slots.slice(half))];
+    if (parent === undefined) this.#root = this.#newNode(halves).child;
+    else this.#replace(above, halves);
+  }
+
+  /** Returns the slot that points to it. */
+  #newNode(slots: readonly Slot[]): Slot {
+    const node = new RankNode(this.#nextId++, noBytes, noBytes);
+    node.slots = slots;
+    (this.#nodes ??= new Map()).set(node.id, node);
+    return { start: slots[0]?.start ?? "", child: node.id, count: sumOf(slots) };
+  }
+
+  #node(id: number): RankNode {
+    const known = this.#nodes?.get(id);
+    if (known !== undefined) return known;
+    const shape = this.#view.get(this.#rowOf(sortedRows.shape, id));
+    const counts = this.#view.get(this.#rowOf(sortedRows.counts, id));
+    if (shape === undefined || counts === undefined) throw this.#damaged();
+    const node = new RankNode(id, asBuffer(shape), asBuffer(counts));
+    (this.#nodes ??= new Map()).set(id, node);
+    return node;
+  }
+
+  #rowOf(kind: Key, id: number): Key {
+    return this.#collection.prefix + (kind + keyU32(id));
+  }
+
+  #damaged(): CronosError {
+    const key = JSON.stringify(this.#collection.key.slice(0, 100));
+    return new CronosError("CORRUPTION", `Ranks of the sorted set ${key} do not match its rows`);
+  }
+}
+
+function sumOf(slots: readonly Slot[]): number {
+  return slots.reduce((sum, { count }) => sum + count, 0);
+}

@@ -1,0 +1,109 @@
+/**
+ * A node of the rank index. It is two rows, because its counts change with every write and its
+ * shape seldom does:
+ *
+ *   counts   for each slot u32: the members below it
+ *   shape    for each slot u32 child (0: the slot is a block), u32 end of its start; the starts
+ *
+ * A slot has the places from its start to the next one's. The first start is not looked at.
+ */
+import { latin1Of } from "../../../base/buffer-view.ts";
+import type { Key } from "../../../base/key.ts";
+
+const COUNT_BYTES = 4;
+const SLOT_BYTES = 8;
+
+export interface Slot {
+  readonly start: Key;
+  readonly child: number;
+  readonly count: number;
+}
+
+export class RankNode {
+  readonly id: number;
+  shape: Buffer;
+  counts: Buffer;
+  /** What has to be stored. */
+  changed: "nothing" | "counts" | "shape" = "nothing";
+
+  constructor(id: number, shape: Buffer, counts: Buffer) {
+    this.id = id;
+    this.shape = shape;
+    this.counts = counts;
+  }
+
+  get length(): number {
+    return this.counts.length / COUNT_BYTES;
+  }
+
+  countAt(at: number): number {
+    return this.counts.readUInt32LE(COUNT_BYTES * at);
+  }
+
+  childAt(at: number): number {
+    return this.shape.readUInt32LE(SLOT_BYTES * at);
+  }
+
+  startAt(at: number): Key {
+    return latin1Of(this.shape, this.#startOffset(at), this.#startOffset(at + 1));
+  }
+
+  /** The slot that has the place. */
+  find(place: Key): number {
+    let low = 1;
+    let high = this.length;
+    while (low < high) {
+      const middle = (low + high) >> 1;
+      if (this.#isBefore(place, middle)) high = middle;
+      else low = middle + 1;
+    }
+    return low - 1;
+  }
+
+  addToCount(at: number, delta: number): void {
+    if (this.changed === "nothing") {
+      const stored = this.counts;
+      this.counts = Buffer.allocUnsafe(stored.length);
+      this.counts.set(stored);
+      this.changed = "counts";
+    }
+    this.counts.writeUInt32LE(this.countAt(at) + delta, COUNT_BYTES * at);
+  }
+
+  get slots(): readonly Slot[] {
+    return Array.from({ length: this.length }, (_, at) => {
+      return { start: this.startAt(at), child: this.childAt(at), count: this.countAt(at) };
+    });
+  }
+
+  /** Without slots the node is deleted. */
+  set slots(slots: readonly Slot[]) {
+    const starts = slots.map(({ start }) => start).join("");
+    let end = SLOT_BYTES * slots.length;
+    this.shape = Buffer.allocUnsafe(end + starts.length);
+    this.counts = Buffer.allocUnsafe(COUNT_BYTES * slots.length);
+    this.shape.write(starts, end, "latin1");
+    for (const [at, { start, child, count }] of slots.entries()) {
+      end += start.length;
+      this.shape.writeUInt32LE(child, SLOT_BYTES * at);
+      this.shape.writeUInt32LE(end, SLOT_BYTES * at + 4);
+      this.counts.writeUInt32LE(count, COUNT_BYTES * at);
+    }
+    this.changed = "shape";
+  }
+
+  #startOffset(at: number): number {
+    return at === 0 ? SLOT_BYTES * this.length : this.shape.readUInt32LE(SLOT_BYTES * at - 4);
+  }
+
+  #isBefore(place: Key, at: number): boolean {
+    const from = this.#startOffset(at);
+    const length = this.#startOffset(at + 1) - from;
+    for (let i = 0; i < length; i++) {
+      if (i === place.length) return true;
+      const difference = place.charCodeAt(i) - (this.shape[from + i] as number);
+      if (difference !== 0) return difference < 0;
+    }
+    return false;
+  }
+}

@@ -1,0 +1,208 @@
+/**
+ * The rows of a sorted set. Each member (members.ts) has two, beside those of rank-index.ts:
+ *
+ *   "m" member          its score, f64
+ *   "s" score member    empty, or the member if it is long; score and member are its *place*
+ *
+ * Long members with the same score and the same first bytes are *tied*: their rows are in the order
+ * of their hashes. A reader sorts them, and takes the n-th of these rows for the n-th member.
+ */
+import { asBuffer } from "../../../base/as-buffer.ts";
+import { compareKeys, keyAfterPrefix, keyFromBytes } from "../../../base/key.ts";
+import type { Key } from "../../../base/key.ts";
+import type { Random } from "../../../ports/random.ts";
+import type { Transaction } from "../../../shard/transaction.ts";
+import type { RangeOptions, ReadView, Row } from "../../../store/base-tree.ts";
+import type { Collection } from "../collection.ts";
+import { LONG_MEMBER_BYTES, memberTail, memberValue, sample } from "../members.ts";
+import type { MemberPage } from "../members.ts";
+import { ResultLimit } from "../result-limit.ts";
+import { BLOCK_ROWS_MAX, lastPlace, RankIndex, sortedRows } from "./rank-index.ts";
+import { readScoreKey, SCORE_BYTES, scoreKey } from "./scores.ts";
+
+export interface Scored {
+  readonly member: Key;
+  readonly score: number;
+}
+
+/** The places with start <= place < end. */
+export interface Places {
+  readonly start: Key;
+  readonly end: Key;
+}
+
+/** Members in order: those of `places`, from one of its ends, without the first `skip`. */
+export interface Slice {
+  readonly places: Places;
+  readonly reverse: boolean;
+  readonly skip: number;
+  readonly limit: number;
+}
+
+export const allPlaces: Places = { start: "", end: lastPlace };
+
+export class SortedSet {
+  readonly collection: Collection;
+  readonly #view: ReadView;
+  readonly #members: Key;
+  readonly #order: Key;
+  #index: RankIndex | undefined;
+
+  /** Changes must be made in `view`, and end with save(). */
+  constructor(view: ReadView, collection: Collection) {
+    this.#view = view;
+    this.collection = collection;
+    this.#members = collection.prefix + sortedRows.member;
+    this.#order = collection.prefix + sortedRows.order;
+  }
+
+  get size(): number {
+    return this.collection.count;
+  }
+
+  scoreOf(member: Key): number | undefined {
+    const row = this.size === 0 ? undefined : this.#view.get(this.#members + memberTail(member));
+    return row && asBuffer(row).readDoubleLE(0);
+  }
+
+  /** `before` is the member's score until now. */
+  set(tx: Transaction, { member, score }: Scored, before: number | undefined): void {
+    const tail = memberTail(member);
+    if (before !== undefined) this.#removePlace(tx, scoreKey(before) + tail);
+    tx.reserve(this.#members + tail, SCORE_BYTES).writeDoubleLE(score + 0);
+    const place = scoreKey(score) + tail;
+    tx.put(this.#order + place, memberValue(member));
+    this.collection.count++;
+    this.#ranks.count(place, 1);
+  }
+
+  /** Of a member that is there with this score. */
+  remove(tx: Transaction, { member, score }: Scored): void {
+    const tail = memberTail(member);
+    tx.delete(this.#members + tail);
+    this.#removePlace(tx, scoreKey(score) + tail);
+  }
+
+  save(tx: Transaction, event: string): void {
+    this.#index?.save(tx);
+    this.collection.save(tx, event);
+  }
+
+  /** The bound just before or just after a member, which need not exist. */
+  boundAt({ member, score }: Scored, side: "before" | "after"): Key {
+    if (member.length < LONG_MEMBER_BYTES) {
+      return scoreKey(score) + member + (side === "after" ? "\0" : "");
+    }
+    const head = scoreKey(score) + member.slice(0, LONG_MEMBER_BYTES);
+    for (const [row, tied] of this.#tied(this.#order + head)) {
+      if (side === "after" ? tied > member : tied >= member) return row.slice(this.#order.length);
+    }
+    return keyAfterPrefix(head) as Key;
+  }
+
+  /** The number of members before a bound. */
+  rankOf(bound: Key): number {
+    if (bound === "") return 0;
+    if (bound === lastPlace) return this.size;
+    const { start, rank } = this.#ranks.blockOf(bound);
+    return rank + [...this.#rows({ start, end: bound })].length;
+  }
+
+  countIn({ start, end }: Places): number {
+    return start < end ? this.rankOf(end) - this.rankOf(start) : 0;
+  }
+
+  /** Members may be removed while it is read. */
+  *read(slice: Slice): Generator<Scored> {
+    const near = slice.skip < BLOCK_ROWS_MAX ? slice : this.#afterSkip(slice);
+    const limit = Math.min(near.skip + near.limit, this.size);
+    const memberAt = this.#order.length + SCORE_BYTES;
+    let tied: ReadonlyMap<Key, Key> | undefined;
+    let { skip } = near;
+    for (const [row, value] of this.#rows(near.places, { reverse: near.reverse, limit })) {
+      if (skip-- > 0) continue;
+      if (value.length > 0 && tied?.has(row) !== true) {
+        tied = this.#tied(row.slice(0, memberAt + LONG_MEMBER_BYTES));
+      }
+      const member = value.length > 0 ? (tied?.get(row) as Key) : row.slice(memberAt);
+      yield { member, score: readScoreKey(row, this.#order.length) };
+    }
+  }
+
+  all(): Iterable<Scored> {
+    return this.read({ places: allPlaces, reverse: false, skip: 0, limit: this.size });
+  }
+
+  /** The member with a rank that exists. */
+  at(rank: number): Scored {
+    const [found] = this.read({ places: allPlaces, reverse: false, skip: rank, limit: 1 });
+    return found as Scored;
+  }
+
+  /** In the order of the members, which a change of scores does not disturb. */
+  page(from: Key, limit: number): MemberPage<Scored> {
+    const start = this.#members;
+    const rows = [...this.#view.range(start + from, keyAfterPrefix(start), { limit: limit + 1 })];
+    const items = rows.slice(0, limit).map(([row, value]) => {
+      const score = asBuffer(value).readDoubleLE(0);
+      const tail = row.slice(start.length);
+      const isLong = tail.length > LONG_MEMBER_BYTES;
+      const long = isLong ? this.#view.get(this.#order + scoreKey(score) + tail) : undefined;
+      return { member: long === undefined ? tail : keyFromBytes(long), score };
+    });
+    return { items, next: rows[limit]?.[0].slice(start.length) };
+  }
+
+  /** See sample() in members.ts. */
+  sample(count: number, random: Random): Scored[] {
+    const { size } = this;
+    const all = () => this.all();
+    const draw = () => this.at(random.below(size));
+    return sample({ size, all, draw, memberOf: ({ member }) => member }, count, random);
+  }
+
+  get #ranks(): RankIndex {
+    return (this.#index ??= new RankIndex(this.#view, this.collection));
+  }
+
+  #removePlace(tx: Transaction, place: Key): void {
+    tx.delete(this.#order + place);
+    this.collection.count--;
+    this.#ranks.count(place, -1);
+  }
+
+  /** The same members, by a bound instead of a long skip. */
+  #afterSkip({ places: { start, end }, reverse, skip, limit }: Slice): Slice {
+    const places = reverse
+      ? { start, end: this.#placeAt(this.rankOf(end) - skip) }
+      : { start: this.#placeAt(this.rankOf(start) + skip), end };
+    return { places, reverse, skip: 0, limit };
+  }
+
+  #placeAt(rank: number): Key {
+    if (rank <= 0) return "";
+    if (rank >= this.size) return lastPlace;
+    const { start, rank: first } = this.#ranks.blockOf(rank);
+    const rows = [...this.#rows({ start, end: lastPlace }, { limit: rank - first + 1 })];
+    return rows.at(-1)?.[0].slice(this.#order.length) ?? lastPlace;
+  }
+
+  #rows({ start, end }: Places, options?: RangeOptions): Iterable<Row> {
+    return start < end ? this.#view.range(this.#order + start, this.#order + end, options) : [];
+  }
+
+  /** The rows with this prefix, each with the member that belongs in its position. */
+  #tied(prefix: Key): ReadonlyMap<Key, Key> {
+    const limit = new ResultLimit();
+    const rows: Key[] = [];
+    const members: Key[] = [];
+    for (const [row, value] of this.#view.range(prefix, keyAfterPrefix(prefix))) {
+      const member = keyFromBytes(value);
+      limit.add(member.length);
+      rows.push(row);
+      members.push(member);
+    }
+    members.sort(compareKeys);
+    return new Map(rows.map((row, at) => [row, members[at] as Key]));
+  }
+}

@@ -1,0 +1,152 @@
+/** Sorted sets, as Redis 7 has them. A key that does not exist is an empty one. */
+import type { Key } from "../../../base/key.ts";
+import type { Transaction } from "../../../shard/transaction.ts";
+import type { ReadView } from "../../../store/base-tree.ts";
+import { Collection } from "../collection.ts";
+import { deleteKey } from "../generic.ts";
+import { keyTypes } from "../header.ts";
+import { KeyError } from "../key-error.ts";
+import type { KeyContext } from "../keys.ts";
+import { ResultLimit } from "../result-limit.ts";
+import { sliceOf } from "./ranges.ts";
+import type { RangeQuery, SortedRange } from "./ranges.ts";
+import { allPlaces, SortedSet } from "./sorted-set.ts";
+import type { Scored } from "./sorted-set.ts";
+
+const type = keyTypes.zset;
+/** From this size on it pays to find out whether a removal takes all members. */
+const CLEARED_SIZE_MIN = 1_000;
+
+export function readSorted(view: ReadView, keys: KeyContext, key: Key): SortedSet | undefined {
+  const collection = Collection.read(view, keys, { key, type });
+  return collection && new SortedSet(view, collection);
+}
+
+function findSorted(tx: Transaction, keys: KeyContext, key: Key): SortedSet | undefined {
+  const collection = Collection.find(tx, keys, { key, type });
+  return collection && new SortedSet(tx, collection);
+}
+
+export interface SortedAdd {
+  readonly key: Key;
+  readonly entries: readonly Scored[];
+  readonly only?: "absent" | "present" | undefined;
+  /** For members that are there: the new score must be so. */
+  readonly onlyIf?: "greater" | "less" | undefined;
+  /** The scores are added to those that are there. */
+  readonly increments?: boolean;
+}
+
+export interface SortedAdded {
+  readonly added: number;
+  readonly updated: number;
+  /** Of the last entry that met the conditions. */
+  readonly score: number | undefined;
+}
+
+/** ZADD and ZINCRBY. */
+export function addToSorted(tx: Transaction, keys: KeyContext, add: SortedAdd): SortedAdded {
+  const { key, only, onlyIf, increments = false } = add;
+  const set = new SortedSet(tx, Collection.open(tx, keys, { key, type }));
+  const result = { added: 0, updated: 0, score: undefined as number | undefined };
+  for (const entry of add.entries) {
+    const before = set.scoreOf(entry.member);
+    if (only === (before === undefined ? "present" : "absent")) continue;
+    const score = increments ? entry.score + (before ?? 0) : entry.score;
+    if (Number.isNaN(score)) throw new KeyError("ERR resulting score is not a number (NaN)");
+    if (before !== undefined && onlyIf !== undefined) {
+      if (onlyIf === "greater" ? score <= before : score >= before) continue;
+    }
+    result.score = score;
+    if (score === before) continue;
+    set.set(tx, increments ? { member: entry.member, score } : entry, before);
+    if (before === undefined) result.added++;
+    else result.updated++;
+  }
+  if (result.added + result.updated > 0) set.save(tx, increments ? "zincr" : "zadd");
+  return result;
+}
+
+/** ZREM: how many were there. */
+export function removeFromSorted(
+  tx: Transaction,
+  keys: KeyContext,
+  { key, members }: { readonly key: Key; readonly members: readonly Key[] },
+): number {
+  const set = findSorted(tx, keys, key);
+  if (set === undefined) return 0;
+  const { size } = set;
+  for (const member of members) {
+    const score = set.scoreOf(member);
+    if (score !== undefined) set.remove(tx, { member, score });
+  }
+  if (set.size < size) set.save(tx, "zrem");
+  return size - set.size;
+}
+
+/** ZREMRANGEBYRANK, ZREMRANGEBYSCORE and ZREMRANGEBYLEX: how many were removed. */
+export function removeSortedRange(
+  tx: Transaction,
+  keys: KeyContext,
+  { key, range }: { readonly key: Key; readonly range: SortedRange },
+): number {
+  const set = findSorted(tx, keys, key);
+  if (set === undefined) return 0;
+  const { size } = set;
+  const slice = sliceOf(set, { range });
+  const isAll = size >= CLEARED_SIZE_MIN && slice.limit === size;
+  if (isAll && set.countIn(slice.places) === size) set.collection.clear(tx);
+  else for (const entry of set.read(slice)) set.remove(tx, entry);
+  if (set.size < size) set.save(tx, `zremrangeby${range.by}`);
+  return size - set.size;
+}
+
+export interface SortedPop {
+  readonly key: Key;
+  readonly end: "min" | "max";
+  readonly count: number;
+}
+
+/** ZPOPMIN and ZPOPMAX. */
+export function popFromSorted(tx: Transaction, keys: KeyContext, pop: SortedPop): Scored[] {
+  const set = findSorted(tx, keys, pop.key);
+  if (set === undefined || pop.count === 0) return [];
+  const reverse = pop.end === "max";
+  const limit = Math.min(pop.count, set.size);
+  const entries = listScored(set.read({ places: allPlaces, reverse, skip: 0, limit }));
+  for (const entry of entries) set.remove(tx, entry);
+  set.save(tx, reverse ? "zpopmax" : "zpopmin");
+  return entries;
+}
+
+/** ZRANGE in all its forms. */
+export function sortedRange(set: SortedSet | undefined, query: RangeQuery): Scored[] {
+  return set === undefined ? [] : listScored(set.read(sliceOf(set, query)));
+}
+
+/** Collects members for a reply. */
+export function listScored(entries: Iterable<Scored>): Scored[] {
+  const limit = new ResultLimit();
+  const list: Scored[] = [];
+  for (const entry of entries) {
+    limit.add(entry.member.length);
+    list.push(entry);
+  }
+  return list;
+}
+
+/** Replaces a key of any type by these different members; without any it is deleted. */
+export function storeSorted(
+  tx: Transaction,
+  keys: KeyContext,
+  { key, entries, event }: Pick<SortedAdd, "key" | "entries"> & { readonly event: string },
+): number {
+  if (entries.length === 0) {
+    deleteKey(tx, keys, key);
+    return 0;
+  }
+  const set = new SortedSet(tx, Collection.replacing(tx, keys, { key, type }));
+  for (const entry of entries) set.set(tx, entry, undefined);
+  set.save(tx, event);
+  return set.size;
+}
