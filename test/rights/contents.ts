@@ -11,6 +11,8 @@ const filling: Requests = {
     "NAMESPACE CREATE {namespace}.old",
     "SET {key} text",
     "SET {number} 1",
+    "SADD {set} a b",
+    "ZADD {zset} 1 a 2 b",
     "RPUSH {list} a b",
     "HSET {hash} field text count 1",
     "ZSET {entry} text",
@@ -44,6 +46,8 @@ const fillingSeries: Requests = {
 const lookingAtPlace: Requests = {
   resp: [
     "MGET {key} {number}",
+    "SMEMBERS {set}",
+    "ZRANGE {zset} 0 -1 WITHSCORES",
     "LRANGE {list} 0 -1",
     "HGETALL {hash}",
     "EVENT.PENDING {topic}",

@@ -1,6 +1,7 @@
 /** Keys, ordered maps, namespaces and transactions. */
 import { inTransaction } from "./operation.ts";
 import type { Operation } from "./operation.ts";
+import { setOperations } from "./set-operations.ts";
 
 const strings: readonly Operation[] = [
   {
@@ -179,6 +180,9 @@ const anyKeys: readonly Operation[] = [
       "TOUCH {key}",
       "TYPE {key}",
       "STRLEN {key}",
+      "SCARD {set}",
+      "SISMEMBER {set} a",
+      "ZCARD {zset}",
       "LLEN {list}",
       "HLEN {hash}",
       "HSTRLEN {hash} field",
@@ -375,6 +379,7 @@ const transactions: readonly Operation[] = [
 
 export const keyOperations: readonly Operation[] = [
   ...strings,
+  ...setOperations,
   ...lists,
   ...hashes,
   ...anyKeys,

@@ -8,7 +8,7 @@
 /** In small letters, second words as `command|word`. */
 export const absentCommands: ReadonlySet<string> = new Set(
   `
-  bgrewriteaof bzmpop bzpopmax bzpopmin
+  bgrewriteaof
   cluster|addslots cluster|addslotsrange cluster|bumpepoch
   cluster|count-failure-reports cluster|delslots cluster|delslotsrange cluster|failover
   cluster|flushslots cluster|forget cluster|meet cluster|myshardid cluster|replicas
@@ -22,16 +22,13 @@ export const absentCommands: ReadonlySet<string> = new Set(
   lolwut memory|malloc-stats
   migrate module module|help module|list module|load module|loadex module|unload
   pfadd pfcount pfdebug pfmerge pfselftest psync replconf replicaof restore
-  restore-asking sadd scard script|debug
-  sdiff sdiffstore shutdown sinter sintercard
-  sinterstore sismember slaveof smembers smismember smove sort sort_ro spop srandmember srem
-  sscan sunion sunionstore swapdb sync waitaof xack xadd xautoclaim xclaim xdel xgroup
+  restore-asking script|debug
+  shutdown
+  slaveof sort sort_ro
+  swapdb sync waitaof xack xadd xautoclaim xclaim xdel xgroup
   xgroup|create xgroup|createconsumer xgroup|delconsumer xgroup|destroy xgroup|help xgroup|setid
   xinfo xinfo|consumers xinfo|groups xinfo|help xinfo|stream xlen xpending xrange xread
-  xreadgroup xrevrange xsetid xtrim zadd zcard zcount zdiff zdiffstore zincrby zinter zintercard
-  zinterstore zlexcount zmpop zmscore zpopmax zpopmin zrandmember zrange zrangebylex
-  zrangebyscore zrangestore zrank zrem zremrangebylex zremrangebyrank zremrangebyscore zrevrange
-  zrevrangebylex zrevrangebyscore zrevrank zscan zscore zunion zunionstore
+  xreadgroup xrevrange xsetid xtrim
   `.trim().split(/\s+/),
 );
 
@@ -41,6 +38,12 @@ const laterCommands: ReadonlySet<string> = new Set(
   acl|load acl|save command|getkeysandflags memory|stats
   @list blmove blmpop blpop brpop brpoplpush lindex linsert llen lmove lmpop lpop lpos lpush
   lpushx lrange lrem lset ltrim rpop rpoplpush rpush rpushx
+  @set @sortedset bzmpop bzpopmax bzpopmin sadd scard sdiff sdiffstore sinter sintercard
+  sinterstore sismember smembers smismember smove spop srandmember srem sscan sunion sunionstore
+  zadd zcard zcount zdiff zdiffstore zincrby zinter zintercard zinterstore zlexcount zmpop zmscore
+  zpopmax zpopmin zrandmember zrange zrangebylex zrangebyscore zrangestore zrank zrem
+  zremrangebylex zremrangebyrank zremrangebyscore zrevrange zrevrangebylex zrevrangebyscore
+  zrevrank zscan zscore zunion zunionstore
   @scripting eval eval_ro evalsha evalsha_ro script script|exists script|flush script|help
   script|kill script|load
   `.trim().split(/\s+/),
@@ -48,7 +51,7 @@ const laterCommands: ReadonlySet<string> = new Set(
 
 /** Without the @. None of the commands is in them. */
 export const absentCategories: ReadonlySet<string> = new Set(
-  "set sortedset hyperloglog geo stream".split(" "),
+  "hyperloglog geo stream".split(" "),
 );
 
 /** Whether a rule is about nothing that there is: "-debug", "+@geo". */

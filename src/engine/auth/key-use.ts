@@ -25,6 +25,7 @@ export interface UsingCommand {
 /** Commands that write and also return what was or is stored. */
 const tellingWrites: ReadonlySet<string> = new Set(
   (
+    "spop zincrby zpopmin zpopmax bzpopmin bzpopmax zmpop bzmpop " +
     "lpop rpop blpop brpop lmpop blmpop " +
     "incr incrby incrbyfloat decr decrby hincrby hincrbyfloat " +
     "setbit bitfield getdel getex getset move"
@@ -35,6 +36,7 @@ const tellingWrites: ReadonlySet<string> = new Set(
 const describing: ReadonlySet<string> = new Set(
   (
     "exists type touch watch strlen hlen hstrlen hexists llen memory|usage " +
+    "scard sismember zcard " +
     "object|encoding object|freq object|idletime object|refcount"
   ).split(" "),
 );
@@ -47,6 +49,14 @@ const both: Use = { reads: true, writes: true };
 
 /** Commands whose first key is used in another way than the others. */
 const byPlace: ReadonlyMap<string, readonly [first: Use, others: Use]> = new Map([
+  ["smove", [both, write]],
+  ["sinterstore", [write, read]],
+  ["sunionstore", [write, read]],
+  ["sdiffstore", [write, read]],
+  ["zinterstore", [write, read]],
+  ["zunionstore", [write, read]],
+  ["zdiffstore", [write, read]],
+  ["zrangestore", [write, read]],
   ["copy", [read, write]],
   ["lmove", [both, write]],
   ["blmove", [both, write]],

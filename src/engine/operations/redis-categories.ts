@@ -61,6 +61,20 @@ const names: Readonly<Record<string, string>> = {
     cluster|getkeysinslot cluster|info cluster|help config config|help memory memory|doctor
     memory|purge memory|stats memory|help slowlog slowlog|help latency latency|help pubsub
     pubsub|help object script`,
+  "fast read set": "scard sismember smismember",
+  "fast set write": "sadd srem smove spop",
+  "read set slow": "smembers srandmember sscan sinter sunion sdiff sintercard",
+  "set slow write": "sinterstore sunionstore sdiffstore",
+  "fast read sortedset": "zcard zscore zmscore zrank zrevrank zcount zlexcount",
+  "fast sortedset write": "zadd zincrby zrem zpopmin zpopmax",
+  "read slow sortedset": `
+    zrange zrevrange zrangebyscore zrevrangebyscore zrangebylex zrevrangebylex zrandmember zscan
+    zunion zinter zdiff zintercard`,
+  "slow sortedset write": `
+    zrangestore zunionstore zinterstore zdiffstore zremrangebyrank zremrangebyscore zremrangebylex
+    zmpop`,
+  "blocking fast sortedset write": "bzpopmin bzpopmax",
+  "blocking slow sortedset write": "bzmpop",
   "slow string write": "set setex psetex mset msetnx setrange",
   "scripting slow": `
     eval evalsha eval_ro evalsha_ro script|load script|exists script|flush script|kill script|help`,

@@ -38,5 +38,6 @@ function secondWordsOf({ subcommands, arity }: CommandSpec): readonly (readonly 
 /** Examples are no arguments in which keys or ranges could be found: the first one is the key. */
 function withPlainKeys({ findKeys, findRange, ...spec }: CommandSpec): CommandSpec {
   if (findKeys === undefined && findRange === undefined) return spec;
-  return { ...spec, keys: { first: 1, last: 1, step: 1 } };
+  // A key at a fixed place is a destination, which is used in another way than those that follow.
+  return { ...spec, keys: { first: 1, last: spec.keys && findKeys ? 2 : 1, step: 1 } };
 }

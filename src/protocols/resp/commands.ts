@@ -26,6 +26,11 @@ import { scriptCommands } from "./commands/scripts.ts";
 import { seriesCommands } from "./commands/series.ts";
 import { serverCommands } from "./commands/server.ts";
 import { sessionCommands } from "./commands/session.ts";
+import { setCommands } from "./commands/sets.ts";
+import { sortedCombineCommands } from "./commands/sorted/combine.ts";
+import { sortedMemberCommands } from "./commands/sorted/members.ts";
+import { sortedPopCommands } from "./commands/sorted/pops.ts";
+import { sortedRangeCommands } from "./commands/sorted/ranges.ts";
 import { stringCommands } from "./commands/strings.ts";
 import { takeCommands } from "./commands/take.ts";
 import { transactionCommands } from "./commands/transactions.ts";
@@ -63,6 +68,11 @@ export const commandTable = new CommandTable([
   listCommands,
   listPopCommands,
   hashCommands,
+  setCommands,
+  sortedMemberCommands,
+  sortedRangeCommands,
+  sortedPopCommands,
+  sortedCombineCommands,
   transactionCommands,
   scriptCommands,
   eventCommands,

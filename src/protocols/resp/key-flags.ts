@@ -18,6 +18,11 @@ const takeFrom: Write = ["RW", "delete"];
 /** Commands that do not `change` the keys they write. */
 const writesByName: ReadonlyMap<string, Write> = new Map([
   ...writing("set setex psetex mset copy rename bitop", ["OW", "update"]),
+  ...writing("sunionstore sdiffstore", ["OW", "update"]),
+  ...writing("zinterstore zunionstore zdiffstore zrangestore", ["OW", "update"]),
+  ...writing("sadd smove", ["RW", "insert"]),
+  ...writing("srem spop zrem zremrangebyrank zremrangebyscore zremrangebylex", takeFrom),
+  ...writing("zpopmin zpopmax bzpopmin bzpopmax zmpop bzmpop", takeFrom),
   ...writing("setnx msetnx renamenx", ["OW", "insert"]),
   ...writing("lpush rpush lpushx rpushx linsert", ["RW", "insert"]),
   ...writing("lmove blmove rpoplpush brpoplpush", ["RW", "insert"]),
@@ -29,7 +34,7 @@ const writesByName: ReadonlyMap<string, Write> = new Map([
 
 /** Commands that take from their first key. */
 const moves: ReadonlySet<string> = new Set(
-  "rename renamenx lmove blmove rpoplpush brpoplpush".split(" "),
+  "rename renamenx smove lmove blmove rpoplpush brpoplpush".split(" "),
 );
 
 /** The flags of each of the first `count` keys of a request. */

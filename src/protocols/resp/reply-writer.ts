@@ -229,8 +229,7 @@ export class ReplyWriter {
     this.#header(this.version === 3 ? 0x3e : 0x2a, length);
   }
 
-  double(value: number): void {
-    const text = doubleText(value);
+  double(value: number, text = doubleText(value)): void {
     if (this.version === 3) this.#line(",", text);
     else this.binary(text);
   }

@@ -33,6 +33,8 @@ interface Parameter {
   readonly set?: (server: RespServer, value: string) => void;
 }
 
+const sortedEntries = remembered("zset-max-listpack-entries", "128");
+const sortedValue = remembered("zset-max-listpack-value", "64");
 const packedEntries = remembered("hash-max-listpack-entries", "128");
 const packedValue = remembered("hash-max-listpack-value", "64");
 const listNodeSize = remembered("list-max-listpack-size", "-2", -(2 ** 31));
@@ -55,6 +57,11 @@ const parameters: Readonly<Record<string, Parameter>> = {
   "client-query-buffer-limit": fixed(String(requestLimits.queryBytes)),
   "cluster-enabled": { get: ({ cluster }) => (cluster === undefined ? "no" : "yes") },
   databases: fixed("1"),
+  "set-max-intset-entries": remembered("set-max-intset-entries", "512"),
+  "zset-max-listpack-entries": sortedEntries,
+  "zset-max-listpack-value": sortedValue,
+  "zset-max-ziplist-entries": sortedEntries,
+  "zset-max-ziplist-value": sortedValue,
   "hash-max-listpack-entries": packedEntries,
   "hash-max-listpack-value": packedValue,
   // Their names before Redis 7.

@@ -13,23 +13,23 @@ import {
 import type { Field } from "../../../models/keys/hashes.ts";
 import { incrementOfNaN } from "../../../models/keys/key-error.ts";
 import { parseLongDouble } from "../../../models/keys/long-double.ts";
+import { sample } from "../../../models/keys/members.ts";
 import type { RespClient } from "../command.ts";
-import { arityError, ReplyError, syntaxError } from "../reply-error.ts";
+import { arityError, ReplyError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
 import {
   argumentAt,
   family,
   firstKey,
   int64At,
-  isWord,
   keyAt,
   keysFrom,
-  outOfRange,
   readFast,
   readSlow,
   removeFast,
   writeFast,
 } from "./arguments.ts";
+import { boundedSample, sampleCount } from "./member-arguments.ts";
 import { hscan } from "./scan.ts";
 
 export const hashCommands = family({ group: "hash", keys: firstKey }, {
@@ -235,54 +235,20 @@ function hincrbyfloat({ session }: RespClient, args: readonly Buffer[], reply: R
   reply.binary(session.write((tx) => incrementFieldFloat(tx, at, change)));
 }
 
-/** Limits of the count, as in Redis: in general, and with WITHVALUES. */
-const COUNT_MAX = 2n ** 63n - 1n;
-const PAIRS_MAX = COUNT_MAX / 2n;
-/** Most fields of one answer when fields may repeat. */
-const REPEATED_MAX = 1_000_000;
-
-/** The count, checked with what follows it. */
-function fieldCount(args: readonly Buffer[]): bigint {
-  const count = int64At(args, 1);
-  if (count < -COUNT_MAX) throw outOfRange(-COUNT_MAX, COUNT_MAX);
-  if (args.length > 3 || (args.length === 3 && !isWord(args[2], "WITHVALUES"))) throw syntaxError();
-  if (args.length === 3 && (count > PAIRS_MAX || count < -PAIRS_MAX)) {
-    throw new ReplyError("ERR value is out of range");
-  }
-  return count;
-}
-
 function hrandfield({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
-  const count = args.length > 1 ? fieldCount(args) : undefined;
-  const withValues = args.length === 3;
+  const count = args.length > 1 ? sampleCount(args, "WITHVALUES") : 1;
   const fields = allFields(session, args);
   const { random } = session.keys().watcher;
-  if (count === undefined) {
-    const field = fields[random.below(Math.max(1, fields.length))];
-    if (field === undefined) reply.null();
-    else reply.binary(field[0]);
-    return;
-  }
-  if (count < -BigInt(REPEATED_MAX) && fields.length > 0) {
-    throw new ReplyError("ERR value is out of range");
-  }
-  const chosen = count < 0n ? repeated(fields, -Number(count)) : distinct(fields, Number(count));
-  writeFields(chosen, reply, withValues);
-
-  function repeated(from: readonly Field[], length: number): Field[] {
-    if (from.length === 0) return [];
-    return Array.from({ length }, () => from[random.below(from.length)] as Field);
-  }
-
-  /** Draws the first `length` of a shuffle. */
-  function distinct(from: Field[], length: number): Field[] {
-    const drawn = Math.min(length, from.length);
-    for (let index = 0; index < drawn && drawn < from.length; index++) {
-      const other = index + random.below(from.length - index);
-      [from[index], from[other]] = [from[other] as Field, from[index] as Field];
-    }
-    return from.slice(0, drawn);
-  }
+  const population = {
+    size: fields.length,
+    all: () => fields,
+    draw: () => fields[random.below(fields.length)] as Field,
+    memberOf: ([name]: Field) => name,
+  };
+  const chosen = fields.length === 0 ? [] : sample(population, boundedSample(count), random);
+  if (args.length > 1) writeFields(chosen, reply, args.length === 3);
+  else if (chosen[0] === undefined) reply.null();
+  else reply.binary(chosen[0][0]);
 }
 
 function writeFields(fields: readonly Field[], reply: ReplyWriter, withValues: boolean): void {

@@ -7,9 +7,10 @@ import type { CommandHandler, RespClient } from "../command.ts";
 import { arityError, syntaxError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
 import { countedKeys } from "../command-keys.ts";
-import { family, firstKey, firstTwoKeys, integerFrom, isWord } from "./arguments.ts";
+import { family, firstKey, firstTwoKeys, isWord } from "./arguments.ts";
 import { keyAt, keysFrom, removeFast, writeSlow } from "./arguments.ts";
 import { firstResult, mayWait, takeOrWait, timeoutAt } from "./blocking.ts";
+import { multiPopArguments, popCount } from "./member-arguments.ts";
 
 const type = keyTypes.list;
 const plainPop = { arity: -2, flags: removeFast, keys: firstKey, since: "1.0.0" };
@@ -94,10 +95,9 @@ function popFrom(
 }
 
 function pop(end: ListEnd): CommandHandler {
-  const bounds = { lowest: 0, error: "ERR value is out of range, must be positive" };
   return (client, args, reply) => {
     if (args.length > 2) throw arityError(end === "left" ? "lpop" : "rpop");
-    const count = args.length === 1 ? 1 : integerFrom(args, 1, bounds);
+    const count = popCount(args);
     const popped = popFrom(client, { key: keyAt(args, 0), end, count });
     if (args.length === 1) reply.bulkOrNull(popped?.values[0]);
     else if (popped === undefined) reply.nullArray();
@@ -124,16 +124,9 @@ function bpop(end: ListEnd): CommandHandler {
 
 /** numkeys key … LEFT|RIGHT [COUNT count] */
 function multiPop(client: RespClient, args: readonly Buffer[], reply: ReplyWriter) {
-  const positive = (at: number, name: string): number => {
-    return integerFrom(args, at, { lowest: 1, error: `ERR ${name} should be greater than 0` });
-  };
-  const next = 1 + positive(0, "numkeys");
-  const end = endAt(args, next);
-  const hasCount = isWord(args[next + 1], "COUNT") && next + 2 < args.length;
-  const count = hasCount ? positive(next + 2, "count") : 1;
-  if (args.length > next + (hasCount ? 3 : 1)) throw syntaxError();
+  const { keys, end, count } = multiPopArguments(args, endAt);
   return {
-    keys: keysFrom(args.slice(0, next), 1),
+    keys,
     attempt: (key: Key) => popFrom(client, { key, end, count }),
     answer: (popped: Popped | undefined): void => {
       if (popped === undefined) return reply.nullArray();

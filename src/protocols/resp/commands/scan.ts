@@ -1,6 +1,6 @@
 /**
- * Listings: SCAN, HSCAN, KEYS, RANDOMKEY. Keys are in the order of their bytes, so that a pattern
- * that starts with plain characters looks at the keys that do and no others.
+ * Listings: SCAN and its relatives, KEYS, RANDOMKEY. Keys are in the order of their bytes, so a
+ * pattern that starts with plain characters looks at the keys that do and no others.
  */
 import { globMatches, globPrefix } from "../../../base/glob.ts";
 import type { Key } from "../../../base/key.ts";
@@ -9,6 +9,7 @@ import { listKeys, randomKey, typeOfKey } from "../../../models/keys/generic.ts"
 import { countFields, listFields } from "../../../models/keys/hashes.ts";
 import type { Field } from "../../../models/keys/hashes.ts";
 import { keyTypes } from "../../../models/keys/header.ts";
+import type { MemberPage } from "../../../models/keys/members.ts";
 import { shortened } from "../../../models/keys/rows.ts";
 import type { RespClient } from "../command.ts";
 import { ReplyError, syntaxError } from "../reply-error.ts";
@@ -41,8 +42,8 @@ const COUNT_DEFAULT = 10;
 const COUNT_MAX = 10_000;
 /** Keys looked at in one go by KEYS. */
 const PAGE_KEYS = 1000;
-/** Fields up to which HSCAN returns a hash whole, as Redis does. */
-const WHOLE_HASH_FIELDS_MAX = 128;
+/** A hash or sorted set of up to so many elements is returned whole, as in Redis. */
+export const WHOLE_ELEMENTS_MAX = 128;
 
 interface ScanOptions {
   match: string | undefined;
@@ -104,35 +105,51 @@ function isBehind(next: Key, prefix: Key): boolean {
   return next.slice(0, start.length) > start;
 }
 
-export function hscan({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
+export interface Scanned<T> {
+  readonly nameOf: (item: T) => Key;
+  /** "" is the start. */
+  readonly page: (from: Key, limit: number) => MemberPage<T>;
+}
+
+/** One step over the elements of a key. `open` returns undefined if there is no such key. */
+export function scanElements<T>(
+  { session }: RespClient,
+  args: readonly Buffer[],
+  open: () => Scanned<T> | undefined,
+): { readonly cursor: string; readonly items: readonly T[] } {
   const cursor = cursorOf(argumentAt(args, 1));
+  const scanned = open();
+  if (scanned === undefined) return { cursor: "0", items: [] };
+  const { match, count } = scanOptions(args, { from: 2, withType: false });
+  const { space, watcher: { cursors } } = session.keys();
+  const of = space.hashFields(keyAt(args, 0));
+  const { items, next } = scanned.page(cursors.find(cursor, of), count);
+  return {
+    cursor: next === undefined ? "0" : String(cursors.add(of, next)),
+    items: items.filter((item) => match === undefined || globMatches(match, scanned.nameOf(item))),
+  };
+}
+
+export function hscan(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
+  const { session } = client;
   const key = keyAt(args, 0);
-  const at = session.keys();
-  const { cursors } = at.watcher;
-  const of = at.space.hashFields(key);
-  const length = countFields(session.view(), at, key);
-  if (length === 0) {
-    reply.value(["0", []]);
-    return;
-  }
-  const options = scanOptions(args, { from: 2, withType: false });
-  const isWhole = length <= WHOLE_HASH_FIELDS_MAX;
-  const limit = isWhole ? WHOLE_HASH_FIELDS_MAX : options.count;
-  const after = isWhole ? "" : cursors.find(cursor, of);
-  const page = listFields(session.view(), at, {
-    key,
-    limit: limit + 1,
-    ...(after === "" ? {} : { after: after.slice(1) }),
+  const { cursor, items } = scanElements<Field>(client, args, () => {
+    const length = countFields(session.view(), session.keys(), key);
+    const isWhole = length <= WHOLE_ELEMENTS_MAX;
+    const page = (from: Key, count: number): MemberPage<Field> => {
+      const limit = isWhole ? length : count;
+      const after = isWhole || from === "" ? {} : { after: from.slice(1) };
+      const found = listFields(session.view(), session.keys(), { key, limit: limit + 1, ...after });
+      // One character before the name, which may be empty.
+      const next = found.length > limit ? `=${found[limit - 1]?.[0]}` : undefined;
+      return { items: found.slice(0, limit), next };
+    };
+    return length === 0 ? undefined : { nameOf: ([name]) => name, page };
   });
-  const isEnd = page.length <= limit;
-  const fields = page.slice(0, limit);
-  const { match } = options;
-  const found = fields.filter(([name]) => match === undefined || globMatches(match, name));
   reply.array(2);
-  // One character before the name: a name may be empty, and "" is the start.
-  reply.text(isEnd ? "0" : String(cursors.add(of, `=${(fields.at(-1) as Field)[0]}`)));
-  reply.array(2 * found.length);
-  for (const [name, value] of found) {
+  reply.text(cursor);
+  reply.array(2 * items.length);
+  for (const [name, value] of items) {
     reply.binary(name);
     reply.bulk(value);
   }

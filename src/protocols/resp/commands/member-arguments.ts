@@ -1,0 +1,66 @@
+/** Arguments that the commands on hashes, lists, sets and sorted sets share. */
+import { INT64_MAX } from "../../../base/bigints.ts";
+import type { Key } from "../../../base/key.ts";
+import { ReplyError, syntaxError } from "../reply-error.ts";
+import { int64At, integerFrom, isWord, keysFrom, outOfRange } from "./arguments.ts";
+
+/** Most items of one reply when they may repeat. */
+const REPEATED_MAX = 1_000_000;
+
+const popBounds = { lowest: 0, error: "ERR value is out of range, must be positive" };
+
+/** The optional count behind the key of LPOP, SPOP or ZPOPMIN. */
+export function popCount(args: readonly Buffer[]): number {
+  return args.length === 1 ? 1 : integerFrom(args, 1, popBounds);
+}
+
+export function positiveAt(args: readonly Buffer[], at: number, name: string): number {
+  return integerFrom(args, at, { lowest: 1, error: `ERR ${name} should be greater than 0` });
+}
+
+/** Of LMPOP and ZMPOP: numkeys key … end [COUNT count] */
+export function multiPopArguments<End>(
+  args: readonly Buffer[],
+  endAt: (args: readonly Buffer[], at: number) => End,
+): { readonly keys: readonly Key[]; readonly end: End; readonly count: number } {
+  const next = 1 + positiveAt(args, 0, "numkeys");
+  const end = endAt(args, next);
+  const hasCount = isWord(args[next + 1], "COUNT") && next + 2 < args.length;
+  const count = hasCount ? positiveAt(args, next + 2, "count") : 1;
+  if (args.length > next + (hasCount ? 3 : 1)) throw syntaxError();
+  return { keys: keysFrom(args.slice(0, next), 1), end, count };
+}
+
+/** The count of HRANDFIELD and its relatives, which only `option` may follow. */
+export function sampleCount(args: readonly Buffer[], option: string): number {
+  const count = int64At(args, 1);
+  if (count < -INT64_MAX) throw outOfRange(-INT64_MAX, INT64_MAX);
+  if (args.length > 3 || (args.length === 3 && !isWord(args[2], option))) throw syntaxError();
+  if (args.length === 3 && (count > INT64_MAX / 2n || count < -INT64_MAX / 2n)) {
+    throw new ReplyError("ERR value is out of range");
+  }
+  return Number(count);
+}
+
+/** The same count, for a key that exists. */
+export function boundedSample(count: number): number {
+  if (count < -REPEATED_MAX) throw new ReplyError("ERR value is out of range");
+  return count;
+}
+
+/** The LIMIT of SINTERCARD and ZINTERCARD, from `from` on. */
+export function cardinalityLimit(args: readonly Buffer[], from: number): number {
+  let limit = 0;
+  for (let at = from; at < args.length; at += 2) {
+    if (!isWord(args[at], "LIMIT") || at + 1 === args.length) throw syntaxError();
+    limit = integerFrom(args, at + 1, { lowest: 0, error: "ERR LIMIT can't be negative" });
+  }
+  return limit;
+}
+
+/** A limit of 0 is none. */
+export function countUpTo(items: Iterable<unknown>, limit: number): number {
+  let count = 0;
+  for (const _ of items) if (++count === limit) break;
+  return count;
+}

@@ -1,0 +1,245 @@
+/** Commands on sets, as Redis 7 has them. */
+import type { Key } from "../../../base/key.ts";
+import { addToSet, combineSets, listMembers } from "../../../models/keys/sets/sets.ts";
+import { moveBetweenSets, ORDERED_INTEGERS_MAX } from "../../../models/keys/sets/sets.ts";
+import { popFromSet, readSet, removeFromSet, storeSet } from "../../../models/keys/sets/sets.ts";
+import type { SetOperation } from "../../../models/keys/sets/sets.ts";
+import { countedKeys } from "../command-keys.ts";
+import type { CommandHandler, RespClient } from "../command.ts";
+import { ReplyError, syntaxError } from "../reply-error.ts";
+import type { ReplyWriter } from "../reply-writer.ts";
+import { allKeys, family, firstKey, firstTwoKeys, keyAt } from "./arguments.ts";
+import { keysFrom, readFast, readSlow, removeFast, writeFast, writeSlow } from "./arguments.ts";
+import { boundedSample, cardinalityLimit, countUpTo } from "./member-arguments.ts";
+import { popCount, positiveAt, sampleCount } from "./member-arguments.ts";
+import { scanElements } from "./scan.ts";
+
+export const setCommands = family({ group: "set", keys: firstKey }, {
+  sadd: {
+    arity: -3,
+    flags: writeFast,
+    since: "1.0.0",
+    summary: "Adds members and returns how many of them are new",
+    run: changing(addToSet),
+  },
+  srem: {
+    arity: -3,
+    flags: removeFast,
+    since: "1.0.0",
+    summary: "Removes members and returns how many of them existed",
+    run: changing(removeFromSet),
+  },
+  scard: {
+    arity: 2,
+    flags: readFast,
+    since: "1.0.0",
+    summary: "Counts the members of a set",
+    run: (client, args, reply) => reply.integer(setAt(client, args)?.size ?? 0),
+  },
+  sismember: {
+    arity: 3,
+    flags: readFast,
+    since: "1.0.0",
+    summary: "Returns whether a set has a member",
+    run: sismember,
+  },
+  smismember: {
+    arity: -3,
+    flags: readFast,
+    since: "6.2.0",
+    summary: "Returns for each member whether a set has it",
+    run: smismember,
+  },
+  smembers: {
+    arity: 2,
+    flags: readSlow,
+    since: "1.0.0",
+    summary: "Returns all members of a set",
+    run: combining("inter"),
+  },
+  smove: {
+    arity: 4,
+    flags: removeFast,
+    since: "1.0.0",
+    summary: "Moves a member to another set",
+    keys: firstTwoKeys,
+    run: smove,
+  },
+  spop: {
+    arity: -2,
+    flags: removeFast,
+    since: "1.0.0",
+    summary: "Removes and returns random members",
+    run: spop,
+  },
+  srandmember: {
+    arity: -2,
+    flags: readSlow,
+    since: "1.0.0",
+    summary: "Returns random members",
+    run: srandmember,
+  },
+  sscan: {
+    arity: -3,
+    flags: readSlow,
+    since: "2.8.0",
+    summary: "Iterates over a set; returns some members and a cursor",
+    run: sscan,
+  },
+  sinter: {
+    arity: -2,
+    flags: readSlow,
+    since: "1.0.0",
+    summary: "Returns the intersection of sets",
+    keys: allKeys,
+    run: combining("inter"),
+  },
+  sunion: {
+    arity: -2,
+    flags: readSlow,
+    since: "1.0.0",
+    summary: "Returns the union of sets",
+    keys: allKeys,
+    run: combining("union"),
+  },
+  sdiff: {
+    arity: -2,
+    flags: readSlow,
+    since: "1.0.0",
+    summary: "Returns the members of the first set that the others lack",
+    keys: allKeys,
+    run: combining("diff"),
+  },
+  sinterstore: {
+    arity: -3,
+    flags: writeSlow,
+    since: "1.0.0",
+    summary: "Stores the intersection of sets",
+    keys: allKeys,
+    run: storing("inter"),
+  },
+  sunionstore: {
+    arity: -3,
+    flags: writeSlow,
+    since: "1.0.0",
+    summary: "Stores the union of sets",
+    keys: allKeys,
+    run: storing("union"),
+  },
+  sdiffstore: {
+    arity: -3,
+    flags: writeSlow,
+    since: "1.0.0",
+    summary: "Stores the members of the first set that the others lack",
+    keys: allKeys,
+    run: storing("diff"),
+  },
+  sintercard: {
+    arity: -3,
+    flags: ["readonly", "movablekeys"],
+    since: "7.0.0",
+    summary: "Counts the intersection of sets",
+    keys: "none",
+    ...countedKeys(1),
+    run: sintercard,
+  },
+});
+
+function setAt({ session }: RespClient, args: readonly Buffer[], at = 0) {
+  return readSet(session.view(), session.keys(), keyAt(args, at));
+}
+
+function changing(change: typeof addToSet): CommandHandler {
+  return ({ session }, args, reply) => {
+    const keys = session.keys();
+    const request = { key: keyAt(args, 0), members: keysFrom(args, 1) };
+    reply.integer(session.write((tx) => change(tx, keys, request)));
+  };
+}
+
+function sismember(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
+  reply.integer(setAt(client, args)?.has(keyAt(args, 1)) === true ? 1 : 0);
+}
+
+function smismember(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
+  const set = setAt(client, args);
+  reply.array(args.length - 1);
+  for (const member of keysFrom(args, 1)) reply.integer(set?.has(member) === true ? 1 : 0);
+}
+
+function smove({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
+  const keys = session.keys();
+  const move = { from: keyAt(args, 0), to: keyAt(args, 1), member: keyAt(args, 2) };
+  reply.integer(session.write((tx) => moveBetweenSets(tx, keys, move)) ? 1 : 0);
+}
+
+function spop({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
+  if (args.length > 2) throw syntaxError();
+  const count = popCount(args);
+  const keys = session.keys();
+  const pop = { key: keyAt(args, 0), count, random: keys.watcher.random };
+  const members = session.write((tx) => popFromSet(tx, keys, pop));
+  if (args.length === 2) writeSet(reply, members);
+  else if (members[0] === undefined) reply.null();
+  else reply.binary(members[0]);
+}
+
+function srandmember(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
+  if (args.length > 2) throw syntaxError();
+  const count = args.length === 2 ? sampleCount(args, "") : 1;
+  const { random } = client.session.keys().watcher;
+  const members = setAt(client, args)?.sample(boundedSample(count), random) ?? [];
+  if (args.length === 2) reply.binaries(members);
+  else if (members[0] === undefined) reply.null();
+  else reply.binary(members[0]);
+}
+
+function sscan(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
+  const { cursor, items } = scanElements<Key>(client, args, () => {
+    const set = setAt(client, args);
+    return set && {
+      nameOf: (member) => member,
+      page: (from, limit) => {
+        if (set.size > ORDERED_INTEGERS_MAX || from !== "") return set.page(from, limit);
+        return { items: listMembers(set.members()), next: undefined };
+      },
+    };
+  });
+  reply.array(2);
+  reply.text(cursor);
+  reply.binaries(items);
+}
+
+function combining(operation: SetOperation): CommandHandler {
+  return (client, args, reply) => {
+    const sets = args.map((_, at) => setAt(client, args, at));
+    writeSet(reply, listMembers(combineSets(operation, sets)));
+  };
+}
+
+function storing(operation: SetOperation): CommandHandler {
+  return ({ session }, args, reply) => {
+    const keys = session.keys();
+    const size = session.write((tx) => {
+      const sets = keysFrom(args, 1).map((key) => readSet(tx, keys, key));
+      const members = listMembers(combineSets(operation, sets));
+      return storeSet(tx, keys, { key: keyAt(args, 0), members, event: `s${operation}store` });
+    });
+    reply.integer(size);
+  };
+}
+
+function sintercard(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
+  const count = positiveAt(args, 0, "numkeys");
+  if (count >= args.length) {
+    throw new ReplyError("ERR Number of keys can't be greater than number of args");
+  }
+  const limit = cardinalityLimit(args, 1 + count);
+  const sets = Array.from({ length: count }, (_, at) => setAt(client, args, 1 + at));
+  reply.integer(countUpTo(combineSets("inter", sets), limit));
+}
+
+function writeSet(reply: ReplyWriter, members: readonly Key[]): void {
+  reply.set(members.length);
+  for (const member of members) reply.binary(member);
+}

@@ -1,0 +1,132 @@
+/** Unions, intersections and differences of sorted sets. */
+import type { KeyContext } from "../../../../models/keys/keys.ts";
+import type { SetOperation } from "../../../../models/keys/sets/sets.ts";
+import { combined, combineSorted } from "../../../../models/keys/sorted/combine.ts";
+import { readScoredSource } from "../../../../models/keys/sorted/combine.ts";
+import type { Combination, ScoredSource } from "../../../../models/keys/sorted/combine.ts";
+import { parseScore } from "../../../../models/keys/sorted/scores.ts";
+import { storeSorted } from "../../../../models/keys/sorted/sorted-sets.ts";
+import type { ReadView } from "../../../../store/base-tree.ts";
+import { countedKeys } from "../../command-keys.ts";
+import type { CommandHandler, RespClient } from "../../command.ts";
+import { ReplyError, syntaxError } from "../../reply-error.ts";
+import type { ReplyWriter } from "../../reply-writer.ts";
+import { family, firstKey, integerAt, isWord, keyAt } from "../arguments.ts";
+import { cardinalityLimit, countUpTo } from "../member-arguments.ts";
+import { writeEntries } from "./replies.ts";
+
+const reads = { arity: -3, flags: ["readonly", "movablekeys"], ...countedKeys(1) } as const;
+const stores = {
+  arity: -4,
+  flags: ["write", "denyoom", "movablekeys"],
+  keys: firstKey,
+  ...countedKeys(2, [0]),
+} as const;
+
+export const sortedCombineCommands = family({ group: "sorted-set" }, {
+  zunion: {
+    ...reads,
+    since: "6.2.0",
+    summary: "Returns the union of sorted sets",
+    run: reading("union"),
+  },
+  zunionstore: {
+    ...stores,
+    since: "2.0.0",
+    summary: "Stores the union of sorted sets",
+    run: storing("union"),
+  },
+  zinter: {
+    ...reads,
+    since: "6.2.0",
+    summary: "Returns the intersection of sorted sets",
+    run: reading("inter"),
+  },
+  zinterstore: {
+    ...stores,
+    since: "2.0.0",
+    summary: "Stores the intersection of sorted sets",
+    run: storing("inter"),
+  },
+  zdiff: {
+    ...reads,
+    since: "6.2.0",
+    summary: "Returns the difference of sorted sets",
+    run: reading("diff"),
+  },
+  zdiffstore: {
+    ...stores,
+    since: "6.2.0",
+    summary: "Stores the difference of sorted sets",
+    run: storing("diff"),
+  },
+  zintercard: {
+    ...reads,
+    since: "7.0.0",
+    summary: "Counts the intersection of sorted sets",
+    run: zintercard,
+  },
+});
+
+function reading(operation: SetOperation): CommandHandler {
+  return ({ session }, args, reply) => {
+    const sources = sourcesOf(session.view(), session.keys(), { name: `z${operation}`, args });
+    const combination = withOptions({ operation, sources }, args, true);
+    writeEntries(reply, combineSorted(combination), combination.withScores);
+  };
+}
+
+function storing(operation: SetOperation): CommandHandler {
+  const name = `z${operation}store`;
+  return ({ session }, all, reply) => {
+    const args = all.slice(1);
+    const keys = session.keys();
+    const size = session.write((tx) => {
+      const sources = sourcesOf(tx, keys, { name, args });
+      const entries = combineSorted(withOptions({ operation, sources }, args, false));
+      return storeSorted(tx, keys, { key: keyAt(all, 0), entries, event: name });
+    });
+    reply.integer(size);
+  };
+}
+
+function zintercard({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
+  const sources = sourcesOf(session.view(), session.keys(), { name: "zintercard", args });
+  const limit = cardinalityLimit(args, 1 + sources.length);
+  reply.integer(countUpTo(combined({ operation: "inter", sources }), limit));
+}
+
+/** The arguments begin with the number of keys. */
+function sourcesOf(
+  view: ReadView,
+  keys: KeyContext,
+  { name, args }: { readonly name: string; readonly args: readonly Buffer[] },
+): ScoredSource[] {
+  const length = integerAt(args, 0);
+  if (length < 1) throw new ReplyError(`ERR at least 1 input key is needed for '${name}' command`);
+  if (length >= args.length) throw syntaxError();
+  return Array.from({ length }, (_, at) => readScoredSource(view, keys, keyAt(args, 1 + at)));
+}
+
+function withOptions(
+  { operation, sources }: Combination,
+  args: readonly Buffer[],
+  allowsScores: boolean,
+): Combination & { readonly withScores: boolean } {
+  let weights: Combination["weights"];
+  let aggregate: Combination["aggregate"];
+  let withScores = false;
+  for (let at = 1 + sources.length; at < args.length; at++) {
+    if (allowsScores && isWord(args[at], "WITHSCORES")) withScores = true;
+    else if (operation === "diff") throw syntaxError();
+    else if (at + sources.length < args.length && isWord(args[at], "WEIGHTS")) {
+      weights = sources.map(() => parseScore(keyAt(args, ++at)));
+      if (weights.some(Number.isNaN)) throw new ReplyError("ERR weight value is not a float");
+    } else if (at + 1 < args.length && isWord(args[at], "AGGREGATE")) {
+      const word = keyAt(args, ++at).toLowerCase();
+      if (word !== "sum" && word !== "min" && word !== "max") throw syntaxError();
+      aggregate = word;
+    } else throw syntaxError();
+  }
+  return { operation, sources, weights, aggregate, withScores };
+}

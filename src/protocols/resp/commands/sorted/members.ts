@@ -1,0 +1,193 @@
+/** Commands on single members of sorted sets. */
+import { notFloat } from "../../../../models/keys/key-error.ts";
+import { parseScore, scoreText } from "../../../../models/keys/sorted/scores.ts";
+import type { Scored } from "../../../../models/keys/sorted/sorted-set.ts";
+import { addToSorted, removeFromSorted } from "../../../../models/keys/sorted/sorted-sets.ts";
+import type { SortedAdd } from "../../../../models/keys/sorted/sorted-sets.ts";
+import type { CommandHandler, RespClient } from "../../command.ts";
+import { arityError, ReplyError, syntaxError } from "../../reply-error.ts";
+import type { ReplyWriter } from "../../reply-writer.ts";
+import { family, firstKey, isWord, keyAt, keysFrom, readFast, readSlow } from "../arguments.ts";
+import { removeFast, writeFast } from "../arguments.ts";
+import { boundedSample, sampleCount } from "../member-arguments.ts";
+import { scanElements, WHOLE_ELEMENTS_MAX } from "../scan.ts";
+import { sortedAt, writeEntries, writeScore } from "./replies.ts";
+
+export const sortedMemberCommands = family({ group: "sorted-set", keys: firstKey }, {
+  zadd: {
+    arity: -4,
+    flags: writeFast,
+    since: "1.2.0",
+    summary: "Adds members, or changes their scores",
+    itemArguments: 2,
+    run: adding([]),
+  },
+  zincrby: {
+    arity: 4,
+    flags: writeFast,
+    since: "1.2.0",
+    summary: "Adds to the score of a member",
+    run: adding(["INCR"]),
+  },
+  zrem: {
+    arity: -3,
+    flags: removeFast,
+    since: "1.2.0",
+    summary: "Removes members and returns how many of them existed",
+    run: zrem,
+  },
+  zcard: {
+    arity: 2,
+    flags: readFast,
+    since: "1.2.0",
+    summary: "Counts the members of a sorted set",
+    run: (client, args, reply) => reply.integer(sortedAt(client, args)?.size ?? 0),
+  },
+  zscore: {
+    arity: 3,
+    flags: readFast,
+    since: "1.2.0",
+    summary: "Returns the score of a member",
+    run: zscore,
+  },
+  zmscore: {
+    arity: -3,
+    flags: readFast,
+    since: "6.2.0",
+    summary: "Returns the scores of several members",
+    run: zmscore,
+  },
+  zrank: {
+    arity: -3,
+    flags: readFast,
+    since: "2.0.0",
+    summary: "Returns the position of a member, from the lowest score",
+    run: ranking("zrank"),
+  },
+  zrevrank: {
+    arity: -3,
+    flags: readFast,
+    since: "2.0.0",
+    summary: "Returns the position of a member, from the highest score",
+    run: ranking("zrevrank"),
+  },
+  zrandmember: {
+    arity: -2,
+    flags: readSlow,
+    since: "6.2.0",
+    summary: "Returns random members",
+    run: zrandmember,
+  },
+  zscan: {
+    arity: -3,
+    flags: readSlow,
+    since: "2.8.0",
+    summary: "Iterates over a sorted set; returns some members and a cursor",
+    run: zscan,
+  },
+});
+
+const addOptions = ["NX", "XX", "GT", "LT", "CH", "INCR"] as const;
+type AddOption = (typeof addOptions)[number];
+
+function adding(implied: readonly AddOption[]): CommandHandler {
+  return ({ session }, args, reply) => {
+    const options = [...implied];
+    let at = 1;
+    for (; at < args.length; at++) {
+      const option = addOptions.find((word) => isWord(args[at], word));
+      if (option === undefined) break;
+      options.push(option);
+    }
+    const add = addRequest(args, at, options);
+    const keys = session.keys();
+    const { added, updated, score } = session.write((tx) => addToSorted(tx, keys, add));
+    if (add.increments === true) writeScore(reply, score);
+    else reply.integer(options.includes("CH") ? added + updated : added);
+  };
+}
+
+function addRequest(args: readonly Buffer[], from: number, options: AddOption[]): SortedAdd {
+  const has = (option: AddOption): boolean => options.includes(option);
+  const pairs = (args.length - from) / 2;
+  if (pairs === 0 || !Number.isInteger(pairs)) throw syntaxError();
+  if (has("NX") && has("XX")) {
+    throw new ReplyError("ERR XX and NX options at the same time are not compatible");
+  }
+  if (Number(has("NX")) + Number(has("GT")) + Number(has("LT")) > 1) {
+    throw new ReplyError("ERR GT, LT, and/or NX options at the same time are not compatible");
+  }
+  if (has("INCR") && pairs > 1) {
+    throw new ReplyError("ERR INCR option supports a single increment-element pair");
+  }
+  const entries: Scored[] = [];
+  for (let at = from; at < args.length; at += 2) {
+    const score = parseScore(keyAt(args, at));
+    if (Number.isNaN(score)) throw new ReplyError(notFloat);
+    entries.push({ member: keyAt(args, at + 1), score });
+  }
+  return {
+    key: keyAt(args, 0),
+    entries,
+    only: has("NX") ? "absent" : has("XX") ? "present" : undefined,
+    onlyIf: has("GT") ? "greater" : has("LT") ? "less" : undefined,
+    increments: has("INCR"),
+  };
+}
+
+function zrem({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
+  const keys = session.keys();
+  const request = { key: keyAt(args, 0), members: keysFrom(args, 1) };
+  reply.integer(session.write((tx) => removeFromSorted(tx, keys, request)));
+}
+
+function zscore(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
+  writeScore(reply, sortedAt(client, args)?.scoreOf(keyAt(args, 1)));
+}
+
+function zmscore(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
+  const set = sortedAt(client, args);
+  reply.array(args.length - 1);
+  for (const member of keysFrom(args, 1)) writeScore(reply, set?.scoreOf(member));
+}
+
+/** With Redis 7.2's WITHSCORE. */
+function ranking(name: "zrank" | "zrevrank"): CommandHandler {
+  return (client, args, reply) => {
+    const withScore = isWord(args[2], "WITHSCORE");
+    if (args.length > (withScore ? 3 : 2)) throw arityError(name);
+    const member = keyAt(args, 1);
+    const set = sortedAt(client, args);
+    const score = set?.scoreOf(member);
+    if (!set || score === undefined) return withScore ? reply.nullArray() : reply.null();
+    const rank = set.rankOf(set.boundAt({ member, score }, "before"));
+    if (withScore) reply.array(2);
+    reply.integer(name === "zrank" ? rank : set.size - 1 - rank);
+    if (withScore) writeScore(reply, score);
+  };
+}
+
+function zrandmember(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
+  const count = args.length > 1 ? sampleCount(args, "WITHSCORES") : 1;
+  const { random } = client.session.keys().watcher;
+  const entries = sortedAt(client, args)?.sample(boundedSample(count), random) ?? [];
+  if (args.length > 1) writeEntries(reply, entries, args.length === 3);
+  else if (entries[0] === undefined) reply.null();
+  else reply.binary(entries[0].member);
+}
+
+function zscan(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
+  const { cursor, items } = scanElements<Scored>(client, args, () => {
+    const set = sortedAt(client, args);
+    return set && {
+      nameOf: ({ member }) => member,
+      page: (from, limit) => {
+        if (set.size > WHOLE_ELEMENTS_MAX || from !== "") return set.page(from, limit);
+        return { items: [...set.all()], next: undefined };
+      },
+    };
+  });
+  reply.array(2);
+  reply.text(cursor);
+  reply.binaries(items.flatMap(({ member, score }) => [member, scoreText(score)]));
+}

@@ -1,0 +1,115 @@
+/** Commands that take members from the ends of sorted sets, and may wait for them. */
+import type { Key } from "../../../../base/key.ts";
+import { keyTypes } from "../../../../models/keys/header.ts";
+import type { Scored } from "../../../../models/keys/sorted/sorted-set.ts";
+import { popFromSorted } from "../../../../models/keys/sorted/sorted-sets.ts";
+import type { SortedPop } from "../../../../models/keys/sorted/sorted-sets.ts";
+import { countedKeys } from "../../command-keys.ts";
+import type { CommandHandler, RespClient } from "../../command.ts";
+import { syntaxError } from "../../reply-error.ts";
+import type { ReplyWriter } from "../../reply-writer.ts";
+import { family, firstKey, isWord, keyAt, keysFrom, removeFast } from "../arguments.ts";
+import { firstResult, takeOrWait, timeoutAt } from "../blocking.ts";
+import { multiPopArguments, popCount } from "../member-arguments.ts";
+import { writeEntries, writeEntry } from "./replies.ts";
+
+const type = keyTypes.zset;
+const plain = { arity: -2, flags: removeFast, keys: firstKey, since: "5.0.0" };
+const blocking = {
+  arity: -3,
+  flags: ["write", "blocking", "fast"],
+  keys: { first: 1, last: -2, step: 1 },
+  since: "5.0.0",
+} as const;
+
+export const sortedPopCommands = family({ group: "sorted-set" }, {
+  zpopmin: { ...plain, summary: "Removes and returns the lowest members", run: pop("min") },
+  zpopmax: { ...plain, summary: "Removes and returns the highest members", run: pop("max") },
+  bzpopmin: { ...blocking, summary: "ZPOPMIN that waits for one of the keys", run: bpop("min") },
+  bzpopmax: { ...blocking, summary: "ZPOPMAX that waits for one of the keys", run: bpop("max") },
+  zmpop: {
+    arity: -4,
+    flags: ["write", "movablekeys"],
+    ...countedKeys(1),
+    since: "7.0.0",
+    summary: "Removes and returns members of the first sorted set that has some",
+    run: (client, args, reply) => {
+      const { keys, attempt, answer } = multiPop(client, args, reply);
+      answer(firstResult(keys, attempt));
+    },
+  },
+  bzmpop: {
+    arity: -5,
+    flags: ["write", "blocking", "movablekeys"],
+    ...countedKeys(2),
+    since: "7.0.0",
+    summary: "ZMPOP that waits for one of the keys",
+    run: (client, args, reply) => {
+      const command = multiPop(client, args.slice(1), reply);
+      return takeOrWait(client, args, { ...command, type, timeoutMs: timeoutAt(args, 0) });
+    },
+  },
+});
+
+interface Popped {
+  readonly key: Key;
+  readonly entries: readonly Scored[];
+}
+
+function popFrom({ session }: RespClient, request: SortedPop): Popped | undefined {
+  const keys = session.keys();
+  const entries = session.write((tx) => popFromSorted(tx, keys, request));
+  return entries.length === 0 ? undefined : { key: request.key, entries };
+}
+
+function pop(end: SortedPop["end"]): CommandHandler {
+  return (client, args, reply) => {
+    if (args.length > 2) throw syntaxError();
+    const request = { key: keyAt(args, 0), end, count: popCount(args) };
+    const entries = popFrom(client, request)?.entries ?? [];
+    if (args.length === 2) return writeEntries(reply, entries, true);
+    reply.array(2 * entries.length);
+    for (const entry of entries) writeEntry(reply, entry);
+  };
+}
+
+function bpop(end: SortedPop["end"]): CommandHandler {
+  return (client, args, reply) => {
+    return takeOrWait(client, args, {
+      keys: keysFrom(args.slice(0, -1), 0),
+      type,
+      timeoutMs: timeoutAt(args, args.length - 1),
+      attempt: (key) => popFrom(client, { key, end, count: 1 }),
+      answer: (popped) => {
+        if (popped === undefined) return reply.nullArray();
+        reply.array(3);
+        reply.binary(popped.key);
+        for (const entry of popped.entries) writeEntry(reply, entry);
+      },
+    });
+  };
+}
+
+function multiPop(client: RespClient, args: readonly Buffer[], reply: ReplyWriter) {
+  const { keys, end, count } = multiPopArguments(args, endAt);
+  return {
+    keys,
+    attempt: (key: Key) => popFrom(client, { key, end, count }),
+    answer: (popped: Popped | undefined): void => {
+      if (popped === undefined) return reply.nullArray();
+      reply.array(2);
+      reply.binary(popped.key);
+      reply.array(popped.entries.length);
+      for (const entry of popped.entries) {
+        reply.array(2);
+        writeEntry(reply, entry);
+      }
+    },
+  };
+}
+
+function endAt(args: readonly Buffer[], at: number): SortedPop["end"] {
+  if (isWord(args[at], "MIN")) return "min";
+  if (isWord(args[at], "MAX")) return "max";
+  throw syntaxError();
+}

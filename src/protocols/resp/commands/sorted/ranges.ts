@@ -1,0 +1,197 @@
+/** Commands on ranges of sorted sets. */
+import { placesOf } from "../../../../models/keys/sorted/ranges.ts";
+import type { Bound, MemberBound, RangeQuery } from "../../../../models/keys/sorted/ranges.ts";
+import type { SortedRange, ValueRange } from "../../../../models/keys/sorted/ranges.ts";
+import { parseDouble } from "../../../../models/keys/sorted/scores.ts";
+import { readSorted, removeSortedRange } from "../../../../models/keys/sorted/sorted-sets.ts";
+import { sortedRange, storeSorted } from "../../../../models/keys/sorted/sorted-sets.ts";
+import type { CommandHandler, RespClient } from "../../command.ts";
+import { ReplyError, syntaxError } from "../../reply-error.ts";
+import type { ReplyWriter } from "../../reply-writer.ts";
+import { family, firstKey, firstTwoKeys, integerAt, isWord, keyAt } from "../arguments.ts";
+import { readFast, readSlow, removeSlow, writeSlow } from "../arguments.ts";
+import { sortedAt, writeEntries } from "./replies.ts";
+
+export const sortedRangeCommands = family({ group: "sorted-set", keys: firstKey }, {
+  zrange: {
+    arity: -4,
+    flags: readSlow,
+    since: "1.2.0",
+    summary: "Returns a range of members by position, score or name",
+    run: reading({}),
+  },
+  zrevrange: {
+    arity: -4,
+    flags: readSlow,
+    since: "1.2.0",
+    summary: "Returns members by position, from the highest score",
+    run: reading({ by: "rank", reverse: true }),
+  },
+  zrangebyscore: {
+    arity: -4,
+    flags: readSlow,
+    since: "1.0.5",
+    summary: "Returns the members with a range of scores",
+    run: reading({ by: "score", reverse: false }),
+  },
+  zrevrangebyscore: {
+    arity: -4,
+    flags: readSlow,
+    since: "2.2.0",
+    summary: "Returns the members with a range of scores, in reverse",
+    run: reading({ by: "score", reverse: true }),
+  },
+  zrangebylex: {
+    arity: -4,
+    flags: readSlow,
+    since: "2.8.9",
+    summary: "Returns the members with a range of names",
+    run: reading({ by: "lex", reverse: false }),
+  },
+  zrevrangebylex: {
+    arity: -4,
+    flags: readSlow,
+    since: "2.8.9",
+    summary: "Returns the members with a range of names, in reverse",
+    run: reading({ by: "lex", reverse: true }),
+  },
+  zrangestore: {
+    arity: -5,
+    flags: writeSlow,
+    since: "6.2.0",
+    summary: "Stores a range of members",
+    keys: firstTwoKeys,
+    run: zrangestore,
+  },
+  zcount: {
+    arity: 4,
+    flags: readFast,
+    since: "2.0.0",
+    summary: "Counts the members with a range of scores",
+    run: counting("score"),
+  },
+  zlexcount: {
+    arity: 4,
+    flags: readFast,
+    since: "2.8.9",
+    summary: "Counts the members with a range of names",
+    run: counting("lex"),
+  },
+  zremrangebyrank: {
+    arity: 4,
+    flags: removeSlow,
+    since: "2.0.0",
+    summary: "Removes members by position",
+    run: removing("rank"),
+  },
+  zremrangebyscore: {
+    arity: 4,
+    flags: removeSlow,
+    since: "1.2.0",
+    summary: "Removes the members with a range of scores",
+    run: removing("score"),
+  },
+  zremrangebylex: {
+    arity: 4,
+    flags: removeSlow,
+    since: "2.8.9",
+    summary: "Removes the members with a range of names",
+    run: removing("lex"),
+  },
+});
+
+/** What the command's name decides; options may decide the rest. */
+interface Form {
+  readonly by?: SortedRange["by"];
+  readonly reverse?: boolean;
+  readonly stores?: true;
+}
+
+function reading(form: Form): CommandHandler {
+  return (client, args, reply) => {
+    const query = queryOf(args, form);
+    writeEntries(reply, sortedRange(sortedAt(client, args), query), query.withScores);
+  };
+}
+
+function zrangestore({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
+  const query = queryOf(args.slice(1), { stores: true });
+  const keys = session.keys();
+  const size = session.write((tx) => {
+    const entries = sortedRange(readSorted(tx, keys, keyAt(args, 1)), query);
+    return storeSorted(tx, keys, { key: keyAt(args, 0), entries, event: "zrangestore" });
+  });
+  reply.integer(size);
+}
+
+function counting(by: ValueRange["by"]): CommandHandler {
+  return (client, args, reply) => {
+    const range = valueRangeOf(args, by, false);
+    const set = sortedAt(client, args);
+    reply.integer(set?.countIn(placesOf(set, range)) ?? 0);
+  };
+}
+
+function removing(by: SortedRange["by"]): CommandHandler {
+  return ({ session }, args, reply) => {
+    const request = { key: keyAt(args, 0), range: rangeOf(args, by, false) };
+    const keys = session.keys();
+    reply.integer(session.write((tx) => removeSortedRange(tx, keys, request)));
+  };
+}
+
+function queryOf(args: readonly Buffer[], form: Form): RangeQuery & { withScores: boolean } {
+  let { by, reverse } = form;
+  let withScores = false;
+  let offset = 0;
+  let count = -1;
+  for (let at = 3; at < args.length; at++) {
+    if (form.stores !== true && isWord(args[at], "WITHSCORES")) withScores = true;
+    else if (reverse === undefined && isWord(args[at], "REV")) reverse = true;
+    else if (by === undefined && isWord(args[at], "BYSCORE")) by = "score";
+    else if (by === undefined && isWord(args[at], "BYLEX")) by = "lex";
+    else if (at + 2 < args.length && isWord(args[at], "LIMIT")) {
+      offset = integerAt(args, ++at);
+      count = integerAt(args, ++at);
+    } else throw syntaxError();
+  }
+  by ??= "rank";
+  reverse ??= false;
+  if (by === "rank" && count !== -1) {
+    const rule = "LIMIT is only supported in combination with either BYSCORE or BYLEX";
+    throw new ReplyError(`ERR syntax error, ${rule}`);
+  }
+  if (by === "lex" && withScores) {
+    throw new ReplyError("ERR syntax error, WITHSCORES not supported in combination with BYLEX");
+  }
+  return { range: rangeOf(args, by, reverse), reverse, offset, count, withScores };
+}
+
+function rangeOf(args: readonly Buffer[], by: SortedRange["by"], reverse: boolean): SortedRange {
+  if (by !== "rank") return valueRangeOf(args, by, reverse);
+  return { by, min: integerAt(args, 1), max: integerAt(args, 2) };
+}
+
+/** In reverse, the upper bound is given first. */
+function valueRangeOf(args: readonly Buffer[], by: ValueRange["by"], reverse: boolean): ValueRange {
+  const min = keyAt(args, reverse ? 2 : 1);
+  const max = keyAt(args, reverse ? 1 : 2);
+  if (by === "score") return { by, min: scoreBound(min), max: scoreBound(max) };
+  return { by, min: memberBound(min), max: memberBound(max) };
+}
+
+function scoreBound(text: string): Bound<number> {
+  const isExclusive = text.startsWith("(");
+  const number = isExclusive ? text.slice(1) : text;
+  // Here Redis accepts an empty text and leading blanks, unlike in a score.
+  const value = number === "" ? 0 : parseDouble(number.replace(/^[\t-\r ]+/, ""));
+  if (Number.isNaN(value)) throw new ReplyError("ERR min or max is not a float");
+  return { value, isExclusive };
+}
+
+function memberBound(text: string): MemberBound {
+  if (text === "-" || text === "+") return text === "-" ? "first" : "last";
+  const isExclusive = text.startsWith("(");
+  if (isExclusive || text.startsWith("[")) return { value: text.slice(1), isExclusive };
+  throw new ReplyError("ERR min or max not valid string range item");
+}

@@ -1,0 +1,38 @@
+/** What the commands on sorted sets share: reading their key, and scores in replies. */
+import { scoreText } from "../../../../models/keys/sorted/scores.ts";
+import type { Scored, SortedSet } from "../../../../models/keys/sorted/sorted-set.ts";
+import { readSorted } from "../../../../models/keys/sorted/sorted-sets.ts";
+import type { RespClient } from "../../command.ts";
+import type { ReplyWriter } from "../../reply-writer.ts";
+import { keyAt } from "../arguments.ts";
+
+/** The sorted set that the first argument names. */
+export function sortedAt({ session }: RespClient, args: readonly Buffer[]): SortedSet | undefined {
+  return readSorted(session.view(), session.keys(), keyAt(args, 0));
+}
+
+export function writeScore(reply: ReplyWriter, score: number | undefined): void {
+  if (score === undefined) reply.null();
+  else reply.double(score, scoreText(score));
+}
+
+/** Two replies. */
+export function writeEntry(reply: ReplyWriter, { member, score }: Scored): void {
+  reply.binary(member);
+  writeScore(reply, score);
+}
+
+/** With scores, RESP3 has a pair for each member and RESP2 one flat array. */
+export function writeEntries(
+  reply: ReplyWriter,
+  entries: readonly Scored[],
+  withScores: boolean,
+): void {
+  const isPaired = withScores && reply.version === 3;
+  reply.array(withScores && !isPaired ? 2 * entries.length : entries.length);
+  for (const entry of entries) {
+    if (isPaired) reply.array(2);
+    if (withScores) writeEntry(reply, entry);
+    else reply.binary(entry.member);
+  }
+}
