@@ -43,7 +43,7 @@ const sortedCommands = [
   "ZRANGESTORE z2|z3 zset n n [BYSCORE] [REV]",
   "ZCOUNT|ZREMRANGEBYSCORE zset bound bound",
   "ZREMRANGEBYRANK zset n n",
-  "ZRANGEBYLEX|ZREVRANGEBYLEX lex name name [LIMIT,n,n]",
+  "ZRANGEBYLEX|ZREVRANGEBYLEX lex|rising name name [LIMIT,n,n]",
   "ZLEXCOUNT|ZLEXCOUNT|ZREMRANGEBYLEX lex name name",
   "ZUNION|ZINTER|ZDIFF 2 zset zset [WEIGHTS,weight,weight] [AGGREGATE,min|MAX] [WITHSCORES]",
   "ZUNIONSTORE|ZINTERSTORE|ZDIFFSTORE z2|z3 2 zset zset [WEIGHTS,weight,weight]",
@@ -64,7 +64,7 @@ function normalize(reply: string, command: string): string {
 }
 
 const lex = `ZADD lex ${names.map((name) => `0 ${name}`).join(" ")}`;
-const setup = ["SET text 1", "SADD s1 a b 1", lex];
+const setup = ["SET text 1", "SADD s1 a b 1", lex, "ZADD rising 1 10 2 a 2 ab 3 c"];
 
 for (const seed of seeds(1, 1)) {
   for (const [type, commands] of Object.entries({ set: setCommands, zset: sortedCommands })) {

@@ -49,13 +49,30 @@ export function placesOf(set: SortedSet, range: ValueRange): Places {
     const { min, max } = range;
     return { start: scoreBound(min, min.isExclusive), end: scoreBound(max, !max.isExclusive) };
   }
-  const { score } = set.at(0);
+  const { score: lowest } = set.at(0);
+  const [last] = set.read({ places: allPlaces, reverse: true, skip: 0, limit: 1 });
   const placeOf = (bound: MemberBound, isMin: boolean): Key => {
     if (typeof bound === "string") return bound === "first" ? "" : lastPlace;
     const side = bound.isExclusive === isMin ? "after" : "before";
+    const score = last?.score === lowest ? lowest : scoreNear(set, bound.value);
     return set.boundAt({ member: bound.value, score }, side);
   };
   return { start: placeOf(range.min, true), end: placeOf(range.max, false) };
+}
+
+/**
+ * With different scores, Redis promises nothing for ranges of members, but they work there if
+ * members and scores have the same order. This is the score of the first member that is not less.
+ */
+function scoreNear(set: SortedSet, member: Key): number {
+  let low = 0;
+  let high = set.size - 1;
+  while (low < high) {
+    const middle = Math.floor((low + high) / 2);
+    if (set.at(middle).member < member) low = middle + 1;
+    else high = middle;
+  }
+  return set.at(low).score;
 }
 
 function scoreBound({ value }: Bound<number>, isAfter: boolean): Key {
