@@ -89,6 +89,7 @@ const untested: Readonly<Record<string, string>> = {
   "src/protocols/http/monitor/": "test/http/monitor.test.ts",
   "src/models/events/replay/replay.ts": "engine/events/event-replays.test.ts",
   "src/models/events/replay/replay-zones.ts": "replay-window.fuzz.test.ts",
+  "src/models/keys/streams/": "stream.test.ts, as a whole",
   "src/models/keys/lists/": "lists.test.ts, as a whole",
   "src/influxql/select/": "execute-select.test.ts and execute-select.fuzz.test.ts",
   "src/ports/simulated-file-data.ts": "a part of SimulatedDisk; simulated-disk.test.ts",

@@ -1,0 +1,170 @@
+/**
+ * One consumer group during one command: its consumers and its pending entries. A pending entry has
+ * two rows, one in the group's order and one in its consumer's, and is counted in both.
+ */
+import { CronosError } from "../../../base/errors.ts";
+import { keyAfterPrefix, keyU48 } from "../../../base/key.ts";
+import type { Key } from "../../../base/key.ts";
+import type { Transaction } from "../../../shard/transaction.ts";
+import { shortened } from "../rows.ts";
+import { allIds } from "./stream-id.ts";
+import type { IdRange, StreamId } from "./stream-id.ts";
+import { decodeConsumer, decodeGroup, decodePending, rowsById } from "./stream-rows.ts";
+import { encodeConsumer, encodeGroup, encodePending } from "./stream-rows.ts";
+import type { Consumer, GroupState, PendingEntry } from "./stream-rows.ts";
+import type { Stream } from "./stream.ts";
+
+export type GroupPosition = Pick<GroupState, "lastId" | "entriesRead">;
+
+const noBytes = new Uint8Array(0);
+
+export class ConsumerGroup {
+  readonly stream: Stream;
+  readonly state: GroupState;
+  readonly #prefix: Key;
+  /** The consumers that save() writes. */
+  readonly #changed = new Map<Key, Consumer>();
+
+  static find(stream: Stream, name: Key): ConsumerGroup | undefined {
+    const row = stream.view.get(groupRow(stream, name));
+    return row && new ConsumerGroup(stream, decodeGroup(row));
+  }
+
+  static all(stream: Stream): ConsumerGroup[] {
+    const prefix = groupRow(stream, "");
+    const rows = stream.view.range(prefix, keyAfterPrefix(prefix));
+    return Array.from(rows, ([, row]) => new ConsumerGroup(stream, decodeGroup(row)));
+  }
+
+  /** The name must be free. The group exists after save(). */
+  static create(stream: Stream, name: Key, position: GroupPosition): ConsumerGroup {
+    const number = stream.state.nextNumber++;
+    return new ConsumerGroup(stream, { name, number, ...position, pending: 0, consumers: 0 });
+  }
+
+  private constructor(stream: Stream, state: GroupState) {
+    this.stream = stream;
+    this.state = state;
+    this.#prefix = `${stream.prefix}r${keyU48(state.number)}`;
+  }
+
+  consumer(name: Key): Consumer | undefined {
+    const changed = this.#changed.get(name);
+    if (changed !== undefined) return changed;
+    const row = this.stream.view.get(this.#consumerRow(name));
+    return row && decodeConsumer(row);
+  }
+
+  consumers(): Consumer[] {
+    const prefix = this.#consumerRow("");
+    const rows = this.stream.view.range(prefix, keyAfterPrefix(prefix));
+    return Array.from(rows, ([, row]) => decodeConsumer(row));
+  }
+
+  /** Notes that the consumer was seen now, and creates it if necessary. */
+  touchConsumer(tx: Transaction, name: Key): Consumer {
+    const { stream } = this;
+    const known = this.consumer(name);
+    const consumer = known ?? { name, number: stream.state.nextNumber++, seenAt: 0, pending: 0 };
+    consumer.seenAt = stream.now;
+    this.#changed.set(name, consumer);
+    if (known === undefined) {
+      this.state.consumers++;
+      this.save(tx, "xgroup-createconsumer");
+    }
+    return consumer;
+  }
+
+  /** XGROUP DELCONSUMER: how many pending entries went with it. */
+  deleteConsumer(tx: Transaction, name: Key): number {
+    const consumer = this.consumer(name);
+    if (consumer === undefined) return 0;
+    const owned = this.#ownedBy(consumer);
+    const ids = Array.from(rowsById(tx, owned, allIds), ([id]) => id);
+    for (const id of ids) tx.delete(this.#pendingRow(id));
+    if (ids.length > 0) tx.deleteRange(owned, keyAfterPrefix(owned));
+    tx.delete(this.#consumerRow(name));
+    this.#changed.delete(name);
+    this.state.consumers--;
+    this.state.pending -= ids.length;
+    this.save(tx, "xgroup-delconsumer");
+    return ids.length;
+  }
+
+  pending(id: StreamId): PendingEntry | undefined {
+    const row = this.stream.view.get(this.#pendingRow(id));
+    return row && decodePending(id, row);
+  }
+
+  /** Of one consumer, or of all. */
+  *pendingIn(range: IdRange, consumer?: Consumer): Generator<PendingEntry, void> {
+    const prefix = consumer === undefined ? this.#pendingRow("") : this.#ownedBy(consumer);
+    for (const [id, row] of rowsById(this.stream.view, prefix, range)) {
+      yield consumer === undefined ? decodePending(id, row) : (this.pending(id) ?? damaged());
+    }
+  }
+
+  /** Its consumer must exist. Another consumer that has the entry loses it. */
+  putPending(tx: Transaction, entry: PendingEntry): void {
+    const before = this.pending(entry.id);
+    if (before?.consumer !== entry.consumer) {
+      if (before !== undefined) this.#count(tx, before, -1);
+      this.#count(tx, entry, 1);
+    }
+    tx.put(this.#pendingRow(entry.id), encodePending(entry));
+  }
+
+  /** Returns whether it was pending. */
+  deletePending(tx: Transaction, id: StreamId): boolean {
+    const entry = this.pending(id);
+    if (entry === undefined) return false;
+    this.#count(tx, entry, -1);
+    tx.delete(this.#pendingRow(id));
+    return true;
+  }
+
+  /** XGROUP DESTROY. */
+  destroy(tx: Transaction): void {
+    tx.delete(groupRow(this.stream, this.state.name));
+    tx.deleteRange(this.#prefix, keyAfterPrefix(this.#prefix));
+    this.stream.save(tx, "xgroup-destroy");
+  }
+
+  /** Ends a change. See Collection.save(). */
+  save(tx: Transaction, event?: string): void {
+    for (const [name, each] of this.#changed) tx.put(this.#consumerRow(name), encodeConsumer(each));
+    tx.put(groupRow(this.stream, this.state.name), encodeGroup(this.state));
+    this.stream.save(tx, event);
+  }
+
+  #count(tx: Transaction, entry: PendingEntry, step: 1 | -1): void {
+    const consumer = this.consumer(entry.consumer) ?? damaged();
+    this.#changed.set(consumer.name, consumer);
+    consumer.pending += step;
+    this.state.pending += step;
+    const row = this.#ownedBy(consumer) + entry.id;
+    if (step === 1) tx.put(row, noBytes);
+    else tx.delete(row);
+  }
+
+  #consumerRow(name: Key): Key {
+    return `${this.#prefix}c${shortened(name)}`;
+  }
+
+  #pendingRow(id: StreamId): Key {
+    return `${this.#prefix}p${id}`;
+  }
+
+  #ownedBy({ number }: Consumer): Key {
+    return `${this.#prefix}o${keyU48(number)}`;
+  }
+}
+
+function groupRow({ prefix }: Stream, name: Key): Key {
+  return `${prefix}g${shortened(name)}`;
+}
+
+function damaged(): never {
+  const text = "Cannot read a consumer group: its pending entries and consumers disagree";
+  throw new CronosError("CORRUPTION", text);
+}

@@ -1,0 +1,182 @@
+/** Delivering, acknowledging and claiming the entries of a consumer group, as in Redis 7. */
+import type { Key } from "../../../base/key.ts";
+import type { Transaction } from "../../../shard/transaction.ts";
+import { ResultLimit } from "../result-limit.ts";
+import type { ConsumerGroup } from "./consumer-group.ts";
+import { adjacentId, allIds, highestId, lowestId } from "./stream-id.ts";
+import type { IdRange, StreamId } from "./stream-id.ts";
+import type { PendingEntry } from "./stream-rows.ts";
+import type { Stream, StreamEntry } from "./stream.ts";
+
+export const UNKNOWN = -1;
+/** XAUTOCLAIM looks at so many pending entries for each one that it may return. */
+const ATTEMPTS_PER_ENTRY = 10;
+
+export interface GroupRead {
+  readonly consumer: Key;
+  readonly count: number;
+  /** The entries do not become pending. */
+  readonly noAck: boolean;
+  readonly limit: ResultLimit;
+}
+
+/** XREADGROUP with ">". Without new entries it writes nothing. */
+export function deliverNew(tx: Transaction, group: ConsumerGroup, read: GroupRead): StreamEntry[] {
+  const { stream, state } = group;
+  const { consumer } = read;
+  const entries = stream.after(state.lastId, read.count, read.limit);
+  if (entries.length === 0) return entries;
+  group.touchConsumer(tx, consumer);
+  for (const { id } of entries) {
+    const canCount = state.entriesRead !== UNKNOWN && !hasGapsFrom(stream, id);
+    state.entriesRead = canCount ? state.entriesRead + 1 : addedUpTo(stream, id);
+    state.lastId = id;
+    if (!read.noAck) group.putPending(tx, { id, consumer, deliveredAt: stream.now, deliveries: 1 });
+  }
+  group.save(tx);
+  return entries;
+}
+
+/** XREADGROUP with an id: the consumer's pending entries after it. */
+export function deliverAgain(
+  tx: Transaction,
+  group: ConsumerGroup,
+  read: GroupRead & { readonly after: StreamId },
+): StreamEntry[] {
+  const { stream } = group;
+  const consumer = group.touchConsumer(tx, read.consumer);
+  const start = adjacentId(read.after, 1) ?? highestId;
+  const range = { start, end: highestId, count: read.count, consumer: consumer.name, minIdleMs: 0 };
+  const entries = listPending(group, range).map((pending) => {
+    const entry = stream.get(pending.id, read.limit);
+    const again = { ...pending, deliveredAt: stream.now, deliveries: pending.deliveries + 1 };
+    if (entry.fields !== undefined) group.putPending(tx, again);
+    return entry;
+  });
+  group.save(tx);
+  return entries;
+}
+
+/** XACK: how many were pending. */
+export function acknowledge(tx: Transaction, group: ConsumerGroup, ids: readonly StreamId[]) {
+  const count = ids.filter((id) => group.deletePending(tx, id)).length;
+  if (count > 0) group.save(tx);
+  return count;
+}
+
+export interface PendingRange extends IdRange {
+  readonly consumer: Key | undefined;
+  readonly minIdleMs: number;
+}
+
+/** XPENDING with a range. */
+export function listPending(group: ConsumerGroup, range: PendingRange): PendingEntry[] {
+  const consumer = range.consumer === undefined ? undefined : group.consumer(range.consumer);
+  if (range.count <= 0 || consumer?.name !== range.consumer) return [];
+  const limit = new ResultLimit();
+  const found: PendingEntry[] = [];
+  for (const entry of group.pendingIn({ ...range, count: allIds.count }, consumer)) {
+    if (idleMs(group, entry) < range.minIdleMs) continue;
+    limit.add(entry.consumer.length);
+    if (found.push(entry) === range.count) break;
+  }
+  return found;
+}
+
+export function idleMs({ stream }: ConsumerGroup, entry: PendingEntry): number {
+  return Math.max(0, stream.now - entry.deliveredAt);
+}
+
+export interface Claim {
+  readonly consumer: Key;
+  readonly minIdleMs: number;
+  /** It does not count as a delivery. */
+  readonly justIds: boolean;
+  /** Also takes entries that are not pending. */
+  readonly force?: boolean;
+  /** These two are ignored if negative, and a time also if it is in the future. */
+  readonly deliveredAt?: number;
+  readonly deliveries?: number;
+}
+
+/** XCLAIM: the ids that were claimed. The group advances to `lastId`. */
+export function claimEntries(
+  tx: Transaction,
+  group: ConsumerGroup,
+  claim: Claim & { readonly ids: readonly StreamId[]; readonly lastId: StreamId },
+): StreamId[] {
+  const { state } = group;
+  const { pending, lastId } = state;
+  if (claim.lastId > lastId) state.lastId = claim.lastId;
+  const claimed = claim.ids.filter((id) => claimOne(tx, group, { id, claim }) === "claimed");
+  if (claimed.length > 0 || state.pending !== pending || state.lastId !== lastId) group.save(tx);
+  return claimed;
+}
+
+/** XAUTOCLAIM. `next` is where to continue, or 0-0 at the end. */
+export function claimIdle(
+  tx: Transaction,
+  group: ConsumerGroup,
+  claim: Claim & { readonly start: StreamId; readonly count: number },
+): { readonly next: StreamId; readonly claimed: StreamId[]; readonly deleted: StreamId[] } {
+  const chosen: StreamId[] = [];
+  let next = lowestId;
+  let attempts = claim.count * ATTEMPTS_PER_ENTRY;
+  for (const entry of group.pendingIn({ ...allIds, start: claim.start })) {
+    const { id } = entry;
+    if (attempts-- === 0 || chosen.length === claim.count) {
+      next = id;
+      break;
+    }
+    if (idleMs(group, entry) >= claim.minIdleMs || !group.stream.has(id)) chosen.push(id);
+  }
+  const [claimed, deleted]: [StreamId[], StreamId[]] = [[], []];
+  for (const id of chosen) {
+    (claimOne(tx, group, { id, claim }) === "claimed" ? claimed : deleted).push(id);
+  }
+  if (chosen.length > 0) group.save(tx);
+  return { next, claimed, deleted };
+}
+
+function claimOne(
+  tx: Transaction,
+  group: ConsumerGroup,
+  { id, claim }: { readonly id: StreamId; readonly claim: Claim },
+): "claimed" | "deleted" | "skipped" {
+  const { stream } = group;
+  if (!stream.has(id)) return group.deletePending(tx, id) ? "deleted" : "skipped";
+  const before = group.pending(id);
+  if (before ? idleMs(group, before) < claim.minIdleMs : claim.force !== true) return "skipped";
+  const { consumer, deliveredAt = -1, deliveries = -1 } = claim;
+  group.touchConsumer(tx, consumer);
+  group.putPending(tx, {
+    id,
+    consumer,
+    deliveredAt: deliveredAt < 0 ? stream.now : Math.min(deliveredAt, stream.now),
+    deliveries: deliveries < 0 ? (before?.deliveries ?? 1) + (claim.justIds ? 0 : 1) : deliveries,
+  });
+  return "claimed";
+}
+
+/** How many entries the group has not read; undefined if deletions make that unknown. */
+export function lagOf({ stream, state }: ConsumerGroup): number | undefined {
+  const { entriesAdded } = stream.state;
+  if (entriesAdded === 0) return 0;
+  const isCounted = state.entriesRead !== UNKNOWN && !hasGapsFrom(stream, state.lastId);
+  const read = isCounted ? state.entriesRead : addedUpTo(stream, state.lastId);
+  return read === UNKNOWN ? undefined : entriesAdded - read;
+}
+
+/** Whether XDEL may have removed an entry at or after the id. */
+function hasGapsFrom({ length, state }: Stream, id: StreamId): boolean {
+  return length > 0 && state.maxDeletedId >= state.firstId && state.maxDeletedId >= id;
+}
+
+/** How many entries were ever added up to an id. It is only known at the ends of the stream. */
+function addedUpTo(stream: Stream, id: StreamId): number {
+  const { entriesAdded, firstId, lastId } = stream.state;
+  if (id > lastId) return UNKNOWN;
+  if (id === lastId || stream.length === 0) return entriesAdded;
+  if (id > firstId || hasGapsFrom(stream, firstId)) return UNKNOWN;
+  return entriesAdded - stream.length + (id === firstId ? 1 : 0);
+}

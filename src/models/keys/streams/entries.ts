@@ -1,0 +1,90 @@
+/** The operations that change the entries of a stream, as in Redis 7. */
+import type { Key } from "../../../base/key.ts";
+import type { Transaction } from "../../../shard/transaction.ts";
+import { KeyError, noSuchKey } from "../key-error.ts";
+import { changed } from "../keys.ts";
+import type { KeyContext } from "../keys.ts";
+import { adjacentId, ID_BYTES, idPart, lowestId, lowestPart } from "./stream-id.ts";
+import type { StreamId } from "./stream-id.ts";
+import { Stream } from "./stream.ts";
+import type { Trim } from "./stream.ts";
+
+export interface NewEntry {
+  readonly key: Key;
+  /** A whole id; its first part, to get the next sequence number; or none, to use the clock. */
+  readonly id: Key | undefined;
+  readonly fields: readonly Uint8Array[];
+  readonly onlyIfExists?: boolean;
+  readonly trim?: Trim | undefined;
+  readonly blockEntries?: number;
+}
+
+/** XADD: the id, unless the stream had to exist and does not. */
+export function addEntry(tx: Transaction, keys: KeyContext, entry: NewEntry): StreamId | undefined {
+  const { key, fields, trim, onlyIfExists = false } = entry;
+  if (entry.id === lowestId) {
+    throw new KeyError("ERR The ID specified in XADD must be greater than 0-0");
+  }
+  const stream = onlyIfExists ? Stream.find(tx, keys, key) : Stream.open(tx, keys, key);
+  if (stream === undefined) return undefined;
+  const id = newId(stream, entry.id);
+  stream.append(tx, { id, fields }, entry.blockEntries);
+  const trimmed = trim === undefined ? 0 : stream.trim(tx, trim);
+  stream.save(tx, "xadd");
+  if (trimmed > 0) changed(tx, keys, { event: "xtrim", key });
+  return id;
+}
+
+function newId({ state, now }: Stream, wanted: Key | undefined): StreamId {
+  const next = adjacentId(state.lastId, 1);
+  if (next === undefined) {
+    const text = "The stream has exhausted the last possible ID, unable to add more items";
+    throw new KeyError(`ERR ${text}`);
+  }
+  const lowest = wanted?.length === ID_BYTES ? wanted : (wanted ?? idPart(now)) + lowestPart;
+  const id = lowest > next ? lowest : next;
+  if (wanted === undefined || id.startsWith(wanted)) return id;
+  throw new KeyError(
+    "ERR The ID specified in XADD is equal or smaller than the target stream top item",
+  );
+}
+
+/** XDEL: how many existed. */
+export function deleteEntries(tx: Transaction, stream: Stream, ids: readonly StreamId[]): number {
+  const deleted = ids.filter((id) => stream.delete(tx, id)).length;
+  if (deleted > 0) stream.save(tx, "xdel");
+  return deleted;
+}
+
+/** XTRIM: how many were removed. */
+export function trimStream(tx: Transaction, stream: Stream, trim: Trim): number {
+  const removed = stream.trim(tx, trim);
+  if (removed > 0) stream.save(tx, "xtrim");
+  return removed;
+}
+
+export interface StreamPosition {
+  readonly key: Key;
+  readonly id: StreamId;
+  readonly entriesAdded: number | undefined;
+  /** 0-0: unchanged. */
+  readonly maxDeletedId: StreamId;
+}
+
+/** XSETID. */
+export function setStreamId(tx: Transaction, keys: KeyContext, position: StreamPosition): void {
+  const stream = Stream.find(tx, keys, position.key);
+  if (stream === undefined) throw new KeyError(noSuchKey);
+  const { state } = stream;
+  const { id, entriesAdded = state.entriesAdded, maxDeletedId } = position;
+  if (id < (stream.lastEntry()?.id ?? lowestId)) throw tooSmall("ID", "the target stream top item");
+  if (entriesAdded < stream.length) throw tooSmall("entries_added", "the target stream length");
+  stream.setLastId(tx, id);
+  state.entriesAdded = entriesAdded;
+  if (maxDeletedId !== lowestId) state.maxDeletedId = maxDeletedId;
+  stream.save(tx, "xsetid");
+}
+
+export function tooSmall(argument: string, bound: string): KeyError {
+  return new KeyError(`ERR The ${argument} specified in XSETID is smaller than ${bound}`);
+}

@@ -1,0 +1,171 @@
+/** The values of a stream's rows. docs/design/formats/keys.md has their layouts. */
+import { asBuffer } from "../../../base/as-buffer.ts";
+import { latin1Of } from "../../../base/buffer-view.ts";
+import type { Key } from "../../../base/key.ts";
+import type { Transaction } from "../../../shard/transaction.ts";
+import type { ReadView, Row } from "../../../store/base-tree.ts";
+import type { IdRange, StreamId } from "./stream-id.ts";
+
+/** The stream's part of the key's header. */
+export interface StreamState {
+  lastId: StreamId;
+  /** 0-0 in an empty stream. */
+  firstId: StreamId;
+  /** The highest id that XDEL has removed. */
+  maxDeletedId: StreamId;
+  /** A copy of the first closed block; its count is 0 if there is none. */
+  headLastId: StreamId;
+  headCount: number;
+  /** Entries in the open block, and how many were added to it. */
+  openCount: number;
+  openAdded: number;
+  entriesAdded: number;
+  /** For groups and consumers. */
+  nextNumber: number;
+}
+
+export interface GroupState {
+  readonly name: Key;
+  readonly number: number;
+  lastId: StreamId;
+  /** -1: unknown. */
+  entriesRead: number;
+  pending: number;
+  consumers: number;
+}
+
+export interface Consumer {
+  readonly name: Key;
+  readonly number: number;
+  /** Unix ms. */
+  seenAt: number;
+  pending: number;
+}
+
+/** An entry that was delivered and is not acknowledged. */
+export interface PendingEntry {
+  readonly id: StreamId;
+  readonly consumer: Key;
+  /** Unix ms. */
+  readonly deliveredAt: number;
+  readonly deliveries: number;
+}
+
+const STATE_BYTES = 84;
+const newState = Buffer.alloc(STATE_BYTES);
+
+export function decodeState(state: Buffer): StreamState {
+  const bytes = state.length === 0 ? newState : state;
+  const ids = latin1Of(bytes, 0, 64);
+  return {
+    lastId: ids.slice(0, 16),
+    firstId: ids.slice(16, 32),
+    maxDeletedId: ids.slice(32, 48),
+    headLastId: ids.slice(48),
+    headCount: bytes.readUInt16LE(64),
+    openCount: bytes.readUInt16LE(66),
+    openAdded: bytes.readUInt16LE(68),
+    entriesAdded: bytes.readDoubleLE(70),
+    nextNumber: bytes.readUIntLE(78, 6),
+  };
+}
+
+export function encodeState(state: StreamState): Buffer {
+  const bytes = Buffer.allocUnsafe(STATE_BYTES);
+  bytes.write(state.lastId + state.firstId + state.maxDeletedId + state.headLastId, "latin1");
+  bytes.writeUInt16LE(state.headCount, 64);
+  bytes.writeUInt16LE(state.openCount, 66);
+  bytes.writeUInt16LE(state.openAdded, 68);
+  bytes.writeDoubleLE(state.entriesAdded, 70);
+  bytes.writeUIntLE(state.nextNumber, 78, 6);
+  return bytes;
+}
+
+export function decodeFields(row: Uint8Array): Buffer[] {
+  const bytes = asBuffer(row);
+  const fields: Buffer[] = [];
+  for (let at = 0; at < bytes.length; ) {
+    const end = at + 4 + bytes.readUInt32LE(at);
+    fields.push(bytes.subarray(at + 4, end));
+    at = end;
+  }
+  return fields;
+}
+
+export function putFields(tx: Transaction, row: Key, fields: readonly Uint8Array[]): void {
+  const bytes = tx.reserve(row, fields.reduce((sum, field) => sum + 4 + field.length, 0));
+  let at = 0;
+  for (const field of fields) {
+    bytes.set(field, bytes.writeUInt32LE(field.length, at));
+    at += 4 + field.length;
+  }
+}
+
+export function decodeGroup(row: Uint8Array): GroupState {
+  const bytes = asBuffer(row);
+  return {
+    name: latin1Of(bytes, 42, bytes.length),
+    number: bytes.readUIntLE(0, 6),
+    lastId: latin1Of(bytes, 6, 22),
+    entriesRead: bytes.readDoubleLE(22),
+    pending: bytes.readUIntLE(30, 6),
+    consumers: bytes.readUIntLE(36, 6),
+  };
+}
+
+export function encodeGroup(group: GroupState): Buffer {
+  const bytes = withName(42, group.name);
+  bytes.writeUIntLE(group.number, 0, 6);
+  bytes.write(group.lastId, 6, "latin1");
+  bytes.writeDoubleLE(group.entriesRead, 22);
+  bytes.writeUIntLE(group.pending, 30, 6);
+  bytes.writeUIntLE(group.consumers, 36, 6);
+  return bytes;
+}
+
+export function decodeConsumer(row: Uint8Array): Consumer {
+  const bytes = asBuffer(row);
+  return {
+    name: latin1Of(bytes, 18, bytes.length),
+    number: bytes.readUIntLE(0, 6),
+    seenAt: bytes.readUIntLE(6, 6),
+    pending: bytes.readUIntLE(12, 6),
+  };
+}
+
+export function encodeConsumer(consumer: Consumer): Buffer {
+  const bytes = withName(18, consumer.name);
+  bytes.writeUIntLE(consumer.number, 0, 6);
+  bytes.writeUIntLE(consumer.seenAt, 6, 6);
+  bytes.writeUIntLE(consumer.pending, 12, 6);
+  return bytes;
+}
+
+export function decodePending(id: StreamId, row: Uint8Array): PendingEntry {
+  const bytes = asBuffer(row);
+  const consumer = latin1Of(bytes, 14, bytes.length);
+  return { id, consumer, deliveredAt: bytes.readUIntLE(0, 6), deliveries: bytes.readDoubleLE(6) };
+}
+
+export function encodePending(entry: PendingEntry): Buffer {
+  const bytes = withName(14, entry.consumer);
+  bytes.writeUIntLE(entry.deliveredAt, 0, 6);
+  bytes.writeDoubleLE(entry.deliveries, 6);
+  return bytes;
+}
+
+/** The rows whose keys are `prefix` and an id in the range, by that id. */
+export function* rowsById(view: ReadView, prefix: Key, range: IdRange): Generator<Row, void> {
+  const { start, end, count, reverse = false } = range;
+  if (start > end || count <= 0) return;
+  const options = count < 2 ** 31 ? { reverse, limit: count } : { reverse };
+  for (const [row, value] of view.range(prefix + start, `${prefix}${end}\0`, options)) {
+    yield [row.slice(prefix.length), value];
+  }
+}
+
+function withName(at: number, name: Key): Buffer {
+  const bytes = Buffer.allocUnsafe(at + name.length);
+  bytes.write(name, at, "latin1");
+  return bytes;
+}

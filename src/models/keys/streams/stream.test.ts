@@ -1,0 +1,80 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { keysFixture } from "../../../../test/support/keys-fixture.ts";
+import { countElementRows, rowWork } from "../../../../test/support/row-work.ts";
+import { seeds } from "../../../../test/support/torture.ts";
+import { must } from "../../../base/assert.ts";
+import { SeededRandom } from "../../../ports/seeded-random.ts";
+import { ResultLimit } from "../result-limit.ts";
+import { ConsumerGroup } from "./consumer-group.ts";
+import { claimIdle, deliverNew } from "./deliveries.ts";
+import { addEntry, trimStream } from "./entries.ts";
+import { allIds, lowestId } from "./stream-id.ts";
+import { Stream } from "./stream.ts";
+
+const key = "stream";
+const entry = { key, id: undefined, fields: [Buffer.from("f"), Buffer.from("v")] };
+const exact = { maxLength: Infinity, minId: lowestId, isApproximate: false, limit: Infinity };
+
+for (const seed of seeds(1, 1)) {
+  test(`a stream behaves as an array and leaves no rows, seed ${seed}`, async () => {
+    const [db, random] = [await keysFixture(), new SeededRandom(seed)];
+    const model: string[] = [];
+    for (let step = 0; step < 600; step++) {
+      db.run((tx, at) => {
+        const add = () => must(addEntry(tx, at, { ...entry, blockEntries: 3 }));
+        model.push(...Array.from({ length: random.below(4) }, add));
+        const stream = Stream.open(tx, at, key);
+        const [index, choice] = [random.below(model.length + 1), random.below(8)];
+        const minId = model[index];
+        const rule = choice === 0 && minId ? { minId } : { maxLength: model.length - index };
+        if (choice < 2) {
+          assert.equal(stream.trim(tx, { ...exact, ...rule }), model.splice(0, index).length);
+        } else {
+          for (const id of model.splice(index, 2)) assert.ok(stream.delete(tx, id));
+          stream.setLastId(tx, model.at(-1) ?? lowestId);
+        }
+        stream.save(tx, undefined);
+        assert.deepEqual(stream.range(allIds).map(({ id }) => id), model);
+        assert.equal(stream.state.firstId, model[0] ?? lowestId);
+      });
+    }
+    db.run((tx, at) => trimStream(tx, Stream.open(tx, at, key), { ...exact, maxLength: 0 }));
+    assert.equal(countElementRows(db), 0);
+  });
+}
+
+test("approximate trimming costs a few rows per block; a large trim deletes ranges", async () => {
+  const db = await keysFixture();
+  const trim = { ...exact, maxLength: 1_000, isApproximate: true };
+  const add = (count: number) => rowWork(db, (tx, at) => {
+    for (let n = 0; n < count; n++) addEntry(tx, at, { ...entry, trim });
+  });
+  add(1_000);
+  assert.deepEqual(add(100), { gets: 100, ranges: 3, writes: 203 });
+  const work = rowWork(db, (tx, at) => {
+    assert.equal(trimStream(tx, Stream.open(tx, at, key), { ...exact, maxLength: 99 }), 901);
+  });
+  assert.deepEqual([work.writes, countElementRows(db)], [5, 99]);
+});
+
+test("entries are claimed once idle, and a destroyed group leaves no rows", async () => {
+  const db = await keysFixture();
+  const name = "\0".repeat(3_000);
+  const id = db.run((tx, at) => addEntry(tx, at, entry));
+  db.run((tx, at) => {
+    const position = { lastId: lowestId, entriesRead: 0 };
+    const group = ConsumerGroup.create(Stream.open(tx, at, key), name, position);
+    deliverNew(tx, group, { consumer: name, count: 1, noAck: false, limit: new ResultLimit() });
+  });
+  const claim = { consumer: "b", minIdleMs: 100, justIds: false, start: lowestId, count: 1 };
+  for (const expected of [[], [id], []]) {
+    await db.pass(50);
+    db.run((tx, at) => {
+      const group = must(ConsumerGroup.find(Stream.open(tx, at, key), name));
+      assert.deepEqual(claimIdle(tx, group, claim).claimed, expected);
+    });
+  }
+  db.run((tx, at) => ConsumerGroup.find(Stream.open(tx, at, key), name)?.destroy(tx));
+  assert.equal(countElementRows(db), 1);
+});

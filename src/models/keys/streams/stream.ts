@@ -1,0 +1,261 @@
+/**
+ * The entries of one stream during one command. Each entry is a row under its id.
+ *
+ * Consecutive entries form blocks, which only exist as counts. A closed block is a row under its
+ * last id; the open block is in the header. Trimming counts by blocks, and approximate trimming
+ * removes only whole ones, so it usually reads nothing but the header.
+ */
+import { asBuffer } from "../../../base/as-buffer.ts";
+import { joinKey } from "../../../base/key.ts";
+import type { Key } from "../../../base/key.ts";
+import type { Transaction } from "../../../shard/transaction.ts";
+import type { ReadView } from "../../../store/base-tree.ts";
+import { Collection } from "../collection.ts";
+import { keyTypes } from "../header.ts";
+import type { KeyContext } from "../keys.ts";
+import { ResultLimit } from "../result-limit.ts";
+import { adjacentId, allIds, highestId, lowestId } from "./stream-id.ts";
+import type { IdRange, StreamId } from "./stream-id.ts";
+import { decodeFields, decodeState, encodeState, putFields, rowsById } from "./stream-rows.ts";
+import type { StreamState } from "./stream-rows.ts";
+
+export const BLOCK_ENTRIES = 100;
+export const BLOCK_ENTRIES_MAX = 10_000;
+/** Deleted ranges slow down all reads until the next flush. */
+const POINT_DELETES_MAX = 64;
+const type = keyTypes.stream;
+
+export interface StreamEntry {
+  readonly id: StreamId;
+  /** Names and values in turn. Undefined for a pending entry that was deleted. */
+  readonly fields: readonly Uint8Array[] | undefined;
+}
+
+/** Entries beyond `maxLength` and entries below `minId` are removed, oldest first. */
+export interface Trim {
+  readonly maxLength: number;
+  readonly minId: StreamId;
+  readonly isApproximate: boolean;
+  /** Most entries to remove; infinite unless it is approximate. */
+  readonly limit: number;
+}
+
+interface Block {
+  readonly lastId: StreamId;
+  readonly count: number;
+  readonly isOpen: boolean;
+}
+
+export class Stream {
+  readonly view: ReadView;
+  readonly state: StreamState;
+  /** Unix ms. */
+  readonly now: number;
+  readonly #collection: Collection;
+  readonly #entries: Key;
+  readonly #blocks: Key;
+
+  /** These three are those of Collection. */
+  static read(view: ReadView, keys: KeyContext, key: Key): Stream | undefined {
+    const collection = Collection.read(view, keys, { key, type });
+    return collection && new Stream(view, collection, keys.now);
+  }
+
+  static find(tx: Transaction, keys: KeyContext, key: Key): Stream | undefined {
+    const collection = Collection.find(tx, keys, { key, type });
+    return collection && new Stream(tx, collection, keys.now);
+  }
+
+  static open(tx: Transaction, keys: KeyContext, key: Key): Stream {
+    return new Stream(tx, Collection.open(tx, keys, { key, type }), keys.now);
+  }
+
+  private constructor(view: ReadView, collection: Collection, now: number) {
+    this.view = view;
+    this.state = decodeState(collection.state);
+    this.now = now;
+    this.#collection = collection;
+    this.#entries = `${collection.prefix}e`;
+    this.#blocks = `${collection.prefix}b`;
+  }
+
+  get length(): number {
+    return this.#collection.count;
+  }
+
+  get prefix(): Key {
+    return this.#collection.prefix;
+  }
+
+  get(id: StreamId, limit: ResultLimit): StreamEntry {
+    const row = this.view.get(this.#entries + id);
+    return { id, fields: row && fieldsOf(row, limit) };
+  }
+
+  has(id: StreamId): boolean {
+    return this.view.get(this.#entries + id) !== undefined;
+  }
+
+  range(range: IdRange, limit = new ResultLimit()): StreamEntry[] {
+    if (this.length === 0 || range.start > this.state.lastId) return [];
+    const rows = rowsById(this.view, this.#entries, range);
+    return Array.from(rows, ([id, row]) => ({ id, fields: fieldsOf(row, limit) }));
+  }
+
+  after(id: StreamId, count: number, limit?: ResultLimit): StreamEntry[] {
+    const start = adjacentId(id, 1);
+    return start === undefined ? [] : this.range({ start, end: highestId, count }, limit);
+  }
+
+  lastEntry(): StreamEntry | undefined {
+    return this.range({ ...allIds, count: 1, reverse: true })[0];
+  }
+
+  /** The id must be above the last one. */
+  append(tx: Transaction, { id, fields = [] }: StreamEntry, blockEntries = BLOCK_ENTRIES): void {
+    const { state } = this;
+    if (state.openAdded >= blockEntries) {
+      const { lastId, openCount: count } = state;
+      this.#putBlock(tx, { lastId, count, isOpen: false });
+      this.#putBlock(tx, { lastId, count: 0, isOpen: true });
+      if (state.headCount === 0) [state.headLastId, state.headCount] = [lastId, count];
+    }
+    putFields(tx, joinKey(this.#entries, id), fields);
+    if (this.#collection.count++ === 0) state.firstId = id;
+    state.lastId = id;
+    state.openCount++;
+    state.openAdded++;
+    state.entriesAdded++;
+  }
+
+  /** Returns whether the entry existed. */
+  delete(tx: Transaction, id: StreamId): boolean {
+    const { state } = this;
+    const [block] = this.has(id) ? this.#blocksFrom(id) : [];
+    if (block === undefined) return false;
+    tx.delete(this.#entries + id);
+    this.#collection.count--;
+    this.#putBlock(tx, { ...block, count: block.count - 1 });
+    if (id > state.maxDeletedId) state.maxDeletedId = id;
+    if (id === state.firstId) state.firstId = this.#idsFrom(id, 1)[0] ?? lowestId;
+    if (id <= state.headLastId) this.#readHead();
+    return true;
+  }
+
+  /** Returns how many entries were removed. */
+  trim(tx: Transaction, trim: Trim): number {
+    const { state, length } = this;
+    const head = this.#head();
+    if (length > 0 && this.#isTrimmed(head, trim, 0)) this.#trimBlocks(tx, trim);
+    const hasMore = this.length > trim.maxLength || (this.length > 0 && state.firstId < trim.minId);
+    if (hasMore && !trim.isApproximate) this.#trimHead(tx, trim);
+    return length - this.length;
+  }
+
+  /** The id must not be below that of the last entry. */
+  setLastId(tx: Transaction, id: StreamId): void {
+    // New entries belong to the open block, so no closed block may end above the id.
+    const [block] = this.#blocksFrom(id);
+    if (block?.isOpen === false) {
+      this.#putBlock(tx, { ...block, count: 0 });
+      this.#putBlock(tx, { ...block, lastId: id });
+      this.#readHead();
+    }
+    this.state.lastId = id;
+  }
+
+  /** See Collection.save(). */
+  save(tx: Transaction, event: string | undefined): void {
+    this.#collection.state = encodeState(this.state);
+    this.#collection.save(tx, event);
+  }
+
+  /** Whether the whole block goes, after `removed` entries before it. */
+  #isTrimmed({ lastId, count }: Block, trim: Trim, removed: number): boolean {
+    if (removed + count > trim.limit) return false;
+    return this.length - removed - count >= trim.maxLength || lastId < trim.minId;
+  }
+
+  #trimBlocks(tx: Transaction, trim: Trim): void {
+    const { state } = this;
+    let last = this.#head();
+    let removed = 0;
+    for (const block of this.#blocksFrom(state.firstId)) {
+      if (!this.#isTrimmed(block, trim, removed)) break;
+      removed += block.count;
+      last = block;
+    }
+    const end = `${last.lastId}\0`;
+    const [next] = this.#idsFrom(end, 1);
+    // The range ends where the next one will start, so that the store can merge them.
+    const entriesEnd = this.#entries + (next ?? end);
+    if (removed > POINT_DELETES_MAX) tx.deleteRange(this.#entries + state.firstId, entriesEnd);
+    else for (const id of this.#idsFrom(state.firstId, removed)) tx.delete(this.#entries + id);
+    if (removed > last.count) tx.deleteRange(this.#blocks + state.firstId, this.#blocks + end);
+    this.#putBlock(tx, { ...last, count: 0 });
+    this.#collection.count -= removed;
+    state.firstId = next ?? lowestId;
+    this.#readHead();
+  }
+
+  /** Removes single entries of the first block. */
+  #trimHead(tx: Transaction, { maxLength, minId }: Trim): void {
+    const { state } = this;
+    const head = this.#head();
+    const ids: StreamId[] = [];
+    const range = { start: state.firstId, end: highestId, count: head.count + 1 };
+    state.firstId = lowestId;
+    for (const [id] of rowsById(this.view, this.#entries, range)) {
+      if (this.length - ids.length <= maxLength && id >= minId) {
+        state.firstId = id;
+        break;
+      }
+      ids.push(id);
+    }
+    for (const id of ids) tx.delete(this.#entries + id);
+    this.#collection.count -= ids.length;
+    this.#putBlock(tx, { ...head, count: head.count - ids.length });
+    if (ids.length === head.count) this.#readHead();
+    else if (!head.isOpen) state.headCount -= ids.length;
+  }
+
+  #idsFrom(start: Key, count: number): StreamId[] {
+    const rows = rowsById(this.view, this.#entries, { start, end: highestId, count });
+    return Array.from(rows, ([id]) => id);
+  }
+
+  /** Starts with the block that has the id. */
+  *#blocksFrom(start: StreamId): Generator<Block, void> {
+    for (const [lastId, row] of rowsById(this.view, this.#blocks, { ...allIds, start })) {
+      yield { lastId, count: asBuffer(row).readUInt16LE(), isOpen: false };
+    }
+    const { lastId, openCount: count } = this.state;
+    if (count > 0) yield { lastId, count, isOpen: true };
+  }
+
+  #head(): Block {
+    const { headLastId, headCount, lastId, openCount } = this.state;
+    if (headCount > 0) return { lastId: headLastId, count: headCount, isOpen: false };
+    return { lastId, count: openCount, isOpen: true };
+  }
+
+  #readHead(): void {
+    const [head] = this.#blocksFrom(this.state.firstId);
+    this.state.headLastId = head?.isOpen === false ? head.lastId : lowestId;
+    this.state.headCount = head?.isOpen === false ? head.count : 0;
+  }
+
+  #putBlock(tx: Transaction, { lastId, count, isOpen }: Block): void {
+    if (isOpen) {
+      this.state.openCount = count;
+      if (count === 0) this.state.openAdded = 0;
+    } else if (count === 0) tx.delete(this.#blocks + lastId);
+    else tx.reserve(this.#blocks + lastId, 2).writeUInt16LE(count);
+  }
+}
+
+function fieldsOf(row: Uint8Array, limit: ResultLimit): readonly Uint8Array[] {
+  const fields = decodeFields(row);
+  for (const field of fields) limit.add(field.length);
+  return fields;
+}
