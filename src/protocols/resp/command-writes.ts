@@ -15,7 +15,7 @@ export function mayWrite({ spec, args }: Command): boolean {
 
 /** Waits for a pause to end, and for room in the log. Undefined: it can start now. */
 export function admission(client: RespClient, command: Command): Promise<void> | undefined {
-  const { spec, args } = command;
+  const { spec } = command;
   const { pause } = client.server.clients;
   // CLIENT never waits, so that the pause can be ended.
   if (pause.isOn && spec.name !== "client") {
@@ -23,11 +23,15 @@ export function admission(client: RespClient, command: Command): Promise<void> |
     const held = pause.holds(writes);
     if (held !== undefined) return held.then(() => admission(client, command));
   }
-  const writes = spec.flags.includes("write") || spec.name === "exec" || spec.writes?.(args);
-  return writes === true ? client.session.room() : undefined;
+  return needsRoom(command) ? client.session.room() : undefined;
 }
 
-/** The same for a cursor that continues a write. */
+/** Whether it waits for an exclusive transaction, and for room in the log. */
+export function needsRoom({ spec, args }: Command): boolean {
+  return spec.flags.includes("write") || spec.name === "exec" || spec.writes?.(args) === true;
+}
+
+/** As admission(), for a cursor that continues a write. */
 export function writeAdmission({ server, session }: RespClient): Promise<void> | undefined {
   if (session.isAtomic) return undefined;
   return server.clients.pause.holds(true) ?? session.room();

@@ -11,6 +11,7 @@ import type { Branch } from "../../../sharding/transactions/branch.ts";
 import type { Routes } from "../../../sharding/placement/routes.ts";
 import type { WaitEnd } from "../../clients.ts";
 import { ConnectedClient } from "../client.ts";
+import { needsRoom } from "../command-writes.ts";
 import type { ClientConnection, CommandSpec, CountedCommand } from "../command.ts";
 import type { NamedConsumption } from "../command.ts";
 import { dispatch } from "../dispatch.ts";
@@ -197,7 +198,7 @@ export class Guest implements ClientConnection, Here {
     const { table, clients } = this.#parts.server;
     if (name !== this.#knownName) [this.#knownName, this.#known] = [name, table.find(name)];
     const spec = must(this.#known);
-    const isWrite = spec.flags.includes("write") || spec.name === "exec";
+    const isWrite = needsRoom({ spec, args });
     const room = isWrite && this.#kind !== "queued" ? client.session.room() : undefined;
     if (this.#kind === "commands" && room === undefined) {
       return this.#answer(this.#dispatch({ name, spec, args, counts: client.counts }));
