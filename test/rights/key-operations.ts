@@ -87,6 +87,48 @@ const scripts: readonly Operation[] = [
   },
 ];
 
+const streams: readonly Operation[] = [
+  {
+    does: "read a stream",
+    needs: "@read, reads the key",
+    resp: [
+      "XRANGE {stream} - +",
+      "XREVRANGE {stream} + -",
+      "XREAD STREAMS {stream} 0",
+      "XPENDING {stream} g",
+      "XINFO STREAM {stream}",
+      "XINFO GROUPS {stream}",
+      "XINFO CONSUMERS {stream} g",
+    ],
+  },
+  {
+    does: "read a stream as a consumer",
+    needs: "@write, reads the key",
+    resp: [
+      "XREADGROUP GROUP g STREAMS STREAMS {stream} >",
+    ],
+  },
+  {
+    does: "change a stream or its groups",
+    needs: "@write, writes the key",
+    resp: [
+      "XADD {stream} * field new",
+      "XCLAIM {stream} g c 0 1",
+      "XAUTOCLAIM {stream} g c 0 0",
+      "XACK {stream} g 1",
+      "XDEL {stream} 1",
+      "XTRIM {stream} MAXLEN 0",
+      "XSETID {stream} 4000000000000",
+      "XGROUP CREATE {stream} h 0",
+      "XGROUP SETID {stream} g $",
+      "XGROUP CREATECONSUMER {stream} g c",
+      "XGROUP DELCONSUMER {stream} g c",
+      "XGROUP DESTROY {stream} h",
+    ],
+  },
+  { does: "explain the commands on streams", needs: "+@all", resp: ["XGROUP HELP", "XINFO HELP"] },
+];
+
 const lists: readonly Operation[] = [
   {
     does: "read a list",
@@ -183,6 +225,7 @@ const anyKeys: readonly Operation[] = [
       "SCARD {set}",
       "SISMEMBER {set} a",
       "ZCARD {zset}",
+      "XLEN {stream}",
       "LLEN {list}",
       "HLEN {hash}",
       "HSTRLEN {hash} field",
@@ -381,6 +424,7 @@ export const keyOperations: readonly Operation[] = [
   ...strings,
   ...setOperations,
   ...lists,
+  ...streams,
   ...hashes,
   ...anyKeys,
   ...maps,

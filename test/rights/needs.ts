@@ -70,6 +70,7 @@ const allNeeds = {
   "@read, reads the key": { ...reading, key: "read" },
   "@read, reads or writes the key": { ...reading, key: "read or write" },
   "@read @dangerous": { ...inside, categories: ["read", "dangerous"] },
+  "@write, reads the key": { ...writing, key: "read" },
   "@write, writes the key": { ...writing, key: "write" },
   "@write, reads and writes the key": { ...writing, key: "read and write" },
   "@write @dangerous": { ...inside, categories: ["write", "dangerous"] },

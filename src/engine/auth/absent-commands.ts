@@ -25,10 +25,7 @@ export const absentCommands: ReadonlySet<string> = new Set(
   restore-asking script|debug
   shutdown
   slaveof sort sort_ro
-  swapdb sync waitaof xack xadd xautoclaim xclaim xdel xgroup
-  xgroup|create xgroup|createconsumer xgroup|delconsumer xgroup|destroy xgroup|help xgroup|setid
-  xinfo xinfo|consumers xinfo|groups xinfo|help xinfo|stream xlen xpending xrange xread
-  xreadgroup xrevrange xsetid xtrim
+  swapdb sync waitaof
   `.trim().split(/\s+/),
 );
 
@@ -36,6 +33,9 @@ export const absentCommands: ReadonlySet<string> = new Set(
 const laterCommands: ReadonlySet<string> = new Set(
   `
   acl|load acl|save command|getkeysandflags memory|stats
+  @stream xack xadd xautoclaim xclaim xdel xgroup xgroup|create xgroup|createconsumer
+  xgroup|delconsumer xgroup|destroy xgroup|help xgroup|setid xinfo xinfo|consumers xinfo|groups
+  xinfo|help xinfo|stream xlen xpending xrange xread xreadgroup xrevrange xsetid xtrim
   @list blmove blmpop blpop brpop brpoplpush lindex linsert llen lmove lmpop lpop lpos lpush
   lpushx lrange lrem lset ltrim rpop rpoplpush rpush rpushx
   @set @sortedset bzmpop bzpopmax bzpopmin sadd scard sdiff sdiffstore sinter sintercard
@@ -51,7 +51,7 @@ const laterCommands: ReadonlySet<string> = new Set(
 
 /** Without the @. None of the commands is in them. */
 export const absentCategories: ReadonlySet<string> = new Set(
-  "hyperloglog geo stream".split(" "),
+  "hyperloglog geo".split(" "),
 );
 
 /** Whether a rule is about nothing that there is: "-debug", "+@geo". */

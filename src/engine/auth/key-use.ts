@@ -35,7 +35,7 @@ const tellingWrites: ReadonlySet<string> = new Set(
 /** Commands that return facts about a key and nothing of its content: any pattern allows them. */
 const describing: ReadonlySet<string> = new Set(
   (
-    "exists type touch watch strlen hlen hstrlen hexists llen memory|usage " +
+    "exists type touch watch strlen hlen hstrlen hexists llen xlen memory|usage " +
     "scard sismember zcard " +
     "object|encoding object|freq object|idletime object|refcount"
   ).split(" "),
@@ -47,7 +47,7 @@ const write: Use = { reads: false, writes: true };
 const neither: Use = { reads: false, writes: false };
 const both: Use = { reads: true, writes: true };
 
-/** Commands whose first key is used in another way than the others. */
+/** Commands whose first key is used in another way than the others, or against their flags. */
 const byPlace: ReadonlyMap<string, readonly [first: Use, others: Use]> = new Map([
   ["smove", [both, write]],
   ["sinterstore", [write, read]],
@@ -58,6 +58,7 @@ const byPlace: ReadonlyMap<string, readonly [first: Use, others: Use]> = new Map
   ["zdiffstore", [write, read]],
   ["zrangestore", [write, read]],
   ["copy", [read, write]],
+  ["xreadgroup", [read, read]],
   ["lmove", [both, write]],
   ["blmove", [both, write]],
   ["rpoplpush", [both, write]],

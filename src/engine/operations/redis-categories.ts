@@ -60,7 +60,7 @@ const names: Readonly<Record<string, string>> = {
     cluster|shards cluster|nodes cluster|myid cluster|links cluster|countkeysinslot
     cluster|getkeysinslot cluster|info cluster|help config config|help memory memory|doctor
     memory|purge memory|stats memory|help slowlog slowlog|help latency latency|help pubsub
-    pubsub|help object script`,
+    pubsub|help object script xgroup xinfo`,
   "fast read set": "scard sismember smismember",
   "fast set write": "sadd srem smove spop",
   "read set slow": "smembers srandmember sscan sinter sunion sdiff sintercard",
@@ -78,6 +78,14 @@ const names: Readonly<Record<string, string>> = {
   "slow string write": "set setex psetex mset msetnx setrange",
   "scripting slow": `
     eval evalsha eval_ro evalsha_ro script|load script|exists script|flush script|kill script|help`,
+  "blocking read slow stream": "xread",
+  "blocking slow stream write": "xreadgroup",
+  "fast read stream": "xlen",
+  "fast stream write": "xadd xdel xsetid xack xclaim xautoclaim",
+  "read slow stream": "xrange xrevrange xpending xinfo|stream xinfo|groups xinfo|consumers",
+  "slow stream": "xgroup|help xinfo|help",
+  "slow stream write": `
+    xtrim xgroup|create xgroup|setid xgroup|destroy xgroup|createconsumer xgroup|delconsumer`,
   "slow transaction": "exec",
 };
 

@@ -273,6 +273,7 @@ function allowedCommands(state: Partial<AccessState>): readonly string[] {
   return specs.flatMap(({ spec, name, count }) => {
     const word = (at: number) => (spec.keySearch !== undefined ? "1" : at === 0 ? name : "x");
     const args = Array.from({ length: count }, (_, at) => Buffer.from(word(at)));
+    if (spec.name.startsWith("xread")) args.splice(0, count - 2, Buffer.from("STREAMS"));
     if (denialOf(account, { spec, args, session, events: {} }) !== undefined) return [];
     return [spec.subcommands === undefined ? spec.name : `${spec.name}|${name}`];
   });

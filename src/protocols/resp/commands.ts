@@ -31,6 +31,11 @@ import { sortedCombineCommands } from "./commands/sorted/combine.ts";
 import { sortedMemberCommands } from "./commands/sorted/members.ts";
 import { sortedPopCommands } from "./commands/sorted/pops.ts";
 import { sortedRangeCommands } from "./commands/sorted/ranges.ts";
+import { streamEntryCommands } from "./commands/streams/entries.ts";
+import { streamGroupCommands } from "./commands/streams/groups.ts";
+import { streamInfoCommands } from "./commands/streams/info.ts";
+import { streamPendingCommands } from "./commands/streams/pending.ts";
+import { streamReadCommands } from "./commands/streams/reads.ts";
 import { stringCommands } from "./commands/strings.ts";
 import { takeCommands } from "./commands/take.ts";
 import { transactionCommands } from "./commands/transactions.ts";
@@ -65,6 +70,11 @@ export const commandTable = new CommandTable([
   scanCommands,
   stringCommands,
   bitCommands,
+  streamEntryCommands,
+  streamGroupCommands,
+  streamInfoCommands,
+  streamPendingCommands,
+  streamReadCommands,
   listCommands,
   listPopCommands,
   hashCommands,

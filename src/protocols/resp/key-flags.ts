@@ -24,6 +24,8 @@ const writesByName: ReadonlyMap<string, Write> = new Map([
   ...writing("srem spop zrem zremrangebyrank zremrangebyscore zremrangebylex", takeFrom),
   ...writing("zpopmin zpopmax bzpopmin bzpopmax zmpop bzmpop", takeFrom),
   ...writing("setnx msetnx renamenx", ["OW", "insert"]),
+  ...writing("xgroup|create xgroup|createconsumer", ["RW", "insert"]),
+  ...writing("xdel xtrim xautoclaim xgroup|destroy xgroup|delconsumer", takeFrom),
   ...writing("lpush rpush lpushx rpushx linsert", ["RW", "insert"]),
   ...writing("lmove blmove rpoplpush brpoplpush", ["RW", "insert"]),
   ...writing("lpop rpop blpop brpop lmpop blmpop lrem ltrim", takeFrom),

@@ -101,3 +101,31 @@ test("waiters on another shard get only what is durable, also of two-phase commi
   assert.match(String(await all.until(pusher.call(`RPUSH ${b} z`))), /^-MISCONF/);
   assert.match(String(await all.until(lost)), /^-MISCONF/);
 });
+
+test("an entry wakes all readers and one consumer of each group", async (t) => {
+  const { admin, block } = await serve(t);
+  await admin.pipeline("XGROUP CREATE s g $ MKSTREAM", "XGROUP CREATE s h $");
+  const consume = (group: string) => block(`XREADGROUP GROUP ${group} c BLOCK 0 STREAMS s >`);
+  const served = [await block("XREAD BLOCK 0 STREAMS s $"), await consume("g"), await consume("h")];
+  const [ofG, ofH] = [await consume("g"), await consume("h")];
+  const later = await block("XREAD BLOCK 0 STREAMS s 1-0");
+  await admin.pipeline("XADD s 1 f v", "XGROUP DESTROY s g", "FLUSHDB", "XADD s 2 f w");
+  for (const { reply } of served) assert.deepEqual(await reply, [["s", [["1-0", ["f", "v"]]]]]);
+  assert.match(String(await ofG.reply), /^-NOGROUP/);
+  assert.match(String(await ofH.reply), /^-UNBLOCKED/);
+  assert.deepEqual(await later.reply, [["s", [["2-0", ["f", "w"]]]]]);
+});
+
+test("consumer groups work on another shard", async (t) => {
+  const all = await SimulatedShards.start(t, { count: 3 });
+  const [, b] = all.keys();
+  const [producer, consumer] = [all.connect(0), all.connect(2)];
+  assert.match(String(await all.until(producer.call("XGROUP HELP"))), /^XGROUP/);
+  assert.equal(await all.until(producer.call("XREAD a b c")), "-ERR syntax error");
+  await all.until(producer.call(`XGROUP CREATE ${b} g $ MKSTREAM`));
+  const reply = consumer.call(`XREADGROUP GROUP g c BLOCK 0 STREAMS ${b} >`);
+  assert.ok(await all.waits(reply));
+  await all.until(producer.call(`XADD ${b} 1 f v`));
+  assert.deepEqual(await all.until(reply), [[b, [["1-0", ["f", "v"]]]]]);
+  assert.match(String(await all.until(producer.call(`XINFO GROUPS ${b}`))), /pending,1/);
+});

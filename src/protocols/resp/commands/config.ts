@@ -114,6 +114,8 @@ const parameters: Readonly<Record<string, Parameter>> = {
     },
   },
   "tcp-keepalive": fixed("300"),
+  "stream-node-max-bytes": remembered("stream-node-max-bytes", "4096"),
+  "stream-node-max-entries": remembered("stream-node-max-entries", "100"),
   timeout: fixed("0"),
   "tracking-table-max-keys": {
     get: ({ engine }) => String(engine.keyspaceEvents.tracking.keysMax),

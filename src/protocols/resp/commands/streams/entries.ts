@@ -1,0 +1,175 @@
+/** Commands that add, list and remove the entries of streams. */
+import type { Key } from "../../../../base/key.ts";
+import { addEntry, deleteEntries, trimStream } from "../../../../models/keys/streams/entries.ts";
+import { setStreamId, tooSmall } from "../../../../models/keys/streams/entries.ts";
+import { idText, lowestId, parsePart } from "../../../../models/keys/streams/stream-id.ts";
+import { BLOCK_ENTRIES, BLOCK_ENTRIES_MAX } from "../../../../models/keys/streams/stream.ts";
+import type { Trim } from "../../../../models/keys/streams/stream.ts";
+import type { CommandHandler, RespClient } from "../../command.ts";
+import { arityError, ReplyError, syntaxError } from "../../reply-error.ts";
+import type { ReplyWriter } from "../../reply-writer.ts";
+import { family, firstKey, integerAt, isWord, keyAt, readFast, readSlow } from "../arguments.ts";
+import { removeFast, removeSlow, writeFast } from "../arguments.ts";
+import { boundAt, changeStream, counterAt, idAt, idsFrom } from "./stream-arguments.ts";
+import { invalidId, readStream, writeEntries } from "./stream-arguments.ts";
+
+/** Without LIMIT, approximate trimming removes at most so many blocks. */
+const TRIMMED_BLOCKS_MAX = 100;
+
+export const streamEntryCommands = family({ group: "stream", keys: firstKey, since: "5.0.0" }, {
+  xadd: {
+    arity: -5,
+    itemArguments: 2,
+    flags: writeFast,
+    summary: "Appends an entry and returns its id",
+    run: xadd,
+  },
+  xlen: {
+    arity: 2,
+    flags: readFast,
+    summary: "Returns the number of entries",
+    run: (client, args, reply) => reply.integer(readStream(client, keyAt(args, 0))?.length ?? 0),
+  },
+  xrange: {
+    arity: -4,
+    flags: readSlow,
+    summary: "Returns the entries in a range of ids",
+    run: listing({ reverse: false }),
+  },
+  xrevrange: {
+    arity: -4,
+    flags: readSlow,
+    summary: "Returns the entries in a range of ids, newest first",
+    run: listing({ reverse: true }),
+  },
+  xdel: { arity: -3, flags: removeFast, summary: "Removes entries by id", run: xdel },
+  xtrim: { arity: -4, flags: removeSlow, summary: "Removes the oldest entries", run: xtrim },
+  xsetid: { arity: -3, flags: writeFast, summary: "Sets the last id of a stream", run: xsetid },
+});
+
+function xadd(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
+  const options = parseOptions(args);
+  const { next, onlyIfExists } = options;
+  const id = next < args.length ? newIdAt(args, next) : undefined;
+  const blockEntries = blockEntriesOf(client);
+  const trim = trimOf(options, blockEntries);
+  const fields = args.slice(next + 1);
+  if (fields.length === 0 || fields.length % 2 === 1) throw arityError("xadd");
+  const entry = { key: keyAt(args, 0), id, fields, onlyIfExists, trim, blockEntries };
+  const at = client.session.keys();
+  const added = client.session.write((tx) => addEntry(tx, at, entry));
+  if (added === undefined) reply.null();
+  else reply.binary(idText(added));
+}
+
+function newIdAt(args: readonly Buffer[], at: number): Key | undefined {
+  const text = keyAt(args, at);
+  if (text === "*") return undefined;
+  return text.endsWith("-*") ? (parsePart(text.slice(0, -2)) ?? invalidId()) : idAt(args, at);
+}
+
+function xtrim(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
+  const options = parseOptions(args);
+  if (options.next < args.length || options.onlyIfExists) throw syntaxError();
+  const trim = trimOf(options, blockEntriesOf(client));
+  if (trim === undefined) throw syntaxError();
+  const removed = changeStream(client, keyAt(args, 0), (tx, stream) => {
+    return stream === undefined ? 0 : trimStream(tx, stream, trim);
+  });
+  reply.integer(removed);
+}
+
+interface Options {
+  readonly rule: Omit<Trim, "limit"> | undefined;
+  readonly limit: number | undefined;
+  readonly onlyIfExists: boolean;
+  /** The first argument that is no option. */
+  readonly next: number;
+}
+
+function parseOptions(args: readonly Buffer[]): Options {
+  let rule: Options["rule"];
+  let limit: number | undefined;
+  let onlyIfExists = false;
+  for (let at = 1; ; at++) {
+    const word = at + 1 < args.length ? args[at] : undefined;
+    const isLength = isWord(word, "MAXLEN");
+    if (isLength || isWord(word, "MINID")) {
+      if (rule) throw misuse("MAXLEN and MINID options at the same time are not compatible");
+      const sign = at + 2 < args.length ? args[at + 1] : undefined;
+      const isApproximate = isWord(sign, "~");
+      at += isApproximate || isWord(sign, "=") ? 2 : 1;
+      const maxLength = isLength ? amountAt(args, at, "MAXLEN") : Number.POSITIVE_INFINITY;
+      rule = { maxLength, minId: isLength ? lowestId : idAt(args, at), isApproximate };
+    } else if (isWord(word, "LIMIT")) limit = amountAt(args, ++at, "LIMIT");
+    else if (isWord(args[at], "NOMKSTREAM")) onlyIfExists = true;
+    else return { rule, limit, onlyIfExists, next: at };
+  }
+}
+
+function trimOf({ rule, limit }: Options, blockEntries: number): Trim | undefined {
+  if (limit !== undefined && rule?.isApproximate !== true) {
+    const needed = rule || limit === 0 ? "the special ~ option" : "specifying a trimming strategy";
+    throw misuse(`LIMIT cannot be used without ${needed}`);
+  }
+  if (rule === undefined) return undefined;
+  const { maxLength, minId, isApproximate } = rule;
+  const most = limit ?? (isApproximate ? TRIMMED_BLOCKS_MAX * blockEntries : 0);
+  return { maxLength, minId, isApproximate, limit: most || Number.POSITIVE_INFINITY };
+}
+
+function blockEntriesOf({ server }: RespClient): number {
+  const entries = Number(server.clients.settings.get("stream-node-max-entries") ?? 0);
+  return Math.min(entries || BLOCK_ENTRIES, BLOCK_ENTRIES_MAX);
+}
+
+function amountAt(args: readonly Buffer[], at: number, name: string): number {
+  const value = integerAt(args, at);
+  if (value < 0) throw new ReplyError(`ERR The ${name} argument must be >= 0.`);
+  return value;
+}
+
+function misuse(text: string): ReplyError {
+  return new ReplyError(`ERR syntax error, ${text}`);
+}
+
+function listing({ reverse }: { readonly reverse: boolean }): CommandHandler {
+  return (client, args, reply) => {
+    const start = boundAt(args, reverse ? 2 : 1, "start");
+    const end = boundAt(args, reverse ? 1 : 2, "end");
+    let count = Number.POSITIVE_INFINITY;
+    for (let at = 3; at < args.length; at += 2) {
+      if (!isWord(args[at], "COUNT") || at + 1 === args.length) throw syntaxError();
+      count = integerAt(args, at + 1);
+    }
+    const stream = readStream(client, keyAt(args, 0));
+    if (stream !== undefined && count <= 0) reply.nullArray();
+    else writeEntries(reply, stream?.range({ start, end, count, reverse }) ?? []);
+  };
+}
+
+function xdel(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
+  const deleted = changeStream(client, keyAt(args, 0), (tx, stream) => {
+    return stream === undefined ? 0 : deleteEntries(tx, stream, idsFrom(args, 1));
+  });
+  reply.integer(deleted);
+}
+
+function xsetid({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
+  const [key, id] = [keyAt(args, 0), idAt(args, 1)];
+  let entriesAdded: number | undefined;
+  let maxDeletedId = lowestId;
+  for (let at = 2; at < args.length; at += 2) {
+    const word = at + 1 < args.length ? args[at] : undefined;
+    if (isWord(word, "ENTRIESADDED")) {
+      entriesAdded = counterAt(args, at + 1);
+      if (entriesAdded < 0) throw new ReplyError("ERR entries_added must be positive");
+    } else if (isWord(word, "MAXDELETEDID")) {
+      maxDeletedId = idAt(args, at + 1);
+      if (id < maxDeletedId) throw tooSmall("ID", "the provided max_deleted_entry_id");
+    } else throw syntaxError();
+  }
+  const keys = session.keys();
+  session.write((tx) => setStreamId(tx, keys, { key, id, entriesAdded, maxDeletedId }));
+  reply.ok();
+}

@@ -1,0 +1,114 @@
+/** XGROUP: consumer groups and their consumers. */
+import { ConsumerGroup } from "../../../../models/keys/streams/consumer-group.ts";
+import { UNKNOWN } from "../../../../models/keys/streams/deliveries.ts";
+import { Stream } from "../../../../models/keys/streams/stream.ts";
+import type { Transaction } from "../../../../shard/transaction.ts";
+import type { CommandHandler, RespClient } from "../../command.ts";
+import { ReplyError } from "../../reply-error.ts";
+import type { ReplyWriter } from "../../reply-writer.ts";
+import { tooManyArguments, withSubcommands } from "../../subcommands.ts";
+import type { Subcommands } from "../../subcommands.ts";
+import { family, isWord, keyAt, removeSlow, writeSlow } from "../arguments.ts";
+import { changeStream, counterAt, groupIn, idAt, idOrEnd } from "./stream-arguments.ts";
+
+const keys = { first: 2, last: 2, step: 1 };
+
+const subcommands: Subcommands = {
+  create: { arity: -5, flags: writeSlow, keys, summary: "Creates a group", run: create },
+  setid: { arity: -5, flags: removeSlow, keys, summary: "Sets a group's position", run: setId },
+  destroy: {
+    arity: 4,
+    flags: removeSlow,
+    keys,
+    summary: "Removes a group",
+    run: counting((tx, stream, args) => {
+      const group = ConsumerGroup.find(stream, keyAt(args, 1));
+      group?.destroy(tx);
+      return group === undefined ? 0 : 1;
+    }),
+  },
+  createconsumer: {
+    arity: 5,
+    flags: writeSlow,
+    keys,
+    summary: "Creates a consumer",
+    run: counting((tx, stream, args) => {
+      const [group, name] = [groupIn(stream, args), keyAt(args, 2)];
+      if (group.consumer(name) !== undefined) return 0;
+      group.touchConsumer(tx, name);
+      return 1;
+    }),
+  },
+  delconsumer: {
+    arity: 5,
+    flags: removeSlow,
+    keys,
+    summary: "Removes a consumer and its pending entries",
+    run: counting((tx, stream, args) => groupIn(stream, args).deleteConsumer(tx, keyAt(args, 2))),
+  },
+};
+
+export const streamGroupCommands = family({ group: "stream", since: "5.0.0" }, {
+  xgroup: {
+    ...withSubcommands("xgroup", subcommands),
+    flags: [],
+    keys,
+    writes: (args) => !isWord(args[0], "HELP"),
+    summary: "Manages the consumer groups of a stream",
+  },
+});
+
+function counting(
+  change: (tx: Transaction, stream: Stream, args: readonly Buffer[]) => number,
+): CommandHandler {
+  return (client, args, reply) => {
+    const key = keyAt(args, 0);
+    reply.integer(changeStream(client, key, (tx, stream) => change(tx, stream ?? noKey(), args)));
+  };
+}
+
+function create({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
+  const { makesStream, entriesRead } = parseOptions(args, "create");
+  const [at, key, name] = [session.keys(), keyAt(args, 0), keyAt(args, 1)];
+  session.write((tx) => {
+    const stream = makesStream ? Stream.open(tx, at, key) : (Stream.find(tx, at, key) ?? noKey());
+    const lastId = isWord(args[2], "$") ? stream.state.lastId : idAt(args, 2);
+    if (ConsumerGroup.find(stream, name) !== undefined) {
+      throw new ReplyError("BUSYGROUP Consumer Group name already exists");
+    }
+    ConsumerGroup.create(stream, name, { lastId, entriesRead }).save(tx, "xgroup-create");
+  });
+  reply.ok();
+}
+
+function setId(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
+  const { entriesRead } = parseOptions(args, "setid");
+  changeStream(client, keyAt(args, 0), (tx, stream = noKey()) => {
+    const group = groupIn(stream, args);
+    group.state.lastId = isWord(args[2], "$") ? stream.state.lastId : idOrEnd(keyAt(args, 2));
+    group.state.entriesRead = entriesRead;
+    group.save(tx, "xgroup-setid");
+  });
+  reply.ok();
+}
+
+function parseOptions(args: readonly Buffer[], name: "create" | "setid") {
+  const options = { makesStream: false, entriesRead: UNKNOWN };
+  for (let at = 3; at < args.length; at++) {
+    if (isWord(args[at], "ENTRIESREAD") && at + 1 < args.length) {
+      options.entriesRead = counterAt(args, ++at);
+      if (options.entriesRead < UNKNOWN) {
+        throw new ReplyError("ERR value for ENTRIESREAD must be positive or -1");
+      }
+    } else if (name === "create" && isWord(args[at], "MKSTREAM")) options.makesStream = true;
+    else throw tooManyArguments("xgroup", name);
+  }
+  return options;
+}
+
+function noKey(): never {
+  throw new ReplyError(
+    "ERR The XGROUP subcommand requires the key to exist. Note that for CREATE you may want to " +
+      "use the MKSTREAM option to create an empty stream automatically.",
+  );
+}

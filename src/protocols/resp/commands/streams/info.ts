@@ -1,0 +1,116 @@
+/** XINFO: descriptions of a stream, its groups and their consumers. */
+import { keyToBytes } from "../../../../base/key.ts";
+import type { Key } from "../../../../base/key.ts";
+import { noSuchKey } from "../../../../models/keys/key-error.ts";
+import { ConsumerGroup } from "../../../../models/keys/streams/consumer-group.ts";
+import { lagOf, listPending, UNKNOWN } from "../../../../models/keys/streams/deliveries.ts";
+import { allIds, idText } from "../../../../models/keys/streams/stream-id.ts";
+import { BLOCK_ENTRIES } from "../../../../models/keys/streams/stream.ts";
+import type { Stream } from "../../../../models/keys/streams/stream.ts";
+import type { CommandHandler } from "../../command.ts";
+import { ReplyError } from "../../reply-error.ts";
+import type { ReplyFields, ReplyValue } from "../../reply-writer.ts";
+import { tooManyArguments, withSubcommands } from "../../subcommands.ts";
+import { family, integerAt, isWord, keyAt, readSlow } from "../arguments.ts";
+import { entryValue, groupIn, readStream } from "./stream-arguments.ts";
+
+/** Items of each list of FULL without a COUNT. */
+const FULL_COUNT = 10;
+const keys = { first: 2, last: 2, step: 1 };
+
+export const streamInfoCommands = family({ group: "stream", since: "5.0.0" }, {
+  xinfo: {
+    ...withSubcommands("xinfo", {
+      stream: { arity: -3, summary: "Describes a stream", ...describing(streamInfo) },
+      groups: { arity: 3, summary: "Lists the groups of a stream", ...describing(groupsInfo) },
+      consumers: { arity: 4, summary: "Lists a group's consumers", ...describing(consumersInfo) },
+    }),
+    flags: [],
+    keys,
+    summary: "Describes a stream, its groups or their consumers",
+  },
+});
+
+function describing(describe: (stream: Stream, args: readonly Buffer[]) => ReplyValue) {
+  const run: CommandHandler = (client, args, reply) => {
+    const stream = readStream(client, keyAt(args, 0));
+    if (stream === undefined) throw new ReplyError(noSuchKey);
+    reply.value(describe(stream, args));
+  };
+  return { flags: readSlow, keys, run };
+}
+
+function streamInfo(stream: Stream, args: readonly Buffer[]): ReplyFields {
+  const { length, state } = stream;
+  const groups = ConsumerGroup.all(stream);
+  // There is no radix tree, but clients expect its fields.
+  const blocks = Math.ceil(length / BLOCK_ENTRIES);
+  const common = {
+    length,
+    "radix-tree-keys": blocks,
+    "radix-tree-nodes": blocks + 1,
+    "last-generated-id": idText(state.lastId),
+    "max-deleted-entry-id": idText(state.maxDeletedId),
+    "entries-added": state.entriesAdded,
+    "recorded-first-entry-id": idText(state.firstId),
+  };
+  const count = args.length === 1 ? 1 : fullCount(args);
+  const entries = stream.range({ ...allIds, count }).map(entryValue);
+  if (args.length > 1) {
+    return { ...common, entries, groups: groups.map((group) => fullGroupInfo(group, count)) };
+  }
+  const last = entryValue(stream.lastEntry());
+  return { ...common, groups: groups.length, "first-entry": entries[0], "last-entry": last };
+}
+
+/** key FULL [COUNT count] */
+function fullCount(args: readonly Buffer[]): number {
+  const hasCount = args.length === 4 && isWord(args[2], "COUNT");
+  const isValid = isWord(args[1], "FULL") && (hasCount || args.length === 2);
+  if (!isValid) throw tooManyArguments("xinfo", "stream");
+  const count = hasCount ? integerAt(args, 3) : FULL_COUNT;
+  return count < 0 ? FULL_COUNT : count || Number.POSITIVE_INFINITY;
+}
+
+function fullGroupInfo(group: ConsumerGroup, count: number): ReplyFields {
+  const pendingOf = (consumer?: Key) => {
+    return listPending(group, { ...allIds, count, consumer, minIdleMs: 0 }).map((entry) => {
+      const owner = consumer === undefined ? [keyToBytes(entry.consumer)] : [];
+      return [idText(entry.id), ...owner, entry.deliveredAt, entry.deliveries];
+    });
+  };
+  return {
+    name: keyToBytes(group.state.name),
+    ...positionInfo(group),
+    "pel-count": group.state.pending,
+    pending: pendingOf(),
+    consumers: group.consumers().map(({ name, seenAt, pending }) => ({
+      name: keyToBytes(name),
+      "seen-time": seenAt,
+      "pel-count": pending,
+      pending: pendingOf(name),
+    })),
+  };
+}
+
+function groupsInfo(stream: Stream): ReplyValue {
+  return ConsumerGroup.all(stream).map((group) => {
+    const { name, consumers, pending } = group.state;
+    return { name: keyToBytes(name), consumers, pending, ...positionInfo(group) };
+  });
+}
+
+function positionInfo(group: ConsumerGroup): ReplyFields {
+  const { lastId, entriesRead } = group.state;
+  return {
+    "last-delivered-id": idText(lastId),
+    "entries-read": entriesRead === UNKNOWN ? null : entriesRead,
+    lag: lagOf(group),
+  };
+}
+
+function consumersInfo(stream: Stream, args: readonly Buffer[]): ReplyValue {
+  return groupIn(stream, args).consumers().map(({ name, pending, seenAt }) => {
+    return { name: keyToBytes(name), pending, idle: Math.max(0, stream.now - seenAt) };
+  });
+}

@@ -1,0 +1,150 @@
+/** Commands on the pending entries of consumer groups. */
+import { keyToBytes } from "../../../../base/key.ts";
+import { ResultLimit } from "../../../../models/keys/result-limit.ts";
+import { ConsumerGroup } from "../../../../models/keys/streams/consumer-group.ts";
+import { acknowledge, idleMs, listPending } from "../../../../models/keys/streams/deliveries.ts";
+import { claimEntries, claimIdle } from "../../../../models/keys/streams/deliveries.ts";
+import type { PendingRange } from "../../../../models/keys/streams/deliveries.ts";
+import { allIds, idText, lowestId, parseId } from "../../../../models/keys/streams/stream-id.ts";
+import type { StreamId } from "../../../../models/keys/streams/stream-id.ts";
+import type { RespClient } from "../../command.ts";
+import { ReplyError, syntaxError } from "../../reply-error.ts";
+import type { ReplyWriter } from "../../reply-writer.ts";
+import { family, firstKey, integerAt, integerFrom, isWord, keyAt } from "../arguments.ts";
+import { readSlow, removeFast, wordAt } from "../arguments.ts";
+import { boundAt, changeStream, counterAt, entryValue, groupOf } from "./stream-arguments.ts";
+import { idAt, idsFrom, readStream } from "./stream-arguments.ts";
+
+/** The default and the bound of XAUTOCLAIM's COUNT in Redis. */
+const CLAIM_COUNT = 100;
+const CLAIM_COUNT_MAX = 2 ** 59;
+
+export const streamPendingCommands = family({ group: "stream", keys: firstKey, since: "5.0.0" }, {
+  xack: { arity: -4, flags: removeFast, summary: "Acknowledges pending entries", run: xack },
+  xpending: { arity: -3, flags: readSlow, summary: "Describes pending entries", run: xpending },
+  xclaim: {
+    arity: -6,
+    flags: removeFast,
+    summary: "Gives pending entries to another consumer",
+    run: xclaim,
+  },
+  xautoclaim: {
+    arity: -6,
+    flags: removeFast,
+    since: "6.2.0",
+    summary: "Finds idle pending entries and gives them to another consumer",
+    run: xautoclaim,
+  },
+});
+
+function xack(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
+  const count = changeStream(client, keyAt(args, 0), (tx, stream) => {
+    const group = stream && ConsumerGroup.find(stream, keyAt(args, 1));
+    return group === undefined ? 0 : acknowledge(tx, group, idsFrom(args, 2));
+  });
+  reply.integer(count);
+}
+
+function xpending(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
+  const range = args.length === 2 ? undefined : pendingRange(args);
+  const group = groupOf(readStream(client, keyAt(args, 0)), args);
+  if (range === undefined) return writeSummary(reply, group);
+  const entries = listPending(group, range);
+  reply.array(entries.length);
+  for (const entry of entries) {
+    const { id, consumer, deliveries } = entry;
+    reply.value([idText(id), keyToBytes(consumer), idleMs(group, entry), deliveries]);
+  }
+}
+
+/** key group [IDLE ms] start end count [consumer] */
+function pendingRange(args: readonly Buffer[]): PendingRange {
+  if (args.length < 5 || args.length > 8) throw syntaxError();
+  const [minIdleMs, at] = isWord(args[2], "IDLE") ? [integerAt(args, 3), 4] : [0, 2];
+  if (args.length < at + 3) throw syntaxError();
+  return {
+    minIdleMs,
+    count: integerAt(args, at + 2),
+    start: boundAt(args, at, "start"),
+    end: boundAt(args, at + 1, "end"),
+    consumer: at + 3 < args.length ? keyAt(args, at + 3) : undefined,
+  };
+}
+
+function writeSummary(reply: ReplyWriter, group: ConsumerGroup): void {
+  reply.array(4);
+  reply.integer(group.state.pending);
+  for (const reverse of [false, true]) {
+    const [entry] = group.pendingIn({ ...allIds, count: 1, reverse });
+    reply.value(entry && idText(entry.id));
+  }
+  const owners = group.consumers().filter(({ pending }) => pending > 0);
+  if (owners.length === 0) reply.nullArray();
+  else reply.value(owners.map(({ name, pending }) => [keyToBytes(name), String(pending)]));
+}
+
+function xclaim(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
+  const claimed = changeStream(client, keyAt(args, 0), (tx, stream) => {
+    const group = groupOf(stream, args);
+    const claim = parseClaim(args, group.stream.now);
+    return claimedValue(group, claimEntries(tx, group, claim), claim);
+  });
+  reply.value(claimed);
+}
+
+function parseClaim(args: readonly Buffer[], now: number) {
+  const claim = { ...claimer(args, "XCLAIM"), force: false, deliveredAt: -1, deliveries: -1 };
+  const ids: StreamId[] = [];
+  let lastId = lowestId;
+  let at = 4;
+  for (; at < args.length; at++) {
+    const id = parseId(keyAt(args, at));
+    if (id === undefined) break;
+    ids.push(id);
+  }
+  for (; at < args.length; at++) {
+    const word = at + 1 < args.length ? wordAt(args, at) : "";
+    const error = `ERR Invalid ${word} option argument for XCLAIM`;
+    if (isWord(args[at], "FORCE")) claim.force = true;
+    else if (isWord(args[at], "JUSTID")) claim.justIds = true;
+    else if (word === "IDLE") claim.deliveredAt = now - counterAt(args, ++at, error);
+    else if (word === "TIME") claim.deliveredAt = counterAt(args, ++at, error);
+    else if (word === "RETRYCOUNT") claim.deliveries = counterAt(args, ++at, error);
+    else if (word === "LASTID") lastId = idAt(args, ++at);
+    else throw new ReplyError(`ERR Unrecognized XCLAIM option '${String(args[at])}'`);
+  }
+  return { ...claim, ids, lastId };
+}
+
+function xautoclaim(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
+  const who = claimer(args, "XAUTOCLAIM");
+  const claim = { ...who, start: boundAt(args, 4, "start"), count: CLAIM_COUNT };
+  const error = "ERR COUNT must be > 0";
+  for (let at = 5; at < args.length; at++) {
+    if (isWord(args[at], "COUNT") && at + 1 < args.length) {
+      claim.count = integerFrom(args, ++at, { lowest: 1, error });
+      if (claim.count >= CLAIM_COUNT_MAX) throw new ReplyError(error);
+    } else if (isWord(args[at], "JUSTID")) claim.justIds = true;
+    else throw syntaxError();
+  }
+  const result = changeStream(client, keyAt(args, 0), (tx, stream) => {
+    const group = groupOf(stream, args);
+    const { next, claimed, deleted } = claimIdle(tx, group, claim);
+    return [idText(next), claimedValue(group, claimed, claim), deleted.map(idText)];
+  });
+  reply.value(result);
+}
+
+function claimer(args: readonly Buffer[], command: string) {
+  const minIdleMs = counterAt(args, 3, `ERR Invalid min-idle-time argument for ${command}`);
+  return { consumer: keyAt(args, 2), minIdleMs, justIds: false };
+}
+
+function claimedValue(
+  { stream }: ConsumerGroup,
+  ids: readonly StreamId[],
+  { justIds }: { readonly justIds: boolean },
+) {
+  const limit = new ResultLimit();
+  return ids.map((id) => (justIds ? idText(id) : entryValue(stream.get(id, limit))));
+}

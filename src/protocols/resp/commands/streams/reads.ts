@@ -1,0 +1,191 @@
+/** XREAD and XREADGROUP. */
+import { keyFromBytes } from "../../../../base/key.ts";
+import type { Key } from "../../../../base/key.ts";
+import { headerType, keyTypes } from "../../../../models/keys/header.ts";
+import { findHeader } from "../../../../models/keys/keys.ts";
+import { ResultLimit } from "../../../../models/keys/result-limit.ts";
+import { ConsumerGroup } from "../../../../models/keys/streams/consumer-group.ts";
+import { deliverAgain, deliverNew } from "../../../../models/keys/streams/deliveries.ts";
+import { highestId, lowestId } from "../../../../models/keys/streams/stream-id.ts";
+import { Stream } from "../../../../models/keys/streams/stream.ts";
+import type { StreamEntry } from "../../../../models/keys/streams/stream.ts";
+import type { RespClient } from "../../command.ts";
+import { ReplyError, syntaxError } from "../../reply-error.ts";
+import type { ReplyWriter } from "../../reply-writer.ts";
+import { argumentAt, family, integerAt, isWord, keyAt, wordAt } from "../arguments.ts";
+import { checkedTimeout, waitForKeys } from "../blocking.ts";
+import { changeStream, counterAt, groupOf, idAt } from "./stream-arguments.ts";
+import { readStream, writeEntries } from "./stream-arguments.ts";
+
+/** Most entries for a client that has waited and has given no COUNT, as in Redis. */
+const WAITED_COUNT = 1_000;
+/** How many arguments follow each option. */
+const optionArguments = new Map(Object.entries({ BLOCK: 1, COUNT: 1, GROUP: 2, NOACK: 0 }));
+const type = keyTypes.stream;
+
+const errors = {
+  timeout: "ERR timeout is not an integer or out of range",
+  unbalanced:
+    "ERR Unbalanced XREAD list of streams: for each stream key an ID or '$' must be specified.",
+  newWithoutGroup:
+    "ERR The > ID can be specified only when calling XREADGROUP using the GROUP <group> " +
+    "<consumer> option.",
+  lastInGroup:
+    "ERR The $ ID is meaningless in the context of XREADGROUP: you want to read the history of " +
+    "this consumer by specifying a proper ID, or use the > ID to get new messages. The $ ID " +
+    "would just return an empty result set.",
+  keyRemoved: "UNBLOCKED the stream key no longer exists",
+  groupRemoved: "NOGROUP the consumer group this client was blocked on no longer exists",
+};
+
+export const streamReadCommands = family({ group: "stream", since: "5.0.0", findKeys }, {
+  xread: {
+    arity: -4,
+    itemArguments: 2,
+    flags: ["readonly", "blocking", "movablekeys"],
+    keySearch: afterStreams(1),
+    summary: "Returns the entries after an id in each stream; can wait for them",
+    run: xread,
+  },
+  xreadgroup: {
+    arity: -7,
+    itemArguments: 2,
+    flags: ["write", "blocking", "movablekeys"],
+    keySearch: afterStreams(4),
+    summary: "Delivers new or pending entries to a consumer of a group; can wait for them",
+    run: xreadgroup,
+  },
+});
+
+function afterStreams(startfrom: number) {
+  return {
+    begin: { type: "keyword", spec: { keyword: "STREAMS", startfrom } },
+    find: { type: "range", spec: { lastkey: -1, keystep: 1, limit: 2 } },
+  };
+}
+
+/** A group or a consumer may be called STREAMS, so the options are skipped one by one. */
+function findKeys(args: readonly Buffer[]): readonly number[] {
+  let at = 0;
+  while (at < args.length && !isWord(args[at], "STREAMS")) {
+    at += 1 + (optionArguments.get(wordAt(args, at)) ?? args.length);
+  }
+  const length = (args.length - at - 1) / 2;
+  return Number.isInteger(length) ? Array.from({ length }, (_, n) => at + 1 + n) : [];
+}
+
+interface ReadOptions {
+  /** Undefined: it does not wait. */
+  timeoutMs?: number;
+  /** 0: none was given. */
+  count: number;
+  group?: Buffer;
+  consumer: Key;
+  noAck: boolean;
+  /** Indexes of the keys. Their ids follow them. */
+  readonly places: readonly number[];
+}
+
+function parseOptions(args: readonly Buffer[], { hasGroup }: { hasGroup: boolean }): ReadOptions {
+  const options: ReadOptions = { count: 0, consumer: "", noAck: false, places: findKeys(args) };
+  for (let at = 0; at < args.length; at++) {
+    if (isWord(args[at], "STREAMS") && at + 1 < args.length) {
+      if (options.places.length === 0) throw new ReplyError(errors.unbalanced);
+      return options;
+    }
+    const word = wordAt(args, at);
+    at += optionArguments.get(word) ?? args.length;
+    if (at >= args.length) break;
+    if (word === "BLOCK") options.timeoutMs = checkedTimeout(counterAt(args, at, errors.timeout));
+    else if (word === "COUNT") options.count = Math.max(0, integerAt(args, at));
+    else if (!hasGroup) {
+      const text = `The ${word} option is only supported by XREADGROUP. You called XREAD instead.`;
+      throw new ReplyError(`ERR ${text}`);
+    } else if (word === "NOACK") options.noAck = true;
+    else [options.group, options.consumer] = [argumentAt(args, at - 1), keyAt(args, at)];
+  }
+  throw syntaxError();
+}
+
+type Found = readonly { readonly key: Key; readonly entries: readonly StreamEntry[] }[];
+
+function xread(client: RespClient, args: readonly Buffer[], reply: ReplyWriter) {
+  const { places, count, timeoutMs } = parseOptions(args, { hasGroup: false });
+  // An entry that is written but not durable yet would not wake the client.
+  if (timeoutMs !== undefined) client.session.seeNewest();
+  const limit = new ResultLimit();
+  const reads = places.map((place) => {
+    const [key, at] = [keyAt(args, place), place + places.length];
+    const stream = readStream(client, key);
+    if (isWord(args[at], ">")) throw new ReplyError(errors.newWithoutGroup);
+    const after = isWord(args[at], "$") ? (stream?.state.lastId ?? lowestId) : idAt(args, at);
+    return { key, after, entries: stream?.after(after, count || Infinity, limit) ?? [] };
+  });
+  const found = reads.filter(({ entries }) => entries.length > 0);
+  if (found.length > 0 || timeoutMs === undefined) return writeFound(reply, found);
+  return waitForKeys<Found>(client, args, {
+    keys: reads.map(({ key }) => key),
+    type,
+    timeoutMs,
+    attempt: (key) => {
+      const after = reads.find((read) => read.key === key)?.after ?? highestId;
+      const entries = readStream(client, key)?.after(after, count || WAITED_COUNT) ?? [];
+      return entries.length === 0 ? undefined : [{ key, entries }];
+    },
+    answer: (later) => writeFound(reply, later),
+  });
+}
+
+function xreadgroup(client: RespClient, args: readonly Buffer[], reply: ReplyWriter) {
+  const options = parseOptions(args, { hasGroup: true });
+  const { places, timeoutMs, group: name, consumer, noAck } = options;
+  if (name === undefined) throw new ReplyError("ERR Missing GROUP option for XREADGROUP");
+  const read = { consumer, noAck, count: options.count || Infinity, limit: new ResultLimit() };
+  const keys = client.session.keys();
+  const found = client.session.write((tx) => {
+    return places.flatMap((place) => {
+      const [key, at] = [keyAt(args, place), place + places.length];
+      const names = [argumentAt(args, place), name];
+      const group = groupOf(Stream.find(tx, keys, key), names, " in XREADGROUP with GROUP option");
+      if (isWord(args[at], "$")) throw new ReplyError(errors.lastInGroup);
+      const after = isWord(args[at], ">") ? highestId : idAt(args, at);
+      if (after !== highestId) return { key, entries: deliverAgain(tx, group, { ...read, after }) };
+      const entries = deliverNew(tx, group, read);
+      return entries.length === 0 ? [] : { key, entries };
+    });
+  });
+  if (found.length > 0 || timeoutMs === undefined) return writeFound(reply, found);
+  return waitForKeys<Found>(client, args, {
+    keys: places.map((place) => keyAt(args, place)),
+    type,
+    timeoutMs,
+    noticesRemoval: true,
+    group: keyFromBytes(name),
+    attempt: (key) => {
+      requireStream(client, key);
+      const entries = changeStream(client, key, (tx, stream) => {
+        const group = stream && ConsumerGroup.find(stream, keyFromBytes(name));
+        if (group === undefined) throw new ReplyError(errors.groupRemoved);
+        return deliverNew(tx, group, { ...read, count: options.count || WAITED_COUNT });
+      });
+      return entries.length === 0 ? undefined : [{ key, entries }];
+    },
+    answer: (later) => writeFound(reply, later),
+  });
+}
+
+function requireStream({ session }: RespClient, key: Key): void {
+  const header = findHeader(session.view(), session.keys(), key);
+  if (header === undefined || headerType(header) !== type) throw new ReplyError(errors.keyRemoved);
+}
+
+function writeFound(reply: ReplyWriter, found: Found = []): void {
+  if (found.length === 0) return reply.nullArray();
+  if (reply.version === 3) reply.map(found.length);
+  else reply.array(found.length);
+  for (const { key, entries } of found) {
+    if (reply.version === 2) reply.array(2);
+    reply.binary(key);
+    writeEntries(reply, entries);
+  }
+}

@@ -1,0 +1,91 @@
+/** Arguments and replies that the commands on streams share. */
+import type { Key } from "../../../../base/key.ts";
+import { parseInt64 } from "../../../../models/keys/numbers.ts";
+import { ConsumerGroup } from "../../../../models/keys/streams/consumer-group.ts";
+import { adjacentId, idText, parseId } from "../../../../models/keys/streams/stream-id.ts";
+import { highestId, highestPart } from "../../../../models/keys/streams/stream-id.ts";
+import { lowestId, lowestPart } from "../../../../models/keys/streams/stream-id.ts";
+import type { StreamId } from "../../../../models/keys/streams/stream-id.ts";
+import { Stream } from "../../../../models/keys/streams/stream.ts";
+import type { StreamEntry } from "../../../../models/keys/streams/stream.ts";
+import type { Transaction } from "../../../../shard/transaction.ts";
+import type { RespClient } from "../../command.ts";
+import { ReplyError } from "../../reply-error.ts";
+import type { ReplyValue, ReplyWriter } from "../../reply-writer.ts";
+import { argumentAt, keyAt } from "../arguments.ts";
+
+export function invalidId(): never {
+  throw new ReplyError("ERR Invalid stream ID specified as stream command argument");
+}
+
+export function idAt(args: readonly Buffer[], at: number): StreamId {
+  return parseId(keyAt(args, at)) ?? invalidId();
+}
+
+export function idsFrom(args: readonly Buffer[], from: number): StreamId[] {
+  return args.slice(from).map((_, at) => idAt(args, from + at));
+}
+
+/** An id, "-" or "+". */
+export function idOrEnd(text: string, sequence = lowestPart): StreamId {
+  if (text === "-") return lowestId;
+  return text === "+" ? highestId : (parseId(text, sequence) ?? invalidId());
+}
+
+/** The first or last id of a range. "(" excludes the id that follows it. */
+export function boundAt(args: readonly Buffer[], at: number, side: "start" | "end"): StreamId {
+  const text = keyAt(args, at);
+  const sequence = side === "start" ? lowestPart : highestPart;
+  if (!text.startsWith("(")) return idOrEnd(text, sequence);
+  const id = adjacentId(parseId(text.slice(1), sequence) ?? invalidId(), side === "start" ? 1 : -1);
+  if (id === undefined) throw new ReplyError(`ERR invalid ${side} ID for the interval`);
+  return id;
+}
+
+/** An integer that may be stored. It is capped where numbers stop being exact. */
+export function counterAt(args: readonly Buffer[], at: number, error?: string): number {
+  return Math.min(Number(parseInt64(argumentAt(args, at), error)), Number.MAX_SAFE_INTEGER);
+}
+
+export function readStream({ session }: RespClient, key: Key): Stream | undefined {
+  return Stream.read(session.view(), session.keys(), key);
+}
+
+export function changeStream<T>(
+  { session }: RespClient,
+  key: Key,
+  change: (tx: Transaction, stream: Stream | undefined) => T,
+): T {
+  const at = session.keys();
+  return session.write((tx) => change(tx, Stream.find(tx, at, key)));
+}
+
+/** For arguments that start with a key and a group. Throws NOGROUP. */
+export function groupOf(stream: Stream | undefined, args: readonly Buffer[], where = "") {
+  const group = stream && ConsumerGroup.find(stream, keyAt(args, 1));
+  if (group !== undefined) return group;
+  const [key, name] = args.slice(0, 2).map(String);
+  throw new ReplyError(`NOGROUP No such key '${key}' or consumer group '${name}'${where}`);
+}
+
+/** The same with the error of XGROUP and XINFO. */
+export function groupIn(stream: Stream, args: readonly Buffer[]): ConsumerGroup {
+  const group = ConsumerGroup.find(stream, keyAt(args, 1));
+  if (group !== undefined) return group;
+  const [key, name] = args.slice(0, 2).map(String);
+  throw new ReplyError(`NOGROUP No such consumer group '${name}' for key name '${key}'`);
+}
+
+export function entryValue(entry: StreamEntry | undefined): ReplyValue {
+  return entry && [idText(entry.id), entry.fields];
+}
+
+export function writeEntries(reply: ReplyWriter, entries: readonly StreamEntry[]): void {
+  reply.array(entries.length);
+  for (const { id, fields } of entries) {
+    reply.array(2);
+    reply.binary(idText(id));
+    if (fields === undefined) reply.nullArray();
+    else reply.value(fields);
+  }
+}
