@@ -5,7 +5,6 @@
  */
 import type { EventsModel } from "../models/events/events-model.ts";
 import { topicRef } from "../models/events/messages/topic-ref.ts";
-import { livePaths } from "../models/namespaces/namespaces.ts";
 import { StillClock } from "../ports/still-clock.ts";
 import { FollowedLog, FollowingShard } from "../shard/following-shard.ts";
 import { Shard } from "../shard/shard.ts";
@@ -420,7 +419,7 @@ export class Engine implements EmbeddedDatabase, StatsSource {
 
   /** Full names of all namespaces, read as they are asked for. */
   namespaceNames(): Iterable<string> {
-    return livePaths(this.#keysShard.tip);
+    return this.#namespaces.names();
   }
 
   namespace(name: string): CoreNamespace {

@@ -287,7 +287,7 @@ const anyKeys: readonly Operation[] = [
   {
     does: "delete all keys of a namespace",
     needs: "@write @dangerous",
-    resp: ["FLUSHDB"],
+    resp: ["SWAPDB 1 2", "FLUSHDB"],
   },
   {
     does: "delete all keys",

@@ -3,7 +3,7 @@
  * owner was deleted: so the new values are far above all ids that are found.
  */
 import type { Key } from "../../base/key.ts";
-import { keyAfterPrefix, readKeyU32 } from "../../base/key.ts";
+import { keyAfterPrefix, keyU32, readKeyU32 } from "../../base/key.ts";
 import {
   countersKey as eventsKey,
   groupsPrefix,
@@ -15,6 +15,7 @@ import {
   topicPrefix,
 } from "../../models/events/topics/rows.ts";
 import { rowKinds } from "../../models/keys/rows.ts";
+import { baseId, DATABASE_IDS_START } from "../../models/namespaces/databases.ts";
 import { childrenOf, decodeNamespace, nextIdKey } from "../../models/namespaces/rows.ts";
 import {
   countersKey as seriesKey,
@@ -59,11 +60,13 @@ function seriesCounters(view: ReadView): Counters {
 
 function newestNamespace(view: ReadView): number {
   const prefix = childrenOf(0).start.slice(0, 2);
-  let newest = Math.max(
-    lastIdBehind(view, rowKinds.header, 2),
-    lastIdBehind(view, "Z", 1),
-    lastIdBehind(view, scopedTopicPrefix, 2),
-  );
+  let newest = 0;
+  for (const kind of [rowKinds.header, "Z", scopedTopicPrefix]) {
+    for (const end of [kind + keyU32(DATABASE_IDS_START), keyAfterPrefix(kind)]) {
+      const [last] = view.range(kind, end, { reverse: true, limit: 1 });
+      if (last !== undefined) newest = Math.max(newest, baseId(readKeyU32(last[0], kind.length)));
+    }
+  }
   for (const [, value] of view.range(prefix, keyAfterPrefix(prefix))) {
     newest = Math.max(newest, decodeNamespace(value).id);
   }

@@ -96,3 +96,9 @@ test("documents are JSON, and their cursors last", async (t) => {
     ["1", "2"],
   );
 });
+
+test("SELECT holds for the following commands", async (t) => {
+  const { script, output } = await shellFixture(t);
+  await script(["SELECT 2", "SET a two"].join("\n"));
+  assert.match(await output(["shell", "--namespace", "global..db2", "-c", "GET a"]), /two/);
+});

@@ -7,6 +7,7 @@
  * instead: the user takes it for a part of that.
  */
 import { isUtf8 } from "node:buffer";
+import { databasePath } from "../../models/namespaces/databases.ts";
 import type { JsonReply } from "../../protocols/resp/json-reply.ts";
 import { NoConnection } from "../no-connection.ts";
 import { Refusal, wrongUse } from "./failures.ts";
@@ -58,6 +59,7 @@ export class RedisCommands {
     else if (name === "reset") reply = this.#reset(run);
     else reply = await this.#send(run, words, head);
     if (head === "namespace use") run.session.namespace = texts[2];
+    if (name === "select") await followSelect(run, Number(second));
     await run.screen.print(replyLines(reply, run.format));
   }
 
@@ -94,7 +96,7 @@ export class RedisCommands {
     if (head.startsWith("hello ") && (texts.length > 2 || (texts[1] ?? "3") !== "3")) {
       throw wrongUse("The shell speaks RESP3, and logs in with: AUTH user password");
     }
-    const isOfSession = head.startsWith("auth ") || head === "namespace use";
+    const isOfSession = /^(?:auth|select) /.test(head) || head === "namespace use";
     if (isOfSession && this.#transaction !== undefined) {
       throw wrongUse(`End the ${this.#transaction} before you change the user or the namespace`);
     }
@@ -218,4 +220,13 @@ function loginIn([, first, second, ...more]: readonly string[]): Login {
   return second === undefined
     ? { user: "default", password: first }
     : { user: first, password: second };
+}
+
+/** Requests over HTTP have no session, so each must name the selected database. */
+async function followSelect(run: Run, database: number): Promise<void> {
+  const { namespace } = run.session;
+  if (namespace === undefined && database === 0) return;
+  const words = ["NAMESPACE", "CURRENT"].map((word) => Buffer.from(word));
+  const current = namespace ?? String(await askOverHttp(run, words));
+  run.session.namespace = databasePath(current, database);
 }

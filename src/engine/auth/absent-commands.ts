@@ -25,13 +25,14 @@ export const absentCommands: ReadonlySet<string> = new Set(
   restore-asking script|debug
   shutdown
   slaveof sort sort_ro
-  swapdb sync waitaof
+  sync waitaof
   `.trim().split(/\s+/),
 );
 
 /** Commands and @categories that were absent in a released version. */
 const laterCommands: ReadonlySet<string> = new Set(
   `
+  swapdb
   acl|load acl|save command|getkeysandflags memory|stats
   @stream xack xadd xautoclaim xclaim xdel xgroup xgroup|create xgroup|createconsumer
   xgroup|delconsumer xgroup|destroy xgroup|help xgroup|setid xinfo xinfo|consumers xinfo|groups

@@ -19,6 +19,7 @@
  */
 import { globMatches, globPrefix } from "../../base/glob.ts";
 import type { Key } from "../../base/key.ts";
+import { basePath } from "../../models/namespaces/databases.ts";
 import { globalNamespace } from "../common/session-namespace.ts";
 import { isAbsent, wasAbsent } from "./absent-commands.ts";
 import type { AccessRequest, Denial, RequestedCommand } from "./access-request.ts";
@@ -150,9 +151,10 @@ export class Access {
     return this.#sets.some((set) => set.mayRun(command) && set.mayUse(use));
   }
 
-  /** Whether a namespace may be worked in, by its full name. */
+  /** Whether a namespace may be worked in, by its full name. Its databases count as itself. */
   mayEnter(namespace: string): boolean {
-    return this.state.namespaces.some((pattern) => globMatches(pattern, namespace));
+    const base = basePath(namespace);
+    return this.state.namespaces.some((pattern) => globMatches(pattern, base));
   }
 
   /** The keys beside one that the command may read as it is: with one pattern, or the key alone. */

@@ -6,6 +6,7 @@
  * Rules that begin with "role." name actions that have no command of their own. Requests mention
  * them (`rules`, `includes`), and the rules of a user cannot contain them.
  */
+import { basePath } from "../../models/namespaces/databases.ts";
 import type { AccessRequest, RequestedCommand } from "./access-request.ts";
 import { RuleSet } from "./rule-set.ts";
 
@@ -110,7 +111,7 @@ export class RoleRights {
   }
 
   allows(request: AccessRequest): boolean {
-    const { namespaces, formOf } = request;
+    const [namespaces, { formOf }] = [request.namespaces.map(basePath), request];
     const reachesFurther = request.below !== undefined || request.inOne !== undefined;
     return this.#sets.some(([set, only]) => {
       const isInside = namespaces.length > 0 && namespaces.every((name) => name === only);

@@ -44,6 +44,8 @@ export class KeysShared implements KeyWatcher {
   readonly #runner: ExpiryRunner;
   readonly #current: NonNullable<KeysSharedOptions["current"]>;
   readonly #spaces = new Map<number, KnownSpace>();
+  /** Ids of removed namespaces, whose keys still expire. */
+  readonly #nameless = new Set<number>();
 
   constructor(options: KeysSharedOptions) {
     const { shard, clock, random, events, warn, current = (same) => same } = options;
@@ -93,10 +95,7 @@ export class KeysShared implements KeyWatcher {
 
   changed({ namespaceId, event, key, by }: KeyChange): void {
     const known = this.#spaces.get(namespaceId)?.namespace;
-    const namespace = known && this.#current(known);
-    // Finding another name takes long.
-    if (namespace === undefined) this.#spaces.delete(namespaceId);
-    else if (namespace !== known) this.spaceOf(namespace);
+    const namespace = this.#namespaceOf(namespaceId, known);
     const { tracking } = this.#events;
     if (tracking.isOn && event !== "new") {
       const name = Buffer.from((namespace ?? known)?.name ?? "").toString("latin1");
@@ -109,6 +108,18 @@ export class KeysShared implements KeyWatcher {
   close(): void {
     this.#runner.close();
     this.waiters.close();
+  }
+
+  /** Searching for a name reads the whole tree, so both outcomes are remembered. */
+  #namespaceOf(id: number, known: SessionNamespace | undefined): SessionNamespace | undefined {
+    if (known === undefined && this.#nameless.has(id)) return undefined;
+    const namespace = this.#current(known ?? { id, name: "" });
+    if (namespace === undefined) {
+      this.#spaces.delete(id);
+      if (this.#nameless.size >= SPACES_MAX) this.#nameless.clear();
+      this.#nameless.add(id);
+    } else if (namespace !== known) this.spaceOf(namespace);
+    return namespace;
   }
 
   #contextOf(namespaceId: number, now: number): KeyContext {

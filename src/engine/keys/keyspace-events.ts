@@ -4,7 +4,7 @@
  *   __keyspace@<space>__:<key>    message: the event      with K
  *   __keyevent@<space>__:<event>  message: the key        with E
  *
- * <space> is 0 for the namespace "global", as clients of Redis expect it; otherwise the name.
+ * <space> is 0 for the namespace "global", 1 to 15 for a numbered database, otherwise the name.
  * Subscribers get those of keys that they may read, whatever the channel looks like: a namespace
  * may be called "0", or have "__:" in its name. Which events are published is a setting with a
  * letter for each class; A stands for "g$lshzxetd".
@@ -12,6 +12,7 @@
 import { CronosError } from "../../base/errors.ts";
 import type { Key } from "../../base/key.ts";
 import type { KeyReads } from "../../models/keys/keys.ts";
+import { databaseOfId } from "../../models/namespaces/databases.ts";
 import { KeyTracking } from "./key-tracking.ts";
 import type { PubSub } from "./pubsub.ts";
 import type { SessionNamespace } from "../common/session-namespace.ts";
@@ -96,7 +97,8 @@ export class KeyspaceEvents {
     const letters = this.#letters;
     if (letters === "" || !letters.includes(keyspaceEventClasses[eventClass])) return;
     const name = Buffer.from(namespace.name).toString("latin1");
-    const space = namespace.id === 0 ? "0" : name;
+    const database = databaseOfId(namespace.id);
+    const space = namespace.id === 0 || database > 0 ? database : name;
     const about = { key, namespace: name };
     if (letters.includes("K")) {
       this.#pubsub.publish(`__keyspace@${space}__:${key}`, Buffer.from(event), about);

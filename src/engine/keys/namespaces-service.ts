@@ -4,14 +4,16 @@
  * Code that keeps the id of a namespace must compare `version` before using it: `version` changes
  * whenever a path may refer to another namespace than before.
  */
-import { Keyspace } from "../../models/keys/rows.ts";
+import { keyU32, readKeyU32 } from "../../base/key.ts";
+import { countPrefix, countPrefixEnd, Keyspace } from "../../models/keys/rows.ts";
+import { DATABASE_IDS_START, pathOfId } from "../../models/namespaces/databases.ts";
 import { noSuchNamespace } from "../../models/namespaces/namespace-error.ts";
 import {
   createNamespace,
   findNamespace,
   listNamespaces,
 } from "../../models/namespaces/namespaces.ts";
-import { namespacePaths } from "../../models/namespaces/namespaces.ts";
+import { livePaths, namespacePaths } from "../../models/namespaces/namespaces.ts";
 import { moveNamespace, namespaceExistsIn } from "../../models/namespaces/namespaces.ts";
 import { namespacesBelow } from "../../models/namespaces/namespaces.ts";
 import { purgeNamespace, removeNamespace } from "../../models/namespaces/namespaces.ts";
@@ -25,8 +27,8 @@ import { globalNamespace } from "../common/session-namespace.ts";
 import type { SessionNamespace } from "../common/session-namespace.ts";
 import type { NamespacesApi } from "./namespaces-api.ts";
 
-/** Namespaces that one step of a purge deletes: each costs a few mutations in the record. */
-const PURGE_STEP = 1000;
+/** Namespaces that one step of a purge deletes: each has 16 databases to search for rows. */
+const PURGE_STEP = 100;
 /** Paths whose namespace is remembered. */
 const KNOWN_MAX = 10_000;
 
@@ -101,6 +103,21 @@ export class NamespacesService {
 
   /** The path of the namespace with this id; undefined if it was removed. */
   pathOf(id: number): string | undefined {
+    return pathOfId(id, (base) => this.#pathOfBase(base));
+  }
+
+  /** All live namespaces, then the numbered databases in which this shard has stored keys. */
+  *names(): Iterable<string> {
+    const { tip } = this.#shard;
+    yield* livePaths(tip);
+    const paths = (this.#paths = namespacePaths(tip));
+    for (const [row] of tip.range(countPrefix + keyU32(DATABASE_IDS_START), countPrefixEnd)) {
+      const path = pathOfId(readKeyU32(row, countPrefix.length), (id) => paths.get(id));
+      if (path !== undefined) yield path;
+    }
+  }
+
+  #pathOfBase(id: number): string | undefined {
     if (id === globalNamespace.id) return globalNamespace.name;
     const path = this.#assumed?.get(id) ?? this.#paths?.get(id);
     if (path !== undefined) return path;

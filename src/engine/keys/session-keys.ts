@@ -3,6 +3,7 @@
  */
 import type { KeyContext } from "../../models/keys/keys.ts";
 import type { Keyspace } from "../../models/keys/rows.ts";
+import { databaseId, databasePath } from "../../models/namespaces/databases.ts";
 import type { KeysShared } from "./keys-shared.ts";
 import type { SessionNamespace } from "../common/session-namespace.ts";
 
@@ -26,6 +27,14 @@ export class SessionKeys implements KeyContext {
   /** Wall clock, Unix ms. */
   get now(): number {
     return this.#now;
+  }
+
+  /** The same moment in a numbered database of its namespace; itself for the selected one. */
+  inDatabase(database: number): KeyContext {
+    const id = databaseId(this.#namespace.id, database);
+    if (id === this.#namespace.id) return this;
+    const space = this.watcher.spaceOf({ id, name: databasePath(this.#namespace.name, database) });
+    return { space, now: this.#now, watcher: this.watcher };
   }
 
   /** Works in that namespace from now on. */

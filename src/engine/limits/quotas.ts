@@ -12,6 +12,7 @@
  */
 import { toCronosError } from "../../base/errors.ts";
 import type { EventsModel, StoredEvents } from "../../models/events/events-model.ts";
+import { pathOfId } from "../../models/namespaces/databases.ts";
 import { namespacePaths } from "../../models/namespaces/namespaces.ts";
 import type { Clock, Timer } from "../../ports/clock.ts";
 import type { Operation } from "../../shard/operation.ts";
@@ -199,7 +200,7 @@ export class Quotas {
     this.#followNamespaces();
     // The operation may have made or moved the namespace itself.
     const tree = this.#parts.namespaces.isChangedIn(view) ? view : undefined;
-    const path = tree && namespacePaths(tree).get(namespaceId);
+    const path = tree && pathOfId(namespaceId, (id) => namespacePaths(tree).get(id));
     const known = (): readonly NamespaceUse[] => this.#owners?.ofNamespace(namespaceId) ?? [];
     const uses = path === undefined ? known() : this.#usesAt(path);
     for (const { topics } of uses) topics.add(pending, bytes);

@@ -14,6 +14,7 @@ import { figuresOf } from "../../models/documents/figures.ts";
 import { bucketsOf, documentsHead, entriesHead } from "../../models/documents/rows.ts";
 import { rangeOf, vectorsHead } from "../../models/documents/rows.ts";
 import { Keyspace } from "../../models/keys/rows.ts";
+import { idSpans } from "../../models/namespaces/databases.ts";
 import { namespaceIdsFrom } from "../../models/namespaces/namespaces.ts";
 import { ZSpace } from "../../models/zmap/rows.ts";
 import type { Shard } from "../../shard/shard.ts";
@@ -101,11 +102,10 @@ export class RowBytes {
 
 function partsOf(view: ReadView, path: string): Part[] {
   const parts: Part[] = [];
-  for (const id of namespaceIdsFrom(view, path)) {
-    parts.push(...new Keyspace(id).ranges);
-    parts.push(new ZSpace(id));
-    const { start, end } = bucketsOf(id);
-    for (const [key, value] of view.range(start, end)) {
+  for (const [first, last] of namespaceIdsFrom(view, path).flatMap(idSpans)) {
+    const ends = dataRanges(last).map(({ end }) => end);
+    parts.push(...dataRanges(first).map(({ start }, at) => ({ start, end: ends[at] as Key })));
+    for (const [key, value] of view.range(bucketsOf(first).start, bucketsOf(last).end)) {
       const [bucketId = 0, ...indexIds] = idsOfBucket(key, value);
       parts.push({ ...rangeOf(documentsHead(bucketId)), bucketId });
       const heads = indexIds.flatMap((each) => [entriesHead(each), vectorsHead(each)]);
@@ -113,6 +113,10 @@ function partsOf(view: ReadView, path: string): Part[] {
     }
   }
   return parts.sort((a, b) => (a.start < b.start ? 1 : -1));
+}
+
+function dataRanges(namespaceId: number): Part[] {
+  return [...new Keyspace(namespaceId).ranges, new ZSpace(namespaceId)];
 }
 
 /** Returns whether all is read. */

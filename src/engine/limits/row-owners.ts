@@ -9,6 +9,7 @@ import { decodeBucket } from "../../models/documents/bucket.ts";
 import { bucketsOf, documentsHead, entriesHead } from "../../models/documents/rows.ts";
 import { readBucketKey, vectorsHead } from "../../models/documents/rows.ts";
 import { rowKinds } from "../../models/keys/rows.ts";
+import { databasePath, withDatabases } from "../../models/namespaces/databases.ts";
 import { childName, childrenOf, decodeNamespace, TOP } from "../../models/namespaces/rows.ts";
 import { ZSpace } from "../../models/zmap/rows.ts";
 import type { Shard } from "../../shard/shard.ts";
@@ -81,9 +82,11 @@ export class RowOwners<Owner> {
     const parentId = readKeyU32(key, 2);
     const parent = parentId === TOP ? undefined : this.#namespace(parentId).path;
     const path = parent === undefined ? childName(key) : `${parent}.${childName(key)}`;
-    const owners = this.#ownersAt(path);
-    this.#namespaces.set(decodeNamespace(value).id, { path, owners });
-    return owners;
+    for (const [database, id] of withDatabases(decodeNamespace(value).id).entries()) {
+      const own = databasePath(path, database);
+      this.#namespaces.set(id, { path: own, owners: this.#ownersAt(own) });
+    }
+    return this.#ownersAt(path);
   }
 
   /** The same for a bucket. */

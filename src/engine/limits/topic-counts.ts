@@ -3,6 +3,7 @@
  * what is published is added and nothing is taken away, so a count is needed only before a refusal.
  */
 import type { EventsModel } from "../../models/events/events-model.ts";
+import { withDatabases } from "../../models/namespaces/databases.ts";
 import { namespaceIdsFrom } from "../../models/namespaces/namespaces.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Shard } from "../../shard/shard.ts";
@@ -52,7 +53,8 @@ export class TopicCounts {
     let [pending, bytes, work] = [0, 0, 0];
     for (const id of namespaceIdsFrom(tree, this.#path)) {
       work += NAMESPACE_PARTITIONS;
-      for (const { partitions } of model.catalog.topicsIn(id)) {
+      const topics = withDatabases(id).flatMap((each) => [...model.catalog.topicsIn(each)]);
+      for (const { partitions } of topics) {
         work += partitions.length;
         for (const partition of partitions) {
           pending += partition.pending;

@@ -7,7 +7,9 @@ import { orUndefined } from "../../base/or-undefined.ts";
 import { prefixEnd, readJson, readTopicKey } from "../../models/events/topics/rows.ts";
 import { scopedTopicPrefix, topicPrefix } from "../../models/events/topics/rows.ts";
 import { nameOf } from "../../models/events/messages/topic-ref.ts";
+import { pathOfId } from "../../models/namespaces/databases.ts";
 import { childName, childrenOf, decodeNamespace, TOP } from "../../models/namespaces/rows.ts";
+import { globalId, globalName } from "../../models/namespaces/rows.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import { rowName } from "../common/row-name.ts";
 
@@ -18,7 +20,7 @@ const ROWS_MAX = 10_000;
 export function nameRow(view: ReadView, row: Key): string {
   return rowName(
     row,
-    (id) => orUndefined(() => findNamespaceName(view, id)),
+    (id) => orUndefined(() => pathOfId(id, (base) => findNamespaceName(view, base))),
     (id) => orUndefined(() => findTopicName(view, id)),
   );
 }
@@ -36,7 +38,7 @@ function findNamespaceName(view: ReadView, id: number): string | undefined {
     }
     return undefined;
   };
-  return search(TOP, "");
+  return id === globalId ? globalName : (search(TOP, "") ?? search(globalId, `${globalName}.`));
 }
 
 function findTopicName(view: ReadView, id: number): string | undefined {

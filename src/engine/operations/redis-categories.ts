@@ -29,6 +29,7 @@ const names: Readonly<Record<string, string>> = {
     client|trackinginfo client|tracking client|help wait command command|count command|info
     command|docs command|list command|getkeys command|getkeysandflags command|help client|setinfo
     client|no-touch`,
+  "dangerous fast keyspace write": "swapdb",
   "dangerous keyspace read slow": "keys",
   "dangerous keyspace slow write": "flushdb flushall",
   "dangerous slow": "info",

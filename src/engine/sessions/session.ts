@@ -18,6 +18,7 @@ import type { Key } from "../../base/key.ts";
 import { findOutcome, rememberDone, settleOutcome } from "../../models/commits/commit-tokens.ts";
 import { TOKEN_ROWS_BYTES } from "../../models/commits/commit-tokens.ts";
 import type { CommitOutcome } from "../../models/commits/commit-tokens.ts";
+import { baseId, basePath } from "../../models/namespaces/databases.ts";
 import { namespacesBelow } from "../../models/namespaces/namespaces.ts";
 import { ZSpace } from "../../models/zmap/rows.ts";
 import type { Clock } from "../../ports/clock.ts";
@@ -139,7 +140,7 @@ export class Session {
     if (this.#namespace === globalNamespace) return globalNamespace;
     if (this.assumed?.name === this.#namespace.name) {
       const live = liveNamespace(this.assumed);
-      this.assumedPaths.set(live.id, live.name);
+      this.assumedPaths.set(baseId(live.id), basePath(live.name));
       return live;
     }
     this.#checkNamespace();

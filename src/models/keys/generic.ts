@@ -122,18 +122,34 @@ export function renameKey(
   return true;
 }
 
+export interface CopyRequest {
+  readonly from: Key;
+  readonly to: Key;
+  readonly replace: boolean;
+  /** The namespace of the copy, if it is another. */
+  readonly into?: KeyContext;
+}
+
 /** COPY: returns whether it was copied. */
-export function copyKey(
-  tx: Transaction,
-  keys: KeyContext,
-  names: { readonly from: Key; readonly to: Key; readonly replace: boolean },
-): boolean {
-  const { from, to, replace } = names;
+export function copyKey(tx: Transaction, keys: KeyContext, request: CopyRequest): boolean {
+  const { from, to, replace, into = keys } = request;
   const row = findForWrite(tx, keys, from);
   if (row === undefined) return false;
-  if (!replace && findForWrite(tx, keys, to) !== undefined) return false;
-  copyTo(tx, { keys, key: from, row }, { keys, key: to });
-  changed(tx, keys, { event: "copy_to", key: to });
+  if (!replace && findForWrite(tx, into, to) !== undefined) return false;
+  copyTo(tx, { keys, key: from, row }, { keys: into, key: to });
+  changed(tx, into, { event: "copy_to", key: to });
+  return true;
+}
+
+/** MOVE to another namespace, unless the key exists there: returns whether it was moved. */
+export function moveKey(tx: Transaction, keys: KeyContext, target: PlacedKey): boolean {
+  const { key } = target;
+  const row = findForWrite(tx, keys, key);
+  if (row === undefined || findForWrite(tx, target.keys, key) !== undefined) return false;
+  copyTo(tx, { keys, key, row }, target);
+  removeKey(tx, keys, { key, row });
+  changed(tx, keys, { event: "move_from", key });
+  changed(tx, target.keys, { event: "move_to", key });
   return true;
 }
 

@@ -1,4 +1,5 @@
 /** Names of namespaces: parts joined by dots, from the top down. */
+import { databaseOfPath } from "./databases.ts";
 import { invalidNamespace } from "./namespace-error.ts";
 
 export const DEPTH_MAX = 10;
@@ -14,6 +15,10 @@ export function parsePath(path: string): readonly string[] {
   const shown = path.slice(0, PATH_SHOWN_MAX);
   if (names.includes(reservedName)) {
     throw invalidNamespace(shown, `Namespace '${shown}' is reserved for internal use`);
+  }
+  if (databaseOfPath(path) !== 0) {
+    const text = `Namespace '${shown}' is a numbered database: expected the path before its '..'`;
+    throw invalidNamespace(shown, text);
   }
   if (names.length > DEPTH_MAX) throw tooDeep(shown);
   for (const name of names) {

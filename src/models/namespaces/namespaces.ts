@@ -7,9 +7,11 @@
  * What is below a removed namespace is as good as removed. Errors are those of namespace-error.ts;
  * every function throws INVALID_ARGUMENT for a bad path.
  */
+import { CronosError } from "../../base/errors.ts";
 import type { Key } from "../../base/key.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
+import { BASE_IDS_END, basePath, databaseId, databaseOfPath, withDatabases } from "./databases.ts";
 import { beingRemoved, invalidNamespace, namespaceExists } from "./namespace-error.ts";
 import { missingNamespace, noSuchNamespace } from "./namespace-error.ts";
 import { DEPTH_MAX, parsePath, tooDeep } from "./namespace-path.ts";
@@ -32,22 +34,24 @@ export type RangesOf = (namespaceId: number) => readonly RowRange[];
 
 /** The id of a live namespace. Throws NOT_FOUND: it does not exist, or it is being removed. */
 export function findNamespace(view: ReadView, path: string): number {
-  const found = lookup(view, path, parsePath(path));
-  if (found === undefined) throw missingNamespace(path);
-  return found.id;
+  const base = basePath(path);
+  const found = lookup(view, base, parsePath(base));
+  if (found === undefined) throw missingNamespace(base);
+  return databaseId(found.id, databaseOfPath(path));
 }
 
 /** The id of a live namespace, or why there is none. */
 export type NamespaceState = number | "missing" | "removed";
 
 export function namespaceState(view: ReadView, path: string): NamespaceState {
-  const { row, isRemoved } = walk(view, parsePath(path));
-  return isRemoved ? "removed" : (row?.id ?? "missing");
+  const { row, isRemoved } = walk(view, parsePath(basePath(path)));
+  if (isRemoved) return "removed";
+  return row === undefined ? "missing" : databaseId(row.id, databaseOfPath(path));
 }
 
 /** Throws NOT_FOUND if it is being removed. */
 export function namespaceExistsIn(view: ReadView, path: string): boolean {
-  return lookup(view, path, parsePath(path)) !== undefined;
+  return lookup(view, path, parsePath(basePath(path))) !== undefined;
 }
 
 /** Creates a namespace and those above it that are missing; returns its id. */
@@ -89,8 +93,8 @@ function* pathsBelow(view: ReadView, path: string, id: number): Iterable<string>
 
 /** The ids of a namespace and all below it, also of what is being removed. */
 export function namespaceIdsFrom(view: ReadView, path: string): number[] {
-  const { row } = walk(view, parsePath(path));
-  const ids = row === undefined ? [] : [row.id];
+  const { row } = walk(view, parsePath(basePath(path)));
+  const ids = row === undefined ? [] : [databaseId(row.id, databaseOfPath(path))];
   for (const id of ids) {
     const { start, end } = childrenOf(id);
     for (const [, bytes] of view.range(start, end)) ids.push(decodeNamespace(bytes).id);
@@ -100,7 +104,10 @@ export function namespaceIdsFrom(view: ReadView, path: string): number[] {
 
 /** The paths of all live namespaces, each before those below it. */
 export function* livePaths(view: ReadView, parent = { id: TOP, path: "" }): Iterable<string> {
-  if (parent.id === TOP) yield globalName;
+  if (parent.id === TOP) {
+    yield globalName;
+    yield* livePaths(view, { id: globalId, path: `${globalName}.` });
+  }
   const { start, end } = childrenOf(parent.id);
   for (const [key, bytes] of view.range(start, end)) {
     const { id, isRemoved } = decodeNamespace(bytes);
@@ -125,6 +132,7 @@ export function namespacePaths(view: ReadView): Map<number, string> {
     }
   };
   add(TOP, "");
+  add(globalId, `${globalName}.`);
   return paths;
 }
 
@@ -178,7 +186,7 @@ export function purgeNamespace(tx: Transaction, path: string, options: PurgeOpti
     throw invalidNamespace(path, `Namespace '${path}' must be logically removed before purge`);
   }
   if (purgeBelow(tx, row.id, options) === 0) return false;
-  purgeData(tx, row.id, options);
+  for (const each of withDatabases(row.id)) purgeData(tx, each, options);
   tx.delete(rowKey(tx, names));
   return true;
 }
@@ -192,7 +200,7 @@ function purgeBelow(tx: Transaction, parentId: number, options: PurgeOptions): n
     const { id } = decodeNamespace(bytes);
     left = purgeBelow(tx, id, { ...options, limit: left });
     if (left === 0) return 0;
-    purgeData(tx, id, options);
+    for (const each of withDatabases(id)) purgeData(tx, each, options);
     tx.delete(key);
     if (--left === 0) return 0;
   }
@@ -267,6 +275,9 @@ function rowKey(tx: Transaction, names: readonly string[]): Key {
 
 function takeId(tx: Transaction): number {
   const id = nextNamespaceId(tx);
+  if (id >= BASE_IDS_END) {
+    throw new CronosError("OUT_OF_RANGE", `Cannot create more than ${BASE_IDS_END} namespaces`);
+  }
   tx.reserve(nextIdKey, 4).writeUInt32LE(id + 1, 0);
   return id;
 }

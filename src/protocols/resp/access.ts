@@ -38,6 +38,7 @@ const withoutNamespace: ReadonlySet<CommandGroup> = new Set([
 const inNamespace: ReadonlySet<string> = new Set([
   "dbsize",
   "flushdb",
+  "swapdb",
   "memory|usage",
   "cluster|countkeysinslot",
   "cluster|getkeysinslot",

@@ -9,6 +9,7 @@ import type { Limits } from "../../engine/limits/limits.ts";
 import type { Session } from "../../engine/sessions/session.ts";
 import { namespaceExistsIn } from "../../models/namespaces/namespaces.ts";
 import type { CommandGroup, RespClient, SentCommand } from "./command.ts";
+import { selectedNamespace } from "./database-arguments.ts";
 import { transactionRole } from "./in-transaction.ts";
 
 const freeGroups: ReadonlySet<CommandGroup> = new Set(["connection", "transactions", "session"]);
@@ -47,7 +48,7 @@ export function admitCommand(client: RespClient, limits: Limits, command: SentCo
   let namespaces = [current];
   try {
     for (const each of queue !== undefined && name === "exec" ? queue.commands : [command]) {
-      const used = namespaceUsedBy(each);
+      const used = selectedNamespace(each, current);
       if (used !== undefined) {
         // In MULTI the commands behind it run, whether it fails or its namespace is made before it.
         if (queue !== undefined && exists(session, used)) current = used;
@@ -77,11 +78,6 @@ export function admitLogin({ server: { limits }, account, slot }: RespClient): v
   if (limits?.isOn !== true) return;
   slot.leave();
   limits.admit({ account, amounts: {}, slot });
-}
-
-function namespaceUsedBy({ spec, args: [word, path] }: SentCommand): string | undefined {
-  const isUse = spec.group === "namespace" && word?.toString().toLowerCase() === "use";
-  return isUse ? path?.toString() : undefined;
 }
 
 function exists(session: Session, namespace: string): boolean {

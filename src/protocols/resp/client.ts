@@ -1,10 +1,12 @@
 /** The state of a connected client, as commands see it. */
+import { binary } from "../../engine/auth/binary.ts";
 import { isOpen } from "../../engine/auth/users.ts";
 import type { Account, UserChange } from "../../engine/auth/users.ts";
 import { homeNamespace } from "../../engine/auth/namespace-access.ts";
 import { hasLost } from "../../engine/auth/lost-rights.ts";
 import { consumerRequests } from "../../engine/operations/guarded-events.ts";
 import { ConnectionSlot } from "../../engine/limits/connection-slot.ts";
+import { basePath, databaseOfPath, databasePath } from "../../models/namespaces/databases.ts";
 import { endTransaction } from "../clients.ts";
 import type { WaitEnd } from "../clients.ts";
 import type { InteractiveTransaction } from "../../shard/interactive.ts";
@@ -89,6 +91,7 @@ export class ConnectedClient implements RespClient {
     this.subscriptions = new Subscriptions(server.engine.pubsub, (message) => {
       const { about } = message;
       if (about !== undefined && !mayKnow(this.account.access, about)) return;
+      if (about !== undefined && this.#isForeignDatabase(about.namespace)) return;
       this.connection.push(identity.encoder.encode(message, this.version));
     });
   }
@@ -137,6 +140,7 @@ export class ConnectedClient implements RespClient {
       resp: this.version,
       "lib-name": this.libraryName,
       "lib-ver": this.libraryVersion,
+      db: databaseOfPath(this.session.namespaceName),
       namespace: this.session.namespaceName,
     };
   }
@@ -187,8 +191,16 @@ export class ConnectedClient implements RespClient {
     if (cameFromHome || account.access.state.home !== undefined) this.#goHome();
   }
 
+  /** The channels of databases 1 to 15 have the same names in all namespaces. */
+  #isForeignDatabase(path: string): boolean {
+    const base = basePath(path);
+    return base !== path && base !== binary(basePath(this.session.namespaceName));
+  }
+
+  /** As in Redis, a login keeps the number of the database. */
   #goHome(): void {
-    this.session.enterNamespace(homeNamespace(this.account.access));
+    const database = databaseOfPath(this.session.namespaceName);
+    this.session.enterNamespace(databasePath(homeNamespace(this.account.access), database));
   }
 
   onReset(run: () => void): void {

@@ -118,6 +118,8 @@ export interface CommandSpec {
   readonly findKeys?: (args: readonly Buffer[]) => readonly number[];
   /** How COMMAND describes the keys of findKeys() that `keys` does not cover. */
   readonly keySearch?: KeySearch;
+  /** The numbered database in which it also uses its keys. Throws for invalid arguments. */
+  readonly findDatabase?: (args: readonly Buffer[]) => number | undefined;
   /** For commands that name a range of keys: all that they may read or change. */
   readonly findRange?: (args: readonly Buffer[]) => KeyRange;
   readonly group: CommandGroup;

@@ -9,6 +9,7 @@ import { commandCommands } from "./commands/command.ts";
 import { configCommands } from "./commands/config.ts";
 import { connectionCommands } from "./commands/connection.ts";
 import { consumerCommands } from "./commands/consumers.ts";
+import { databaseCommands } from "./commands/databases.ts";
 import { diagnosticCommands } from "./commands/diagnostics.ts";
 import { eventCommands } from "./commands/events.ts";
 import { genericCommands } from "./commands/generic.ts";
@@ -66,6 +67,7 @@ export const commandTable = new CommandTable([
   pubsubCommands,
   sessionCommands,
   keyspaceCommands,
+  databaseCommands,
   genericCommands,
   scanCommands,
   stringCommands,

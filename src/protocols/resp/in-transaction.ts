@@ -20,7 +20,7 @@ export type TransactionRole = "part" | "apart" | "own" | "open" | "refused";
 /** Names in small letters; a second word that differs from its command is `command|word`. */
 const names: Readonly<Record<TransactionRole, string>> = {
   part: `
-    dbsize flushall flushdb
+    dbsize flushall flushdb swapdb
     event.publish event.cancel event.reschedule event.ack event.nack event.postpone
     publish spublish commit|token
     eval eval_ro evalsha evalsha_ro`,

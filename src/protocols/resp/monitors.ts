@@ -3,6 +3,7 @@
  *
  *   +1700000000.123456 [0 127.0.0.1:50000] "SET" "key" "value"
  */
+import { databaseOfPath } from "../../models/namespaces/databases.ts";
 import type { Clock } from "../../ports/clock.ts";
 import { withoutSecrets } from "../secret-words.ts";
 
@@ -68,12 +69,13 @@ export class Monitors {
   }
 
   /** A command was done. Those for administrators may hold what nobody else should see. */
-  tell(address: string, { name, spec, args }: DoneCommand): void {
+  tell(address: string, { name, spec, args }: DoneCommand, namespace: string): void {
     if (spec.flags.includes("admin") || spec.flags.includes("skip-monitor")) return;
     const ms = this.#clock.now();
     const time = `${Math.floor(ms / 1_000)}.${String(Math.floor(ms % 1_000)).padStart(3, "0")}000`;
     const words = withoutSecrets([name, ...args]).map(quoted).join(" ");
-    const line = Buffer.from(`+${time} [0 ${address}] ${words}\r\n`, "latin1");
+    const database = databaseOfPath(namespace);
+    const line = Buffer.from(`+${time} [${database} ${address}] ${words}\r\n`, "latin1");
     this.others?.show(line);
     this.show(line);
   }

@@ -67,3 +67,14 @@ test("READONLY reads what the node has, and an error says that no node leads", a
   await other.check("GET k", "$-1\r\n");
   await reading.check("GET k", "$3\r\nold\r\n");
 });
+
+test("SELECT on a follower holds for stale reads and at the leader", async (t) => {
+  const { connect, led, old } = await followingServer(t);
+  const names = { isCommand: () => true, isCategory: () => true };
+  for (const { users } of [led, old]) await users.change("default", [">secret"], names);
+  await old.namespace("global..db2").keys.set("k", "old");
+  await led.namespace("global..db2").keys.set("k", "new");
+  const client = await connect();
+  client.ask("AUTH secret", "SELECT 2", "AUTH secret", "READONLY", "GET k", "READWRITE", "GET k");
+  await client.expect(`${"+OK\r\n".repeat(4)}$3\r\nold\r\n+OK\r\n$3\r\nnew\r\n`);
+});

@@ -32,6 +32,8 @@ export class Relay {
   readonly #leader: LeaderRoute;
   /** By command and subcommand, in the order of their last use. */
   readonly #repeat = new Map<string, Buffer>();
+  /** The same up to the last SELECT, which needs its login even if another one follows. */
+  readonly #selection = new Map<string, Buffer>();
   #knowsCluster = false;
 
   constructor(leader: LeaderRoute) {
@@ -89,19 +91,26 @@ export class Relay {
     const name = spec?.name ?? "";
     const second = String(args[0]).toLowerCase();
     if (name === "cluster") this.#knowsCluster ||= clusterMaps.has(second);
-    if (name === "reset") this.#repeat.clear();
+    if (name === "reset") for (const each of [this.#selection, this.#repeat]) each.clear();
     if (!repeated.has(name)) return;
     const key = name === "client" ? `${name} ${second} ${args.length > 2 ? args[1] : ""}` : name;
     this.#repeat.delete(key);
     this.#repeat.set(key, requestOf([Buffer.from(name), ...args]));
+    if (name !== "select") return;
+    for (const [each, request] of this.#repeat) {
+      this.#selection.delete(each);
+      this.#selection.set(each, request);
+    }
+    this.#repeat.clear();
   }
 
   /** Continues the connection where the database is led. Rejects with UNAVAILABLE. */
   async connect(ends: ConnectionEnds): Promise<RelayedConnection> {
     const connection = await this.#leader.connect(ends);
-    if (this.#repeat.size === 0) return connection;
-    connection.write(Buffer.concat([...this.#repeat.values()]));
-    await readReplies(connection, this.#repeat.size);
+    const requests = [...this.#selection.values(), ...this.#repeat.values()];
+    if (requests.length === 0) return connection;
+    connection.write(Buffer.concat(requests));
+    await readReplies(connection, requests.length);
     return connection;
   }
 }

@@ -42,7 +42,9 @@ function ended(client: RespClient, command: CountedCommand): void {
   client.ran = counts;
   client.tracking?.ran(command.spec, command.args);
   const { monitors } = client.server.clients;
-  if (monitors.isOn) monitors.tell(command.isOfScript ? "lua" : client.remoteAddress, command);
+  if (!monitors.isOn) return;
+  const address = command.isOfScript ? "lua" : client.remoteAddress;
+  monitors.tell(address, command, client.session.namespaceName);
 }
 
 function failed(client: RespClient, command: CountedCommand): void {

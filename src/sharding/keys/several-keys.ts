@@ -4,6 +4,7 @@ import { getOrCreate, pushTo } from "../../base/maps.ts";
 import { allEnded } from "../../engine/common/all-ended.ts";
 import { Keyspace, shortened } from "../../models/keys/rows.ts";
 import type { SessionNamespace } from "../../engine/common/session-namespace.ts";
+import { databaseId } from "../../models/namespaces/databases.ts";
 import { Coordinator, notDone } from "../transactions/coordinator.ts";
 import type { KeysUse } from "../transactions/coordinator.ts";
 import type { LockRequest } from "../transactions/key-locks.ts";
@@ -37,10 +38,12 @@ export class KeyPlan {
     return getOrCreate(this.#keys, shard, () => new Map<number, Key[]>());
   }
 
-  addKeys(namespaceId: number, keys: Iterable<Key>): this {
+  /** `databases`: other numbered databases in which the same keys are used. */
+  addKeys(namespaceId: number, keys: Iterable<Key>, databases: readonly number[] = []): this {
     for (const key of keys) {
       const ofShard = this.addShard(this.#coordinator.ownerOf(key));
       pushTo(ofShard, namespaceId, key);
+      for (const each of databases) pushTo(ofShard, databaseId(namespaceId, each), key);
     }
     return this;
   }

@@ -14,6 +14,7 @@ import { META } from "../../cluster/slot-map.ts";
 import { jsonValue } from "../../models/events/topics/rows.ts";
 import { removeAllKeys } from "../../models/keys/generic.ts";
 import { countPrefix, Keyspace } from "../../models/keys/rows.ts";
+import { baseId } from "../../models/namespaces/databases.ts";
 import { childKind, decodeNamespace, globalId, nextIdKey } from "../../models/namespaces/rows.ts";
 import type { Operation } from "../../shard/operation.ts";
 import type { ReadView } from "../../store/base-tree.ts";
@@ -232,11 +233,12 @@ export class MetaCopy {
         const known = new Set(rowsOf(tx, childKind).map(([, row]) => decodeNamespace(row).id));
         const nextId = nextNamespaceId(tx);
         for (const [tail] of rowsOf(tx, countPrefix)) {
-          const id = readKeyU32(tail, 0);
+          const space = new Keyspace(readKeyU32(tail, 0));
+          const id = baseId(space.namespaceId);
           // A transaction can bring the keys of a new one before its row is here.
           if (id === globalId || id >= nextId || known.has(id)) continue;
           if (this.behind !== undefined) return;
-          removeAllKeys(tx, new Keyspace(id));
+          removeAllKeys(tx, space);
         }
       });
     });

@@ -1,5 +1,6 @@
 /** Removes whole ordered maps from this shard, in steps. */
 import type { Key } from "../../base/key.ts";
+import { baseId } from "../../models/namespaces/databases.ts";
 import { nextNamespaceId } from "../../models/namespaces/namespaces.ts";
 import { childKind, decodeNamespace, globalId } from "../../models/namespaces/rows.ts";
 import { mapOfRow, mapOperations, ZSpace } from "../../models/zmap/rows.ts";
@@ -44,7 +45,8 @@ export async function dropPurgedMaps(parts: Parts): Promise<void> {
   const nextId = nextNamespaceId(tip);
   // Until then the purge may be undone.
   await parts.shard.tipDurable();
-  await dropMaps(parts, (id) => id !== globalId && id < nextId && !known.has(id));
+  const isPurged = (id: number): boolean => id !== globalId && id < nextId && !known.has(id);
+  await dropMaps(parts, (id) => isPurged(baseId(id)));
 }
 
 /** The id of the first namespace whose map has a row here. */

@@ -68,6 +68,8 @@ export interface Committed {
 export interface KeyNeed {
   /** In the session's namespace. Undefined: all keys. */
   readonly keys: readonly Key[] | undefined;
+  /** Other numbered databases in which it uses the same keys. */
+  readonly databases?: readonly number[];
   /** Of its ordered map. */
   readonly entries?: Entries | undefined;
   readonly isWrite: boolean;
@@ -153,12 +155,14 @@ export class Branch {
     const { locks } = this.#host;
     this.#checkMap(need.version);
     const { space } = this.session.keys();
-    const headers = need.keys?.map((key) => space.header(key));
+    const [{ keys }, spaces] = [need, this.#spacesOf(need)];
+    const headers = keys && spaces.flatMap((each) => keys.map((key) => each.header(key)));
     const names = headers?.concat(stripesOf(space.namespaceId, need.entries));
     const lock = { names, isWrite: need.isWrite };
-    const ofKeys = need.keys && this.#host.fetch(space.namespaceId, need.keys);
+    const ofKeys = spaces.map((each) => keys && this.#host.fetch(each.namespaceId, keys));
     const ofMap = need.entries && this.#host.maps.fetch(space.namespaceId);
-    const fetched = ofKeys && ofMap ? Promise.all([ofKeys, ofMap]) : (ofKeys ?? ofMap);
+    const coming = [...ofKeys, ofMap].filter((each) => each !== undefined);
+    const fetched = coming.length > 1 ? Promise.all(coming) : coming[0];
     const go = (): T => {
       this.#checkMap(need.version);
       if (open?.mayMiss === true) this.#checkSeen(headers);
@@ -174,23 +178,31 @@ export class Branch {
    * As admit(), for a command of a script, which cannot wait. Throws RowsLocked if another holds a
    * key, and UNAVAILABLE if one may still be on its former shard. `admitted` keys were fetched.
    */
-  require({ keys, entries, isWrite }: KeyNeed, admitted: readonly Key[]): void {
+  require(need: KeyNeed, admitted: readonly Key[]): void {
+    const [{ keys, entries, isWrite }, spaces] = [need, this.#spacesOf(need)];
     const [open, { locks, shard }, { map }] = [this.#open, this.#host, this.place];
     const { space } = this.session.keys();
     const mayBeAway = (key: Key): boolean => {
       if (map.sourceOf(keySlot(keyToBytes(key))) === undefined) return false;
-      return !admitted.includes(key) && shard.tip.get(space.header(key)) === undefined;
+      const unfetched = admitted.includes(key) ? spaces.slice(1) : spaces;
+      return unfetched.some((each) => shard.tip.get(each.header(key)) === undefined);
     };
     if (map.isMoving && (keys?.some(mayBeAway) ?? true)) {
       throw notRun(voided("the script uses an undeclared key of a slot that is moving"));
     }
-    const headers = keys?.map((key) => space.header(key));
+    const headers = keys && spaces.flatMap((each) => keys.map((key) => each.header(key)));
     const lock = { names: headers?.concat(stripesOf(space.namespaceId, entries)), isWrite };
     if (open === undefined) locks.require(lock);
     else if (open.lock !== undefined && !covers(open.lock, lock)) {
       const text = "Script was rolled back: in a MULTI over several shards, declare all its keys";
       throw new CronosError("UNAVAILABLE", text, { details: { word: "CROSSSLOT" } });
     } else if (open.mayMiss) this.#checkSeen(headers);
+  }
+
+  /** The session's keyspace comes first. */
+  #spacesOf({ databases = [] }: KeyNeed) {
+    const keys = this.session.keys();
+    return [...new Set([keys.space, ...databases.map((each) => keys.inDatabase(each).space)])];
   }
 
   /** Resolves with whether something that the session watches has changed, for an EXEC. */

@@ -7,6 +7,7 @@ import { must } from "../../../base/assert.ts";
 import { CronosError, isCronosError } from "../../../base/errors.ts";
 import { globMatches } from "../../../base/glob.ts";
 import { ENTRIES_LIMIT } from "../../../engine/auth/access-log.ts";
+import { DATABASES } from "../../../models/namespaces/databases.ts";
 import { zeroCounts } from "../../clients.ts";
 import { checkAccess } from "../access.ts";
 import type { RespClient, RespServer } from "../command.ts";
@@ -56,7 +57,7 @@ const parameters: Readonly<Record<string, Parameter>> = {
   bind: { get: ({ host }) => host },
   "client-query-buffer-limit": fixed(String(requestLimits.queryBytes)),
   "cluster-enabled": { get: ({ cluster }) => (cluster === undefined ? "no" : "yes") },
-  databases: fixed("1"),
+  databases: fixed(String(DATABASES)),
   "set-max-intset-entries": remembered("set-max-intset-entries", "512"),
   "zset-max-listpack-entries": sortedEntries,
   "zset-max-listpack-value": sortedValue,

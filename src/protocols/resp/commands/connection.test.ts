@@ -28,7 +28,7 @@ respScenario("PING, ECHO and SELECT answer as Redis does", async (_, client) => 
   await client.check("PING a b", "-ERR wrong number of arguments for 'ping' command\r\n");
   await client.check(["ECHO", ""], "$0\r\n\r\n");
   await client.check("SELECT 0", "+OK\r\n");
-  await client.check("SELECT 1", "-ERR DB index is out of range\r\n");
+  await client.check("SELECT 16", "-ERR DB index is out of range\r\n");
   await client.check("SELECT x", "-ERR value is not an integer or out of range\r\n");
 });
 

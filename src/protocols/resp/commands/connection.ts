@@ -2,9 +2,11 @@
 import { keyFromBytes } from "../../../base/key.ts";
 import { orUndefined } from "../../../base/or-undefined.ts";
 import { defaultUser } from "../../../engine/auth/users.ts";
+import { databasePath } from "../../../models/namespaces/databases.ts";
 import { admitLogin } from "../admit-command.ts";
 import { clientLine } from "../client-line.ts";
 import type { RespClient } from "../command.ts";
+import { databaseAt } from "../database-arguments.ts";
 import { arityError, ReplyError, syntaxError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
 import { redisVersion } from "../versions.ts";
@@ -66,7 +68,7 @@ export const connectionCommands = family({ group: "connection" }, {
     arity: 2,
     flags: ["loading", "stale", "fast"],
     since: "1.0.0",
-    summary: "Selects database 0, the only one: use namespaces instead",
+    summary: "Selects one of the 16 databases of the namespace",
     run: select,
   },
 });
@@ -83,12 +85,9 @@ function ping(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): 
   else reply.bulk(message);
 }
 
-function select(_client: RespClient, [index]: readonly Buffer[], reply: ReplyWriter): void {
-  const text = String(index);
-  if (!/^-?\d{1,10}$/.test(text)) {
-    throw new ReplyError("ERR value is not an integer or out of range");
-  }
-  if (Number(text) !== 0) throw new ReplyError("ERR DB index is out of range");
+function select({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
+  const name = databasePath(session.namespaceName, databaseAt(args, 0));
+  if (name !== session.namespaceName) session.enterNamespace(name);
   reply.ok();
 }
 

@@ -1,6 +1,5 @@
 /** Commands on keys of any type: existence, names, expiry. Listings are in scan.ts. */
 import {
-  copyKey,
   deleteKey,
   encodingOfKey,
   expireKey,
@@ -11,7 +10,7 @@ import {
 } from "../../../models/keys/generic.ts";
 import { keyTypeRow } from "../../../models/keys/key-types.ts";
 import type { KeyPositions, RespClient } from "../command.ts";
-import { ReplyError, syntaxError } from "../reply-error.ts";
+import { ReplyError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
 import {
   allKeys,
@@ -19,16 +18,13 @@ import {
   family,
   firstKey,
   firstTwoKeys,
-  int32At,
   int64At,
-  isWord,
   keyAt,
   keysFrom,
   readFast,
   readSlow,
   removeFast,
   removeSlow,
-  writeSlow,
 } from "./arguments.ts";
 import { expireCondition, expiryTime } from "./expiry-options.ts";
 import type { TimeForm } from "./expiry-options.ts";
@@ -160,14 +156,6 @@ export const genericCommands = family({ group: "generic", keys: firstKey }, {
     keys: firstTwoKeys,
     run: renamenx,
   },
-  copy: {
-    arity: -3,
-    flags: writeSlow,
-    since: "6.2.0",
-    summary: "Copies a key",
-    keys: firstTwoKeys,
-    run: copy,
-  },
   object: {
     arity: -2,
     flags: readSlow,
@@ -243,22 +231,6 @@ function renamenx({ session }: RespClient, args: readonly Buffer[], reply: Reply
   const at = session.keys();
   const names = { from: keyAt(args, 0), to: keyAt(args, 1), onlyIfAbsent: true };
   reply.integer(session.write((tx) => renameKey(tx, at, names)) ? 1 : 0);
-}
-
-function copy({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
-  let replace = false;
-  for (let index = 2; index < args.length; index++) {
-    if (isWord(args[index], "REPLACE")) replace = true;
-    else if (isWord(args[index], "DB") && index + 1 < args.length) {
-      if (int32At(args, ++index) !== 0) throw new ReplyError("ERR DB index is out of range");
-    } else throw syntaxError();
-  }
-  const names = { from: keyAt(args, 0), to: keyAt(args, 1), replace };
-  if (names.from === names.to) {
-    throw new ReplyError("ERR source and destination objects are the same");
-  }
-  const at = session.keys();
-  reply.integer(session.write((tx) => copyKey(tx, at, names)) ? 1 : 0);
 }
 
 function object({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {

@@ -5,6 +5,7 @@
 import { productVersion } from "../../../base/product-version.ts";
 import { averageTtl } from "../../../models/keys/average-ttl.ts";
 import { countKeys, countTimedKeys } from "../../../models/keys/keys.ts";
+import { DATABASES } from "../../../models/namespaces/databases.ts";
 import type { RespClient, RespServer } from "../command.ts";
 import { isCluster, knownNodes } from "../known-nodes.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
@@ -115,11 +116,15 @@ const sections: Readonly<Record<string, (client: RespClient) => readonly Fact[]>
     // Clients call INFO before they select a namespace: fields without permission are left out.
     const name = Buffer.from(session.namespaceName).toString("latin1");
     if (!access.isUnrestricted && !access.mayEnter(name)) return [];
-    const [view, keys] = [session.view(), session.keys()];
-    const count = countKeys(view, keys.space);
-    const timed = countTimedKeys(view, keys.space);
-    const ttl = timed === 0 ? 0 : averageTtl(view, keys);
-    return count === 0 ? [] : [["db0", `keys=${count},expires=${timed},avg_ttl=${ttl}`]];
+    const [view, selected] = [session.view(), session.keys()];
+    return Array.from({ length: DATABASES }).flatMap((_, database): Fact[] => {
+      const keys = selected.inDatabase(database);
+      const count = countKeys(view, keys.space);
+      if (count === 0) return [];
+      const timed = countTimedKeys(view, keys.space);
+      const ttl = timed === 0 ? 0 : averageTtl(view, keys);
+      return [[`db${database}`, `keys=${count},expires=${timed},avg_ttl=${ttl}`]];
+    });
   },
 };
 

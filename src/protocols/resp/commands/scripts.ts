@@ -87,7 +87,8 @@ function evaluating(name: string) {
     const { session, server: { engine: { scripts }, clients: { monitors } } } = client;
     // MONITOR shows a script before its commands.
     if (monitors.isOn) {
-      monitors.tell(client.remoteAddress, { name: Buffer.from(name), spec: { flags: [] }, args });
+      const shown = { name: Buffer.from(name), spec: { flags: [] }, args };
+      monitors.tell(client.remoteAddress, shown, client.session.namespaceName);
     }
     const count = integerAt(args, 1);
     if (count < 0) throw new ReplyError("ERR Number of keys can't be negative");

@@ -1,6 +1,6 @@
 /**
- * Maintenance commands of Redis: snapshots, slow commands, memory, other databases. Most are no-ops
- * here: every acknowledged write is on disk, and there is one database.
+ * Maintenance commands of Redis: snapshots, slow commands, memory. Most are no-ops here, because
+ * every acknowledged write is on disk.
  */
 import { binary } from "../../../engine/auth/binary.ts";
 import { bytesOfKey } from "../../../models/keys/generic.ts";
@@ -10,7 +10,7 @@ import { ReplyError, syntaxError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
 import { tooManyArguments, withSubcommands } from "../subcommands.ts";
 import type { Subcommands } from "../subcommands.ts";
-import { family, firstKey, int32At, integerAt, isWord, keyAt, removeFast } from "./arguments.ts";
+import { family, integerAt, isWord, keyAt } from "./arguments.ts";
 import { writtenBy } from "./info.ts";
 
 /** Fields of a hash that MEMORY USAGE samples by default. */
@@ -94,18 +94,6 @@ export const upkeepCommands = family({ group: "server" }, {
       }
       noteSave(client);
       reply.simple("Background saving started");
-    },
-  },
-  move: {
-    group: "generic",
-    arity: 3,
-    flags: removeFast,
-    since: "1.0.0",
-    summary: "Always an error: there is only one database",
-    keys: firstKey,
-    run: (_client, args) => {
-      if (int32At(args, 1) !== 0) throw new ReplyError("ERR DB index is out of range");
-      throw new ReplyError("ERR source and destination objects are the same");
     },
   },
 });

@@ -1,7 +1,7 @@
 /** A transaction changes events only on the meta shard, so their topics must come there first. */
 import { topicRef } from "../../../models/events/messages/topic-ref.ts";
 import type { RespClient, SentCommand } from "../command.ts";
-import { nameOf } from "./places.ts";
+import { selectedNamespace } from "../database-arguments.ts";
 
 const ofTopic: ReadonlySet<string> = new Set(["EVENT.PUBLISH", "EVENT.CANCEL", "EVENT.RESCHEDULE"]);
 const ofDelivery: ReadonlySet<string> = new Set(["EVENT.ACK", "EVENT.NACK", "EVENT.POSTPONE"]);
@@ -22,10 +22,12 @@ export function claimTopics(
       return undefined;
     }
   };
-  let namespaceId = idOf(session.namespaceName);
+  let namespace = session.namespaceName;
   const claims = commands.flatMap((command) => {
     const { spec, args } = command;
-    if (nameOf(command) === "namespace|use") namespaceId = idOf(String(args[1])) ?? namespaceId;
+    const selected = selectedNamespace(command, namespace);
+    if (selected !== undefined && idOf(selected) !== undefined) namespace = selected;
+    const namespaceId = idOf(namespace);
     if (ofDelivery.has(spec.name)) {
       return args.flatMap((id) => topics.claim({ deliveryId: id.toString("latin1") }) ?? []);
     }

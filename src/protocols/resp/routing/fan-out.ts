@@ -81,6 +81,11 @@ export async function onKeyspace(
   const replies = await plan.atomically(async () => {
     for (const shard of plan.shards) coordinator.use(shard, plan.isWrite);
     const all = await Promise.all(plan.shards.map((shard) => parts.part(shard, command)));
+    const failed = all.filter((each) => firstError([each]) !== undefined);
+    // In MULTI or BEGIN, the parts of the other shards would still be committed.
+    if (plan.isWrite && failed.length > 0 && failed.length < all.length) {
+      coordinator.fail(errorOf(failed[0] as Buffer));
+    }
     throwIfError(all);
     return all;
   });
@@ -148,5 +153,9 @@ async function scan(parts: Parts, args: readonly Buffer[], reply: ReplyWriter): 
 
 function throwIfError(replies: readonly Buffer[]): void {
   const error = firstError(replies);
-  if (error !== undefined) throw new ReplyError(error.toString("utf8", 1, error.length - 2));
+  if (error !== undefined) throw errorOf(error);
+}
+
+function errorOf(reply: Buffer): ReplyError {
+  return new ReplyError(reply.toString("utf8", 1, reply.length - 2));
 }

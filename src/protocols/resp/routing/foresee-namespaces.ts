@@ -20,7 +20,7 @@ export function changesTree(command: SentCommand): boolean {
 }
 
 export function isUse(command: SentCommand): boolean {
-  return nameOf(command) === "namespace|use";
+  return nameOf(command) === "namespace|use" || command.spec.name === "select";
 }
 
 /** By place in the queue, for the first change and each change or NAMESPACE USE behind it. */
@@ -57,7 +57,7 @@ function tryCommand(client: RespClient, { spec, args }: SentCommand): void {
 
 function asked(tx: Transaction, command: SentCommand): AssumedNamespace[] {
   try {
-    return isUse(command) ? [namespaceIn(tx, String(command.args[1]))] : [];
+    return nameOf(command) === "namespace|use" ? [namespaceIn(tx, String(command.args[1]))] : [];
   } catch {
     // That is no path, whatever the tree is.
     return [];

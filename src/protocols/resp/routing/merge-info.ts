@@ -7,7 +7,7 @@ const added = new RegExp(
     "rdb_changes_since_last_save)$",
 );
 /** Fields that are lists of name=number. */
-const listed = /^(?:cmdstat_|errorstat_|db0$)/;
+const listed = /^(?:cmdstat_|errorstat_|db\d+$)/;
 
 type Section = Map<string, string>;
 

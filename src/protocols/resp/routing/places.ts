@@ -45,7 +45,7 @@ const ofGroups: Readonly<Record<CommandGroup, Place>> = {
 /** Those that differ from their group. */
 const names: Readonly<Record<Place, string>> = {
   keys: "memory|usage",
-  keyspace: "dbsize flushall flushdb keys randomkey scan",
+  keyspace: "dbsize flushall flushdb keys randomkey scan swapdb",
   map: "getreadversion",
   meta: "acl kr.admin script tick volume.admin",
   all: `

@@ -4,6 +4,7 @@ import { orUndefined } from "../../../base/or-undefined.ts";
 import type { AssumedNamespace } from "../../../engine/keys/assumed-namespace.ts";
 import type { Branch, KeyNeed } from "../../../sharding/transactions/branch.ts";
 import type { CountedCommand, RespClient, SentCommand } from "../command.ts";
+import { otherDatabases } from "../database-arguments.ts";
 import { runQueued } from "../multi-queue.ts";
 import { errorText } from "../reply-error.ts";
 import { ReplySlab, ReplyWriter } from "../reply-writer.ts";
@@ -91,7 +92,8 @@ function needOf(commands: readonly SentCommand[], version: number): KeyNeed {
   const onMap = commands.filter((each) => each.spec.group === "zmap");
   const used = onMap.map(entriesOf);
   const entries = used.includes("all") ? "all" : used.length > 0 ? used.flat() : undefined;
-  return { keys, entries, isWrite: [...onKeys, ...onAll, ...onMap].some(isWrite), version };
+  const writes = [...onKeys, ...onAll, ...onMap].some(isWrite);
+  return { keys, databases: onKeys.flatMap(otherDatabases), entries, isWrite: writes, version };
 }
 
 /** The reply that `run` writes, for a reply that is made of several. What it throws is thrown. */

@@ -7,6 +7,7 @@ import { META } from "../../../cluster/slot-map.ts";
 import { RowsLocked } from "../../../shard/spread.ts";
 import { branchOf } from "../../../sharding/transactions/branch.ts";
 import type { RespClient, SentCommand } from "../command.ts";
+import { otherDatabases } from "../database-arguments.ts";
 import { quoted } from "../monitors.ts";
 import { TransactionError } from "../reply-error.ts";
 import { claimTopics } from "./claim-topics.ts";
@@ -60,7 +61,8 @@ export function checkIsLocal(client: RespClient, command: SentCommand, declared:
     if (foreign) throw new OnOtherShard(`the key ${quoted(foreign.subarray(0, SHOWN_BYTES_MAX))}`);
     if (branch.isCalm(map.version)) return;
     const admitted = session.namespaceName === declared.namespace ? declared.keys : [];
-    branch.require({ ...need, keys: all.map(keyFromBytes) }, admitted);
+    const databases = otherDatabases(command);
+    branch.require({ ...need, keys: all.map(keyFromBytes), databases }, admitted);
   } else if (place === "map") {
     if (map.ownerOfMap(session.namespace.id) !== own) throw new OnOtherShard("the ordered map");
     branch.require({ ...need, keys: [], entries: entriesOf(command) }, []);

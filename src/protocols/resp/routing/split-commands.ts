@@ -10,6 +10,7 @@ import type { Key } from "../../../base/key.ts";
 import { onCopies } from "../../../sharding/keys/on-copies.ts";
 import { byOwner, countOver, KeyPlan } from "../../../sharding/keys/several-keys.ts";
 import type { SentCommand } from "../command.ts";
+import { otherDatabases } from "../database-arguments.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
 import type { Parts } from "./parts.ts";
 import { isWrite, keyNames } from "./places.ts";
@@ -38,7 +39,8 @@ export async function runSplit(
   const { coordinator, client } = parts;
   if (command.spec.group === "scripting") throw new OnOtherShard("one of its declared keys");
   if (!hasNamespace(client)) return command.spec.handler(client, command.args, reply);
-  const plan = new KeyPlan(coordinator).addKeys(client.session.namespace.id, keyNames(command));
+  const plan = new KeyPlan(coordinator);
+  plan.addKeys(client.session.namespace.id, keyNames(command), otherDatabases(command));
   plan.isWrite = isWrite(command);
   const split = splits[command.spec.name] ?? whole;
   (await plan.atomically(() => split(parts, command)))(reply);
@@ -83,8 +85,12 @@ function counting(name: "delete" | "count"): Split {
   };
 }
 
-async function whole({ coordinator, client }: Parts, command: SentCommand): Promise<Ending> {
-  const bytes = await onCopies(coordinator, keyNames(command), () => {
+async function whole(parts: Parts, command: SentCommand): Promise<Ending> {
+  const { coordinator, client, forwarder } = parts;
+  const used = { names: keyNames(command), databases: otherDatabases(command) };
+  // Its sessions on other shards may be left in the other database.
+  if (used.databases.length > 0) forwarder.context++;
+  const bytes = await onCopies(coordinator, used, () => {
     return replyOf(client, (reply) => command.spec.handler(client, command.args, reply)) as Buffer;
   });
   return (reply) => reply.raw(bytes);

@@ -15,6 +15,7 @@ import { notRun, voided } from "../../../sharding/links/own-shard.ts";
 import { KeyPlan } from "../../../sharding/keys/several-keys.ts";
 import { checkAccess } from "../access.ts";
 import type { CountedCommand } from "../command.ts";
+import { otherDatabases, selectedNamespace } from "../database-arguments.ts";
 import { ReplyError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
 import { runCommand } from "../run-command.ts";
@@ -49,15 +50,20 @@ export class SpreadExec {
     this.#commands = commands;
     this.plan = new KeyPlan(coordinator);
     this.#foreseen = coordinator.isOpen ? new Map() : foreseeNamespaces(parts, commands);
+    let name = client.session.namespaceName;
     // Undefined: there is no such namespace, and commands on it fail.
-    let id = coordinator.idOf(client.session.namespaceName);
+    let id = coordinator.idOf(name);
     for (const [at, command] of commands.entries()) {
       const place = this.#placeOf(command);
-      const assumed = this.#foreseen.get(at)?.[0].id;
-      if (assumed !== undefined) id = typeof assumed === "number" ? assumed : undefined;
-      else if (isUse(command)) id = coordinator.idOf(String(command.args[1])) ?? id;
+      const assumed = this.#foreseen.get(at)?.[0];
+      const selected = selectedNamespace(command, name);
+      if (assumed !== undefined) {
+        [name, id] = [assumed.name, typeof assumed.id === "number" ? assumed.id : undefined];
+      } else if (selected !== undefined && coordinator.idOf(selected) !== undefined) {
+        [name, id] = [selected, coordinator.idOf(selected)];
+      }
       this.namespaceIds.push(id ?? 0);
-      if (place === "keys") this.plan.addKeys(id ?? 0, keyNames(command));
+      if (place === "keys") this.plan.addKeys(id ?? 0, keyNames(command), otherDatabases(command));
       if (place === "map") this.#addEntries(id, command);
       if (place === "keyspace")
         this.plan.addAll(routesItself(client) ? [parts.links.own] : undefined);

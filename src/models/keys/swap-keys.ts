@@ -1,0 +1,44 @@
+/** SWAPDB. Row keys contain the id of their namespace, so all rows of both are written again. */
+import { CronosError } from "../../base/errors.ts";
+import type { Transaction } from "../../shard/transaction.ts";
+import type { ReadView } from "../../store/base-tree.ts";
+import { removeAllKeys } from "./generic.ts";
+import { headerKey } from "./header.ts";
+import { copyOf, replaceKey } from "./key-copies.ts";
+import type { KeyContext } from "./keys.ts";
+import type { Keyspace } from "./rows.ts";
+
+/** Of both together. With their expiry rows, they fit into one operation. */
+const ROWS_MAX = 100_000;
+const BYTES_MAX = 15 * 1024 * 1024;
+
+/** Exchanges all keys of two namespaces, without notifications. Throws TOO_LARGE. */
+export function swapKeys(tx: Transaction, first: KeyContext, second: KeyContext): void {
+  if (first.space.namespaceId === second.space.namespaceId) return;
+  checkSize(tx, [first.space, second.space]);
+  const [ofFirst, ofSecond] = [takeAll(tx, first.space), takeAll(tx, second.space)];
+  for (const taken of ofFirst) replaceKey(tx, second, taken);
+  for (const taken of ofSecond) replaceKey(tx, first, taken);
+}
+
+function takeAll(tx: Transaction, space: Keyspace) {
+  const taken = Array.from(tx.range(space.headers, space.headersEnd), ([row, header]) => {
+    const key = headerKey(row.slice(space.headers.length), header);
+    return { key, copy: copyOf(tx, space, { key, header }) };
+  });
+  removeAllKeys(tx, space);
+  return taken;
+}
+
+function checkSize(view: ReadView, spaces: readonly Keyspace[]): void {
+  let [rows, bytes] = [0, 0];
+  for (const { start, end } of spaces.flatMap((space) => space.ranges)) {
+    for (const [row, value] of view.range(start, end)) {
+      bytes += row.length + value.length;
+      if (++rows <= ROWS_MAX && bytes <= BYTES_MAX) continue;
+      const limit = `${ROWS_MAX} keys and elements or ${BYTES_MAX} bytes`;
+      const text = `Cannot swap databases that together have more than ${limit}`;
+      throw new CronosError("TOO_LARGE", `${text}: NAMESPACE MOVE renames namespaces of any size`);
+    }
+  }
+}

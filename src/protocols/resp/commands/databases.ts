@@ -1,0 +1,90 @@
+/** Commands that can use two numbered databases: MOVE, COPY, SWAPDB. */
+import { orUndefined } from "../../../base/or-undefined.ts";
+import { copyKey, moveKey } from "../../../models/keys/generic.ts";
+import { swapKeys } from "../../../models/keys/swap-keys.ts";
+import type { RespClient } from "../command.ts";
+import { databaseAt } from "../database-arguments.ts";
+import { ReplyError, syntaxError } from "../reply-error.ts";
+import type { ReplyWriter } from "../reply-writer.ts";
+import { routesItself } from "../routing/redirects.ts";
+import { family, firstKey, firstTwoKeys, int32At, isWord, keyAt } from "./arguments.ts";
+import { removeFast, writeSlow } from "./arguments.ts";
+
+const sameObjects = "ERR source and destination objects are the same";
+
+export const databaseCommands = family({ group: "generic" }, {
+  move: {
+    arity: 3,
+    flags: removeFast,
+    since: "1.0.0",
+    summary: "Moves a key to another database",
+    keys: firstKey,
+    findDatabase: (args) => databaseAt(args, 1),
+    run: move,
+  },
+  copy: {
+    arity: -3,
+    flags: writeSlow,
+    since: "6.2.0",
+    summary: "Copies a key",
+    keys: firstTwoKeys,
+    findDatabase: (args) => copyOptions(args).database,
+    run: copy,
+  },
+  swapdb: {
+    group: "server",
+    arity: 3,
+    flags: removeFast,
+    since: "4.0.0",
+    summary: "Exchanges the keys of two databases",
+    // Rules that keep a user from FLUSHDB may be older than this command.
+    findRange: () => ({}),
+    run: swap,
+  },
+});
+
+function move({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
+  const database = databaseAt(args, 1);
+  const keys = session.keys();
+  const target = { keys: keys.inDatabase(database), key: keyAt(args, 0) };
+  if (target.keys === keys) throw new ReplyError(sameObjects);
+  reply.integer(session.write((tx) => moveKey(tx, keys, target)) ? 1 : 0);
+}
+
+function copyOptions(args: readonly Buffer[]) {
+  let replace = false;
+  let database: number | undefined;
+  for (let at = 2; at < args.length; at++) {
+    if (isWord(args[at], "REPLACE")) replace = true;
+    else if (isWord(args[at], "DB") && at + 1 < args.length) database = databaseAt(args, ++at);
+    else throw syntaxError();
+  }
+  return { replace, database };
+}
+
+function copy({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
+  const { replace, database } = copyOptions(args);
+  const keys = session.keys();
+  const into = database === undefined ? keys : keys.inDatabase(database);
+  const names = { from: keyAt(args, 0), to: keyAt(args, 1), replace, into };
+  if (names.from === names.to && into === keys) throw new ReplyError(sameObjects);
+  reply.integer(session.write((tx) => copyKey(tx, keys, names)) ? 1 : 0);
+}
+
+function swap(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
+  // Its commands reach only one shard.
+  if (routesItself(client)) throw new ReplyError("ERR SWAPDB is not allowed in cluster mode");
+  for (const [at, which] of ["first", "second"].entries()) {
+    const isInteger = orUndefined(() => int32At(args, at)) !== undefined;
+    if (!isInteger) throw new ReplyError(`ERR invalid ${which} DB index`);
+  }
+  const { session, server } = client;
+  const keys = session.keys();
+  const first = keys.inDatabase(databaseAt(args, 0));
+  const second = keys.inDatabase(databaseAt(args, 1));
+  session.write((tx) => {
+    swapKeys(tx, first, second);
+    tx.onDurable(() => server.engine.keyspaceEvents.tracking.allChanged());
+  });
+  reply.ok();
+}

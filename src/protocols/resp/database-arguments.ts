@@ -1,0 +1,26 @@
+/** Arguments that name a numbered database or select a namespace. */
+import { orUndefined } from "../../base/or-undefined.ts";
+import { databasePath, DATABASES } from "../../models/namespaces/databases.ts";
+import type { SentCommand } from "./command.ts";
+import { int32At, isWord } from "./commands/arguments.ts";
+import { ReplyError } from "./reply-error.ts";
+
+type Command = Omit<SentCommand, "name">;
+
+export function databaseAt(args: readonly Buffer[], at: number): number {
+  const database = int32At(args, at);
+  if (database < 0 || database >= DATABASES) throw new ReplyError("ERR DB index is out of range");
+  return database;
+}
+
+/** The namespace that SELECT or NAMESPACE USE asks for; undefined for other commands. */
+export function selectedNamespace({ spec, args }: Command, current: string): string | undefined {
+  if (spec.name === "select") return orUndefined(() => databasePath(current, databaseAt(args, 0)));
+  return spec.group === "namespace" && isWord(args[0], "USE") ? args[1]?.toString() : undefined;
+}
+
+/** The databases, besides the selected one, in which a command uses its keys. */
+export function otherDatabases({ spec: { findDatabase }, args }: Command): number[] {
+  const database = findDatabase && orUndefined(() => findDatabase(args));
+  return database === undefined ? [] : [database];
+}
