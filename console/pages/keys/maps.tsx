@@ -30,7 +30,7 @@ export function Maps() {
   const empty =
     (from ?? to)
       ? "No key is in this range."
-      : "The map is empty. ZSET key value stores a pair in it.";
+      : "The map is empty. MAP.SET key value stores a pair in it.";
   return (
     <>
       <Head title="Ordered map">

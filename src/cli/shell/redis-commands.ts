@@ -31,7 +31,7 @@ const dangers: readonly (readonly [RegExp, string])[] = [
   [/^namespace remove$/, "NAMESPACE REMOVE ends all use of the namespace and those below it."],
   [/^namespace purge$/, "NAMESPACE PURGE deletes all data of the namespace."],
   [/^bucket\.(?:remove|purge) /, "This deletes the bucket with its documents."],
-  [/^zdelrange /, "ZDELRANGE deletes all keys of the range."],
+  [/^(?:z|map\.)delrange /, "MAP.DELRANGE deletes all keys of the range."],
   [/^acl deluser$/, "ACL DELUSER deletes users, and ends their connections."],
 ];
 

@@ -30,6 +30,8 @@ const setWords = new Map<string, Partial<Rules>>([
 
 /** Returns which commands ("get", "config|get") and categories there are. */
 export interface RuleNames {
+  /** The name under which rules for a command are stored, given any of its names. */
+  resolveAlias?(name: string): string | undefined;
   isCommand(name: string): boolean;
   isCategory(name: string): boolean;
   /** Whether it may be allowed for certain first arguments: "+select|0". */
@@ -250,8 +252,9 @@ function withoutPassword(state: AccessState, hash: string): AccessState {
 }
 
 /** Adds a rule behind the others. Rules that no longer decide about anything are removed. */
-function withCommand(rules: readonly string[], rule: string, names: RuleNames): readonly string[] {
-  const target = rule.slice(1);
+function withCommand(rules: readonly string[], text: string, names: RuleNames): readonly string[] {
+  const target = names.resolveAlias?.(text.slice(1)) ?? text.slice(1);
+  const rule = text.charAt(0) + target;
   if (target === "@all") return [rule];
   const category = target.startsWith("@") ? target.slice(1) : undefined;
   const isKnown = category === undefined ? names.isCommand(target) : names.isCategory(category);

@@ -11,7 +11,7 @@ import type { CommandLookup, CommandSpec } from "./command.ts";
 const CAPITAL_MASK = 0xdf;
 
 export class CommandTable implements CommandLookup {
-  readonly #byName = new Map<string, CommandSpec>();
+  readonly #specs: CommandSpec[] = [];
   readonly #byHash = new Map<number, Entry[]>();
 
   /** Puts families of commands together. No two may have the same name. */
@@ -21,11 +21,12 @@ export class CommandTable implements CommandLookup {
 
   /** All commands, in the order they were given. */
   get all(): Iterable<CommandSpec> {
-    return this.#byName.values();
+    return this.#specs;
   }
 
+  /** The number of names, aliases included. */
   get size(): number {
-    return this.#byName.size;
+    return this.#specs.flatMap(withAlias).length;
   }
 
   find(name: Buffer): CommandSpec | undefined {
@@ -36,13 +37,18 @@ export class CommandTable implements CommandLookup {
   }
 
   #add(spec: CommandSpec): void {
-    const lower = spec.name.toLowerCase();
-    assert(!this.#byName.has(lower), "Commands must have different names");
-    this.#byName.set(lower, spec);
-    const bytes = Buffer.from(spec.name.toUpperCase());
-    const hash = hashOf(bytes);
-    pushTo(this.#byHash, hash, { bytes, spec });
+    this.#specs.push(spec);
+    for (const name of spec.alias === undefined ? [spec.name] : [spec.name, spec.alias]) {
+      const bytes = Buffer.from(name.toUpperCase());
+      assert(this.find(bytes) === undefined, "Commands must have different names");
+      pushTo(this.#byHash, hashOf(bytes), { bytes, spec });
+    }
   }
+}
+
+/** The command, and a copy under its alias: for lists of commands. */
+export function withAlias(spec: CommandSpec): readonly CommandSpec[] {
+  return spec.alias === undefined ? [spec] : [spec, { ...spec, name: spec.alias }];
 }
 
 interface Entry {

@@ -106,6 +106,8 @@ export interface SubcommandShape {
 export interface CommandSpec {
   /** As error texts show it: Redis' commands in small letters, those of our own in capitals. */
   readonly name: string;
+  /** A second name. Rules, statistics and errors use the first. */
+  readonly alias?: string;
   /** Number of arguments with the name; negative: a minimum. */
   readonly arity: number;
   readonly flags: readonly CommandFlag[];

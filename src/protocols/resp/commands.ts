@@ -60,6 +60,11 @@ const adminFamilies = [
   diagnosticCommands,
 ];
 
+/** ZSET is also MAP.SET, which cannot be mistaken for a command of sorted sets. */
+const mapCommands = [...zmapCommands, ...zmapNumberCommands, ...zwatchCommands].map((spec) => {
+  return { ...spec, alias: spec.name.replace("Z", "MAP.") };
+});
+
 export const adminCommandTable = new CommandTable(adminFamilies);
 
 export const commandTable = new CommandTable([
@@ -93,8 +98,6 @@ export const commandTable = new CommandTable([
   resultCommands,
   seriesCommands,
   namespaceCommands,
-  zmapCommands,
-  zmapNumberCommands,
-  zwatchCommands,
+  mapCommands,
   bucketCommands,
 ]);

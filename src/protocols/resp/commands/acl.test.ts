@@ -287,3 +287,16 @@ scenario("ACL LOG: what EXEC refuses has the context multi", async (admin, conne
   admin.ask("ACL LOG 1");
   assert.match(await admin.match(/age-seconds/), /context\r\n\$5\r\nmulti\r\n/);
 });
+
+scenario("ACL SETUSER: a rule for a command or its alias covers both", async (admin, connect) => {
+  await admin.check("ACL SETUSER bob on >x ~* +@zmap -MAP.DEL -zinc.i64", "+OK\r\n");
+  const bob = await connect();
+  await bob.check("AUTH bob x", "+OK\r\n");
+  await bob.check("map.set k v", "+OK\r\n");
+  await bob.check("ZGET k", "$1\r\nv\r\n");
+  for (const start of ["Z", "MAP."]) {
+    await bob.check(`${start}DEL k`, notRun("zdel"));
+    await bob.check(`${start}INC.I64 n 1`, notRun("zinc.i64"));
+  }
+  await admin.check("COMMAND LIST FILTERBY PATTERN map.w*", "*1\r\n$9\r\nmap.watch\r\n");
+});

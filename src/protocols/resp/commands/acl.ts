@@ -105,6 +105,7 @@ export const aclCommands = family({ group: "server" }, {
 function ruleNames(table: CommandLookup): RuleNames {
   return {
     isCommand: (name) => isAbsent(`+${name}`) || categoriesNamed(name, table).length > 0,
+    resolveAlias: (name) => table.find(Buffer.from(name, "latin1"))?.name.toLowerCase(),
     isCategory: (name) => isRuleCategory(name, table),
     takesFirstArgument: (name) => {
       const spec = table.find(Buffer.from(name, "latin1"));

@@ -1,6 +1,7 @@
 /** COMMAND: describes the commands, from the table that also runs them. */
 import { globMatches } from "../../../base/glob.ts";
 import { optionsOf } from "../access.ts";
+import { withAlias } from "../command-table.ts";
 import { isRefusedByMulti } from "../in-transaction.ts";
 import { categoriesOf, withSecondWords } from "../categories.ts";
 import { keysOf } from "../command-keys.ts";
@@ -25,7 +26,7 @@ const subcommands: Subcommands = {
     summary: "Returns arity, flags and key positions of commands",
     run: ({ server }, args, reply) => {
       if (args.length === 0) {
-        all(server.table.all, server.table.size, reply);
+        all(listed(server), server.table.size, reply);
         return;
       }
       reply.array(args.length);
@@ -50,7 +51,7 @@ const container = withSubcommands("command", subcommands);
 
 const command: CommandHandler = (client, args, reply) => {
   if (args.length > 0) return container.run(client, args, reply);
-  return all(client.server.table.all, client.server.table.size, reply);
+  return all(listed(client.server), client.server.table.size, reply);
 };
 
 export const commandCommands = family({ group: "server" }, {
@@ -150,19 +151,24 @@ function describeKeys({ begin, find, flags }: KeySpecification, reply: ReplyWrit
   reply.value(find);
 }
 
+function listed({ table }: RespServer): readonly CommandSpec[] {
+  return [...table.all].flatMap(withAlias);
+}
+
 /** The command of a name like GET, or OBJECT|ENCODING. */
 function named({ table }: RespServer, name: Buffer): CommandSpec | undefined {
   const [first = "", second, third] = name.toString("latin1").split("|", 3);
   if (third !== undefined) return undefined;
   const spec = table.find(Buffer.from(first, "latin1"));
-  if (spec === undefined || second === undefined) return spec;
+  if (spec === undefined) return undefined;
+  if (second === undefined) return withAlias(spec)[first.toUpperCase() === spec.alias ? 1 : 0];
   const shape = findSubcommand(spec, Buffer.from(second, "latin1"));
   return shape === undefined || spec.subcommands === undefined ? undefined : asCommand(spec, shape);
 }
 
 function docs({ server }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
   const found = args.map((name) => named(server, name)).filter((spec) => spec !== undefined);
-  document(args.length === 0 ? [...server.table.all] : found, reply);
+  document(args.length === 0 ? listed(server) : found, reply);
 }
 
 function document(specs: readonly CommandSpec[], reply: ReplyWriter): void {
@@ -182,7 +188,7 @@ function document(specs: readonly CommandSpec[], reply: ReplyWriter): void {
 }
 
 function list(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
-  let specs = withSecondWords(client.server.table);
+  let specs = withSecondWords({ all: listed(client.server) });
   if (args.length > 0) {
     const [filterBy, kind, value] = args.map(String);
     if (args.length !== 3 || filterBy?.toLowerCase() !== "filterby") throw syntaxError();
