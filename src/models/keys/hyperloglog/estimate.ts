@@ -1,0 +1,33 @@
+/** Otmar Ertl's improved estimator for HyperLogLog, which Redis uses since version 5. */
+
+export const INDEX_BITS = 14;
+export const REGISTERS = 2 ** INDEX_BITS;
+/** The bits of a hash in which zeros are counted. */
+export const RANK_BITS = 64 - INDEX_BITS;
+
+/** `histogram` has the number of registers with each value. */
+export function estimate(histogram: Uint32Array): number {
+  const share = (rank: number): number => (histogram[rank] as number) / REGISTERS;
+  let sum = REGISTERS * tau(1 - share(RANK_BITS + 1));
+  for (let rank = RANK_BITS; rank > 0; rank--) sum = (sum + (histogram[rank] as number)) / 2;
+  sum += REGISTERS * sigma(share(0));
+  return Math.round(((Math.LOG2E / 2) * REGISTERS ** 2) / sum);
+}
+
+/** x + Σ x^(2^k) · 2^(k−1), for k ≥ 1 */
+function sigma(x: number): number {
+  if (x === 1) return Infinity;
+  let sum = x;
+  for (let power = x * x, weight = 1; power > 0; power *= power, weight *= 2) sum += power * weight;
+  return sum;
+}
+
+/** (1 − x − Σ (1 − x^(2^−k))² · 2^−k) / 3, for k ≥ 1 */
+function tau(x: number): number {
+  if (x === 0 || x === 1) return 0;
+  let sum = 1 - x;
+  for (let k = 1, root = Math.sqrt(x); k <= 64; k++, root = Math.sqrt(root)) {
+    sum -= (1 - root) ** 2 / 2 ** k;
+  }
+  return sum / 3;
+}

@@ -1,0 +1,58 @@
+/** Operations on strings that hold a HyperLogLog. */
+import type { Key } from "../../../base/key.ts";
+import type { Transaction } from "../../../shard/transaction.ts";
+import type { ReadView } from "../../../store/base-tree.ts";
+import { keyTypes, stringValue } from "../header.ts";
+import { changed, findForWrite, putHeader, requireType } from "../keys.ts";
+import type { KeyContext } from "../keys.ts";
+import { getString } from "../strings.ts";
+import { Sketch } from "./sketch.ts";
+
+/** PFADD: returns whether the key has changed. */
+export function addToSketch(
+  tx: Transaction,
+  keys: KeyContext,
+  { key, elements }: { readonly key: Key; readonly elements: readonly Uint8Array[] },
+): boolean {
+  const change = (sketch: Sketch) => elements.filter((each) => sketch.add(each)).length > 0;
+  return update(tx, keys, { key, change });
+}
+
+/** PFCOUNT. It does not store the count as Redis does, so it works where nothing can be written. */
+export function countSketches(view: ReadView, keys: KeyContext, names: readonly Key[]): number {
+  return unionOf(view, keys, names).count();
+}
+
+/** PFMERGE. */
+export function mergeSketches(
+  tx: Transaction,
+  keys: KeyContext,
+  { key, sources }: { readonly key: Key; readonly sources: readonly Key[] },
+): void {
+  const change = (sketch: Sketch): boolean => {
+    sketch.merge(unionOf(tx, keys, sources));
+    return true;
+  };
+  update(tx, keys, { key, change });
+}
+
+function unionOf(view: ReadView, keys: KeyContext, [first, ...others]: readonly Key[]): Sketch {
+  const union = new Sketch(first === undefined ? undefined : getString(view, keys, first));
+  for (const key of new Set(others)) union.merge(new Sketch(getString(view, keys, key)));
+  return union;
+}
+
+function update(
+  tx: Transaction,
+  keys: KeyContext,
+  { key, change }: { readonly key: Key; readonly change: (sketch: Sketch) => boolean },
+): boolean {
+  const [before, type] = [findForWrite(tx, keys, key), keyTypes.string];
+  requireType(before, type);
+  const sketch = new Sketch(before && stringValue(before));
+  if (!change(sketch) && before !== undefined) return false;
+  const value = sketch.encode();
+  putHeader(tx, keys, { key, type, before, expiry: "keep", bodyBytes: value.length }).set(value);
+  changed(tx, keys, { event: "pfadd", key });
+  return true;
+}

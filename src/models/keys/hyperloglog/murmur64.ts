@@ -1,0 +1,52 @@
+/** MurmurHash64A, in halves of 32 bits because BigInt is slow. */
+
+const [FACTOR_HIGH, FACTOR_LOW] = [0xc6a4a793, 0x5bd1e995];
+
+export interface Halves {
+  high: number;
+  low: number;
+}
+
+export function murmur64(bytes: Uint8Array, seed: number): Halves {
+  const hash = { high: 0, low: bytes.length };
+  multiply(hash);
+  hash.low ^= seed;
+  for (let at = 0; at < bytes.length; at += 8) {
+    const word = { high: wordAt(bytes, at + 4), low: wordAt(bytes, at) };
+    if (at + 8 <= bytes.length) {
+      multiply(word);
+      fold(word);
+      multiply(word);
+    }
+    hash.high ^= word.high;
+    hash.low ^= word.low;
+    multiply(hash);
+  }
+  fold(hash);
+  multiply(hash);
+  fold(hash);
+  return hash;
+}
+
+/** Little-endian, with zeros beyond the end. */
+function wordAt(bytes: Uint8Array, start: number): number {
+  let word = 0;
+  for (let at = Math.min(start + 4, bytes.length) - 1; at >= start; at--) {
+    word = (word << 8) | (bytes[at] as number);
+  }
+  return word;
+}
+
+/** x ^= x >> 47 */
+function fold(x: Halves): void {
+  x.low ^= x.high >>> 15;
+}
+
+function multiply(x: Halves): void {
+  const { high, low } = x;
+  // Products of 16 and 32 bits are exact in a double.
+  const upper = (low >>> 16) * FACTOR_LOW + Math.floor(((low & 0xffff) * FACTOR_LOW) / 0x10000);
+  const carry = Math.floor(upper / 0x10000);
+  x.high = (carry + Math.imul(high, FACTOR_LOW) + Math.imul(low, FACTOR_HIGH)) | 0;
+  x.low = Math.imul(low, FACTOR_LOW);
+}

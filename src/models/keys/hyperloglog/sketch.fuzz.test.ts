@@ -1,0 +1,24 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import fc from "fast-check";
+import { rounds, testSeed } from "../../../../test/support/torture.ts";
+import { KeyError } from "../key-error.ts";
+import { Sketch } from "./sketch.ts";
+
+test("Sketch reads what it wrote; a damaged one has a count or is refused", () => {
+  const property = fc.property(fc.nat(2_500), fc.nat(), fc.nat(255), (count, at, byte) => {
+    const sketch = new Sketch();
+    for (let n = 0; n < count; n++) sketch.add(Buffer.from(`element ${n}`));
+    const bytes = sketch.encode();
+    assert.deepEqual(new Sketch(bytes).encode(), bytes);
+    assert.ok(Math.abs(new Sketch(bytes).count() - count) <= 1 + count * 0.03);
+    assert.throws(() => new Sketch(bytes.subarray(0, at % bytes.length)), KeyError);
+    bytes[at % bytes.length] = byte;
+    try {
+      assert.ok(Number.isSafeInteger(new Sketch(bytes).count()));
+    } catch (error) {
+      if (!(error instanceof KeyError)) throw error;
+    }
+  });
+  fc.assert(property, { seed: testSeed, numRuns: rounds(100, 10_000) });
+});
