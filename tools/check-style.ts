@@ -115,6 +115,7 @@ const untested: Readonly<Record<string, string>> = {
   "src/protocols/resp/commands/streams/": "test/conformance/redis-streams.test.ts",
   "src/protocols/resp/commands/lists.ts": "test/conformance/redis-lists.test.ts",
   "src/protocols/resp/commands/list-pops.ts": "redis-lists.test.ts and blocking.test.ts",
+  "src/models/keys/sort.ts": "test/conformance/redis-sort.test.ts",
   "src/sharding/keys/on-copies.ts": "src/protocols/resp/commands/databases.test.ts",
   "src/protocols/resp/commands/scan.ts": "test/conformance/key-conversations.ts",
   "src/protocols/resp/commands/strings.ts": "test/conformance/string-conversations.ts",

@@ -256,6 +256,11 @@ const anyKeys: readonly Operation[] = [
       ["keys.persist", "{key}"],
     ],
   },
+  { does: "count a HyperLogLog", needs: "@read, reads the key", resp: ["PFCOUNT {new}"] },
+  { does: "add to a HyperLogLog", needs: "@write, writes the key", resp: ["PFADD {new} a"] },
+  { does: "merge sketches", needs: "@write, reads and writes the key", resp: ["PFMERGE {new}"] },
+  { does: "sort", needs: "@write @dangerous, reads the key", resp: ["SORT {list} ALPHA"] },
+  { does: "only sort", needs: "@read @dangerous, reads the key", resp: ["SORT_RO {list} ALPHA"] },
   {
     does: "copy, rename or move a key",
     needs: "@write, reads and writes the key",

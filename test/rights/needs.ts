@@ -42,6 +42,7 @@ const inside = { namespace: "itself" } as const;
 const events = { ...inside, categories: ["event"] } as const;
 const reading = { ...inside, categories: ["read"] } as const;
 const writing = { ...inside, categories: ["write"] } as const;
+const dangerous = { ...inside, categories: ["write", "dangerous"] } as const;
 
 const allNeeds = {
   nothing: { isOpen: true },
@@ -70,6 +71,8 @@ const allNeeds = {
   "@read, reads the key": { ...reading, key: "read" },
   "@read, reads or writes the key": { ...reading, key: "read or write" },
   "@read @dangerous": { ...inside, categories: ["read", "dangerous"] },
+  "@read @dangerous, reads the key": { ...inside, categories: ["read", "dangerous"], key: "read" },
+  "@write @dangerous, reads the key": { ...dangerous, key: "read" },
   "@write, reads the key": { ...writing, key: "read" },
   "@write, writes the key": { ...writing, key: "write" },
   "@write, reads and writes the key": { ...writing, key: "read and write" },

@@ -21,18 +21,15 @@ export const absentCommands: ReadonlySet<string> = new Set(
   hpexpiretime hpttl hsetex httl
   lolwut memory|malloc-stats
   migrate module module|help module|list module|load module|loadex module|unload
-  pfadd pfcount pfdebug pfmerge pfselftest psync replconf replicaof restore
-  restore-asking script|debug
-  shutdown
-  slaveof sort sort_ro
-  sync waitaof
+  pfdebug pfselftest psync replconf replicaof restore
+  restore-asking script|debug shutdown slaveof sync waitaof
   `.trim().split(/\s+/),
 );
 
 /** Commands and @categories that were absent in a released version. */
 const laterCommands: ReadonlySet<string> = new Set(
   `
-  swapdb
+  @hyperloglog pfadd pfcount pfmerge sort sort_ro swapdb
   acl|load acl|save command|getkeysandflags memory|stats
   @stream xack xadd xautoclaim xclaim xdel xgroup xgroup|create xgroup|createconsumer
   xgroup|delconsumer xgroup|destroy xgroup|help xgroup|setid xinfo xinfo|consumers xinfo|groups
@@ -51,9 +48,7 @@ const laterCommands: ReadonlySet<string> = new Set(
 );
 
 /** Without the @. None of the commands is in them. */
-export const absentCategories: ReadonlySet<string> = new Set(
-  "hyperloglog geo".split(" "),
-);
+export const absentCategories: ReadonlySet<string> = new Set(["geo"]);
 
 /** Whether a rule is about nothing that there is: "-debug", "+@geo". */
 export function isAbsent(rule: string): boolean {

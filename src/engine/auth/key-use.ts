@@ -65,10 +65,14 @@ const byPlace: ReadonlyMap<string, readonly [first: Use, others: Use]> = new Map
   ["brpoplpush", [both, write]],
   ["rename", [both, write]],
   ["renamenx", [both, write]],
+  ["pfmerge", [both, read]],
   ["bitop", [write, read]],
 ]);
 
 export function keyUses(command: UsingCommand, keys: readonly Key[]): readonly KeyUse[] {
+  if (command.name === "sort") {
+    return keys.map((key, at) => ({ key, ...(at > 0 && at === keys.length - 1 ? write : read) }));
+  }
   const same = usualUse(command);
   const [first, others] = byPlace.get(command.name) ?? [same, same];
   return keys.map((key, at) => ({ key, ...(at === 0 ? first : others) }));

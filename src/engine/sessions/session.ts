@@ -285,6 +285,10 @@ export class Session {
     return this.#inside !== undefined;
   }
 
+  get isInScript(): boolean {
+    return this.#frozenTime !== undefined;
+  }
+
   /** Everything that `run` reads and writes through this session is one operation. */
   atomically<T>(run: () => T): T {
     return this.write((tx) => this.within(tx, run));

@@ -14,6 +14,7 @@ import { diagnosticCommands } from "./commands/diagnostics.ts";
 import { eventCommands } from "./commands/events.ts";
 import { genericCommands } from "./commands/generic.ts";
 import { hashCommands } from "./commands/hashes.ts";
+import { hyperLogLogCommands } from "./commands/hyperloglog.ts";
 import { infoCommands } from "./commands/info.ts";
 import { keyspaceCommands } from "./commands/keyspace.ts";
 import { krAdminCommands } from "./commands/kr-admin.ts";
@@ -28,6 +29,7 @@ import { seriesCommands } from "./commands/series.ts";
 import { serverCommands } from "./commands/server.ts";
 import { sessionCommands } from "./commands/session.ts";
 import { setCommands } from "./commands/sets.ts";
+import { sortCommands } from "./commands/sort.ts";
 import { sortedCombineCommands } from "./commands/sorted/combine.ts";
 import { sortedMemberCommands } from "./commands/sorted/members.ts";
 import { sortedPopCommands } from "./commands/sorted/pops.ts";
@@ -77,6 +79,8 @@ export const commandTable = new CommandTable([
   scanCommands,
   stringCommands,
   bitCommands,
+  hyperLogLogCommands,
+  sortCommands,
   streamEntryCommands,
   streamGroupCommands,
   streamInfoCommands,

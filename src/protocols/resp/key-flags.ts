@@ -17,7 +17,7 @@ const takeFrom: Write = ["RW", "delete"];
 
 /** Commands that do not `change` the keys they write. */
 const writesByName: ReadonlyMap<string, Write> = new Map([
-  ...writing("set setex psetex mset copy rename bitop", ["OW", "update"]),
+  ...writing("set setex psetex mset copy rename bitop sort", ["OW", "update"]),
   ...writing("sunionstore sdiffstore", ["OW", "update"]),
   ...writing("zinterstore zunionstore zdiffstore zrangestore", ["OW", "update"]),
   ...writing("sadd smove", ["RW", "insert"]),
@@ -29,7 +29,7 @@ const writesByName: ReadonlyMap<string, Write> = new Map([
   ...writing("lpush rpush lpushx rpushx linsert", ["RW", "insert"]),
   ...writing("lmove blmove rpoplpush brpoplpush", ["RW", "insert"]),
   ...writing("lpop rpop blpop brpop lmpop blmpop lrem ltrim", takeFrom),
-  ...writing("append hsetnx", ["RW", "insert"]),
+  ...writing("append hsetnx pfadd pfmerge", ["RW", "insert"]),
   ...writing("getdel hdel", takeFrom),
   ...writing("del unlink", ["RM", "delete"]),
 ]);
@@ -44,7 +44,8 @@ export function keyFlags(command: UsingCommand, count: number): readonly (readon
   const places = Array.from({ length: count }, (_, at) => String(at));
   return keyUses(command, places).map(({ reads, writes }, at) => {
     const access = reads ? ["access"] : [];
-    if (!writes) return ["RO", ...access];
+    // In Redis, PFCOUNT stores its result in the key.
+    if (!writes) return [command.name === "pfcount" ? "RW" : "RO", ...access];
     const [value, kind] = writeOf(command, at);
     return [value, ...access, kind];
   });

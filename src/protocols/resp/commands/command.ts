@@ -118,7 +118,10 @@ function keySpecifications(spec: CommandSpec, keys?: KeyPositions): readonly Key
   const [flags = [], others = []] = keyFlags({ name, writes: spec.flags.includes("write") }, 2);
   if (keys === undefined) return keySearch === undefined ? [] : [{ ...keySearch, flags }];
   const search = searchAt(keys);
-  if (keySearch !== undefined) return [{ ...search, flags }, { ...keySearch, flags: others }];
+  if (keySearch !== undefined) {
+    const patterns = name === "sort" ? [{ ...keySearch, flags }] : [];
+    return [{ ...search, flags }, ...patterns, { ...keySearch, flags: others }];
+  }
   // Shard channels are routed like keys.
   if (spec.group === "pubsub") return [{ ...search, flags: ["not_key"] }];
   // Their options decide. These flags cover all of them.

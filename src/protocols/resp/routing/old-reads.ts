@@ -98,8 +98,8 @@ export class CopyReads implements OldReads {
   #shardOf({ session }: RespClient, command: Omit<SentCommand, "name">): number | undefined {
     const [{ flags, group }, { keys, links }] = [command.spec, this.#copies];
     const isRead = flags.includes("readonly") && !flags.includes("blocking");
-    // A script may use any key.
-    if (group === "scripting") return undefined;
+    // Scripts and the patterns of SORT_RO may use any key.
+    if (group === "scripting" || command.spec.name === "sort_ro") return undefined;
     if (!isRead || (group !== "zmap" && placeOf(command) !== "keys")) return undefined;
     this.#refresh();
     const { map } = keys;

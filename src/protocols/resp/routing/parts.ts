@@ -48,10 +48,11 @@ export class Parts implements Here {
   ownerOf(command: SentCommand): number {
     const { map } = this.coordinator;
     const {
-      spec: { keys },
+      spec: { keys, findKeys },
       args,
     } = command;
-    if (keys?.first === 1 && keys.last === 1) return map.ownerOf(keySlot(args[0] as Buffer));
+    const isFirstOnly = keys?.first === 1 && keys.last === 1 && findKeys === undefined;
+    if (isFirstOnly) return map.ownerOf(keySlot(args[0] as Buffer));
     let owner: number | undefined;
     for (const key of keyArguments(command)) {
       const own = map.ownerOf(keySlot(key));

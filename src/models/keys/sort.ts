@@ -1,0 +1,141 @@
+/** SORT: the elements of a list, set or sorted set, ordered by themselves or by other keys. */
+import { must } from "../../base/assert.ts";
+import { keyFromBytes, keyToBytes } from "../../base/key.ts";
+import type { Key } from "../../base/key.ts";
+import type { Transaction } from "../../shard/transaction.ts";
+import type { ReadView } from "../../store/base-tree.ts";
+import { Collection } from "./collection.ts";
+import { deleteKey } from "./generic.ts";
+import { getField } from "./hashes.ts";
+import { headerType, keyTypes } from "./header.ts";
+import { KeyError } from "./key-error.ts";
+import { findHeader } from "./keys.ts";
+import type { KeyContext } from "./keys.ts";
+import { List } from "./lists/list.ts";
+import { ResultLimit } from "./result-limit.ts";
+import { listMembers, readSet } from "./sets/sets.ts";
+import { parseScore } from "./sorted/scores.ts";
+import { allPlaces } from "./sorted/sorted-set.ts";
+import { readSorted } from "./sorted/sorted-sets.ts";
+import { getTexts } from "./strings.ts";
+
+/** In a pattern, the element replaces the first `*`, and `->field` names a field of a hash. */
+export interface SortRequest {
+  readonly key: Key;
+  /** The pattern of the weights. Without a `*`, nothing is sorted. */
+  by: string | undefined;
+  /** The patterns of the results; `#` is the element. */
+  readonly get: string[];
+  offset: number;
+  /** Negative: all. */
+  count: number;
+  isDescending: boolean;
+  isAlphabetic: boolean;
+  /** A set is sorted even if `by` says not to, as Redis does for STORE and scripts. */
+  ordersSets: boolean;
+}
+
+type Found = Key | undefined;
+
+export function sortKey(view: ReadView, keys: KeyContext, request: SortRequest): Found[] {
+  const { by = "#", offset, count, get } = request;
+  const isSorted = request.by?.includes("*") ?? true;
+  const elements = elementsOf(view, keys, request);
+  const ordered = isSorted ? sorted(elements, lookup(view, keys, by), request) : elements;
+  const getters = (get.length === 0 ? ["#"] : get).map((each) => lookup(view, keys, each));
+  const [results, limit]: [Found[], ResultLimit] = [[], new ResultLimit()];
+  let [skipped, taken] = [0, 0];
+  for (const element of ordered) {
+    if (skipped++ < offset) continue;
+    if (taken++ === count) break;
+    for (const getter of getters) {
+      const value = getter(element);
+      limit.add(value?.length ?? 0);
+      results.push(value);
+    }
+  }
+  return results;
+}
+
+/** Replaces a key of any type by a list of the results; returns their number. */
+export function storeSort(
+  tx: Transaction,
+  keys: KeyContext,
+  { request, key }: { readonly request: SortRequest; readonly key: Key },
+): number {
+  const values = sortKey(tx, keys, request).map((value) => keyToBytes(value ?? ""));
+  if (values.length === 0) deleteKey(tx, keys, key);
+  else {
+    const list = new List(tx, Collection.replacing(tx, keys, { key, type: keyTypes.list }));
+    list.insert(tx, 0, values);
+    list.save(tx, "sortstore");
+  }
+  return values.length;
+}
+
+/** In the order that they have if nothing is sorted. */
+function* elementsOf(view: ReadView, keys: KeyContext, request: SortRequest): Generator<Key> {
+  const { key, isDescending: reverse } = request;
+  const header = findHeader(view, keys, key);
+  const type = header && headerType(header);
+  if (type === keyTypes.set) {
+    const members = listMembers(must(readSet(view, keys, key)).members());
+    if (request.ordersSets) members.sort((a, b) => (reverse ? compare(b, a) : compare(a, b)));
+    yield* members;
+  } else if (type === keyTypes.zset) {
+    const set = must(readSorted(view, keys, key));
+    const all = { places: allPlaces, reverse, skip: 0, limit: set.size };
+    for (const { member } of set.read(all)) yield member;
+  } else {
+    const list = Collection.read(view, keys, { key, type: keyTypes.list });
+    const values = list && new List(view, list).values({ from: 0, to: list.count }, reverse);
+    for (const value of values ?? []) yield keyFromBytes(value);
+  }
+}
+
+function sorted(
+  elements: Iterable<Key>,
+  weigh: (element: Key) => Found,
+  { isAlphabetic, isDescending }: SortRequest,
+): Key[] {
+  const limit = new ResultLimit();
+  const items = Array.from(elements, (element) => {
+    const weight = weigh(element);
+    limit.add(element.length + (weight?.length ?? 0));
+    if (!isAlphabetic) return { element, number: numberOf(weight ?? ""), text: "" };
+    // A missing weight comes before an empty one.
+    return { element, number: weight === undefined ? 0 : 1, text: weight ?? "" };
+  });
+  items.sort((a, b) => {
+    return a.number - b.number || compare(a.text, b.text) || compare(a.element, b.element);
+  });
+  if (isDescending) items.reverse();
+  return items.map(({ element }) => element);
+}
+
+function compare(a: Key, b: Key): number {
+  return a === b ? 0 : a < b ? -1 : 1;
+}
+
+function numberOf(text: string): number {
+  const number = text === "" ? 0 : parseScore(text.replace(/^[\t-\r ]+/, ""));
+  if (!Number.isNaN(number)) return number;
+  throw new KeyError("ERR One or more scores can't be converted into double");
+}
+
+/** A key of the wrong type counts as missing. */
+function lookup(view: ReadView, keys: KeyContext, pattern: string): (element: Key) => Found {
+  if (pattern === "#") return (element) => element;
+  const star = pattern.indexOf("*");
+  if (star < 0) return () => undefined;
+  const arrow = pattern.indexOf("->", star);
+  const name = arrow < 0 ? "" : pattern.slice(arrow + 2);
+  const suffix = pattern.slice(star + 1, name === "" ? undefined : arrow);
+  const read = (key: Key): Buffer | undefined => {
+    if (name === "") return getTexts(view, keys, [key])[0];
+    const header = findHeader(view, keys, key);
+    const isHash = header !== undefined && headerType(header) === keyTypes.hash;
+    return isHash ? getField(view, keys, { key, name }) : undefined;
+  };
+  return (element) => read(pattern.slice(0, star) + element + suffix)?.toString("latin1");
+}

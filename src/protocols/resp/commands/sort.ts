@@ -1,0 +1,111 @@
+/** SORT and SORT_RO. */
+import { keyAfterPrefix, keyToBytes } from "../../../base/key.ts";
+import type { Key } from "../../../base/key.ts";
+import { binary } from "../../../engine/auth/binary.ts";
+import { categoriesByName } from "../../../engine/operations/redis-categories.ts";
+import { sortKey, storeSort } from "../../../models/keys/sort.ts";
+import type { SortRequest } from "../../../models/keys/sort.ts";
+import { branchOf } from "../../../sharding/transactions/branch.ts";
+import type { CommandHandler, RespClient } from "../command.ts";
+import { ReplyError, syntaxError } from "../reply-error.ts";
+import { family, firstKey, integerAt, keyAt, readSlow, wordAt, writeSlow } from "./arguments.ts";
+
+const unknown = { type: "unknown", spec: {} };
+const keySearch = { begin: unknown, find: unknown };
+const optionArguments = new Map(Object.entries({ LIMIT: 2, BY: 1, GET: 1, STORE: 1 }));
+
+export const sortCommands = family({ group: "generic", arity: -2, keys: firstKey, keySearch }, {
+  sort: {
+    flags: [...writeSlow, "movablekeys"],
+    since: "1.0.0",
+    summary: "Returns or stores the sorted elements of a list, set or sorted set",
+    findKeys: (args) => {
+      const store = optionsIn(args).findLast(({ word }) => word === "STORE");
+      return store === undefined ? [0] : [0, store.at];
+    },
+    run: sortAs("sort"),
+  },
+  sort_ro: {
+    flags: [...readSlow, "movablekeys"],
+    since: "7.0.0",
+    summary: "Returns the sorted elements of a list, set or sorted set",
+    run: sortAs("sort_ro"),
+  },
+});
+
+/** `at` is an option's first argument. The word is empty if arguments are missing. */
+function optionsIn(args: readonly Buffer[]) {
+  const options: { readonly word: string; readonly at: number }[] = [];
+  for (let at = 1; at < args.length; ) {
+    const word = wordAt(args, at++);
+    const end = at + (optionArguments.get(word) ?? 0);
+    options.push({ word: end <= args.length ? word : "", at });
+    at = end;
+  }
+  return options;
+}
+
+function sortAs(command: string): CommandHandler {
+  return (client, args, reply) => {
+    const { session } = client;
+    const { request, store } = parse(client, command, args);
+    const keys = session.keys();
+    if (store !== undefined) {
+      return reply.integer(session.write((tx) => storeSort(tx, keys, { request, key: store })));
+    }
+    const values = sortKey(session.view(), keys, request);
+    reply.array(values.length);
+    for (const value of values) reply.bulkOrNull(value === undefined ? value : keyToBytes(value));
+  };
+}
+
+function parse(client: RespClient, command: string, args: readonly Buffer[]) {
+  const request: SortRequest = {
+    key: keyAt(args, 0),
+    by: undefined,
+    get: [],
+    offset: 0,
+    count: -1,
+    isDescending: false,
+    isAlphabetic: false,
+    ordersSets: client.session.isInScript,
+  };
+  let store: Key | undefined;
+  for (const { word, at } of optionsIn(args)) {
+    if (word === "ASC" || word === "DESC") request.isDescending = word === "DESC";
+    else if (word === "ALPHA") request.isAlphabetic = true;
+    else if (word === "LIMIT") {
+      [request.offset, request.count] = [integerAt(args, at), integerAt(args, at + 1)];
+    } else if (word === "STORE" && command === "sort") {
+      [store, request.ordersSets] = [keyAt(args, at), true];
+    } else if (word === "BY" || word === "GET") {
+      const pattern = keyAt(args, at);
+      const reason = whyDenied(client, command, pattern);
+      if (reason) throw new ReplyError(`ERR ${word} option of SORT denied ${reason}.`);
+      if (word === "GET") request.get.push(pattern);
+      else if (request.by?.includes("*") ?? true) request.by = pattern;
+    } else throw syntaxError();
+  }
+  return { request, store };
+}
+
+/** Every key that a pattern can name must be readable, and on this shard. */
+function whyDenied({ account, session, server }: RespClient, command: string, pattern: string) {
+  const star = pattern.indexOf("*");
+  if (star < 0) return undefined;
+  const map = server.engine.shards && branchOf(session).place.map;
+  if (map !== undefined && (map.shards.length > 1 || map.isMoving)) return "in Cluster mode";
+  const begin = pattern.slice(0, star);
+  const denial = account.access.denial({
+    command,
+    categories: categoriesByName.get(command) ?? [],
+    namespaces: [binary(session.namespaceName)],
+    keys: [],
+    ranges: [{ begin, end: keyAfterPrefix(begin) }],
+    reads: true,
+    writes: false,
+    channels: [],
+    arePatterns: false,
+  });
+  return denial && "due to insufficient ACL permissions";
+}
