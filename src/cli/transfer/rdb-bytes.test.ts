@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { RdbBytes, unpackedLzf } from "./rdb-bytes.ts";
+import { unpackedLzf } from "../../models/keys/rdb/rdb-input.ts";
+import { RdbBytes } from "./rdb-bytes.ts";
 
 function bytesOf(...parts: readonly (readonly number[])[]): RdbBytes {
   async function* given(): AsyncGenerator<Buffer> {

@@ -4,8 +4,10 @@
  * nothing can be read behind one of an unknown type.
  */
 import { CronosError } from "../../base/errors.ts";
-import { listpackEntries, ziplistEntries, zipmapEntries } from "./packed-lists.ts";
-import { damaged, hasCommands, RdbBytes } from "./rdb-bytes.ts";
+import { listpackEntries, ziplistEntries } from "../../models/keys/rdb/packed-lists.ts";
+import { zipmapEntries } from "../../models/keys/rdb/packed-lists.ts";
+import { damaged } from "../../models/keys/rdb/rdb-input.ts";
+import { hasCommands, RdbBytes } from "./rdb-bytes.ts";
 import { EXPIRING_FIELDS, shownKey } from "./redis-keys.ts";
 import type { RedisKeys } from "./redis-keys.ts";
 
@@ -119,7 +121,8 @@ async function* readValue(
   else yield await skipValue(from, type);
 }
 
-function pairs(value: readonly Buffer[]): ValuePart {
+function pairs(entries: Iterable<Buffer>): ValuePart {
+  const value = [...entries];
   if (value.length === 0 || value.length % 2 !== 0) {
     throw damaged(`a small hash has ${value.length} entries: expected fields with values`);
   }

@@ -8,7 +8,7 @@
  *
  * The number of a hash's fields comes before them, so one hash at a time is in memory.
  */
-import { Crc64 } from "./crc64.ts";
+import { Crc64 } from "../../models/keys/rdb/crc64.ts";
 import type { RedisKey } from "./redis-keys.ts";
 
 const PART_BYTES = 256 * 1024;

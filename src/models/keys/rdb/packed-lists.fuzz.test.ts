@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
-import { rounds, testSeed } from "../../../test/support/torture.ts";
-import { isCronosError } from "../../base/errors.ts";
+import { rounds, testSeed } from "../../../../test/support/torture.ts";
+import { isCronosError } from "../../../base/errors.ts";
 import { listpackEntries, ziplistEntries, zipmapEntries } from "./packed-lists.ts";
-import { unpackedLzf } from "./rdb-bytes.ts";
+import { unpackedLzf } from "./rdb-input.ts";
 
 /** Texts whose length, alone or with its header, is at a boundary of a format. */
 const texts = fc.array(
@@ -52,14 +52,14 @@ const formats = [
   { headBytes: 6, write: listpack, read: listpackEntries },
   { headBytes: 10, write: ziplist, read: ziplistEntries },
   { headBytes: 1, write: zipmap, read: zipmapEntries },
-];
+].map((format) => ({ ...format, read: (bytes: Buffer) => [...format.read(bytes)] }));
 
 test("packed lists are read at every boundary of their lengths, and refused when cut", () => {
   const property = fc.property(texts, fc.nat(), (values, cut) => {
     for (const { headBytes, write, read } of formats) {
       const bytes = Buffer.concat([Buffer.alloc(headBytes), ...write(values), Buffer.of(0xff)]);
       assert.deepEqual(read(bytes), values);
-      assert.throws(() => read(bytes.subarray(0, cut % bytes.length)), /a small hash is wrong/);
+      assert.throws(() => read(bytes.subarray(0, cut % bytes.length)), /a packed list is wrong/);
     }
   });
   fc.assert(property, { seed: testSeed, numRuns: rounds(200, 20_000) });

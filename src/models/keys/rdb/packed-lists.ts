@@ -1,5 +1,5 @@
 /**
- * Small hashes in dumps of Redis are one text with fields and values in turn:
+ * Small collections in dumps of Redis are one text with all their entries:
  *
  *   listpack (7.0 and newer)   6 bytes of head, entries, FF; an entry has its length behind it
  *   ziplist (before)           10 bytes of head, entries, FF; an entry has the length of the one
@@ -7,14 +7,14 @@
  *   zipmap (before 2.6)        a count, entries, FF; an entry begins with its length, 1 or 5 bytes.
  *                              A value then has a count of unused bytes, which follow it
  */
-import { damaged } from "./rdb-bytes.ts";
+import { damaged } from "./rdb-input.ts";
 
 interface Entry {
   readonly value: Buffer;
   readonly end: number;
 }
 
-export function listpackEntries(bytes: Buffer): Buffer[] {
+export function listpackEntries(bytes: Buffer): Generator<Buffer> {
   return entriesOf(bytes, 6, (at) => {
     const { value, end } = listpackEntry(bytes, at);
     const size = end - at;
@@ -26,11 +26,11 @@ export function listpackEntries(bytes: Buffer): Buffer[] {
   });
 }
 
-export function ziplistEntries(bytes: Buffer): Buffer[] {
+export function ziplistEntries(bytes: Buffer): Generator<Buffer> {
   return entriesOf(bytes, 10, (at) => ziplistEntry(bytes, at + (bytes[at] === 0xfe ? 5 : 1)));
 }
 
-export function zipmapEntries(bytes: Buffer): Buffer[] {
+export function zipmapEntries(bytes: Buffer): Generator<Buffer> {
   let count = 0;
   return entriesOf(bytes, 1, (at) => {
     const isLong = bytes[at] === 0xfe;
@@ -42,21 +42,19 @@ export function zipmapEntries(bytes: Buffer): Buffer[] {
   });
 }
 
-function entriesOf(bytes: Buffer, start: number, read: (at: number) => Entry): Buffer[] {
-  const entries: Buffer[] = [];
+function* entriesOf(bytes: Buffer, start: number, read: (at: number) => Entry): Generator<Buffer> {
   try {
     let at = start;
     while (bytes[at] !== 0xff) {
       const { value, end } = read(at);
       if (end > bytes.length) throw new RangeError("An entry is cut");
-      entries.push(value);
+      yield value;
       at = end;
     }
     if (at !== bytes.length - 1) throw new RangeError("Bytes follow the end");
   } catch {
-    throw damaged("a small hash is wrong");
+    throw damaged("a packed list is wrong");
   }
-  return entries;
 }
 
 function listpackEntry(bytes: Buffer, at: number): Entry {

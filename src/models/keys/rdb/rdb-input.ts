@@ -1,0 +1,87 @@
+/**
+ * Lengths and strings of Redis' RDB format. Readers are generators that yield how many bytes they
+ * need and are resumed with them, so the same code reads a buffer or a file of any size.
+ */
+import { CronosError } from "../../../base/errors.ts";
+
+/** The largest text that Redis has. */
+export const TEXT_BYTES_MAX = 512 * 1024 * 1024;
+/** A copy of 264 bytes takes 3. */
+const LZF_RATIO_MAX = 88;
+
+export type Reading<Result, Part = never> = Generator<number | Part, Result, Buffer>;
+
+export class RdbInput {
+  readonly #unpackedMax: number;
+  #unpacked = 0;
+
+  /** `unpackedMax`: the bytes that all compressed texts together may expand to. */
+  constructor(unpackedMax = Infinity) {
+    this.#unpackedMax = unpackedMax;
+  }
+
+  *length(): Reading<number> {
+    return Number(yield* this.exact());
+  }
+
+  /** The same without rounding. */
+  *exact(): Reading<number | bigint> {
+    return yield* lengthAfter((yield 1).readUInt8());
+  }
+
+  /** A text, which may be stored compressed or as a number. */
+  *text(): Reading<Buffer> {
+    const first = (yield 1).readUInt8();
+    if (first < 0xc0) return yield Number(yield* lengthAfter(first));
+    const form = first & 0x3f;
+    if (form < 3) return Buffer.from(String((yield 2 ** form).readIntLE(0, 2 ** form)));
+    if (form !== 3) throw damaged(`it has a text of the unknown form ${form}`);
+    const [packed, size] = [yield* this.length(), yield* this.length()];
+    if (size > TEXT_BYTES_MAX) throw damaged(`it has a text of ${size} bytes`);
+    if ((this.#unpacked += size) > this.#unpackedMax) throw dumpTooLarge(this.#unpackedMax);
+    return unpackedLzf(yield packed, size);
+  }
+}
+
+function* lengthAfter(first: number): Reading<number | bigint> {
+  if (first < 0x40) return first;
+  if (first < 0x80) return ((first & 0x3f) << 8) | (yield 1).readUInt8();
+  if (first === 0x80) return (yield 4).readUInt32BE();
+  if (first === 0x81) return (yield 8).readBigUInt64BE();
+  if (first >= 0xc0) throw damaged("it has a text where a length is expected");
+  throw damaged(`it has a length of the unknown form ${first}`);
+}
+
+export function damaged(reason: string): CronosError {
+  return new CronosError("INVALID_ARGUMENT", `The dump cannot be read: ${reason}`);
+}
+
+export function dumpTooLarge(bytesMax: number): CronosError {
+  const text = `Dumped value needs more than ${bytesMax} bytes`;
+  return new CronosError("TOO_LARGE", `${text}: copy it in parts, with the commands of its type`);
+}
+
+/** LZF: runs of bytes as they are, and copies of what came before. */
+export function unpackedLzf(packed: Buffer, size: number): Buffer {
+  if (size > packed.length * LZF_RATIO_MAX) throw damaged("a packed text is wrong");
+  const result = Buffer.alloc(size);
+  let at = 0;
+  let to = 0;
+  while (at < packed.length) {
+    const sign = packed[at++] ?? 0;
+    if (sign < 32) {
+      if (at + sign >= packed.length || to + sign >= size) throw damaged("a packed text is wrong");
+      to += packed.copy(result, to, at, at + sign + 1);
+      at += sign + 1;
+      continue;
+    }
+    let count = (sign >> 5) + 2;
+    if (count === 9) count += packed[at++] ?? 0;
+    let from = to - ((sign & 0x1f) << 8) - (packed[at++] ?? 0) - 1;
+    if (from < 0 || to + count > size) throw damaged("a packed text is wrong");
+    // A copy may read what it writes.
+    while (count-- > 0) result[to++] = result[from++] ?? 0;
+  }
+  if (to !== size) throw damaged("a packed text is wrong");
+  return result;
+}
