@@ -259,6 +259,8 @@ const anyKeys: readonly Operation[] = [
   { does: "count a HyperLogLog", needs: "@read, reads the key", resp: ["PFCOUNT {new}"] },
   { does: "add to a HyperLogLog", needs: "@write, writes the key", resp: ["PFADD {new} a"] },
   { does: "merge sketches", needs: "@write, reads and writes the key", resp: ["PFMERGE {new}"] },
+  { does: "dump a key", needs: "@read, reads the key", resp: ["DUMP {key}"] },
+  { does: "restore", needs: "@write @dangerous, writes the key", resp: ["RESTORE {new} 0 x"] },
   { does: "sort", needs: "@write @dangerous, reads the key", resp: ["SORT {list} ALPHA"] },
   { does: "only sort", needs: "@read @dangerous, reads the key", resp: ["SORT_RO {list} ALPHA"] },
   {

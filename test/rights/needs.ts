@@ -73,6 +73,7 @@ const allNeeds = {
   "@read @dangerous": { ...inside, categories: ["read", "dangerous"] },
   "@read @dangerous, reads the key": { ...inside, categories: ["read", "dangerous"], key: "read" },
   "@write @dangerous, reads the key": { ...dangerous, key: "read" },
+  "@write @dangerous, writes the key": { ...dangerous, key: "write" },
   "@write, reads the key": { ...writing, key: "read" },
   "@write, writes the key": { ...writing, key: "write" },
   "@write, reads and writes the key": { ...writing, key: "read and write" },

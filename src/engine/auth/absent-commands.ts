@@ -13,7 +13,7 @@ export const absentCommands: ReadonlySet<string> = new Set(
   cluster|count-failure-reports cluster|delslots cluster|delslotsrange cluster|failover
   cluster|flushslots cluster|forget cluster|meet cluster|myshardid cluster|replicas
   cluster|replicate cluster|saveconfig cluster|set-config-epoch cluster|setslot cluster|slaves
-  cluster|slot-stats debug dump failover
+  cluster|slot-stats debug failover
   fcall fcall_ro function function|delete function|dump function|flush function|help
   function|kill function|list function|load function|restore function|stats geoadd geodist
   geohash geopos georadius georadius_ro georadiusbymember georadiusbymember_ro geosearch
@@ -21,7 +21,7 @@ export const absentCommands: ReadonlySet<string> = new Set(
   hpexpiretime hpttl hsetex httl
   lolwut memory|malloc-stats
   migrate module module|help module|list module|load module|loadex module|unload
-  pfdebug pfselftest psync replconf replicaof restore
+  pfdebug pfselftest psync replconf replicaof
   restore-asking script|debug shutdown slaveof sync waitaof
   `.trim().split(/\s+/),
 );
@@ -30,6 +30,7 @@ export const absentCommands: ReadonlySet<string> = new Set(
 const laterCommands: ReadonlySet<string> = new Set(
   `
   @hyperloglog pfadd pfcount pfmerge sort sort_ro swapdb
+  dump restore
   acl|load acl|save command|getkeysandflags memory|stats
   @stream xack xadd xautoclaim xclaim xdel xgroup xgroup|create xgroup|createconsumer
   xgroup|delconsumer xgroup|destroy xgroup|help xgroup|setid xinfo xinfo|consumers xinfo|groups

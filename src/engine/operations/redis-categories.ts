@@ -31,7 +31,7 @@ const names: Readonly<Record<string, string>> = {
     client|no-touch`,
   "dangerous fast keyspace write": "swapdb",
   "dangerous keyspace read slow": "keys",
-  "dangerous keyspace slow write": "flushdb flushall",
+  "dangerous keyspace slow write": "flushdb flushall restore",
   "dangerous list read set slow sortedset": "sort_ro",
   "dangerous list set slow sortedset write": "sort",
   "dangerous slow": "info",
@@ -51,7 +51,7 @@ const names: Readonly<Record<string, string>> = {
   "hyperloglog read slow": "pfcount",
   "hyperloglog slow write": "pfmerge",
   "keyspace read slow": `
-    object|encoding object|freq object|idletime object|refcount scan randomkey`,
+    object|encoding object|freq object|idletime object|refcount scan randomkey dump`,
   "keyspace slow": "object|help",
   "keyspace slow write": "del rename copy",
   "list read slow": "lindex lrange lpos",

@@ -65,7 +65,8 @@ export function replaceKey(
   for (const [tail, value] of fields) tx.put(prefix + tail, value);
 }
 
-function silent(watcher: KeyWatcher): KeyWatcher {
+/** The same watcher without notifications. */
+export function silent(watcher: KeyWatcher): KeyWatcher {
   return {
     reads: watcher.reads,
     newId: watcher.newId,

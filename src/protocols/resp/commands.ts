@@ -11,6 +11,7 @@ import { connectionCommands } from "./commands/connection.ts";
 import { consumerCommands } from "./commands/consumers.ts";
 import { databaseCommands } from "./commands/databases.ts";
 import { diagnosticCommands } from "./commands/diagnostics.ts";
+import { dumpCommands } from "./commands/dump.ts";
 import { eventCommands } from "./commands/events.ts";
 import { genericCommands } from "./commands/generic.ts";
 import { hashCommands } from "./commands/hashes.ts";
@@ -81,6 +82,7 @@ export const commandTable = new CommandTable([
   bitCommands,
   hyperLogLogCommands,
   sortCommands,
+  dumpCommands,
   streamEntryCommands,
   streamGroupCommands,
   streamInfoCommands,

@@ -17,7 +17,7 @@ const takeFrom: Write = ["RW", "delete"];
 
 /** Commands that do not `change` the keys they write. */
 const writesByName: ReadonlyMap<string, Write> = new Map([
-  ...writing("set setex psetex mset copy rename bitop sort", ["OW", "update"]),
+  ...writing("set setex psetex mset copy rename bitop sort restore", ["OW", "update"]),
   ...writing("sunionstore sdiffstore", ["OW", "update"]),
   ...writing("zinterstore zunionstore zdiffstore zrangestore", ["OW", "update"]),
   ...writing("sadd smove", ["RW", "insert"]),

@@ -1,0 +1,61 @@
+/** DUMP. A payload is the RDB type, the value, the RDB version u16 and a CRC-64 of all that. */
+import { must } from "../../../base/assert.ts";
+import type { Key } from "../../../base/key.ts";
+import type { ReadView } from "../../../store/base-tree.ts";
+import { Collection } from "../collection.ts";
+import { listFields } from "../hashes.ts";
+import { keyTypes, stringValue } from "../header.ts";
+import { typeRowOf } from "../key-types.ts";
+import { readHeader } from "../keys.ts";
+import type { KeyContext } from "../keys.ts";
+import { List } from "../lists/list.ts";
+import { readSet } from "../sets/sets.ts";
+import { readSorted } from "../sorted/sorted-sets.ts";
+import { Stream } from "../streams/stream.ts";
+import { Crc64 } from "./crc64.ts";
+import { RdbOutput } from "./rdb-output.ts";
+import { rdbTypes } from "./value-parts.ts";
+import { writeStream } from "./write-stream.ts";
+
+/** Redis 5 reads version 9; the counters of streams need Redis 7. */
+const [VERSION, STREAM_VERSION] = [9, 10];
+/** Few, because each may have megabytes. */
+const PAGE_FIELDS = 16;
+
+export function dumpKey(view: ReadView, keys: KeyContext, key: Key): Buffer | undefined {
+  const header = readHeader(view, keys, key);
+  if (header === undefined) return undefined;
+  const { name, size } = typeRowOf(header);
+  const out = new RdbOutput().raw([rdbTypes[name]]);
+  if (name === "stream") writeStream(out, must(Stream.read(view, keys, key)));
+  else out.length(size(header));
+  if (name === "string") out.raw(stringValue(header));
+  else if (name === "hash") {
+    for (const [field, value] of allFields(view, keys, key)) out.text(field).text(value);
+  } else if (name === "list") {
+    const list = new List(view, must(Collection.read(view, keys, { key, type: keyTypes.list })));
+    for (const value of list.values({ from: 0, to: list.length }, false)) out.text(value);
+  } else if (name === "set") {
+    for (const member of must(readSet(view, keys, key)).members()) out.text(member);
+  } else if (name === "zset") {
+    for (const { member, score } of must(readSorted(view, keys, key)).all()) {
+      out.text(member).reserve(8).writeDoubleLE(score);
+    }
+  }
+  out.reserve(2).writeUInt16LE(name === "stream" ? STREAM_VERSION : VERSION);
+  return out.raw(checksumOf(out.written)).written;
+}
+
+export function checksumOf(bytes: Uint8Array): Buffer {
+  const crc = new Crc64();
+  crc.add(bytes);
+  return crc.bytes;
+}
+
+function* allFields(view: ReadView, keys: KeyContext, key: Key) {
+  let page = listFields(view, keys, { key, limit: PAGE_FIELDS });
+  for (let last = page.at(-1); last !== undefined; last = page.at(-1)) {
+    yield* page;
+    page = listFields(view, keys, { key, after: last[0], limit: PAGE_FIELDS });
+  }
+}

@@ -1,0 +1,114 @@
+/**
+ * Decodes a stream in the RDB format. `x*` starts with its count; types before 19 lack `[x]`.
+ *
+ *   stream   = (base id, listpack)*, length, last id, [first id, highest deleted id, added], group*
+ *   listpack = live entries, deleted entries, name*, 0, entries
+ *   entry    = flags, ms − base, sequence − base, values or (name, value)*, number of its items
+ *   group    = name, last id, [entries read], (id, delivery time, deliveries)*, consumer*
+ *   consumer = name, seen time, active time from type 21 on, id*
+ */
+import { keyFromBytes } from "../../../base/key.ts";
+import { isInt64Text, parseInt64 } from "../numbers.ts";
+import { ID_BYTES, lowestId } from "../streams/stream-id.ts";
+import type { StreamId } from "../streams/stream-id.ts";
+import { listpackEntries } from "./packed-lists.ts";
+import { damaged } from "./rdb-input.ts";
+import type { RdbInput, Reading } from "./rdb-input.ts";
+import { entryFlags, rdbTypes } from "./value-parts.ts";
+import type { StreamPart } from "./value-parts.ts";
+
+/** Of one entry. */
+const FIELDS_MAX = 500_000;
+const TIME_MAX = 2 ** 48 - 1;
+
+export function* readStream(input: RdbInput, type: number): Reading<void, StreamPart> {
+  let [count, highest] = [0, lowestId];
+  for (let nodes = yield* input.length(); nodes > 0; nodes--) {
+    for (const entry of entriesIn(yield* input.text(), yield* input.text())) {
+      if (entry.id <= highest) throw damaged("the entries of a stream are out of order");
+      [count, highest] = [count + 1, entry.id];
+      yield entry;
+    }
+  }
+  const [length, lastId] = [yield* input.length(), yield* readId(input)];
+  let [maxDeletedId, entriesAdded] = [lowestId, length];
+  if (type >= rdbTypes.stream) {
+    yield* readId(input);
+    [maxDeletedId, entriesAdded] = [yield* readId(input), yield* input.length()];
+  }
+  if (length !== count || lastId < highest || entriesAdded < count || entriesAdded > 2 ** 63) {
+    throw damaged("the counters of a stream do not match its entries");
+  }
+  yield { kind: "stream", lastId, maxDeletedId, entriesAdded };
+  for (let groups = yield* input.length(); groups > 0; groups--) yield* readGroup(input, type);
+}
+
+function* entriesIn(base: Buffer, listpack: Buffer) {
+  if (base.length !== ID_BYTES) throw damaged(`a stream has an id of ${base.length} bytes`);
+  const items = listpackEntries(listpack);
+  const text = (): Buffer => {
+    const item = items.next();
+    if (item.done === true) throw damaged("a node of a stream ends too early");
+    return item.value;
+  };
+  const integer = (): bigint => {
+    const item = text();
+    if (!isInt64Text(item)) throw damaged("a stream has a text where a number is expected");
+    return parseInt64(item);
+  };
+  const texts = (perField: number): Buffer[] => {
+    const count = Number(integer());
+    if (count < 1 || count > FIELDS_MAX) throw damaged(`a stream entry has ${count} fields`);
+    return Array.from({ length: count * perField }, text);
+  };
+  const [count, names] = [integer() + integer(), texts(1)];
+  text();
+  for (let left = count; left > 0; left--) {
+    const flags = Number(integer());
+    const id = idOf(base.readBigUInt64BE(0) + integer(), base.readBigUInt64BE(8) + integer());
+    const fields = flags & entryFlags.sameNames ? names.flatMap((n) => [n, text()]) : texts(2);
+    text();
+    if ((flags & entryFlags.deleted) === 0) yield { kind: "entry", id, fields } as const;
+  }
+  if (items.next().done !== true) throw damaged("a node of a stream has uncounted entries");
+}
+
+function* readGroup(input: RdbInput, type: number): Reading<void, StreamPart> {
+  const [name, lastId] = [keyFromBytes(yield* input.text()), yield* readId(input)];
+  const read = type >= rdbTypes.stream ? yield* input.length() : -1;
+  yield { kind: "group", name, lastId, entriesRead: read < 2 ** 63 ? read : -1 };
+  const unowned = new Map<StreamId, { deliveredAt: number; deliveries: number }>();
+  for (let left = yield* input.length(); left > 0; left--) {
+    const [id, deliveredAt] = [keyFromBytes(yield ID_BYTES), timeOf(yield 8)];
+    const deliveries = Math.min(yield* input.length(), Number.MAX_SAFE_INTEGER);
+    unowned.set(id, { deliveredAt, deliveries });
+  }
+  for (let consumers = yield* input.length(); consumers > 0; consumers--) {
+    const consumer = keyFromBytes(yield* input.text());
+    yield { kind: "consumer", name: consumer, seenAt: timeOf(yield 8) };
+    if (type >= rdbTypes.streamWithActiveTimes) yield 8;
+    for (let left = yield* input.length(); left > 0; left--) {
+      const id = keyFromBytes(yield ID_BYTES);
+      const delivery = unowned.get(id);
+      if (delivery === undefined) throw damaged("a consumer has an entry that is not pending");
+      unowned.delete(id);
+      yield { kind: "pending", id, consumer, ...delivery };
+    }
+  }
+  if (unowned.size > 0) throw damaged("a pending entry has no consumer");
+}
+
+function* readId(input: RdbInput): Reading<StreamId> {
+  return idOf(BigInt(yield* input.exact()), BigInt(yield* input.exact()));
+}
+
+function idOf(ms: bigint, sequence: bigint): StreamId {
+  const bytes = Buffer.allocUnsafe(ID_BYTES);
+  bytes.writeBigUInt64BE(BigInt.asUintN(64, ms), 0);
+  bytes.writeBigUInt64BE(BigInt.asUintN(64, sequence), 8);
+  return keyFromBytes(bytes);
+}
+
+function timeOf(bytes: Buffer): number {
+  return Math.min(Math.max(Number(bytes.readBigInt64LE()), 0), TIME_MAX);
+}

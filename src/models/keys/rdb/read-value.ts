@@ -1,0 +1,111 @@
+/** Decodes an RDB value of any of the six types. It holds one packed list at a time. */
+import { parseDouble } from "../sorted/scores.ts";
+import { listpackEntries, ziplistEntries, zipmapEntries } from "./packed-lists.ts";
+import { damaged } from "./rdb-input.ts";
+import type { RdbInput, Reading } from "./rdb-input.ts";
+import { readStream } from "./read-stream.ts";
+import { rdbTypes } from "./value-parts.ts";
+import type { ValuePart } from "./value-parts.ts";
+
+type ValueReader = (input: RdbInput) => Reading<void, ValuePart>;
+
+const quicklistNodes = { plain: 1, packed: 2 } as const;
+/** By the byte that is otherwise the length of the score's text. */
+const specialScores: Readonly<Record<number, number>> = { 253: NaN, 254: Infinity, 255: -Infinity };
+
+/** By type. The readers throw INVALID_ARGUMENT, but do not look for repeated members. */
+export const valueReaders: Readonly<Record<number, ValueReader>> = {
+  [rdbTypes.string]: plain("string"),
+  [rdbTypes.list]: repeated(plain("list")),
+  [rdbTypes.listZiplist]: packed("list", ziplistEntries),
+  [rdbTypes.listOfZiplists]: repeated(packed("list", ziplistEntries)),
+  [rdbTypes.listOfListpacks]: repeated(function* (input) {
+    const node = yield* input.length();
+    if (node === quicklistNodes.plain) yield* plain("list")(input);
+    else if (node === quicklistNodes.packed) yield* packed("list", listpackEntries)(input);
+    else throw damaged(`a list has a node of the unknown form ${node}`);
+  }),
+  [rdbTypes.set]: repeated(plain("set")),
+  [rdbTypes.setIntset]: packed("set", intsetEntries),
+  [rdbTypes.setListpack]: packed("set", listpackEntries),
+  [rdbTypes.hash]: repeated(function* (input) {
+    yield { kind: "hash", name: yield* input.text(), value: yield* input.text() };
+  }),
+  [rdbTypes.hashZipmap]: packed("hash", zipmapEntries),
+  [rdbTypes.hashZiplist]: packed("hash", ziplistEntries),
+  [rdbTypes.hashListpack]: packed("hash", listpackEntries),
+  [rdbTypes.zset]: repeated(function* (input) {
+    yield scored(yield* input.text(), (yield 8).readDoubleLE());
+  }),
+  [rdbTypes.zsetWithTextScores]: repeated(function* (input) {
+    const [member, size] = [yield* input.text(), (yield 1).readUInt8()];
+    yield scored(member, specialScores[size] ?? parseDouble(String(yield size)));
+  }),
+  [rdbTypes.zsetZiplist]: packed("zset", ziplistEntries),
+  [rdbTypes.zsetListpack]: packed("zset", listpackEntries),
+  [rdbTypes.streamWithoutCounters]: (input) => readStream(input, rdbTypes.streamWithoutCounters),
+  [rdbTypes.stream]: (input) => readStream(input, rdbTypes.stream),
+  [rdbTypes.streamWithActiveTimes]: (input) => readStream(input, rdbTypes.streamWithActiveTimes),
+};
+
+/** Runs a reader on bytes that are in memory. It must read them all. */
+export function* partsIn(bytes: Buffer, reading: Reading<void, ValuePart>): Generator<ValuePart> {
+  let at = 0;
+  for (let step = reading.next(); step.done !== true; ) {
+    const { value } = step;
+    if (typeof value === "number") {
+      if (at + value > bytes.length) throw damaged("it ends too early");
+      step = reading.next(bytes.subarray(at, (at += value)));
+    } else {
+      yield value;
+      step = reading.next();
+    }
+  }
+  if (at < bytes.length) throw damaged("it has bytes after its end");
+}
+
+function plain(kind: "string" | "list" | "set"): ValueReader {
+  return function* (input) {
+    yield { kind, value: yield* input.text() };
+  };
+}
+
+function repeated(read: ValueReader): ValueReader {
+  return function* (input) {
+    for (let left = yield* input.length(); left > 0; left--) yield* read(input);
+  };
+}
+
+function packed(
+  kind: "list" | "set" | "hash" | "zset",
+  unpack: (bytes: Buffer) => Iterable<Buffer>,
+): ValueReader {
+  return function* (input) {
+    let name: Buffer | undefined;
+    for (const value of unpack(yield* input.text())) {
+      if (kind === "list" || kind === "set") yield { kind, value };
+      else if (name === undefined) name = value;
+      else {
+        yield kind === "hash" ? { kind, name, value } : scored(name, parseDouble(String(value)));
+        name = undefined;
+      }
+    }
+    if (name !== undefined) throw damaged(`a packed ${kind} has an odd number of entries`);
+  };
+}
+
+function scored(value: Buffer, score: number): ValuePart {
+  if (Number.isNaN(score)) throw damaged("a score is not a number");
+  return { kind: "zset", value, score };
+}
+
+/** Bytes per integer u32, count u32, the integers. */
+function* intsetEntries(bytes: Buffer): Generator<Buffer> {
+  const size = bytes.length < 8 ? 0 : bytes.readUInt32LE();
+  if (![2, 4, 8].includes(size) || bytes.length !== 8 + size * bytes.readUInt32LE(4)) {
+    throw damaged("a set of integers has a wrong size");
+  }
+  for (let at = 8; at < bytes.length; at += size) {
+    yield Buffer.from(String(size === 8 ? bytes.readBigInt64LE(at) : bytes.readIntLE(at, size)));
+  }
+}

@@ -1,0 +1,153 @@
+/** RESTORE: creates a key from a payload of DUMP, element by element. */
+import { must } from "../../../base/assert.ts";
+import { isCronosError } from "../../../base/errors.ts";
+import { keyFromBytes } from "../../../base/key.ts";
+import type { Key } from "../../../base/key.ts";
+import type { Transaction } from "../../../shard/transaction.ts";
+import { Collection } from "../collection.ts";
+import { setFields } from "../hashes.ts";
+import { keyTypes } from "../header.ts";
+import { silent } from "../key-copies.ts";
+import { KeyError } from "../key-error.ts";
+import { changed, findForWrite, putExpiry, removeKey } from "../keys.ts";
+import type { KeyContext } from "../keys.ts";
+import { List } from "../lists/list.ts";
+import { MemberSet } from "../sets/member-set.ts";
+import { SortedSet } from "../sorted/sorted-set.ts";
+import { ConsumerGroup } from "../streams/consumer-group.ts";
+import { Stream } from "../streams/stream.ts";
+import { setString } from "../strings.ts";
+import { checksumOf } from "./dump-key.ts";
+import { damaged, RdbInput } from "./rdb-input.ts";
+import { partsIn, valueReaders } from "./read-value.ts";
+import type { StreamPart, ValuePart } from "./value-parts.ts";
+
+/** No operation can write more. */
+const UNPACKED_BYTES_MAX = 32 * 1024 * 1024;
+const [FOOTER_BYTES, CHECKSUM_BYTES] = [10, 8];
+const BATCH_FIELDS = 1000;
+const badData = "ERR Bad data format";
+
+export interface Restore {
+  readonly key: Key;
+  readonly payload: Buffer;
+  /** Unix ms; 0: never. */
+  readonly expiry: number;
+  readonly replace: boolean;
+}
+
+export function restoreKey(tx: Transaction, keys: KeyContext, restore: Restore): void {
+  const { key, payload, expiry } = restore;
+  const old = findForWrite(tx, keys, key);
+  if (old !== undefined) {
+    if (!restore.replace) throw new KeyError("BUSYKEY Target key name already exists.");
+    removeKey(tx, keys, { key, row: old });
+  }
+  const quiet = { space: keys.space, now: keys.now, watcher: silent(keys.watcher) };
+  const builder = new KeyBuilder(tx, quiet, key);
+  try {
+    for (const part of partsOfPayload(payload)) builder.add(part);
+    builder.finish();
+  } catch (error) {
+    throw isCronosError(error, "INVALID_ARGUMENT") ? new KeyError(badData) : error;
+  }
+  const row = findForWrite(tx, keys, key);
+  if (row === undefined) throw new KeyError(badData);
+  if (expiry !== 0 && expiry <= keys.now) {
+    removeKey(tx, keys, { key, row });
+    if (old !== undefined) changed(tx, keys, { event: "del", key });
+    return;
+  }
+  putExpiry(tx, keys, { key, row, expiry });
+  for (const event of ["new", "restore"]) changed(tx, keys, { event, key });
+}
+
+/** The version is ignored: no version has changed the encoding of an existing type. */
+export function partsOfPayload(payload: Buffer): Iterable<ValuePart> {
+  const checksum = checksumOf(payload.subarray(0, -CHECKSUM_BYTES));
+  if (payload.length < FOOTER_BYTES || !checksum.equals(payload.subarray(-CHECKSUM_BYTES))) {
+    throw new KeyError("ERR DUMP payload version or checksum are wrong");
+  }
+  const type = payload.readUInt8();
+  const read = valueReaders[type];
+  if (read === undefined) throw new KeyError(`${badData}: RDB type ${type} is not supported`);
+  return partsIn(payload.subarray(1, -FOOTER_BYTES), read(new RdbInput(UNPACKED_BYTES_MAX)));
+}
+
+/** Writes the parts of one value to a key that does not exist. */
+class KeyBuilder {
+  readonly #tx: Transaction;
+  readonly #keys: KeyContext;
+  readonly #key: Key;
+  readonly #fields: [Key, Buffer][] = [];
+  #list: List | undefined;
+  #set: MemberSet | undefined;
+  #sorted: SortedSet | undefined;
+  #stream: Stream | undefined;
+  #group: ConsumerGroup | undefined;
+
+  constructor(tx: Transaction, keys: KeyContext, key: Key) {
+    [this.#tx, this.#keys, this.#key] = [tx, keys, key];
+  }
+
+  add(part: ValuePart): void {
+    const [tx, keys, key] = [this.#tx, this.#keys, this.#key];
+    switch (part.kind) {
+      case "string":
+        return setString(tx, keys, { key, value: part.value });
+      case "hash":
+        if (this.#fields.length === BATCH_FIELDS) this.#saveFields();
+        return void this.#fields.push([keyFromBytes(part.name), part.value]);
+      case "list":
+        this.#list ??= new List(tx, Collection.open(tx, keys, { key, type: keyTypes.list }));
+        return this.#list.insert(tx, this.#list.length, [part.value]);
+      case "set":
+        this.#set ??= new MemberSet(tx, Collection.open(tx, keys, { key, type: keyTypes.set }));
+        return requireNew(this.#set.add(tx, keyFromBytes(part.value)));
+      case "zset": {
+        const member = keyFromBytes(part.value);
+        this.#sorted ??= new SortedSet(tx, Collection.open(tx, keys, { key, type: keyTypes.zset }));
+        requireNew(this.#sorted.scoreOf(member) === undefined);
+        return this.#sorted.set(tx, { member, score: part.score }, undefined);
+      }
+      default:
+        return this.#addToStream((this.#stream ??= Stream.open(tx, keys, key)), part);
+    }
+  }
+
+  finish(): void {
+    if (this.#fields.length > 0) this.#saveFields();
+    const open = this.#list ?? this.#set?.collection ?? this.#sorted ?? this.#group ?? this.#stream;
+    open?.save(this.#tx, "restore");
+  }
+
+  #saveFields(): void {
+    const fields = this.#fields.splice(0);
+    requireNew(setFields(this.#tx, this.#keys, { key: this.#key, fields }) === fields.length);
+  }
+
+  #addToStream(stream: Stream, part: StreamPart): void {
+    const tx = this.#tx;
+    if (part.kind === "entry") stream.append(tx, part);
+    else if (part.kind === "stream") {
+      stream.setLastId(tx, part.lastId);
+      stream.state.maxDeletedId = part.maxDeletedId;
+      stream.state.entriesAdded = part.entriesAdded;
+    } else if (part.kind === "group") {
+      this.#group?.save(tx);
+      requireNew(ConsumerGroup.find(stream, part.name) === undefined);
+      this.#group = ConsumerGroup.create(stream, part.name, part);
+    } else if (part.kind === "consumer") {
+      // A group object writes all consumers that it has changed at each save, so take a new one.
+      const group = must(this.#group);
+      group.save(tx);
+      requireNew(group.consumer(part.name) === undefined);
+      this.#group = must(ConsumerGroup.find(stream, group.state.name));
+      this.#group.touchConsumer(tx, part.name).seenAt = part.seenAt;
+    } else must(this.#group).putPending(tx, part);
+  }
+}
+
+function requireNew(isNew: boolean): void {
+  if (!isNew) throw damaged("a member or a name is repeated");
+}

@@ -1,0 +1,43 @@
+/** What the decoder of RDB values produces: one part for each element. */
+import type { Key } from "../../../base/key.ts";
+import type { StreamId } from "../streams/stream-id.ts";
+import type { PendingEntry, StreamState } from "../streams/stream-rows.ts";
+
+export type ValuePart =
+  | { readonly kind: "string" | "list" | "set"; readonly value: Buffer }
+  | { readonly kind: "hash"; readonly name: Buffer; readonly value: Buffer }
+  | { readonly kind: "zset"; readonly value: Buffer; readonly score: number }
+  | StreamPart;
+
+/** In the order entry* stream (group (consumer pending*)*)*. */
+export type StreamPart =
+  | { readonly kind: "entry"; readonly id: StreamId; readonly fields: readonly Buffer[] }
+  | ({ readonly kind: "stream" } & Pick<StreamState, "lastId" | "maxDeletedId" | "entriesAdded">)
+  | { readonly kind: "group"; readonly name: Key; readonly lastId: StreamId; entriesRead: number }
+  | { readonly kind: "consumer"; readonly name: Key; readonly seenAt: number }
+  | ({ readonly kind: "pending" } & PendingEntry);
+
+/** The first byte of a value. Redis and Valkey agree on these. */
+export const rdbTypes = {
+  string: 0,
+  list: 1,
+  set: 2,
+  zsetWithTextScores: 3,
+  hash: 4,
+  zset: 5,
+  hashZipmap: 9,
+  listZiplist: 10,
+  setIntset: 11,
+  zsetZiplist: 12,
+  hashZiplist: 13,
+  listOfZiplists: 14,
+  streamWithoutCounters: 15,
+  hashListpack: 16,
+  zsetListpack: 17,
+  listOfListpacks: 18,
+  stream: 19,
+  setListpack: 20,
+  streamWithActiveTimes: 21,
+} as const;
+
+export const entryFlags = { deleted: 1, sameNames: 2 } as const;

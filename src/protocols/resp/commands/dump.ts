@@ -1,0 +1,54 @@
+/** DUMP and RESTORE. */
+import { dumpKey } from "../../../models/keys/rdb/dump-key.ts";
+import { restoreKey } from "../../../models/keys/rdb/restore-key.ts";
+import type { RespClient } from "../command.ts";
+import { ReplyError, syntaxError } from "../reply-error.ts";
+import type { ReplyWriter } from "../reply-writer.ts";
+import { argumentAt, family, firstKey, int64At, integerAt, keyAt } from "./arguments.ts";
+import { readSlow, wordAt, writeSlow } from "./arguments.ts";
+import { expiryTime } from "./expiry-options.ts";
+
+export const dumpCommands = family({ group: "generic", since: "2.6.0", keys: firstKey }, {
+  dump: {
+    arity: 2,
+    flags: readSlow,
+    summary: "Returns the value of a key in the RDB format",
+    run: ({ session }, args, reply) => {
+      reply.bulkOrNull(dumpKey(session.view(), session.keys(), keyAt(args, 0)));
+    },
+  },
+  restore: { arity: -4, flags: writeSlow, summary: "Creates a key from a dump", run: restore },
+});
+
+function restore({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
+  const [options, ttl, keys] = [optionsIn(args), int64At(args, 1), session.keys()];
+  if (ttl < 0n) throw new ReplyError("ERR Invalid TTL value, must be >= 0");
+  const form = { unitMs: 1, absolute: options.has("ABSTTL") } as const;
+  const request = {
+    key: keyAt(args, 0),
+    payload: argumentAt(args, 2),
+    expiry: ttl === 0n ? 0 : expiryTime(ttl, { form, now: keys.now, command: "restore" }),
+    replace: options.has("REPLACE"),
+  };
+  session.write((tx) => restoreKey(tx, keys, request));
+  reply.ok();
+}
+
+/** IDLETIME and FREQ are only checked: no key is ever evicted. */
+function optionsIn(args: readonly Buffer[]): ReadonlySet<string> {
+  const options = new Set<string>();
+  for (let at = 3; at < args.length; at++) {
+    const [word, hasValue] = [wordAt(args, at), at + 1 < args.length];
+    if (word === "IDLETIME" && hasValue && !options.has("FREQ")) {
+      const seconds = integerAt(args, ++at);
+      if (seconds < 0) throw new ReplyError("ERR Invalid IDLETIME value, must be >= 0");
+    } else if (word === "FREQ" && hasValue && !options.has("IDLETIME")) {
+      const frequency = integerAt(args, ++at);
+      if (frequency < 0 || frequency > 255) {
+        throw new ReplyError("ERR Invalid FREQ value, must be >= 0 and <= 255");
+      }
+    } else if (word !== "REPLACE" && word !== "ABSTTL") throw syntaxError();
+    options.add(word);
+  }
+  return options;
+}
