@@ -179,3 +179,19 @@ test("Shard.close() ends a flush and its retries", async () => {
   await clock.advance(10_000);
   assert.equal(slices, 1);
 });
+
+test("Shard: writers wait for one memtable to be flushed, not for all", async () => {
+  const parts = await openTestShard({ memtableBytesMax: 100 });
+  const { shard, storage } = parts;
+  const slices: (() => void)[] = [];
+  storage.faults = { beforeSlice: () => new Promise((resolve) => slices.push(resolve)) };
+  await put(parts, "a", 200);
+  await put(parts, "b", 200);
+  const room = shard.room() ?? assert.fail("two memtables are waiting");
+  slices.shift()?.();
+  await room;
+  assert.equal(storage.appliedIndex, 1);
+  storage.faults = {};
+  slices.shift()?.();
+  await shard.flush();
+});

@@ -52,6 +52,7 @@ export class Flusher {
   readonly #options: FlusherOptions;
   /** Resolves with what went wrong, if anything did. */
   #running: Promise<CronosError | undefined> | undefined;
+  #flushingLayer: Promise<boolean> | undefined;
   #retry: Timer | undefined;
   #closed = false;
   readonly #holds = new Set<() => LogIndex>();
@@ -86,6 +87,11 @@ export class Flusher {
     await this.#running;
   }
 
+  /** The same for the one memtable that is being written. */
+  async layerDone(): Promise<void> {
+    await this.#flushingLayer?.catch(() => this.#running);
+  }
+
   /** Flushes what is frozen and durable now; throws what went wrong. */
   async flush(): Promise<void> {
     // A flush that is running may have begun before the newest layer was there.
@@ -114,7 +120,10 @@ export class Flusher {
   async #flushAll(): Promise<CronosError | undefined> {
     const { store, onFlushError, clock } = this.#options;
     try {
-      while (store.frozenCount > 0 && !this.#closed && (await this.#flushOldest()));
+      while (store.frozenCount > 0 && !this.#closed) {
+        this.#flushingLayer = this.#flushOldest();
+        if (!(await this.#flushingLayer)) break;
+      }
       return undefined;
     } catch (error) {
       const failure = toCronosError(error);
@@ -150,9 +159,11 @@ export class Flusher {
     // The base tree must not get ahead of what the log has after a power loss.
     await log.sync();
     let rows = 0;
-    const applied = await store.flush(durable, () => {
+    const onRow = (): void => {
       if (++rows % PROGRESS_ROWS === 0) onProgress?.();
-    });
+    };
+    // Writers that wait for room write nothing, so their rate cannot set the pace.
+    const applied = await store.flush(durable, onRow, () => this.#closed || store.frozenCount > 1);
     onProgress?.();
     if (applied === before) return false;
     this.#failingSince = undefined;

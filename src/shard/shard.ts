@@ -369,7 +369,7 @@ export class Shard {
 
   async #makesRoom(): Promise<void> {
     // Once: while the base tree fails, writing goes on until memory is used up.
-    await this.#flusher.idle();
+    await this.#flusher.layerDone();
     await this.#commits.room();
   }
 

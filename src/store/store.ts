@@ -259,15 +259,16 @@ export class Store {
   /**
    * Writes the oldest frozen memtable to the base tree if its records are durable, and forgets it.
    * Returns the base tree's applied index. After a rejection the layer is still there: call again.
-   * One call at a time. `onRow` is called for each row on its way.
+   * One call at a time. `onRow` is called for each row on its way; `isUrgent` says that the end of
+   * the flush matters more than short turns of the event loop.
    */
-  async flush(durable: LogIndex, onRow?: () => void): Promise<LogIndex> {
+  async flush(durable: LogIndex, onRow?: () => void, isUrgent?: () => boolean): Promise<LogIndex> {
     assert(this.#flushing === undefined, "Only one flush may run at a time");
     const layer = this.#frozen.at(-1);
     if (layer === undefined || layer.index > durable) return this.#base.appliedIndex;
     this.#flushedVersion = layer.version;
     const mutations = imageMutations(layer.image, onRow);
-    this.#flushing = this.#base.write(mutations, layer.index, this.#pace());
+    this.#flushing = this.#base.write(mutations, layer.index, this.#pace(isUrgent));
     try {
       await this.#flushing;
     } finally {
@@ -285,12 +286,12 @@ export class Store {
   }
 
   /** Twice the rate of new writes: a flush then ends before the next memtable is full. */
-  #pace(): Pace {
+  #pace(isUrgent: (() => boolean) | undefined): Pace {
     let before = this.#version;
     return () => {
       const writes = this.#version - before;
       before = this.#version;
-      return 2 * writes;
+      return isUrgent?.() === true ? Number.POSITIVE_INFINITY : 2 * writes;
     };
   }
 
