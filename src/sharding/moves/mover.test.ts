@@ -1,6 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SimulatedShards } from "../../../test/support/simulated-shards.ts";
+import { keyAfterPrefix } from "../../base/key.ts";
+import { elementKind } from "../../models/keys/rows.ts";
 import type { TestContext } from "node:test";
 import { fieldKind } from "../../models/keys/rows.ts";
 import { arrivingKind, rowsOf } from "../../engine/layout/rows.ts";
@@ -37,3 +39,29 @@ for (const killed of [0, 1]) {
     assert.equal(await all.until(all.connect(1).call("HLEN a")), "30");
   });
 }
+
+test("large collections move in pieces, also if their new owner is killed", async (t) => {
+  const all = await SimulatedShards.start(t, { count: 2, spread: 1, delayMsMax: 2 });
+  const client = all.connect(0);
+  const members = Array.from({ length: 1_200 }, (_, n) => String(n).padEnd(1_000, "."));
+  const fill = [
+    ["RPUSH", "{a}l", ...members],
+    ["SADD", "{a}s", ...members],
+    ["ZADD", "{a}z", ...members.flatMap((member, n) => [String(n % 7), member])],
+    ...members.map((member) => `XADD {a}x * f ${member}`),
+  ];
+  await all.until(client.pipeline(...fill));
+  const reads = ["LRANGE {a}l 0 -1", "SMEMBERS {a}s", "ZRANGE {a}z 5 -1", "XRANGE {a}x - +"];
+  const rowsOn = (shard: number): number => {
+    const { tip } = all.engine(shard).shardParts.shard;
+    return [...tip.range(elementKind, keyAfterPrefix(elementKind))].length;
+  };
+  const [before, rows] = [await all.until(client.pipeline(...reads)), rowsOn(0)];
+  const moved = all.shards(0).spreadOver(2);
+  for (let steps = 0; rowsOn(1) === 0 && steps < 5_000; steps++) await all.time.advance(1);
+  assert.deepEqual([rowsOn(1) > 0, ...all.keyCounts()], [true, 4, 0]);
+  await all.restart(1);
+  await all.until(moved);
+  assert.deepEqual(await all.until(client.pipeline(...reads)), before);
+  assert.deepEqual([rowsOn(0), rowsOn(1)], [0, rows]);
+});
