@@ -13,7 +13,7 @@ export type KeyType = (typeof keyTypes)[KeyTypeName];
 const LONG = 0x80;
 const FIXED_BYTES = 7;
 const COUNT_BYTES = 6;
-const ID_BYTES = 12;
+export const ID_BYTES = 12;
 /** Of the body of a collection, before the state of its type. */
 export const COLLECTION_BYTES = COUNT_BYTES + ID_BYTES;
 

@@ -1,0 +1,182 @@
+/**
+ * The rows of keys that were fetched from their shards, as a view. A read of any other row of a key
+ * is a miss, and is noted for the next fetch. get() then returns undefined, so that the reader can
+ * go on and show what else it needs; range() throws.
+ *
+ * Read-ahead grows with the fetches for a key, and with the length of a scan.
+ */
+import { assert } from "../../base/assert.ts";
+import { CronosError } from "../../base/errors.ts";
+import { keyAfterPrefix, readKeyBytes } from "../../base/key.ts";
+import type { Key } from "../../base/key.ts";
+import { ID_BYTES } from "../../models/keys/header.ts";
+import { elementKind, fieldKind, headerKind, keysPrefix } from "../../models/keys/rows.ts";
+import type { RangeOptions, ReadView, Row } from "../../store/base-tree.ts";
+import { answerBytes, prefixOf, READ_AHEAD_BYTES, rowBytes } from "../transactions/key-rows.ts";
+import type { RowAnswer, RowRequest, Span } from "../transactions/key-rows.ts";
+
+const FETCHED_BYTES_MAX = 256 * 1024 * 1024;
+const ROW_OVERHEAD_BYTES = 100;
+const SCAN_GROWTH = 8;
+const NAMESPACE_END = headerKind.length + 4;
+const missedRange = new Error("The rows of this range are not fetched yet");
+
+/** The rows of a key beside its header. */
+interface Body {
+  readonly prefix: Key;
+  readonly shard: number;
+  readonly spans: Span[];
+  fetches: number;
+}
+
+export interface Misses {
+  /** Header rows. */
+  readonly names: readonly Key[];
+  readonly others: readonly (readonly [shard: number, request: RowRequest])[];
+}
+
+/** The prefix that a field or element row shares with the other rows of its key. */
+export function bodyPrefix(row: Key): Key | undefined {
+  if (row.startsWith(elementKind)) return row.slice(0, NAMESPACE_END + ID_BYTES);
+  if (!row.startsWith(fieldKind)) return undefined;
+  return row.slice(0, readKeyBytes(row, NAMESPACE_END).next);
+}
+
+export class FetchedRows implements ReadView {
+  readonly #local: ReadView;
+  readonly #values = new Map<Key, Uint8Array | undefined>();
+  /** By prefix. Headers are read first, so a prefix that is not here has no rows. */
+  readonly #bodies = new Map<Key, Body>();
+  readonly #missedNames = new Set<Key>();
+  readonly #missed = new Map<Body, Map<Key, RowRequest>>();
+  #bytes = 0;
+
+  /** `local` has the rows of other models, such as namespaces. */
+  constructor(local: ReadView) {
+    this.#local = local;
+  }
+
+  get hasMisses(): boolean {
+    return this.#missedNames.size + this.#missed.size > 0;
+  }
+
+  get(row: Key): Uint8Array | undefined {
+    if (!row.startsWith(keysPrefix)) return this.#local.get(row);
+    if (this.#values.has(row)) return this.#values.get(row);
+    if (row.startsWith(headerKind)) this.#missedNames.add(row);
+    const body = this.#bodyOf(row);
+    if (body === undefined || spanAt(body, row, false) !== undefined) return undefined;
+    const isFirst = !this.#missed.has(body);
+    this.#miss(body, row);
+    if (!isFirst) return undefined;
+    const ahead = { bytes: readAhead(body) / 2, isOptional: true };
+    const end = keyAfterPrefix(body.prefix) as Key;
+    this.#miss(body, { ...ahead, start: body.prefix, end: row, reverse: true });
+    this.#miss(body, { ...ahead, start: row, end, reverse: false });
+    return undefined;
+  }
+
+  range(start: Key, end: Key | undefined, options: RangeOptions = {}): Iterable<Row> {
+    if (!start.startsWith(keysPrefix)) return this.#local.range(start, end, options);
+    assert(end !== undefined && !start.startsWith(headerKind), "A scan must stay within one key");
+    const body = this.#bodyOf(start);
+    return body === undefined ? [] : this.#scan(body, { start, end }, options);
+  }
+
+  /** The shard from which the rows with this prefix are fetched. */
+  shardOf(prefix: Key): number | undefined {
+    return this.#bodies.get(prefix)?.shard;
+  }
+
+  takeMisses(): Misses {
+    const names = [...this.#missedNames];
+    const others = [...this.#missed].flatMap(([body, requests]) => {
+      body.fetches++;
+      return Array.from(requests.values(), (request) => [body.shard, request] as const);
+    });
+    this.#missedNames.clear();
+    this.#missed.clear();
+    return { names, others };
+  }
+
+  /** Throws TOO_LARGE. */
+  add(shard: number, request: RowRequest, answer: RowAnswer): void {
+    const [value, span] = answer;
+    this.count(answerBytes(answer) + (span?.rows.length ?? 0) * ROW_OVERHEAD_BYTES);
+    if (typeof request === "string") {
+      this.#values.set(request, value ?? this.#values.get(request));
+      const prefix = value && span && prefixOf(request, value);
+      if (prefix !== undefined) this.#bodies.set(prefix, { prefix, shard, spans: [], fetches: 0 });
+    }
+    if (span === undefined) return;
+    this.#bodyOf(span.start)?.spans.push(span);
+    for (const [row, bytes] of span.rows) this.#values.set(row, bytes);
+  }
+
+  /** Counts memory that is held as long as the rows are. Throws TOO_LARGE. */
+  count(bytes: number): void {
+    this.#bytes += bytes + ROW_OVERHEAD_BYTES;
+    if (this.#bytes <= FETCHED_BYTES_MAX) return;
+    const text = `A command over several shards must hold at most ${FETCHED_BYTES_MAX} bytes`;
+    throw new CronosError("TOO_LARGE", `${text}: give its keys the same {hash tag}`);
+  }
+
+  clear(): void {
+    this.#values.clear();
+    this.#bodies.clear();
+  }
+
+  *#scan(body: Body, rest: { start: Key; end: Key }, options: RangeOptions): Iterable<Row> {
+    const { reverse = false, limit = Number.POSITIVE_INFINITY } = options;
+    let [count, scannedBytes] = [0, 0];
+    while (rest.start < rest.end && count < limit) {
+      const span = spanAt(body, reverse ? rest.end : rest.start, reverse);
+      if (span === undefined) {
+        const bytes = Math.max(readAhead(body), SCAN_GROWTH * scannedBytes);
+        this.#miss(body, { ...rest, reverse, bytes });
+        throw missedRange;
+      }
+      const [from, to] = [rowsBefore(span, rest.start), rowsBefore(span, rest.end)];
+      for (let n = 0; n < to - from && count < limit; n++, count++) {
+        const row = span.rows[reverse ? to - 1 - n : from + n] as Row;
+        scannedBytes += rowBytes(row);
+        yield row;
+      }
+      if (reverse) rest.end = span.start;
+      else rest.start = span.end;
+    }
+  }
+
+  #bodyOf(row: Key): Body | undefined {
+    return this.#bodies.get(bodyPrefix(row) ?? "");
+  }
+
+  /** Of the ranges of a key, only the first in each direction is kept. */
+  #miss(body: Body, request: RowRequest): void {
+    const requests = this.#missed.get(body) ?? new Map<Key, RowRequest>();
+    const id = typeof request === "string" ? request : `${request.reverse} ${request.isOptional}`;
+    if (!requests.has(id)) requests.set(id, request);
+    this.#missed.set(body, requests);
+  }
+}
+
+function readAhead({ fetches }: Body): number {
+  return READ_AHEAD_BYTES * (fetches + 1) ** 2;
+}
+
+/** A span in which a scan can continue from this bound. */
+function spanAt({ spans }: Body, bound: Key, reverse: boolean): Span | undefined {
+  return spans.findLast(({ start, end }) => {
+    return reverse ? start < bound && bound <= end : start <= bound && bound < end;
+  });
+}
+
+function rowsBefore({ rows }: Span, bound: Key): number {
+  let [low, high] = [0, rows.length];
+  while (low < high) {
+    const middle = (low + high) >>> 1;
+    if ((rows[middle] as Row)[0] < bound) low = middle + 1;
+    else high = middle;
+  }
+  return low;
+}

@@ -1,0 +1,121 @@
+/** The owner's side of keys/spread-work.ts: reads and writes rows of keys for another process. */
+import { keyAfterPrefix, readKeyU32 } from "../../base/key.ts";
+import type { Key } from "../../base/key.ts";
+import { headerExpiry, headerKey } from "../../models/keys/header.ts";
+import { elementsPrefix } from "../../models/keys/key-types.ts";
+import { addToCount } from "../../models/keys/keys.ts";
+import type { KeyWatcher } from "../../models/keys/keys.ts";
+import { expiryPrefix, headerKind, Keyspace, readExpiryKey } from "../../models/keys/rows.ts";
+import type { Transaction } from "../../shard/transaction.ts";
+import type { ReadView, Row } from "../../store/base-tree.ts";
+
+/** Sent with a header, so that a small key needs one round trip. */
+export const READ_AHEAD_BYTES = 1024;
+/** Requests beyond it get no answer, and are made again. */
+const ANSWER_BYTES_MAX = 16 * 1024 * 1024;
+
+export interface SpanRequest {
+  readonly start: Key;
+  readonly end: Key;
+  readonly reverse: boolean;
+  readonly bytes: number;
+  /** Otherwise the first row is sent whatever its size. */
+  readonly isOptional?: boolean;
+}
+
+/** All rows of a range, in ascending order. */
+export interface Span {
+  readonly start: Key;
+  readonly end: Key;
+  readonly rows: readonly Row[];
+}
+
+/** One row, or a range. */
+export type RowRequest = Key | SpanRequest;
+export type RowAnswer = readonly [value: Uint8Array | undefined, span?: Span];
+
+/** A put, a delete, or a delete up to the end of a range. */
+export type RowWrite = readonly [row: Key, valueOrEnd?: Uint8Array | Key];
+
+/** The parts of the key of a header row. `tail` is the key, unless that is long. */
+export function readName(name: Key): { readonly namespaceId: number; readonly tail: Key } {
+  const at = headerKind.length;
+  return { namespaceId: readKeyU32(name, at), tail: name.slice(at + 4) };
+}
+
+/** As elementsPrefix(), from a header row. */
+export function prefixOf(name: Key, header: Uint8Array): Key | undefined {
+  const { namespaceId, tail } = readName(name);
+  return elementsPrefix(new Keyspace(namespaceId), headerKey(tail, header), header);
+}
+
+export function readRows(view: ReadView, requests: readonly RowRequest[]): RowAnswer[] {
+  const answers: RowAnswer[] = [];
+  let bytes = 0;
+  for (const request of requests) {
+    const answer: RowAnswer =
+      typeof request === "string" ? readRow(view, request) : [undefined, readSpan(view, request)];
+    answers.push(answer);
+    bytes += answerBytes(answer);
+    if (bytes > ANSWER_BYTES_MAX) break;
+  }
+  return answers;
+}
+
+export function answerBytes([value, span]: RowAnswer): number {
+  return (span?.rows ?? []).reduce((sum, row) => sum + rowBytes(row), value?.length ?? 0);
+}
+
+export function rowBytes([row, value]: Row): number {
+  return row.length + value.length;
+}
+
+function readRow(view: ReadView, row: Key): RowAnswer {
+  const value = view.get(row);
+  const start = value && row.startsWith(headerKind) ? prefixOf(row, value) : undefined;
+  if (start === undefined) return [value];
+  const range = { start, end: keyAfterPrefix(start) as Key, reverse: false };
+  return [value, readSpan(view, { ...range, bytes: READ_AHEAD_BYTES, isOptional: true })];
+}
+
+function readSpan(view: ReadView, request: SpanRequest): Span {
+  const { reverse, isOptional = false } = request;
+  const span = { start: request.start, end: request.end, rows: [] as Row[] };
+  let left = Math.min(request.bytes, ANSWER_BYTES_MAX);
+  for (const [row, value] of view.range(span.start, span.end, { reverse })) {
+    left -= row.length + value.length;
+    if (left < 0 && (isOptional || span.rows.length > 0)) {
+      if (reverse) span.start = `${row}\0`;
+      else span.end = row;
+      break;
+    }
+    span.rows.push([row, value]);
+  }
+  if (reverse) span.rows.reverse();
+  return span;
+}
+
+/** Each shard counts its own keys, so the counts are derived here from the headers. */
+export function writeRows(tx: Transaction, writes: readonly RowWrite[], watcher: KeyWatcher): void {
+  for (const [row, value] of writes) {
+    if (typeof value === "string") {
+      tx.deleteRange(row, value);
+      continue;
+    }
+    if (row.startsWith(headerKind)) countChange(tx, row, value);
+    if (value === undefined) tx.delete(row);
+    else tx.put(row, value);
+    if (value !== undefined && row.startsWith(expiryPrefix)) {
+      tx.onApplied(() => watcher.expiresAt(readExpiryKey(row).at));
+    }
+  }
+}
+
+function countChange(tx: Transaction, name: Key, after: Uint8Array | undefined): void {
+  const before = tx.get(name);
+  const expires = (header?: Uint8Array) => header !== undefined && headerExpiry(header) !== 0;
+  const keys = Number(after !== undefined) - Number(before !== undefined);
+  const timed = Number(expires(after)) - Number(expires(before));
+  if (keys === 0 && timed === 0) return;
+  addToCount(tx, new Keyspace(readName(name).namespaceId), { keys, timed });
+}
