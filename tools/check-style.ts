@@ -120,7 +120,6 @@ const untested: Readonly<Record<string, string>> = {
   "src/models/keys/rdb/read-value.ts": "test/conformance/redis-dump.test.ts",
   "src/models/keys/rdb/restore-key.ts": "test/conformance/redis-dump.test.ts",
   "src/models/keys/sort.ts": "test/conformance/redis-sort.test.ts",
-  "src/sharding/keys/on-copies.ts": "src/protocols/resp/commands/databases.test.ts",
   "src/protocols/resp/commands/scan.ts": "test/conformance/key-conversations.ts",
   "src/protocols/resp/commands/strings.ts": "test/conformance/string-conversations.ts",
   "src/protocols/resp/commands/namespace.ts": "test/conformance/namespace-conversations.ts",

@@ -22,6 +22,7 @@ import { baseId, basePath } from "../../models/namespaces/databases.ts";
 import { namespacesBelow } from "../../models/namespaces/namespaces.ts";
 import { ZSpace } from "../../models/zmap/rows.ts";
 import type { Clock } from "../../ports/clock.ts";
+import type { Random } from "../../ports/random.ts";
 import type { Pending } from "../../shard/batch.ts";
 import type { CommitPlace, CommitRunner } from "../../shard/interactive-host.ts";
 import type { InteractiveTransaction } from "../../shard/interactive.ts";
@@ -114,6 +115,7 @@ export class Session {
   readonly #watches: SessionWatches;
   #inside: Transaction | undefined;
   #frozenTime: WallTimeMs | undefined;
+  #random: Random | undefined;
   #waiting: Pending | undefined;
   /** settled() has returned the promise of `#waiting`: it reports a loss. */
   #told = false;
@@ -204,6 +206,10 @@ export class Session {
   /** Wall-clock Unix ms: what expiry is compared with. */
   get now(): WallTimeMs {
     return this.#frozenTime ?? this.#clock.now();
+  }
+
+  get random(): Random {
+    return this.#random ?? this.#keys.watcher.random;
   }
 
   /** The state that the session sees now. Read it within this turn of the event loop. */
@@ -314,6 +320,17 @@ export class Session {
       return run();
     } finally {
       this.#inside = outer;
+    }
+  }
+
+  /** As within(), for a run that can be repeated: nothing of it reaches the open transaction. */
+  asTrial<T>(tx: Transaction, fixed: Pick<Session, "now" | "random">, run: () => T): T {
+    const { transaction } = this;
+    [this.transaction, this.#frozenTime, this.#random] = [undefined, fixed.now, fixed.random];
+    try {
+      return this.within(tx, run);
+    } finally {
+      [this.transaction, this.#frozenTime, this.#random] = [transaction, undefined, undefined];
     }
   }
 

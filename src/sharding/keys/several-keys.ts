@@ -1,6 +1,7 @@
 /** Operations on keys that may be on several shards, for whoever has a coordinator. */
 import type { Key } from "../../base/key.ts";
 import { getOrCreate, pushTo } from "../../base/maps.ts";
+import { META } from "../../cluster/slot-map.ts";
 import { allEnded } from "../../engine/common/all-ended.ts";
 import { Keyspace, shortened } from "../../models/keys/rows.ts";
 import type { SessionNamespace } from "../../engine/common/session-namespace.ts";
@@ -24,6 +25,7 @@ export class KeyPlan {
   readonly #whole = new Set<number>();
   /** The stripes of ordered maps, by namespace. */
   readonly #stripes = new Map<number, Set<Key>>();
+  #holdsMeta = false;
 
   constructor(coordinator: Coordinator) {
     this.#coordinator = coordinator;
@@ -63,6 +65,12 @@ export class KeyPlan {
     return this;
   }
 
+  /** Makes all other writes to the meta shard wait. */
+  holdMeta(): void {
+    this.addShard(META);
+    this.#holdsMeta = true;
+  }
+
   /** Begins the transaction: see Coordinator.lock(). */
   async lock(purpose?: "exec"): Promise<boolean> {
     const locks = new Map<number, LockRequest>();
@@ -83,7 +91,7 @@ export class KeyPlan {
         isWrite: this.isWrite,
       });
     }
-    return this.#coordinator.lock(locks, { map: this.#map, purpose });
+    return this.#coordinator.lock(locks, { map: this.#map, purpose, holdsMeta: this.#holdsMeta });
   }
 
   /** Runs work on these keys as one transaction, or as a part of the one that is open. */

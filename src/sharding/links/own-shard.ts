@@ -89,3 +89,4 @@ export function notRun(error: unknown): unknown {
 export const processGone = "a process of the database has ended or does not answer";
 export const slotsMoved = "slots were reassigned to other shards";
 export const namespacesChanged = "namespaces were changed meanwhile";
+export const locksNeeded = "it needs keys that it has not locked";

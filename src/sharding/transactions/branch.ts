@@ -24,7 +24,8 @@ import { covers } from "./key-locks.ts";
 import type { KeyLock, LockRequest } from "./key-locks.ts";
 import { footprintOf, stampClaims, stripesOf } from "./lock-names.ts";
 import type { Entries } from "./lock-names.ts";
-import { notRun, processGone, slotsMoved, voided, withoutQuotas } from "../links/own-shard.ts";
+import { locksNeeded, notRun, processGone, slotsMoved } from "../links/own-shard.ts";
+import { voided, withoutQuotas } from "../links/own-shard.ts";
 import type { OwnShard } from "../links/own-shard.ts";
 import type { Placement } from "../../engine/layout/placement.ts";
 import type { Prepared } from "./prepared.ts";
@@ -70,6 +71,8 @@ export interface KeyNeed {
   readonly keys: readonly Key[] | undefined;
   /** Other numbered databases in which it uses the same keys. */
   readonly databases?: readonly number[];
+  /** Header rows that a transaction with a lock adds to it: see found-locks.ts. */
+  readonly further?: readonly Key[];
   /** Of its ordered map. */
   readonly entries?: Entries | undefined;
   readonly isWrite: boolean;
@@ -151,7 +154,10 @@ export class Branch {
   /** Runs a command when its keys are here and nobody else holds them; mostly at once. */
   admit<T>(need: KeyNeed, run: () => T): T | Promise<Awaited<T>> {
     const open = this.#open;
-    if (open?.lock !== undefined) return run();
+    if (open?.lock !== undefined) {
+      if (need.further !== undefined) this.#extend(open.lock, need.further, open.version);
+      return run();
+    }
     const { locks } = this.#host;
     this.#checkMap(need.version);
     const { space } = this.session.keys();
@@ -234,12 +240,12 @@ export class Branch {
     routes.check(open.version);
     open.placement = routes.map;
     this.keepAlive();
-    if (request.lock === undefined) {
+    if (request.lock === undefined || request.isExclusive === true) {
       await this.#beginInteractive(open);
-      return false;
+    } else {
+      this.session.transaction = shard.begin();
+      this.session.transaction.earlyStamp = () => (open.stamp ??= shard.stamps.next());
     }
-    this.session.transaction = shard.begin();
-    this.session.transaction.earlyStamp = () => (open.stamp ??= shard.stamps.next());
     return open.purpose === "exec" && this.session.watchedChanged();
   }
 
@@ -372,6 +378,13 @@ export class Branch {
     }
     open.isEnding = true;
     return { open, transaction };
+  }
+
+  /** After a change of the map, keys that were not locked may have left. */
+  #extend(lock: KeyLock, names: readonly Key[], version: number): void {
+    const { locks, routes } = this.#host;
+    if (version === routes.map.version && locks.extend(lock, names)) return;
+    if (!covers(lock, { names, isWrite: false })) throw voided(locksNeeded);
   }
 
   #stillOpen(open: Open): void {

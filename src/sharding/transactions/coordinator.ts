@@ -27,6 +27,8 @@ import type { CommitPlace } from "../../shard/interactive-host.ts";
 import type { InteractiveTransaction } from "../../shard/interactive.ts";
 import { isBug } from "../../shard/operation.ts";
 import type { Transaction } from "../../shard/transaction.ts";
+import type { ReadView } from "../../store/base-tree.ts";
+import { allEnded } from "../../engine/common/all-ended.ts";
 import type { AssumedNamespace } from "../../engine/keys/assumed-namespace.ts";
 import type { Session, Transactions } from "../../engine/sessions/session.ts";
 import type { BeginRequest, Branch, ClaimedStamp, Committed } from "./branch.ts";
@@ -34,7 +36,7 @@ import type { BranchCalls, Branches } from "./branches.ts";
 import type { LockRequest } from "./key-locks.ts";
 import type { ArgumentsOf, KeyOperation, ResultOf } from "./key-operations.ts";
 import type { Entries } from "./lock-names.ts";
-import { notRun, processGone, slotsMoved, voided } from "../links/own-shard.ts";
+import { locksNeeded, notRun, processGone, slotsMoved, voided } from "../links/own-shard.ts";
 import type { OwnShard } from "../links/own-shard.ts";
 import type { Placement } from "../../engine/layout/placement.ts";
 import { Trials } from "./prepared-writes.ts";
@@ -57,7 +59,14 @@ export interface KeysUse {
   /** Undefined: all of the shard. */
   readonly keys: readonly Key[] | undefined;
   readonly entries?: Entries;
+  readonly further?: readonly Key[];
   readonly isWrite: boolean;
+}
+
+export interface LockOptions extends Pick<BeginRequest, "purpose"> {
+  readonly map: Placement;
+  /** All other writes to the meta shard wait, as for BEGIN EXCLUSIVE. */
+  readonly holdsMeta?: boolean;
 }
 
 interface Open {
@@ -69,6 +78,7 @@ interface Open {
   readonly links: Map<number, object | undefined>;
   readonly used: Set<number>;
   hasWrites: boolean;
+  hasWriteLocks: boolean;
   failure: unknown;
   readonly hooks: (() => void)[];
   keptAliveAt: number;
@@ -116,7 +126,7 @@ export class Coordinator implements Transactions {
   }
 
   afterCommit(hooks: readonly (() => void)[]): void {
-    this.#open?.hooks.push(...hooks);
+    for (const hook of hooks) this.#open?.hooks.push(hook);
   }
 
   ownerOf(key: Key): number {
@@ -205,20 +215,52 @@ export class Coordinator implements Transactions {
    */
   async lock(
     locks: ReadonlyMap<number, LockRequest>,
-    { map, purpose }: { readonly map: Placement } & Pick<BeginRequest, "purpose">,
+    { map, purpose, holdsMeta = false }: LockOptions,
   ): Promise<boolean> {
     const open = this.#start(map, true);
+    open.hasWriteLocks = [...locks.values()].some(({ isWrite }) => isWrite);
     const shards = [...locks.keys()].sort((a, b) => b - a);
     let hasChanged = false;
     await this.#orRollBack(open, async () => {
       for (const shard of shards) await this.#host.links.whenUp(shard);
       for (const shard of shards) {
-        hasChanged ||= await this.#beginOn(open, shard, { lock: locks.get(shard), purpose });
+        const how = { lock: locks.get(shard), purpose, isExclusive: holdsMeta && shard === META };
+        hasChanged ||= await this.#beginOn(open, shard, how);
         if (hasChanged) return;
         open.used.add(shard);
       }
     });
     return hasChanged;
+  }
+
+  /** Adds a shard to a transaction that began with lock(). It has no keys there yet. */
+  async join(shard: number): Promise<void> {
+    const [open, { links, routes }] = [this.#open, this.#host];
+    if (open?.isLocked !== true || open.links.has(shard)) return;
+    // It must not wait for a shard while it holds locks.
+    if (links.whenUp(shard) !== undefined || open.map !== routes.map) throw voided(locksNeeded);
+    await this.#beginOn(open, shard, { lock: { names: [], isWrite: open.hasWriteLocks } });
+  }
+
+  /**
+   * Checks and ends the parts on all other shards, which were only read. That is serializable once
+   * the transaction holds all its locks, and lets a single writer commit without preparing.
+   */
+  async keepOnly(writers: Pick<ReadonlySet<number>, "has">): Promise<void> {
+    const open = this.#open;
+    if (open === undefined) return;
+    const end = async (shard: number): Promise<void> => {
+      this.use(shard, false);
+      open.used.delete(shard);
+      const call = this.#service.call(shard, "commit", this.client, { among: "readers" });
+      await this.#ending(open, shard, call);
+    };
+    await allEnded([...open.used].filter((shard) => !writers.has(shard)).map(end));
+  }
+
+  /** The newest state of the shard of this process. */
+  get tip(): ReadView {
+    return this.#host.shard.tip;
   }
 
   /** Runs an operation on the shard of this process, and forgets what it writes. */
@@ -374,7 +416,7 @@ export class Coordinator implements Transactions {
     this.rollback();
     const { clock } = this.#host;
     const about = { id: this.#host.newId(), map, isLocked, keptAliveAt: clock.monotonic() };
-    const state = { hasWrites: false, failure: undefined, hooks: [] };
+    const state = { hasWrites: false, hasWriteLocks: false, failure: undefined, hooks: [] };
     this.#open = { ...about, ...state, links: new Map(), used: new Set() };
     return this.#open;
   }

@@ -28,6 +28,7 @@ export interface KeyLock extends LockRequest {
 }
 
 interface Entry extends KeyLock {
+  readonly names: Key[] | undefined;
   granted: Promise<void> | undefined;
   grant: (() => void) | undefined;
   /** How many it waits for, and those that wait for it. */
@@ -90,6 +91,19 @@ export class KeyLocks {
       pushTo(this.#byName, name, entry);
     }
     return entry;
+  }
+
+  /** Adds names to a granted lock, unless that would have to wait. Returns whether it has them. */
+  extend(lock: KeyLock, wanted: readonly Key[]): boolean {
+    const entry = lock as Entry;
+    if (entry.names === undefined) return true;
+    const names = wanted.filter((name) => this.#byName.get(name)?.includes(entry) !== true);
+    if (this.#earlier({ names, isWrite: entry.isWrite }).size > 0) return false;
+    for (const name of new Set(names)) {
+      entry.names.push(name);
+      pushTo(this.#byName, name, entry);
+    }
+    return true;
   }
 
   /** Runs operations of the holder of a lock. */

@@ -5,15 +5,15 @@
 import type { Key } from "../../base/key.ts";
 import { invoker } from "../../engine/operations/operation.ts";
 import { deleteKey, typeOfKey } from "../../models/keys/generic.ts";
-import { copyOf, replaceKey } from "../../models/keys/key-copies.ts";
-import type { KeyCopy } from "../../models/keys/key-copies.ts";
 import { neighbourOf, scanKeySlice } from "../../models/keys/key-levels.ts";
 import type { ListedKey } from "../../models/keys/key-levels.ts";
-import { findHeader } from "../../models/keys/keys.ts";
 import { getTexts, setString } from "../../models/keys/strings.ts";
 import { keysScope } from "../../engine/keys/keys-scope.ts";
 import { zmapScope } from "../../engine/keys/zmap-scope.ts";
 import type { Session } from "../../engine/sessions/session.ts";
+import { processGone, voided } from "../links/own-shard.ts";
+import { readRows, writeRows } from "./key-rows.ts";
+import type { RowAnswer, RowRequest, RowWrite } from "./key-rows.ts";
 
 export interface SliceRequest {
   readonly prefix: Key;
@@ -55,18 +55,13 @@ export const keyOperations = {
     const keys = session.keys();
     return session.write((tx) => names.filter((key) => deleteKey(tx, keys, key)).length);
   },
-  copy(session: Session, names: readonly Key[]): (KeyCopy | undefined)[] {
-    const [view, keys] = [session.view(), session.keys()];
-    return names.map((key) => {
-      const header = findHeader(view, keys, key);
-      return header && copyOf(view, keys.space, { key, header });
-    });
+  readRows(session: Session, requests: readonly RowRequest[]): RowAnswer[] {
+    const transaction = transactionOf(session);
+    // Writes may depend on these rows, even with SNAPSHOTREAD.
+    return transaction.checked(() => readRows(transaction, requests));
   },
-  replace(session: Session, copies: readonly (readonly [Key, KeyCopy | undefined])[]): void {
-    const keys = session.keys();
-    session.write((tx) => {
-      for (const [key, copy] of copies) replaceKey(tx, keys, { key, copy });
-    });
+  writeRows(session: Session, writes: readonly RowWrite[]): void {
+    writeRows(transactionOf(session), writes, session.keys().watcher);
   },
   slice(session: Session, { prefix, from, limit }: SliceRequest): ListedSlice {
     const keys: ListedKey[] = [];
@@ -86,6 +81,11 @@ export const keyOperations = {
     return keys;
   },
 } as const;
+
+function transactionOf({ transaction }: Session) {
+  if (transaction === undefined) throw voided(processGone);
+  return transaction;
+}
 
 export type KeyOperation = keyof typeof keyOperations;
 export type ArgumentsOf<Name extends KeyOperation> =

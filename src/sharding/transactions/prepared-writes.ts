@@ -46,7 +46,7 @@ export class Trials {
     this.#stamp = stamp;
   }
 
-  run(now: ShardTimeMs, view: ReadView, run: (tx: Transaction) => void): Trial {
+  run(now: ShardTimeMs, view: ReadView, run: (tx: Operation) => void): Trial {
     const arena = this.#arena;
     const operation = new Operation(view, Number.POSITIVE_INFINITY, this.#stamp);
     operation.begin(arena, now);

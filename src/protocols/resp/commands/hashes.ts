@@ -238,7 +238,7 @@ function hincrbyfloat({ session }: RespClient, args: readonly Buffer[], reply: R
 function hrandfield({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
   const count = args.length > 1 ? sampleCount(args, "WITHVALUES") : 1;
   const fields = allFields(session, args);
-  const { random } = session.keys().watcher;
+  const { random } = session;
   const population = {
     size: fields.length,
     all: () => fields,

@@ -177,7 +177,7 @@ function spop({ session }: RespClient, args: readonly Buffer[], reply: ReplyWrit
   if (args.length > 2) throw syntaxError();
   const count = popCount(args);
   const keys = session.keys();
-  const pop = { key: keyAt(args, 0), count, random: keys.watcher.random };
+  const pop = { key: keyAt(args, 0), count, random: session.random };
   const members = session.write((tx) => popFromSet(tx, keys, pop));
   if (args.length === 2) writeSet(reply, members);
   else if (members[0] === undefined) reply.null();
@@ -187,7 +187,7 @@ function spop({ session }: RespClient, args: readonly Buffer[], reply: ReplyWrit
 function srandmember(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
   if (args.length > 2) throw syntaxError();
   const count = args.length === 2 ? sampleCount(args, "") : 1;
-  const { random } = client.session.keys().watcher;
+  const { random } = client.session;
   const members = setAt(client, args)?.sample(boundedSample(count), random) ?? [];
   if (args.length === 2) reply.binaries(members);
   else if (members[0] === undefined) reply.null();

@@ -3,12 +3,12 @@
  * that is open.
  *
  * Those that treat each key by itself are split. The others, such as RENAME, run as they always do,
- * on copies of their keys; what they have changed then goes back to the owners.
+ * on rows that are fetched from the owners: see spread-work.ts.
  */
 import { keyFromBytes } from "../../../base/key.ts";
 import type { Key } from "../../../base/key.ts";
-import { onCopies } from "../../../sharding/keys/on-copies.ts";
 import { byOwner, countOver, KeyPlan } from "../../../sharding/keys/several-keys.ts";
+import { spreadWork } from "../../../sharding/keys/spread-work.ts";
 import type { SentCommand } from "../command.ts";
 import { otherDatabases } from "../database-arguments.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
@@ -24,7 +24,7 @@ type Split = (parts: Parts, command: SentCommand) => Promise<Ending>;
 
 const splits: Readonly<Record<string, Split>> = {
   mget,
-  mset: (parts, command) => (command.args.length % 2 === 0 ? mset : whole)(parts, command),
+  mset,
   del: counting("delete"),
   unlink: counting("delete"),
   exists: counting("count"),
@@ -37,13 +37,23 @@ export async function runSplit(
   reply: ReplyWriter,
 ): Promise<void> {
   const { coordinator, client } = parts;
-  if (command.spec.group === "scripting") throw new OnOtherShard("one of its declared keys");
-  if (!hasNamespace(client)) return command.spec.handler(client, command.args, reply);
+  const { spec, args } = command;
+  if (spec.group === "scripting") throw new OnOtherShard("one of its declared keys");
+  const handle = (writer: ReplyWriter) => spec.handler(client, args, writer);
+  const willFail = !hasNamespace(client) || (spec.name === "mset" && args.length % 2 !== 0);
+  if (willFail) return handle(reply);
+  const [split, plan] = [splits[spec.name], () => planOf(parts, command)];
+  if (split !== undefined) return (await plan().atomically(() => split(parts, command)))(reply);
+  const bytes = await spreadWork(coordinator, { plan }, (work) => {
+    return work.complete(keyNames(command), () => replyOf(client, handle) as Buffer);
+  });
+  return reply.raw(bytes);
+}
+
+export function planOf({ coordinator, client }: Parts, command: SentCommand): KeyPlan {
   const plan = new KeyPlan(coordinator);
-  plan.addKeys(client.session.namespace.id, keyNames(command), otherDatabases(command));
   plan.isWrite = isWrite(command);
-  const split = splits[command.spec.name] ?? whole;
-  (await plan.atomically(() => split(parts, command)))(reply);
+  return plan.addKeys(client.session.namespace.id, keyNames(command), otherDatabases(command));
 }
 
 async function mget({ coordinator, client }: Parts, command: SentCommand): Promise<Ending> {
@@ -83,15 +93,4 @@ function counting(name: "delete" | "count"): Split {
     const count = await countOver(coordinator, name, keys);
     return (reply) => reply.integer(count);
   };
-}
-
-async function whole(parts: Parts, command: SentCommand): Promise<Ending> {
-  const { coordinator, client, forwarder } = parts;
-  const used = { names: keyNames(command), databases: otherDatabases(command) };
-  // Its sessions on other shards may be left in the other database.
-  if (used.databases.length > 0) forwarder.context++;
-  const bytes = await onCopies(coordinator, used, () => {
-    return replyOf(client, (reply) => command.spec.handler(client, command.args, reply)) as Buffer;
-  });
-  return (reply) => reply.raw(bytes);
 }

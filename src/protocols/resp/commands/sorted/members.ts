@@ -169,7 +169,7 @@ function ranking(name: "zrank" | "zrevrank"): CommandHandler {
 
 function zrandmember(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
   const count = args.length > 1 ? sampleCount(args, "WITHSCORES") : 1;
-  const { random } = client.session.keys().watcher;
+  const { random } = client.session;
   const entries = sortedAt(client, args)?.sample(boundedSample(count), random) ?? [];
   if (args.length > 1) writeEntries(reply, entries, args.length === 3);
   else if (entries[0] === undefined) reply.null();

@@ -1,0 +1,44 @@
+/**
+ * The locks that a transaction turns out to need while it runs, such as a script's undeclared keys.
+ *
+ * Waiting for such a lock could deadlock. If it is not free, the transaction restarts and takes it
+ * at the beginning, in the usual order. After a few restarts it locks all keys, so it cannot
+ * starve.
+ */
+import { isCronosError } from "../../base/errors.ts";
+import type { Key } from "../../base/key.ts";
+import { META } from "../../cluster/slot-map.ts";
+import { locksNeeded } from "../links/own-shard.ts";
+import { readName } from "../transactions/key-rows.ts";
+import type { KeyPlan } from "./several-keys.ts";
+
+const NARROW_TRIES = 4;
+/** Even with all locks, each key that has not arrived from its former shard can cause a restart. */
+const TRIES_MAX = 1_000;
+
+export class FoundLocks {
+  /** By header row. */
+  readonly keys = new Map<Key, Key>();
+  /** The namespaces whose ordered maps are used. */
+  readonly maps = new Set<number>();
+  usesAllKeys = false;
+  /** Events and documents have no locks, and can conflict at commit. */
+  usesMeta = false;
+  #tries = 1;
+
+  addTo(plan: KeyPlan): KeyPlan {
+    const isStarving = this.#tries > NARROW_TRIES;
+    for (const [name, key] of this.keys) plan.addKeys(readName(name).namespaceId, [key]);
+    for (const id of this.maps) plan.addEntries(id, "all");
+    if (this.usesMeta) plan.addShard(META);
+    if (isStarving && this.usesMeta) plan.holdMeta();
+    return this.usesAllKeys || isStarving ? plan.addAll() : plan;
+  }
+
+  /** Whether the transaction that has failed with this error should begin again. */
+  restartsAfter(error: unknown): boolean {
+    if (!isCronosError(error)) return false;
+    const isConflict = error.code === "CONFLICT" && (this.keys.size > 0 || this.usesMeta);
+    return (isConflict || error.details["why"] === locksNeeded) && ++this.#tries <= TRIES_MAX;
+  }
+}

@@ -1,0 +1,278 @@
+/**
+ * Runs synchronous operations on keys of any shards, in the transaction of a coordinator.
+ *
+ * An operation runs in this process, on fetched rows. If it misses a row, its outcome is only a
+ * guess: the caller may go on guessing to find more misses, then calls fetch() and runs it again.
+ * The writes of complete operations are collected, and flush() sends them to their owners.
+ */
+import { must } from "../../base/assert.ts";
+import { keySlot } from "../../base/crc16.ts";
+import { shardTimeMs } from "../../base/ids.ts";
+import type { WallTimeMs } from "../../base/ids.ts";
+import { keyAfterPrefix, keyToBytes, keyU32 } from "../../base/key.ts";
+import type { Key } from "../../base/key.ts";
+import { pushTo } from "../../base/maps.ts";
+import { allEnded } from "../../engine/common/all-ended.ts";
+import type { Session } from "../../engine/sessions/session.ts";
+import { collectionCount, writeCollectionBody } from "../../models/keys/header.ts";
+import { countPrefix, expiryPrefix, headerKind, isLong } from "../../models/keys/rows.ts";
+import { readExpiryKey, shortened } from "../../models/keys/rows.ts";
+import { SeededRandom } from "../../ports/seeded-random.ts";
+import type { Operation } from "../../shard/operation.ts";
+import { WriteOverlay } from "../../shard/write-overlay.ts";
+import type { ReadView } from "../../store/base-tree.ts";
+import { locksNeeded, slotsMoved, voided } from "../links/own-shard.ts";
+import { notDone } from "../transactions/coordinator.ts";
+import type { Coordinator } from "../transactions/coordinator.ts";
+import { prefixOf, readName } from "../transactions/key-rows.ts";
+import type { RowRequest, RowWrite } from "../transactions/key-rows.ts";
+import { Trials } from "../transactions/prepared-writes.ts";
+import { bodyPrefix, FetchedRows } from "./fetched-rows.ts";
+import { FoundLocks } from "./found-locks.ts";
+import type { KeyPlan } from "./several-keys.ts";
+
+const trials = new Trials();
+
+export type Outcome<T> = { readonly value: T } | { readonly error: unknown };
+
+export function valueOf<T>(outcome: Outcome<T>): T {
+  if ("error" in outcome) throw outcome.error;
+  return outcome.value;
+}
+
+export interface SpreadOptions {
+  /** The keys that are known at the beginning. Called for each restart. */
+  readonly plan: () => KeyPlan;
+  /** Of the open transaction, if its owner restarts it. */
+  readonly found?: FoundLocks | undefined;
+  /** The session that the operations use. Default: the coordinator's. */
+  readonly session?: Session;
+}
+
+/** Runs work as one transaction, or as a part of the one that is open. */
+export async function spreadWork<T>(
+  coordinator: Coordinator,
+  { plan, found = new FoundLocks(), session = coordinator.branch.session }: SpreadOptions,
+  run: (work: SpreadWork) => Promise<T>,
+): Promise<T> {
+  const isOwn = !coordinator.isOpen;
+  const once = async (): Promise<T> => {
+    const work = new SpreadWork(coordinator, session, found);
+    const result = await run(work);
+    await work.flush({ isLast: isOwn });
+    return result;
+  };
+  if (!isOwn) return once();
+  for (;;) {
+    try {
+      return await found.addTo(plan()).atomically(once);
+    } catch (error) {
+      if (!found.restartsAfter(error)) throw error;
+    }
+  }
+}
+
+export class SpreadWork {
+  readonly found: FoundLocks;
+  readonly rows: FetchedRows;
+  readonly #coordinator: Coordinator;
+  readonly #session: Session;
+  readonly #now: WallTimeMs;
+  readonly #writes = new WriteOverlay();
+  readonly #guesses = new WriteOverlay();
+  readonly #view: ReadView;
+  readonly #hooks: (() => void)[] = [];
+  /** A row has only the beginning of a long key, which does not determine its slot. */
+  readonly #longKeys = new Map<Key, Key>();
+  /** Shards, by header row and by the prefix of the other rows of a key. */
+  readonly #owners = new Map<Key, number>();
+  /** An operation that runs again must draw the same members, or it would miss other rows. */
+  #seed: number;
+
+  constructor(coordinator: Coordinator, session: Session, found: FoundLocks) {
+    this.found = found;
+    this.rows = new FetchedRows(coordinator.tip);
+    this.#coordinator = coordinator;
+    this.#session = session;
+    this.#now = session.now;
+    this.#seed = session.random.below(2 ** 31);
+    this.#view = layered(this.#guesses, layered(this.#writes, this.rows));
+  }
+
+  /** An operation has missed rows since the last fetch(). */
+  get isGuessing(): boolean {
+    return this.rows.hasMisses;
+  }
+
+  /** Names the keys of the next operation, so that they are fetched together. */
+  expect(keys: readonly Key[]): void {
+    if (keys.length === 0) return;
+    const { space } = this.#session.keys();
+    for (const key of keys) {
+      if (isLong(key)) this.#longKeys.set(shortened(key), key);
+      this.rows.get(space.header(key));
+    }
+  }
+
+  /** Runs one operation until it has all its rows. */
+  async complete<T>(keys: readonly Key[], operation: () => T): Promise<T> {
+    this.expect(keys);
+    for (;;) {
+      await this.fetch();
+      const outcome = this.attempt(operation);
+      if (!this.isGuessing) return valueOf(outcome);
+    }
+  }
+
+  /** Runs an operation that uses the session. A throw undoes it. */
+  attempt<T>(operation: () => T): Outcome<T> {
+    const fixed = { now: this.#now, random: new SeededRandom(this.#seed) };
+    try {
+      let value: T | undefined;
+      const trial = trials.run(shardTimeMs(this.#now), this.#view, (tx) => {
+        value = this.#session.asTrial(tx, fixed, operation);
+        this.#placeBodies(tx);
+      });
+      trial.operation.peek(this.isGuessing ? this.#guesses : this.#writes);
+      if (this.isGuessing) return { value: value as T };
+      this.#seed++;
+      this.rows.count(trial.mutations.reduce((sum, { length }) => sum + length, 0));
+      for (const hook of trial.operation.takeAppliedHooks()) this.#hooks.push(hook);
+      for (const hook of trial.operation.takeDurableHooks()) this.#hooks.push(hook);
+      return { value: value as T };
+    } catch (error) {
+      return { error };
+    }
+  }
+
+  /** Drops the guesses, and locks and fetches what was missed. */
+  async fetch(): Promise<void> {
+    const { names, others } = this.rows.takeMisses();
+    const byShard = new Map<number, RowRequest[]>();
+    this.#guesses.clear();
+    for (const [shard, request] of others) pushTo(byShard, shard, request);
+    for (const name of names) for (const shard of this.#locate(name)) pushTo(byShard, shard, name);
+    await this.#onShards(byShard, (shard, requests) => this.#fetchFrom(shard, requests));
+  }
+
+  /** Hands the writes to the transaction. `isLast`: it consists of this work, which has ended. */
+  async flush({ isLast = false } = {}): Promise<void> {
+    const [coordinator, { found }] = [this.#coordinator, this];
+    const byShard = new Map<number, RowWrite[]>();
+    const add = (...write: RowWrite): void => {
+      const shard = this.#ownerOfRow(write[0]);
+      if (shard !== undefined) pushTo(byShard, shard, write);
+    };
+    this.#writes.replayInto({ put: add, delete: add, deleteRange: (a, b) => add(a, must(b)) });
+    this.#writes.clear();
+    this.rows.clear();
+    coordinator.afterCommit(this.#hooks.splice(0));
+    const sent = this.#onShards(byShard, (shard, writes) => {
+      return coordinator.operate({ ...this.#use(shard), isWrite: true }, "writeRows", writes);
+    });
+    const knowsWriters = isLast && !found.usesMeta && !found.usesAllKeys && found.maps.size === 0;
+    const left = knowsWriters && byShard.size === 1 ? [coordinator.keepOnly(byShard)] : [];
+    await allEnded([sent, ...left]);
+  }
+
+  /** The shards that may have a key. */
+  #locate(name: Key): readonly number[] {
+    const [{ map }, { tail }] = [this.#coordinator, readName(name)];
+    const key = isLong(tail) ? this.#longKeys.get(tail) : tail;
+    if (key === undefined) return map.shards;
+    const slot = keySlot(keyToBytes(key));
+    const [owner, source] = [map.ownerOf(slot), map.sourceOf(slot)];
+    this.found.keys.set(name, key);
+    this.#owners.set(name, owner);
+    return source === undefined ? [owner] : [owner, source];
+  }
+
+  async #fetchFrom(shard: number, all: readonly RowRequest[]): Promise<void> {
+    await this.#coordinator.join(shard);
+    for (let requests = all; requests.length > 0; ) {
+      const use = { ...this.#use(shard), isWrite: false, further: requests.filter(isName) };
+      const answers = await this.#coordinator.operate(use, "readRows", requests);
+      for (const [at, answer] of answers.entries()) {
+        const request = requests[at] as RowRequest;
+        if (isName(request) && answer[0] !== undefined) this.#foundOn(shard, request);
+        this.rows.add(shard, request, answer);
+      }
+      requests = requests.slice(answers.length);
+    }
+  }
+
+  /** A key that is still on its former shard cannot move while this transaction holds it. */
+  #foundOn(shard: number, name: Key): void {
+    const owner = this.#owners.get(name) ?? shard;
+    this.#owners.set(name, owner);
+    if (owner === shard) return;
+    if (this.#coordinator.isLocked) throw voided(locksNeeded);
+    // For the client's next try, which reports a failure of its own.
+    const keys = [must(this.found.keys.get(name))];
+    this.#coordinator.fetch(owner, readName(name).namespaceId, keys).catch(() => {});
+    throw voided(slotsMoved);
+  }
+
+  /** RENAME leaves the rows of a collection under its id. For another shard they are copied. */
+  #placeBodies(tx: Operation): void {
+    if (this.isGuessing) return;
+    const headers = new Map<Key, Uint8Array>();
+    const put = (row: Key, value: Uint8Array) => void (isName(row) && headers.set(row, value));
+    tx.peek({ put, delete: () => {}, deleteRange: () => {} });
+    for (const [name, header] of headers) {
+      if (!this.#owners.has(name)) this.#locate(name);
+      const [prefix, owner] = [prefixOf(name, header), must(this.#owners.get(name))];
+      if (prefix === undefined) continue;
+      if ((this.#ownerOfRow(prefix) ?? owner) === owner) {
+        this.#owners.set(prefix, owner);
+        continue;
+      }
+      const copy = Buffer.from(header);
+      writeCollectionBody(copy, collectionCount(header), this.#session.keys().watcher.newId());
+      const [target, end] = [must(prefixOf(name, copy)), keyAfterPrefix(prefix)];
+      this.#owners.set(target, owner);
+      const rows = [...tx.range(prefix, end)];
+      for (const [row, value] of rows) tx.put(target + row.slice(prefix.length), value);
+      tx.deleteRange(prefix, end);
+      tx.put(name, copy);
+    }
+  }
+
+  /** Undefined for counts, and for rows of a collection that never got a header. */
+  #ownerOfRow(row: Key): number | undefined {
+    if (row.startsWith(countPrefix)) return undefined;
+    const prefix = bodyPrefix(row);
+    if (prefix !== undefined) return this.rows.shardOf(prefix) ?? this.#owners.get(prefix);
+    if (!row.startsWith(expiryPrefix)) return must(this.#owners.get(row));
+    const { namespaceId, tail } = readExpiryKey(row);
+    return must(this.#owners.get(headerKind + keyU32(namespaceId) + tail));
+  }
+
+  #use(shard: number) {
+    return { shard, namespace: this.#session.namespaceName, keys: [] };
+  }
+
+  /** A failure ends the transaction: other shards may have done their parts. */
+  async #onShards<Item>(
+    byShard: ReadonlyMap<number, Item>,
+    part: (shard: number, item: Item) => Promise<void>,
+  ): Promise<void> {
+    const parts = Array.from(byShard, ([shard, item]) => part(shard, item));
+    await allEnded(parts).catch((error: unknown) => this.#coordinator.fail(notDone(error)));
+  }
+}
+
+function isName(request: RowRequest): request is Key {
+  return typeof request === "string" && request.startsWith(headerKind);
+}
+
+/** Also shows later writes to the overlay. */
+function layered(overlay: WriteOverlay, below: ReadView): ReadView {
+  return {
+    get: (row) => {
+      const own = overlay.lookup(row);
+      return own === undefined ? below.get(row) : (own ?? undefined);
+    },
+    range: (start, end, options) => overlay.overRange(below, start, end).range(start, end, options),
+  };
+}
