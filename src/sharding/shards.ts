@@ -46,6 +46,7 @@ import { ReadBack } from "./links/read-back.ts";
 import { routedKeys } from "./keys/routed-keys.ts";
 import type { WithCoordinator } from "./keys/routed-keys.ts";
 import { routedZMap } from "./keys/routed-zmap.ts";
+import { SpreadWaits } from "./keys/spread-waits.ts";
 import { Routes } from "./placement/routes.ts";
 import { mapKey, placementIn } from "../engine/layout/rows.ts";
 import { ShardHealth } from "./links/shard-health.ts";
@@ -113,6 +114,7 @@ export class Shards implements OtherShards {
   readonly branches: Branches;
   readonly changes: SharedChanges;
   readonly allKeys: AllKeys;
+  readonly waits: SpreadWaits;
   readonly topics: SpreadTopics;
   /** For the clients of a process other than that of the meta shard. */
   readonly writes: PassedWrites;
@@ -165,6 +167,7 @@ export class Shards implements OtherShards {
     this.health = new ShardHealth(own);
     this.readBack = new ReadBack(own);
     this.allKeys = new AllKeys(this.#alone);
+    this.waits = new SpreadWaits(this.#host);
     this.#service = links.offer<Calls>("report", {
       leaving: async (from) => {
         await routes.between(() => links.awaitNext(from));

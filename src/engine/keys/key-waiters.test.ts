@@ -36,12 +36,15 @@ test("one element costs one attempt, after an exclusive transaction has ended", 
   assert.equal(db.shard.watched.active, false);
 });
 
-test("whenReady() reports a key without taking from it, and close() ends waits", async () => {
-  const { waiters, awaited, push } = await start();
-  const early = waiters.whenReady(awaited);
-  const never = waiters.whenReady(awaited, () => false);
+test("watch() offers a key once for each write, and close() ends waits", async () => {
+  const { db, waiters, awaited, push } = await start();
+  const offers: string[] = [];
   push();
-  assert.deepEqual([await early.result, await waiters.whenReady(awaited).result], ["b", "b"]);
+  const never = waiters.watch({ ...awaited, isWrite: true }, async (key) => offers.push(key));
+  await db.pass(1);
+  push();
+  await db.pass(1);
+  assert.deepEqual(offers, ["b", "b"]);
   waiters.close();
   await assert.rejects(never.result, { code: "CLOSED" });
 });

@@ -6,6 +6,7 @@
  * order of arrival, each in an operation of its own. It runs in a microtask; a caller that runs
  * several operations in a row calls it between them. Without waiters, writes pay nothing.
  */
+import { must } from "../../base/assert.ts";
 import type { Key } from "../../base/key.ts";
 import { headerExpiry, headerType } from "../../models/keys/header.ts";
 import type { KeyType } from "../../models/keys/header.ts";
@@ -49,8 +50,17 @@ export interface KeyWait<T> {
   cancel(): void;
 }
 
+export interface WatchRequest extends AwaitedKeys, Pick<WaitRequest<unknown>, "noticesRemoval"> {
+  /** It may take something, so the waiters behind it wait for the end of each offer. */
+  readonly isWrite: boolean;
+}
+
+/** Tells another process that a key may be ready. Must not reject. */
+type Offer = (key: Key) => Promise<unknown>;
+
 interface Waiter {
   readonly request: WaitRequest<unknown>;
+  readonly watcher: { readonly offer: Offer; readonly isWrite: boolean } | undefined;
   readonly resolve: (result: unknown) => void;
   readonly reject: (error: unknown) => void;
   space: Keyspace;
@@ -65,6 +75,11 @@ interface Queue {
   readonly row: Key;
   readonly waiters: Set<Waiter>;
   noticesRemoval: boolean;
+  /** The watchers that have had their turn since the key was written. */
+  offered?: WeakSet<Waiter> | undefined;
+  isOffering?: boolean;
+  /** It was written during an offer. The others have their turn before the first has another. */
+  isOutdated?: boolean;
 }
 
 export class KeyWaiters {
@@ -85,11 +100,21 @@ export class KeyWaiters {
 
   /** Waits for the next writes. The caller has just tried the keys, on the tip. */
   wait<T>(request: WaitRequest<T>): KeyWait<T> {
+    return this.#add(request, undefined);
+  }
+
+  /** Keeps a place among the waiters for another process, until cancel(). It takes nothing. */
+  watch(request: WatchRequest, offer: Offer): KeyWait<unknown> {
+    return this.#add({ ...request, attempt: () => undefined }, { offer, isWrite: request.isWrite });
+  }
+
+  #add<T>(request: WaitRequest<T>, watcher: Waiter["watcher"]): KeyWait<T> {
     if (this.#isClosed) throw closedError();
     const space = request.space();
     let waiter!: Waiter;
     const result = new Promise((resolve, reject) => {
-      waiter = { request, resolve, reject, space, queues: [], timer: undefined, isHeld: false };
+      const state = { queues: [], timer: undefined, isHeld: false };
+      waiter = { request, watcher, resolve, reject, space, ...state };
     });
     const cancel = (): void => this.#end(waiter).resolve(undefined);
     const { timeoutMs } = request;
@@ -97,20 +122,8 @@ export class KeyWaiters {
     this.#waiters.add(waiter);
     this.#enqueue(waiter);
     this.#shard.watched.listener = this.#listener;
+    if (watcher !== undefined) this.#release(waiter);
     return { result: result as Promise<T | undefined>, cancel };
-  }
-
-  /**
-   * Resolves with a key that exists on the tip, now or later, and takes nothing. `isReady` is a
-   * further condition, such as new entries in a stream.
-   */
-  whenReady(awaited: AwaitedKeys, isReady = (_key: Key) => true): KeyWait<Key> {
-    const space = awaited.space();
-    const ready = awaited.keys.find((key) => {
-      return this.#typeOf(space.header(key)) === awaited.type && isReady(key);
-    });
-    if (ready !== undefined) return { result: Promise.resolve(ready), cancel: () => {} };
-    return this.wait({ ...awaited, attempt: (key) => (isReady(key) ? key : undefined) });
   }
 
   /** Serves the waiters of the keys that were written. Not inside an operation. */
@@ -122,6 +135,7 @@ export class KeyWaiters {
       this.#ready.delete(queue);
       try {
         this.#serveQueue(queue);
+        if (queue.isOutdated === true) this.#changed(queue);
       } catch (error) {
         for (const waiter of queue.waiters) this.#end(waiter).reject(error);
       }
@@ -139,18 +153,25 @@ export class KeyWaiters {
     delete: (row) => this.#written(row),
     deleteRange: (start, end = fieldKind) => {
       if (start >= fieldKind || end <= headerKind) return;
-      for (const [row, queue] of this.#queues) if (row >= start && row < end) this.#mark(queue);
+      for (const [row, queue] of this.#queues) if (row >= start && row < end) this.#changed(queue);
     },
   };
 
   #written(row: Key): void {
     if (row.startsWith(headerKind)) {
       const queue = this.#queues.get(row);
-      if (queue !== undefined) this.#mark(queue);
+      if (queue !== undefined) this.#changed(queue);
     } else if (isNamespaceRow(row)) {
       this.#namespacesChanged = true;
       this.#schedule();
     }
+  }
+
+  #changed(queue: Queue): void {
+    queue.isOutdated = queue.isOffering === true;
+    if (queue.isOutdated) return;
+    queue.offered = undefined;
+    this.#mark(queue);
   }
 
   #mark(queue: Queue): void {
@@ -169,14 +190,27 @@ export class KeyWaiters {
     const exhausted = new Set<string | undefined>();
     let type = this.#typeOf(queue.row);
     for (const waiter of queue.waiters) {
-      if (type === undefined && !queue.noticesRemoval) return;
+      if (queue.isOffering === true || (type === undefined && !queue.noticesRemoval)) return;
       const { request } = waiter;
       if (waiter.isHeld || exhausted.has(request.group)) continue;
       if (type !== request.type && request.noticesRemoval !== true) continue;
-      this.#attempt(waiter, queue);
+      if (waiter.watcher === undefined) this.#attempt(waiter, queue);
+      else this.#offer(waiter, queue);
       if (!this.#waiters.has(waiter)) type = this.#typeOf(queue.row);
       else if (!waiter.isHeld && request.group !== undefined) exhausted.add(request.group);
     }
+  }
+
+  #offer(waiter: Waiter, queue: Queue): void {
+    const { offer, isWrite } = must(waiter.watcher);
+    if (queue.offered?.has(waiter) === true) return;
+    (queue.offered ??= new WeakSet()).add(waiter);
+    queue.isOffering = isWrite;
+    void offer(queue.key).then(() => {
+      if (!isWrite) return;
+      queue.isOffering = false;
+      this.#mark(queue);
+    });
   }
 
   #attempt(waiter: Waiter, queue: Queue): void {
