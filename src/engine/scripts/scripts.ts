@@ -35,13 +35,21 @@ export interface ScriptsParts {
 }
 
 /** Keys and arguments are binary strings. */
-export interface ScriptRun<T> {
+export interface ScriptCall {
+  /** Of the command that calls it. */
+  readonly name: string;
   readonly script: Script;
   readonly keys: readonly string[];
   readonly args: readonly string[];
+  readonly isReadOnly: boolean;
+}
+
+export interface ScriptRun<T> extends Pick<ScriptCall, "script" | "keys" | "args"> {
   readonly host: ScriptHost;
   /** Runs with the same seed and the same replies do the same. Default: a random one. */
   readonly seed?: number;
+  /** Time that earlier runs of the same call have taken. */
+  readonly spentMs?: number;
   /** Converts the result within the limits, because tables can share or contain each other. */
   readonly convert: (result: Value, version: 2 | 3) => T;
 }
@@ -146,20 +154,26 @@ export class Scripts {
 
   /** Runs it as one operation. A Lua error is a result; whatever is thrown has undone it. */
   run<T>(session: Session, run: ScriptRun<T>): T {
-    const { script, keys, args, host, convert, seed = this.#random.below(2 ** 31) } = run;
-    return session.asScript(() => {
-      return this.#limited(seed, () => {
-        const redis = redisState();
-        redis.host = host;
-        redis.warn = this.#warn;
-        return convert(callScript(script, keys, args), redis.version);
-      });
-    });
+    return session.asScript(() => this.call(run));
   }
 
-  #limited<T>(seed: number, work: () => T): T {
+  /** The same for a host that makes the commands atomic itself. */
+  call<T>(run: ScriptRun<T>): T {
+    const { script, keys, args, host, convert, seed = this.#random.below(2 ** 31) } = run;
+    const work = (): T => {
+      const redis = redisState();
+      redis.host = host;
+      redis.warn = this.#warn;
+      return convert(callScript(script, keys, args), redis.version);
+    };
+    return this.#limited(seed, work, run.spentMs);
+  }
+
+  #limited<T>(seed: number, work: () => T, spentMs = 0): T {
+    const all = this.#limits;
+    const limits = spentMs === 0 ? all : { ...all, timeMs: all.timeMs - spentMs };
     try {
-      return runLua({ limits: this.#limits, gauges: this.#gauges, seed }, work);
+      return runLua({ limits, gauges: this.#gauges, seed }, work);
     } catch (error) {
       throw error instanceof LimitExceeded ? limitError(error, this.#limits) : error;
     }

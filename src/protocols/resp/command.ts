@@ -19,7 +19,7 @@ import type { PubSub } from "../../engine/keys/pubsub.ts";
 import type { Limits } from "../../engine/limits/limits.ts";
 import type { ConnectionSlot } from "../../engine/limits/connection-slot.ts";
 import type { SeriesStreams } from "../../engine/series/standing/series-streams.ts";
-import type { Scripts } from "../../engine/scripts/scripts.ts";
+import type { ScriptCall, Scripts } from "../../engine/scripts/scripts.ts";
 import type { Session, Transactions } from "../../engine/sessions/session.ts";
 import type { Shards } from "../../sharding/shards.ts";
 import type { Clock } from "../../ports/clock.ts";
@@ -154,6 +154,9 @@ export interface CountedCommand extends SentCommand {
 export interface CommandRouter {
   /** As a handler; it may also leave the reply to ClientConnection.expect(). */
   run(command: CountedCommand, reply: ReplyWriter): void | Promise<void>;
+  /** Runs a script that turned out to need other shards. Resolves with its reply. */
+  spreadScript(call: ScriptCall): Promise<Buffer>;
+  readonly waits: Shards["waits"];
   /** Throws if MULTI must not queue it. */
   checkQueued?(command: SentCommand): void;
   readonly transactions?: Transactions;

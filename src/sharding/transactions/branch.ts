@@ -9,7 +9,6 @@
  */
 import { assert, must } from "../../base/assert.ts";
 import { keySlot } from "../../base/crc16.ts";
-import { CronosError } from "../../base/errors.ts";
 import { keyToBytes } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
 import { META } from "../../cluster/slot-map.ts";
@@ -186,23 +185,16 @@ export class Branch {
    */
   require(need: KeyNeed, admitted: readonly Key[]): void {
     const [{ keys, entries, isWrite }, spaces] = [need, this.#spacesOf(need)];
-    const [open, { locks, shard }, { map }] = [this.#open, this.#host, this.place];
+    const [{ locks, shard }, { map }] = [this.#host, this.place];
     const { space } = this.session.keys();
     const mayBeAway = (key: Key): boolean => {
       if (map.sourceOf(keySlot(keyToBytes(key))) === undefined) return false;
       const unfetched = admitted.includes(key) ? spaces.slice(1) : spaces;
       return unfetched.some((each) => shard.tip.get(each.header(key)) === undefined);
     };
-    if (map.isMoving && (keys?.some(mayBeAway) ?? true)) {
-      throw notRun(voided("the script uses an undeclared key of a slot that is moving"));
-    }
+    if (map.isMoving && (keys?.some(mayBeAway) ?? true)) throw notRun(voided(locksNeeded));
     const headers = keys && spaces.flatMap((each) => keys.map((key) => each.header(key)));
-    const lock = { names: headers?.concat(stripesOf(space.namespaceId, entries)), isWrite };
-    if (open === undefined) locks.require(lock);
-    else if (open.lock !== undefined && !covers(open.lock, lock)) {
-      const text = "Script was rolled back: in a MULTI over several shards, declare all its keys";
-      throw new CronosError("UNAVAILABLE", text, { details: { word: "CROSSSLOT" } });
-    } else if (open.mayMiss) this.#checkSeen(headers);
+    locks.require({ names: headers?.concat(stripesOf(space.namespaceId, entries)), isWrite });
   }
 
   /** The session's keyspace comes first. */

@@ -1,27 +1,21 @@
 /** EVAL, EVALSHA, their read-only forms, and SCRIPT. */
-import { countedField } from "../../../engine/scripts/redis-library.ts";
-import type { Script } from "../../../engine/scripts/script.ts";
-import { Table } from "../../../lua/runtime/values.ts";
+import type { ScriptCall } from "../../../engine/scripts/scripts.ts";
 import type { Value } from "../../../lua/runtime/values.ts";
 import { countedKeys } from "../command-keys.ts";
 import type { CommandHandler, RespClient } from "../command.ts";
 import { ReplyError } from "../reply-error.ts";
 import type { ReplyWriter, RespVersion } from "../reply-writer.ts";
-import { rerunAfter } from "../routing/script-places.ts";
-import { luaToReply } from "../scripts/lua-to-reply.ts";
+import { needsOtherShards, OnOtherShard, rerunAfter } from "../routing/script-places.ts";
+import { scriptCallOf, writeResult } from "../scripts/evaluation.ts";
 import { ScriptCommands } from "../scripts/script-commands.ts";
 import { withSubcommands } from "../subcommands.ts";
-import { family, integerAt, isWord, keyAt, keysFrom } from "./arguments.ts";
+import { family, isWord, keyAt, keysFrom } from "./arguments.ts";
 
-const RERUNS_MAX = 100;
+/** After so many waits for single keys, a script locks its keys in a transaction. */
+const RERUNS_MAX = 8;
 const evalFlags = ["noscript", "stale", "skip-monitor", "movablekeys"] as const;
 
-interface Evaluation {
-  readonly name: string;
-  readonly script: Script;
-  readonly keys: readonly string[];
-  readonly args: readonly string[];
-  readonly isReadOnly: boolean;
+interface Evaluation extends ScriptCall {
   readonly reruns?: number;
 }
 
@@ -84,27 +78,7 @@ function remember({ server }: RespClient, args: readonly Buffer[]): undefined {
 function evaluating(name: string) {
   const [hasSource, isReadOnlyForm] = [!name.includes("sha"), name.endsWith("_ro")];
   const run: CommandHandler = (client, args, reply) => {
-    const { session, server: { engine: { scripts }, clients: { monitors } } } = client;
-    // MONITOR shows a script before its commands.
-    if (monitors.isOn) {
-      const shown = { name: Buffer.from(name), spec: { flags: [] }, args };
-      monitors.tell(client.remoteAddress, shown, client.session.namespaceName);
-    }
-    const count = integerAt(args, 1);
-    if (count < 0) throw new ReplyError("ERR Number of keys can't be negative");
-    if (count > args.length - 2) {
-      throw new ReplyError("ERR Number of keys can't be greater than number of args");
-    }
-    const script = hasSource
-      ? scripts.compile(session, keyAt(args, 0))
-      : scripts.find(session, keyAt(args, 0).toLowerCase());
-    if (script === undefined) throw new ReplyError("NOSCRIPT No matching script. Please use EVAL.");
-    const isReadOnly = script.flags?.includes("no-writes") ?? isReadOnlyForm;
-    if (isReadOnlyForm && !isReadOnly) {
-      throw new ReplyError("ERR Can not execute a script with write flag using *_ro command.");
-    }
-    const keys = keysFrom(args, 2);
-    return evaluate(client, { name, script, keys, args: keys.splice(count), isReadOnly }, reply);
+    return evaluate(client, scriptCallOf(client, name, args), reply);
   };
   const flags = isReadOnlyForm ? (["readonly", ...evalFlags] as const) : evalFlags;
   const prepare = hasSource ? { prepare: remember } : {};
@@ -116,29 +90,24 @@ function evaluate(
   evaluation: Evaluation,
   reply: ReplyWriter,
 ): void | Promise<void> {
-  const { session, server } = client;
+  const { session, server, router } = client;
   const { name, script, keys, args, isReadOnly, reruns = 0 } = evaluation;
   const host = new ScriptCommands(client, keys, isReadOnly);
-  const [{ length, onError }, { resets }] = [reply, session];
-  const convert = (result: Value, version: RespVersion): boolean => {
-    const hasFailed = result instanceof Table && typeof result.get("err") === "string";
-    if (hasFailed && result.get(countedField) === true) reply.onError = undefined;
-    luaToReply(result, { reply, version });
-    return hasFailed;
-  };
+  const [{ length }, { resets }] = [reply, session];
+  const convert = (result: Value, version: RespVersion) => writeResult(result, reply, version);
   try {
     const hasFailed = server.engine.scripts.run(session, { script, keys, args, host, convert });
     if (hasFailed) server.clients.stats.of(name).failed++;
     return undefined;
   } catch (error) {
-    const rerun = reruns < RERUNS_MAX ? rerunAfter(error, client, host.lastCommand) : undefined;
-    if (rerun === undefined) throw error;
+    if (router === undefined || !needsOtherShards(error)) throw error;
+    if (session.isAtomic) throw new OnOtherShard();
     reply.rewind(length);
+    const rerun = reruns < RERUNS_MAX ? rerunAfter(error, client, host.lastCommand) : undefined;
+    if (rerun === undefined) return router.spreadScript(evaluation).then((all) => reply.raw(all));
     return rerun(async () => {
       if (session.resets !== resets) throw error;
       return evaluate(client, { ...evaluation, reruns: reruns + 1 }, reply);
     });
-  } finally {
-    reply.onError = onError;
   }
 }

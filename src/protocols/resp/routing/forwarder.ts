@@ -31,6 +31,8 @@ export class Forwarder {
   #sending: Sending = { kind: "commands", mapVersion: -1, context: -1 };
   #count = 0;
   #bytes = 0;
+  /** Where all commands without a reply went; undefined if to several shards. */
+  #onlyShard: number | undefined;
   /** That of the last command. */
   #run: Run | undefined;
   #idle: { readonly promise: Promise<void>; readonly resolve: () => void } | undefined;
@@ -39,6 +41,10 @@ export class Forwarder {
     this.#client = client;
     this.#host = host;
     this.coordinator = host.shards.coordinate(client.session);
+  }
+
+  get isIdle(): boolean {
+    return this.#count === 0;
   }
 
   get isFull(): boolean {
@@ -54,6 +60,11 @@ export class Forwarder {
       this.#idle = { promise, resolve };
     }
     return this.#idle.promise;
+  }
+
+  /** As idle(), but commands for this shard may be without a reply: it keeps their order. */
+  idleBeside(shard: number): Promise<void> | undefined {
+    return this.#onlyShard === shard ? undefined : this.idle();
   }
 
   /** The same object for as long as the shard has all that the client has sent there. */
@@ -78,6 +89,7 @@ export class Forwarder {
     run.left++;
     // What a transaction has sent is gone with it.
     run.mayHaveRun ||= isWrite && !this.coordinator.isOpen;
+    this.#onlyShard = this.#count === 0 || this.#onlyShard === shard ? shard : undefined;
     this.#count++;
     for (const arg of command.args) this.#bytes += arg.length;
     guest.send(command, this.#how("commands"));

@@ -7,13 +7,14 @@
  */
 import { must } from "../../../base/assert.ts";
 import { Fifo } from "../../../base/fifo.ts";
+import type { ScriptCall } from "../../../engine/scripts/scripts.ts";
 import type { Branch } from "../../../sharding/transactions/branch.ts";
 import type { Routes } from "../../../sharding/placement/routes.ts";
 import type { WaitEnd } from "../../clients.ts";
 import { ConnectedClient } from "../client.ts";
 import { needsRoom } from "../command-writes.ts";
 import type { ClientConnection, CommandSpec, CountedCommand } from "../command.ts";
-import type { NamedConsumption } from "../command.ts";
+import type { CommandRouter, NamedConsumption, RespClient } from "../command.ts";
 import { dispatch } from "../dispatch.ts";
 import { MultiQueue } from "../multi-queue.ts";
 import { RequestParser, requestLimits } from "../parser.ts";
@@ -23,7 +24,7 @@ import type { ReplySlab } from "../reply-writer.ts";
 import type { ListeningServer } from "../resp-server.ts";
 import { noteTime, runCommand, TIMED_EVERY } from "../run-command.ts";
 import { withSecondWord } from "../subcommands.ts";
-import { admitted, enterContext, errorReply, isCalm, runAtCommit } from "./run-here.ts";
+import { admitted, contextOf, enterContext, errorReply, isCalm, runAtCommit } from "./run-here.ts";
 import type { ClientContext, Here } from "./run-here.ts";
 
 const WINDOW_BYTES = 2 * 1024 * 1024;
@@ -57,6 +58,8 @@ export interface GuestOutput {
   replies(bytes: Buffer, ends: readonly number[]): void;
   push(bytes: Buffer): void;
   consumes(all: readonly NamedConsumption[]): void;
+  /** Closes the client's connection: the outcome of a write is unknown. */
+  abort(): void;
 }
 
 export interface GuestParts {
@@ -65,6 +68,8 @@ export interface GuestParts {
   readonly branch: Branch;
   readonly slab: ReplySlab;
   readonly output: GuestOutput;
+  readonly waits: CommandRouter["waits"];
+  readonly routerFor: (client: RespClient) => CommandRouter;
 }
 
 export class Guest implements ClientConnection, Here {
@@ -85,6 +90,8 @@ export class Guest implements ClientConnection, Here {
   #sending: Promise<void> | undefined;
   #pushes: Buffer[] = [];
   readonly #curious: ((isSent: boolean) => void)[] = [];
+  /** Coordinates its scripts over several shards: its own session belongs to its branch. */
+  #deputy: ConnectedClient | undefined;
   #untimed = 0;
   #unreadBytes = 0;
   #isWorking = false;
@@ -106,6 +113,8 @@ export class Guest implements ClientConnection, Here {
       consumes: new ToldSet((all) => output.consumes(all)),
     });
     this.client.router = {
+      waits: parts.waits,
+      spreadScript: (call) => this.#spreadScript(call),
       run: (command, reply) => {
         if (this.#isGone) return undefined;
         if (isCalm(this, command)) return runCommand(this.client, command, reply);
@@ -135,6 +144,8 @@ export class Guest implements ClientConnection, Here {
   destroy(): void {
     this.#isGone = true;
     this.client.reset();
+    this.#deputy?.reset();
+    this.#parts.output.abort();
     for (const tell of this.#curious.splice(0)) tell(false);
   }
 
@@ -160,6 +171,19 @@ export class Guest implements ClientConnection, Here {
 
   sent(): void {
     for (const tell of this.#curious.splice(0)) tell(true);
+  }
+
+  #spreadScript(call: ScriptCall): Promise<Buffer> {
+    const { server, routerFor } = this.#parts;
+    const { id, remoteAddress, localAddress, connectedAt } = this.client;
+    const about = { id, remoteAddress, localAddress, connectedAt, encoder: server.encoder };
+    const deputy = (this.#deputy ??= new ConnectedClient(server, {
+      ...about,
+      session: server.engine.openSession(),
+      connection: this,
+    }));
+    enterContext(deputy, contextOf(this.client));
+    return (deputy.router ??= routerFor(deputy)).spreadScript(call);
   }
 
   #work(): void {

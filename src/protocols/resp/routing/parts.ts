@@ -2,6 +2,7 @@
 import { keySlot } from "../../../base/crc16.ts";
 import type { Links } from "../../../cluster/links.ts";
 import { META } from "../../../cluster/slot-map.ts";
+import type { FoundLocks } from "../../../sharding/keys/found-locks.ts";
 import type { Coordinator } from "../../../sharding/transactions/coordinator.ts";
 import type { Shards } from "../../../sharding/shards.ts";
 import type { RespClient, SentCommand } from "../command.ts";
@@ -26,6 +27,8 @@ export class Parts implements Here {
   readonly shared: SharedClients;
   readonly forwarder: Forwarder;
   readonly coordinator: Coordinator;
+  /** Of the EXEC that is running. */
+  found: FoundLocks | undefined;
 
   constructor(client: RespClient, host: PartsHost) {
     this.client = client;
@@ -53,6 +56,8 @@ export class Parts implements Here {
     } = command;
     const isFirstOnly = keys?.first === 1 && keys.last === 1 && findKeys === undefined;
     if (isFirstOnly) return map.ownerOf(keySlot(args[0] as Buffer));
+    // It may need locks or shards that only the coordinator of the transaction can add.
+    if (command.spec.group === "scripting" && this.coordinator.isOpen) return SEVERAL;
     let owner: number | undefined;
     for (const key of keyArguments(command)) {
       const own = map.ownerOf(keySlot(key));

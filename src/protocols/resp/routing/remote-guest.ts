@@ -128,6 +128,11 @@ export class RemoteGuest implements GuestOutput {
     for (const each of all) consumes.add(each);
   }
 
+  abort(): void {
+    this.#client.connection.destroy();
+    this.end();
+  }
+
   /** The link has ended, and the guest with it. */
   lost(): void {
     if (this.isSubscribed) this.#client.connection.destroy();

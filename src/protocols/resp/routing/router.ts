@@ -3,12 +3,16 @@
  *
  * Commands on keys follow each other without waiting, as with Redis Cluster: each shard keeps their
  * order, and so do the replies. Those on the ordered map do the same among themselves, as do those
- * on other data. Any other change of places waits until all before it is answered.
+ * on other data. Any other change of places waits until all before it is answered. So does a
+ * change of shards before or after a script that may use undeclared keys.
  */
 import { isCronosError } from "../../../base/errors.ts";
 import { META } from "../../../cluster/slot-map.ts";
 import { isAnswerLost } from "../../../sharding/transactions/coordinator.ts";
 import type { Transactions } from "../../../engine/sessions/session.ts";
+import type { ScriptCall } from "../../../engine/scripts/scripts.ts";
+import { FoundLocks } from "../../../sharding/keys/found-locks.ts";
+import type { SpreadWaits } from "../../../sharding/keys/spread-waits.ts";
 import { namespacesChanged } from "../../../sharding/links/own-shard.ts";
 import type { CommandRouter, CountedCommand, RespClient, SentCommand } from "../command.ts";
 import { transactionRole } from "../in-transaction.ts";
@@ -16,6 +20,7 @@ import { MultiQueue } from "../multi-queue.ts";
 import { ReplyError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
 import { runCommand } from "../run-command.ts";
+import { mayUseOtherKeys } from "./confined-scripts.ts";
 import { inAllProcesses, onKeyspace } from "./fan-out.ts";
 import { processEnded } from "./forwarder.ts";
 import { Parts, SEVERAL } from "./parts.ts";
@@ -24,8 +29,10 @@ import { isWrite, nameOf, placeOf } from "./places.ts";
 import type { Place } from "./places.ts";
 import { checkSlots, routesItself } from "./redirects.ts";
 import { admitted, isCalm } from "./run-here.ts";
+import { OnOtherShard, onOtherShard } from "./script-places.ts";
 import { runSplit } from "./split-commands.ts";
 import { SpreadExec } from "./spread-exec.ts";
+import { spreadScript } from "./spread-script.ts";
 import { Watches } from "./watches.ts";
 import { slotAskedFor } from "../commands/cluster.ts";
 
@@ -39,6 +46,7 @@ const EXEC_TRIES_MAX = 100;
 const subscribing = /^(?:EVENT\.SUBSCRIBE|SERIES\.STREAM)$/;
 const multi = { name: Buffer.from("multi"), args: [] };
 const exec = { name: Buffer.from("exec"), args: [] };
+const otherShardReply = Buffer.from(`-${onOtherShard}\r\n`);
 
 export class Router implements CommandRouter {
   readonly #client: RespClient;
@@ -46,6 +54,8 @@ export class Router implements CommandRouter {
   /** Made when they are needed, and again after a reset. */
   #made: { readonly parts: Parts; readonly watches: Watches } | undefined;
   #lastData: Place = "keys";
+  /** A script without a reply may use undeclared keys. */
+  #awaitsScript = false;
 
   constructor(client: RespClient, host: RouterHost) {
     this.#client = client;
@@ -54,6 +64,22 @@ export class Router implements CommandRouter {
 
   get transactions(): Transactions {
     return this.#state.parts.coordinator;
+  }
+
+  get waits(): SpreadWaits {
+    return this.#host.shards.waits;
+  }
+
+  async spreadScript(call: ScriptCall): Promise<Buffer> {
+    const [{ parts }, { routes }] = [this.#state, this.#host.shards];
+    // It was routed already, and a change of the map may be waiting for it.
+    routes.enter();
+    try {
+      await this.#unlessGone(parts.forwarder.idle() ?? Promise.resolve());
+      return await this.#orClose(spreadScript(parts, call), !call.isReadOnly);
+    } finally {
+      routes.leave();
+    }
   }
 
   /** What MULTI queues is redirected at once, as in Redis. */
@@ -123,11 +149,19 @@ export class Router implements CommandRouter {
     const { parts } = this.#state;
     if (client.server.redirects && routesItself(client)) checkSlots(client, [command]);
     const shard = parts.ownerOf(command);
-    if (shard !== SEVERAL) return this.#onShard(shard, command, reply);
-    // Commands before it must not run inside its transaction.
-    const idle = parts.forwarder.idle();
+    const idle = this.#inOrder(shard, command);
     if (idle !== undefined) return this.#unlessGone(idle).then(() => this.run(command, reply));
+    if (shard !== SEVERAL) return this.#onShard(shard, command, reply);
     return this.#routed(() => this.#spread(command, reply, runSplit));
+  }
+
+  /** What a command on keys must wait for. Earlier commands must not run inside its transaction. */
+  #inOrder(shard: number, command: CountedCommand): Promise<void> | undefined {
+    const { forwarder } = this.#state.parts;
+    if (shard === SEVERAL) return forwarder.idle();
+    this.#awaitsScript &&= !forwarder.isIdle;
+    this.#awaitsScript ||= mayUseOtherKeys(this.#client, command);
+    return this.#awaitsScript ? forwarder.idleBeside(shard) : undefined;
   }
 
   #onShard(shard: number, command: CountedCommand, reply: ReplyWriter): Done {
@@ -177,7 +211,8 @@ export class Router implements CommandRouter {
     try {
       const asked = forwarder.ask(shard, command, "commands");
       if (isBlocking && client.connection.isEnding === true) guest.cancel("timeout");
-      reply.raw(await this.#orClose(asked, isWrite(command)));
+      const answer = await this.#orClose(asked, isWrite(command));
+      reply.raw(answer);
       if (isBlocking) client.connection.whenSent((isSent) => isSent && guest.sent());
     } finally {
       client.cancelWait = undefined;
@@ -242,42 +277,59 @@ export class Router implements CommandRouter {
     const spread = new SpreadExec(parts, queue.commands);
     watches.addTo(spread.plan);
     const [shard = parts.links.own, other] = spread.plan.shards;
-    const isOne = other === undefined && !parts.coordinator.isOpen && !watches.areLost;
+    // An EXEC that is undone because of a script has lost its watches.
+    const needsWatches = watches.areLost || (spread.hasScripts && watches.size > 0);
+    const isOne = other === undefined && !parts.coordinator.isOpen && !needsWatches;
     let endTracking: (() => void) | undefined;
     const end = (): void => {
       endTracking?.();
       client.queue = undefined;
       watches.clear(isOne && spread.isOfData ? shard : undefined);
     };
+    const through = (run: Spread): Done => {
+      client.queue = undefined;
+      endTracking ??= client.tracking?.willRun(queue.commands, spread.namespaceIds);
+      if (watches.areLost) return reply.nullArray();
+      return this.#routed(() => this.#spread(command, reply, run));
+    };
+    const inSteps = (first?: SpreadExec) => this.#execInSteps(first, queue.commands, reply);
     return ending(end, () => {
       if (routesItself(client)) checkSlots(client, queue.commands);
       if (isOne && shard === parts.links.own && !spread.needsSteps) {
-        return this.#local(command, reply);
+        return unlessElsewhere(() => this.#local(command, reply), () => through(() => inSteps()));
       }
-      client.queue = undefined;
-      endTracking = client.tracking?.willRun(queue.commands, spread.namespaceIds);
-      if (watches.areLost) return reply.nullArray();
-      const run: Spread =
-        isOne && spread.isOfData
-          ? async () => reply.raw(await this.#execOn(shard, queue.commands))
-          : () => this.#execInSteps(spread, queue.commands, reply);
-      return this.#routed(() => this.#spread(command, reply, run));
+      return through(async () => {
+        if (!isOne || !spread.isOfData) return inSteps(spread);
+        const answer = await this.#execOn(shard, queue.commands);
+        return answer.equals(otherShardReply) ? inSteps() : reply.raw(answer);
+      });
     });
   }
 
-  /** An EXEC must not fail because others have changed namespaces. */
-  async #execInSteps(first: SpreadExec, commands: readonly CountedCommand[], reply: ReplyWriter) {
-    const made = this.#state;
-    for (let [spread, tries] = [first, 1]; ; tries++) {
+  /** An EXEC must not fail because others have changed namespaces, or hold its scripts' keys. */
+  async #execInSteps(
+    first: SpreadExec | undefined,
+    commands: readonly CountedCommand[],
+    reply: ReplyWriter,
+  ): Promise<void> {
+    const made = this.#made;
+    if (made === undefined) throw clientGone();
+    const { parts, watches } = made;
+    const [found, isOwn] = [new FoundLocks(), !parts.coordinator.isOpen];
+    for (let [spread, tries] = [first ?? new SpreadExec(parts, commands), 1]; ; tries++) {
       try {
-        return await spread.run(reply, made.watches);
+        parts.found = found;
+        return await spread.run(reply, watches);
       } catch (error) {
         const isOvertaken = isCronosError(error) && error.details["why"] === namespacesChanged;
-        if (!isOvertaken || tries === EXEC_TRIES_MAX || this.#made !== made) throw error;
+        const restarts = isOvertaken ? tries < EXEC_TRIES_MAX : isOwn && found.restartsAfter(error);
+        if (!restarts || this.#made !== made) throw error;
+      } finally {
+        parts.found = undefined;
       }
-      if (made.watches.areLost) return reply.nullArray();
-      spread = new SpreadExec(made.parts, commands);
-      made.watches.addTo(spread.plan);
+      if (watches.areLost) return reply.nullArray();
+      spread = new SpreadExec(parts, commands);
+      watches.addTo(found.addTo(spread.plan));
       this.#client.tracking?.willRun(commands, spread.namespaceIds)();
     }
   }
@@ -341,6 +393,19 @@ function ending(end: () => void, run: () => Done): Done {
     throw error;
   }
   return done === undefined ? end() : done.finally(end);
+}
+
+/** Calls `instead` if `run` was undone because it needs other shards. */
+function unlessElsewhere(run: () => Done, instead: () => Done): Done {
+  const recover = (error: unknown): Done => {
+    if (error instanceof OnOtherShard) return instead();
+    throw error;
+  };
+  try {
+    return run()?.catch(recover);
+  } catch (error) {
+    return recover(error);
+  }
 }
 
 function clientGone(): ReplyError {

@@ -27,6 +27,7 @@ interface Calls {
   cancel(client: number, why: WaitEnd): void;
   sent(client: number): void;
   replies(client: number, bytes: Buffer, ends: readonly number[]): void;
+  abort(client: number): void;
   push(client: number, bytes: Buffer): void;
   consumes(client: number, all: readonly NamedConsumption[]): void;
 }
@@ -60,6 +61,7 @@ export class Routing implements RespRouting, RouterHost {
       replies: (...[from, client, bytes, ends]) => {
         this.#remotes[from]?.get(client)?.replies(bytes, ends);
       },
+      abort: (from, client) => this.#remotes[from]?.get(client)?.abort(),
       push: (from, client, bytes) => this.#remotes[from]?.get(client)?.push(bytes),
       consumes: (from, client, all) => this.#remotes[from]?.get(client)?.consumes(all),
     });
@@ -112,7 +114,7 @@ export class Routing implements RespRouting, RouterHost {
     const guests = must(this.#guests[from]);
     const known = guests.get(client);
     if (known !== undefined) return known;
-    const { branches, routes, links } = this.shards;
+    const { branches, routes, links, waits } = this.shards;
     const service = this.#service;
     const branch = branches.of(from, client);
     // The next process of that number counts its clients from 1 again.
@@ -121,13 +123,15 @@ export class Routing implements RespRouting, RouterHost {
       replies: (bytes: Buffer, ends: readonly number[]): void => {
         if (isThere()) service.tell(from, "replies", client, bytes, ends);
       },
+      abort: (): void => void (isThere() && service.tell(from, "abort", client)),
       push: (bytes: Buffer): void => void (isThere() && service.tell(from, "push", client, bytes)),
       consumes: (all: readonly NamedConsumption[]): void => {
         if (isThere()) service.tell(from, "consumes", client, all);
       },
     };
     const parts = { server: this.#server, routes, branch, slab: must(this.#slabs[links.own]) };
-    const guest: Guest = new Guest({ ...parts, output }, must(identity));
+    const routerFor = (deputy: RespClient) => this.routerFor(deputy);
+    const guest: Guest = new Guest({ ...parts, output, waits, routerFor }, must(identity));
     guests.set(client, guest);
     branch.onClose = () => {
       guests.delete(client);

@@ -96,16 +96,23 @@ function needOf(commands: readonly SentCommand[], version: number): KeyNeed {
   return { keys, databases: onKeys.flatMap(otherDatabases), entries, isWrite: writes, version };
 }
 
+type Recipient = Pick<RespClient, "version" | "server">;
+
 /** The reply that `run` writes, for a reply that is made of several. What it throws is thrown. */
 export function replyOf(
-  { version, server }: RespClient,
+  client: Recipient,
   run: (reply: ReplyWriter) => void | Promise<void>,
 ): Buffer | Promise<Buffer> {
+  const reply = writerFor(client);
+  const done = run(reply);
+  return done === undefined ? (reply.take() ?? noReply) : done.then(() => reply.take() ?? noReply);
+}
+
+export function writerFor({ version, server }: Recipient): ReplyWriter {
   const reply = new ReplyWriter(slab);
   reply.version = version;
   reply.onError = server.clients.stats.error;
-  const done = run(reply);
-  return done === undefined ? (reply.take() ?? noReply) : done.then(() => reply.take() ?? noReply);
+  return reply;
 }
 
 export function errorReply(error: unknown): Buffer {

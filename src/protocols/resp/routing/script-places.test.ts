@@ -23,27 +23,21 @@ test("all shards know a script, also after restarts, until it is flushed", async
   for (const answer of await ask()) assert.match(String(answer), /^-NOSCRIPT/);
 });
 
-test("a script may use undeclared keys of its shard, and is undone by others", async (t) => {
+test("a script may use undeclared keys of any shard, also in MULTI and BEGIN", async (t) => {
   const all = await SimulatedShards.start(t, { count: 3 });
-  const [[a, b, c], client] = [all.keys(), all.connect(0)];
-  assert.equal(await client.call(["EVAL", counting, "1", b, `{${b}}x`]), "1");
-  const refused = [
-    [counting.replaceAll("call", "pcall"), "1", b, c],
-    [counting, "2", b, c, b],
-    ["redis.call('dbsize')", "1", b],
-    ["redis.call('event.publish', 'jobs', 'id', 'IN', 0, 'x')", "1", b],
-  ];
-  for (const args of refused) {
-    assert.match(String(await client.call(["EVAL", ...args])), /^-CROSSSLOT .* another shard/);
+  const [a, b, c] = all.keys();
+  for (const [door, key] of [[0, `{${b}}x`], [0, c], [1, c]] as const) {
+    const [client, script] = [all.connect(door), ["EVAL", counting, "1", b, key]];
+    const last = async (...commands: (string | string[])[]) => {
+      return String((await client.pipeline(...commands)).at(-1));
+    };
+    assert.equal(await last("FLUSHALL", `SET ${key} 1`, script, `GET ${key}`), "2");
+    assert.equal(await last("MULTI", script, "EXEC"), "3");
+    assert.equal(await last("MULTI", `INCR ${a}`, script, "EXEC"), "1,4");
+    assert.equal(await last(`WATCH ${b}`, script, "MULTI", script, "EXEC"), "undefined");
+    await last("BEGIN", script, "ROLLBACK", "BEGIN", `INCR ${a}`, script, "COMMIT");
+    assert.equal(await last(`MGET ${a} ${b} ${key}`), "2,5,6");
   }
-  const exec = async (key: string) => {
-    const script = ["EVAL", counting, "1", b, key];
-    return String((await client.pipeline("MULTI", `INCR ${a}`, script, "EXEC")).at(-1));
-  };
-  assert.equal(await exec(b), "1,3");
-  assert.match(await exec(`{${b}}x`), /^2,-CROSSSLOT .* declare all/);
-  await client.pipeline("BEGIN", `INCR ${a}`, ["EVAL", counting, "1", b, `{${b}}x`], "COMMIT");
-  assert.equal(String(await client.call(`MGET ${a} ${b} {${b}}x ${c}`)), "3,4,2,");
 });
 
 test("a script waits for an undeclared key that a transaction holds", async (t) => {
@@ -64,9 +58,9 @@ test("no write of a script is lost while slots move", async (t) => {
   const all = await SimulatedShards.start(t, { count: 3, spread: 1, delayMsMax: 2 });
   const counters = Array.from({ length: 12 }, async (_, n) => {
     const client = all.connect(n % 3);
-    for (let count = 1; count <= 25; ) {
+    for (let count = 1; count <= 25; count++) {
       const answer = String(await client.call(["EVAL", counting, "1", `k${n}`, `{k${n}}x`]));
-      if (!answer.startsWith("-TRYAGAIN")) assert.equal(answer, String(count++));
+      assert.equal(answer, String(count));
     }
   });
   await Promise.all([all.spreadOver(3), all.until(Promise.all(counters))]);

@@ -1,19 +1,23 @@
-/** With several shards, a script runs on the shard of its declared keys, and uses only its data. */
+/**
+ * With several shards, a script first runs on the shard of its declared keys. If it needs another,
+ * it is undone and runs in a transaction: see spread-script.ts.
+ */
 import { keySlot } from "../../../base/crc16.ts";
 import { isCronosError } from "../../../base/errors.ts";
 import { keyFromBytes } from "../../../base/key.ts";
 import type { Key } from "../../../base/key.ts";
 import { META } from "../../../cluster/slot-map.ts";
 import { RowsLocked } from "../../../shard/spread.ts";
+import { locksNeeded } from "../../../sharding/links/own-shard.ts";
 import { branchOf } from "../../../sharding/transactions/branch.ts";
 import type { RespClient, SentCommand } from "../command.ts";
 import { otherDatabases } from "../database-arguments.ts";
-import { quoted } from "../monitors.ts";
 import { TransactionError } from "../reply-error.ts";
 import { claimTopics } from "./claim-topics.ts";
 import { entriesOf, isWrite, keyArguments, placeOf } from "./places.ts";
 
-const SHOWN_BYTES_MAX = 200;
+/** Only the router sees it, as the reply to an EXEC. */
+export const onOtherShard = "CROSSSLOT Script needs data of another shard";
 
 /** The keys that the script was admitted with. */
 export interface Declared {
@@ -23,12 +27,16 @@ export interface Declared {
 
 /** Undoes a script, and the MULTI that it is in. */
 export class OnOtherShard extends TransactionError {
-  constructor(what: string) {
-    super(
-      `CROSSSLOT Script was rolled back: ${what} is on another shard. ` +
-        "A script runs on the shard of its declared keys: give all its keys the same {hash tag}",
-    );
+  constructor() {
+    super(onOtherShard);
   }
+}
+
+/** Whether the script would have succeeded on a database with one shard. */
+export function needsOtherShards(error: unknown): boolean {
+  if (error instanceof OnOtherShard || error instanceof RowsLocked) return true;
+  if (!isCronosError(error)) return false;
+  return error.details["isMoving"] === true || error.details["why"] === locksNeeded;
 }
 
 /**
@@ -40,7 +48,6 @@ export function rerunAfter(
   client: RespClient,
   last: SentCommand | undefined,
 ): RowsLocked["rerun"] | undefined {
-  if (client.session.isAtomic) return undefined;
   if (error instanceof RowsLocked) return error.rerun;
   const isAway = isCronosError(error) && error.details["isMoving"] === true;
   const coming = isAway && last !== undefined ? claimTopics(client, [last]) : undefined;
@@ -57,19 +64,18 @@ export function checkIsLocal(client: RespClient, command: SentCommand, declared:
   const need = { isWrite: isWrite(command), version: map.version };
   if (place === "keys") {
     const all = keyArguments(command);
-    const foreign = all.find((key) => map.ownerOf(keySlot(key)) !== own);
-    if (foreign) throw new OnOtherShard(`the key ${quoted(foreign.subarray(0, SHOWN_BYTES_MAX))}`);
+    if (all.some((key) => map.ownerOf(keySlot(key)) !== own)) throw new OnOtherShard();
     if (branch.isCalm(map.version)) return;
     const admitted = session.namespaceName === declared.namespace ? declared.keys : [];
     const databases = otherDatabases(command);
     branch.require({ ...need, keys: all.map(keyFromBytes), databases }, admitted);
   } else if (place === "map") {
-    if (map.ownerOfMap(session.namespace.id) !== own) throw new OnOtherShard("the ordered map");
+    if (map.isMoving || map.ownerOfMap(session.namespace.id) !== own) throw new OnOtherShard();
     branch.require({ ...need, keys: [], entries: entriesOf(command) }, []);
   } else if (place === "keyspace") {
-    if (map.shards.length > 1) throw new OnOtherShard(`data of ${command.spec.name.toUpperCase()}`);
+    if (map.shards.some((shard) => shard !== own)) throw new OnOtherShard();
     branch.require({ ...need, keys: undefined }, []);
   } else if (place === "meta" && own !== META) {
-    throw new OnOtherShard(`data of ${command.spec.name}`);
+    throw new OnOtherShard();
   }
 }

@@ -12,10 +12,11 @@ import { spreadWork } from "../../../sharding/keys/spread-work.ts";
 import type { SentCommand } from "../command.ts";
 import { otherDatabases } from "../database-arguments.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
+import { scriptCallOf } from "../scripts/evaluation.ts";
 import type { Parts } from "./parts.ts";
 import { isWrite, keyNames } from "./places.ts";
 import { hasNamespace, replyOf } from "./run-here.ts";
-import { OnOtherShard } from "./script-places.ts";
+import { spreadScript } from "./spread-script.ts";
 
 /** Writes the reply, when the transaction is over. */
 type Ending = (reply: ReplyWriter) => void;
@@ -36,15 +37,17 @@ export async function runSplit(
   command: SentCommand,
   reply: ReplyWriter,
 ): Promise<void> {
-  const { coordinator, client } = parts;
+  const { coordinator, client, found } = parts;
   const { spec, args } = command;
-  if (spec.group === "scripting") throw new OnOtherShard("one of its declared keys");
+  if (spec.group === "scripting") {
+    return reply.raw(await spreadScript(parts, scriptCallOf(client, spec.name, args)));
+  }
   const handle = (writer: ReplyWriter) => spec.handler(client, args, writer);
   const willFail = !hasNamespace(client) || (spec.name === "mset" && args.length % 2 !== 0);
   if (willFail) return handle(reply);
   const [split, plan] = [splits[spec.name], () => planOf(parts, command)];
   if (split !== undefined) return (await plan().atomically(() => split(parts, command)))(reply);
-  const bytes = await spreadWork(coordinator, { plan }, (work) => {
+  const bytes = await spreadWork(coordinator, { plan, found }, (work) => {
     return work.complete(keyNames(command), () => replyOf(client, handle) as Buffer);
   });
   return reply.raw(bytes);

@@ -40,6 +40,7 @@ export class SpreadExec {
   isOfData = true;
   /** It could not run as one operation, even if its keys are on this shard. */
   needsSteps = false;
+  hasScripts = false;
   readonly #parts: Parts;
   readonly #commands: readonly CountedCommand[];
   readonly #foreseen: ReadonlyMap<number, Foreseen>;
@@ -67,7 +68,10 @@ export class SpreadExec {
       if (place === "map") this.#addEntries(id, command);
       if (place === "keyspace")
         this.plan.addAll(routesItself(client) ? [parts.links.own] : undefined);
-      if (place === "meta") this.plan.addShard(META);
+      const isScript = place === "keys" && command.spec.group === "scripting";
+      const isOfMeta = isScript ? keyNames(command).length === 0 : place === "meta";
+      if (isOfMeta) this.plan.addShard(META);
+      this.hasScripts ||= isScript;
       const isData = place.startsWith("key") || place === "map" || place === "meta";
       this.plan.isWrite ||= isData && isWrite(command);
       this.isOfData &&= isData && assumed === undefined;

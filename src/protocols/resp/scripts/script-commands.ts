@@ -58,7 +58,7 @@ export class ScriptCommands implements ScriptHost {
     writer.version = version;
     writer.onError = this.#client.server.clients.stats.error;
     try {
-      this.#execute(this.#checked(words), writer);
+      this.#execute(this.checked(words), writer);
     } catch (error) {
       writer.rewind(0);
       if (!isCatchable(error)) throw error;
@@ -73,7 +73,16 @@ export class ScriptCommands implements ScriptHost {
     return accessDenial(this.#client, command.spec, command.args) === undefined;
   }
 
-  /** The only place where a script reaches data. */
+  /** The command, if it may run. Counts and logs nothing. */
+  permitted(words: readonly string[]): CountedCommand | undefined {
+    const command = this.#parse(words);
+    if (command === undefined) return undefined;
+    const { spec, args } = command;
+    const named = withSecondWord(spec, args);
+    if (!hasArity(named, words.length) || !isAllowedInScripts(named)) return undefined;
+    return accessDenial(this.#client, spec, args) === undefined ? command : undefined;
+  }
+
   #execute(command: CountedCommand, reply: ReplyWriter): void {
     this.lastCommand = command;
     checkIsLocal(this.#client, command, this.#declared);
@@ -100,7 +109,8 @@ export class ScriptCommands implements ScriptHost {
     return { name, spec, args, counts: clients.stats.of(named.name), isOfScript: true };
   }
 
-  #checked(words: readonly string[]): CountedCommand {
+  /** Throws the reply for a command that must not run. Counts it against the limits. */
+  checked(words: readonly string[]): CountedCommand {
     const command = this.#parse(words);
     if (command === undefined) throw new ReplyError("ERR Unknown Redis command called from script");
     try {
@@ -150,7 +160,7 @@ export function isAllowedInScripts({ name, group }: CommandSpec): boolean {
 }
 
 /** Whether the script gets it as an error reply. Limits and failures of the server undo it. */
-function isCatchable(error: unknown): boolean {
+export function isCatchable(error: unknown): boolean {
   if (isReply(error)) return !(error instanceof TransactionError);
   if (!isCronosError(error) || error.kind !== "request") return false;
   return error.code !== "TOO_LARGE";

@@ -1,0 +1,56 @@
+/**
+ * Whether the text of a script shows that it uses only its declared keys. Such a script need not
+ * wait for the commands of its pipeline that go to other shards, nor they for it. Atomicity does
+ * not depend on the answer.
+ */
+import { getOrCreate } from "../../../base/maps.ts";
+import { orUndefined } from "../../../base/or-undefined.ts";
+import type { Script } from "../../../engine/scripts/script.ts";
+import type { CommandLookup, RespClient, SentCommand } from "../command.ts";
+import { keyAt } from "../commands/arguments.ts";
+import { placeOf } from "./places.ts";
+
+const declared = String.raw`KEYS\[[\w +*-]{1,40}\]`;
+const commandCall = new RegExp(
+  String.raw`\bredis\.p?call\(\s*['"](\w+)['"]\s*(?:,\s*(${declared}|\w+)\s*)?([,)])`,
+  "g",
+);
+/** `local key = KEYS[1]` and `for i, key in ipairs(KEYS)`. */
+const keyVariable = new RegExp(
+  String.raw`\blocal (\w+) ?= ?${declared}(?!\s*(?:[.:[]|or\b|and\b))|, ?(\w+) in ipairs\(KEYS\)`,
+  "g",
+);
+/** Assignments, loop variables and parameters. */
+const binding =
+  /\b\w[\w ,]{0,200}=(?!=)|\bfor [\w ,]{1,200} in\b|\bfunction\b[^()]{0,200}\([\w\s,]*/g;
+/** Other ways to call a command, or to change KEYS. */
+const indirect = /\bredis\b(?!\.\w)|\.p?call\b|\bKEYS\[[^\]]{0,40}\]\s*=(?!=)|insert\(KEYS/;
+
+const known = new WeakMap<Script, boolean>();
+
+export function mayUseOtherKeys({ server, session }: RespClient, command: SentCommand): boolean {
+  const { spec, args } = command;
+  if (spec.group !== "scripting") return false;
+  const { scripts } = server.engine;
+  const script = spec.name.startsWith("evalsha")
+    ? orUndefined(() => scripts.find(session, keyAt(args, 0).toLowerCase()))
+    : orUndefined(() => scripts.compile(session, keyAt(args, 0)));
+  if (script === undefined) return true;
+  return !getOrCreate(known, script, () => isConfined(script.source, server.table));
+}
+
+export function isConfined(source: string, table: CommandLookup): boolean {
+  if (indirect.test(source.replaceAll(commandCall, " "))) return false;
+  const variables = new Set(Array.from(source.matchAll(keyVariable), ([, a, b]) => a ?? b));
+  for (const [names] of source.replaceAll(keyVariable, ";").matchAll(binding)) {
+    for (const name of names.split(/\W+/)) variables.delete(name);
+  }
+  return [...source.matchAll(commandCall)].every(([, name = "", first = "", next]) => {
+    const spec = table.find(Buffer.from(name));
+    if (spec === undefined) return false;
+    const place = placeOf({ spec, args: [] });
+    if (place === "here") return spec.subcommands === undefined;
+    const hasOneKey = next === ")" || (spec.keys?.last === 1 && spec.findKeys === undefined);
+    return place === "keys" && hasOneKey && (first.startsWith("KEYS[") || variables.has(first));
+  });
+}

@@ -1,0 +1,226 @@
+/**
+ * A script that uses several shards, as one transaction over them.
+ *
+ * Lua cannot wait, so the script is run again from its start whenever a command needs another
+ * process. Commands that are done are not repeated: their replies are replayed.
+ *
+ * Commands on keys run here, on fetched rows (spread-work.ts). After a miss the script goes on for
+ * a while with guessed replies, so that one fetch serves many commands. A command on other data, or
+ * on all keys, ends the run and is sent to its shards as in BEGIN … COMMIT.
+ */
+import { CronosError } from "../../../base/errors.ts";
+import { META } from "../../../cluster/slot-map.ts";
+import type { ScriptHost } from "../../../engine/scripts/redis-library.ts";
+import type { ScriptCall } from "../../../engine/scripts/scripts.ts";
+import type { Value } from "../../../lua/runtime/values.ts";
+import { KeyPlan } from "../../../sharding/keys/several-keys.ts";
+import { spreadWork, valueOf } from "../../../sharding/keys/spread-work.ts";
+import type { Outcome, SpreadWork } from "../../../sharding/keys/spread-work.ts";
+import { locksNeeded, voided } from "../../../sharding/links/own-shard.ts";
+import { notDone } from "../../../sharding/transactions/coordinator.ts";
+import type { CountedCommand } from "../command.ts";
+import { isReply, ReplyError, TransactionError } from "../reply-error.ts";
+import type { ReplyWriter, RespVersion } from "../reply-writer.ts";
+import { runCommand } from "../run-command.ts";
+import { writeResult } from "../scripts/evaluation.ts";
+import { replyToLua } from "../scripts/reply-to-lua.ts";
+import { isCatchable, ScriptCommands } from "../scripts/script-commands.ts";
+import { onKeyspace } from "./fan-out.ts";
+import type { Parts } from "./parts.ts";
+import { isWrite, keyNames, placeOf } from "./places.ts";
+import { firstError } from "./read-reply.ts";
+import { errorReply, hasNamespace, replyOf } from "./run-here.ts";
+
+const RUNS_MAX = 5_000;
+/** A run guesses so many commands, and twice those it has done: guessing costs linear time. */
+const GUESSES_MIN = 16;
+/** Replies of other shards that undo the script, as their errors do on one shard. */
+const fatalReply = /^(?:TRYAGAIN|NOT_COMMITTED|MISCONF|BUSY|OOM) /;
+const endOfRun = new Error("The script needs another process");
+
+/** Resolves with the reply. */
+export function spreadScript(parts: Parts, call: ScriptCall): Promise<Buffer> {
+  const { coordinator, client, found } = parts;
+  const seed = client.session.random.below(2 ** 31);
+  const plan = (): KeyPlan => {
+    const keys = new KeyPlan(coordinator);
+    keys.isWrite = !call.isReadOnly;
+    if (call.keys.length === 0) keys.addShard(META);
+    return keys.addKeys(coordinator.idOf(client.session.namespaceName) ?? 0, call.keys);
+  };
+  const run = (work: SpreadWork) => new SpreadScript(parts, work, call).complete(seed);
+  // After SELECT, its sessions on other shards are in another namespace.
+  return spreadWork(coordinator, { plan, found }, run).finally(() => parts.forwarder.context++);
+}
+
+class SpreadScript implements ScriptHost {
+  readonly #parts: Parts;
+  readonly #work: SpreadWork;
+  readonly #call: ScriptCall;
+  readonly #commands: ScriptCommands;
+  readonly #replies: Buffer[] = [];
+  /** The first command without a reply. It has passed the checks. */
+  #next: { readonly command: CountedCommand; readonly version: RespVersion } | undefined;
+  #position = 0;
+  #guessesLeft = 0;
+  /** Some writes are in the transaction, and can only be undone with it. */
+  #hasSent = false;
+
+  constructor(parts: Parts, work: SpreadWork, call: ScriptCall) {
+    this.#parts = parts;
+    this.#work = work;
+    this.#call = call;
+    this.#commands = new ScriptCommands(parts.client, call.keys, call.isReadOnly);
+  }
+
+  async complete(seed: number): Promise<Buffer> {
+    const { client, coordinator } = this.#parts;
+    const { session, server: { clock } } = client;
+    const { namespaceName } = session;
+    try {
+      if (hasNamespace(client)) this.#work.expect(this.#call.keys);
+      for (let [runs, spentMs] = [0, 0]; runs < RUNS_MAX; runs++) {
+        await (this.#work.isGuessing ? this.#work.fetch() : this.#sendNext());
+        const since = clock.monotonic();
+        const reply = this.#run(seed, spentMs);
+        if (reply !== undefined) return reply;
+        spentMs += clock.monotonic() - since;
+      }
+      const why = `it needed more than ${RUNS_MAX} round trips between shards`;
+      throw new CronosError("TOO_LARGE", `Script was stopped and rolled back: ${why}`);
+    } catch (error) {
+      if (this.#hasSent) coordinator.fail(notDone(error));
+      throw error;
+    } finally {
+      if (session.namespaceName !== namespaceName) session.enterNamespace(namespaceName);
+    }
+  }
+
+  call(words: readonly string[], version: RespVersion): Value {
+    const known = this.#replies[this.#position++];
+    if (known !== undefined) return replyToLua(known);
+    if (this.#work.isGuessing) return this.#guess(words, version);
+    try {
+      this.#next ??= { command: this.#commands.checked(words), version };
+    } catch (error) {
+      return replyToLua(this.#record({ error }));
+    }
+    const { command } = this.#next;
+    if (isSent(command)) throw endOfRun;
+    const outcome = this.#attempt(command, version);
+    return this.#work.isGuessing ? guessed(outcome) : replyToLua(this.#record(outcome));
+  }
+
+  mayCall(words: readonly string[]): boolean | undefined {
+    return this.#commands.mayCall(words);
+  }
+
+  /** Undefined: it must run again. */
+  #run(seed: number, spentMs: number): Buffer | undefined {
+    const { client } = this.#parts;
+    const { engine, clients } = client.server;
+    [this.#position, this.#guessesLeft] = [0, GUESSES_MIN];
+    const convert = (result: Value, version: RespVersion): Buffer => {
+      if (this.#next !== undefined) throw endOfRun;
+      return replyOf(client, (reply) => {
+        if (writeResult(result, reply, version)) clients.stats.of(this.#call.name).failed++;
+      }) as Buffer;
+    };
+    try {
+      return engine.scripts.call({ ...this.#call, host: this, seed, spentMs, convert });
+    } catch (error) {
+      if (error === endOfRun || this.#work.isGuessing) return undefined;
+      throw error;
+    }
+  }
+
+  #guess(words: readonly string[], version: RespVersion): Value {
+    const command = this.#commands.permitted(words);
+    if (this.#guessesLeft-- === 0 || command?.spec.name === "select") throw endOfRun;
+    if (command === undefined || placeOf(command) !== "keys") return false;
+    return guessed(this.#attempt(command, version));
+  }
+
+  #attempt(command: CountedCommand, version: RespVersion): Outcome<Buffer> {
+    const { client } = this.#parts;
+    const { spec, args } = command;
+    if (placeOf(command) === "keys" && hasNamespace(client)) this.#work.expect(keyNames(command));
+    return this.#work.attempt(() => {
+      const handle = (reply: ReplyWriter) => spec.handler(client, args, reply);
+      const reply = replyOf({ server: client.server, version }, handle);
+      if (!(reply instanceof Promise)) return reply;
+      reply.catch(() => undefined);
+      throw new TransactionError(`ERR ${spec.name} must not wait inside a script`);
+    });
+  }
+
+  /** Counts the next command, and keeps its reply. Throws errors that undo the script. */
+  #record(outcome: Outcome<Buffer>): Buffer {
+    const [{ client }, command] = [this.#parts, this.#next?.command];
+    let bytes: Buffer;
+    try {
+      const run = (): void => void valueOf(outcome);
+      if (command) void replyOf(client, (reply) => runCommand(client, { ...command, run }, reply));
+      bytes = valueOf(outcome);
+    } catch (error) {
+      if (!isCatchable(error) || (isReply(error) && fatalReply.test(error.message))) throw error;
+      bytes = errorReply(error);
+      client.server.clients.stats.error(bytes.toString("utf8", 1));
+    }
+    this.#next = undefined;
+    this.#guessesLeft += 2;
+    this.#work.rows.count(bytes.length);
+    this.#replies.push(bytes);
+    return bytes;
+  }
+
+  async #sendNext(): Promise<void> {
+    if (this.#next === undefined) return;
+    const { client, forwarder } = this.#parts;
+    const own = client.version;
+    client.version = this.#next.version;
+    forwarder.context++;
+    try {
+      const value = await this.#send(this.#next.command);
+      const text = firstError([value])?.toString("utf8", 1, value.length - 2);
+      this.#record(text === undefined ? { value } : { error: new ReplyError(text) });
+    } finally {
+      client.version = own;
+    }
+  }
+
+  async #send(command: CountedCommand): Promise<Buffer> {
+    const [parts, { found }] = [this.#parts, this.#work];
+    const { client, coordinator } = parts;
+    const place = placeOf(command);
+    const id = place === "map" ? coordinator.idOf(client.session.namespaceName) : undefined;
+    const isNewMap = id !== undefined && !found.maps.has(id);
+    const isNew = isNewMap || (place === "keyspace" && !found.usesAllKeys);
+    this.#hasSent = true;
+    found.usesAllKeys ||= place === "keyspace";
+    found.usesMeta ||= place === "meta";
+    if (id !== undefined) found.maps.add(id);
+    if (isNew && coordinator.isLocked) throw voided(locksNeeded);
+    if (place === "keyspace") {
+      await this.#work.flush();
+      const reply = Promise.resolve(replyOf(client, (own) => onKeyspace(parts, command, own)));
+      return reply.catch((error: unknown) => {
+        if (isCatchable(error) && coordinator.failure === undefined) return errorReply(error);
+        throw error;
+      });
+    }
+    const shard = place === "map" ? parts.ownerOfMap : META;
+    await coordinator.join(shard);
+    coordinator.use(shard, isWrite(command));
+    return parts.part(shard, command);
+  }
+}
+
+function isSent(command: CountedCommand): boolean {
+  const place = placeOf(command);
+  return place === "keyspace" || place === "map" || place === "meta";
+}
+
+function guessed(outcome: Outcome<Buffer>): Value {
+  return "value" in outcome ? replyToLua(outcome.value) : false;
+}

@@ -1,0 +1,52 @@
+/** One call of EVAL or its relatives, from the arguments to the reply. */
+import { countedField } from "../../../engine/scripts/redis-library.ts";
+import type { ScriptCall } from "../../../engine/scripts/scripts.ts";
+import { Table } from "../../../lua/runtime/values.ts";
+import type { Value } from "../../../lua/runtime/values.ts";
+import type { RespClient } from "../command.ts";
+import { integerAt, keyAt, keysFrom } from "../commands/arguments.ts";
+import { ReplyError } from "../reply-error.ts";
+import type { ReplyWriter, RespVersion } from "../reply-writer.ts";
+import { luaToReply } from "./lua-to-reply.ts";
+
+export function scriptCallOf(
+  client: RespClient,
+  name: string,
+  args: readonly Buffer[],
+): ScriptCall {
+  const { session, server: { engine: { scripts }, clients: { monitors } } } = client;
+  // MONITOR shows a script before its commands.
+  if (monitors.isOn) {
+    const shown = { name: Buffer.from(name), spec: { flags: [] }, args };
+    monitors.tell(client.remoteAddress, shown, session.namespaceName);
+  }
+  const count = integerAt(args, 1);
+  if (count < 0) throw new ReplyError("ERR Number of keys can't be negative");
+  if (count > args.length - 2) {
+    throw new ReplyError("ERR Number of keys can't be greater than number of args");
+  }
+  const script = name.startsWith("evalsha")
+    ? scripts.find(session, keyAt(args, 0).toLowerCase())
+    : scripts.compile(session, keyAt(args, 0));
+  if (script === undefined) throw new ReplyError("NOSCRIPT No matching script. Please use EVAL.");
+  const isReadOnlyForm = name.endsWith("_ro");
+  const isReadOnly = script.flags?.includes("no-writes") ?? isReadOnlyForm;
+  if (isReadOnlyForm && !isReadOnly) {
+    throw new ReplyError("ERR Can not execute a script with write flag using *_ro command.");
+  }
+  const keys = keysFrom(args, 2);
+  return { name, script, keys, args: keys.splice(count), isReadOnly };
+}
+
+/** Returns whether the result is an error. */
+export function writeResult(result: Value, reply: ReplyWriter, version: RespVersion): boolean {
+  const { onError } = reply;
+  const hasFailed = result instanceof Table && typeof result.get("err") === "string";
+  if (hasFailed && result.get(countedField) === true) reply.onError = undefined;
+  try {
+    luaToReply(result, { reply, version });
+  } finally {
+    reply.onError = onError;
+  }
+  return hasFailed;
+}
