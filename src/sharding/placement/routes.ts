@@ -16,6 +16,8 @@ const HOLD_MS_MAX = 2_000;
 /** How long a request that was routed by a newer map waits for that. */
 const BEHIND_MS_MAX = 10_000;
 
+export const outdatedMap = "Slots were reassigned to other shards: nothing was done, send it again";
+
 export class Routes {
   map: Placement;
   /** What new commands on keys must wait for. */
@@ -91,8 +93,7 @@ export class Routes {
   /** Throws UNAVAILABLE unless a request that was routed by this version may run. */
   check(version: number): void {
     if (version === this.map.version) return;
-    const text = "Slots were reassigned to other shards: nothing was done, send it again";
-    throw new CronosError("UNAVAILABLE", text, { details: { wasRun: false } });
+    throw new CronosError("UNAVAILABLE", outdatedMap, { details: { wasRun: false } });
   }
 
   #until(isSo: () => boolean, msMax: number): Promise<void> {

@@ -1,9 +1,12 @@
 /** What the commands that wait for keys share, on top of engine/keys/key-waiters.ts. */
 import { must } from "../../../base/assert.ts";
+import { keyFromBytes } from "../../../base/key.ts";
 import type { Key } from "../../../base/key.ts";
 import type { WaitRequest } from "../../../engine/keys/key-waiters.ts";
 import { parseLongDouble } from "../../../models/keys/long-double.ts";
+import { isAnswerLost } from "../../../sharding/transactions/coordinator.ts";
 import { checkAccess } from "../access.ts";
+import { keysOf } from "../command-keys.ts";
 import type { RespClient } from "../command.ts";
 import { ReplyError, unblockedError } from "../reply-error.ts";
 import { argumentAt, keyAt } from "./arguments.ts";
@@ -11,6 +14,22 @@ import { argumentAt, keyAt } from "./arguments.ts";
 export interface BlockingCommand<T> extends Omit<WaitRequest<T>, "space" | "heldBy"> {
   /** Writes the reply. Undefined: nothing came in time. */
   readonly answer: (result: T | undefined) => void;
+  /** False if its keys were tried in a transaction over several shards. */
+  readonly hasTriedHere?: boolean;
+}
+
+/** Set during deferWait(). */
+let deferred: BlockingCommand<unknown>[] | undefined;
+
+/** Runs a handler. If it would wait, it writes no reply, and the result is for startWait(). */
+export function deferWait(handle: () => void): BlockingCommand<unknown> | undefined {
+  deferred = [];
+  try {
+    handle();
+    return deferred[0];
+  } finally {
+    deferred = undefined;
+  }
 }
 
 /** Answers from the first key that has something; otherwise waits for one. */
@@ -36,7 +55,8 @@ export function firstResult<T>(
 
 /** In MULTI, scripts and BEGIN, blocking commands answer at once. */
 export function mayWait({ session, connection }: RespClient): boolean {
-  return !session.isAtomic && session.transaction === undefined && connection.isEnding !== true;
+  const isAlone = !session.isAtomic && session.transaction === undefined;
+  return (isAlone || deferred !== undefined) && connection.isEnding !== true;
 }
 
 /** For a command that has just found nothing on the tip. */
@@ -46,20 +66,36 @@ export function waitForKeys<T>(
   command: BlockingCommand<T>,
 ): void | Promise<void> {
   if (!mayWait(client)) return command.answer(undefined);
-  const { session, server } = client;
+  if (deferred === undefined) return startWait(client, args, command);
+  return void deferred.push(command as BlockingCommand<unknown>);
+}
+
+export function startWait<T>(
+  client: RespClient,
+  args: readonly Buffer[],
+  command: BlockingCommand<T>,
+): Promise<void> {
+  const { session, server, router } = client;
   const spec = must(client.lastCommand);
-  const wait = session.waiters.wait({
+  const isWrite = spec.flags.includes("write");
+  const request: WaitRequest<T> = {
     ...command,
     space: () => session.keys().space,
-    heldBy: () => server.clients.pause.holds(spec.flags.includes("write")),
+    heldBy: () => server.clients.pause.holds(isWrite),
     attempt: (key) => {
       checkAccess(client, spec, args);
       session.seeNewest();
       const result = command.attempt(key);
-      if (result !== undefined) client.cancelWait = undefined;
+      // An attempt in a transaction over several shards is not committed yet.
+      if (result !== undefined && !session.isAtomic) client.cancelWait = undefined;
       return result;
     },
-  });
+  };
+  const { keys, hasTriedHere = true } = command;
+  const otherKeys = keysOf(spec, args).slice(keys.length).map(keyFromBytes);
+  const wait =
+    router?.waits.wait(request, { session, otherKeys, isWrite, hasTriedHere }) ??
+    session.waiters.wait(request);
   let isRefused = false;
   client.cancelWait = (why) => {
     isRefused = why === "error";
@@ -69,8 +105,12 @@ export function waitForKeys<T>(
   return wait.result
     .finally(() => (client.cancelWait = undefined))
     .then((result) => {
-      if (isRefused) throw unblockedError();
+      if (isRefused && result === undefined) throw unblockedError();
       command.answer(result);
+    })
+    .catch((error: unknown) => {
+      if (isWrite && isAnswerLost(error)) client.connection.destroy();
+      throw error;
     });
 }
 

@@ -6,13 +6,14 @@
  * on other data. Any other change of places waits until all before it is answered. So does a
  * change of shards before or after a script that may use undeclared keys.
  */
-import { isCronosError } from "../../../base/errors.ts";
+import { CronosError, isCronosError } from "../../../base/errors.ts";
 import { META } from "../../../cluster/slot-map.ts";
 import { isAnswerLost } from "../../../sharding/transactions/coordinator.ts";
 import type { Transactions } from "../../../engine/sessions/session.ts";
 import type { ScriptCall } from "../../../engine/scripts/scripts.ts";
 import { FoundLocks } from "../../../sharding/keys/found-locks.ts";
 import type { SpreadWaits } from "../../../sharding/keys/spread-waits.ts";
+import { outdatedMap } from "../../../sharding/placement/routes.ts";
 import { namespacesChanged } from "../../../sharding/links/own-shard.ts";
 import type { CommandRouter, CountedCommand, RespClient, SentCommand } from "../command.ts";
 import { transactionRole } from "../in-transaction.ts";
@@ -31,6 +32,7 @@ import { checkSlots, routesItself } from "./redirects.ts";
 import { admitted, isCalm } from "./run-here.ts";
 import { OnOtherShard, onOtherShard } from "./script-places.ts";
 import { runSplit } from "./split-commands.ts";
+import { runBlocking } from "./spread-blocking.ts";
 import { SpreadExec } from "./spread-exec.ts";
 import { spreadScript } from "./spread-script.ts";
 import { Watches } from "./watches.ts";
@@ -47,6 +49,7 @@ const subscribing = /^(?:EVENT\.SUBSCRIBE|SERIES\.STREAM)$/;
 const multi = { name: Buffer.from("multi"), args: [] };
 const exec = { name: Buffer.from("exec"), args: [] };
 const otherShardReply = Buffer.from(`-${onOtherShard}\r\n`);
+const outdatedReply = Buffer.from(`-TRYAGAIN ${outdatedMap}\r\n`);
 
 export class Router implements CommandRouter {
   readonly #client: RespClient;
@@ -151,6 +154,8 @@ export class Router implements CommandRouter {
     const shard = parts.ownerOf(command);
     const idle = this.#inOrder(shard, command);
     if (idle !== undefined) return this.#unlessGone(idle).then(() => this.run(command, reply));
+    const mayWait = command.spec.flags.includes("blocking") && !parts.coordinator.isOpen;
+    if (mayWait) return this.#blocking(shard, command, reply);
     if (shard !== SEVERAL) return this.#onShard(shard, command, reply);
     return this.#routed(() => this.#spread(command, reply, runSplit));
   }
@@ -162,6 +167,19 @@ export class Router implements CommandRouter {
     this.#awaitsScript &&= !forwarder.isIdle;
     this.#awaitsScript ||= mayUseOtherKeys(this.#client, command);
     return this.#awaitsScript ? forwarder.idleBeside(shard) : undefined;
+  }
+
+  /** A change of the map does not wait for it, so it may have to be routed again. */
+  #blocking(shard: number, command: CountedCommand, reply: ReplyWriter): Done {
+    if (shard === SEVERAL) return this.#spread(command, reply, runBlocking);
+    const [{ routes }, made] = [this.#host.shards, this.#made];
+    const { version } = routes.map;
+    return this.#onShard(shard, command, reply)?.catch(async (error: unknown) => {
+      if (!isCronosError(error) || error.message !== outdatedMap) throw error;
+      await routes.reached(version + 1);
+      if (this.#made !== made || routes.map.version === version) throw error;
+      return this.run(command, reply);
+    });
   }
 
   #onShard(shard: number, command: CountedCommand, reply: ReplyWriter): Done {
@@ -212,6 +230,7 @@ export class Router implements CommandRouter {
       const asked = forwarder.ask(shard, command, "commands");
       if (isBlocking && client.connection.isEnding === true) guest.cancel("timeout");
       const answer = await this.#orClose(asked, isWrite(command));
+      if (answer.equals(outdatedReply)) throw new CronosError("UNAVAILABLE", outdatedMap);
       reply.raw(answer);
       if (isBlocking) client.connection.whenSent((isSent) => isSent && guest.sent());
     } finally {

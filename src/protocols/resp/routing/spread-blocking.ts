@@ -1,0 +1,44 @@
+/** A blocking command whose keys are on several shards, outside of transactions. */
+import { must } from "../../../base/assert.ts";
+import { spreadWork } from "../../../sharding/keys/spread-work.ts";
+import type { SpreadWork } from "../../../sharding/keys/spread-work.ts";
+import type { WaitEnd } from "../../clients.ts";
+import type { SentCommand } from "../command.ts";
+import { deferWait, startWait } from "../commands/blocking.ts";
+import { ReplyError } from "../reply-error.ts";
+import type { ReplyWriter } from "../reply-writer.ts";
+import type { Parts } from "./parts.ts";
+import { keyNames } from "./places.ts";
+import { hasNamespace, writerFor } from "./run-here.ts";
+import { planOf } from "./split-commands.ts";
+
+/** Tries all keys in one transaction. Only that holds up a change of the map; the wait does not. */
+export async function runBlocking(
+  parts: Parts,
+  command: SentCommand,
+  reply: ReplyWriter,
+): Promise<void> {
+  const { client, coordinator, shards } = parts;
+  const { spec, args } = command;
+  if (!hasNamespace(client)) return spec.handler(client, args, reply);
+  const writer = writerFor(client);
+  const ended: { why?: WaitEnd } = {};
+  const handle = () => {
+    if (ended.why === "gone") throw new ReplyError("ERR Connection is closed");
+    writer.rewind(0);
+    return deferWait(() => void spec.handler(client, args, writer));
+  };
+  const plan = () => planOf(parts, command);
+  const run = (work: SpreadWork) => work.complete(keyNames(command), handle);
+  client.cancelWait = (why) => (ended.why = why);
+  const deferred = await shards.routes
+    .pass(() => spreadWork(coordinator, { plan }, run))
+    .finally(() => (client.cancelWait = undefined));
+  if (deferred !== undefined) {
+    writer.take();
+    const answered = startWait(client, args, { ...deferred, hasTriedHere: false });
+    if (ended.why !== undefined) client.cancelWait(ended.why);
+    await answered;
+  }
+  reply.raw(must(writer.take()));
+}
