@@ -1,7 +1,7 @@
 /**
- * The clients of bank.ts and map-bank.ts, while processes are killed, paused and cut off and the
- * slots are spread anew. In the end each key and each ordered map is on its owner alone, and no
- * lock or row of a transaction is left.
+ * The clients of bank.ts, map-bank.ts and couriers.ts, while processes are killed, paused and cut
+ * off and the slots are spread anew. In the end each key and each ordered map is on its owner
+ * alone, and no lock or row of a transaction is left.
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -13,11 +13,13 @@ import { createMaps } from "../support/sharded-maps.ts";
 import { SimulatedShards } from "../support/simulated-shards.ts";
 import { replayable, rounds, seeds } from "../support/torture.ts";
 import { Bank, checkBooks } from "./bank.ts";
+import { Couriers } from "./couriers.ts";
 import { checkMapBooks, MapBank } from "./map-bank.ts";
 import { ShardFaults } from "./shard-faults.ts";
 
 const SHARDS = 4;
 const CLIENTS = 6;
+const COURIERS = 3;
 const MAP_CLIENTS = 2;
 /** Entries that nobody changes: a map moves in several pieces. */
 const STILL_ENTRIES = 1_500;
@@ -52,17 +54,21 @@ for (const seed of seeds(3, 100)) {
       const keys = Array.from({ length: STILL_ENTRIES }, (_, n) => `still:${n}`);
       await all.until(Promise.all(keys.map((key) => still.set(key, key))));
       const [bank, maps, faults] = [new Bank(all), new MapBank(all), new ShardFaults(all)];
+      const couriers = new Couriers(all);
+      await couriers.fill();
       const working = Promise.all([
+        ...Array.from({ length: COURIERS }, () => couriers.work()),
         ...Array.from({ length: CLIENTS }, () => bank.work()),
         ...Array.from({ length: MAP_CLIENTS }, () => maps.work()),
       ]);
       working.catch(() => (bank.isOver = true));
       while (faults.counts.kills < rounds(34, 100) && !bank.isOver) await faults.disturb();
-      bank.isOver = maps.isOver = true;
+      bank.isOver = maps.isOver = couriers.isOver = true;
       await all.until(working);
       await faults.rest();
       await checkBooks(all, bank);
       await checkMapBooks(all, maps);
+      assert.ok(couriers.audits > 0 && (await all.until(couriers.audit(all.connect(0)))));
       const left = all.engine(0).zmap("m3").range({ begin: "still:", limit: 2 * STILL_ENTRIES });
       assert.equal((await all.until(left)).length, STILL_ENTRIES);
       await checkShards(all);

@@ -4,6 +4,8 @@ import { test } from "node:test";
 import { PipeClient } from "../../../../test/support/pipe-client.ts";
 import { randomRedisCommand, RandomWords } from "../../../../test/support/random-redis-commands.ts";
 import { memoryEngine } from "../../../../test/support/memory-engine.ts";
+import { randomCollectionCommand } from "../../../../test/support/random-collection-commands.ts";
+import { randomScript } from "../../../../test/support/random-collection-commands.ts";
 import { randomMapCommand } from "../../../../test/support/random-map-commands.ts";
 import { createMaps, mapNamespaces } from "../../../../test/support/sharded-maps.ts";
 import { SimulatedShards } from "../../../../test/support/simulated-shards.ts";
@@ -50,6 +52,17 @@ function changingTree(words: RandomWords, round: number, draw: () => readonly st
   return [...before, ["DISCARD"], ["MULTI"], ...queue, ["EXEC"], ...reads, use, ...reads];
 }
 
+function plainCommand(words: RandomWords): readonly string[] {
+  const kinds = [randomMapCommand, randomRedisCommand, randomRedisCommand, randomCollectionCommand];
+  const command = words.of(kinds)(words);
+  return unsteady.test(command[0] ?? "") ? plainCommand(words) : command;
+}
+
+function randomCommand(words: RandomWords): readonly string[] {
+  if (words.below(20) > 0) return plainCommand(words);
+  return randomScript(words, () => words.of([plainCommand, randomCollectionCommand])(words));
+}
+
 for (const seed of seeds(1, 20)) {
   test(`Router answers as one shard does, seed ${seed}`, async (t) => {
     const all = await SimulatedShards.start(t, { count: 3, seed });
@@ -60,12 +73,12 @@ for (const seed of seeds(1, 20)) {
     const words = new RandomWords(new SeededRandom(seed));
     await replayable(seed, async () => {
       for (let round = 0; round < rounds(120, 1_000); round++) {
-        const draw = () => (words.below(3) === 0 ? randomMapCommand : randomRedisCommand)(words);
+        const draw = () => randomCommand(words);
         const drawn = [...Array.from({ length: 70 }, draw), ...changingTree(words, round, draw)];
         const isMoving = round % 4 === 3;
         // A change of the map counts as one of the keys that are watched.
         const left = isMoving ? /^WATCH$/i : /^$/;
-        const steady = drawn.filter(([name = ""]) => !unsteady.test(name) && !left.test(name));
+        const steady = drawn.filter(([name = ""]) => !left.test(name));
         const ends = [["DISCARD"], ["UNWATCH"], ["NAMESPACE", "USE", "global"]];
         const commands = [["HELLO", String(2 + (round % 2))], ...steady, ...ends];
         const spread = isMoving ? all.shards(0).spreadOver(1 + words.below(3)) : undefined;
