@@ -118,6 +118,8 @@ export interface CommandSpec {
   readonly itemArguments?: number;
   /** For commands whose keys are not at fixed places: indexes of the keys in `args`. */
   readonly findKeys?: (args: readonly Buffer[]) => readonly number[];
+  /** Whether it reads keys that its arguments do not name. */
+  readonly readsOtherKeys?: (args: readonly Buffer[]) => boolean;
   /** How COMMAND describes the keys of findKeys() that `keys` does not cover. */
   readonly keySearch?: KeySearch;
   /** The numbered database in which it also uses its keys. Throws for invalid arguments. */

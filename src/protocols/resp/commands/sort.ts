@@ -5,7 +5,6 @@ import { binary } from "../../../engine/auth/binary.ts";
 import { categoriesByName } from "../../../engine/operations/redis-categories.ts";
 import { sortKey, storeSort } from "../../../models/keys/sort.ts";
 import type { SortRequest } from "../../../models/keys/sort.ts";
-import { branchOf } from "../../../sharding/transactions/branch.ts";
 import type { CommandHandler, RespClient } from "../command.ts";
 import { ReplyError, syntaxError } from "../reply-error.ts";
 import { family, firstKey, integerAt, keyAt, readSlow, wordAt, writeSlow } from "./arguments.ts";
@@ -23,12 +22,14 @@ export const sortCommands = family({ group: "generic", arity: -2, keys: firstKey
       const store = optionsIn(args).findLast(({ word }) => word === "STORE");
       return store === undefined ? [0] : [0, store.at];
     },
+    readsOtherKeys: hasPatterns,
     run: sortAs("sort"),
   },
   sort_ro: {
     flags: [...readSlow, "movablekeys"],
     since: "7.0.0",
     summary: "Returns the sorted elements of a list, set or sorted set",
+    readsOtherKeys: hasPatterns,
     run: sortAs("sort_ro"),
   },
 });
@@ -43,6 +44,12 @@ function optionsIn(args: readonly Buffer[]) {
     at = end;
   }
   return options;
+}
+
+function hasPatterns(args: readonly Buffer[]): boolean {
+  return optionsIn(args).some(({ word, at }) => {
+    return (word === "BY" || word === "GET") && keyAt(args, at).includes("*");
+  });
 }
 
 function sortAs(command: string): CommandHandler {
@@ -89,12 +96,10 @@ function parse(client: RespClient, command: string, args: readonly Buffer[]) {
   return { request, store };
 }
 
-/** Every key that a pattern can name must be readable, and on this shard. */
-function whyDenied({ account, session, server }: RespClient, command: string, pattern: string) {
+/** Every key that a pattern can name must be readable. */
+function whyDenied({ account, session }: RespClient, command: string, pattern: string) {
   const star = pattern.indexOf("*");
   if (star < 0) return undefined;
-  const map = server.engine.shards && branchOf(session).place.map;
-  if (map !== undefined && (map.shards.length > 1 || map.isMoving)) return "in Cluster mode";
   const begin = pattern.slice(0, star);
   const denial = account.access.denial({
     command,

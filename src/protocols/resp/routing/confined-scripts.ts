@@ -47,7 +47,7 @@ export function isConfined(source: string, table: CommandLookup): boolean {
   }
   return [...source.matchAll(commandCall)].every(([, name = "", first = "", next]) => {
     const spec = table.find(Buffer.from(name));
-    if (spec === undefined) return false;
+    if (spec === undefined || spec.readsOtherKeys !== undefined) return false;
     const place = placeOf({ spec, args: [] });
     if (place === "here") return spec.subcommands === undefined;
     const hasOneKey = next === ")" || (spec.keys?.last === 1 && spec.findKeys === undefined);

@@ -54,6 +54,7 @@ export class Parts implements Here {
       spec: { keys, findKeys },
       args,
     } = command;
+    if (command.spec.readsOtherKeys?.(args) === true) return SEVERAL;
     const isFirstOnly = keys?.first === 1 && keys.last === 1 && findKeys === undefined;
     if (isFirstOnly) return map.ownerOf(keySlot(args[0] as Buffer));
     // It may need locks or shards that only the coordinator of the transaction can add.

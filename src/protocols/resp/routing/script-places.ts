@@ -63,6 +63,7 @@ export function checkIsLocal(client: RespClient, command: SentCommand, declared:
   const place = placeOf(command);
   const need = { isWrite: isWrite(command), version: map.version };
   if (place === "keys") {
+    if (command.spec.readsOtherKeys?.(command.args) === true) throw new OnOtherShard();
     const all = keyArguments(command);
     if (all.some((key) => map.ownerOf(keySlot(key)) !== own)) throw new OnOtherShard();
     if (branch.isCalm(map.version)) return;

@@ -74,9 +74,9 @@ export class SpreadExec {
       this.hasScripts ||= isScript;
       const isData = place.startsWith("key") || place === "map" || place === "meta";
       this.plan.isWrite ||= isData && isWrite(command);
-      this.isOfData &&= isData && assumed === undefined;
-      this.needsSteps ||=
-        isUse(command) || assumed !== undefined || place === "all" || place === "shared";
+      const isStep = assumed !== undefined || command.spec.readsOtherKeys?.(command.args) === true;
+      this.isOfData &&= isData && !isStep;
+      this.needsSteps ||= isUse(command) || isStep || place === "all" || place === "shared";
     }
   }
 
