@@ -167,6 +167,17 @@ export type { Flow, StepRun, WaitOptions } from "./jobs/workflows/flow-api.ts";
 export { StepError } from "./jobs/workflows/step-error.ts";
 export type { RetentionOptions, RetentionResult } from "./engine/events/retention-api.ts";
 export type {
+  KeyWaitOptions,
+  ListScope,
+  ScoreBounds,
+  SetPageOptions,
+  SetScope,
+  SortedAddOptions,
+  SortedEntry,
+  SortedRangeOptions,
+  SortedScope,
+} from "./engine/keys/collections-api.ts";
+export type {
   HashEntry,
   HashScope,
   KeyOperations,

@@ -54,6 +54,8 @@ const bannedInSource: readonly BannedWord[] = [
  * "/" at the end), and what tests them.
  */
 const untested: Readonly<Record<string, string>> = {
+  "src/engine/keys/collection-scopes.ts": "test/contracts/collections.test.ts",
+  "src/engine/keys/key-waits.ts": "test/contracts/collections.test.ts",
   "src/models/keys/header.ts": "every test of the keys model",
   "src/models/keys/key-types.ts": "collection.test.ts",
   "src/models/keys/sets/": "sets.test.ts",

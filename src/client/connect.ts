@@ -22,7 +22,7 @@ import { RemoteAcks } from "./remote-acks.ts";
 import { ConnectionWarnings } from "./connection-warnings.ts";
 import type { Credentials } from "./credentials.ts";
 import { RemoteCalls } from "./remote-calls.ts";
-import { homeNamespace, remoteNamespace, remoteNamespaces } from "./remote-data.ts";
+import { homeNamespace, remoteNamespace, remoteNamespaces, remoteWaits } from "./remote-data.ts";
 import { RemoteDocuments } from "./remote-documents.ts";
 import type { OpenWatches } from "./remote-documents.ts";
 import { remoteEvents } from "./remote-events.ts";
@@ -193,7 +193,7 @@ export async function connect(
     return <T extends object>(bucket: string): BucketApi<T> => bucketApi<T>(source, bucket);
   };
   const namespace = (name: string): CoreNamespace => ({
-    ...remoteNamespace(calls, name),
+    ...remoteNamespace(calls, name, remoteWaits(calls, clock)),
     events: eventsOver(calls.inNamespace(name)),
     bucket: bucketsOver(name),
   });
@@ -213,7 +213,7 @@ export async function connect(
   const members = checkedMembers({
     clock: new MachineClock(clock),
     events: eventsOver(calls),
-    keys: remoteNamespace(calls, homeNamespace).keys,
+    keys: remoteNamespace(calls, homeNamespace, remoteWaits(calls, clock)).keys,
     namespaces: remoteNamespaces(calls),
     namespace,
     bucket: bucketsOver(homeNamespace),

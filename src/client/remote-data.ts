@@ -3,6 +3,9 @@
  * process. Each call is one request that names the operation, a row of
  * engine/operations/key-operations.ts.
  */
+import { keyToBytes } from "../base/key.ts";
+import { withWaiting } from "../engine/keys/key-waits.ts";
+import type { KeyWaits, WaitingTarget } from "../engine/keys/key-waits.ts";
 import type { KeyScanOptions, KeysApi } from "../engine/keys/keys-api.ts";
 import type { NamespacesApi } from "../engine/keys/namespaces-api.ts";
 import type { Namespace } from "../engine/library/database-api.ts";
@@ -14,6 +17,7 @@ import {
 } from "../engine/operations/key-operations.ts";
 import { implement } from "../engine/operations/operation.ts";
 import type { Arguments, Operation, Run } from "../engine/operations/operation.ts";
+import type { Clock } from "../ports/clock.ts";
 import { decodeData, encodeData } from "../protocols/grpc/messages/data-values.ts";
 import type { DataValue } from "../protocols/grpc/messages/data-values.ts";
 import type { DataValueMessage } from "../protocols/grpc/messages/messages.ts";
@@ -26,18 +30,36 @@ type Calls = Pick<RemoteCalls, "call"> & Partial<Pick<RemoteCalls, "retryMs">>;
 /** Stands for the user's home namespace, which is "global" unless a rule changes it. */
 export const homeNamespace = "";
 
-export interface RemotePlace {
+export interface RemotePlace extends WaitingTarget {
   readonly calls: Calls;
-  readonly namespace: string;
 }
 
 /** Keys and the ordered map of a namespace of the server. */
 export function remoteNamespace(
   calls: Calls,
   name: string,
+  waits?: KeyWaits,
 ): Pick<Namespace, "name" | "keys" | "zmap"> {
-  const place = { calls, namespace: name };
+  const place = { calls, namespace: name, waits };
   return { name, keys: remoteKeys(place), zmap: remoteZMap(place) };
+}
+
+/** A wait changes nothing, so it is repeated after a lost connection, like a read. */
+export function remoteWaits(calls: RemoteCalls, clock: Clock): KeyWaits {
+  const until: KeyWaits["until"] = async (awaited) => {
+    const { namespace, operation, key, timeoutMs } = awaited;
+    const args = [keyToBytes(key), { waitMs: timeoutMs }].map(encodeData);
+    const request = { operation: `keys.${operation}`, namespace, arguments: args };
+    const { signal, end } = calls.beginWait(awaited.signal);
+    try {
+      const options = { signal, isRepeatable: true, mayBlock: true };
+      await calls.call("DataService", "Call", request, options);
+    } finally {
+      end();
+      signal.throwIfAborted();
+    }
+  };
+  return { clock, until };
 }
 
 /** The tree of namespaces of the server. */
@@ -64,7 +86,7 @@ async function call({ calls, namespace }: RemotePlace, operation: string, args: 
 const remoteKeys = implement<KeysApi, RemotePlace>(keyOperations, (name, operation) => {
   if (name === "scan") return (place, [options = {}]) => scan(place, options as KeyScanOptions);
   const run = remoteCall(`keys.${name}`, operation);
-  if (name !== "set") return run;
+  if (name !== "set") return withWaiting(name, run);
   // Undefined fields are not sent, but the embedded database returns this one.
   return async (place, args) => ({ old: undefined, ...((await run(place, args)) as object) });
 });

@@ -41,7 +41,7 @@ import { checkEvent, eventsScope } from "./events/events-scope.ts";
 import { EventsService } from "./events/events-service.ts";
 import { FireLag } from "./events/fire-lag.ts";
 import type { EngineStats, StatsSource } from "./common/metrics.ts";
-import { namespaceKeys } from "./library/namespace-keys.ts";
+import { localWaits, namespaceKeys } from "./library/namespace-keys.ts";
 import type { KeysApi } from "./keys/keys-api.ts";
 import { KeysShared } from "./keys/keys-shared.ts";
 import { KeyspaceEvents } from "./keys/keyspace-events.ts";
@@ -545,7 +545,9 @@ export class Engine implements EmbeddedDatabase, StatsSource {
 
   #keysOf(namespace: string): KeysApi {
     this.#transactor.checkOutside();
-    return this.shards?.keysOf(namespace) ?? namespaceKeys({ namespace, ...this.#keyParts });
+    if (this.shards !== undefined) return this.shards.keysOf(namespace);
+    const parts = this.#keyParts;
+    return namespaceKeys({ namespace, waits: localWaits(this.#shard, parts), ...parts });
   }
 
   async stats(): Promise<EngineStats> {

@@ -12,6 +12,8 @@ import type { Random } from "../ports/random.ts";
 import { within } from "../ports/sleep.ts";
 import { SpreadTopics } from "./topics/spread-topics.ts";
 import type { EventParts } from "./topics/topic-parts.ts";
+import { endOf } from "../engine/keys/key-waits.ts";
+import type { KeyWaits } from "../engine/keys/key-waits.ts";
 import type { KeysApi } from "../engine/keys/keys-api.ts";
 import type { KeyspaceEvents } from "../engine/keys/keyspace-events.ts";
 import type { PubSub } from "../engine/keys/pubsub.ts";
@@ -222,8 +224,16 @@ export class Shards implements OtherShards {
 
   /** The library's keys, each call by itself. */
   keysOf(namespace: string): KeysApi {
-    return routedKeys(this.#alone, namespace);
+    return routedKeys(this.#alone, namespace, { clock: this.#own.clock, until: this.#untilKey });
   }
+
+  readonly #untilKey: KeyWaits["until"] = ({ namespace, key, type, timeoutMs, signal }) => {
+    const session = this.#own.openSession();
+    session.enterNamespace(namespace);
+    const awaited = { space: () => session.keys().space, keys: [key], type, timeoutMs };
+    const caller = { session, otherKeys: [], isWrite: false, hasTriedHere: false };
+    return endOf(this.waits.wait({ ...awaited, attempt: () => true }, caller), signal);
+  };
 
   zmapOf(namespace: string, run = this.#alone): ZMapApi {
     const apart = () => this.routes.pass(async () => this.coordinate(this.#own.openSession()));

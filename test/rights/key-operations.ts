@@ -134,6 +134,10 @@ const lists: readonly Operation[] = [
     does: "read a list",
     needs: "@read, reads the key",
     resp: ["LINDEX {list} 0", "LRANGE {list} 0 -1", "LPOS {list} a"],
+    data: [
+      ["keys.list.at", "{list}", 0],
+      ["keys.list.range", "{list}"],
+    ],
   },
   {
     does: "change a list",
@@ -147,6 +151,13 @@ const lists: readonly Operation[] = [
       "LINSERT {list} AFTER a new",
       "LREM {list} 1 a",
       "LTRIM {list} 1 -1",
+    ],
+    data: [
+      ["keys.list.push", "{list}", "new"],
+      ["keys.list.unshift", "{list}", "new"],
+      ["keys.list.set", "{list}", 0, "new"],
+      ["keys.list.trim", "{list}", 0, -1],
+      ["keys.list.remove", "{list}", "a"],
     ],
   },
   {
@@ -163,6 +174,12 @@ const lists: readonly Operation[] = [
       "BLMPOP 0.001 1 {list} LEFT",
       "BLMOVE {list} {list} LEFT RIGHT 0.001",
       "BRPOPLPUSH {list} {list} 0.001",
+    ],
+    data: [
+      ["keys.list.pop", "{list}"],
+      ["keys.list.shift", "{list}"],
+      ["keys.list.take", "{list}"],
+      ["keys.list.wait", "{list}", { waitMs: 1 }],
     ],
   },
 ];
@@ -239,6 +256,10 @@ const anyKeys: readonly Operation[] = [
     data: [
       ["keys.exists", "{key}", "{hash}"],
       ["keys.type", "{key}"],
+      ["keys.list.length", "{list}"],
+      ["keys.sets.has", "{set}", "a"],
+      ["keys.sets.size", "{set}"],
+      ["keys.sorted.size", "{zset}"],
     ],
   },
   {

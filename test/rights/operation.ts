@@ -36,6 +36,7 @@ export interface Operation {
 }
 
 export type DataArgument =
+  | readonly DataArgument[]
   | undefined
   | string
   | number

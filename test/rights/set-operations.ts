@@ -33,6 +33,13 @@ export const setOperations: readonly Operation[] = [
       "ZDIFF 1 {zset}",
       "ZINTERCARD 1 {zset}",
     ],
+    data: [
+      ["keys.sets.members", "{set}"],
+      ["keys.sorted.score", "{zset}", "a"],
+      ["keys.sorted.rank", "{zset}", "a"],
+      ["keys.sorted.count", "{zset}", { gt: 0 }],
+      ["keys.sorted.range", "{zset}"],
+    ],
   },
   {
     does: "change a set or sorted set",
@@ -45,6 +52,15 @@ export const setOperations: readonly Operation[] = [
       "ZREMRANGEBYRANK {zset} 0 0",
       "ZREMRANGEBYSCORE {zset} 0 1",
       "ZREMRANGEBYLEX {zset} - +",
+    ],
+    data: [
+      ["keys.sets.add", "{set}", "new"],
+      ["keys.sets.delete", "{set}", "a"],
+      ["keys.sorted.add", "{zset}", { member: "new", score: 3 }],
+      ["keys.sorted.addMany", "{zset}", [{ member: "new", score: 3 }]],
+      ["keys.sorted.delete", "{zset}", "a"],
+      ["keys.sorted.deleteByScore", "{zset}", { lt: 2 }],
+      ["keys.sorted.deleteByRank", "{zset}", 0, 0],
     ],
   },
   {
@@ -67,6 +83,13 @@ export const setOperations: readonly Operation[] = [
       "ZUNIONSTORE {zset} 1 {zset}",
       "ZINTERSTORE {zset} 1 {zset}",
       "ZDIFFSTORE {zset} 1 {zset}",
+    ],
+    data: [
+      ["keys.sorted.increment", "{zset}", "a"],
+      ["keys.sorted.popMin", "{zset}"],
+      ["keys.sorted.popMax", "{zset}"],
+      ["keys.sorted.take", "{zset}"],
+      ["keys.sorted.wait", "{zset}", { waitMs: 1 }],
     ],
   },
 ];

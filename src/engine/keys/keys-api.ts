@@ -1,7 +1,8 @@
 /**
- * Redis keys for users of the library: strings and hashes with expiry, one keyspace in each
- * namespace, the same that RESP clients see. Text that is given for bytes is UTF-8.
+ * Redis keys for users of the library: one keyspace in each namespace,
+ * the same that RESP clients see. Text that is given for bytes is UTF-8.
  */
+import type { ListScope, SetScope, SortedScope } from "./collections-api.ts";
 import type { Bytes, Promised, Value } from "./zmap-api.ts";
 
 /** Conditions and expiry of set(). */
@@ -78,6 +79,9 @@ export interface KeyOperations {
   /** Returns the type of a key, or undefined if the key does not exist. */
   type(key: Bytes): "string" | "hash" | "list" | "set" | "zset" | "stream" | undefined;
   readonly hash: HashScope;
+  readonly list: ListScope;
+  readonly sets: SetScope;
+  readonly sorted: SortedScope;
 }
 
 /** Keys in a running transaction: reads see the transaction's own writes. */

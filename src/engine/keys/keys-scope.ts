@@ -15,7 +15,6 @@ import { deleteFields, getField, incrementField, listFields } from "../../models
 import { setFields } from "../../models/keys/hashes.ts";
 import { keyTypes } from "../../models/keys/header.ts";
 import type { KeyType, KeyTypeName } from "../../models/keys/header.ts";
-import { KeyError } from "../../models/keys/key-error.ts";
 import type { KeyContext } from "../../models/keys/keys.ts";
 import { shortened } from "../../models/keys/rows.ts";
 import { getString, incrementString, setStringIf } from "../../models/keys/strings.ts";
@@ -24,8 +23,11 @@ import type { NewExpiry } from "../../models/keys/keys.ts";
 import type { SetOptions } from "../../models/keys/strings.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
+import { ListsInTransaction, SetsInTransaction, SortedInTransaction } from "./collection-scopes.ts";
+import type { ListScope, SetScope, SortedScope } from "./collections-api.ts";
 import type { HashEntry, HashScope, KeyScanOptions, KeySetOptions } from "./keys-api.ts";
 import type { KeySetResult, KeysScope } from "./keys-api.ts";
+import { change, inOurWords } from "./scope-errors.ts";
 import type { Bytes, Value } from "./zmap-api.ts";
 import { copyOf, keyOf, storedBytes } from "./zmap-scope.ts";
 
@@ -83,6 +85,18 @@ class KeysInTransaction implements KeysScope {
 
   get hash(): HashScope {
     return new HashesInTransaction(this.#tx, this.#keys);
+  }
+
+  get list(): ListScope {
+    return new ListsInTransaction(this.#tx, this.#keys);
+  }
+
+  get sets(): SetScope {
+    return new SetsInTransaction(this.#tx, this.#keys);
+  }
+
+  get sorted(): SortedScope {
+    return new SortedInTransaction(this.#tx, this.#keys);
   }
 
   get(key: Bytes): Buffer | undefined {
@@ -221,25 +235,4 @@ function expiryAfter(
     "INVALID_ARGUMENT",
     `Expiry ${name} must be an integer, ${min} or more: got ${value}`,
   );
-}
-
-/** Runs what writes: all of it or, if it throws, nothing, also if the caller continues. */
-function change<T>(tx: Transaction, key: Bytes, operation: () => T): T {
-  return inOurWords(key, () => tx.savepoint(operation));
-}
-
-/** Characters of a key in a message. */
-const KEY_SHOWN_MAX = 100;
-
-/** Runs it; errors in Redis' words become ours, which name the key and keep the first word. */
-function inOurWords<T>(key: Bytes, operation: () => T): T {
-  try {
-    return operation();
-  } catch (error) {
-    if (!(error instanceof KeyError)) throw error;
-    const [, word = "ERR", rest = error.message] = /^([A-Z]+) ([^]*)$/.exec(error.message) ?? [];
-    const name = Buffer.from(key).toString("utf8").slice(0, KEY_SHOWN_MAX);
-    const message = `${rest.charAt(0).toUpperCase()}${rest.slice(1)}: key ${name}`;
-    throw new CronosError("INVALID_ARGUMENT", message, { cause: error, details: { word, key } });
-  }
 }

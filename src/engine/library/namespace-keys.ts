@@ -3,11 +3,15 @@
  * finds the namespace by its name.
  */
 import type { Key } from "../../base/key.ts";
+import { findHeader } from "../../models/keys/keys.ts";
 import type { KeyContext } from "../../models/keys/keys.ts";
 import type { Clock } from "../../ports/clock.ts";
 import { nextTurn } from "../../ports/machine-time.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { Transaction } from "../../shard/transaction.ts";
+import type { ReadView } from "../../store/base-tree.ts";
+import { endOf, withWaiting } from "../keys/key-waits.ts";
+import type { KeyWaits, WaitingTarget } from "../keys/key-waits.ts";
 import type { KeyScanOptions, KeysApi } from "../keys/keys-api.ts";
 import { keysScope, scanPage, scanStart } from "../keys/keys-scope.ts";
 import type { ScanPage } from "../keys/keys-scope.ts";
@@ -23,15 +27,26 @@ export interface NamespaceKeysOptions {
   readonly namespaces: NamespacesService;
 }
 
-interface Target extends NamespaceKeysOptions {
-  readonly namespace: string;
-}
+type Target = NamespaceKeysOptions & WaitingTarget;
 
 export const namespaceKeys = implement<KeysApi, Target>(keyOperations, (name) => {
   if (name === "scan") return (target, [options = {}]) => scan(target, options as KeyScanOptions);
   const call = invoker(name);
-  return (target, args) => execute(target, (tx, keys) => call(keysScope(tx, keys), args));
+  return withWaiting(name, (target: Target, args) => {
+    return execute(target, (tx, keys) => call(keysScope(tx, keys), args));
+  });
 });
+
+/** Waits for keys of a database with one shard. */
+export function localWaits(shard: Shard, parts: Omit<NamespaceKeysOptions, "shard">): KeyWaits {
+  const until: KeyWaits["until"] = async ({ namespace, key, type, timeoutMs, signal }) => {
+    const context = (): KeyContext => keyContext(shard.tip, parts, namespace);
+    if (findHeader(shard.tip, context(), key) !== undefined) return;
+    const awaited = { space: () => context().space, keys: [key], type, timeoutMs };
+    await endOf(parts.keys.waiters.wait({ ...awaited, attempt: () => true }), signal);
+  };
+  return { clock: parts.clock, until };
+}
 
 async function* scan(target: Target, options: KeyScanOptions): AsyncGenerator<Buffer> {
   let from: Key | undefined = scanStart(options);
@@ -53,10 +68,10 @@ function execute<T>(target: Target, run: (tx: Transaction, keys: KeyContext) => 
 
 /** The KeyContext of a namespace. Throws NOT_FOUND. */
 export function keyContext(
-  tx: Transaction,
+  view: ReadView,
   { clock, keys, namespaces }: Omit<NamespaceKeysOptions, "shard">,
   namespace: string,
 ): KeyContext {
-  const space = keys.spaceOf(namespaces.find(tx, namespace));
+  const space = keys.spaceOf(namespaces.find(view, namespace));
   return { space, now: clock.now(), watcher: keys };
 }

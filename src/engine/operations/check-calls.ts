@@ -48,9 +48,9 @@ export function takesMany(row: Row, name: string, rest: Shape): Row {
   return { ...row, names: [...row.names, name], rest };
 }
 
-/** The last argument is an object or a list whose entries count as items. */
-export function withItems(row: Row): Row {
-  return { ...row, countItems: (args) => sizeOf(args[row.shapes.length - 1]) };
+/** An argument, by default the last, is an object or a list whose entries count as items. */
+export function withItems(row: Row, at = row.shapes.length - 1): Row {
+  return { ...row, countItems: (args) => sizeOf(args[at]) };
 }
 
 function sizeOf(value: unknown): number {

@@ -1,5 +1,6 @@
 /** The operations on keys, ordered maps and namespaces, each named like its RESP command. */
 import { isBytes } from "../../base/any-realm.ts";
+import { keyTypeNames } from "../../models/keys/key-types.ts";
 import { keySelectors } from "../../models/zmap/scan.ts";
 import { mutationKinds } from "../../models/zmap/mutations.ts";
 import type { AccessRequest } from "../auth/access-request.ts";
@@ -7,8 +8,11 @@ import { binary } from "../auth/binary.ts";
 import { keyUses } from "../auth/key-use.ts";
 import { namespaceNeeds } from "../auth/namespace-access.ts";
 import { bytes, fields, flag, int64, number, oneOf, onOff, optional } from "../common/shape.ts";
+import { integer, listOf, ordinal } from "../common/shape.ts";
 import { recordOf, signal, text, textOrNumber, value } from "../common/shape.ts";
 import type { Shape } from "../common/shape.ts";
+import type { KeyWaitOptions, ScoreBounds, SetPageOptions } from "../keys/collections-api.ts";
+import type { SortedAddOptions, SortedEntry, SortedRangeOptions } from "../keys/collections-api.ts";
 import type { KeyScanOptions, KeysApi, KeySetOptions } from "../keys/keys-api.ts";
 import type { NamespacesApi } from "../keys/namespaces-api.ts";
 import type { ZMapApi, ZMapBounds, ZMapRange } from "../keys/zmap-api.ts";
@@ -73,9 +77,79 @@ const setOptions = fields<KeySetOptions>({
 });
 const scanOptions = fields<KeyScanOptions>({
   match: optional(text),
-  type: optional(oneOf(["string", "hash"])),
+  type: optional(oneOf(keyTypeNames)),
   after: optional(bytes),
 });
+
+const duration: Shape = {
+  expected: "a number, 0 or more",
+  accepts: (given) => typeof given === "number" && given >= 0,
+};
+const waiting = fields<KeyWaitOptions>({ waitMs: optional(duration), signal: optional(signal) });
+const ofWait = takes({ key: bytes, options: optional(waiting) });
+const ofSpan = takes({ key: bytes, start: integer, stop: integer });
+const ofMember = takes({ key: bytes, member: value });
+const ofMembers = takesMany(ofKey, "members", value);
+
+const list = {
+  push: on("rpush", takesMany(ofKey, "values", value)),
+  unshift: on("lpush", takesMany(ofKey, "values", value)),
+  pop: on("rpop", ofKey),
+  shift: on("lpop", ofKey),
+  take: on("blpop", ofWait),
+  wait: on("blpop", ofWait),
+  length: on("llen", ofKey),
+  at: on("lindex", takes({ key: bytes, index: integer })),
+  set: on("lset", takes({ key: bytes, index: integer, value })),
+  range: on("lrange", takes({ key: bytes, start: optional(integer), stop: optional(integer) })),
+  trim: on("ltrim", ofSpan),
+  remove: on("lrem", takes({ key: bytes, value, count: optional(integer) })),
+};
+
+const setPage = fields<SetPageOptions>({ after: optional(value), limit: optional(ordinal) });
+
+const sets = {
+  add: on("sadd", ofMembers),
+  delete: on("srem", ofMembers),
+  has: on("sismember", ofMember),
+  size: on("scard", ofKey),
+  members: on("smembers", takes({ key: bytes, options: optional(setPage) })),
+};
+
+const score: Shape = {
+  expected: "a number other than NaN",
+  accepts: (given) => typeof given === "number" && !Number.isNaN(given),
+};
+const entry = fields<SortedEntry>({ member: value, score });
+const conditions = fields<SortedAddOptions>({
+  only: optional(oneOf(["absent", "present"])),
+  onlyIf: optional(oneOf(["greater", "less"])),
+});
+const someScore = optional(score);
+const scores = { gt: someScore, gte: someScore, lt: someScore, lte: someScore };
+const ofScores = takes({ key: bytes, bounds: fields<ScoreBounds>(scores) });
+const order = { reverse: optional(flag) };
+const sortedPage = { ...scores, ...order, offset: optional(ordinal), limit: optional(ordinal) };
+const sortedRange = fields<SortedRangeOptions>(sortedPage);
+const ofEntries = takes({ key: bytes, entries: listOf(entry), options: optional(conditions) });
+
+const sorted = {
+  add: on("zadd", takes({ key: bytes, entry, options: optional(conditions) })),
+  addMany: on("zadd", withItems(ofEntries, 1)),
+  increment: on("zincrby", takes({ key: bytes, member: value, by: someScore })),
+  score: on("zscore", ofMember),
+  rank: on("zrank", takes({ key: bytes, member: value, options: optional(fields(order)) })),
+  size: on("zcard", ofKey),
+  count: on("zcount", ofScores),
+  range: on("zrange", takes({ key: bytes, options: optional(sortedRange) })),
+  delete: on("zrem", ofMembers),
+  deleteByScore: on("zremrangebyscore", ofScores),
+  deleteByRank: on("zremrangebyrank", ofSpan),
+  popMin: on("zpopmin", ofKey),
+  popMax: on("zpopmax", ofKey),
+  take: on("bzpopmin", ofWait),
+  wait: on("bzpopmin", ofWait),
+};
 
 export const keyOperations = {
   get: on("get", ofKey),
@@ -94,6 +168,9 @@ export const keyOperations = {
     getAll: on("hgetall", ofKey),
     increment: on("hincrby", takes({ key: bytes, field: bytes, by: optional(int64) })),
   },
+  list,
+  sets,
+  sorted,
   scan: on("scan", atOnce(takes({ options: optional(scanOptions) })), "any"),
 };
 

@@ -64,6 +64,8 @@ const table: { readonly [Name in KeyTypeName]: KeyTypeRow & { readonly name: Nam
   },
 };
 
+export const keyTypeNames = Object.values(table).map(({ name }) => name);
+
 const byNumber: KeyTypeRow[] = [];
 const byEvent = new Map<string, KeyTypeName>();
 for (const row of Object.values(table)) {

@@ -3,6 +3,8 @@ import { assert } from "../../base/assert.ts";
 import { globMatches, globPrefix } from "../../base/glob.ts";
 import { keyToBytes } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
+import { withWaiting } from "../../engine/keys/key-waits.ts";
+import type { KeyWaits, WaitingTarget } from "../../engine/keys/key-waits.ts";
 import type { KeyScanOptions, KeysApi } from "../../engine/keys/keys-api.ts";
 import { scanStart } from "../../engine/keys/keys-scope.ts";
 import type { Bytes } from "../../engine/keys/zmap-api.ts";
@@ -20,13 +22,12 @@ const SLICE_KEYS = 256;
 /** Runs work with a coordinator: that of a transaction, or one for this work alone. */
 export type WithCoordinator = <T>(work: (coordinator: KeyCalls) => Promise<T>) => Promise<T>;
 
-interface Target {
+interface Target extends WaitingTarget {
   readonly run: WithCoordinator;
-  readonly namespace: string;
 }
 
-export function routedKeys(run: WithCoordinator, namespace: string): KeysApi {
-  return keysOf({ run, namespace });
+export function routedKeys(run: WithCoordinator, namespace: string, waits?: KeyWaits): KeysApi {
+  return keysOf({ run, namespace, waits });
 }
 
 const keysOf = implement<KeysApi, Target, KeyOperation>(keyOperations, (name, operation) => {
@@ -35,13 +36,13 @@ const keysOf = implement<KeysApi, Target, KeyOperation>(keyOperations, (name, op
   }
   if (name === "delete" || name === "exists") return countKeys(name);
   assert(operation.reach === "key", "An operation on several keys needs code that merges results");
-  return ({ run, namespace }, args) => {
+  return withWaiting(name, ({ run, namespace }: Target, args) => {
     return run(async (coordinator) => {
       const [key, isWrite] = [keyOf(args[0] as Bytes), operation.writes(args)];
       const use = { shard: coordinator.ownerOf(key), namespace, keys: [key], isWrite };
       return coordinator.operate(use, "call", name, args);
     });
-  };
+  });
 });
 
 function countKeys(name: "delete" | "exists"): Run<Target> {

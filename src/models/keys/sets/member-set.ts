@@ -52,8 +52,11 @@ export class MemberSet {
     return true;
   }
 
-  *members(): Generator<Key> {
-    for (const row of this.#rows("", this.size)) yield this.#memberOf(row);
+  /** `after` need not be a member. */
+  *members(after?: Key, limit = this.size): Generator<Key> {
+    const { length } = this.collection.prefix;
+    const from = after === undefined ? "" : `${this.#rowOf(after).slice(length)}\0`;
+    for (const row of this.#rows(from, limit)) yield this.#memberOf(row);
   }
 
   page(from: Key, limit: number): MemberPage<Key> {

@@ -8,6 +8,7 @@ import type { Account, Users } from "../../../engine/auth/users.ts";
 import type { DocumentSource } from "../../../engine/documents/library/document-source.ts";
 import { callNames } from "../../../engine/documents/library/run-call.ts";
 import type { EventsApi } from "../../../engine/events/events-api.ts";
+import type { ListScope } from "../../../engine/keys/collections-api.ts";
 import type { KeyScanOptions } from "../../../engine/keys/keys-api.ts";
 import type { NamespacesApi } from "../../../engine/keys/namespaces-api.ts";
 import type { ZMapApi } from "../../../engine/keys/zmap-api.ts";
@@ -24,6 +25,7 @@ import { namespaceOperations } from "../../../engine/operations/key-operations.t
 import { notedEvents } from "../../../engine/operations/noted-events.ts";
 import { flatten, invoker } from "../../../engine/operations/operation.ts";
 import type { Arguments, Operation, Run, Table } from "../../../engine/operations/operation.ts";
+import { keyTypeNames } from "../../../models/keys/key-types.ts";
 import { selectedFrom } from "../../../models/zmap/scan.ts";
 import { DataArguments } from "../messages/data-arguments.ts";
 import type { DataValue } from "../messages/data-values.ts";
@@ -79,6 +81,8 @@ const eventsOf = ({ database, account, namespace }: DataCaller): EventsApi => {
 /** Operations that do more than call the library's function. */
 const special: Readonly<Record<string, Run<DataCaller>>> = {
   "keys.scan": scan,
+  ...waitsFor("list"),
+  ...waitsFor("sorted"),
   "zmap.key": selectedKey,
   "events.result": (caller, args) => {
     const [topic, id, options] = args as Parameters<EventsApi["result"]>;
@@ -90,6 +94,20 @@ const special: Readonly<Record<string, Run<DataCaller>>> = {
     return usableNames(names, path, caller.account?.access);
   },
 };
+
+/** take() never waits here: it could remove an element for a client that has just given up. */
+function waitsFor(type: "list" | "sorted"): Record<string, Run<DataCaller>> {
+  return {
+    [`keys.${type}.take`]: (caller, args) => {
+      const [key] = args as Parameters<ListScope["take"]>;
+      return keysOf(caller)[type].take(key, { waitMs: 0 });
+    },
+    [`keys.${type}.wait`]: (caller, args) => {
+      const [key, options] = args as Parameters<ListScope["wait"]>;
+      return keysOf(caller)[type].wait(key, { ...options, signal: caller.signal });
+    },
+  };
+}
 
 function served(prefix: string, table: Table, apiOf: ApiOf): [string, DataOperation][] {
   return flatten(table).map(([member, operation]) => {
@@ -142,7 +160,7 @@ export function namespaceOf(
 /** Returns { keys, isEnd }; the caller continues after the last key. */
 async function scan(caller: DataCaller, args: Arguments): Promise<DataValue> {
   const given = new DataArguments("keys.scan", args as readonly DataValue[]);
-  const type = args[1] === undefined ? {} : { type: given.word(1, ["string", "hash"]) };
+  const type = args[1] === undefined ? {} : { type: given.word(1, keyTypeNames) };
   const found: Buffer[] = [];
   for await (const key of keysOf(caller).scan({ ...(args[0] as KeyScanOptions), ...type })) {
     found.push(key);

@@ -1,0 +1,215 @@
+/** Lists, sets and sorted sets inside a transaction. Outside of one, key-waits.ts adds waiting. */
+import { keyFromBytes, keyToBytes } from "../../base/key.ts";
+import type { Key } from "../../base/key.ts";
+import type { KeyContext } from "../../models/keys/keys.ts";
+import { getElement, getElements, listLength, popElements } from "../../models/keys/lists/lists.ts";
+import { pushElements, removeElements } from "../../models/keys/lists/lists.ts";
+import { setElement, trimList } from "../../models/keys/lists/lists.ts";
+import { ResultLimit } from "../../models/keys/result-limit.ts";
+import { addToSet, readSet, removeFromSet } from "../../models/keys/sets/sets.ts";
+import { placesOf } from "../../models/keys/sorted/ranges.ts";
+import type { ValueRange } from "../../models/keys/sorted/ranges.ts";
+import type { Scored } from "../../models/keys/sorted/sorted-set.ts";
+import { addToSorted, popFromSorted, readSorted } from "../../models/keys/sorted/sorted-sets.ts";
+import { removeFromSorted, removeSortedRange } from "../../models/keys/sorted/sorted-sets.ts";
+import { sortedRange } from "../../models/keys/sorted/sorted-sets.ts";
+import type { Transaction } from "../../shard/transaction.ts";
+import type { ListScope, ScoreBounds, SetPageOptions, SetScope } from "./collections-api.ts";
+import type { SortedAddOptions, SortedEntry, SortedRangeOptions } from "./collections-api.ts";
+import type { SortedScope } from "./collections-api.ts";
+import { change, inOurWords } from "./scope-errors.ts";
+import type { Bytes, Value } from "./zmap-api.ts";
+import { copyOf, keyOf, storedBytes } from "./zmap-scope.ts";
+
+type ModelFunction<Request, Result> = (tx: Transaction, keys: KeyContext, of: Request) => Result;
+
+class CollectionScope {
+  readonly #tx: Transaction;
+  readonly #keys: KeyContext;
+
+  constructor(tx: Transaction, keys: KeyContext) {
+    this.#tx = tx;
+    this.#keys = keys;
+  }
+
+  protected read<Request, T>(key: Bytes, run: ModelFunction<Request, T>, request: Request): T {
+    return inOurWords(key, () => run(this.#tx, this.#keys, request));
+  }
+
+  protected write<Request, T>(key: Bytes, run: ModelFunction<Request, T>, request: Request): T {
+    return change(this.#tx, key, () => run(this.#tx, this.#keys, request));
+  }
+}
+
+export class ListsInTransaction extends CollectionScope implements ListScope {
+  push(key: Bytes, ...given: Value[]): number {
+    const values = given.map(storedBytes);
+    return this.write(key, pushElements, { key: keyOf(key), end: "right", values });
+  }
+
+  unshift(key: Bytes, ...given: Value[]): number {
+    const values = given.map(storedBytes).toReversed();
+    return this.write(key, pushElements, { key: keyOf(key), end: "left", values });
+  }
+
+  pop(key: Bytes): Buffer | undefined {
+    return copyOf(this.write(key, popElements, { key: keyOf(key), end: "right", count: 1 })?.[0]);
+  }
+
+  shift(key: Bytes): Buffer | undefined {
+    return copyOf(this.write(key, popElements, { key: keyOf(key), end: "left", count: 1 })?.[0]);
+  }
+
+  take(key: Bytes): Buffer | undefined {
+    return this.shift(key);
+  }
+
+  wait(key: Bytes): boolean {
+    return this.length(key) > 0;
+  }
+
+  length(key: Bytes): number {
+    return this.read(key, listLength, keyOf(key));
+  }
+
+  at(key: Bytes, index: number): Buffer | undefined {
+    return copyOf(this.read(key, getElement, { key: keyOf(key), index }));
+  }
+
+  set(key: Bytes, index: number, value: Value): void {
+    this.write(key, setElement, { key: keyOf(key), index, value: storedBytes(value) });
+  }
+
+  range(key: Bytes, start = 0, stop = -1): Buffer[] {
+    const values = this.read(key, getElements, { key: keyOf(key), start, stop });
+    return values.map((value) => Buffer.from(value));
+  }
+
+  trim(key: Bytes, start: number, stop: number): void {
+    this.write(key, trimList, { key: keyOf(key), start, stop });
+  }
+
+  remove(key: Bytes, value: Value, count = 0): number {
+    return this.write(key, removeElements, { key: keyOf(key), value: storedBytes(value), count });
+  }
+}
+
+export class SetsInTransaction extends CollectionScope implements SetScope {
+  add(key: Bytes, ...members: Value[]): number {
+    return this.write(key, addToSet, { key: keyOf(key), members: members.map(memberOf) });
+  }
+
+  delete(key: Bytes, ...members: Value[]): number {
+    return this.write(key, removeFromSet, { key: keyOf(key), members: members.map(memberOf) });
+  }
+
+  has(key: Bytes, member: Value): boolean {
+    return this.read(key, readSet, keyOf(key))?.has(memberOf(member)) ?? false;
+  }
+
+  size(key: Bytes): number {
+    return this.read(key, readSet, keyOf(key))?.size ?? 0;
+  }
+
+  members(key: Bytes, { after, limit }: SetPageOptions = {}): Buffer[] {
+    const set = this.read(key, readSet, keyOf(key));
+    if (set === undefined || limit === 0) return [];
+    const result = new ResultLimit();
+    return Array.from(set.members(after === undefined ? after : memberOf(after), limit), (each) => {
+      result.add(each.length);
+      return keyToBytes(each);
+    });
+  }
+}
+
+export class SortedInTransaction extends CollectionScope implements SortedScope {
+  add(key: Bytes, entry: SortedEntry<Value>, options?: SortedAddOptions): boolean {
+    return this.addMany(key, [entry], options) > 0;
+  }
+
+  addMany(key: Bytes, given: readonly SortedEntry<Value>[], options: SortedAddOptions = {}) {
+    const { only, onlyIf } = options;
+    const entries = given.map(({ member, score }) => ({ member: memberOf(member), score }));
+    return this.write(key, addToSorted, { key: keyOf(key), entries, only, onlyIf }).added;
+  }
+
+  increment(key: Bytes, member: Value, by = 1): number {
+    const entries = [{ member: memberOf(member), score: by }];
+    return this.write(key, addToSorted, { key: keyOf(key), entries, increments: true }).score ?? by;
+  }
+
+  score(key: Bytes, member: Value): number | undefined {
+    return this.read(key, readSorted, keyOf(key))?.scoreOf(memberOf(member));
+  }
+
+  rank(key: Bytes, given: Value, options?: { readonly reverse?: boolean }): number | undefined {
+    const [set, member] = [this.read(key, readSorted, keyOf(key)), memberOf(given)];
+    const score = set?.scoreOf(member);
+    if (set === undefined || score === undefined) return undefined;
+    const rank = set.rankOf(set.boundAt({ member, score }, "before"));
+    return options?.reverse === true ? set.size - 1 - rank : rank;
+  }
+
+  size(key: Bytes): number {
+    return this.read(key, readSorted, keyOf(key))?.size ?? 0;
+  }
+
+  count(key: Bytes, bounds: ScoreBounds): number {
+    const set = this.read(key, readSorted, keyOf(key));
+    return set?.countIn(placesOf(set, scoreRange(bounds))) ?? 0;
+  }
+
+  range(key: Bytes, options: SortedRangeOptions = {}): SortedEntry[] {
+    const { offset = 0, limit: count = -1 } = options;
+    const query = { range: scoreRange(options), reverse: options.reverse === true, offset, count };
+    return sortedRange(this.read(key, readSorted, keyOf(key)), query).map(entryOf);
+  }
+
+  delete(key: Bytes, ...members: Value[]): number {
+    return this.write(key, removeFromSorted, { key: keyOf(key), members: members.map(memberOf) });
+  }
+
+  deleteByScore(key: Bytes, bounds: ScoreBounds): number {
+    return this.write(key, removeSortedRange, { key: keyOf(key), range: scoreRange(bounds) });
+  }
+
+  deleteByRank(key: Bytes, min: number, max: number): number {
+    return this.write(key, removeSortedRange, { key: keyOf(key), range: { by: "rank", min, max } });
+  }
+
+  popMin(key: Bytes): SortedEntry | undefined {
+    return this.#pop(key, "min");
+  }
+
+  popMax(key: Bytes): SortedEntry | undefined {
+    return this.#pop(key, "max");
+  }
+
+  take(key: Bytes): SortedEntry | undefined {
+    return this.popMin(key);
+  }
+
+  wait(key: Bytes): boolean {
+    return this.size(key) > 0;
+  }
+
+  #pop(key: Bytes, end: "min" | "max"): SortedEntry | undefined {
+    return this.write(key, popFromSorted, { key: keyOf(key), end, count: 1 }).map(entryOf)[0];
+  }
+}
+
+function memberOf(member: Value): Key {
+  return keyFromBytes(storedBytes(member));
+}
+
+function entryOf({ member, score }: Scored): SortedEntry {
+  return { member: keyToBytes(member), score };
+}
+
+function scoreRange({ gt, gte = -Infinity, lt, lte = Infinity }: ScoreBounds): ValueRange {
+  return {
+    by: "score",
+    min: { value: Math.max(gt ?? gte, gte), isExclusive: gt !== undefined && gt >= gte },
+    max: { value: Math.min(lt ?? lte, lte), isExclusive: lt !== undefined && lt <= lte },
+  };
+}

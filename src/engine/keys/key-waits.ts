@@ -1,0 +1,82 @@
+/**
+ * take() and wait() outside of transactions. The waiting itself removes nothing: when the key has
+ * an element, the operation runs again as an ordinary call. So a timeout, an abort or a connection
+ * that breaks during the wait cannot lose an element, but callers are not served in order.
+ */
+import type { Key } from "../../base/key.ts";
+import { keyTypes } from "../../models/keys/header.ts";
+import type { KeyType } from "../../models/keys/header.ts";
+import type { Clock } from "../../ports/clock.ts";
+import type { KeyWaitOptions } from "./collections-api.ts";
+import type { KeyWait } from "./key-waiters.ts";
+import type { Bytes } from "./zmap-api.ts";
+import { keyOf } from "./zmap-scope.ts";
+
+/** Limits how long a server keeps the call of a client that has vanished. */
+const POLL_MS_MAX = 30_000;
+
+export interface AwaitedKey {
+  readonly namespace: string;
+  readonly key: Key;
+  readonly type: KeyType;
+  /** The operation that waits for this type. */
+  readonly operation: string;
+  readonly timeoutMs: number;
+  readonly signal: AbortSignal | undefined;
+}
+
+export interface KeyWaits {
+  readonly clock: Clock;
+  /** Resolves when the key exists, which may be the case already, and after the timeout. */
+  readonly until: (awaited: AwaitedKey) => Promise<unknown>;
+}
+
+export interface WaitingTarget {
+  readonly namespace: string;
+  /** Absent in a transaction. */
+  readonly waits?: KeyWaits | undefined;
+}
+
+const list = { type: keyTypes.list, operation: "list.wait" };
+const sorted = { type: keyTypes.zset, operation: "sorted.wait" };
+const awaitedBy: Readonly<Record<string, Pick<AwaitedKey, "type" | "operation">>> = {
+  "list.take": list,
+  "list.wait": list,
+  "sorted.take": sorted,
+  "sorted.wait": sorted,
+};
+
+/** If the operation with this name can wait, repeats `run` until it has a result. */
+export function withWaiting<Target extends WaitingTarget>(
+  name: string,
+  run: (target: Target, args: readonly unknown[]) => unknown,
+): typeof run {
+  const awaited = awaitedBy[name];
+  if (awaited === undefined) return run;
+  return async (target, args) => {
+    const [key, { waitMs = Infinity, signal } = {}] = args as [Bytes, KeyWaitOptions?];
+    const { namespace, waits } = target;
+    const deadline = (waits?.clock.monotonic() ?? 0) + waitMs;
+    for (;;) {
+      signal?.throwIfAborted();
+      const result = await run(target, [key, { waitMs: 0 }]);
+      if (waits === undefined || (result !== undefined && result !== false)) return result;
+      const timeoutMs = Math.min(Math.ceil(deadline - waits.clock.monotonic()), POLL_MS_MAX);
+      if (timeoutMs <= 0) return result;
+      signal?.throwIfAborted();
+      const alive = waits.clock.keepAlive();
+      try {
+        await waits.until({ ...awaited, namespace, key: keyOf(key), timeoutMs, signal });
+      } finally {
+        alive.cancel();
+      }
+    }
+  };
+}
+
+/** The end of a wait that the signal cancels. */
+export function endOf(wait: KeyWait<unknown>, signal: AbortSignal | undefined): Promise<unknown> {
+  const cancel = (): void => wait.cancel();
+  signal?.addEventListener("abort", cancel, { once: true });
+  return wait.result.finally(() => signal?.removeEventListener("abort", cancel));
+}
