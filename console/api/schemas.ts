@@ -149,7 +149,8 @@ export interface RunningQuery { id: number; text: string; database: string; star
     user: string; client: string }
 
 export interface ListedKey { key?: string | undefined; keyBase64?: string | undefined;
-    type: "string" | "hash"; size: number; expiresAt?: number | undefined }
+    type: "string" | "hash" | "list" | "set" | "zset" | "stream"; size: number;
+    expiresAt?: number | undefined }
 
 export interface Bucket { name: string; validator?: Readonly<Record<string, unknown>> | undefined;
     validationLevel?: "off" | "strict" | "moderate" | undefined;

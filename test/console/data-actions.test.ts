@@ -139,6 +139,36 @@ describe("the console and data", { skip }, () => {
     await untilEqual(() => firstCells.allInnerTexts(), ["c", "b"]);
   });
 
+  test("lists, sets, sorted sets and streams are paged through and deleted", async () => {
+    const { visitor, command } = own;
+    const fill = `for i = 1, 130 do
+      redis.call('RPUSH', 'c-list', i) redis.call('SADD', 'c-set', 'm' .. i)
+      redis.call('ZADD', 'c-zset', i == 1 and '-inf' or i / 2, string.rep('m', i) .. i)
+      redis.call('XADD', 'c-stream', '0-' .. i, 'n', i)
+    end`;
+    await command("EVAL", fill, 0);
+    for (const [key, title, text, removal] of [
+      ["c-zset", "Members", /-inf/i, ["m1", "member", "ZCARD"]],
+      ["c-stream", "Entries", /\{"n": "1"\}/, ["0-1", "entry", "XLEN"]],
+      ["c-set", "Members", /130 members/, ["m130", "member", "SCARD"]],
+      ["c-list", "Elements", /130 elements/],
+    ] as const) {
+      await visitor.open(`keys?prefix=c-&key=${key}`);
+      await visitor.sees(text);
+      const rows = visitor.page.getByRole("table", { name: title }).locator("tbody tr");
+      await rows.nth(99).scrollIntoViewIfNeeded();
+      await untilEqual(() => rows.count(), 130);
+      if (removal !== undefined) {
+        await visitor.press(`Delete ${removal[0]}`);
+        await visitor.complete(`Delete the ${removal[1]}`);
+        assert.equal(await command(removal[2], key), 129);
+      }
+      await visitor.press("Delete…");
+      await visitor.complete("Delete the key");
+      assert.equal(await command("EXISTS", key), 0);
+    }
+  });
+
   test("a document is inserted, found, edited without rounding, indexed and deleted", async () => {
     const { visitor, db, server } = own;
     const stored = async () => (await fetch(server.url("/api/v1/buckets/people/documents"))).text();

@@ -13,7 +13,8 @@ import { usePoll } from "../../state/poll.ts";
 import { mayRun } from "../../state/session.ts";
 import { bytesOf, unescaped } from "../../text/bytes.ts";
 import type { Bytes } from "../../text/bytes.ts";
-import { HashFields } from "./hash-fields.tsx";
+import { collectionTypes } from "./collection-types.ts";
+import { KeyElements } from "./key-elements.tsx";
 import { valueField } from "./value-field.tsx";
 
 interface Stored {
@@ -42,6 +43,7 @@ export function KeyDetails({ name }: { readonly name: string }) {
   const key = unescaped(name);
   const poll = usePoll(["key", name], (signal) => read(key, signal));
   const { type = "none", value, length = 0 } = poll.value ?? {};
+  const collection = collectionTypes[type];
   // Saving the beginning of a value would cut it.
   const isWhole = value !== undefined && bytesOf(value).length === length;
   const remove = async (): Promise<string> => {
@@ -86,7 +88,7 @@ export function KeyDetails({ name }: { readonly name: string }) {
                     ["Expires", expiry(expiresAt)],
                   ]}
                 />
-                {type === "hash" && <HashFields of={key} />}
+                {collection && <KeyElements of={key} type={collection} />}
                 {value !== undefined && (
                   <Value
                     title="Value"

@@ -16,6 +16,7 @@ import { escaped } from "../../text/bytes.ts";
 import { plural, size } from "../../text/figures.ts";
 import { JobDialog } from "../server/job-dialog.tsx";
 import { OpenJobs } from "../server/jobs.tsx";
+import { collectionTypes } from "./collection-types.ts";
 import { KeyDetails, SetKey } from "./key-details.tsx";
 
 const SEPARATOR = ":";
@@ -46,8 +47,10 @@ const columns: readonly Column<Row>[] = [
   {
     title: "Size",
     kind: "number",
-    cell: ({ item }) =>
-      item && (item.type === "hash" ? plural(item.size, "field") : size(item.size)),
+    cell: ({ item }) => {
+      const nouns = item && collectionTypes[item.type]?.nouns;
+      return item && (nouns ? plural(item.size, ...nouns) : size(item.size));
+    },
   },
   {
     title: "Expires",

@@ -1,4 +1,4 @@
-/** Names with values, as hashes and ordered maps have them. */
+/** Names with values, as collections and ordered maps have them. */
 import { command } from "../../api/command.ts";
 import type { Words } from "../../api/command.ts";
 import { Button } from "../../parts/button.tsx";
@@ -16,37 +16,54 @@ import { valueField } from "./value-field.tsx";
 export type Pair = readonly [name: Bytes, value: Bytes];
 
 export interface Pairs {
-  readonly noun: "Field" | "Key";
+  readonly noun: string;
+  /** Of the second column, if it is not a stored value. False: there is none. */
+  readonly valueTitle?: string | false;
   /** The words of the commands, up to the name. */
-  readonly set: readonly [string, ...Words];
-  readonly remove: readonly [string, ...Words];
+  readonly set?: readonly [string, ...Words];
+  readonly remove?: readonly [string, ...Words];
 }
 
 const CELL_CHARACTERS = 200;
+const NAME_CHARACTERS = 60;
+
+export function maySend(words: Pairs["set"]): boolean {
+  return words !== undefined && mayRun(words[0].toLowerCase());
+}
+
+/** A member can be a whole document. */
+function shortName(name: Bytes): string {
+  const text = escaped(name);
+  return text.length > NAME_CHARACTERS ? `${text.slice(0, NAME_CHARACTERS)}…` : text;
+}
 
 export function pairColumns(pairs: Pairs): (Column<Pair> | false)[] {
+  const { noun, valueTitle = "Value" } = pairs;
   const beginning = (value: Bytes): string =>
     typeof value === "string"
       ? value.slice(0, CELL_CHARACTERS)
       : escaped({ base64: value.base64.slice(0, CELL_CHARACTERS) });
   const show = ([name, value]: Pair): void =>
     open(
-      <Dialog title={escaped(name)}>
-        <Value title="Value" name={escaped(name)} value={value} />
+      <Dialog title={shortName(name)}>
+        {(!valueTitle || shortName(name) !== escaped(name)) && (
+          <Value title={noun} name={noun} value={name} />
+        )}
+        {valueTitle && <Value title={valueTitle} name={shortName(name)} value={value} />}
       </Dialog>,
     );
   const actions = (pair: Pair) => {
-    const name = escaped(pair[0]);
+    const name = shortName(pair[0]);
     const action = `Delete the ${pairs.noun.toLowerCase()}`;
     const remove = (): void => {
       askFirst({ title: `Delete ${name}`, action }, async () => {
-        await command([...pairs.remove, pair[0]]);
+        await command([...(pairs.remove ?? []), pair[0]]);
         return `Deleted ${name}`;
       });
     };
     return (
       <>
-        {mayRun(pairs.set[0].toLowerCase()) && bytesOf(pair[1]).length <= SHOWN_BYTES && (
+        {maySend(pairs.set) && bytesOf(pair[1]).length <= SHOWN_BYTES && (
           <Button
             kind="link"
             label={`Edit ${name}`}
@@ -55,7 +72,7 @@ export function pairColumns(pairs: Pairs): (Column<Pair> | false)[] {
             Edit
           </Button>
         )}
-        {mayRun(pairs.remove[0].toLowerCase()) && (
+        {maySend(pairs.remove) && (
           <Button kind="link" label={`Delete ${name}`} onClick={remove}>
             Delete
           </Button>
@@ -68,22 +85,22 @@ export function pairColumns(pairs: Pairs): (Column<Pair> | false)[] {
       title: pairs.noun,
       cell: (pair) => (
         <Button kind="link" onClick={() => show(pair)}>
-          <code>{escaped(pair[0])}</code>
+          <code>{shortName(pair[0])}</code>
         </Button>
       ),
     },
-    {
-      title: "Value",
+    valueTitle !== false && {
+      title: valueTitle,
       kind: "wide",
       cell: ([, value]) => <code class="dim">{beginning(value)}</code>,
     },
-    {
+    pairs.valueTitle === undefined && {
       title: "Size",
       kind: "number",
       isSpare: true,
       cell: ([, value]) => size(bytesOf(value).length),
     },
-    { title: "Actions", kind: "action", cell: actions },
+    pairs.remove !== undefined && { title: "Actions", kind: "action", cell: actions },
   ];
 }
 
@@ -91,7 +108,7 @@ export function EditPair({ pairs, old }: { readonly pairs: Pairs; readonly old?:
   const { field, valueOf } = valueField(old?.[1]);
   const save = async (form: Form): Promise<string> => {
     const name = old?.[0] ?? unescaped(form("name"));
-    await command([...pairs.set, name, valueOf(form)]);
+    await command([...(pairs.set ?? []), name, valueOf(form)]);
     return `Saved ${escaped(name)}`;
   };
   return (

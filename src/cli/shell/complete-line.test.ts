@@ -22,6 +22,8 @@ test("completeLine() offers commands, keywords and the names of the server", asy
     sched: ["schedules", "schedule"],
     timel: ["timeline "],
     HGETA: ["HGETALL "],
+    zpopm: ["zpopmin", "zpopmax"],
+    "XGROUP DES": ["DESTROY "],
     "\\t": ["\\t", "\\timing", "\\tz"],
     "\\tz Berl": ["Berlin "],
     "use h": ["home "],

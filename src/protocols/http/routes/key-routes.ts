@@ -2,6 +2,7 @@
 import { isUtf8 } from "node:buffer";
 import { keyToBytes } from "../../../base/key.ts";
 import type { Key } from "../../../base/key.ts";
+import { keyTypeNames } from "../../../models/keys/key-types.ts";
 import { monitorOf } from "../monitor/monitor-of.ts";
 import { json, ok, route, routeGroup } from "../route.ts";
 import { array, integer, object, oneOf, optional, string } from "../schema.ts";
@@ -11,8 +12,8 @@ const ListedKey = object(
   {
     key: optional(string({ description: "If it is UTF-8" })),
     keyBase64: optional(string({ description: "If it is not" })),
-    type: oneOf(["string", "hash"]),
-    size: integer({ description: "Bytes of a string, fields of a hash" }),
+    type: oneOf(keyTypeNames),
+    size: integer({ description: "Bytes of a string; otherwise the number of elements" }),
     expiresAt: optional(integer()),
   },
   { title: "ListedKey" },

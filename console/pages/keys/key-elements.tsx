@@ -1,0 +1,34 @@
+/** The elements of a key, page by page. */
+import { Button } from "../../parts/button.tsx";
+import { open } from "../../parts/dialog.tsx";
+import { Section } from "../../parts/layout.tsx";
+import { PagedTable } from "../../parts/paged-table.tsx";
+import { usePages } from "../../state/paging.ts";
+import { escaped } from "../../text/bytes.ts";
+import type { Bytes } from "../../text/bytes.ts";
+import type { CollectionType } from "./collection-types.ts";
+import { EditPair, maySend, pairColumns } from "./pairs.tsx";
+
+export function KeyElements({ of, type }: { readonly of: Bytes; readonly type: CollectionType }) {
+  const { title, nouns, load } = type;
+  const pairs = type.pairs(of);
+  const pages = usePages([pairs, of], (after = "0", signal) => load(of, after, signal));
+  return (
+    <Section
+      title={title}
+      aside={
+        maySend(pairs.set) && (
+          <Button onClick={() => open(<EditPair pairs={pairs} />)}>Set a {nouns[0]}</Button>
+        )
+      }
+    >
+      <PagedTable
+        label={title}
+        pages={pages}
+        columns={pairColumns(pairs)}
+        keyOf={([name]) => escaped(name)}
+        empty={`The key has no ${nouns[1]}.`}
+      />
+    </Section>
+  );
+}
