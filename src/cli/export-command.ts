@@ -32,10 +32,10 @@ function influxCommand(): Command {
 }
 
 function redisCommand(): Command {
-  return formatCommand("redis", "Strings and hashes, with their expiry")
+  return formatCommand("redis", "Keys, with their expiry")
     .argument("<target>", "RDB file, - (standard output), or redis://user:password@host:6379/0")
     .option("--namespace <name>", "Namespace of the keys")
-    .option("--db <number>", "Redis database number")
+    .option("--db <number>", "Copy only the namespace itself, into this Redis database")
     .option("--resp <host:port>", "The server's RESP address; default: port 5484 on its host")
     .action(async (target: string, given: RedisGiven) => {
       const { exportRedis } = await import("./transfer/export-redis.ts");

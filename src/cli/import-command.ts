@@ -50,11 +50,11 @@ function influxCommand(): Command {
 }
 
 function redisCommand(): Command {
-  return formatCommand("redis", "Strings and hashes from Redis, with their expiry")
+  return formatCommand("redis", "Keys from Redis, with their expiry")
     .argument("<source>", "RDB file such as dump.rdb, or redis://user:password@host:6379/0")
     .option("--dry-run", "Read and check the source without writing anything")
     .option("--resume", resumeHelp)
-    .option("--db <number>", "Redis database number")
+    .option("--db <number>", "Copy only this Redis database into the namespace; default: all")
     .option("--namespace <name>", "Namespace for the keys; created if it is missing")
     .option("--resp <host:port>", "The server's RESP address; default: port 5484 on its host")
     .action(async (source: string, given: RedisGiven) => {

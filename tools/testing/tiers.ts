@@ -73,6 +73,7 @@ export const tierByPath: ByPath<Tier> = {
     "src/cli/transfer/import-bullmq.test.ts",
     "src/cli/transfer/import-influx.test.ts",
     "src/cli/transfer/real-redis.test.ts",
+    "src/cli/transfer/redis-types.test.ts",
     "src/cli/transfer/run-export.test.ts",
     "src/cluster/broker-report.test.ts",
     "src/cluster/check-permissions.test.ts",

@@ -1,9 +1,12 @@
 /** `cronosdb export redis`: the keys of a namespace into a dump, or into a running Redis. */
 import { CronosError } from "../../base/errors.ts";
+import { DATABASES } from "../../models/namespaces/databases.ts";
+import { RespError } from "../reply-reader.ts";
 import { withOutput } from "./output.ts";
 import { readRedis } from "./read-redis.ts";
-import type { RedisKey } from "./redis-keys.ts";
-import { databaseOf, isRedisUrl, openOwnResp } from "./redis-links.ts";
+import { shownKey } from "./redis-keys.ts";
+import type { DatabaseStart, RedisKey } from "./redis-keys.ts";
+import { isRedisUrl, namedDatabase, openOwnResp } from "./redis-links.ts";
 import type { RedisGiven } from "./redis-links.ts";
 import { RedisNodes } from "./redis-nodes.ts";
 import type { RespLink } from "./resp-link.ts";
@@ -11,25 +14,28 @@ import type { TransferTally } from "./transfer-tally.ts";
 import { writeKeys } from "./write-keys.ts";
 import { writeRdb } from "./write-rdb.ts";
 
+type Exported = AsyncGenerator<RedisKey | DatabaseStart, void>;
+
 export async function exportRedis(
   target: string,
   given: RedisGiven,
   tally: TransferTally,
 ): Promise<void> {
-  const database = databaseOf(target, given.db);
+  const database = namedDatabase(target, given);
   if (target === "-" && process.stdout.isTTY) {
     const text = "A terminal cannot show a dump: name a file such as dump.rdb, or a server";
     throw new CronosError("INVALID_ARGUMENT", text);
   }
   const from = await openOwnResp(given, { createsNamespace: false });
+  const keys = keysOf(from, database === undefined ? DATABASES : 1, tally);
   let to: RedisNodes | undefined;
   try {
     if (isRedisUrl(target)) {
       to = await RedisNodes.open(target, given.db);
-      return await writeKeys(keysOf(from, tally), { to }, tally);
+      return await writeKeys(keys, { to }, tally);
     }
     await withOutput(target, async (write) => {
-      for await (const part of writeRdb(counted(keysOf(from, tally), tally), database)) {
+      for await (const part of writeRdb(counted(keys, tally), database ?? 0)) {
         await write(part);
       }
     });
@@ -40,21 +46,24 @@ export async function exportRedis(
 }
 
 /** CronosDB scans in the order of the keys, so each comes once. */
-async function* keysOf(from: RespLink, tally: TransferTally): AsyncGenerator<RedisKey, void> {
-  for await (const { keys } of readRedis(from, { now: Date.now })) {
-    for await (const key of keys) {
-      if ("kind" in key) tally.refuse(`Key ${String(key.key)}`, "its type changed meanwhile");
-      else yield key;
+async function* keysOf(from: RespLink, databases: number, tally: TransferTally): Exported {
+  let announced = 0;
+  for (let database = 0; database < databases; database++) {
+    const [reply] = database === 0 ? [] : await from.run([["SELECT", database]]);
+    if (reply instanceof RespError) return tally.note(`Only database 0 was read: ${reply.message}`);
+    for await (const { keys } of readRedis(from, { now: Date.now })) {
+      for await (const key of keys) {
+        if (announced !== database) yield { database: (announced = database) };
+        if ("kind" in key) tally.refuse(`Key ${shownKey(key.key)}`, `it is ${key.kind}`);
+        else yield key;
+      }
     }
   }
 }
 
-async function* counted(
-  keys: AsyncIterable<RedisKey>,
-  tally: TransferTally,
-): AsyncGenerator<RedisKey, void> {
+async function* counted(keys: Exported, tally: TransferTally): Exported {
   for await (const key of keys) {
-    if (key.isMore !== true) tally.wrote(1);
+    if ("parts" in key && key.isMore !== true) tally.wrote(1);
     yield key;
   }
 }

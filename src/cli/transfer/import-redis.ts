@@ -1,12 +1,13 @@
-/** `cronosdb import redis`: strings and hashes with their expiry, of a server or a dump. */
+/** `cronosdb import redis`: keys with their expiry, of a server or a dump. */
 import { dumpOf } from "./append-only-files.ts";
 import { CountedPart } from "./checkpoint.ts";
 import type { Checkpoint } from "./checkpoint.ts";
 import { counted } from "./counted.ts";
 import { readRdb } from "./read-rdb.ts";
 import { readRedis } from "./read-redis.ts";
-import type { OtherKey, RedisKey, RedisKeys } from "./redis-keys.ts";
-import { databaseOf, isRedisUrl, openOwnResp } from "./redis-links.ts";
+import { isWantedDatabase } from "./redis-keys.ts";
+import type { DatabaseStart, OtherKey, RedisKey } from "./redis-keys.ts";
+import { isRedisUrl, namedDatabase, openOwnResp } from "./redis-links.ts";
 import type { RedisGiven } from "./redis-links.ts";
 import { RedisNodes } from "./redis-nodes.ts";
 import type { RespLink } from "./resp-link.ts";
@@ -15,14 +16,14 @@ import type { TransferTally } from "./transfer-tally.ts";
 import { ownLimits, writeKeys } from "./write-keys.ts";
 import type { KeysMark } from "./write-keys.ts";
 
-type MarkedKeys = AsyncGenerator<RedisKey | OtherKey | KeysMark, void, undefined>;
+type MarkedKeys = AsyncGenerator<RedisKey | OtherKey | KeysMark | DatabaseStart, void, undefined>;
 
 export async function importRedis(
   source: string,
   given: RedisGiven,
   tally: TransferTally,
 ): Promise<void> {
-  const wanted = databaseOf(source, given.db);
+  const wanted = namedDatabase(source, given);
   const from = isRedisUrl(source) ? await RedisNodes.open(source, given.db) : undefined;
   const file = from === undefined ? await dumpOf(source) : source;
   let to: RespLink | undefined;
@@ -41,7 +42,8 @@ export async function importRedis(
     await from?.checkStable();
     for (const [other, count] of others) {
       const found = `${counted(count, "keys")} ${count === 1 ? "is" : "are"}`;
-      tally.note(`Database ${wanted} was read; ${found} in another one: --db ${other}`);
+      const what = wanted === undefined ? "Databases 0 to 15 were" : `Database ${wanted} was`;
+      tally.note(`${what} read; ${found} in another one: --db ${other}`);
     }
   } finally {
     from?.close();
@@ -49,11 +51,17 @@ export async function importRedis(
   }
 }
 
-async function* marked(keys: RedisKeys, checkpoint: Checkpoint): MarkedKeys {
-  const part = new CountedPart(checkpoint, "keys");
+/** A key that was interrupted is written again from its start. */
+async function* marked(keys: ReturnType<typeof readRdb>, checkpoint: Checkpoint): MarkedKeys {
+  const part = new CountedPart(checkpoint, "whole keys");
+  let isSkipped = false;
   for await (const key of keys) {
-    const onStored = part.whenStored();
-    if (!part.skips()) yield* [{ onStored }, key];
+    if ("kind" in key || ("parts" in key && key.isMore !== true)) {
+      const onStored = part.whenStored();
+      isSkipped = part.skips();
+      if (!isSkipped) yield { onStored };
+    }
+    if (!isSkipped || "database" in key) yield key;
   }
 }
 
@@ -68,19 +76,28 @@ async function* scanned(
 ): MarkedKeys {
   const infos = await Promise.all(primaries.map(async (link) => String(await link.ask(["INFO"]))));
   const about = infos.join("\n");
+  const databases = new Set([wanted ?? 0]);
   for (const [, number, count] of about.matchAll(/^db(\d+):keys=(\d+)/gm)) {
-    if (Number(number) !== wanted) onOther(Number(number), Number(count));
+    if (isWantedDatabase(Number(number), wanted)) databases.add(Number(number));
+    else onOther(Number(number), Number(count));
   }
-  const part = `scan of ${about.match(/^run_id:\w+/gm)?.join() ?? "a server"} ${layout}`;
+  const servers = `${about.match(/^run_id:\w+/gm)?.join() ?? "a server"} ${layout}`;
   // Redis and Valkey count such hashes under these names.
   const hasExpiringFields = /,(?:subexpiry|keys_with_volatile_items)=[1-9]/.test(about);
-  const [first = "0", from] = checkpoint.markOf(part)?.split(" ") ?? [];
-  for (const [at, link] of primaries.entries()) {
-    if (at < Number(first)) continue;
-    const scan = { now: Date.now, from: at === Number(first) ? from : "0", hasExpiringFields };
-    for await (const { keys, cursor } of readRedis(link, scan)) {
-      yield { onStored: () => checkpoint.reach(part, `${at} ${cursor}`) };
-      yield* keys;
+  for (const database of databases) {
+    if (wanted === undefined && database > 0) {
+      for (const link of primaries) await link.ask(["SELECT", database]);
+      yield { database };
+    }
+    const part = `scan of database ${database} of ${servers}`;
+    const [first = "0", from] = checkpoint.markOf(part)?.split(" ") ?? [];
+    for (const [at, link] of primaries.entries()) {
+      if (at < Number(first)) continue;
+      const scan = { now: Date.now, from: at === Number(first) ? from : "0", hasExpiringFields };
+      for await (const { keys, cursor } of readRedis(link, scan)) {
+        yield { onStored: () => checkpoint.reach(part, `${at} ${cursor}`) };
+        yield* keys;
+      }
     }
   }
 }

@@ -3,6 +3,8 @@ import { CronosError } from "../../base/errors.ts";
 import { Crc64 } from "../../models/keys/rdb/crc64.ts";
 import { damaged, RdbInput, TEXT_BYTES_MAX } from "../../models/keys/rdb/rdb-input.ts";
 import type { Reading } from "../../models/keys/rdb/rdb-input.ts";
+import type { ValuePart } from "../../models/keys/rdb/value-parts.ts";
+import { bytesOfPart, PIECE_BYTES, PIECE_PARTS } from "./redis-keys.ts";
 
 export class RdbBytes {
   readonly #parts: AsyncIterator<Buffer>;
@@ -66,6 +68,26 @@ export class RdbBytes {
   /** A text, which may be packed or a number. */
   text(): Promise<Buffer> {
     return this.#read(this.#input.text());
+  }
+
+  /** The parts of a value, in groups of about the size of a piece. */
+  async *value(read: (input: RdbInput) => Reading<void, ValuePart>): AsyncGenerator<ValuePart[]> {
+    const reading = read(this.#input);
+    let [parts, bytes]: [ValuePart[], number] = [[], 0];
+    for (let step = reading.next(); step.done !== true; ) {
+      const { value } = step;
+      if (typeof value === "number") {
+        step = reading.next(await this.bytes(value));
+        continue;
+      }
+      bytes += bytesOfPart(value);
+      if (parts.push(value) === PIECE_PARTS || bytes >= PIECE_BYTES) {
+        yield parts;
+        [parts, bytes] = [[], 0];
+      }
+      step = reading.next();
+    }
+    if (parts.length > 0) yield parts;
   }
 
   async #read<T>(reading: Reading<T>): Promise<T> {

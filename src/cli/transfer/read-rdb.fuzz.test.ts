@@ -15,7 +15,7 @@ test("readRdb() reads any value of any type to an end, or throws INVALID_ARGUMEN
     const parts = Readable.from([Buffer.from(magic), Buffer.from([code, 1, 0x6b, ...bytes])]);
     try {
       for await (const key of readRdb(parts, { wanted: 0, onOther: () => {} })) {
-        if ("value" in key && Array.isArray(key.value)) assert.equal(key.value.length % 2, 0);
+        if ("parts" in key) assert.ok(key.parts.length > 0);
       }
     } catch (error) {
       assert.ok(isCronosError(error, "INVALID_ARGUMENT"), String(error));

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { flatParts } from "../../../test/support/value-parts.ts";
 import { readRdb } from "./read-rdb.ts";
 
 /** Of Redis 7.0, with a key of each type and form. */
@@ -22,27 +23,27 @@ async function read(bytes: Buffer, wanted = 0): Promise<Readonly<Record<string, 
   const found: Record<string, string> = {};
   const onOther = (database: number): void => void (found["other"] = `in ${database}`);
   for await (const key of readRdb(parts(), { wanted, onOther })) {
+    assert.ok("key" in key);
     const name = key.key.toString();
     if ("kind" in key) found[name] = key.kind;
-    else
-      found[name] = `${String(key.value)}${key.expiresAt === undefined ? "" : ` ${key.expiresAt}`}`;
+    else found[name] = `${flatParts(key.parts)} ${key.expiresAt ?? ""}`.trim();
   }
   return found;
 }
 
-test("readRdb() reads strings and hashes, and says what the others are", async () => {
+test("readRdb() reads all types", async () => {
   assert.deepEqual(await read(dump), {
-    st: "a stream",
+    st: "entry,stream,group,consumer,pending",
     small: "a,1,b,-5,c,300,d,70000,e,99999999999,f,hello",
     long: "ab".repeat(60),
     num: "-70000",
-    s: "a set",
+    s: "1,2",
     text: "a\0b",
     exp: "x 4102444800000",
-    s2: "a set",
+    s2: "b,a",
     big: `z,1,x,${"y".repeat(70)}`,
-    z: "a sorted set",
-    l: "a list",
+    z: "a,1.5",
+    l: "1,2",
     other: "in 3",
   });
   assert.deepEqual(await read(dump, 3), { other: "1" });
@@ -79,7 +80,8 @@ MnkpuN8b`,
 
 test("readRdb() passes over the types of Redis 8.8 and of Valkey 9", async () => {
   const both = { he: "a hash with fields that expire", k: "v" };
-  const others = { ins: "an array", arr: "an array", x: "a stream" };
+  const x = "entry,entry,entry,stream,group,consumer,pending,pending";
+  const others = { ins: "an array", arr: "an array", x };
   assert.deepEqual(await read(newDump), { ...both, ...others });
   assert.deepEqual(await read(valkeyDump), { ...both, h: "a,1" });
 });

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { flatParts } from "../../../test/support/value-parts.ts";
 import { readRedis } from "./read-redis.ts";
 import { RespError } from "../reply-reader.ts";
 import type { RespReply } from "../reply-reader.ts";
@@ -24,14 +25,14 @@ async function read(
   const scan = { now: () => 1_000, from: "7", hasExpiringFields };
   for await (const { cursor, keys } of readRedis(link as RespLink, scan)) {
     for await (const key of keys) {
-      const rest = "kind" in key ? [key.kind] : [key.value, key.expiresAt, key.isMore];
+      const rest = "kind" in key ? [key.kind] : [flatParts(key.parts), key.expiresAt, key.isMore];
       found.push([cursor, key.key, ...rest].join(" ").trim());
     }
   }
   return found;
 }
 
-test("readRedis() begins a hash with its first fields, and leaves out what is gone", async () => {
+test("readRedis() joins the small pages of a hash, and leaves out what is gone", async () => {
   const found = await read({
     "SCAN 7 COUNT": ["9", texts("gone", "h")],
     "TYPE gone": "none",
@@ -42,10 +43,10 @@ test("readRedis() begins a hash with its first fields, and leaves out what is go
     "HSCAN h 1": ["2", texts("a", "1")],
     "HSCAN h 2": ["0", texts("b", "2")],
     "SCAN 9 COUNT": ["0", texts("l")],
-    "TYPE l": "list",
+    "TYPE l": "array",
     "PTTL l": -1,
   });
-  assert.deepEqual(found, ["7 h a,1 1005 false", "7 h b,2 1005 true", "9 l a list"]);
+  assert.deepEqual(found, ["7 h a,1,b,2 1005 false", "9 l an array"]);
 });
 
 test("readRedis() fails with a key that the user may not read", async () => {
@@ -55,7 +56,8 @@ test("readRedis() fails with a key that the user may not read", async () => {
 
 test("readRedis() takes the time of an expiry from the server", async () => {
   const key = { "TYPE k": "string", "PTTL k": 5, "PEXPIRETIME k": 77, "GET k": Buffer.from("v") };
-  assert.deepEqual(await read({ "SCAN 7 COUNT": ["0", texts("k")], ...key }), ["7 k v 77"]);
+  const found = await read({ "SCAN 7 COUNT": ["0", texts("k")], ...key });
+  assert.deepEqual(found, ["7 k v 77 false"]);
 });
 
 test("readRedis() gives no part of a hash in which any field expires", async () => {
@@ -63,9 +65,9 @@ test("readRedis() gives no part of a hash in which any field expires", async () 
     "SCAN 7 COUNT": ["0", texts("large", "plain", "small")],
     ...Object.fromEntries(["large", "plain", "small"].map((key) => [`TYPE ${key}`, "hash"])),
     ...Object.fromEntries(["large", "plain", "small"].map((key) => [`PTTL ${key}`, -1])),
-    "HSCAN large 0": ["1", texts("a", "1")],
+    "HSCAN large 0": ["1", Array.from({ length: 1_000 }, () => texts("a", "1")).flat()],
     "HSCAN large 1": ["0", texts("b", "2")],
-    "HTTL large FIELDS 1 a": [-1],
+    "HTTL large FIELDS": [-1],
     "HTTL large FIELDS 1 b": [60],
     "HSCAN plain 0": ["0", texts("a", "1")],
     "HTTL plain FIELDS 1 a": [-1],

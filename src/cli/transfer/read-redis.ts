@@ -1,22 +1,15 @@
 /** Reads all keys of a running Redis server, some hundred at a time. */
-import { EXPIRING_FIELDS } from "./redis-keys.ts";
+import { firstCommand, readElements } from "./read-elements.ts";
+import type { BegunKey } from "./read-elements.ts";
+import { bytesOfKey, EXPIRING_FIELDS, PIECE_BYTES, PIECE_PARTS } from "./redis-keys.ts";
 import type { RedisKey, RedisKeys } from "./redis-keys.ts";
 import { RespError } from "../reply-reader.ts";
 import type { RespReply } from "../reply-reader.ts";
 import type { RespCommand, RespLink } from "./resp-link.ts";
 
 const KEYS = 500;
-const FIELDS = 1000;
 /** Of the strings that are read at a time. */
 const STRING_BYTES = 16 * 1024 * 1024;
-
-const kinds: Readonly<Record<string, string>> = {
-  list: "a list",
-  set: "a set",
-  zset: "a sorted set",
-  stream: "a stream",
-  array: "an array",
-};
 
 export interface KeysPage {
   /** Reading from here gives this page again. */
@@ -69,28 +62,37 @@ async function* readKeys(link: RespLink, keys: readonly Buffer[], scan: KeysScan
   );
   const types = keys.map((_, at) => String(facts[at * 2]));
   const times = await expiryTimes(link, keys.filter((_, at) => Number(facts[at * 2 + 1]) >= 0));
-  const values = await link.run(
-    keys.map((key, at) => {
-      if (types[at] === "string") return ["GET", key];
-      return types[at] === "hash" ? ["HSCAN", key, "0", "COUNT", FIELDS] : ["TYPE", key];
-    }),
-  );
-  const hashes = keys.flatMap((key, at) => {
-    const first = values[at];
-    return scan.hasExpiringFields === true && Array.isArray(first) ? [{ key, first }] : [];
-  });
-  const expiring = await withExpiringFields(link, hashes);
-  for (const [at, key] of keys.entries()) {
-    const [type = "", value = null, left] = [types[at], values[at], Number(facts[at * 2 + 1])];
+  const commands = keys.map((key, at) => firstCommand(key, types[at] ?? ""));
+  const values = await link.run(commands.map((command) => command ?? ["PING"]));
+  const begun = keys.map((key, at) => ({ key, type: types[at] ?? "", first: values[at] ?? null }));
+  const hashes = begun.filter(({ type }) => scan.hasExpiringFields === true && type === "hash");
+  const expiring = await withExpiringFields(link, hashes, scan);
+  for (const [at, each] of begun.entries()) {
+    const [{ key, type }, left] = [each, Number(facts[at * 2 + 1])];
     // It has expired or was deleted meanwhile.
-    if (type === "none" || value === null || left === -2) continue;
+    if (type === "none" || left === -2) continue;
     const expiresAt = left >= 0 ? (times.get(key) ?? askedAt + left) : undefined;
-    if (type === "string" && Buffer.isBuffer(value)) yield { key, value, expiresAt };
-    else if (expiring.has(key)) yield { key, kind: EXPIRING_FIELDS };
-    else if (type === "hash" && Array.isArray(value)) {
-      yield* readHash(link, { key, first: value }, expiresAt);
-    } else yield { key, kind: kinds[type] ?? `of the type ${type}` };
+    if (expiring.has(key)) yield { key, kind: EXPIRING_FIELDS };
+    else if (commands[at] !== undefined) yield* readKey(link, { ...each, expiresAt }, scan);
+    else yield { key, kind: type === "array" ? "an array" : `of the type ${type}` };
   }
+}
+
+/** Joins small pages, so that a small key is one piece. */
+async function* readKey(
+  link: RespLink,
+  begun: BegunKey & { readonly expiresAt?: number | undefined },
+  { now }: KeysScan,
+): AsyncGenerator<RedisKey, void> {
+  let piece: RedisKey = { key: begun.key, parts: [], expiresAt: begun.expiresAt, isMore: false };
+  for await (const page of readElements(link, begun, now)) {
+    const { length } = piece.parts;
+    if (length > 0 && (length + page.length > PIECE_PARTS || bytesOfKey(piece) >= PIECE_BYTES)) {
+      yield piece;
+      piece = { ...piece, parts: page, isMore: true };
+    } else piece = { ...piece, parts: piece.parts.concat(page) };
+  }
+  if (piece.parts.length > 0) yield piece;
 }
 
 /** Throws the first refusal. */
@@ -115,22 +117,17 @@ async function expiryTimes(link: RespLink, keys: readonly Buffer[]): Promise<Map
   return times;
 }
 
-interface BegunHash {
-  readonly key: Buffer;
-  /** The first reply of HSCAN. */
-  readonly first: readonly RespReply[];
-}
-
 /** Large hashes are read for this to their end, before any part of them is copied. */
 async function withExpiringFields(
   link: RespLink,
-  hashes: readonly BegunHash[],
+  hashes: readonly BegunKey[],
+  scan: KeysScan,
 ): Promise<ReadonlySet<Buffer>> {
   const found = new Set<Buffer>();
   let parts: RedisKey[] = [];
   const search = async (): Promise<void> => {
-    const commands = parts.map(({ key, value }) => {
-      const names = (value as readonly Buffer[]).filter((_, at) => at % 2 === 0);
+    const commands = parts.map(({ key, parts: fields }) => {
+      const names = fields.flatMap((field) => (field.kind === "hash" ? [field.name] : []));
       return ["HTTL", key, "FIELDS", names.length, ...names];
     });
     const replies = await allReplies(link, commands);
@@ -140,7 +137,7 @@ async function withExpiringFields(
     parts = [];
   };
   for (const hash of hashes) {
-    for await (const part of readHash(link, hash, undefined)) {
+    for await (const part of readKey(link, hash, scan)) {
       parts.push(part);
       if (part.isMore === true) await search();
       if (found.has(hash.key)) break;
@@ -148,21 +145,4 @@ async function withExpiringFields(
   }
   await search();
   return found;
-}
-
-async function* readHash(
-  link: RespLink,
-  { key, first }: BegunHash,
-  expiresAt: number | undefined,
-): AsyncGenerator<RedisKey, void, undefined> {
-  let page = first;
-  for (let isMore = false; ; ) {
-    const value = page[1] as readonly Buffer[];
-    if (value.length > 0) yield { key, value, expiresAt, isMore };
-    // Pages may be empty, also the first one.
-    isMore ||= value.length > 0;
-    const cursor = String(page[0]);
-    if (cursor === "0") return;
-    page = (await link.ask(["HSCAN", key, cursor, "COUNT", FIELDS])) as readonly RespReply[];
-  }
 }

@@ -10,6 +10,7 @@ import { freePort } from "../../../test/support/real-server.ts";
 import { startRedisServer } from "../../../test/support/redis-server.ts";
 import { interruptedAndResumed, summaryOf } from "../../../test/support/transfer-runs.ts";
 import { until } from "../../../test/support/until.ts";
+import { flatParts } from "../../../test/support/value-parts.ts";
 import { wholeServer } from "../../../test/support/whole-server.ts";
 import { exportBullmq } from "./export-bullmq.ts";
 import { exportRedis } from "./export-redis.ts";
@@ -46,15 +47,15 @@ test("readRdb() reads a real dump at every boundary of lengths and integers", as
   for (const [at, value] of values.entries()) {
     const fields = [Buffer.from("a"), value, Buffer.from("b"), value];
     await server.link.run([["SET", `s${at}`, value], ["HSET", `h${at}`, ...fields]]);
-    expected.set(`s${at}`, value).set(`h${at}`, fields);
+    expected.set(`s${at}`, [value]).set(`h${at}`, fields);
   }
   await server.link.run([["SADD", "intset", 1, 2 ** 40], ["SAVE"]]);
   const found = new Map<string, unknown>();
   const dump = createReadStream(join(server.folder, "dump.rdb"));
   for await (const key of readRdb(dump, { wanted: 0, onOther: () => {} })) {
-    found.set(String(key.key), "kind" in key ? key.kind : key.value);
+    if ("parts" in key) found.set(String(key.key), flatParts(key.parts));
   }
-  assert.deepEqual(found, expected.set("intset", "a set"));
+  assert.deepEqual(found, expected.set("intset", [1, 2 ** 40].map((n) => Buffer.from(`${n}`))));
 });
 
 test("keys and queues move to and from all primaries of a Redis Cluster", async (t) => {
@@ -71,7 +72,9 @@ test("keys and queues move to and from all primaries of a Redis Cluster", async 
   }
   const { http: server, resp } = await wholeServer(t);
   const own = await RespLink.open({ host: "127.0.0.1", port: Number(resp.split(":")[1]) });
-  await own.run(Array.from({ length: 2400 }, (_, at) => ["SET", `k${at}`, at]));
+  await own.run(Array.from({ length: 2400 }, (_, at) => {
+    return at < 9 ? ["XGROUP", "CREATE", `k${at}`, "g", 0, "MKSTREAM"] : ["SET", `k${at}`, at];
+  }));
   for (const link of links) {
     await until(async () => /cluster_state:ok/.test(String(await link.ask(["CLUSTER", "INFO"]))));
   }

@@ -1,5 +1,6 @@
 /** Connections for imports and exports of keys: to a server of Redis, and to that of CronosDB. */
 import { CronosError } from "../../base/errors.ts";
+import { basePath, databaseOfPath } from "../../models/namespaces/databases.ts";
 import { shownTarget, targetUrl } from "../http-target.ts";
 import { RespLink } from "./resp-link.ts";
 import type { RespPlace } from "./resp-link.ts";
@@ -22,6 +23,13 @@ export function databaseOf(place: string, db?: string): number {
   if (/^\d{0,9}$/.test(text)) return Number(text);
   const what = db === undefined ? "database" : "--db";
   throw new CronosError("INVALID_ARGUMENT", `Invalid ${what} ${text}: expected a number`);
+}
+
+/** The same, but undefined if nothing names a database: then all are copied. */
+export function namedDatabase(place: string, given: RedisGiven): number | undefined {
+  const isInUrl = isRedisUrl(place) && targetUrl(place).pathname.length > 1;
+  const isNamed = isInUrl || given.db !== undefined || databaseOfPath(given.namespace ?? "") > 0;
+  return isNamed ? databaseOf(place, given.db) : undefined;
 }
 
 export async function openRedis(url: string, db?: string): Promise<RespLink> {
@@ -48,7 +56,7 @@ export async function openOwnResp(
   const link = await RespLink.open({ ...placeOf(url, 5484), isTls, user, password });
   if (namespace === undefined) return link;
   // If it exists, that is an error. The next command tells all others.
-  if (createsNamespace) await link.run([["NAMESPACE", "CREATE", namespace]]);
+  if (createsNamespace) await link.run([["NAMESPACE", "CREATE", basePath(namespace)]]);
   await link.askOrClose(["NAMESPACE", "USE", namespace]);
   return link;
 }

@@ -44,9 +44,12 @@ export class RedisNodes {
     return must(this.#bySlot[keySlot(typeof key === "string" ? Buffer.from(key) : key)]);
   }
 
-  /** For commands whose first argument is their only key. */
-  async run(commands: readonly RespCommand[]): Promise<readonly RespReply[]> {
-    const links = commands.map(([, key]) => this.linkOf(Buffer.isBuffer(key) ? key : String(key)));
+  /** `keys` has the key that decides on the node of each command; default: its first argument. */
+  async run(
+    commands: readonly RespCommand[],
+    keys = commands.map(([, key]) => key),
+  ): Promise<readonly RespReply[]> {
+    const links = keys.map((key) => this.linkOf(Buffer.isBuffer(key) ? key : String(key)));
     const pending = this.primaries.map(async (link) => {
       const replies = await link.run(commands.filter((_, at) => links[at] === link));
       return [link, replies.values()] as const;

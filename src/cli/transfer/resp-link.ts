@@ -96,7 +96,8 @@ export class RespLink {
 
   /**
    * The replies to all commands, errors included. One call at a time. From the first that is over a
-   * rate on, all are sent again, so that they take effect in their order.
+   * rate on, all are sent again, so that they take effect in their order. A transaction is sent
+   * again from its MULTI.
    */
   async run(commands: readonly RespCommand[]): Promise<readonly RespReply[]> {
     const waitOf = (reply: RespReply | undefined): number | undefined => {
@@ -104,11 +105,13 @@ export class RespLink {
     };
     let done: readonly RespReply[] = [];
     for (;;) {
-      this.send(commands.slice(done.length));
+      const sent = commands.slice(done.length);
+      this.send(sent);
       const replies = await this.take(commands.length - done.length);
       const over = replies.findIndex((reply) => waitOf(reply) !== undefined);
       if (over === -1) return [...done, ...replies];
-      done = [...done, ...replies.slice(0, over)];
+      const last = (word: string) => sent.slice(0, over).findLastIndex(([name]) => name === word);
+      done = [...done, ...replies.slice(0, last("MULTI") > last("EXEC") ? last("MULTI") : over)];
       await sleep(waitOf(replies[over]));
     }
   }

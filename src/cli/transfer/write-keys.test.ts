@@ -5,6 +5,9 @@ import { RespError } from "../reply-reader.ts";
 import type { RespLink } from "./resp-link.ts";
 import { writeKeys } from "./write-keys.ts";
 
+const string = (value: Buffer) => [{ kind: "string", value } as const];
+const field = (name: Buffer, value = name) => ({ kind: "hash", name, value }) as const;
+
 test("writeKeys() replaces hashes once, leaves out what has expired, tells refusals", async () => {
   const done: string[] = [];
   const link: Pick<RespLink, "run"> = {
@@ -15,18 +18,18 @@ test("writeKeys() replaces hashes once, leaves out what has expired, tells refus
   };
   const [h, no, one] = [Buffer.from("h"), Buffer.from("no"), Buffer.from("1")];
   async function* keys() {
-    yield { key: h, value: [one, one], expiresAt: undefined };
-    yield { key: h, value: [h, h], expiresAt: 4e12, isMore: true };
+    yield { key: h, parts: [field(one)], expiresAt: undefined };
+    yield { key: h, parts: [field(h)], expiresAt: 4e12, isMore: true };
     yield { onStored: () => void done.push("stored") };
-    yield { key: one, value: one, expiresAt: 1 };
-    yield { key: no, value: one, expiresAt: undefined };
-    yield { key: one, kind: "a set" };
+    yield { key: one, parts: string(one), expiresAt: 1 };
+    yield { key: no, parts: string(one), expiresAt: undefined };
+    yield { key: one, kind: "an array" };
   }
   const summary = await summaryOf((tally) => writeKeys(keys(), { to: link }, tally));
   const sent = ["DEL h", "HSET h 1 1", "HSET h h h", "PEXPIREAT h 4000000000000", "SET no 1"];
   assert.deepEqual(done, [...sent, "stored"]);
   assert.match(summary, /^Not copied, because it has expired: 1 key\n/);
-  assert.match(summary, /a set: 1 key\n1 item written, 2 refused\nKey 1: .*\nKey no: NOPERM\n$/);
+  assert.match(summary, /an array: 1 key\n1 item written, 2 refused\nKey 1: .*\nKey no: NOPERM\n$/);
 });
 
 test("writeKeys() splits large hashes, and refuses the same keys in a dry run", async () => {
@@ -38,11 +41,11 @@ test("writeKeys() splits large hashes, and refuses the same keys in a dry run", 
     },
   };
   const megabytes = (count: number) => Buffer.allocUnsafe(count * 2 ** 20);
-  const hash = (...sizes: number[]) => sizes.flatMap((n) => [Buffer.from(`f${n}`), megabytes(n)]);
+  const hash = (...sizes: number[]) => sizes.map((n) => field(Buffer.from(`f${n}`), megabytes(n)));
   async function* keys() {
-    yield { key: Buffer.from("long"), value: megabytes(2), expiresAt: undefined };
-    yield { key: Buffer.from("bad"), value: hash(1, 6, 2), expiresAt: undefined };
-    yield { key: Buffer.from("wide"), value: hash(1, 2, 3), expiresAt: undefined };
+    yield { key: Buffer.from("long"), parts: string(megabytes(2)), expiresAt: undefined };
+    yield { key: Buffer.from("bad"), parts: hash(1, 6, 2), expiresAt: undefined };
+    yield { key: Buffer.from("wide"), parts: hash(1, 2, 3), expiresAt: undefined };
   }
   const limits = { stringBytes: 2 ** 20, writeBytes: 5 * 2 ** 20 };
   for (const to of [undefined, link]) {
@@ -64,8 +67,8 @@ test("writeKeys() sends at most 1,000 fields in one command", async () => {
     },
   };
   async function* keys() {
-    const value = Array.from({ length: 5_000 }, (_, at) => Buffer.from(String(at)));
-    yield { key: Buffer.from("h"), value, expiresAt: undefined };
+    const parts = Array.from({ length: 2_500 }, (_, at) => field(Buffer.from(String(at))));
+    yield { key: Buffer.from("h"), parts, expiresAt: undefined };
   }
   await summaryOf((tally) => writeKeys(keys(), { to: link }, tally));
   assert.deepEqual(lengths, [0, 2_000, 2_000, 1_000]);

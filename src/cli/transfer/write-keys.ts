@@ -1,18 +1,20 @@
 /** Writes keys to a server that speaks the Redis protocol. Existing keys are overwritten. */
+import { CronosError } from "../../base/errors.ts";
 import { keyU48Max } from "../../base/key.ts";
-import { chunksByteLength } from "../../log/record.ts";
 import { STRING_BYTES_MAX } from "../../models/keys/key-error.ts";
 import { counted } from "./counted.ts";
+import { KeyCommands } from "./key-commands.ts";
 import { OneAhead } from "./one-ahead.ts";
-import { shownKey } from "./redis-keys.ts";
-import type { OtherKey, RedisKey } from "./redis-keys.ts";
+import { bytesOfKey, piecesOf, shownKey } from "./redis-keys.ts";
+import type { DatabaseStart, OtherKey, RedisKey } from "./redis-keys.ts";
+import type { RedisNodes } from "./redis-nodes.ts";
 import { RespError } from "../reply-reader.ts";
-import type { RespCommand, RespLink } from "./resp-link.ts";
+import type { RespCommand } from "./resp-link.ts";
 import type { TransferTally } from "./transfer-tally.ts";
 
 const COMMANDS_MAX = 500;
-/** Of one HSET: the lowest value of --command-max-items. */
-const FIELDS_MAX = 1000;
+/** Added for each element, so that a batch of tiny ones is limited, too. */
+const PART_BYTES = 256;
 const BATCH_BYTES = 4 * 1024 * 1024;
 
 /** Among the keys: is called when those before it are stored. */
@@ -23,7 +25,7 @@ export interface KeysMark {
 /** What exceeds them is refused before it is sent, so that a dry run refuses it too. */
 export interface KeyLimits {
   readonly stringBytes: number;
-  /** Of a key with its string, or with the name and value of one field. */
+  /** Of a key with its string, or with one element. */
   readonly writeBytes: number;
 }
 
@@ -35,12 +37,12 @@ export const ownLimits: KeyLimits = {
 
 export interface KeysTarget {
   /** Undefined: keys are only counted. */
-  readonly to: Pick<RespLink, "run"> | undefined;
+  readonly to: Pick<RedisNodes, "run"> | undefined;
   readonly limits?: KeyLimits;
 }
 
 export async function writeKeys(
-  keys: AsyncIterable<RedisKey | OtherKey | KeysMark>,
+  keys: AsyncIterable<RedisKey | OtherKey | KeysMark | DatabaseStart>,
   target: KeysTarget,
   tally: TransferTally,
 ): Promise<void> {
@@ -59,7 +61,12 @@ export async function writeKeys(
       ({ onStored } = key);
       continue;
     }
-    // The first part of a hash decides for all of it.
+    if ("database" in key) {
+      await flush();
+      await ahead.send(() => sender.select(key.database));
+      continue;
+    }
+    // The first piece of a key decides for all of it.
     if ("kind" in key || key.isMore !== true) {
       hasExpired = (key.expiresAt ?? Infinity) <= Date.now();
       if (hasExpired) expired++;
@@ -71,24 +78,34 @@ export async function writeKeys(
       continue;
     }
     if ((key.expiresAt ?? 0) > keyU48Max) tally.note("Expiry times end with the year 10889");
-    for (const part of partsOf(key)) {
+    for (const part of piecesOf(key)) {
+      // After a rate limit, the rest of a batch is sent again. Appending twice would be wrong.
+      if (part.isMore === true && batch.length > 0) await flush();
       batch.push(part);
-      bytes += sizeOf(part);
+      bytes += bytesOfKey(part) + PART_BYTES * part.parts.length;
       if (batch.length >= COMMANDS_MAX || bytes >= BATCH_BYTES) await flush();
     }
   }
   await flush();
   await ahead.end();
   if (expired > 0) tally.note(`Not copied, because it has expired: ${counted(expired, "keys")}`);
+  if (sender.unclaimed > 0) {
+    const ids = counted(sender.unclaimed, "pending ids");
+    tally.note(`Not copied, because the stream no longer has the entry: ${ids}`);
+  }
   for (const [kind, count] of kinds) {
     tally.note(`Not copied, because it is ${kind}: ${counted(count, "keys")}`);
   }
 }
 
-/** Sends batches, one at a time. A hash may continue in the next batch. */
+/** Sends batches, one at a time. A key may continue in the next batch. */
 class KeySender {
   readonly #target: KeysTarget;
   readonly #tally: TransferTally;
+  readonly #commands = new KeyCommands();
+  #database = 0;
+  /** Pending entries of streams that XCLAIM did not create. */
+  unclaimed = 0;
   /** Whether the key of the last part was refused. */
   #isRefused = false;
 
@@ -97,70 +114,52 @@ class KeySender {
     this.#tally = tally;
   }
 
+  async select(database: number): Promise<void> {
+    if (database === this.#database) return;
+    this.#database = database;
+    const [reply] = (await this.#target.to?.run([["SELECT", database]])) ?? [];
+    if (!(reply instanceof RespError)) return;
+    const text = `Cannot write to database ${database}: ${reply.message}`;
+    throw new CronosError("INVALID_ARGUMENT", `${text}; copy one database with --db`);
+  }
+
   async send(parts: readonly RedisKey[]): Promise<void> {
     const { to, limits } = this.#target;
     const faults = parts.map((part) => limits && limitFault(part, limits));
     let isSkipped = this.#isRefused;
     const commands = parts.map((part, at) => {
       isSkipped = faults[at] !== undefined || (isSkipped && part.isMore === true);
-      return isSkipped ? [] : commandsOf(part);
+      return isSkipped ? [] : this.#commands.of(part);
     });
-    const replies = (await to?.run(commands.flat())) ?? [];
+    const keys = parts.flatMap(({ key }, at) => commands[at]?.map(() => key) ?? []);
+    const replies = (await to?.run(commands.flat(), keys)) ?? [];
     const incomplete: RespCommand[] = [];
     let [at, written] = [0, 0];
     for (const [place, { key, isMore = false }] of parts.entries()) {
-      const own = replies.slice(at, (at += commands[place]?.length ?? 0));
+      const own = replies.slice(at, (at += commands[place]?.length ?? 0)).flat();
       if (isMore && this.#isRefused) continue;
+      this.unclaimed += own.filter((reply) => Array.isArray(reply) && reply.length === 0).length;
       const fault = faults[place] ?? own.find((reply) => reply instanceof RespError)?.message;
       this.#isRefused = fault !== undefined;
       if (fault !== undefined) this.#tally.refuse(`Key ${shownKey(key)}`, fault);
-      if (fault === undefined && !isMore) written++;
-      else if (fault !== undefined && isMore) incomplete.push(["DEL", key]);
+      // A transaction continues after a command that fails.
+      const isBegun = isMore || own.some((reply) => reply === "QUEUED");
+      if (fault !== undefined && isBegun) incomplete.push(["DEL", key]);
+      written += Number(!isMore) - Number(fault !== undefined);
     }
-    // A hash arrives whole or not at all. Its first part was counted.
+    // A key arrives whole or not at all.
     if (incomplete.length > 0) await to?.run(incomplete);
-    this.#tally.wrote(written - incomplete.length);
+    this.#tally.wrote(written);
   }
 }
 
-function limitFault(part: RedisKey, { stringBytes, writeBytes }: KeyLimits): string | undefined {
-  const { value } = part;
-  if (Buffer.isBuffer(value) && value.length > stringBytes) {
-    return `its value has ${value.length} bytes: expected at most ${stringBytes}`;
+function limitFault(piece: RedisKey, { stringBytes, writeBytes }: KeyLimits): string | undefined {
+  // piecesOf() puts a large element into a piece of its own.
+  const [[first], bytes] = [piece.parts, bytesOfKey(piece)];
+  if (first?.kind === "string" && first.value.length > stringBytes) {
+    return `its value has ${first.value.length} bytes: expected at most ${stringBytes}`;
   }
-  if (sizeOf(part) <= writeBytes) return undefined;
-  // partsOf() puts a large field into a part of its own.
-  const what = Buffer.isBuffer(value) ? "its value" : `its field ${shownKey(value[0] ?? part.key)}`;
-  return `with ${what} it has ${sizeOf(part)} bytes: expected at most ${writeBytes}`;
-}
-
-/** Splits a hash so that each part has at most FIELDS_MAX fields and BATCH_BYTES, or one field. */
-function* partsOf(whole: RedisKey): Generator<RedisKey, void> {
-  const { value } = whole;
-  if (Buffer.isBuffer(value)) return yield whole;
-  if (value.length <= 2 * FIELDS_MAX && chunksByteLength(value) <= BATCH_BYTES) return yield whole;
-  let [first, bytes] = [0, 0];
-  for (let at = 0; at <= value.length; at += 2) {
-    const size = at < value.length ? chunksByteLength(value.slice(at, at + 2)) : Infinity;
-    if (at > first && (bytes + size > BATCH_BYTES || at - first === 2 * FIELDS_MAX)) {
-      yield { ...whole, value: value.slice(first, at), isMore: whole.isMore === true || first > 0 };
-      [first, bytes] = [at, 0];
-    }
-    bytes += size;
-  }
-}
-
-function commandsOf({ key, value, expiresAt: given, isMore }: RedisKey): RespCommand[] {
-  const expiresAt = given === undefined ? undefined : Math.min(given, keyU48Max);
-  if (Buffer.isBuffer(value)) {
-    const expiry = expiresAt === undefined ? [] : ["PXAT", expiresAt];
-    return [["SET", key, value, ...expiry]];
-  }
-  const fields: RespCommand = ["HSET", key, ...(value as readonly Buffer[])];
-  const commands = isMore === true ? [fields] : [["DEL", key], fields];
-  return expiresAt === undefined ? commands : [...commands, ["PEXPIREAT", key, expiresAt]];
-}
-
-function sizeOf({ key, value }: RedisKey): number {
-  return key.length + (Buffer.isBuffer(value) ? value.length : chunksByteLength(value));
+  if (bytes <= writeBytes) return undefined;
+  const what = first?.kind === "hash" ? `its field ${shownKey(first.name)}` : "one value";
+  return `with ${what} it has ${bytes} bytes: expected at most ${writeBytes}`;
 }

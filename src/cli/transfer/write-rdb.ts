@@ -1,26 +1,29 @@
 /**
- * Writes strings and hashes as a dump of Redis, in version 9, which Redis 5 and newer load:
+ * Writes keys as a dump in version 9, which Redis 5 and newer load. Streams need Redis 7.
  *
- *   dump   = "REDIS0009", 0xfe, length(database), key*, 0xff, crc64
- *   key    = [0xfc, expiry: u64 ms], ( 0, text, text | 4, text, length(fields), (text, text)* )
- *   text   = length, bytes
- *   length = 6 bits | 0x40 and 14 bits | 0x80, u32; big-endian
+ *   dump = "REDIS0009", (0xfe, length(database) | key)*, 0xff, crc64
+ *   key  = [0xfc, expiry: u64 ms], type, name, value (models/keys/rdb/)
  *
- * The number of a hash's fields comes before them, so one hash at a time is in memory.
+ * The number of a key's elements comes before them, so one encoded key at a time is in memory.
  */
+import { must } from "../../base/assert.ts";
 import { Crc64 } from "../../models/keys/rdb/crc64.ts";
-import type { RedisKey } from "./redis-keys.ts";
+import { RdbOutput } from "../../models/keys/rdb/rdb-output.ts";
+import { rdbTypes } from "../../models/keys/rdb/value-parts.ts";
+import { StreamEncoder } from "./stream-encoder.ts";
+import { piecesOf } from "./redis-keys.ts";
+import type { DatabaseStart, RedisKey } from "./redis-keys.ts";
 
 const PART_BYTES = 256 * 1024;
-const codes = { string: 0, hash: 4, expiryMs: 0xfc, database: 0xfe, end: 0xff } as const;
+const codes = { expiryMs: 0xfc, database: 0xfe, end: 0xff } as const;
 
-/** The bytes of the dump. No key and no field may come twice: Redis would refuse the file. */
+/** The bytes of the dump. No key and no member may come twice: Redis would refuse the file. */
 export async function* writeRdb(
-  keys: AsyncIterable<RedisKey>,
+  keys: AsyncIterable<RedisKey | DatabaseStart>,
   database: number,
 ): AsyncGenerator<Buffer, void, undefined> {
   const crc = new Crc64();
-  let held = [Buffer.from("REDIS0009"), Buffer.of(codes.database), lengthOf(database)];
+  let held = [Buffer.from("REDIS0009"), selection(database)];
   let bytes = 0;
   const taken = (): Buffer => {
     const part = Buffer.concat(held);
@@ -28,10 +31,10 @@ export async function* writeRdb(
     crc.add(part);
     return part;
   };
-  for await (const key of wholeKeys(keys)) {
-    for (const piece of piecesOf(key)) {
-      held.push(piece);
-      bytes += piece.length;
+  for await (const chunks of encoded(keys)) {
+    for (const chunk of chunks) {
+      held.push(chunk);
+      bytes += chunk.length;
       if (bytes >= PART_BYTES) yield taken();
     }
   }
@@ -40,38 +43,54 @@ export async function* writeRdb(
   yield crc.bytes;
 }
 
-/** With the parts of each hash put together. */
-async function* wholeKeys(keys: AsyncIterable<RedisKey>): AsyncGenerator<RedisKey, void> {
-  let hash: (RedisKey & { readonly value: Buffer[] }) | undefined;
+function selection(database: number): Buffer {
+  return new RdbOutput().raw([codes.database]).length(database).written;
+}
+
+async function* encoded(keys: AsyncIterable<RedisKey | DatabaseStart>): AsyncGenerator<Buffer[]> {
+  let open: KeyEncoder | undefined;
   for await (const key of keys) {
-    const { value } = key;
-    if (hash !== undefined && key.isMore === true) {
-      for (const text of value as readonly Buffer[]) hash.value.push(text);
-      continue;
+    if (open !== undefined && ("database" in key || key.isMore !== true)) {
+      yield open.finish();
+      open = undefined;
     }
-    if (hash !== undefined) yield hash;
-    hash = Buffer.isBuffer(value) ? undefined : { ...key, value: [...value] };
-    if (hash === undefined) yield key;
+    if ("database" in key) yield [selection(key.database)];
+    else for (const piece of piecesOf(key)) (open ??= new KeyEncoder(piece)).add(piece);
   }
-  if (hash !== undefined) yield hash;
+  if (open !== undefined) yield open.finish();
 }
 
-function* piecesOf({ key, value, expiresAt }: RedisKey): Generator<Buffer, void> {
-  if (expiresAt !== undefined) {
-    const expiry = Buffer.alloc(9, codes.expiryMs);
-    expiry.writeBigUInt64LE(BigInt(expiresAt), 1);
-    yield expiry;
-  }
-  const isString = Buffer.isBuffer(value);
-  yield* [Buffer.of(isString ? codes.string : codes.hash), lengthOf(key.length), key];
-  if (!isString) yield lengthOf(value.length / 2);
-  for (const text of isString ? [value] : value) yield* [lengthOf(text.length), text];
-}
+class KeyEncoder {
+  readonly #head = new RdbOutput();
+  readonly #chunks: Buffer[] = [];
+  readonly #type: number;
+  #stream: StreamEncoder | undefined;
+  #count = 0;
 
-function lengthOf(count: number): Buffer {
-  if (count < 1 << 6) return Buffer.of(count);
-  if (count < 1 << 14) return Buffer.of(0x40 | (count >> 8), count & 0xff);
-  const bytes = Buffer.alloc(5, 0x80);
-  bytes.writeUInt32BE(count, 1);
-  return bytes;
+  constructor({ key, parts, expiresAt }: RedisKey) {
+    const first = must(parts[0]);
+    this.#type = rdbTypes["value" in first ? first.kind : "stream"];
+    if (expiresAt !== undefined) {
+      this.#head.raw([codes.expiryMs]).reserve(8).writeBigUInt64LE(BigInt(expiresAt));
+    }
+    this.#head.raw([this.#type]).text(key);
+  }
+
+  add({ parts }: RedisKey): void {
+    const out = new RdbOutput();
+    for (const part of parts) {
+      if (part.kind === "hash") out.text(part.name);
+      if ("value" in part) out.text(part.value);
+      else (this.#stream ??= new StreamEncoder()).add(part);
+      if (part.kind === "zset") out.reserve(8).writeDoubleLE(part.score);
+    }
+    this.#count += parts.length;
+    this.#chunks.push(out.written);
+  }
+
+  finish(): Buffer[] {
+    if (this.#stream !== undefined) return [this.#head.written, ...this.#stream.finish()];
+    if (this.#type !== rdbTypes.string) this.#head.length(this.#count);
+    return [this.#head.written, ...this.#chunks];
+  }
 }

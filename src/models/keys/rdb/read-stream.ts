@@ -21,6 +21,9 @@ import type { StreamPart } from "./value-parts.ts";
 const FIELDS_MAX = 500_000;
 const TIME_MAX = 2 ** 48 - 1;
 
+/** Of Redis 8. Only a dump file tells that it is not from Valkey, which has other types there. */
+export const newStreamTypes = { withProducers: 26, withReleased: 27 };
+
 export function* readStream(input: RdbInput, type: number): Reading<void, StreamPart> {
   let [count, highest] = [0, lowestId];
   for (let nodes = yield* input.length(); nodes > 0; nodes--) {
@@ -41,6 +44,21 @@ export function* readStream(input: RdbInput, type: number): Reading<void, Stream
   }
   yield { kind: "stream", lastId, maxDeletedId, entriesAdded };
   for (let groups = yield* input.length(); groups > 0; groups--) yield* readGroup(input, type);
+  if (type >= newStreamTypes.withProducers) yield* skipProducers(input);
+}
+
+/** What Redis 8 keeps to recognise an entry that is added twice. */
+function* skipProducers(input: RdbInput): Reading<void> {
+  // Two settings come before the producers, and two counters after them.
+  for (const _ of [1, 2]) yield* input.length();
+  for (let producers = yield* input.length(); producers > 0; producers--) {
+    yield* input.text();
+    for (let entries = yield* input.length(); entries > 0; entries--) {
+      yield* input.text();
+      yield* readId(input);
+    }
+  }
+  for (const _ of [1, 2]) yield* input.length();
 }
 
 function* entriesIn(base: Buffer, listpack: Buffer) {
@@ -83,10 +101,7 @@ function* readGroup(input: RdbInput, type: number): Reading<void, StreamPart> {
     const deliveries = Math.min(yield* input.length(), Number.MAX_SAFE_INTEGER);
     unowned.set(id, { deliveredAt, deliveries });
   }
-  for (let consumers = yield* input.length(); consumers > 0; consumers--) {
-    const consumer = keyFromBytes(yield* input.text());
-    yield { kind: "consumer", name: consumer, seenAt: timeOf(yield 8) };
-    if (type >= rdbTypes.streamWithActiveTimes) yield 8;
+  function* pendingOf(consumer: string): Reading<void, StreamPart> {
     for (let left = yield* input.length(); left > 0; left--) {
       const id = keyFromBytes(yield ID_BYTES);
       const delivery = unowned.get(id);
@@ -95,6 +110,14 @@ function* readGroup(input: RdbInput, type: number): Reading<void, StreamPart> {
       yield { kind: "pending", id, consumer, ...delivery };
     }
   }
+  for (let consumers = yield* input.length(); consumers > 0; consumers--) {
+    const consumer = keyFromBytes(yield* input.text());
+    yield { kind: "consumer", name: consumer, seenAt: timeOf(yield 8) };
+    if (type >= rdbTypes.streamWithActiveTimes) yield 8;
+    yield* pendingOf(consumer);
+  }
+  // Entries that were given back have no consumer. Under an empty name they can still be claimed.
+  if (type >= newStreamTypes.withReleased) yield* pendingOf("");
   if (unowned.size > 0) throw damaged("a pending entry has no consumer");
 }
 

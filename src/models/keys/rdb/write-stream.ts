@@ -1,13 +1,15 @@
 /** Encodes a stream as RDB type 19; read-stream.ts has the layout. */
 import { must } from "../../../base/assert.ts";
 import { keyToBytes } from "../../../base/key.ts";
+import type { Key } from "../../../base/key.ts";
 import { ConsumerGroup } from "../streams/consumer-group.ts";
-import { allIds, lowestId } from "../streams/stream-id.ts";
+import { allIds, ID_BYTES, lowestId } from "../streams/stream-id.ts";
 import type { StreamId } from "../streams/stream-id.ts";
+import type { GroupState, PendingEntry, StreamState } from "../streams/stream-rows.ts";
 import { BLOCK_ENTRIES } from "../streams/stream.ts";
 import type { Stream, StreamEntry } from "../streams/stream.ts";
-import { listpackOf } from "./rdb-output.ts";
-import type { ListpackItem, RdbOutput } from "./rdb-output.ts";
+import { listpackOf, RdbOutput } from "./rdb-output.ts";
+import type { ListpackItem } from "./rdb-output.ts";
 import { entryFlags } from "./value-parts.ts";
 
 export function writeStream(out: RdbOutput, stream: Stream): void {
@@ -18,14 +20,33 @@ export function writeStream(out: RdbOutput, stream: Stream): void {
     writeNode(out, entries);
     after = must(entries.at(-1)).id;
   }
-  const { lastId, firstId, maxDeletedId, entriesAdded } = stream.state;
+  const groups = ConsumerGroup.all(stream).map((group) => {
+    const seenAt = new Map(group.consumers().map((each) => [each.name, each.seenAt]));
+    return { ...group.state, seenAt, pending: group.pendingIn(allIds) };
+  });
+  writeGroups(out, { ...stream.state, length: stream.length }, groups);
+}
+
+export interface DumpedGroup extends Pick<GroupState, "name" | "lastId" | "entriesRead"> {
+  /** By consumer. */
+  readonly seenAt: ReadonlyMap<Key, number>;
+  readonly pending: Iterable<PendingEntry>;
+}
+
+type Counters = Pick<StreamState, "lastId" | "firstId" | "maxDeletedId" | "entriesAdded">;
+
+/** Everything that follows the nodes. */
+export function writeGroups(
+  out: RdbOutput,
+  { length, lastId, firstId, maxDeletedId, entriesAdded }: Counters & { readonly length: number },
+  groups: readonly DumpedGroup[],
+): void {
   const ids = [lastId, firstId, maxDeletedId].flatMap(halvesOf);
-  const groups = ConsumerGroup.all(stream);
-  for (const each of [stream.length, ...ids, entriesAdded, groups.length]) out.length(each);
+  for (const each of [length, ...ids, entriesAdded, groups.length]) out.length(each);
   for (const group of groups) writeGroup(out, group);
 }
 
-function writeNode(out: RdbOutput, entries: readonly StreamEntry[]): void {
+export function writeNode(out: RdbOutput, entries: readonly StreamEntry[]): void {
   const first = must(entries[0]);
   const [baseMs, baseSequence] = halvesOf(first.id);
   const names = must(first.fields).filter((_, at) => at % 2 === 0);
@@ -41,19 +62,23 @@ function writeNode(out: RdbOutput, entries: readonly StreamEntry[]): void {
   out.text(first.id).text(listpackOf([entries.length, 0, names.length, ...names, 0, ...items]));
 }
 
-function writeGroup(out: RdbOutput, group: ConsumerGroup): void {
-  const { name, lastId, entriesRead, pending, consumers } = group.state;
-  out.text(name);
-  for (const each of [...halvesOf(lastId), entriesRead, pending]) out.length(each);
-  for (const { id, deliveredAt, deliveries } of group.pendingIn(allIds)) {
-    out.raw(id).reserve(8).writeBigInt64LE(BigInt(deliveredAt));
-    out.length(deliveries);
+function writeGroup(out: RdbOutput, group: DumpedGroup): void {
+  const { name, lastId, entriesRead, seenAt } = group;
+  const owned = new Map(Array.from(seenAt.keys(), (consumer) => [consumer, new RdbOutput()]));
+  const pending = new RdbOutput();
+  let count = 0;
+  for (const { id, consumer, deliveredAt, deliveries } of group.pending) {
+    pending.raw(id).reserve(8).writeBigInt64LE(BigInt(deliveredAt));
+    pending.length(deliveries);
+    owned.set(consumer, (owned.get(consumer) ?? new RdbOutput()).raw(id));
+    count++;
   }
-  out.length(consumers);
-  for (const consumer of group.consumers()) {
-    out.text(consumer.name).reserve(8).writeBigInt64LE(BigInt(consumer.seenAt));
-    out.length(consumer.pending);
-    for (const { id } of group.pendingIn(allIds, consumer)) out.raw(id);
+  out.text(name);
+  for (const each of [...halvesOf(lastId), entriesRead, count]) out.length(each);
+  out.raw(pending.written).length(owned.size);
+  for (const [consumer, { written: ids }] of owned) {
+    out.text(consumer).reserve(8).writeBigInt64LE(BigInt(seenAt.get(consumer) ?? 0));
+    out.length(ids.length / ID_BYTES).raw(ids);
   }
 }
 

@@ -1,0 +1,66 @@
+/** The commands that write the pieces of keys, which must come in their order. */
+import { keyToBytes, keyU48Max } from "../../base/key.ts";
+import type { ValuePart } from "../../models/keys/rdb/value-parts.ts";
+import { idText } from "../../models/keys/streams/stream-id.ts";
+import type { RedisKey } from "./redis-keys.ts";
+import type { RespCommand } from "./resp-link.ts";
+
+const adding: Readonly<Partial<Record<ValuePart["kind"], string>>> = {
+  hash: "HSET",
+  list: "RPUSH",
+  set: "SADD",
+  zset: "ZADD",
+};
+
+export class KeyCommands {
+  /** The consumer group that the following consumers and pending entries belong to. */
+  #group: Buffer = Buffer.alloc(0);
+
+  /** All parts are in one command or transaction, so a rate limit refuses all of them or none. */
+  of({ key, parts, expiresAt: given, isMore = false }: RedisKey): RespCommand[] {
+    const expiresAt = given === undefined ? undefined : Math.min(given, keyU48Max);
+    const [first] = parts;
+    if (first?.kind === "string") {
+      return [["SET", key, first.value, ...(expiresAt === undefined ? [] : ["PXAT", expiresAt])]];
+    }
+    const commands: RespCommand[] = isMore ? [] : [["DEL", key]];
+    const name = first && adding[first.kind];
+    if (name === undefined) {
+      // No command creates an empty stream without a group.
+      const isEmpty = first?.kind === "stream" && !isMore;
+      commands.push(["MULTI"], ...(isEmpty ? [["XADD", key, "MAXLEN", 0, "0-1", "", ""]] : []));
+      commands.push(...parts.map((part) => this.#ofStream(key, part)), ["EXEC"]);
+    } else commands.push([name, key, ...parts.flatMap(argumentsOf)]);
+    return expiresAt === undefined ? commands : [...commands, ["PEXPIREAT", key, expiresAt]];
+  }
+
+  #ofStream(key: Buffer, part: ValuePart): RespCommand {
+    switch (part.kind) {
+      case "stream": {
+        const { lastId, entriesAdded, maxDeletedId } = part;
+        const deleted = ["MAXDELETEDID", idText(maxDeletedId < lastId ? maxDeletedId : lastId)];
+        return ["XSETID", key, idText(lastId), "ENTRIESADDED", entriesAdded, ...deleted];
+      }
+      case "group": {
+        this.#group = keyToBytes(part.name);
+        const position = [idText(part.lastId), "ENTRIESREAD", part.entriesRead];
+        return ["XGROUP", "CREATE", key, this.#group, ...position];
+      }
+      case "consumer":
+        return ["XGROUP", "CREATECONSUMER", key, this.#group, keyToBytes(part.name)];
+      case "pending": {
+        const how = ["TIME", part.deliveredAt, "RETRYCOUNT", part.deliveries, "FORCE", "JUSTID"];
+        return ["XCLAIM", key, this.#group, keyToBytes(part.consumer), 0, idText(part.id), ...how];
+      }
+      default:
+        return ["XADD", key, ...argumentsOf(part)];
+    }
+  }
+}
+
+function argumentsOf(part: ValuePart): RespCommand {
+  if (part.kind === "entry") return [idText(part.id), ...part.fields];
+  if (part.kind === "hash") return [part.name, part.value];
+  if (part.kind === "zset") return [String(part.score).replace("Infinity", "inf"), part.value];
+  return "value" in part ? [part.value] : [];
+}

@@ -1,0 +1,162 @@
+/** Reads the value of one key of a running server, page by page. */
+import { must } from "../../base/assert.ts";
+import { keyFromBytes } from "../../base/key.ts";
+import type { ValuePart } from "../../models/keys/rdb/value-parts.ts";
+import { parseDouble } from "../../models/keys/sorted/scores.ts";
+import { adjacentId, idText, parseId } from "../../models/keys/streams/stream-id.ts";
+import type { StreamId } from "../../models/keys/streams/stream-id.ts";
+import { RespError } from "../reply-reader.ts";
+import type { RespReply } from "../reply-reader.ts";
+import { bytesOfKey, PIECE_BYTES, PIECE_PARTS } from "./redis-keys.ts";
+import type { RespCommand, RespLink } from "./resp-link.ts";
+
+/** It is small because elements may have megabytes. Their sizes decide on the following pages. */
+const firstPage: Page = { from: "0", count: 24 };
+
+interface Page {
+  readonly from: string;
+  readonly count: number;
+}
+
+interface PagedType {
+  command(key: Buffer, page: Page): RespCommand;
+  parse(reply: RespReply, page: Page): { parts: ValuePart[]; next?: string | undefined };
+}
+
+/** By the reply of TYPE. */
+const types: Readonly<Record<string, PagedType>> = {
+  string: {
+    command: (key) => ["GET", key],
+    parse: (value) => ({ parts: Buffer.isBuffer(value) ? [{ kind: "string", value }] : [] }),
+  },
+  hash: scanned("HSCAN", (flat) => {
+    return pairsOf(flat).map(([name, value]) => ({ kind: "hash", name, value }));
+  }),
+  set: scanned("SSCAN", (members) => members.map((value) => ({ kind: "set", value }))),
+  zset: scanned("ZSCAN", (flat) => {
+    return pairsOf(flat).map(([value, score]) => {
+      return { kind: "zset", value, score: parseDouble(String(score)) };
+    });
+  }),
+  list: {
+    command: (key, { from, count }) => ["LRANGE", key, from, Number(from) + count - 1],
+    parse: (reply, { from, count }) => {
+      const parts = (reply as Buffer[]).map((value) => ({ kind: "list", value }) as const);
+      return { parts, next: parts.length < count ? undefined : String(Number(from) + count) };
+    },
+  },
+  stream: {
+    command: (key, { from, count }) => ["XRANGE", key, from, "+", "COUNT", count],
+    parse: (reply, { count }) => {
+      const parts = (reply as [Buffer, Buffer[]][]).map(([id, fields]) => {
+        return { kind: "entry", id: idOf(id), fields } as const;
+      });
+      return { parts, next: idAfter(parts[count - 1]?.id) };
+    },
+  },
+};
+
+export interface BegunKey {
+  readonly key: Buffer;
+  readonly type: string;
+  /** The reply to firstCommand(). */
+  readonly first: RespReply;
+}
+
+/** Undefined: CronosDB does not have the type. */
+export function firstCommand(key: Buffer, type: string): RespCommand | undefined {
+  return types[type]?.command(key, firstPage);
+}
+
+/** Pages may be empty. They end early if the key is deleted or replaced meanwhile. */
+export async function* readElements(
+  link: RespLink,
+  { key, type, first }: BegunKey,
+  now: () => number,
+): AsyncGenerator<readonly ValuePart[], void> {
+  const { command, parse } = must(types[type]);
+  for (let [page, reply] = [firstPage, unlessGone(link, first)]; reply !== null; ) {
+    const { parts, next } = parse(reply, page);
+    yield parts;
+    if (next === undefined) break;
+    const fitting = Math.ceil((PIECE_BYTES * (parts.length || 1)) / bytesOfKey({ key, parts }));
+    page = { from: next, count: Math.min(fitting, PIECE_PARTS) };
+    reply = await ask(link, command(key, page));
+  }
+  if (type === "stream") yield* readGroups(link, key, now);
+}
+
+/** The counters and the groups of a stream. Servers before Redis 7 have fewer counters. */
+async function* readGroups(
+  link: RespLink,
+  key: Buffer,
+  now: () => number,
+): AsyncGenerator<ValuePart[], void> {
+  const list = async (...command: RespCommand) => ((await ask(link, command)) ?? []) as RespReply[];
+  const about = fieldsOf(await list("XINFO", "STREAM", key));
+  if (about.size === 0) return;
+  const maxDeletedId = idOf(about.get("max-deleted-entry-id") ?? "0");
+  const entriesAdded = Number(about.get("entries-added") ?? about.get("length"));
+  const counters = { lastId: idOf(about.get("last-generated-id")), maxDeletedId, entriesAdded };
+  yield [{ kind: "stream", ...counters }];
+  for (const group of (await list("XINFO", "GROUPS", key)).map(fieldsOf)) {
+    const [name, lastId] = [group.get("name") as Buffer, idOf(group.get("last-delivered-id"))];
+    const entriesRead = Number(group.get("entries-read") ?? -1);
+    const consumers = (await list("XINFO", "CONSUMERS", key, name)).map(fieldsOf).map((each) => {
+      const seenAt = now() - Number(each.get("idle"));
+      return { kind: "consumer", name: keyFromBytes(each.get("name") as Buffer), seenAt } as const;
+    });
+    yield [{ kind: "group", name: keyFromBytes(name), lastId, entriesRead }, ...consumers];
+    for (let from: string | undefined = "-"; from !== undefined; ) {
+      const page = await list("XPENDING", key, name, from, "+", PIECE_PARTS);
+      const parts = page.map((each) => pendingOf(each, now()));
+      yield parts;
+      from = idAfter(parts[PIECE_PARTS - 1]?.id);
+    }
+  }
+}
+
+function pendingOf(reply: RespReply, now: number): ValuePart & { kind: "pending" } {
+  const [id, owner, idleMs, deliveries] = reply as [Buffer, Buffer, number, number];
+  const deliveredAt = idleMs < 0 ? 0 : Math.max(0, now - idleMs);
+  return { kind: "pending", id: idOf(id), consumer: keyFromBytes(owner), deliveredAt, deliveries };
+}
+
+function scanned(name: string, partsOf: (flat: readonly Buffer[]) => ValuePart[]): PagedType {
+  return {
+    command: (key, { from, count }) => [name, key, from, "COUNT", count],
+    parse: (reply) => {
+      const [cursor, flat] = reply as [Buffer, Buffer[]];
+      return { parts: partsOf(flat), next: String(cursor) === "0" ? undefined : String(cursor) };
+    },
+  };
+}
+
+async function ask(link: RespLink, command: RespCommand): Promise<RespReply> {
+  return unlessGone(link, (await link.run([command]))[0] ?? null);
+}
+
+/** Null if the key or the group no longer exists. Throws other errors. */
+function unlessGone(link: RespLink, reply: RespReply): RespReply {
+  if (!(reply instanceof RespError)) return reply;
+  if (/^(?:WRONGTYPE|NOGROUP|ERR no such key)/.test(reply.message)) return null;
+  throw link.refusal(reply);
+}
+
+function pairsOf<T>(flat: readonly T[]): [T, T][] {
+  return flat.flatMap((first, at): [T, T][] => (at % 2 === 0 ? [[first, flat[at + 1] as T]] : []));
+}
+
+function fieldsOf(reply: RespReply): ReadonlyMap<string, RespReply> {
+  return new Map(pairsOf(reply as RespReply[]).map(([name, value]) => [String(name), value]));
+}
+
+function idOf(text: RespReply | undefined): StreamId {
+  return must(parseId(String(text)));
+}
+
+/** Exclusive ranges would need Redis 6.2. */
+function idAfter(id: StreamId | undefined): string | undefined {
+  const next = id && adjacentId(id, 1);
+  return next && idText(next);
+}

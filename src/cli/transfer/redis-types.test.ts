@@ -1,0 +1,86 @@
+/** Imports and exports of all types of keys, with a real Redis at the other end. */
+import assert from "node:assert/strict";
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { test } from "node:test";
+import type { TestContext } from "node:test";
+import { startRedisServer } from "../../../test/support/redis-server.ts";
+import { readAllTypes, writeAllTypes } from "../../../test/support/redis-types.ts";
+import { interruptedAndResumed, summaryOf } from "../../../test/support/transfer-runs.ts";
+import { wholeServer } from "../../../test/support/whole-server.ts";
+import { exportRedis } from "./export-redis.ts";
+import { importRedis } from "./import-redis.ts";
+import { openRedis } from "./redis-links.ts";
+import type { RespLink } from "./resp-link.ts";
+
+function newFolder(t: TestContext): string {
+  const folder = mkdtempSync(join(tmpdir(), "cronosdb-types-"));
+  t.after(() => rmSync(folder, { recursive: true }));
+  return folder;
+}
+
+async function linkTo(t: TestContext, url: string): Promise<RespLink> {
+  const link = await openRedis(url);
+  t.after(() => link.close());
+  return link;
+}
+
+async function inBoth(link: RespLink, run: typeof writeAllTypes | typeof readAllTypes) {
+  const results: unknown[] = [];
+  for (const [database, size] of [[3, 5], [0, 1_100]] as const) {
+    await link.ask(["SELECT", database]);
+    results.push(await run(link, size));
+  }
+  return results;
+}
+
+test("all types and databases move between Redis and CronosDB, live and as dumps", async (t) => {
+  const [folder, second] = [newFolder(t), newFolder(t)];
+  const port = await startRedisServer(t, folder);
+  if (port === undefined) return;
+  const [url, dump] = [`redis://127.0.0.1:${port}`, join(folder, "dump.rdb")];
+  const { resp } = await wholeServer(t, { "command-max-items": "1000" });
+  const [redis, own] = [await linkTo(t, url), await linkTo(t, `redis://${resp}`)];
+  await inBoth(redis, writeAllTypes);
+  const expected = await inBoth(redis, readAllTypes);
+  await redis.ask(["SAVE"]);
+  for (const source of [url, dump]) {
+    await own.ask(["FLUSHALL"]);
+    await interruptedAndResumed((tally) => importRedis(source, { resp }, tally), 3);
+    assert.deepEqual(await inBoth(own, readAllTypes), expected, source);
+  }
+  await redis.run([["FLUSHALL"], ["RPUSH", "list", "old"]]);
+  for (const target of [url, join(second, "dump.rdb")]) {
+    const summary = await summaryOf((tally) => exportRedis(target, { resp }, tally));
+    assert.equal(summary, "18 items written\n");
+  }
+  const loaded = await startRedisServer(t, second, ["--sanitize-dump-payload", "yes"]);
+  for (const link of [redis, await linkTo(t, `redis://127.0.0.1:${loaded}`)]) {
+    assert.deepEqual(await inBoth(link, readAllTypes), expected);
+  }
+
+  await redis.run([["SELECT", 3], ["XTRIM", "stream", "MINID", 4]]);
+  const given = { resp, namespace: "other..db7" };
+  const summary = await summaryOf((tally) => importRedis(`${url}/3`, given, tally));
+  assert.match(summary, /no longer has the entry: 2 pending ids\n.*--db 0\n9 items written\n$/);
+  await own.run([["NAMESPACE", "USE", "other"], ["SELECT", 7]]);
+  assert.equal(await own.ask(["XLEN", "stream"]), 2);
+});
+
+test("an import that meets a rate limit writes each element once, in order", async (t) => {
+  const { resp, http } = await wholeServer(t);
+  const link = await linkTo(t, `redis://${resp}`);
+  await writeAllTypes(link, 1_100);
+  const expected = await readAllTypes(link);
+  await link.ask(["NAMESPACE", "CREATE", "slow"]);
+  const limits = `${http}/api/v1/limits/namespaces/slow`;
+  const body = JSON.stringify({ requestsPerSecond: 900 });
+  await fetch(limits, { method: "PUT", headers: { "content-type": "application/json" }, body });
+  const given = { resp, namespace: "slow" };
+  const summary = await summaryOf((tally) => importRedis(`redis://${resp}`, given, tally));
+  assert.equal(summary, "9 items written\n");
+  assert.match(await (await fetch(`${http}/api/v1/limits`)).text(), /"refused":[1-9]/);
+  await link.ask(["NAMESPACE", "USE", "slow"]);
+  assert.deepEqual(await readAllTypes(link), expected);
+});

@@ -1,0 +1,51 @@
+/** Collects the parts of a stream as an RDB value, which is valid even if the stream changed. */
+import { must } from "../../base/assert.ts";
+import type { Key } from "../../base/key.ts";
+import { RdbOutput } from "../../models/keys/rdb/rdb-output.ts";
+import type { StreamPart } from "../../models/keys/rdb/value-parts.ts";
+import { writeGroups, writeNode } from "../../models/keys/rdb/write-stream.ts";
+import type { DumpedGroup } from "../../models/keys/rdb/write-stream.ts";
+import { lowestId } from "../../models/keys/streams/stream-id.ts";
+import { BLOCK_ENTRIES } from "../../models/keys/streams/stream.ts";
+import type { StreamEntry } from "../../models/keys/streams/stream.ts";
+import type { PendingEntry } from "../../models/keys/streams/stream-rows.ts";
+import { bytesOfPart, PIECE_BYTES } from "./redis-keys.ts";
+
+export class StreamEncoder {
+  readonly #nodes: Buffer[] = [];
+  readonly #entries: StreamEntry[] = [];
+  readonly #groups: (DumpedGroup & { pending: PendingEntry[]; seenAt: Map<Key, number> })[] = [];
+  readonly #ids = { firstId: lowestId, lastId: lowestId, maxDeletedId: lowestId };
+  #entriesAdded = 0;
+  #length = 0;
+  #bytes = 0;
+
+  add(part: StreamPart): void {
+    const [ids, group] = [this.#ids, this.#groups.at(-1)];
+    if (part.kind === "entry") {
+      if (this.#length++ === 0) ids.firstId = part.id;
+      ids.lastId = part.id;
+      this.#bytes += bytesOfPart(part);
+      if (this.#entries.push(part) === BLOCK_ENTRIES || this.#bytes > PIECE_BYTES) this.#endNode();
+    } else if (part.kind === "stream") {
+      if (part.lastId > ids.lastId) ids.lastId = part.lastId;
+      [ids.maxDeletedId, this.#entriesAdded] = [part.maxDeletedId, part.entriesAdded];
+    } else if (part.kind === "consumer") must(group).seenAt.set(part.name, part.seenAt);
+    else if (part.kind === "pending") must(group).pending.push(part);
+    else this.#groups.push({ ...part, pending: [], seenAt: new Map() });
+  }
+
+  finish(): Buffer[] {
+    if (this.#entries.length > 0) this.#endNode();
+    const [end, entriesAdded] = [new RdbOutput(), Math.max(this.#entriesAdded, this.#length)];
+    writeGroups(end, { ...this.#ids, entriesAdded, length: this.#length }, this.#groups);
+    return [new RdbOutput().length(this.#nodes.length).written, ...this.#nodes, end.written];
+  }
+
+  #endNode(): void {
+    const out = new RdbOutput();
+    writeNode(out, this.#entries.splice(0));
+    this.#nodes.push(out.written);
+    this.#bytes = 0;
+  }
+}
