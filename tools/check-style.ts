@@ -58,6 +58,7 @@ const untested: Readonly<Record<string, string>> = {
   "src/engine/keys/key-waits.ts": "test/contracts/collections.test.ts",
   "src/models/keys/header.ts": "every test of the keys model",
   "src/models/keys/key-types.ts": "collection.test.ts",
+  "src/models/keys/salvage/": "check-collection.test.ts",
   "src/models/keys/sets/": "sets.test.ts",
   "src/models/keys/sorted/": "sorted-set.fuzz.test.ts, test/conformance/redis-sets.test.ts",
   "src/protocols/resp/commands/sets.ts": "test/conformance/redis-sets.test.ts",

@@ -2,12 +2,14 @@
  * Rows of keys that contradict one another in a stopped database (models/keys/check-keys.ts). What
  * is in the base tree is looked at together with the records behind it. Changes nothing.
  */
+import { arrivingKind } from "../../engine/layout/rows.ts";
 import type { LogRecord } from "../../log/log.ts";
 import { decodeMutations } from "../../log/mutation-codec.ts";
 import { verifySegments } from "../../log/segments/verify-segments.ts";
 import { findKeysFaults } from "../../models/keys/check-keys.ts";
 import { keysPrefix } from "../../models/keys/rows.ts";
 import type { Disk } from "../../ports/disk.ts";
+import { arrivingPrefixes } from "../../sharding/moves/arriving-fields.ts";
 import type { BaseTree } from "../../store/base-tree.ts";
 import { Store } from "../../store/store.ts";
 
@@ -25,7 +27,7 @@ export async function inspectKeys(
     // The body is only valid during this call, so the rows refer to a copy.
     decodeMutations(Buffer.from(body), {
       put: (key, value) => {
-        if (key.startsWith(keysPrefix)) store.put(key, value);
+        if (key.startsWith(keysPrefix) || key.startsWith(arrivingKind)) store.put(key, value);
       },
       delete: (key) => store.delete(key),
       deleteRange: (start, end) => store.deleteRange(start, end),
@@ -33,7 +35,7 @@ export async function inspectKeys(
   };
   for await (const _ of verifySegments(disk, directory, { onRecord }));
   const faults: string[] = [];
-  for (const { problem } of findKeysFaults(store.tip)) {
+  for (const { problem } of findKeysFaults(store.tip, arrivingPrefixes(store.tip))) {
     if (faults.push(problem) >= FAULTS_MAX) break;
   }
   return faults;

@@ -115,6 +115,19 @@ for (const [what, wrong] of Object.entries(wrongs)) {
   }
 }
 
+test("repairData() names a list with a damaged element, and leaves it usable", async (t) => {
+  const directory = await flushedDatabase(t, { isLogged: false, list: ["a", "the second", "c"] });
+  await overwrite(`${directory}/store/base.mdb`, "the second", wrongs["a row"]);
+  assert.deepEqual((await repairData(directory, parts)).lost, ["A row of key list"]);
+  const { lost } = await repairData(directory, parts, { acceptLoss: true });
+  assert.deepEqual(lost, ["A row of key list", 'Key "list" (list) has lost 1 of 3 elements']);
+  assert.deepEqual((await inspect(directory)).faults, []);
+  const db = await open(directory);
+  assert.equal(await db.keys.list.push("list", "d"), 3);
+  assert.equal(String(await db.keys.list.range("list")), "a,c,d");
+  await db.close();
+});
+
 test("repairData() makes a hash anew from its fields", async (t) => {
   const directory = await flushedDatabase(t, { isLogged: false });
   const header = Buffer.from([2, ...new Array(6).fill(0), 2, 0, 0, 0]).toString("latin1");
@@ -198,13 +211,14 @@ for (const isLogged of [true, false]) {
 /** A database whose rows are in the store, and maybe in the log, too. */
 async function flushedDatabase(
   context: TestContext,
-  { isLogged }: { readonly isLogged: boolean },
+  { isLogged, list = [] }: { readonly isLogged: boolean; readonly list?: readonly string[] },
 ): Promise<string> {
   const directory = await mkdtemp(join(tmpdir(), "cronosdb-repair-"));
   context.after(() => rm(directory, { recursive: true }));
   const db = await open(directory, isLogged ? {} : { settings: { segmentBytes: 4096 } });
   for (const key of ["a", "b", "c"]) await db.keys.set(key, `value of ${key}`);
   await db.keys.hash.set("hash", { f: "1", g: "2" });
+  await db.keys.list.push("list", ...list);
   await db.series("s").createDatabase();
   await db.series("s").write("m f=1 1\nm f=2 2");
   await db.admin.compact();

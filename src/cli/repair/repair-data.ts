@@ -23,11 +23,13 @@ import { readIdentity, storedShards } from "../../engine/layout/rows.ts";
 import { findLogDirectory, openLogDirectory } from "../../log/segments/log-directory.ts";
 import { openSegmentLog } from "../../log/segments/segment-log.ts";
 import { findKeysFaults } from "../../models/keys/check-keys.ts";
+import { collectionIds } from "../../models/keys/collection-ids.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Disk } from "../../ports/disk.ts";
 import type { Random } from "../../ports/random.ts";
 import { Shard } from "../../shard/shard.ts";
 import type { Transaction } from "../../shard/transaction.ts";
+import { arrivingPrefixes } from "../../sharding/moves/arriving-fields.ts";
 import type { BaseTree } from "../../store/base-tree.ts";
 import type { LmdbTreeReport } from "../../store/lmdb/verify-lmdb-tree.ts";
 import { mendRuns } from "../../store/runs/mend-runs.ts";
@@ -204,12 +206,16 @@ class DataRepair implements RepairReport {
   }
 
   async #repairKeys(shard: Shard): Promise<void> {
-    const faults = [...findKeysFaults(shard.tip)];
+    const faults = [...findKeysFaults(shard.tip, arrivingPrefixes(shard.tip))];
+    const losses = faults.filter(({ isLoss }) => isLoss === true);
+    for (const { problem } of losses) this.lost.push(problem);
+    if (losses.length > 0 && !this.#acceptLoss) return;
+    const newId = collectionIds(this.#parts.clock, this.#parts.random);
     // One by one: if this is interrupted, the repairs so far are complete, and the next run finds
     // the rest.
-    for (const { problem, repair } of faults) {
-      await shard.execute(repair);
-      this.repaired.push(problem);
+    for (const { problem, steps, isLoss } of faults) {
+      for (const step of steps(newId)) await shard.execute(step);
+      if (isLoss !== true) this.repaired.push(problem);
     }
   }
 }

@@ -3,8 +3,9 @@ import { CronosError } from "../../base/errors.ts";
 import { Crc64 } from "../../models/keys/rdb/crc64.ts";
 import { damaged, RdbInput, TEXT_BYTES_MAX } from "../../models/keys/rdb/rdb-input.ts";
 import type { Reading } from "../../models/keys/rdb/rdb-input.ts";
+import { bytesOfPart } from "../../models/keys/rdb/value-parts.ts";
 import type { ValuePart } from "../../models/keys/rdb/value-parts.ts";
-import { bytesOfPart, PIECE_BYTES, PIECE_PARTS } from "./redis-keys.ts";
+import { PIECE_BYTES, PIECE_PARTS } from "./redis-keys.ts";
 
 export class RdbBytes {
   readonly #parts: AsyncIterator<Buffer>;

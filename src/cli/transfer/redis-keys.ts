@@ -1,5 +1,5 @@
 /** Keys of Redis, wherever they come from. Large ones travel in pieces. */
-import { chunksByteLength } from "../../log/record.ts";
+import { bytesOfPart } from "../../models/keys/rdb/value-parts.ts";
 import type { ValuePart } from "../../models/keys/rdb/value-parts.ts";
 import { DATABASES } from "../../models/namespaces/databases.ts";
 
@@ -44,11 +44,6 @@ const SHOWN_MAX = 100;
 export function shownKey(key: Buffer): string {
   const text = key.toString("utf8", 0, SHOWN_MAX * 4 + 1);
   return text.length > SHOWN_MAX ? `${text.slice(0, SHOWN_MAX)}…` : text;
-}
-
-export function bytesOfPart(part: ValuePart): number {
-  if (part.kind === "entry") return chunksByteLength(part.fields);
-  return ("value" in part ? part.value.length : 0) + ("name" in part ? part.name.length : 0);
 }
 
 export function bytesOfKey({ key, parts }: Pick<RedisKey, "key" | "parts">): number {

@@ -2,6 +2,7 @@
 import { must } from "../../base/assert.ts";
 import type { Key } from "../../base/key.ts";
 import { RdbOutput } from "../../models/keys/rdb/rdb-output.ts";
+import { bytesOfPart } from "../../models/keys/rdb/value-parts.ts";
 import type { StreamPart } from "../../models/keys/rdb/value-parts.ts";
 import { writeGroups, writeNode } from "../../models/keys/rdb/write-stream.ts";
 import type { DumpedGroup } from "../../models/keys/rdb/write-stream.ts";
@@ -9,7 +10,7 @@ import { lowestId } from "../../models/keys/streams/stream-id.ts";
 import { BLOCK_ENTRIES } from "../../models/keys/streams/stream.ts";
 import type { StreamEntry } from "../../models/keys/streams/stream.ts";
 import type { PendingEntry } from "../../models/keys/streams/stream-rows.ts";
-import { bytesOfPart, PIECE_BYTES } from "./redis-keys.ts";
+import { PIECE_BYTES } from "./redis-keys.ts";
 
 export class StreamEncoder {
   readonly #nodes: Buffer[] = [];

@@ -2,27 +2,44 @@
  * Names rows from other rows, those of namespaces and topics. It is for damage, which is rare and
  * may be found before anything else is open. Rows that cannot be read have no name.
  */
+import { readKeyU32 } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
 import { orUndefined } from "../../base/or-undefined.ts";
 import { prefixEnd, readJson, readTopicKey } from "../../models/events/topics/rows.ts";
 import { scopedTopicPrefix, topicPrefix } from "../../models/events/topics/rows.ts";
 import { nameOf } from "../../models/events/messages/topic-ref.ts";
+import { collectionId } from "../../models/keys/header.ts";
+import { typeRowOf } from "../../models/keys/key-types.ts";
+import { elementKind, Keyspace } from "../../models/keys/rows.ts";
 import { pathOfId } from "../../models/namespaces/databases.ts";
 import { childName, childrenOf, decodeNamespace, TOP } from "../../models/namespaces/rows.ts";
 import { globalId, globalName } from "../../models/namespaces/rows.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import { rowName } from "../common/row-name.ts";
 
-/** Namespaces and topics that are looked at for a name: it must not take long. */
+/** Namespaces, topics and keys that are looked at for a name: it must not take long. */
 const ROWS_MAX = 10_000;
 
 /** The name of `row` for users, found in the rows of `view`. */
 export function nameRow(view: ReadView, row: Key): string {
+  const isElement = row.startsWith(elementKind);
+  const header = isElement ? orUndefined(() => findOwner(view, row)) : undefined;
+  if (header !== undefined) return `a row of ${nameRow(view, header)}`;
   return rowName(
     row,
     (id) => orUndefined(() => pathOfId(id, (base) => findNamespaceName(view, base))),
     (id) => orUndefined(() => findTopicName(view, id)),
   );
+}
+
+/** The header row of the collection that has this row. */
+function findOwner(view: ReadView, row: Key): Key | undefined {
+  const { headers, headersEnd, elements } = new Keyspace(readKeyU32(row, elementKind.length));
+  for (const [key, header] of view.range(headers, headersEnd, { limit: ROWS_MAX })) {
+    const hasId = typeRowOf(header).rowsBy === "id";
+    if (hasId && row.startsWith(elements + collectionId(header))) return key;
+  }
+  return undefined;
 }
 
 function findNamespaceName(view: ReadView, id: number): string | undefined {

@@ -35,7 +35,9 @@ async function filled(): Promise<KeysFixture> {
 /** Repairs what is found, and returns it. */
 function repaired(db: KeysFixture): string[] {
   const faults = [...findKeysFaults(db.shard.tip)];
-  for (const { repair } of faults) db.shard.run(repair);
+  for (const { steps } of faults) {
+    for (const step of steps(db.context().watcher.newId)) db.shard.run(step);
+  }
   assert.deepEqual([...findKeysFaults(db.shard.tip)], []);
   return faults.map(({ problem }) => problem);
 }

@@ -6,6 +6,8 @@
  *
  *   fields without their hash        the command that wrote them was refused: they go
  *   a hash with another count        counts the fields that are there; without any it goes
+ *   a collection that lacks rows     is rebuilt from the others (salvage/)
+ *   elements without their key       only the header had the name: they go
  *   a key that expires unnoticed     gets its expiry row
  *   a wrong count of keys            is the number of keys that are there
  */
@@ -14,23 +16,38 @@ import { keyAfterPrefix, keyBytes, readKeyBytes, readKeyU32 } from "../../base/k
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import { bodyAt, hashCount, headerExpiry, headerKey, headerType, keyTypes } from "./header.ts";
+import { collectionId, ID_BYTES } from "./header.ts";
+import { typeRowOf } from "./key-types.ts";
 import { countKeys, countTimedKeys, putCounts } from "./keys.ts";
 import type { KeyCounts } from "./keys.ts";
-import { countPrefix, countPrefixEnd, fieldKind, headerKind, Keyspace } from "./rows.ts";
+import { countPrefix, countPrefixEnd, elementKind, fieldKind, headerKind } from "./rows.ts";
+import { Keyspace } from "./rows.ts";
+import { checkCollection } from "./salvage/check-collection.ts";
+import type { CollectionFault, RepairSteps } from "./salvage/check-collection.ts";
+import { countRows } from "./salvage/survey.ts";
 
 export interface KeysFault {
   /** What contradicts what; a sentence without its end. */
   readonly problem: string;
   /** Ends it. What is right already stays as it is. */
-  readonly repair: (tx: Transaction) => void;
+  readonly steps: RepairSteps;
+  /** The repair gives up data. */
+  readonly isLoss?: boolean;
 }
 
 /** Where the namespace stands in row keys, and what is after it. */
 const NAMESPACE_AT = 2;
 const TAIL_AT = 6;
 
-/** Reads all rows of keys. The faults are to be repaired in their order, all of them. */
-export function* findKeysFaults(view: ReadView): Generator<KeysFault, void> {
+/**
+ * Reads all rows of keys. The faults are to be repaired in their order, all of them. `arriving` has
+ * the prefixes of elements that came from another shard ahead of their headers.
+ */
+export function* findKeysFaults(
+  view: ReadView,
+  arriving: readonly Key[] = [],
+): Generator<KeysFault, void> {
+  const owned = new OwnedPrefixes(arriving);
   const counts = new Map<number, KeyCounts>();
   for (const [row] of view.range(countPrefix, countPrefixEnd)) {
     counts.set(readKeyU32(row, NAMESPACE_AT), { keys: 0, timed: 0 });
@@ -41,12 +58,21 @@ export function* findKeysFaults(view: ReadView): Generator<KeysFault, void> {
     const fields = headerType(header) === keyTypes.hash ? countFieldRows(view, found) : undefined;
     if (fields !== undefined && fields !== hashCount(header)) yield wrongFields(found, fields);
     if (fields === 0) continue;
+    if (typeRowOf(header).rowsBy === "id") {
+      const { space, tail } = found;
+      owned.add(space.elements + collectionId(header));
+      const stored = { space, key: headerKey(tail, header), header: Buffer.from(header) };
+      const fault = checkCollection(view, stored);
+      if (fault !== undefined) yield collectionFault(found, fault);
+      if (fault?.isEmptied === true) continue;
+    }
     const { keys, timed } = counts.get(namespaceId) ?? { keys: 0, timed: 0 };
     const isTimed = headerExpiry(header) !== 0;
     counts.set(namespaceId, { keys: keys + 1, timed: timed + (isTimed ? 1 : 0) });
     if (isTimed && view.get(expiryRow(found)) === undefined) yield unnoticedExpiry(found);
   }
-  yield* lostFields(view);
+  yield* lostFields(view, arriving);
+  yield* lostElements(view, owned);
   for (const [namespaceId, right] of counts) {
     const space = new Keyspace(namespaceId);
     const told = { keys: countKeys(view, space), timed: countTimedKeys(view, space) };
@@ -54,7 +80,7 @@ export function* findKeysFaults(view: ReadView): Generator<KeysFault, void> {
     const counted = `${told.keys} keys, ${told.timed} of them with an expiry`;
     yield {
       problem: `Namespace ${namespaceId} counts ${counted}: has ${right.keys} and ${right.timed}`,
-      repair: (tx) => putCounts(tx, space, right),
+      steps: oneStep((tx) => putCounts(tx, space, right)),
     };
   }
 }
@@ -67,10 +93,18 @@ interface FoundKey {
 }
 
 function countFieldRows(view: ReadView, { space, tail }: Omit<FoundKey, "header">): number {
-  const prefix = space.fields + keyBytes(tail);
-  let count = 0;
-  for (const _ of view.range(prefix, keyAfterPrefix(prefix))) count++;
-  return count;
+  return countRows(view, space.fields + keyBytes(tail));
+}
+
+function collectionFault({ space, tail, header }: FoundKey, fault: CollectionFault): KeysFault {
+  const isLoss = fault.losses.length > 0;
+  const what = isLoss ? `has lost ${fault.losses.join(", ")}` : "has wrong counts or indexes";
+  const problem = `Key ${keyName(space, tail)} (${typeRowOf(header).name}) ${what}`;
+  return { problem, isLoss, steps: fault.steps };
+}
+
+function oneStep(repair: (tx: Transaction) => void): RepairSteps {
+  return () => [repair];
 }
 
 function expiryRow({ space, tail, header }: FoundKey): Key {
@@ -81,7 +115,7 @@ function wrongFields(found: FoundKey, fields: number): KeysFault {
   const { space, tail, header } = found;
   return {
     problem: `Hash ${keyName(space, tail)} counts ${hashCount(header)} fields: it has ${fields}`,
-    repair: (tx) => {
+    steps: oneStep((tx) => {
       const row = space.headers + tail;
       if (fields === 0) {
         tx.delete(row);
@@ -90,19 +124,19 @@ function wrongFields(found: FoundKey, fields: number): KeysFault {
       const copy = Buffer.from(header);
       copy.writeUInt32LE(fields, bodyAt(copy));
       tx.put(row, copy);
-    },
+    }),
   };
 }
 
 function unnoticedExpiry(found: FoundKey): KeysFault {
   return {
     problem: `Key ${keyName(found.space, found.tail)} expires without an expiry row`,
-    repair: (tx) => tx.put(expiryRow(found), Buffer.alloc(0)),
+    steps: oneStep((tx) => tx.put(expiryRow(found), Buffer.alloc(0))),
   };
 }
 
 /** Fields whose key does not exist, or is no hash. */
-function* lostFields(view: ReadView): Generator<KeysFault, void> {
+function* lostFields(view: ReadView, arriving: readonly Key[]): Generator<KeysFault, void> {
   const end = keyAfterPrefix(fieldKind);
   for (let from: Key | undefined = fieldKind; from !== undefined; ) {
     const [first] = view.range(from, end, { limit: 1 });
@@ -113,13 +147,48 @@ function* lostFields(view: ReadView): Generator<KeysFault, void> {
     const start = row.slice(0, next);
     const behind = keyAfterPrefix(start);
     from = behind;
+    if (arriving.includes(start)) continue;
     const header = view.get(space.headers + tail);
     if (header !== undefined && headerType(header) === keyTypes.hash) continue;
     const fields = countFieldRows(view, { space, tail });
     yield {
       problem: `${fields} fields exist without their hash ${keyName(space, tail)}`,
-      repair: (tx) => tx.deleteRange(start, behind),
+      steps: oneStep((tx) => tx.deleteRange(start, behind)),
     };
+  }
+}
+
+/** Rows of collections under an id that no header has. */
+function* lostElements(view: ReadView, owned: OwnedPrefixes): Generator<KeysFault, void> {
+  for (let from: Key | undefined = elementKind; from !== undefined; ) {
+    const [first] = view.range(from, keyAfterPrefix(elementKind), { limit: 1 });
+    if (first === undefined) return;
+    const prefix: Key = first[0].slice(0, TAIL_AT + ID_BYTES);
+    from = keyAfterPrefix(prefix);
+    if (owned.has(prefix)) continue;
+    const rows = `${countRows(view, prefix)} rows of a list, set, sorted set or stream`;
+    yield {
+      problem: `${rows} in namespace ${readKeyU32(prefix, NAMESPACE_AT)} belong to no key`,
+      isLoss: true,
+      steps: oneStep((tx) => tx.deleteRange(prefix, keyAfterPrefix(prefix))),
+    };
+  }
+}
+
+/** Divided by their last byte, because one Set holds at most 16 million. */
+class OwnedPrefixes {
+  readonly #sets: Set<Key>[] = [];
+
+  constructor(prefixes: readonly Key[]) {
+    for (const prefix of prefixes) this.add(prefix);
+  }
+
+  add(prefix: Key): void {
+    (this.#sets[prefix.charCodeAt(prefix.length - 1)] ??= new Set()).add(prefix);
+  }
+
+  has(prefix: Key): boolean {
+    return this.#sets[prefix.charCodeAt(prefix.length - 1)]?.has(prefix) === true;
   }
 }
 

@@ -26,7 +26,8 @@ export function isRowThere(view: ReadView, row: Key): boolean {
 
 /**
  * Puts an empty string in the place of the damaged key, so that it can be written over, or removed,
- * as any other. It expires as the key did; the fields go, if it was a hash.
+ * as any other. It expires as the key did; the fields go, if it was a hash. The rows of a
+ * collection stay until `cronosdb repair`, because only the header had their id.
  */
 export function emptyDamagedKey(tx: Transaction, space: Keyspace, key: Key): Uint8Array {
   const fields = space.hashFields(key);

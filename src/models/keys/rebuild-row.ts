@@ -2,7 +2,7 @@
  * Rebuilds damaged rows of keys from readable ones:
  *
  *   count    zero: `findKeysFaults()` counts the keys then
- *   header   of a hash: the fields that are there, and the expiry that has a row. A string is lost
+ *   header   of a hash: the fields that are there, and the expiry that has a row. Others are lost
  *   expiry   is empty
  */
 import type { Key } from "../../base/key.ts";

@@ -8,6 +8,7 @@ import type { Key } from "../../base/key.ts";
 import type { FieldRow } from "../../models/keys/key-copies.ts";
 import { fieldKind, headerKind } from "../../models/keys/rows.ts";
 import type { Transaction } from "../../shard/transaction.ts";
+import type { ReadView } from "../../store/base-tree.ts";
 import type { Branch } from "../transactions/branch.ts";
 import { retryUntilDone, voided, withoutQuotas } from "../links/own-shard.ts";
 import type { OwnShard } from "../links/own-shard.ts";
@@ -68,6 +69,13 @@ export class ArrivingFields {
     });
     void removed.then(() => lock.release());
   }
+}
+
+/** Of the rows that are waiting for their headers. */
+export function arrivingPrefixes(view: ReadView): Key[] {
+  return Array.from(view.range(arrivingKind, keyAfterPrefix(arrivingKind)), ([row, mark]) => {
+    return keyFromBytes(mark) || fieldsOf(row.slice(arrivingKind.length));
+  });
 }
 
 function fieldsOf(name: Key): Key {

@@ -126,8 +126,12 @@ export class List {
   }
 
   #row(lane: number, position: number): Key {
-    return joinKey(this.#collection.prefix, keyU48(lane) + keyU32(position));
+    return joinKey(this.#collection.prefix, elementTail(lane, position));
   }
+}
+
+export function elementTail(lane: number, position: number): Key {
+  return keyU48(lane) + keyU32(position);
 }
 
 /** For each lane, the positions from its first piece to its last. */

@@ -77,6 +77,15 @@ export class PieceTree {
     }
   }
 
+  /** All pieces in order, with undefined in the place of each missing node. */
+  *remainingPieces(entries = this.#root, height = this.#height): Generator<Piece | undefined> {
+    if (height === 0) return yield* entries;
+    for (const { id } of entries) {
+      if (this.#view.get(this.#prefix + keyU48(id)) === undefined) yield undefined;
+      else yield* this.remainingPieces(this.#node(id), height - 1);
+    }
+  }
+
   insert(index: number, inserted: Piece): void {
     this.#spliceRoot({ from: index, to: index, inserted, removed: [] });
   }

@@ -74,8 +74,8 @@ export function partsOfPayload(payload: Buffer): Iterable<ValuePart> {
   return partsIn(payload.subarray(1, -FOOTER_BYTES), read(new RdbInput(UNPACKED_BYTES_MAX)));
 }
 
-/** Writes the parts of one value to a key that does not exist. */
-class KeyBuilder {
+/** Writes the parts of one value to a key that does not exist, or has its earlier parts. */
+export class KeyBuilder {
   readonly #tx: Transaction;
   readonly #keys: KeyContext;
   readonly #key: Key;
@@ -113,6 +113,12 @@ class KeyBuilder {
       default:
         return this.#addToStream((this.#stream ??= Stream.open(tx, keys, key)), part);
     }
+  }
+
+  /** The next parts belong to this existing consumer group. */
+  continueGroup(name: Key): void {
+    this.#stream = Stream.open(this.#tx, this.#keys, this.#key);
+    this.#group = ConsumerGroup.find(this.#stream, name);
   }
 
   finish(): void {

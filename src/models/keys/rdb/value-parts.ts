@@ -41,3 +41,8 @@ export const rdbTypes = {
 } as const;
 
 export const entryFlags = { deleted: 1, sameNames: 2 } as const;
+
+export function bytesOfPart(part: ValuePart): number {
+  if (part.kind === "entry") return part.fields.reduce((sum, field) => sum + field.length, 0);
+  return ("value" in part ? part.value.length : 0) + ("name" in part ? part.name.length : 0);
+}

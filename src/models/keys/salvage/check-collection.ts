@@ -1,0 +1,121 @@
+/**
+ * Checks a list, set, sorted set or stream, and rebuilds a faulty one from what is left of it.
+ *
+ * The copy is written under a new id, in as many operations as it needs. Only the last one stores
+ * its header. So an interrupted repair leaves the old key, and rows that the next repair removes.
+ */
+import { must } from "../../../base/assert.ts";
+import { keyAfterPrefix } from "../../../base/key.ts";
+import type { Key } from "../../../base/key.ts";
+import type { Transaction } from "../../../shard/transaction.ts";
+import type { ReadView } from "../../../store/base-tree.ts";
+import { Collection } from "../collection.ts";
+import { bodyAt, COLLECTION_BYTES, headerType, writeCollectionBody } from "../header.ts";
+import type { KeyTypeName } from "../header.ts";
+import { typeRowOf } from "../key-types.ts";
+import type { KeyContext } from "../keys.ts";
+import { KeyBuilder } from "../rdb/restore-key.ts";
+import { bytesOfPart } from "../rdb/value-parts.ts";
+import type { ValuePart } from "../rdb/value-parts.ts";
+import type { Keyspace } from "../rows.ts";
+import { surveyList } from "./survey-list.ts";
+import { surveySet, surveySorted } from "./survey-sets.ts";
+import { surveyStream } from "./survey-stream.ts";
+import type { Survey } from "./survey.ts";
+
+/** Of one operation. A part counts for PART_BYTES more than its own. */
+const STEP_BYTES = 1024 * 1024;
+const PART_BYTES = 1024;
+
+type Surveyor = (view: ReadView, collection: Collection) => Survey;
+
+const surveyors: Readonly<Record<KeyTypeName, Surveyor | undefined>> = {
+  string: undefined,
+  hash: undefined,
+  list: surveyList,
+  set: surveySet,
+  zset: surveySorted,
+  stream: surveyStream,
+};
+
+interface StoredKey {
+  readonly space: Keyspace;
+  readonly key: Key;
+  readonly header: Uint8Array;
+}
+
+/** Operations, each of which must have run before the next one is requested. */
+export type RepairSteps = (newId: () => Key) => Iterable<(tx: Transaction) => void>;
+
+export interface CollectionFault {
+  /** Empty if the repair restores everything. */
+  readonly losses: readonly string[];
+  /** Nothing is left, so the repair removes the key. */
+  readonly isEmptied: boolean;
+  readonly steps: RepairSteps;
+}
+
+/** Undefined if the key is sound, or not a collection. */
+export function checkCollection(view: ReadView, stored: StoredKey): CollectionFault | undefined {
+  const { space, key, header } = stored;
+  const { name, mayBeEmpty } = typeRowOf(header);
+  const surveyor = surveyors[name];
+  if (surveyor === undefined) return undefined;
+  const collection = must(Collection.read(view, offline(space), { key, type: headerType(header) }));
+  const { count, isConsistent, parts, losses: others = [] } = surveyor(view, collection);
+  const missing = collection.count - count;
+  if (missing === 0 && isConsistent && others.length === 0) return undefined;
+  const losses = missing > 0 ? [`${missing} of ${collection.count} elements`, ...others] : others;
+  const isEmptied = count === 0 && mayBeEmpty !== true;
+  const steps: RepairSteps = function* (newId) {
+    const rebuilt = isEmptied ? undefined : yield* copy(stored, parts(), newId());
+    yield (tx) => {
+      tx.deleteRange(collection.prefix, keyAfterPrefix(collection.prefix));
+      if (rebuilt === undefined) tx.delete(space.header(key));
+      else tx.put(space.header(key), rebuilt);
+    };
+  };
+  return { losses, isEmptied, steps };
+}
+
+/** Returns the header of the copy. */
+function* copy({ space, key, header }: StoredKey, parts: Iterable<ValuePart>, id: Key) {
+  const row = space.header(key);
+  let draft = Buffer.from(header.subarray(0, bodyAt(header) + COLLECTION_BYTES));
+  writeCollectionBody(draft, 0, id);
+  let group: Key | undefined;
+  for (const batch of batchesOf(parts)) {
+    yield (tx: Transaction): void => {
+      tx.put(row, draft);
+      const builder = new KeyBuilder(tx, offline(space), key);
+      if (group !== undefined) builder.continueGroup(group);
+      for (const part of batch) builder.add(part);
+      builder.finish();
+      draft = Buffer.from(must(tx.get(row)));
+      tx.put(row, header);
+    };
+    group = batch.findLast((part) => part.kind === "group")?.name ?? group;
+  }
+  return draft;
+}
+
+function* batchesOf(parts: Iterable<ValuePart>): Generator<ValuePart[]> {
+  let [batch, bytes]: [ValuePart[], number] = [[], 0];
+  for (const part of parts) {
+    const size = bytesOfPart(part) + PART_BYTES;
+    if (batch.length > 0 && bytes + size > STEP_BYTES) {
+      yield batch;
+      [batch, bytes] = [[], 0];
+    }
+    batch.push(part);
+    bytes += size;
+  }
+  yield batch;
+}
+
+/** No key expires or is created, and nobody is notified. */
+function offline(space: Keyspace): KeyContext {
+  const ignored = { changed: () => {}, expiresAt: () => {}, newId: () => must<Key>(undefined) };
+  const watcher = { ...ignored, reads: { hits: 0, misses: 0 }, enabled: false, nextExpiry: 0 };
+  return { space, now: 0, watcher };
+}

@@ -1,0 +1,46 @@
+/**
+ * The remains of a list. A node of its piece tree has only the order of elements, so the elements
+ * of a lost node take its place, in the order of their rows.
+ */
+import { compareKeys } from "../../../base/key.ts";
+import type { ReadView } from "../../../store/base-tree.ts";
+import type { Collection } from "../collection.ts";
+import { elementTail } from "../lists/list.ts";
+import { PieceTree } from "../lists/piece-tree.ts";
+import type { ValuePart } from "../rdb/value-parts.ts";
+import { countOf, rowsUnder } from "./survey.ts";
+import type { Survey } from "./survey.ts";
+
+const TAIL_BYTES = elementTail(0, 0).length;
+
+export function surveyList(view: ReadView, { prefix, state }: Collection): Survey {
+  const spans = Array.from(new PieceTree(view, prefix, state).remainingPieces(), (piece) => {
+    if (piece === undefined) return undefined;
+    const { id, start, count } = piece;
+    return { start: elementTail(id, start), end: elementTail(id, start + count) };
+  });
+  function* elements(span: Parameters<typeof rowsUnder>[2]): Generator<ValuePart> {
+    for (const [tail, value] of rowsUnder(view, prefix, span)) {
+      if (tail.length === TAIL_BYTES) yield { kind: "list", value };
+    }
+  }
+  function* unreached(): Generator<ValuePart> {
+    const known = spans.filter((span) => span !== undefined);
+    let start = "";
+    for (const span of known.toSorted((a, b) => compareKeys(a.start, b.start))) {
+      if (start < span.start) yield* elements({ start, end: span.start });
+      start = span.end;
+    }
+    yield* elements({ start });
+  }
+  const gap = spans.indexOf(undefined);
+  function* parts(): Generator<ValuePart> {
+    for (const [at, span] of spans.entries()) {
+      if (span !== undefined) yield* elements(span);
+      else if (at === gap) yield* unreached();
+    }
+  }
+  const stray = countOf(unreached());
+  const losses = gap < 0 ? [] : [`the order of ${stray} elements`];
+  return { count: countOf(parts()), isConsistent: gap < 0 && stray === 0, losses, parts };
+}

@@ -1,0 +1,67 @@
+/** The remains of a set or a sorted set. Either row of a short sorted member has all about it. */
+import { isCronosError } from "../../../base/errors.ts";
+import { keyToBytes } from "../../../base/key.ts";
+import type { Key } from "../../../base/key.ts";
+import type { ReadView } from "../../../store/base-tree.ts";
+import type { Collection } from "../collection.ts";
+import { LONG_MEMBER_BYTES, memberOf } from "../members.ts";
+import type { ValuePart } from "../rdb/value-parts.ts";
+import { MemberSet } from "../sets/member-set.ts";
+import { RankIndex, sortedRows } from "../sorted/rank-index.ts";
+import { readScoreKey, SCORE_BYTES, scoreKey } from "../sorted/scores.ts";
+import { countOf, countRows, rowsUnder } from "./survey.ts";
+import type { Survey } from "./survey.ts";
+
+/** Few, because each may have megabytes. */
+const PAGE_MEMBERS = 16;
+
+export function surveySet(view: ReadView, collection: Collection): Survey {
+  const set = new MemberSet(view, collection);
+  function* parts(): Generator<ValuePart> {
+    for (let from: Key | undefined = ""; from !== undefined; ) {
+      const { items, next } = set.page(from, PAGE_MEMBERS);
+      for (const member of items) yield { kind: "set", value: keyToBytes(member) };
+      from = next;
+    }
+  }
+  return { count: countRows(view, collection.prefix), isConsistent: true, parts };
+}
+
+export function surveySorted(view: ReadView, collection: Collection): Survey {
+  const members = collection.prefix + sortedRows.member;
+  const order = collection.prefix + sortedRows.order;
+  let isPaired = true;
+  function* parts(): Generator<ValuePart> {
+    for (const [tail, row] of rowsUnder(view, members)) {
+      const score = row.readDoubleLE();
+      const other = view.get(order + scoreKey(score) + tail);
+      isPaired &&= other !== undefined;
+      if (other === undefined && tail.length >= LONG_MEMBER_BYTES) continue;
+      yield { kind: "zset", value: keyToBytes(other ? memberOf(tail, other) : tail), score };
+    }
+    for (const [place, row] of rowsUnder(view, order)) {
+      const tail = place.slice(SCORE_BYTES);
+      if (view.get(members + tail) !== undefined) continue;
+      isPaired = false;
+      yield { kind: "zset", value: keyToBytes(memberOf(tail, row)), score: readScoreKey(place, 0) };
+    }
+  }
+  const count = countOf(parts());
+  return { count, isConsistent: isPaired && areRanksRight(view, collection), parts };
+}
+
+function areRanksRight(view: ReadView, collection: Collection): boolean {
+  const index = new RankIndex(view, collection);
+  try {
+    let [{ start }, rank] = [index.blockOf(""), 0];
+    for (const [place] of rowsUnder(view, collection.prefix + sortedRows.order)) {
+      const block = index.blockOf(place);
+      if (block.start !== start && block.rank !== rank) return false;
+      [start, rank] = [block.start, rank + 1];
+    }
+    return rank === collection.count;
+  } catch (error) {
+    if (isCronosError(error, "CORRUPTION")) return false;
+    throw error;
+  }
+}

@@ -1,0 +1,47 @@
+/** What can still be read of a collection that may have lost rows. */
+import { keyAfterPrefix } from "../../../base/key.ts";
+import type { Key } from "../../../base/key.ts";
+import type { ReadView } from "../../../store/base-tree.ts";
+import type { ValuePart } from "../rdb/value-parts.ts";
+
+const PAGE_BYTES = 256 * 1024;
+
+export interface Survey {
+  /** Elements that can be recovered. */
+  readonly count: number;
+  /** Whether its other rows, such as indexes, agree with the elements. */
+  readonly isConsistent: boolean;
+  /** What is lost besides elements. */
+  readonly losses?: readonly string[];
+  /** All that can be recovered. Other rows may be written between two parts. */
+  readonly parts: () => Iterable<ValuePart>;
+}
+
+/** Copies of rows, without the prefix in their keys. No range is open between two of them. */
+export function* rowsUnder(
+  view: ReadView,
+  prefix: Key,
+  { start = "", end }: { readonly start?: Key; readonly end?: Key | undefined } = {},
+): Generator<[tail: Key, value: Buffer], void> {
+  const last = end === undefined ? keyAfterPrefix(prefix) : prefix + end;
+  for (let [from, bytes] = [prefix + start, PAGE_BYTES]; bytes >= PAGE_BYTES; ) {
+    const page: [Key, Buffer][] = [];
+    bytes = 0;
+    for (const [row, value] of view.range(from, last)) {
+      page.push([row.slice(prefix.length), Buffer.from(value)]);
+      from = `${row}\0`;
+      if ((bytes += row.length + value.length) >= PAGE_BYTES) break;
+    }
+    yield* page;
+  }
+}
+
+export function countRows(view: ReadView, prefix: Key): number {
+  return countOf(view.range(prefix, keyAfterPrefix(prefix)));
+}
+
+export function countOf(items: Iterable<unknown>): number {
+  let count = 0;
+  for (const _ of items) count++;
+  return count;
+}
