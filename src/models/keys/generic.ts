@@ -293,13 +293,20 @@ export function bytesOfKey(
   const bytes = keys.space.header(key).length + row.length;
   const fields = elementsPrefix(keys.space, key, row);
   if (fields === undefined) return bytes;
-  let sampled = 0;
-  let sampledBytes = 0;
-  for (const [name, value] of view.range(fields, keyAfterPrefix(fields), { limit: samples })) {
-    sampled++;
-    sampledBytes += name.length + value.length;
-  }
-  return bytes + Math.round((sampledBytes * typeRowOf(row).size(row)) / Math.max(1, sampled));
+  const sample = (prefix: Key) => {
+    const sum = { rows: 0, bytes: 0 };
+    for (const [name, value] of view.range(prefix, keyAfterPrefix(prefix), { limit: samples })) {
+      sum.rows++;
+      sum.bytes += name.length + value.length;
+    }
+    return sum;
+  };
+  const all = sample(fields);
+  if (all.rows < samples) return bytes + all.bytes;
+  const { size, elementRows } = typeRowOf(row);
+  const kinds = elementRows?.map((kind) => sample(fields + kind)) ?? [all];
+  const perElement = kinds.reduce((sum, kind) => sum + kind.bytes / Math.max(1, kind.rows), 0);
+  return bytes + Math.round(perElement * size(row));
 }
 
 /** Fields, and bytes of each, up to which Redis packs a hash. */

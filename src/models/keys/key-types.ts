@@ -16,6 +16,8 @@ export interface KeyTypeRow {
   readonly rowsBy: "name" | "id" | undefined;
   /** Bytes of a string; otherwise the number of elements. */
   readonly size: (header: Uint8Array) => number;
+  /** If it also has other rows: the prefixes of the rows that each element has. */
+  readonly elementRows?: readonly Key[];
   /** Its keyspace notifications. */
   readonly events: string;
   /** What OBJECT ENCODING returns for a small and for a large collection. */
@@ -50,6 +52,7 @@ const table: { readonly [Name in KeyTypeName]: KeyTypeRow & { readonly name: Nam
   zset: {
     name: "zset",
     ...collection,
+    elementRows: ["m", "s"],
     events: `zadd zincr zrem zremrangebyscore zremrangebyrank zremrangebylex zpopmin zpopmax
       zinterstore zunionstore zdiffstore zrangestore`,
     encodings: ["listpack", "skiplist"],
@@ -57,6 +60,7 @@ const table: { readonly [Name in KeyTypeName]: KeyTypeRow & { readonly name: Nam
   stream: {
     name: "stream",
     ...collection,
+    elementRows: ["e"],
     events: `xadd xdel xtrim xsetid xgroup-create xgroup-setid xgroup-destroy
       xgroup-createconsumer xgroup-delconsumer`,
     encodings: ["stream", "stream"],

@@ -34,6 +34,24 @@ test("bytesOfKey: counts rows, and estimates those of a large hash", async (t) =
   await client.check("MEMORY USAGE h SAMPLES 0", `:${size("h", 5)}\r\n`);
 });
 
+test("bytesOfKey: estimates a collection from its elements, not from its index", async (t) => {
+  const database = await respDatabase();
+  t.after(() => database.close());
+  const fill = `for i = 100, 799 do
+    local text = string.rep(i, 100)
+    redis.call('RPUSH', 'list', text) redis.call('SADD', 'set', text)
+    redis.call('ZADD', 'zset', i, text) redis.call('XADD', 'stream', i, 'f', text)
+  end return 1`;
+  await (await database.connect()).check(["EVAL", fill, "0"], ":1\r\n");
+  const session = database.engine.openSession();
+  for (const key of ["list", "set", "zset", "stream"]) {
+    const [estimate = 0, exact = 0] = [5, Infinity].map((samples) => {
+      return bytesOfKey(session.view(), session.keys(), { key, samples });
+    });
+    assert.ok(exact > 210_000 && Math.abs(estimate / exact - 1) < 0.02, `${key}: ${estimate}`);
+  }
+});
+
 test("MEMORY STATS counts keys only in a namespace that the user may use", async (t) => {
   const database = await respDatabase();
   t.after(() => database.close());
