@@ -3,6 +3,8 @@ import assert from "node:assert/strict";
 import { readdir } from "node:fs/promises";
 import { join } from "node:path";
 import { test } from "node:test";
+import { openRedis } from "../../src/cli/transfer/redis-links.ts";
+import { readAllTypes, writeAllTypes } from "../support/redis-types.ts";
 import { runCommand } from "../support/server-process.ts";
 import { shardedServers } from "../support/sharded-server.ts";
 import { until } from "../support/until.ts";
@@ -51,4 +53,29 @@ test("increments of several shards follow a scheduled backup, and restore a mome
   await run("restore", sunday, monday, tuesday, at("restored"), "--at", String(moment));
   const restored = await connect(await start([], at("restored")));
   assert.equal(await restored("MGET", ...keys), String(keys.map(() => "morning")));
+});
+
+test("all types of keys and scripts are restored, also to another number of shards", async (t) => {
+  const { folder, start } = shardedServers(t);
+  const [backup, restored] = [join(folder, "all.backup"), join(folder, "restored")];
+  const serve = async (processes: string, directory?: string) => {
+    const server = await start(["--processes", processes], directory);
+    await server.logged("All keys are on their shards", "ever");
+    const link = await openRedis(`redis://${server.ready.resp}/3`);
+    t.after(() => link.close());
+    return { server, link };
+  };
+  const first = await serve("2");
+  await writeAllTypes(first.link, 300);
+  const sha = await first.link.ask(["SCRIPT", "LOAD", "return redis.call('EXISTS', KEYS[1])"]);
+  const expected = await readAllTypes(first.link);
+  await run("backup", first.server.url(""), backup);
+  await first.server.stop();
+  await run("restore", backup, restored);
+  const { server, link } = await serve("3", restored);
+  assert.deepEqual(await readAllTypes(link), expected);
+  const calls = ["list", "set", "zset", "stream"].map((key) => ["EVALSHA", String(sha), 1, key]);
+  assert.deepEqual(await link.run(calls), [1, 1, 1, 1]);
+  await server.stop();
+  for (const shard of ["", "shards/1", "shards/2"]) await run("inspect", join(restored, shard));
 });

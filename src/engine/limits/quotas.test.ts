@@ -168,3 +168,22 @@ test("a quota of pending events refuses to move due events to a later time", asy
   assert.deepEqual([used(), moves.map(({ changed }) => changed)], [1, [1, 1, 1]]);
   await assert.rejects(move(["c"]), refused);
 });
+
+test("a quota of storage counts collections, and lets them shrink", async (t) => {
+  const { team, limit, used } = await setUp(t);
+  const { list, sets, sorted } = team.keys;
+  const adding = (text: string) => [
+    () => list.push("list", text),
+    () => sets.add("set", text),
+    () => sorted.add("zset", { member: text, score: 1 }),
+  ];
+  await limit({ storageBytes: 1e6 });
+  const empty = used();
+  for (const add of ["a", "b", kb].flatMap(adding)) await add();
+  assert.ok(used() - empty > 4_000 && used() - empty < 4_600, String(used()));
+  await limit({ storageBytes: 1 });
+  for (const add of adding("more")) await assert.rejects(add(), refused);
+  await Promise.all([list.remove("list", "b"), sets.delete("set", "a"), sorted.popMin("zset")]);
+  await team.keys.delete("list", "set", "zset");
+  await until(() => used() === empty);
+});
