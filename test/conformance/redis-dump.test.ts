@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Redis } from "ioredis";
 import { must } from "../../src/base/assert.ts";
-import { checksumOf } from "../../src/models/keys/rdb/dump-key.ts";
+import { checksumOf } from "../../src/models/keys/rdb/payload-footer.ts";
 import { listpackOf, RdbOutput } from "../../src/models/keys/rdb/rdb-output.ts";
 import { SeededRandom } from "../../src/ports/seeded-random.ts";
 import { rounds, testSeed } from "../support/torture.ts";

@@ -12,7 +12,7 @@ import { List } from "../lists/list.ts";
 import { readSet } from "../sets/sets.ts";
 import { readSorted } from "../sorted/sorted-sets.ts";
 import { Stream } from "../streams/stream.ts";
-import { Crc64 } from "./crc64.ts";
+import { withFooter } from "./payload-footer.ts";
 import { RdbOutput } from "./rdb-output.ts";
 import { rdbTypes } from "./value-parts.ts";
 import { writeStream } from "./write-stream.ts";
@@ -42,14 +42,7 @@ export function dumpKey(view: ReadView, keys: KeyContext, key: Key): Buffer | un
       out.text(member).reserve(8).writeDoubleLE(score);
     }
   }
-  out.reserve(2).writeUInt16LE(name === "stream" ? STREAM_VERSION : VERSION);
-  return out.raw(checksumOf(out.written)).written;
-}
-
-export function checksumOf(bytes: Uint8Array): Buffer {
-  const crc = new Crc64();
-  crc.add(bytes);
-  return crc.bytes;
+  return withFooter(out, name === "stream" ? STREAM_VERSION : VERSION);
 }
 
 function* allFields(view: ReadView, keys: KeyContext, key: Key) {

@@ -49,7 +49,7 @@ export const valueReaders: Readonly<Record<number, ValueReader>> = {
 };
 
 /** Runs a reader on bytes that are in memory. It must read them all. */
-export function* partsIn(bytes: Buffer, reading: Reading<void, ValuePart>): Generator<ValuePart> {
+export function* partsIn<Part>(bytes: Buffer, reading: Reading<void, Part>): Generator<Part> {
   let at = 0;
   for (let step = reading.next(); step.done !== true; ) {
     const { value } = step;

@@ -17,14 +17,13 @@ import { SortedSet } from "../sorted/sorted-set.ts";
 import { ConsumerGroup } from "../streams/consumer-group.ts";
 import { Stream } from "../streams/stream.ts";
 import { setString } from "../strings.ts";
-import { checksumOf } from "./dump-key.ts";
+import { withoutFooter } from "./payload-footer.ts";
 import { damaged, RdbInput } from "./rdb-input.ts";
 import { partsIn, valueReaders } from "./read-value.ts";
 import type { StreamPart, ValuePart } from "./value-parts.ts";
 
 /** No operation can write more. */
 const UNPACKED_BYTES_MAX = 32 * 1024 * 1024;
-const [FOOTER_BYTES, CHECKSUM_BYTES] = [10, 8];
 const BATCH_FIELDS = 1000;
 const badData = "ERR Bad data format";
 
@@ -62,16 +61,12 @@ export function restoreKey(tx: Transaction, keys: KeyContext, restore: Restore):
   for (const event of ["new", "restore"]) changed(tx, keys, { event, key });
 }
 
-/** The version is ignored: no version has changed the encoding of an existing type. */
 export function partsOfPayload(payload: Buffer): Iterable<ValuePart> {
-  const checksum = checksumOf(payload.subarray(0, -CHECKSUM_BYTES));
-  if (payload.length < FOOTER_BYTES || !checksum.equals(payload.subarray(-CHECKSUM_BYTES))) {
-    throw new KeyError("ERR DUMP payload version or checksum are wrong");
-  }
+  const body = withoutFooter(payload);
   const type = payload.readUInt8();
   const read = valueReaders[type];
   if (read === undefined) throw new KeyError(`${badData}: RDB type ${type} is not supported`);
-  return partsIn(payload.subarray(1, -FOOTER_BYTES), read(new RdbInput(UNPACKED_BYTES_MAX)));
+  return partsIn(body.subarray(1), read(new RdbInput(UNPACKED_BYTES_MAX)));
 }
 
 /** Writes the parts of one value to a key that does not exist, or has its earlier parts. */
