@@ -73,17 +73,27 @@ const scripts: readonly Operation[] = [
   {
     does: "run a script",
     needs: "+@all, reads and writes the key",
-    resp: ["EVAL return 1 {key}", `EVALSHA ${sha} 1 {key}`],
+    resp: ["EVAL return 1 {key}", `EVALSHA ${sha} 1 {key}`, "FCALL f 1 {key}"],
   },
   {
     does: "run a read-only script",
     needs: "+@all, reads the key",
-    resp: ["EVAL_RO return 1 {key}", `EVALSHA_RO ${sha} 1 {key}`],
+    resp: ["EVAL_RO return 1 {key}", `EVALSHA_RO ${sha} 1 {key}`, "FCALL_RO f 1 {key}"],
   },
   {
     does: "manage scripts",
     needs: "+@all",
     resp: ["FLUSH", "LOAD return", `EXISTS ${sha}`, "KILL", "HELP"].map((rest) => `SCRIPT ${rest}`),
+  },
+  {
+    does: "look at functions",
+    needs: "+@all",
+    resp: ["LIST", "STATS", "DUMP", "KILL", "HELP"].map((rest) => `FUNCTION ${rest}`),
+  },
+  {
+    does: "change functions",
+    needs: "@write @dangerous, all namespaces",
+    resp: ["LOAD x", "DELETE x", "FLUSH", "RESTORE x"].map((rest) => `FUNCTION ${rest}`),
   },
 ];
 

@@ -26,7 +26,7 @@ test("a typing error gets a suggestion from all three languages", async (t) => {
     const { status, stderr } = await cronosdb(["shell", "-c", line]);
     assert.deepEqual([status, stderr.split(": ").at(-1)], [2, `did you mean ${meant}?\n`]);
   }
-  assert.match((await cronosdb("shell -c FCALL")).stderr, /FCALL: help lists them/);
+  assert.match((await cronosdb("shell -c PSYNC")).stderr, /PSYNC: help lists them/);
 });
 
 test("\\i runs files, but not without end", async (t) => {

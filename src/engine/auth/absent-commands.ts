@@ -14,8 +14,7 @@ export const absentCommands: ReadonlySet<string> = new Set(
   cluster|flushslots cluster|forget cluster|meet cluster|myshardid cluster|replicas
   cluster|replicate cluster|saveconfig cluster|set-config-epoch cluster|setslot cluster|slaves
   cluster|slot-stats debug failover
-  fcall fcall_ro function function|delete function|dump function|flush function|help
-  function|kill function|list function|load function|restore function|stats geoadd geodist
+  geoadd geodist
   geohash geopos georadius georadius_ro georadiusbymember georadiusbymember_ro geosearch
   geosearchstore hexpire hexpireat hexpiretime hgetdel hgetex hpersist hpexpire hpexpireat
   hpexpiretime hpttl hsetex httl
@@ -45,6 +44,8 @@ const laterCommands: ReadonlySet<string> = new Set(
   zrevrank zscan zscore zunion zunionstore
   @scripting eval eval_ro evalsha evalsha_ro script script|exists script|flush script|help
   script|kill script|load
+  fcall fcall_ro function function|delete function|dump function|flush function|help
+  function|kill function|list function|load function|restore function|stats
   `.trim().split(/\s+/),
 );
 

@@ -80,7 +80,7 @@ export function keyUses(command: UsingCommand, keys: readonly Key[]): readonly K
 
 function usualUse({ name, writes, getsOld = false, getsOnly = false }: UsingCommand): Use {
   if (describing.has(name)) return neither;
-  if (name === "eval" || name === "evalsha") return both;
+  if (name === "eval" || name === "evalsha" || name === "fcall") return both;
   if (!writes || getsOnly) return read;
   return getsOld || tellingWrites.has(name) ? both : write;
 }

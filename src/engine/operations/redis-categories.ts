@@ -66,7 +66,7 @@ const names: Readonly<Record<string, string>> = {
     cluster|shards cluster|nodes cluster|myid cluster|links cluster|countkeysinslot
     cluster|getkeysinslot cluster|info cluster|help config config|help memory memory|doctor
     memory|purge memory|stats memory|help slowlog slowlog|help latency latency|help pubsub
-    pubsub|help object script xgroup xinfo`,
+    pubsub|help object function script xgroup xinfo`,
   "fast read set": "scard sismember smismember",
   "fast set write": "sadd srem smove spop",
   "read set slow": "smembers srandmember sscan sinter sunion sdiff sintercard",
@@ -83,7 +83,9 @@ const names: Readonly<Record<string, string>> = {
   "blocking slow sortedset write": "bzmpop",
   "slow string write": "set setex psetex mset msetnx setrange",
   "scripting slow": `
-    eval evalsha eval_ro evalsha_ro script|load script|exists script|flush script|kill script|help`,
+    eval evalsha eval_ro evalsha_ro script|load script|exists script|flush script|kill script|help
+    fcall fcall_ro function|list function|stats function|dump function|kill function|help`,
+  "scripting slow write": "function|load function|delete function|flush function|restore",
   "blocking read slow stream": "xread",
   "blocking slow stream write": "xreadgroup",
   "fast read stream": "xlen",

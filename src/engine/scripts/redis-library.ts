@@ -5,7 +5,7 @@ import type { Arguments } from "../../lua/library/arguments.ts";
 import { allocate, checkTime, reserveStack, spend } from "../../lua/runtime/meter.ts";
 import { beforeZero, formatNumber, toNumber, toText } from "../../lua/runtime/numbers.ts";
 import { LuaError, perRun } from "../../lua/runtime/state.ts";
-import { noValues, readOnlyTable, Table } from "../../lua/runtime/values.ts";
+import { noValues, Table } from "../../lua/runtime/values.ts";
 import type { Results, Value } from "../../lua/runtime/values.ts";
 
 const COMMAND_STEPS = 100;
@@ -34,7 +34,19 @@ export const redisState = perRun<RedisState>(() => {
   return { host: undefined, warn: undefined, version: 2 };
 });
 
-export const redisLibrary = readOnlyTable({
+/** What a library of functions can use while it is loaded. */
+export const loadingFields = {
+  log,
+  LOG_DEBUG: 0,
+  LOG_VERBOSE: 1,
+  LOG_NOTICE: 2,
+  LOG_WARNING,
+  REDIS_VERSION: "7.0.15",
+  REDIS_VERSION_NUM: 0x07_00_0f,
+};
+
+export const redisFields: Readonly<Record<string, Value>> = {
+  ...loadingFields,
   call: (args) => {
     const reply = callCommand(args);
     if (reply instanceof Table && reply.get("err") !== undefined) throw new LuaError(reply);
@@ -63,7 +75,6 @@ export const redisLibrary = readOnlyTable({
     redisState().version = version;
     return noValues;
   },
-  log,
   // Every write is replicated, and there is no debugger.
   set_repl: (args) => {
     if (args.length !== 1) fail("redis.set_repl() requires two arguments.");
@@ -73,18 +84,12 @@ export const redisLibrary = readOnlyTable({
   replicate_commands: () => true,
   breakpoint: () => false,
   debug: () => noValues,
-  LOG_DEBUG: 0,
-  LOG_VERBOSE: 1,
-  LOG_NOTICE: 2,
-  LOG_WARNING,
   REPL_NONE: 0,
   REPL_AOF: 1,
   REPL_SLAVE: 2,
   REPL_REPLICA: 2,
   REPL_ALL: 3,
-  REDIS_VERSION: "7.0.15",
-  REDIS_VERSION_NUM: 0x07_00_0f,
-});
+};
 
 export function sha1Hex(bytes: string): string {
   return createHash("sha1").update(bytes, "latin1").digest("hex");
@@ -94,7 +99,7 @@ function errorTable(message: string): Table {
   return new Table().set("err", `ERR ${message}`);
 }
 
-function fail(message: string): never {
+export function fail(message: string): never {
   throw new LuaError(errorTable(message));
 }
 

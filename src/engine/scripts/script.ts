@@ -6,13 +6,20 @@ import { createGlobals } from "../../lua/library/globals.ts";
 import { call, protect } from "../../lua/runtime/calls.ts";
 import { toText } from "../../lua/runtime/numbers.ts";
 import { LuaError } from "../../lua/runtime/state.ts";
-import { firstOf, Table } from "../../lua/runtime/values.ts";
-import type { Closure, Value } from "../../lua/runtime/values.ts";
-import { countedField, redisLibrary } from "./redis-library.ts";
+import { firstOf, readOnlyTable, Table } from "../../lua/runtime/values.ts";
+import type { Closure, Native, Value } from "../../lua/runtime/values.ts";
+import { countedField, redisFields } from "./redis-library.ts";
 
-const knownFlags = ["no-writes", "allow-oom", "allow-stale", "no-cluster", "allow-cross-slot-keys"];
+export const knownFlags: readonly string[] = [
+  "no-writes",
+  "allow-oom",
+  "allow-stale",
+  "no-cluster",
+  "allow-cross-slot-keys",
+];
+const redis = readOnlyTable(redisFields);
 const noArguments = new Table();
-const globals = createGlobals({ redis: redisLibrary, KEYS: noArguments, ARGV: noArguments });
+const globals = createGlobals({ redis, KEYS: noArguments, ARGV: noArguments });
 
 export interface Script {
   readonly sha: string;
@@ -20,7 +27,9 @@ export interface Script {
   readonly source: string;
   /** Undefined: it has no shebang line. */
   readonly flags: readonly string[] | undefined;
-  readonly main: Closure;
+  readonly main: Closure | Native;
+  /** Of a function, which gets keys and arguments as parameters. The source is its library. */
+  readonly functionName?: string;
 }
 
 /** Inside runLua(). Throws INVALID_ARGUMENT. */
@@ -33,7 +42,7 @@ export function compileScript(source: string, sha: string): Script {
   throw invalid(`Error compiling script (new function): ${toText(main.value)}`);
 }
 
-function invalid(message: string): CronosError {
+export function invalid(message: string): CronosError {
   return new CronosError("INVALID_ARGUMENT", Buffer.from(message, "latin1").toString());
 }
 
@@ -49,21 +58,26 @@ function flagsOf(shebang: string): readonly string[] {
   return flags;
 }
 
+export function errorTextOf({ value }: LuaError): string {
+  const text = value instanceof Table ? value.get("err") : `ERR ${toText(tostring([value]))}`;
+  return toText(text) ?? "ERR unknown error";
+}
+
 /** Inside runLua(). An uncaught Lua error is returned as the table {err = text}. */
 export function callScript(
-  { main, sha }: Script,
+  { main, sha, functionName }: Script,
   keys: readonly string[],
   args: readonly string[],
 ): Value {
-  globals.set("KEYS", new Table(keys.slice())).set("ARGV", new Table(args.slice()));
+  const tables = [new Table(keys.slice()), new Table(args.slice())];
+  globals.set("KEYS", tables[0]).set("ARGV", tables[1]);
   try {
-    const outcome = protect(() => call(main, []));
+    const outcome = protect(() => call(main, functionName === undefined ? [] : tables));
     if (!(outcome instanceof LuaError)) return firstOf(outcome);
     const { value, site } = outcome;
-    const text = value instanceof Table ? value.get("err") : `ERR ${toText(tostring([value]))}`;
     const isCounted = value instanceof Table && value.get(countedField);
     const position = site === undefined ? "" : `, on @${site.chunk}:${site.line}.`;
-    const message = `${toText(text) ?? "ERR unknown error"} script: ${sha}${position}`;
+    const message = `${errorTextOf(outcome)} script: ${functionName ?? sha}${position}`;
     return new Table().set("err", message).set(countedField, isCounted);
   } finally {
     globals.set("KEYS", noArguments).set("ARGV", noArguments);

@@ -17,6 +17,7 @@ import type { ReadView } from "../../store/base-tree.ts";
 import { RareWarnings } from "../common/rare-warnings.ts";
 import type { EngineSettings } from "../common/settings.ts";
 import type { Session } from "../sessions/session.ts";
+import { Functions } from "./functions.ts";
 import { redisState, sha1Hex } from "./redis-library.ts";
 import type { ScriptHost } from "./redis-library.ts";
 import { evaluatedScripts, flushScripts, generationOf } from "./script-rows.ts";
@@ -65,6 +66,15 @@ interface Cached {
 export class Scripts {
   /** With several shards: sends a source to remember() of the others. */
   share: ((source: string) => void) | undefined;
+  readonly functions = new Functions({
+    rows: (session) => this.#rows(session),
+    limited: (work) => {
+      return this.#limited(0, () => {
+        redisState().warn = this.#warn;
+        return work();
+      });
+    },
+  });
   readonly #shard: Shard;
   readonly #random: Random;
   readonly #gauges: Gauges;

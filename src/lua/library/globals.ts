@@ -38,7 +38,7 @@ export function createGlobals(ofHost: Readonly<Record<string, Value>>): Table {
     const outcome = protect(() => compile(read(), chunkName(name), globals));
     return outcome instanceof LuaError ? [undefined, outcome.value] : outcome;
   };
-  const globals: Table = readOnlyTable({
+  const globals: Table = strictTable({
     ...baseFunctions,
     ...libraries,
     loadstring: (args) => {
@@ -52,8 +52,14 @@ export function createGlobals(ofHost: Readonly<Record<string, Value>>): Table {
     _VERSION: "Lua 5.1",
     ...ofHost,
   });
-  globals.metatable = readOnlyTable({ __index: unknownGlobal });
   return globals.set("_G", globals);
+}
+
+/** A read-only table of variables, in which reading an unknown name is an error. */
+export function strictTable(fields: Readonly<Record<string, Value>>): Table {
+  const table = readOnlyTable(fields);
+  table.metatable = readOnlyTable({ __index: unknownGlobal });
+  return table;
 }
 
 function unknownGlobal(args: Arguments): never {

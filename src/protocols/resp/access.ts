@@ -8,6 +8,7 @@ import { consumption } from "../../engine/operations/event-operations.ts";
 import { exclusiveRequest } from "../../engine/auth/exclusive-request.ts";
 import { keyUses } from "../../engine/auth/key-use.ts";
 import type { UsingCommand } from "../../engine/auth/key-use.ts";
+import { libraryRequest } from "../../engine/auth/library-request.ts";
 import { namespaceNeeds } from "../../engine/auth/namespace-access.ts";
 import type { Account } from "../../engine/auth/users.ts";
 import type { EncodedEventsApi } from "../../engine/events/encoded-events.ts";
@@ -107,8 +108,14 @@ export function denialOf(account: Account, wish: Wish): Denial | undefined {
   const topicOfDelivery = (id: string) => events.topicOfDelivery?.(id);
   const place = { namespace: session.namespaceName, topicOfDelivery };
   const needs = needsOfCommands.get(spec.name.toLowerCase())?.(args, place) ?? [requestFor(wish)];
-  const isExclusive = spec.name === "BEGIN" && args.length > 0;
-  return firstDenial(account, isExclusive ? [...needs, exclusiveRequest] : needs);
+  return firstDenial(account, [...needs, ...furtherNeeds(wish)]);
+}
+
+/** Of the forms of a command that affect all users. */
+function furtherNeeds({ spec, args }: Wish): readonly AccessRequest[] {
+  if (spec.name === "BEGIN" && args.length > 0) return [exclusiveRequest];
+  const changesLibraries = spec.name === "function" && spec.writes?.(args) === true;
+  return changesLibraries ? [libraryRequest(withSecondWord(spec, args).name)] : [];
 }
 
 /** Whether rules may name its first argument: as in Redis, and for Redis' commands alone. */
@@ -166,8 +173,8 @@ function namespacesOf(
   }
   if (name === "flushall") return { namespaces: [], inOne: "FLUSHDB" };
   const isHelp = spec.subcommands !== undefined && args[0]?.toString().toLowerCase() === "help";
-  const isAnywhere =
-    spec.name === "script" || (withoutNamespace.has(group) && !inNamespace.has(name));
+  const isOnCode = spec.name === "script" || spec.name === "function";
+  const isAnywhere = isOnCode || (withoutNamespace.has(group) && !inNamespace.has(name));
   if (isAnywhere || isHelp || name === "wait") return { namespaces: [] };
   return { namespaces: [keyFromBytes(Buffer.from(session.namespaceName))] };
 }

@@ -25,6 +25,7 @@ import { namespaceCommands } from "./commands/namespace.ts";
 import { pubsubCommands } from "./commands/pubsub.ts";
 import { resultCommands } from "./commands/results.ts";
 import { scanCommands } from "./commands/scan.ts";
+import { functionCommands } from "./commands/functions.ts";
 import { scriptCommands } from "./commands/scripts.ts";
 import { seriesCommands } from "./commands/series.ts";
 import { serverCommands } from "./commands/server.ts";
@@ -98,6 +99,7 @@ export const commandTable = new CommandTable([
   sortedCombineCommands,
   transactionCommands,
   scriptCommands,
+  functionCommands,
   eventCommands,
   consumerCommands,
   takeCommands,

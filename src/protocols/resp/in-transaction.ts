@@ -23,12 +23,12 @@ const names: Readonly<Record<TransactionRole, string>> = {
     dbsize flushall flushdb swapdb
     event.publish event.cancel event.reschedule event.ack event.nack event.postpone
     publish spublish commit|token
-    eval eval_ro evalsha evalsha_ro`,
+    eval eval_ro evalsha evalsha_ro fcall fcall_ro`,
   // Changes by NAMESPACE are part of MULTI, but not of BEGIN: see commands/namespace.ts.
   apart: `
     acl asking auth bgsave client cluster command config echo hello info kr.admin lastsave latency
     memory namespace ping pubsub readonly readwrite role select session.attribute slowlog tick time
-    script unwatch volume.admin wait
+    function script unwatch volume.admin wait
     subscribe psubscribe ssubscribe unsubscribe punsubscribe sunsubscribe`,
   own: `
     discard exec multi quit reset session.close watch`,

@@ -1,4 +1,4 @@
-/** EVAL, EVALSHA, their read-only forms, and SCRIPT. */
+/** EVAL, EVALSHA, FCALL, their read-only forms, and SCRIPT. */
 import type { ScriptCall } from "../../../engine/scripts/scripts.ts";
 import type { Value } from "../../../lua/runtime/values.ts";
 import { countedKeys } from "../command-keys.ts";
@@ -19,6 +19,14 @@ interface Evaluation extends ScriptCall {
   readonly reruns?: number;
 }
 
+export const killSubcommand = {
+  arity: 2,
+  summary: "Returns NOTBUSY: a script that runs too long is stopped by its limits",
+  run: (): never => {
+    throw new ReplyError("NOTBUSY No scripts in execution right now.");
+  },
+};
+
 export const scriptCommands = family({ group: "scripting", since: "2.6.0" }, {
   eval: { ...evaluating("eval"), summary: "Runs a Lua script atomically" },
   evalsha: { ...evaluating("evalsha"), summary: "Runs the script with this SHA-1" },
@@ -28,6 +36,8 @@ export const scriptCommands = family({ group: "scripting", since: "2.6.0" }, {
     since: "7.0.0",
     summary: "Runs the read-only script with this SHA-1",
   },
+  fcall: { ...evaluating("fcall"), since: "7.0.0", summary: "Runs a function atomically" },
+  fcall_ro: { ...evaluating("fcall_ro"), since: "7.0.0", summary: "Runs a read-only function" },
   script: {
     flags: ["noscript"],
     summary: "Manages stored scripts",
@@ -52,13 +62,7 @@ export const scriptCommands = family({ group: "scripting", since: "2.6.0" }, {
         },
       },
       flush: { arity: -2, summary: "Removes all scripts", run: flush },
-      kill: {
-        arity: 2,
-        summary: "Returns NOTBUSY: a script that runs too long is stopped by its limits",
-        run: () => {
-          throw new ReplyError("NOTBUSY No scripts in execution right now.");
-        },
-      },
+      kill: killSubcommand,
     }),
   },
 });
@@ -76,7 +80,7 @@ function remember({ server }: RespClient, args: readonly Buffer[]): undefined {
 }
 
 function evaluating(name: string) {
-  const [hasSource, isReadOnlyForm] = [!name.includes("sha"), name.endsWith("_ro")];
+  const [hasSource, isReadOnlyForm] = [/^eval(?!sha)/.test(name), name.endsWith("_ro")];
   const run: CommandHandler = (client, args, reply) => {
     return evaluate(client, scriptCallOf(client, name, args), reply);
   };

@@ -47,7 +47,7 @@ const names: Readonly<Record<Place, string>> = {
   keys: "memory|usage",
   keyspace: "dbsize flushall flushdb keys randomkey scan swapdb",
   map: "getreadversion",
-  meta: "acl kr.admin script tick volume.admin",
+  meta: "acl function kr.admin script tick volume.admin",
   all: `
     client|kill client|list client|pause client|unblock client|unpause config|resetstat config|set
     getapproximatesize info memory|stats slowlog|get slowlog|len slowlog|reset

@@ -4,9 +4,10 @@ import type { ScriptCall } from "../../../engine/scripts/scripts.ts";
 import { Table } from "../../../lua/runtime/values.ts";
 import type { Value } from "../../../lua/runtime/values.ts";
 import type { RespClient } from "../command.ts";
-import { integerAt, keyAt, keysFrom } from "../commands/arguments.ts";
+import { keysFrom } from "../commands/arguments.ts";
 import { ReplyError } from "../reply-error.ts";
 import type { ReplyWriter, RespVersion } from "../reply-writer.ts";
+import { findScript } from "./find-script.ts";
 import { luaToReply } from "./lua-to-reply.ts";
 
 export function scriptCallOf(
@@ -14,21 +15,13 @@ export function scriptCallOf(
   name: string,
   args: readonly Buffer[],
 ): ScriptCall {
-  const { session, server: { engine: { scripts }, clients: { monitors } } } = client;
+  const { session, server: { clients: { monitors } } } = client;
   // MONITOR shows a script before its commands.
   if (monitors.isOn) {
     const shown = { name: Buffer.from(name), spec: { flags: [] }, args };
     monitors.tell(client.remoteAddress, shown, session.namespaceName);
   }
-  const count = integerAt(args, 1);
-  if (count < 0) throw new ReplyError("ERR Number of keys can't be negative");
-  if (count > args.length - 2) {
-    throw new ReplyError("ERR Number of keys can't be greater than number of args");
-  }
-  const script = name.startsWith("evalsha")
-    ? scripts.find(session, keyAt(args, 0).toLowerCase())
-    : scripts.compile(session, keyAt(args, 0));
-  if (script === undefined) throw new ReplyError("NOSCRIPT No matching script. Please use EVAL.");
+  const { script, count } = findScript(client, name, args);
   const isReadOnlyForm = name.endsWith("_ro");
   const isReadOnly = script.flags?.includes("no-writes") ?? isReadOnlyForm;
   if (isReadOnlyForm && !isReadOnly) {

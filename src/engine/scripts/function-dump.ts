@@ -1,0 +1,35 @@
+/** The payload of FUNCTION DUMP: an RDB opcode and the source of each library, then a footer. */
+import { keyFromBytes } from "../../base/key.ts";
+import { withFooter, withoutFooter } from "../../models/keys/rdb/payload-footer.ts";
+import { RdbInput } from "../../models/keys/rdb/rdb-input.ts";
+import type { Reading } from "../../models/keys/rdb/rdb-input.ts";
+import { RdbOutput } from "../../models/keys/rdb/rdb-output.ts";
+import { partsIn } from "../../models/keys/rdb/read-value.ts";
+import { checkTotal, libraryLimits } from "./function-rows.ts";
+import { invalid } from "./script.ts";
+
+const [LIBRARY, END] = [0xf5, 0xff];
+const RDB_VERSION = 10;
+
+export function dumpLibraries(sources: readonly string[]): Buffer {
+  const out = new RdbOutput();
+  for (const source of sources) out.raw([LIBRARY]).text(source);
+  return withFooter(out, RDB_VERSION);
+}
+
+export function sourcesInDump(payload: Buffer): string[] {
+  // A reader does not see where its bytes end, so they get the last opcode of an RDB file.
+  const bytes = Buffer.concat([withoutFooter(payload), Buffer.of(END)]);
+  return Array.from(partsIn(bytes, readSources()), (source) => keyFromBytes(source));
+}
+
+function* readSources(): Reading<void, Buffer> {
+  const input = new RdbInput(libraryLimits.bytes);
+  for (let count = 1; ; count++) {
+    const opcode = (yield 1).readUInt8();
+    if (opcode === END) return;
+    if (opcode !== LIBRARY) throw invalid("given type is not a function");
+    checkTotal("libraries", count);
+    yield yield* input.text();
+  }
+}

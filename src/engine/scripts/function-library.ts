@@ -1,0 +1,173 @@
+/**
+ * A library of functions: Lua code that registers callbacks.
+ *
+ * No Lua value outlives a call, because it could carry data to another user, and would survive a
+ * rollback. So each call runs the library's top level again. That always registers the same
+ * functions: loading has shown that it runs without commands, randomness and pcall().
+ */
+import { must } from "../../base/assert.ts";
+import { compile } from "../../lua/compiler/compile.ts";
+import type { Arguments } from "../../lua/library/arguments.ts";
+import { createGlobals, strictTable } from "../../lua/library/globals.ts";
+import { call, protect } from "../../lua/runtime/calls.ts";
+import { allocate, spend } from "../../lua/runtime/meter.ts";
+import { toText } from "../../lua/runtime/numbers.ts";
+import { LuaError, perRun } from "../../lua/runtime/state.ts";
+import { isFunction, noValues, readOnlyTable, Table } from "../../lua/runtime/values.ts";
+import type { Closure, Native, Results, Value } from "../../lua/runtime/values.ts";
+import { fail, loadingFields, redisFields, redisState } from "./redis-library.ts";
+import { errorTextOf, invalid, knownFlags } from "./script.ts";
+
+/** Names are parts of row keys. */
+export const NAME_BYTES_MAX = 256;
+const REGISTRATION_BYTES = 500;
+const registerName = "redis.register_function";
+const namedArguments: readonly Value[] = ["function_name", "callback", "description", "flags"];
+
+/** All texts are binary strings. */
+export interface FunctionInfo {
+  readonly name: string;
+  readonly description?: string | undefined;
+  readonly flags: readonly string[];
+}
+
+export interface FunctionLibrary {
+  readonly name: string;
+  readonly source: string;
+  readonly functions: readonly FunctionInfo[];
+}
+
+interface Registration {
+  readonly info: FunctionInfo;
+  readonly callback: Value;
+}
+
+/** By name in lower case. Defined while a top level runs. */
+const registry = perRun<{ open?: Map<string, Registration> | undefined }>(() => ({}));
+
+const loadingGlobals = strictTable({
+  redis: strictTable({ ...loadingFields, register_function: register }),
+});
+const callingGlobals = createGlobals({
+  redis: readOnlyTable({ ...redisFields, register_function: register }),
+});
+
+/** Inside runLua(). Checks a source and finds its functions. Throws INVALID_ARGUMENT. */
+export function parseLibrary(source: string): FunctionLibrary {
+  const name = libraryName(source);
+  const topLevel = compileLibrary(source, loadingGlobals);
+  const found = protect(() => registeredBy(topLevel));
+  if (found instanceof LuaError) {
+    throw invalid(`Error registering functions: ${errorTextOf(found)}`);
+  }
+  if (found.size === 0) throw invalid("No functions registered");
+  return { name, source, functions: Array.from(found.values(), ({ info }) => info) };
+}
+
+/** Inside runLua(). Returns the top level. */
+export function compileLibrary(source: string, globals = callingGlobals): Closure {
+  const code = source.slice(source.indexOf("\n"));
+  const topLevel = protect(() => compile(code, "user_function", globals));
+  if (!(topLevel instanceof LuaError)) return topLevel;
+  throw invalid(`Error compiling function: ${toText(topLevel.value)}`);
+}
+
+/** Calls a function in a new instance of its library. */
+export function entryPoint(topLevel: Closure, name: string): Native {
+  return (args) => {
+    const redis = redisState();
+    const { warn } = redis;
+    // The top level logs only when it is loaded.
+    redis.warn = undefined;
+    const { callback } = must(registeredBy(topLevel).get(name.toLowerCase()));
+    redis.warn = warn;
+    return call(callback, args);
+  };
+}
+
+function libraryName(source: string): string {
+  if (!source.startsWith("#!")) throw invalid("Missing library metadata");
+  const end = source.indexOf("\n");
+  if (end < 0) throw invalid("Invalid library metadata");
+  const [engine = "", ...options] = source.slice("#!".length, end).trimEnd().split(/\s+/, 3);
+  const names = options.map((option) => {
+    if (!/^name=/i.test(option)) throw invalid(`Invalid metadata value given: ${option}`);
+    return option.slice("name=".length).replace(/^(["'])(.*)\1$/, "$2");
+  });
+  const [name] = names;
+  if (name === undefined) throw invalid("Library name was not given");
+  if (names.length > 1) {
+    throw invalid("Invalid metadata value, name argument was given multiple times");
+  }
+  const fault = faultOfName(name);
+  if (fault !== undefined) throw invalid(fault);
+  if (engine.toLowerCase() !== "lua") throw invalid(`Engine '${engine}' not found`);
+  return name;
+}
+
+/** Redis speaks of library names for functions too. */
+function faultOfName(name: string): string | undefined {
+  if (name.length > NAME_BYTES_MAX) {
+    return `Name has ${name.length} bytes: expected at most ${NAME_BYTES_MAX}`;
+  }
+  if (/^\w+$/.test(name)) return undefined;
+  const allowed = "letters, numbers, or underscores(_)";
+  return `Library names can only contain ${allowed} and must be at least one character long`;
+}
+
+function registeredBy(topLevel: Closure): ReadonlyMap<string, Registration> {
+  const found = (registry().open = new Map<string, Registration>());
+  call(topLevel, []);
+  registry().open = undefined;
+  return found;
+}
+
+function register(args: Arguments): Results {
+  const { open } = registry();
+  if (open === undefined) fail(`${registerName} can only be called on FUNCTION LOAD command`);
+  if (args.length < 1 || args.length > 2) fail(`wrong number of arguments to ${registerName}`);
+  allocate(REGISTRATION_BYTES);
+  const registration = args.length === 1 ? fromNamed(args) : fromPositional(args);
+  const fault = faultOfName(registration.info.name);
+  if (fault !== undefined) fail(fault);
+  const name = registration.info.name.toLowerCase();
+  if (open.has(name)) fail("Function already exists in the library");
+  open.set(name, registration);
+  return noValues;
+}
+
+function fromPositional([first, callback]: Arguments): Registration {
+  const name = toText(first) ?? fail(`first argument to ${registerName} must be a string`);
+  if (!isFunction(callback)) fail(`second argument to ${registerName} must be a function`);
+  return { info: { name, flags: [] }, callback };
+}
+
+function fromNamed([fields]: Arguments): Registration {
+  if (!(fields instanceof Table)) {
+    const expected = "Lua table (representing named arguments)";
+    fail(`calling ${registerName} with a single argument is only applicable to ${expected}.`);
+  }
+  const given = `argument given to ${registerName}`;
+  if (!fields.keys().every((key) => namedArguments.includes(key))) fail(`unknown ${given}`);
+  const [name, description] = ["function_name", "description"].map((field) => {
+    const value = fields.get(field);
+    if (value === undefined) return undefined;
+    return toText(value) ?? fail(`${field} ${given} must be a string`);
+  });
+  const [callback, flags] = [fields.get("callback"), flagsIn(fields.get("flags"))];
+  if (name === undefined) fail(`${registerName} must get a function name argument`);
+  if (callback === undefined) fail(`${registerName} must get a callback argument`);
+  if (!isFunction(callback)) fail(`callback ${given} must be a function`);
+  return { info: { name, description, flags }, callback };
+}
+
+function flagsIn(list: Value): readonly string[] {
+  if (list === undefined) return [];
+  if (!(list instanceof Table)) {
+    fail(`flags argument to ${registerName} must be a table representing function flags`);
+  }
+  spend(list.items.length * knownFlags.length);
+  const given = list.items.map((item) => toText(item)?.slice(0, NAME_BYTES_MAX).toLowerCase());
+  if (!given.every((flag = "") => knownFlags.includes(flag))) fail("unknown flag given");
+  return knownFlags.filter((flag) => given.includes(flag));
+}

@@ -1,0 +1,113 @@
+/**
+ * The stored libraries of functions. Like loaded scripts, they are copied to all shards.
+ *
+ *   row key                               value
+ *   "Plfl" + library                      JSON of LibraryRow
+ *   "Plfn" + function in lower case       JSON of FunctionRow
+ *   "Plfs" + library                      the source
+ */
+import { must } from "../../base/assert.ts";
+import { CronosError } from "../../base/errors.ts";
+import { keyAfterPrefix, keyFromBytes, keyToBytes } from "../../base/key.ts";
+import type { Key } from "../../base/key.ts";
+import { SOURCE_BYTES_MAX } from "../../lua/compiler/parse.ts";
+import type { Transaction } from "../../shard/transaction.ts";
+import type { ReadView } from "../../store/base-tree.ts";
+import { NAME_BYTES_MAX } from "./function-library.ts";
+import type { FunctionInfo, FunctionLibrary } from "./function-library.ts";
+import { sha1Hex } from "./redis-library.ts";
+import { loadedScriptsPrefix } from "./script-rows.ts";
+import { invalid } from "./script.ts";
+
+/** Of all libraries together. */
+export const libraryLimits = { libraries: 1_000, functions: 10_000, bytes: SOURCE_BYTES_MAX };
+
+const prefix: Key = `${loadedScriptsPrefix}f`;
+const [libraryPrefix, functionPrefix, sourcePrefix] = [`${prefix}l`, `${prefix}n`, `${prefix}s`];
+
+export interface LibraryRow {
+  readonly name: string;
+  /** Of the source and the descriptions. */
+  readonly bytes: number;
+  readonly functions: readonly FunctionInfo[];
+}
+
+export interface FunctionRow extends Pick<FunctionInfo, "name" | "flags"> {
+  readonly library: string;
+  /** Of the library's source. */
+  readonly sha: string;
+}
+
+/** What happens to stored libraries: none is replaced, those of the same name are, or all. */
+export type LoadPolicy = "APPEND" | "REPLACE" | "FLUSH";
+
+export function findFunction(view: ReadView, name: string): FunctionRow | undefined {
+  return rowNamed(view, functionPrefix, name.toLowerCase()) as FunctionRow | undefined;
+}
+
+export function listLibraries(view: ReadView): LibraryRow[] {
+  const rows = view.range(libraryPrefix, keyAfterPrefix(libraryPrefix));
+  return Array.from(rows, ([, value]) => JSON.parse(keyFromBytes(value)) as LibraryRow);
+}
+
+export function librarySource(view: ReadView, name: string): string {
+  return keyFromBytes(must(view.get(sourcePrefix + name)));
+}
+
+/** Throws INVALID_ARGUMENT if a name is taken, and TOO_LARGE. */
+export function storeLibraries(
+  tx: Transaction,
+  libraries: readonly FunctionLibrary[],
+  policy: LoadPolicy,
+): void {
+  if (policy === "FLUSH") flushLibraries(tx);
+  if (policy === "REPLACE") for (const { name } of libraries) deleteLibrary(tx, name);
+  const all = [...listLibraries(tx), ...libraries.map(rowOf)];
+  checkTotal("libraries", all.length);
+  checkTotal("functions", all.reduce((sum, { functions }) => sum + functions.length, 0));
+  checkTotal("bytes", all.reduce((sum, { bytes }) => sum + bytes, 0));
+  for (const library of libraries) addLibrary(tx, library);
+}
+
+/** Returns whether it existed. */
+export function deleteLibrary(tx: Transaction, name: string): boolean {
+  const row = rowNamed(tx, libraryPrefix, name) as LibraryRow | undefined;
+  if (row === undefined) return false;
+  for (const each of row.functions) tx.delete(functionPrefix + each.name.toLowerCase());
+  tx.delete(libraryPrefix + name);
+  tx.delete(sourcePrefix + name);
+  return true;
+}
+
+export function flushLibraries(tx: Transaction): void {
+  for (const { name } of listLibraries(tx)) deleteLibrary(tx, name);
+}
+
+export function checkTotal(unit: keyof typeof libraryLimits, total: number): void {
+  if (total <= libraryLimits[unit]) return;
+  const expected = `expected at most ${libraryLimits[unit]} in the database`;
+  throw new CronosError("TOO_LARGE", `Cannot store ${total} ${unit} of Lua code: ${expected}`);
+}
+
+function addLibrary(tx: Transaction, added: FunctionLibrary): void {
+  const { name: library, source, functions } = added;
+  if (tx.get(libraryPrefix + library)) throw invalid(`Library '${library}' already exists`);
+  const sha = sha1Hex(source);
+  for (const { name, flags } of functions) {
+    if (findFunction(tx, name)) throw invalid(`Function ${name} already exists`);
+    const row: FunctionRow = { name, flags, library, sha };
+    tx.put(functionPrefix + name.toLowerCase(), keyToBytes(JSON.stringify(row)));
+  }
+  tx.put(libraryPrefix + library, keyToBytes(JSON.stringify(rowOf(added))));
+  tx.put(sourcePrefix + library, keyToBytes(source));
+}
+
+function rowOf({ name, source, functions }: FunctionLibrary): LibraryRow {
+  const described = functions.reduce((sum, { description = "" }) => sum + description.length, 0);
+  return { name, bytes: source.length + described, functions };
+}
+
+function rowNamed(view: ReadView, kind: Key, name: string): unknown {
+  const value = name.length > NAME_BYTES_MAX ? undefined : view.get(kind + name);
+  return value && JSON.parse(keyFromBytes(value));
+}
