@@ -16,12 +16,12 @@ const type = keyTypes.list;
 const plainPop = { arity: -2, flags: removeFast, keys: firstKey, since: "1.0.0" };
 const blockingPop = {
   arity: -3,
-  flags: ["write", "blocking"],
+  flags: ["write", "noscript", "blocking"],
   keys: { first: 1, last: -2, step: 1 },
   since: "2.0.0",
 } as const;
 const plainMove = { flags: writeSlow, keys: firstTwoKeys };
-const blockingMove = { flags: [...writeSlow, "blocking"], keys: firstTwoKeys } as const;
+const blockingMove = { ...plainMove, flags: [...writeSlow, "noscript", "blocking"] } as const;
 
 export const listPopCommands = family({ group: "list" }, {
   lpop: { ...plainPop, summary: "Removes and returns the first elements", run: pop("left") },

@@ -67,7 +67,8 @@ test("a script is part of MULTI and BEGIN, and stays known until SCRIPT FLUSH", 
 test("a script cannot change its connection or the server, nor write if read-only", async (t) => {
   const { run } = await start(t);
   const commands = `namespace,use,a begin commit multi acl,whoami auth,x hello subscribe,a reset
-    config,get,a client,id eval,,0 script,flush monitor watch,a session.close zwatch,a`;
+    config,get,a client,id eval,,0 script,flush monitor watch,a session.close zwatch,a
+    fcall,f,0 function,flush blpop,a,0 brpoplpush,a,b,0 bzpopmin,a,0 wait,0,0`;
   for (const command of commands.split(/\s+/)) {
     const source = `redis.call('${command.replaceAll(",", "','")}')`;
     assert.match(await run(source), /not allowed from script/, command);
@@ -115,7 +116,9 @@ test("after READONLY a follower runs EVAL_RO itself, and passes EVAL on", async 
 
 test("a script never blocks, and waiting clients get only what it has committed", async (t) => {
   const { connect, run } = await start(t);
-  assert.equal(await run("return tostring(redis.call('blpop', 'jobs', 0))"), "false");
+  assert.equal(await run("return tostring(redis.call('blmpop', 0, 1, 'jobs', 'left'))"), "false");
+  assert.match(await run("redis.call('xread', 'block', 0, 'streams', 's', 0)"), /with BLOCK/);
+  assert.equal(await run("return tostring(redis.call('xread', 'streams', 'block', 0))"), "false");
   const waiter = await connect();
   waiter.ask("PING", "BLPOP jobs 0");
   await waiter.expect("+PONG\r\n");

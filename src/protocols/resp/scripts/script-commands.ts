@@ -13,6 +13,7 @@ import { admitInScript } from "../admit-command.ts";
 import { countItems } from "../command-keys.ts";
 import { mayWrite } from "../command-writes.ts";
 import type { CommandSpec, CountedCommand, RespClient } from "../command.ts";
+import { findReadOption } from "../commands/streams/reads.ts";
 import { transactionRole } from "../in-transaction.ts";
 import { errorText, isReply, ReplyError, TransactionError } from "../reply-error.ts";
 import { ReplyWriter } from "../reply-writer.ts";
@@ -32,7 +33,7 @@ const NAMES_MAX = 1_000;
 const harmless: ReadonlySet<string> = new Set(
   `cluster|info cluster|keyslot cluster|myid echo info lastsave memory|usage namespace|current ping
   pubsub|channels pubsub|numpat pubsub|numsub pubsub|shardchannels pubsub|shardnumsub select time
-  wait`.split(/\s+/),
+  `.trim().split(/\s+/),
 );
 const allowedByName = new Map<string, boolean>();
 /** Scripts are never nested, so one writer serves all. */
@@ -137,6 +138,10 @@ export class ScriptCommands implements ScriptHost {
     if (this.#isReadOnly && mayWrite(command)) {
       throw new ReplyError("ERR Write commands are not allowed from read-only scripts.");
     }
+    if (spec.name.startsWith("xread") && findReadOption(args, "BLOCK") !== undefined) {
+      const name = String(command.name);
+      throw new ReplyError(`ERR ${name} command is not allowed with BLOCK option from scripts`);
+    }
     const { commandItemsMax: max = 0 } = client.server.engine;
     const excess = args.length > max && tooManyItems(spec.name, countItems(spec, args.length), max);
     if (excess) throw excess;
@@ -149,11 +154,11 @@ function hasArity({ arity }: CommandSpec, count: number): boolean {
 }
 
 /** The name of a subcommand is `command|word`. */
-export function isAllowedInScripts({ name, group }: CommandSpec): boolean {
+export function isAllowedInScripts({ name, flags }: CommandSpec): boolean {
   let isAllowed = allowedByName.get(name);
   if (isAllowed === undefined) {
     const [command = "", word] = name.split("|");
-    const isOfData = group !== "scripting" && transactionRole(command, word) === "part";
+    const isOfData = !flags.includes("noscript") && transactionRole(command, word) === "part";
     allowedByName.set(name, (isAllowed = isOfData || harmless.has(name)));
   }
   return isAllowed;

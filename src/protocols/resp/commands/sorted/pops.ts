@@ -17,7 +17,7 @@ const type = keyTypes.zset;
 const plain = { arity: -2, flags: removeFast, keys: firstKey, since: "5.0.0" };
 const blocking = {
   arity: -3,
-  flags: ["write", "blocking", "fast"],
+  flags: ["write", "noscript", "blocking", "fast"],
   keys: { first: 1, last: -2, step: 1 },
   since: "5.0.0",
 } as const;

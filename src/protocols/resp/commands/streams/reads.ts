@@ -65,11 +65,17 @@ function afterStreams(startfrom: number) {
 }
 
 /** A group or a consumer may be called STREAMS, so the options are skipped one by one. */
-function findKeys(args: readonly Buffer[]): readonly number[] {
-  let at = 0;
-  while (at < args.length && !isWord(args[at], "STREAMS")) {
+export function findReadOption(args: readonly Buffer[], word: "STREAMS" | "BLOCK") {
+  for (let at = 0; at < args.length; ) {
+    if (isWord(args[at], word)) return at;
     at += 1 + (optionArguments.get(wordAt(args, at)) ?? args.length);
   }
+  return undefined;
+}
+
+function findKeys(args: readonly Buffer[]): readonly number[] {
+  const at = findReadOption(args, "STREAMS");
+  if (at === undefined) return [];
   const length = (args.length - at - 1) / 2;
   return Number.isInteger(length) ? Array.from({ length }, (_, n) => at + 1 + n) : [];
 }
