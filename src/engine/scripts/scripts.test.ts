@@ -1,8 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { memoryEngine } from "../../../test/support/memory-engine.ts";
+import { RealClock } from "../../ports/real-clock.ts";
+import { SeededRandom } from "../../ports/seeded-random.ts";
 import { engineSettings } from "../common/settings.ts";
 import type { ScriptHost } from "./redis-library.ts";
+import { Scripts } from "./scripts.ts";
 
 test("run() needs no protocol, repeats with its seed, and leaves stack to the host", async (t) => {
   const { engine } = await memoryEngine();
@@ -28,6 +31,24 @@ test("run() needs no protocol, repeats with its seed, and leaves stack to the ho
   const recursing = "local function f() redis.call('x') f() end f()";
   assert.throws(() => run(recursing, deepCommand), { details: { limit: "stack" } });
   assert.equal(unfinished, 0);
+});
+
+test("run() logs a script that exceeds slowMs, and lets it finish", async (t) => {
+  const [{ engine }, clock] = [await memoryEngine(), new RealClock()];
+  t.after(() => engine.close());
+  const [session, warn] = [engine.openSession(), t.mock.fn((_: string) => {})];
+  const parts = { clock, warn, random: new SeededRandom(1), settings: engineSettings({}) };
+  const scripts = new Scripts(engine.shardParts.shard, parts);
+  let now = 0;
+  t.mock.method(clock, "monotonic", () => now);
+  const host = { call: () => (now += 20), mayCall: () => true };
+  const script = scripts.compile(session, "redis.call('x') return 1");
+  for (const slowMs of [0, 30, 10]) {
+    scripts.slowMs = slowMs;
+    assert.equal(scripts.run(session, { script, host, keys: [], args: [], convert: String }), "1");
+  }
+  const logged = warn.mock.calls.map((call) => call.arguments[0]);
+  assert.match(String(logged), /^Script \w{40} blocked its shard for 20 ms: \S+ is 10 ms$/);
 });
 
 test("the cache is bounded, and keeps a script that is in use", async (t) => {

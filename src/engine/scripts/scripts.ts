@@ -66,6 +66,8 @@ interface Cached {
 export class Scripts {
   /** With several shards: sends a source to remember() of the others. */
   share: ((source: string) => void) | undefined;
+  /** A run that takes longer is logged. 0: none is. */
+  slowMs = 5_000;
   readonly functions = new Functions({
     rows: (session) => this.#rows(session),
     limited: (work) => {
@@ -78,6 +80,7 @@ export class Scripts {
   readonly #shard: Shard;
   readonly #random: Random;
   readonly #gauges: Gauges;
+  readonly #warnings: RareWarnings;
   readonly #warn: (message: string) => void;
   /** The least recently used script is first. */
   readonly #cache = new Map<string, Cached>();
@@ -90,6 +93,7 @@ export class Scripts {
 
   constructor(shard: Shard, parts: ScriptsParts) {
     const warnings = new RareWarnings(parts);
+    this.#warnings = warnings;
     this.#shard = shard;
     this.#random = parts.random;
     this.#limits = limitsOf(parts.settings);
@@ -174,7 +178,7 @@ export class Scripts {
       const redis = redisState();
       redis.host = host;
       redis.warn = this.#warn;
-      return convert(callScript(script, keys, args), redis.version);
+      return convert(this.#timed(script, keys, args), redis.version);
     };
     return this.#limited(seed, work, run.spentMs);
   }
@@ -186,6 +190,19 @@ export class Scripts {
       return runLua({ limits, gauges: this.#gauges, seed }, work);
     } catch (error) {
       throw error instanceof LimitExceeded ? limitError(error, this.#limits) : error;
+    }
+  }
+
+  #timed(script: Script, keys: readonly string[], args: readonly string[]): Value {
+    const since = this.#gauges.monotonicMs();
+    try {
+      return callScript(script, keys, args);
+    } finally {
+      const ms = Math.ceil(this.#gauges.monotonicMs() - since);
+      if (this.slowMs > 0 && ms > this.slowMs) {
+        const text = `Script ${script.functionName ?? script.sha} blocked its shard for ${ms} ms`;
+        this.#warnings.tell("slow", `${text}: busy-reply-threshold is ${this.slowMs} ms`);
+      }
     }
   }
 

@@ -39,6 +39,13 @@ const sortedValue = remembered("zset-max-listpack-value", "64");
 const packedEntries = remembered("hash-max-listpack-entries", "128");
 const packedValue = remembered("hash-max-listpack-value", "64");
 const listNodeSize = remembered("list-max-listpack-size", "-2", -(2 ** 31));
+/** As in Redis, it stops no script: programs that lower it do not expect rollbacks. */
+const slowScriptTime: Parameter = {
+  get: ({ engine }) => String(engine.scripts.slowMs),
+  set: ({ engine }, value) => {
+    engine.scripts.slowMs = integerIn(value, 0);
+  },
+};
 /** Changed behind all others, because that must wait for the disk and cannot be undone. */
 const requirePass: Parameter = {
   get: ({ engine }) => (engine.users.default.access.state.noPassword ? "" : hiddenPassword),
@@ -55,6 +62,7 @@ const parameters: Readonly<Record<string, Parameter>> = {
   appendfsync: fixed("always"),
   appendonly: fixed("yes"),
   bind: { get: ({ host }) => host },
+  "busy-reply-threshold": slowScriptTime,
   "client-query-buffer-limit": fixed(String(requestLimits.queryBytes)),
   "cluster-enabled": { get: ({ cluster }) => (cluster === undefined ? "no" : "yes") },
   databases: fixed(String(DATABASES)),
@@ -89,6 +97,7 @@ const parameters: Readonly<Record<string, Parameter>> = {
   "list-compress-depth": remembered("list-compress-depth", "0"),
   "list-max-listpack-size": listNodeSize,
   "list-max-ziplist-size": listNodeSize,
+  "lua-time-limit": slowScriptTime,
   maxclients: { get: ({ clientsMax }) => String(clientsMax) },
   maxmemory: fixed("0"),
   "maxmemory-policy": fixed("noeviction"),
