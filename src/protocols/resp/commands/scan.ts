@@ -42,8 +42,9 @@ const COUNT_DEFAULT = 10;
 const COUNT_MAX = 10_000;
 /** Keys looked at in one go by KEYS. */
 const PAGE_KEYS = 1000;
-/** A hash or sorted set of up to so many elements is returned whole, as in Redis. */
+/** A hash or sorted set of up to so many short elements is returned whole, as in Redis. */
 export const WHOLE_ELEMENTS_MAX = 128;
+const SHORT_BYTES_MAX = 64;
 
 interface ScanOptions {
   match: string | undefined;
@@ -130,15 +131,29 @@ export function scanElements<T>(
   };
 }
 
+/** Undefined if an element is long: Redis then observes COUNT, and programs page with it. */
+export function ifAllShort<T>(elements: Iterable<T>, bytesOf: (item: T) => number) {
+  const items: T[] = [];
+  for (const item of elements) {
+    if (bytesOf(item) > SHORT_BYTES_MAX) return undefined;
+    items.push(item);
+  }
+  return items;
+}
+
 export function hscan(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
   const { session } = client;
   const key = keyAt(args, 0);
   const { cursor, items } = scanElements<Field>(client, args, () => {
     const length = countFields(session.view(), session.keys(), key);
-    const isWhole = length <= WHOLE_ELEMENTS_MAX;
-    const page = (from: Key, count: number): MemberPage<Field> => {
-      const limit = isWhole ? length : count;
-      const after = isWhole || from === "" ? {} : { after: from.slice(1) };
+    const whole = (): Field[] | undefined => {
+      const fields = listFields(session.view(), session.keys(), { key, limit: length });
+      return ifAllShort(fields, ([name, value]) => Math.max(name.length, value.length));
+    };
+    const page = (from: Key, limit: number): MemberPage<Field> => {
+      const items = from === "" && length <= WHOLE_ELEMENTS_MAX && whole();
+      if (items) return { items, next: undefined };
+      const after = from === "" ? {} : { after: from.slice(1) };
       const found = listFields(session.view(), session.keys(), { key, limit: limit + 1, ...after });
       // One character before the name, which may be empty.
       const next = found.length > limit ? `=${found[limit - 1]?.[0]}` : undefined;

@@ -12,7 +12,7 @@ import { allKeys, family, firstKey, firstTwoKeys, keyAt } from "./arguments.ts";
 import { keysFrom, readFast, readSlow, removeFast, writeFast, writeSlow } from "./arguments.ts";
 import { boundedSample, cardinalityLimit, countUpTo } from "./member-arguments.ts";
 import { popCount, positiveAt, sampleCount } from "./member-arguments.ts";
-import { scanElements } from "./scan.ts";
+import { ifAllShort, scanElements } from "./scan.ts";
 
 export const setCommands = family({ group: "set", keys: firstKey }, {
   sadd: {
@@ -201,7 +201,8 @@ function sscan(client: RespClient, args: readonly Buffer[], reply: ReplyWriter):
       nameOf: (member) => member,
       page: (from, limit) => {
         if (set.size > ORDERED_INTEGERS_MAX || from !== "") return set.page(from, limit);
-        return { items: listMembers(set.members()), next: undefined };
+        const all = ifAllShort(set.members(), (member) => member.length);
+        return all ? { items: listMembers(all), next: undefined } : set.page(from, limit);
       },
     };
   });

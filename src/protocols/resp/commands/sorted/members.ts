@@ -10,7 +10,7 @@ import type { ReplyWriter } from "../../reply-writer.ts";
 import { family, firstKey, isWord, keyAt, keysFrom, readFast, readSlow } from "../arguments.ts";
 import { removeFast, writeFast } from "../arguments.ts";
 import { boundedSample, sampleCount } from "../member-arguments.ts";
-import { scanElements, WHOLE_ELEMENTS_MAX } from "../scan.ts";
+import { ifAllShort, scanElements, WHOLE_ELEMENTS_MAX } from "../scan.ts";
 import { sortedAt, writeEntries, writeScore } from "./replies.ts";
 
 export const sortedMemberCommands = family({ group: "sorted-set", keys: firstKey }, {
@@ -183,7 +183,8 @@ function zscan(client: RespClient, args: readonly Buffer[], reply: ReplyWriter):
       nameOf: ({ member }) => member,
       page: (from, limit) => {
         if (set.size > WHOLE_ELEMENTS_MAX || from !== "") return set.page(from, limit);
-        return { items: [...set.all()], next: undefined };
+        const all = ifAllShort(set.all(), ({ member }) => member.length);
+        return all ? { items: all, next: undefined } : set.page(from, limit);
       },
     };
   });
