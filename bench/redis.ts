@@ -8,6 +8,10 @@
  *   maps      ZGET and ZSET on an ordered map, which Redis has not: beside its GET and SET
  *   hashes, counters, expiring   HSET, INCR, SET with EX
  *   large     SET with ten million keys
+ *   lists, sets, sorted   LPUSH, LPOP, SADD, ZADD and ZPOPMIN on one key
+ *   queues    LPUSH and RPOP on a new list, on one that has passed ten million elements, and on one
+ *             that holds as many
+ *   bullmq    jobs of BullMQ, added one by one and then handled
  *
  *   --runs 5  so many rounds    --only strings,large    --scale 0.1  shorter, not recorded
  *
@@ -19,6 +23,7 @@
  * line to bench/results/redis.jsonl.
  */
 import { parseArgs } from "node:util";
+import { runBullmqJobs } from "./support/bullmq-jobs.ts";
 import { withServer } from "./support/cronosdb.ts";
 import { etcdPuts, etcdTransactions, withEtcd } from "./support/etcd.ts";
 import { formatFigure, medianFigures } from "./support/figures.ts";
@@ -40,7 +45,7 @@ interface Case {
   readonly what: string;
   readonly depth: number;
   readonly requests: number;
-  readonly command: Command;
+  readonly command: Command | typeof runBullmqJobs;
   /** What redis-server gets instead. */
   readonly theirs?: Command;
   /** The least share of redis-server's speed that is aimed at. */
@@ -56,6 +61,8 @@ const hset: Command = ["HSET", "hash", anyKey, anyValue];
 
 interface Group {
   readonly keys?: number;
+  /** Default: the first case, once for each key. */
+  readonly fill?: readonly Case[];
   readonly cases: readonly [Case, ...Case[]];
 }
 
@@ -67,6 +74,30 @@ function atBothDepths(what: string, command: Command, bars = [0.45, 0.45]): [Cas
     { what, depth: 1, requests: 100_000, command, bar: single },
   ];
 }
+
+function ofCollection(command: Command, requests = 1_000_000): [Case, Case] {
+  const [pipelined, single] = atBothDepths(command[0], command, [0.35, 0.6]);
+  return [{ ...pipelined, requests }, single];
+}
+
+function ofQueue(key: string): [Case, Case] {
+  const size = { depth: 16, requests: 500_000 };
+  return [
+    { what: `LPUSH, ${key} list`, ...size, command: ["LPUSH", key, anyValue] },
+    { what: `RPOP, ${key} list`, ...size, command: ["RPOP", key] },
+  ];
+}
+
+/** The used list keeps some elements: an empty one would be deleted, and begin anew. */
+function queuesFill(): Case[] {
+  const hundred = Array.from({ length: 100 }, () => anyValue);
+  const million = (...command: Command): Case => ({ what: "", depth: 1, requests: 1e4, command });
+  const push = (key: string): Case => million("LPUSH", key, ...hundred);
+  const round = [push("used"), million("RPOP", "used", "100"), push("long")];
+  return [million("LPUSH", "used", anyValue), ...Array.from({ length: 10 }, () => round).flat()];
+}
+
+const jobs: Case = { what: "BullMQ", depth: 1, requests: 20_000, command: runBullmqJobs, bar: 0.5 };
 
 const groups: Readonly<Record<string, Group>> = {
   strings: {
@@ -89,6 +120,20 @@ const groups: Readonly<Record<string, Group>> = {
     keys: 10_000_000,
     cases: [{ what: "SET, ten million keys", depth: 16, requests: 1_000_000, command: set }],
   },
+  lists: { cases: [...ofCollection(["LPUSH", "l", anyValue]), ...ofCollection(["LPOP", "l"])] },
+  sets: { cases: ofCollection(["SADD", "s", anyKey]) },
+  sorted: {
+    // Fewer pops, because most ZADDs find their member.
+    cases: [
+      ...ofCollection(["ZADD", "z", "__rand_int__", anyKey], 600_000),
+      ...ofCollection(["ZPOPMIN", "z"], 200_000),
+    ],
+  },
+  queues: {
+    fill: queuesFill(),
+    cases: [...ofQueue("new"), ...ofQueue("used"), ...ofQueue("long")],
+  },
+  bullmq: { fill: [jobs], cases: [jobs] },
 };
 
 export interface RedisBenchOptions {
@@ -145,16 +190,18 @@ const sides = ["ours", "theirs"] as const;
 
 async function benchGroup(
   servers: Servers,
-  { keys = 1_000_000, cases }: Group,
+  { keys = 1_000_000, cases, fill = [{ ...cases[0], depth: 64, requests: keys }] }: Group,
   { runs, scale }: RedisBenchOptions,
 ): Promise<RedisBenchRow[]> {
   const load = async (side: keyof Servers, each: Case): Promise<Figures> => {
     const command = side === "ours" ? each.command : (each.theirs ?? each.command);
-    const requests = Math.max(500, Math.round(each.requests * scale));
-    const figures = await runRedisBenchmark(servers[side], { ...each, command, requests, keys });
+    const requests = Math.max(clients * each.depth, Math.round(each.requests * scale));
+    const figures = await (typeof command === "function"
+      ? command(servers[side], requests)
+      : runRedisBenchmark(servers[side], { ...each, command, requests, keys }));
     return { ...figures, memoryMb: residentMb(servers[side].pid).own };
   };
-  for (const side of sides) await load(side, { ...cases[0], depth: 64, requests: keys });
+  for (const side of sides) for (const each of fill) await load(side, each);
   const loads = cases.map((each) => ({ each, ours: [] as Figures[], theirs: [] as Figures[] }));
   for (let run = 0; run < runs; run++) {
     for (const figures of loads) {
