@@ -2,9 +2,9 @@
 import type * as ast from "luaparse";
 import { assignerAt } from "../runtime/operators.ts";
 import type { Cell } from "../runtime/values.ts";
-import { storeAll } from "./control.ts";
+import { nothing, storeAll } from "./control.ts";
 import type { Execute, Store } from "./control.ts";
-import { compileKey, compileList, compileValue, constant } from "./expressions.ts";
+import { compileKey, compileList, compileValue, constant, libraryValue } from "./expressions.ts";
 import type { Evaluate, Local, Scope } from "./scope.ts";
 
 type Assignment = Pick<ast.AssignmentStatement, "variables" | "init">;
@@ -30,13 +30,24 @@ export function compileLocal(
   scope: Scope,
 ): Execute {
   if (variables.length === 1 && init.length === 1) {
-    const value = compileValue(init[0] as ast.Expression, scope);
-    const store = declareAll(variables, scope)[0] as Store;
-    return (frame) => void store(frame, value(frame));
+    return compileOneLocal(variables[0] as ast.Identifier, init[0] as ast.Expression, scope);
   }
   const values = compileList(init, scope);
   const stores = declareAll(variables, scope);
   return (frame) => void storeAll(frame, stores, values(frame));
+}
+
+function compileOneLocal(node: ast.Identifier, init: ast.Expression, scope: Scope): Execute {
+  const { isComplete, assigned } = scope.unit.usage;
+  const known = isComplete && !assigned.has(node) ? libraryValue(init, scope) : undefined;
+  if (known !== undefined) {
+    scope.declare(node.name, node, { value: known });
+    return nothing;
+  }
+  const value = compileValue(init, scope);
+  const { slot, isCell } = scope.declare(node.name, node);
+  if (isCell) return (frame) => void (frame.slots[slot] = { value: value(frame) });
+  return (frame) => void (frame.slots[slot] = value(frame));
 }
 
 export function compileAssignment({ variables, init }: Assignment, scope: Scope): Execute {
@@ -76,6 +87,7 @@ function compileTarget(
     const assign = assignerAt(scope.site(last, node.base));
     return { base: compileValue(node.base, scope), key: compileKey(node, scope), assign };
   }
+  scope.note(node.name, "assigned");
   const variable = scope.resolve(node.name);
   if (variable === undefined) {
     const assign = assignerAt(scope.site(last));

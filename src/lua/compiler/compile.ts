@@ -6,12 +6,12 @@ import { Closure } from "../runtime/values.ts";
 import type { Cell, Prototype, Results, Table, Value } from "../runtime/values.ts";
 import { compileAssignment, compileLocal, declareAll } from "./assignments.ts";
 import { branching, breaking, breakingIf, discarding, endlessLoop } from "./control.ts";
-import { genericLoop, numericLoop, returning, sequence } from "./control.ts";
+import { genericLoop, nothing, numericLoop, returning, sequence } from "./control.ts";
 import type { Clause, Execute } from "./control.ts";
 import { compileCall, compileList, compileValue, constant } from "./expressions.ts";
 import { fixedList, isCall, isOpen } from "./expressions.ts";
 import { parse } from "./parse.ts";
-import { Scope } from "./scope.ts";
+import { Scope, Usage } from "./scope.ts";
 import type { Evaluate, Local, Unit } from "./scope.ts";
 
 const CLOSURE_BYTES = 100;
@@ -19,30 +19,36 @@ const UPVALUE_BYTES = 56;
 
 /** `chunk` names the source in errors. `globals` must be read-only. Throws LuaError. */
 export function compile(source: string, chunk: string, globals: Table): Closure {
-  const captured = new Set<ast.Node>();
-  const unit: Unit = { ...parse(source, chunk), chunk, globals, captured, compileFunction };
+  const usage = new Usage();
+  const unit: Unit = { ...parse(source, chunk), chunk, globals, usage, compileFunction };
   const pass = (): Prototype => {
     return compileBody(unit.tree.body, new Scope(unit), { parameters: [], hasVarargs: true });
   };
-  // Only at the end of a pass is it known which variables need cells.
+  // Only at the end of a pass is it known which variables need cells, and which never change.
   const first = pass();
-  return new Closure(captured.size === 0 ? first : pass(), []);
+  usage.isComplete = true;
+  return new Closure(usage.captured.size === 0 ? first : pass(), []);
 }
 
 function compileFunction(node: ast.FunctionDeclaration, outer: Scope): Evaluate {
   const scope = new Scope(outer.unit, outer);
+  const code = compilePrototype(node, scope);
+  const names = [...scope.upvalues.keys()];
+  outer.unit.usage.outerNames.set(node, names);
+  return instantiating(code, names.map((name) => {
+    const variable = must(outer.resolve(name));
+    return typeof variable === "number" ? ~variable : variable.slot;
+  }));
+}
+
+function compilePrototype(node: ast.FunctionDeclaration, scope: Scope): Prototype {
   const isMethod = node.identifier?.type === "MemberExpression" && node.identifier.indexer === ":";
   const parameters = isMethod ? [scope.declare("self", node)] : [];
   for (const each of node.parameters) {
     if (each.type === "Identifier") parameters.push(scope.declare(each.name, each));
   }
   const hasVarargs = node.parameters.at(-1)?.type === "VarargLiteral";
-  const code = compileBody(node.body, scope, { parameters, hasVarargs });
-  const sources = [...scope.upvalues.keys()].map((name) => {
-    const variable = must(outer.resolve(name));
-    return typeof variable === "number" ? ~variable : variable.slot;
-  });
-  return instantiating(code, sources);
+  return compileBody(node.body, scope, { parameters, hasVarargs });
 }
 
 /** A source is a slot of the outer function, or the complement of one of its upvalues. */
@@ -112,8 +118,34 @@ function compileDeclaration(node: ast.FunctionDeclaration, scope: Scope): Execut
   const name = must(node.identifier ?? undefined);
   const assignment = { variables: [name], init: [node] };
   if (!node.isLocal || name.type !== "Identifier") return compileAssignment(assignment, scope);
-  const declaration = compileLocal({ variables: [name], init: [] }, scope);
-  return sequence([declaration, compileAssignment(assignment, scope)], 0);
+  if (!isFixed(node, name, scope)) {
+    return declaring(scope.declare(name.name, name), compileValue(node, scope));
+  }
+  const fixed: Cell = { value: undefined };
+  scope.declare(name.name, name, fixed);
+  fixed.value = new Closure(compilePrototype(node, new Scope(scope.unit, scope)), []);
+  return nothing;
+}
+
+/**
+ * Whether one closure can serve all runs. Scripts of job queues begin with dozens of functions, and
+ * call few of them. A function that is only called cannot be compared with another.
+ */
+function isFixed(node: ast.FunctionDeclaration, own: ast.Identifier, scope: Scope): boolean {
+  const { isComplete, assigned, read, outerNames } = scope.unit.usage;
+  if (!isComplete || assigned.has(own) || read.has(own)) return false;
+  return must(outerNames.get(node)).every((name) => name === own.name || scope.find(name)?.fixed);
+}
+
+/** The variable exists before the function, which may use it. */
+function declaring({ slot, isCell }: Local, closure: Evaluate): Execute {
+  if (!isCell) return (frame) => void (frame.slots[slot] = closure(frame));
+  return (frame) => {
+    const cell: Cell = { value: undefined };
+    frame.slots[slot] = cell;
+    cell.value = closure(frame);
+    return undefined;
+  };
 }
 
 function compileResults(nodes: readonly ast.Expression[], scope: Scope): Evaluate<Results> {

@@ -14,6 +14,8 @@ export type Execute = Evaluate<Exit>;
 /** Gives a variable a value. */
 export type Store = (frame: Frame, value: Value) => void;
 
+/** A statement whose work the compiler has done. */
+export const nothing: Execute = () => undefined;
 export const breaking: Execute = () => "break";
 
 export function returning(results: Evaluate<Results>): Execute {
@@ -28,7 +30,8 @@ export function discarding(results: Evaluate<Results>): Execute {
 }
 
 /** Every loop and function has a block as its body, so this is where Lua code pays its steps. */
-export function sequence(statements: readonly Execute[], steps: number): Execute {
+export function sequence(all: readonly Execute[], steps: number): Execute {
+  const statements = all.filter((statement) => statement !== nothing);
   return (frame) => {
     spend(steps);
     for (let at = 0; at < statements.length; at++) {

@@ -15,6 +15,11 @@ type Call = ast.CallExpression | ast.StringCallExpression | ast.TableCallExpress
 
 /** The expression's first value. */
 export function compileValue(node: ast.Expression, scope: Scope): Evaluate {
+  if (node.type === "Identifier") scope.note(node.name, "read");
+  return compileCallee(node, scope);
+}
+
+function compileCallee(node: ast.Expression, scope: Scope): Evaluate {
   scope.enter(node);
   const known = libraryValue(node, scope);
   return scope.leave(known === undefined ? compileNode(node, scope) : constant(known));
@@ -71,13 +76,14 @@ function interned(text: string): string {
 }
 
 /** The value of `type` or `redis.call`: scripts cannot change these, so no run looks them up. */
-function libraryValue(node: ast.Expression, scope: Scope): Value {
+export function libraryValue(node: ast.Expression, scope: Scope): Value {
   if (node.type === "MemberExpression" && node.base.type === "Identifier") {
     const library = libraryValue(node.base, scope);
     return library instanceof Table ? ifFixed(library.get(node.identifier.name)) : undefined;
   }
-  if (node.type !== "Identifier" || scope.resolve(node.name) !== undefined) return undefined;
-  return ifFixed(scope.unit.globals.get(node.name));
+  if (node.type !== "Identifier") return undefined;
+  const variable = scope.find(node.name);
+  return variable ? variable.fixed?.value : ifFixed(scope.unit.globals.get(node.name));
 }
 
 /** The host replaces writable tables, such as KEYS, for each run. */
@@ -86,6 +92,9 @@ function ifFixed(value: Value): Value {
 }
 
 function compileVariable(node: ast.Identifier, scope: Scope): Evaluate {
+  const fixed = scope.find(node.name)?.fixed;
+  // A function that calls itself: it gets its value when it is compiled.
+  if (fixed !== undefined) return () => fixed.value;
   const variable = scope.resolve(node.name);
   if (variable === undefined) {
     const [{ globals }, name, site] = [scope.unit, interned(node.name), scope.site(node)];
@@ -165,7 +174,9 @@ export function fixedList(parts: readonly Evaluate[]): Evaluate<Value[]> {
   if (more === undefined) return (frame) => [a(frame), b(frame), c(frame), d(frame)];
   return (frame) => {
     allocate(VALUE_BYTES * parts.length);
-    return parts.map((part) => part(frame));
+    const values = new Array<Value>(parts.length);
+    for (let at = 0; at < parts.length; at++) values[at] = (parts[at] as Evaluate)(frame);
+    return values;
   };
 }
 
@@ -198,7 +209,7 @@ export function compileCall(node: Call, scope: Scope, isTail = false): Evaluate<
       return args;
     };
   }
-  const target = compileValue(base, scope);
+  const target = compileCallee(base, scope);
   return (frame) => {
     const callee = target(frame);
     const args = list(frame);

@@ -2,7 +2,7 @@
 import type { Expression, FunctionDeclaration, Node } from "luaparse";
 import { spend } from "../runtime/meter.ts";
 import type { Origin, Site } from "../runtime/state.ts";
-import type { Frame, Table, Value } from "../runtime/values.ts";
+import type { Cell, Frame, Table, Value } from "../runtime/values.ts";
 import { stringValue, syntaxError, tooDeepMessage } from "./parse.ts";
 import type { Parsed } from "./parse.ts";
 
@@ -12,12 +12,24 @@ const NESTING_MAX = 1_000;
 
 export type Evaluate<T = Value> = (frame: Frame) => T;
 
+/** What the first pass over a chunk finds out. Variables are given by their declarations. */
+export class Usage {
+  isComplete = false;
+  /** Variables that inner functions use. */
+  readonly captured = new Set<Node>();
+  /** Variables that get a value after their declaration. */
+  readonly assigned = new Set<Node>();
+  /** Variables that are read other than to call them. */
+  readonly read = new Set<Node>();
+  /** For each function, the names of the outer variables that it uses. */
+  readonly outerNames = new Map<Node, readonly string[]>();
+}
+
 /** What the functions of a chunk share. */
 export interface Unit extends Parsed {
   readonly chunk: string;
   readonly globals: Table;
-  /** Declarations of the variables that inner functions use. */
-  readonly captured: Set<Node>;
+  readonly usage: Usage;
   /** Expressions contain statements, which contain expressions: this avoids an import cycle. */
   readonly compileFunction: (node: FunctionDeclaration, outer: Scope) => Evaluate;
 }
@@ -28,6 +40,8 @@ export interface Local {
   readonly slot: number;
   /** The slot holds a Cell instead of the value. */
   readonly isCell: boolean;
+  /** Its value in every run, if the compiler knows it. The slot is then unused. */
+  readonly fixed: Cell | undefined;
 }
 
 export class Scope {
@@ -48,14 +62,26 @@ export class Scope {
     this.#level = outer === undefined ? 0 : outer.#level;
   }
 
-  declare(name: string, declaration: Node): Local {
+  declare(name: string, declaration: Node, fixed?: Cell): Local {
     const slot = this.#locals.length;
     if (slot === LOCALS_MAX) {
       this.reject(declaration, `function has more than ${LOCALS_MAX} local variables`);
     }
-    const local = { name, declaration, slot, isCell: this.unit.captured.has(declaration) };
+    const isCell = this.unit.usage.captured.has(declaration);
+    const local = { name, declaration, slot, isCell, fixed };
     this.slots = Math.max(this.slots, this.#locals.push(local));
     return local;
+  }
+
+  /** A variable of this function or an outer one. Unlike resolve(), it creates no upvalue. */
+  find(name: string): Local | undefined {
+    spend(1 + this.#locals.length);
+    return this.#locals.findLast((local) => local.name === name) ?? this.#outer?.find(name);
+  }
+
+  note(name: string, use: "assigned" | "read"): void {
+    const variable = this.find(name);
+    if (variable !== undefined) this.unit.usage[use].add(variable.declaration);
   }
 
   /** A local variable, the index of an upvalue, or undefined for a global variable. */
@@ -65,7 +91,7 @@ export class Scope {
     if (own !== undefined) return own;
     const outer = this.#outer?.resolve(name);
     if (outer === undefined) return undefined;
-    if (typeof outer !== "number") this.unit.captured.add(outer.declaration);
+    if (typeof outer !== "number") this.unit.usage.captured.add(outer.declaration);
     return this.upvalues.set(name, this.upvalues.size).size - 1;
   }
 
@@ -110,8 +136,9 @@ export class Scope {
       return { kind: "field", name: index.type === "StringLiteral" ? stringValue(index.raw) : "?" };
     }
     if (node.type !== "Identifier") return undefined;
-    const variable = this.resolve(node.name);
+    const variable = this.find(node.name);
     if (variable === undefined) return { kind: "global", name: node.name };
-    return { kind: typeof variable === "number" ? "upvalue" : "local", name: node.name };
+    const isOwn = this.#locals[variable.slot] === variable;
+    return { kind: isOwn ? "local" : "upvalue", name: node.name };
   }
 }
