@@ -52,9 +52,11 @@ export function surveySorted(view: ReadView, collection: Collection): Survey {
 
 function areRanksRight(view: ReadView, collection: Collection): boolean {
   const index = new RankIndex(view, collection);
+  const first = index.first.all();
   try {
     let [{ start }, rank] = [index.blockOf(""), 0];
     for (const [place] of rowsUnder(view, collection.prefix + sortedRows.order)) {
+      if (rank < first.length && first[rank] !== place) return false;
       const block = index.blockOf(place);
       if (block.start !== start && block.rank !== rank) return false;
       [start, rank] = [block.start, rank + 1];

@@ -3,7 +3,8 @@
  * B-tree counts the members of each. A rank is the sum on one path, plus a scan of one block.
  *
  *   state in the header   nothing while there is one block; otherwise
- *                         u32 root, u32 next id, i8 head delta, the end of the first block
+ *                         u32 root, u32 next id, i8 head delta, u16 length and bytes of the end of
+ *                         the first block, the first places (first-places.ts)
  *
  * Queues take from the first block. Changes there are collected in the header, as the *head
  * delta*, so most of them read and write no node.
@@ -19,13 +20,14 @@ import type { Key } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import type { Collection } from "../collection.ts";
+import { FirstPlaces } from "./first-places.ts";
 import { RankNode } from "./rank-node.ts";
 import type { Slot } from "./rank-node.ts";
 
 export const BLOCK_ROWS_MAX = 128;
 const SLOTS_MAX = 48;
 const HEAD_DELTA_MAX = 48;
-const HEAD_END_AT = 9;
+const HEAD_END_AT = 11;
 
 /** The kinds of rows of a sorted set, behind its prefix. */
 export const sortedRows = { counts: "c", member: "m", shape: "n", order: "s" } as const;
@@ -46,6 +48,8 @@ export interface Block {
 }
 
 export class RankIndex {
+  /** Stored only while there are several blocks. */
+  readonly first = new FirstPlaces();
   readonly #view: ReadView;
   readonly #collection: Collection;
   /** Those that this command has read or made. */
@@ -64,7 +68,9 @@ export class RankIndex {
     this.#root = state.readUInt32LE(0);
     this.#nextId = state.readUInt32LE(4);
     this.#headDelta = state.readInt8(8);
-    this.#headEnd = latin1Of(state, HEAD_END_AT, state.length);
+    const firstAt = HEAD_END_AT + state.readUInt16LE(9);
+    this.#headEnd = latin1Of(state, HEAD_END_AT, firstAt);
+    this.first.load(state, firstAt);
   }
 
   /** The block that has a place, or the member with a rank. */
@@ -88,6 +94,8 @@ export class RankIndex {
 
   /** To be called when a row was added or removed, and the collection has counted it. */
   count(place: Key, delta: 1 | -1): void {
+    if (delta === 1) this.first.added(place);
+    else this.first.removed(place);
     if (this.#root === 0) {
       const { count } = this.#collection;
       if (count <= BLOCK_ROWS_MAX) return;
@@ -119,10 +127,12 @@ export class RankIndex {
 
   #state(): Buffer {
     const end = this.#headEnd;
-    const state = Buffer.allocUnsafe(HEAD_END_AT + end.length);
+    const state = Buffer.allocUnsafe(HEAD_END_AT + end.length + this.first.byteLength);
     state.writeUInt32LE(this.#root, 0);
     state.writeUInt32LE(this.#nextId, 4);
     state.writeInt8(this.#headDelta, 8);
+    state.writeUInt16LE(end.length, 9);
+    this.first.copyTo(state, HEAD_END_AT + end.length);
     for (let at = 0; at < end.length; at++) state[HEAD_END_AT + at] = end.charCodeAt(at);
     return state;
   }

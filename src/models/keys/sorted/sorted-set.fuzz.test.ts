@@ -52,6 +52,15 @@ for (const seed of seeds(1, 10)) {
         const count = random.below(70);
         const popped = db.run((tx, keys) => popFromSorted(tx, keys, { key, end: "min", count }));
         assert.deepEqual(popped, model.splice(0, count));
+        for (let n = random.below(50); n > 0; n--) {
+          const pop = { key, end: "min", count: 1 } as const;
+          assert.deepEqual(db.run((tx, keys) => popFromSorted(tx, keys, pop)), model.splice(0, 1));
+          const near = model[random.below(40)];
+          if (near === undefined || random.below(4) > 0) continue;
+          const entry = { ...near, score: near.score + (random.below(3) - 1) / 4 };
+          db.run((tx, keys) => addToSorted(tx, keys, { key, entries: [entry] }));
+          model = model.with(model.indexOf(near), entry).sort(inOrder);
+        }
         for (let n = 0; n < 4 && model.length > 0; n++) {
           const set = readSorted(limited(db.shard.tip, 600), db.context(), key) ?? assert.fail();
           const rank = random.below(model.length);

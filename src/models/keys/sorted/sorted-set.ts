@@ -83,6 +83,17 @@ export class SortedSet {
     this.#removePlace(tx, scoreKey(score) + tail);
   }
 
+  /** The first member, for a caller that will remove it. Undefined: it has to be read(). */
+  next(): Scored | undefined {
+    if (this.size <= BLOCK_ROWS_MAX) return undefined;
+    const { first } = this.#ranks;
+    // From the last known place, so that the scan does not pass the rows of earlier pops.
+    const left = first.isNearlyEmpty ? first.fill(this.#placesFrom(first.lowest ?? "")) : undefined;
+    const place = first.lowest ?? left;
+    if (place === undefined || place.length >= LONG_MEMBER_BYTES) return undefined;
+    return { member: place.slice(SCORE_BYTES), score: readScoreKey(place, 0) };
+  }
+
   save(tx: Transaction, event: string): void {
     this.#index?.save(tx);
     this.collection.save(tx, event);
@@ -185,6 +196,10 @@ export class SortedSet {
     const { start, rank: first } = this.#ranks.blockOf(rank);
     const rows = [...this.#rows({ start, end: lastPlace }, { limit: rank - first + 1 })];
     return rows.at(-1)?.[0].slice(this.#order.length) ?? lastPlace;
+  }
+
+  *#placesFrom(start: Key): Generator<Key> {
+    for (const [row] of this.#rows({ start, end: lastPlace })) yield row.slice(this.#order.length);
   }
 
   #rows({ start, end }: Places, options?: RangeOptions): Iterable<Row> {

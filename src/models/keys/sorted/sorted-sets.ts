@@ -113,7 +113,9 @@ export function popFromSorted(tx: Transaction, keys: KeyContext, pop: SortedPop)
   if (set === undefined || pop.count === 0) return [];
   const reverse = pop.end === "max";
   const limit = Math.min(pop.count, set.size);
-  const entries = listScored(set.read({ places: allPlaces, reverse, skip: 0, limit }));
+  const slice = { places: allPlaces, reverse, skip: 0, limit };
+  const next = limit === 1 && !reverse ? set.next() : undefined;
+  const entries = next === undefined ? listScored(set.read(slice)) : [next];
   for (const entry of entries) set.remove(tx, entry);
   set.save(tx, reverse ? "zpopmax" : "zpopmin");
   return entries;
