@@ -17,7 +17,7 @@ import { changed, findForChange, findForWrite, readHeader, putHeaderRow } from "
 import { removeHeader, requireType } from "./keys.ts";
 import { parseLongDouble, sumText } from "./long-double.ts";
 import type { LongDouble } from "./long-double.ts";
-import { parseInt64 } from "./numbers.ts";
+import { int64Text, parseInt64 } from "./numbers.ts";
 import { isLong, shortened } from "./rows.ts";
 
 const LONG = 0x80;
@@ -147,11 +147,10 @@ export function incrementField(
   keys: KeyContext,
   { key, name, by }: { readonly key: Key; readonly name: Key; readonly by: bigint },
 ): bigint {
-  hashForWrite(tx, keys, key);
-  const old = getField(tx, keys, { key, name });
-  const value = (old === undefined ? 0n : parseInt64(old, hashNotInteger)) + by;
+  const field = fieldForWrite(tx, keys, { key, name });
+  const value = parseInt64(field.value ?? zero, hashNotInteger) + by;
   if (!isInt64(value)) throw new KeyError(incrementOverflow);
-  storeIncrement(tx, keys, { key, name, text: value.toString(), event: "hincrby" });
+  storeIncrement(tx, keys, { field, value: int64Text(value), event: "hincrby" });
   return value;
 }
 
@@ -161,24 +160,40 @@ export function incrementFieldFloat(
   keys: KeyContext,
   { key, name, by }: { readonly key: Key; readonly name: Key; readonly by: LongDouble },
 ): string {
-  hashForWrite(tx, keys, key);
-  const old = getField(tx, keys, { key, name }) ?? zero;
-  const text = sumText(parseLongDouble(old, hashNotFloat), by);
-  storeIncrement(tx, keys, { key, name, text, event: "hincrbyfloat" });
+  const field = fieldForWrite(tx, keys, { key, name });
+  const text = sumText(parseLongDouble(field.value ?? zero, hashNotFloat), by);
+  storeIncrement(tx, keys, { field, value: Buffer.from(text, "latin1"), event: "hincrbyfloat" });
   return text;
+}
+
+interface FoundField {
+  readonly key: Key;
+  readonly name: Key;
+  readonly header: Uint8Array | undefined;
+  readonly row: Key;
+  readonly value: Buffer | undefined;
+}
+
+function fieldForWrite(
+  tx: Transaction,
+  keys: KeyContext,
+  { key, name }: { readonly key: Key; readonly name: Key },
+): FoundField {
+  const header = hashForWrite(tx, keys, key);
+  const row = keys.space.hashFields(key) + shortened(name);
+  const stored = header && tx.get(row);
+  return { key, name, header, row, value: stored && fieldValue(stored) };
 }
 
 function storeIncrement(
   tx: Transaction,
   keys: KeyContext,
-  change: { readonly key: Key; readonly name: Key; readonly text: string; readonly event: string },
+  change: { readonly field: FoundField; readonly value: Uint8Array; readonly event: string },
 ): void {
-  const { key, name, text, event } = change;
-  const before = hashForWrite(tx, keys, key);
-  const row = keys.space.hashFields(key) + shortened(name);
-  const added = tx.get(row) === undefined ? 1 : 0;
-  putField(tx, row, { name, value: Buffer.from(text, "latin1") });
-  putCount(tx, keys, { key, before, added });
+  const { field, value, event } = change;
+  const { key, name, header, row } = field;
+  putField(tx, row, { name, value });
+  putCount(tx, keys, { key, before: header, added: field.value === undefined ? 1 : 0 });
   changed(tx, keys, { event, key });
 }
 
