@@ -12,7 +12,8 @@ test("FreezeRule lets only a memtable of small rows reach the full size", () => 
     const rule = new FreezeRule(sizeMb * MB);
     for (let mb = 1; ; mb++) {
       const activeKeys = (mb * MB) / rowBytes;
-      if (rule.isDue({ activeBytes: mb * MB, activeKeys, activeJumps: activeKeys }, MB)) return mb;
+      const sizes = { activeBytes: mb * MB, activeRowBytes: mb * MB };
+      if (rule.isDue({ ...sizes, activeKeys, activeJumps: activeKeys }, MB)) return mb;
     }
   };
   assert.deepEqual([4, 64, 256].map((size) => frozenAt(size, 150)), [4, 64, 256]);
@@ -27,4 +28,14 @@ test("FreezeRule freezes small rows early if they arrive sorted", () => {
     return Math.round(store.activeBytes / MB);
   };
   assert.deepEqual([1, -1, 0x9e3779b1].map(frozenAt), [16, 16, 20]);
+});
+
+test("FreezeRule takes rows for small although another one is replaced all the time", () => {
+  const [rule, store] = [new FreezeRule(20 * MB), new Store(openMemoryTree())];
+  const [small, counts] = [Buffer.alloc(8), Buffer.alloc(500)];
+  for (let n = 0; !rule.isDue(store, 0); n++) {
+    store.put(keyU32(Math.imul(n, 0x9e3779b1) >>> 0), small);
+    store.put("counts", counts);
+  }
+  assert.equal(Math.round(store.activeBytes / MB), 20);
 });

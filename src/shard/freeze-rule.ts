@@ -17,7 +17,7 @@ const SORTED_RUN_KEYS = 4;
 const EARLIER_BYTES = 48 * 1024 * 1024;
 const EARLY_BYTES_MIN = 16 * 1024 * 1024;
 
-type ActiveMemtable = Pick<Store, "activeBytes" | "activeKeys" | "activeJumps">;
+type ActiveMemtable = Pick<Store, "activeBytes" | "activeRowBytes" | "activeKeys" | "activeJumps">;
 
 export class FreezeRule {
   readonly #bytesMax: number;
@@ -31,8 +31,9 @@ export class FreezeRule {
 
   /** To be asked at each record; `true` means that the memtable is frozen now. */
   isDue(store: ActiveMemtable, recordBytes: number): boolean {
-    const { activeBytes, activeKeys, activeJumps } = store;
-    const areSmall = activeBytes < activeKeys * SMALL_ROW_BYTES;
+    const { activeBytes, activeRowBytes, activeKeys, activeJumps } = store;
+    // Without replaced values: a sorted set writes its counts again with every member.
+    const areSmall = activeRowBytes < activeKeys * SMALL_ROW_BYTES;
     const areSorted = activeJumps * SORTED_RUN_KEYS <= activeKeys;
     const limit = areSmall && !areSorted ? this.#bytesMax : this.#earlyBytes;
     this.#logBytes += recordBytes;
