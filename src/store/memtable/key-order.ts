@@ -36,6 +36,8 @@ export class KeyOrder {
   /** Keys that went into another leaf than the key before. Few do if they arrive sorted. */
   jumps: number;
   #lastLeaf = 0;
+  /** The last two keys went into one leaf, so the next is tried there first. */
+  #isInRun = false;
   #root: number;
   /** Levels of branches. */
   #height: number;
@@ -49,8 +51,29 @@ export class KeyOrder {
     this.#height = original === undefined ? 0 : original.#height;
   }
 
-  /** Adds a new key. Full nodes are split on the way down, so a parent always has room. */
+  /** Adds a new key. */
   add(key: PackedKey, id: number): void {
+    const last = this.#lastLeaf;
+    const leaf = this.#isInRun && this.#takes(last, key) ? last : this.#leafWithRoom(key);
+    this.#isInRun = leaf === last;
+    if (leaf !== last) this.jumps++;
+    this.#lastLeaf = leaf;
+    const slot = this.#slotAfter(leaf, key, LEAF_SLOT);
+    this.#openSlot(leaf, slot, LEAF_SLOT);
+    this.#fillSlot(leaf, slot, id);
+  }
+
+  #takes(leaf: number, key: PackedKey): boolean {
+    const { words } = this.nodes;
+    const low = words[leaf + LOW] as number;
+    const high = words[leaf + HIGH] as number;
+    if (words[leaf + COUNT] === SLOTS_MAX) return false;
+    if (low !== 0 && key.compare(this.keys.words, low) < 0) return false;
+    return high === 0 || key.compare(this.keys.words, high) < 0;
+  }
+
+  /** Full nodes are split on the way down, so a parent always has room. */
+  #leafWithRoom(key: PackedKey): number {
     if (this.nodes.words[this.#root + COUNT] === SLOTS_MAX) this.#addRoot();
     let node = this.#root;
     for (let level = this.#height; level > 0; ) {
@@ -65,11 +88,7 @@ export class KeyOrder {
         level--;
       }
     }
-    if (node !== this.#lastLeaf) this.jumps++;
-    this.#lastLeaf = node;
-    const slot = this.#slotAfter(node, key, LEAF_SLOT);
-    this.#openSlot(node, slot, LEAF_SLOT);
-    this.#fillSlot(node, slot, id);
+    return node;
   }
 
   /** The leaf where a key belongs; without a key the last one. */
