@@ -142,7 +142,9 @@ export class WriteOverlay {
   overRange(below: ReadView, start: Key, end: Key | undefined): ReadView {
     if (this.#keys.length === 0) return below;
     const isAffected = (key: Key, at: number): boolean => {
-      return (end === undefined || key < end) && (key >= start || this.#ends[at] !== single);
+      const to = this.#ends[at] as End;
+      const reachesStart = to === single ? key >= start : to === undefined || to > start;
+      return reachesStart && (end === undefined || key < end);
     };
     return this.#takesScan() && !this.#keys.some(isAffected) ? below : this.over(below);
   }

@@ -25,12 +25,13 @@ export class Gaps {
     this.#ranges = ranges;
   }
 
-  get captured(): HiddenRanges {
-    return this.#ranges.capture();
+  /** Valid until the next change. */
+  get current(): HiddenRanges {
+    return this.#ranges.current;
   }
 
   copy(): Gaps {
-    return new Gaps(new OrderedTree(this.captured, this.#ranges.size));
+    return new Gaps(new OrderedTree(this.#ranges.capture(), this.#ranges.size));
   }
 
   add({ start, end }: Span): void {
@@ -46,7 +47,7 @@ export class Gaps {
   exclude(key: Key): void {
     if (!this.has(key)) return;
     const after = `${key}\0`;
-    const gap = new TreeCursor(this.captured);
+    const gap = new TreeCursor(this.current);
     gap.seekBefore(after);
     const start = gap.key as Key;
     const end = gap.value ?? null;
@@ -59,11 +60,11 @@ export class Gaps {
   /** The span without the gap in which a scan of it would begin; undefined if nothing is left. */
   skip(span: Span, reverse: boolean): Span | undefined {
     if (reverse) {
-      const last = lastVisible([this.captured], span);
+      const last = lastVisible([this.current], span);
       return last && { start: span.start, end: last.end };
     }
     if (!this.has(span.start)) return span;
-    const first = firstVisible([this.captured], span);
+    const first = firstVisible([this.current], span);
     return first && { start: first.start, end: span.end };
   }
 }

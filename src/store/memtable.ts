@@ -27,6 +27,8 @@ import type { HiddenRanges, Span } from "./range-tombstones.ts";
 const RANGE_BYTES = 480;
 /** Checking so many writes against a gap costs as much as passing one of its tombstones again. */
 const WRITES_PER_TOMBSTONE = 128;
+/** Every put searches the gaps, so a small hash leaves none. A scan that passes it still does. */
+const SWEPT_ROWS_MIN = 32;
 
 const gapStart = new PackedKey();
 const gapEnd = new PackedKey();
@@ -150,9 +152,10 @@ export class Memtable {
   /** Skips gaps, because models delete ever longer ranges from the same start. */
   #sweep({ start, end }: Span): void {
     const { rows } = this;
-    const gaps = this.#gaps === undefined ? [] : [this.#gaps.captured];
+    const gaps = this.#gaps === undefined ? [] : [this.#gaps.current];
     const cursor = new SpanCursor(rows);
     let count = 0;
+    let again = 0;
     let last = 0;
     let part = firstVisible(gaps, { start, end });
     while (part !== undefined) {
@@ -160,10 +163,11 @@ export class Memtable {
         last = cursor.id;
         count++;
         if (rows.lengthOf(last) >= DELETED) rows.mark(last, SWEPT);
+        else again++;
       }
       part = part.end === end ? undefined : firstVisible(gaps, { start: part.end as Key, end });
     }
-    if (count < GAP_ROWS_MIN) return;
+    if (count < (again > 0 ? GAP_ROWS_MIN : SWEPT_ROWS_MIN)) return;
     this.addGap({ start, end: `${rows.keys.keyOf(last)}\0` }, rows.version);
   }
 }

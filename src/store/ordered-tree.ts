@@ -115,6 +115,11 @@ export class OrderedTree<V> {
     return this.#size;
   }
 
+  /** The tree until its next change. Unlike capture(), it does not make that change copy nodes. */
+  get current(): TreeNode<V> {
+    return this.#root;
+  }
+
   /** The tree as it is now; it stays so. */
   capture(): TreeNode<V> {
     this.#edit = undefined;

@@ -25,8 +25,8 @@ export function hides(floorEnd: Key | null | undefined, key: Key): boolean {
 
 /** Adds a range, merging it with those that it overlaps or touches. */
 export function hideRange(ranges: OrderedTree<Key | null>, start: Key, end: Key | undefined): void {
-  const captured = ranges.capture();
-  const cursor = new TreeCursor(captured);
+  const cursor = new TreeCursor(ranges.current);
+  let isMerged = false;
   let from = start;
   let to: Key | null = end ?? null;
   cursor.seekBefore(start);
@@ -34,9 +34,10 @@ export function hideRange(ranges: OrderedTree<Key | null>, start: Key, end: Key 
   for (cursor.seek(from); cursor.key !== undefined; cursor.next()) {
     if (to !== null && cursor.key > to) break;
     to = later(to, cursor.value ?? null);
+    isMerged = true;
   }
   // "\0" is the smallest suffix: the range that starts exactly at `to` was merged and goes too.
-  ranges.deleteRange(from, to === null ? undefined : to + "\0", ignore);
+  if (isMerged) ranges.deleteRange(from, to === null ? undefined : to + "\0", ignore);
   ranges.set(from, to);
 }
 
