@@ -36,7 +36,7 @@ async function compare(seed: number, ours: Collection, theirs: Collection): Prom
 test("a query examines at most 3 times as many documents as in mongod", async (t) => {
   const program = requireServer(t, "mongod");
   if (program === undefined) return;
-  const ours = await (await MongoDatabase.start()).connect();
+  const ours = await (await MongoDatabase.start([], t)).connect();
   await withMongod(program, async ({ client: theirs }) => {
     for (const seed of seeds(5, 200)) {
       const of = (client: typeof ours): Collection => client.db("random").collection(`c${seed}`);

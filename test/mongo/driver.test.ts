@@ -301,8 +301,8 @@ test("a write concern that no replica set can have is refused before the write",
   assert.equal(await items.countDocuments(), 1);
 });
 
-test("--mongo-replica-set is the name that clients and install scripts use", async () => {
-  const named = await MongoDatabase.start(["--mongo-replica-set", "shop-1"]);
+test("--mongo-replica-set is the name that clients and install scripts use", async (t) => {
+  const named = await MongoDatabase.start(["--mongo-replica-set", "shop-1"], t);
   const admin = (await named.connect({ replicaSet: "shop-1" })).db("admin");
   assert.equal((await admin.command({ replSetInitiate: { _id: "shop-1" } }))["ok"], 1);
   await assert.rejects(admin.command({ replSetInitiate: { _id: "rs0" } }), /--mongo-replica-set/);

@@ -1,7 +1,7 @@
 /** Concurrent transactions under both values of --mongo-isolation. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { MongoServerError } from "mongodb";
+import { Long, MongoServerError } from "mongodb";
 import type { ClientSession, MongoClient } from "mongodb";
 import { freshDatabase, MongoDatabase } from "../support/mongo-database.ts";
 import { until } from "../support/until.ts";
@@ -97,13 +97,17 @@ test("after a duplicate key, a read finds the document that has the key", async 
   }
 });
 
-test("snapshot: a write that waits when the server stops is done and answered", async () => {
-  const database = await MongoDatabase.start(["--mongo-isolation", "snapshot"]);
+test("snapshot: a write that waits when the server stops is done and answered", async (t) => {
+  const database = await MongoDatabase.start(["--mongo-isolation", "snapshot"], t);
   const client = await database.connect({ retryWrites: false });
-  const items = freshDatabase(client).collection<{ _id: number }>("items");
+  const db = freshDatabase(client);
+  const items = db.collection<{ _id: number }>("items");
   await items.insertOne({ _id: 1 });
-  const session = begin(client);
-  await items.deleteOne({ _id: 1 }, { session });
+  // If the driver knew of the transaction, close() would wait for a server to abort it on.
+  const transaction = { txnNumber: Long.fromNumber(1), startTransaction: true, autocommit: false };
+  const command = { delete: "items", deletes: [{ q: { _id: 1 }, limit: 1 }], ...transaction };
+  const { n } = await db.command(command, { session: client.startSession() });
+  assert.equal(n, 1);
   const waiting = items.deleteOne({ _id: 1 });
   await until(async () => {
     const { opcounters } = await client.db("admin").command({ serverStatus: 1 });

@@ -3,6 +3,7 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after } from "node:test";
+import type { TestContext } from "node:test";
 import { MongoClient } from "mongodb";
 import type { Db, MongoClientOptions } from "mongodb";
 import { ServerProcess } from "./server-process.ts";
@@ -17,12 +18,12 @@ export class MongoDatabase {
     this.#directory = directory;
   }
 
-  /** Starts one that ends after the tests of the file. */
-  static async start(flags: readonly string[] = []): Promise<MongoDatabase> {
+  /** Starts one that ends after the test `t`, or without one after the tests of the file. */
+  static async start(flags: readonly string[] = [], t?: TestContext): Promise<MongoDatabase> {
     const directory = await mkdtemp(join(tmpdir(), "cronosdb-mongo-"));
     const server = await ServerProcess.start(directory, ["--mongo-addr", "127.0.0.1:0", ...flags]);
     const database = new MongoDatabase(server, directory);
-    after(() => database.#stop());
+    (t ?? { after }).after(() => database.#stop());
     return database;
   }
 
