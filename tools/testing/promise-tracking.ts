@@ -10,6 +10,7 @@ import type * as NodeTest from "node:test";
 type Suites = Pick<typeof NodeTest, "after" | "before" | "describe">;
 
 const hooks: AsyncHook[] = [];
+let isTracking = true;
 
 /** node:test must not have been loaded before. */
 export async function loadNodeTest(): Promise<Suites> {
@@ -21,6 +22,7 @@ export async function loadNodeTest(): Promise<Suites> {
   };
   try {
     // It keeps the function that it finds now.
+    rejectLateHooks(process.getBuiltinModule("node:test"));
     return await import("node:test");
   } finally {
     asyncHooks.createHook = createHook;
@@ -28,5 +30,16 @@ export async function loadNodeTest(): Promise<Suites> {
 }
 
 export function stopPromiseTracking(): void {
+  isTracking = false;
   for (const hook of hooks) hook.disable();
+}
+
+/** Without tracking, a hook would belong to the process, and run after the last of its files. */
+function rejectLateHooks(nodeTest: Suites): void {
+  const { after } = nodeTest;
+  const checked: typeof after = (...args) => {
+    if (!isTracking) throw new Error("after() was called inside a test: expected t.after()");
+    after(...args);
+  };
+  Object.assign(nodeTest, { after: checked });
 }

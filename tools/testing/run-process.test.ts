@@ -41,6 +41,7 @@ const never = "new Promise(() => {})";
 const faults: Readonly<Record<string, readonly [text: string, expected: RegExp]>> = {
   "a file that does not load": ['throw new Error("at load")', /at load/],
   "a hook that fails": ['after(() => { throw new Error("hook"); }); test("a", () => {});', /hook/],
+  "after() inside a test": ['test("a", () => after(() => {}));', /expected t\.after\(\)/],
   "an uncaught error": [
     `test("a", () => { setImmediate(() => { throw new Error("late"); }); return ${never}; });`,
     /uncaught error: Error: late/,
@@ -73,6 +74,23 @@ test("runProcess() names what keeps a process alive after its last test", async 
   const text = 'test("a", () => void setInterval(() => {}, 1000));';
   const result = await run(t, [text], { environment: { TEST_EXIT_MS: "1" } });
   assert.match(failuresOf([result])[0]?.text ?? "", /left something running: .*Timeout/);
+});
+
+test("runProcess() says where leftover timers and handles come from", async (t) => {
+  const text = `
+    import { createServer } from "node:net";
+    function reconnect() { setTimeout(reconnect, 1); }
+    test("a", () => {
+      reconnect();
+      setInterval(function poll() {}, 1);
+      createServer().listen(0, "127.0.0.1");
+    });`;
+  // Timers fire in the order of their deadlines, however late.
+  const result = await run(t, [text], { environment: { TEST_EXIT_MS: "20" } });
+  const message = failuresOf([result])[0]?.text ?? "";
+  assert.match(message, /A timer of 1 ms created\n.*reconnect.*0\.test\.js/);
+  assert.match(message, /A timer of 1 ms that calls function poll/);
+  assert.match(message, /A server at .*127\.0\.0\.1/);
 });
 
 test("runProcess() ends what a test has left running", async (t) => {

@@ -9,6 +9,7 @@ import { pathToFileURL } from "node:url";
 import { inspect } from "node:util";
 import { testSeed } from "../../test/support/torture.ts";
 import { projectRoot } from "../source-tree.ts";
+import { watchLeftovers } from "./leftovers.ts";
 import { report } from "./process-events.ts";
 import { loadNodeTest, stopPromiseTracking } from "./promise-tracking.ts";
 
@@ -30,9 +31,9 @@ if (files.some((file) => /fast-check|-contract\.js/.test(readFileSync(compiled(f
 const awake = setInterval(() => {}, 1_000);
 after(() => {
   clearInterval(awake);
+  const leftovers = watchLeftovers();
   setTimeout(() => {
-    const open = process.getActiveResourcesInfo().join(", ");
-    endWith(`All tests have ended, but one of them has left something running: ${open}`);
+    endWith(`All tests have ended, but one of them has left something running: ${leftovers()}`);
   }, EXIT_MS_MAX).unref();
 });
 
@@ -60,7 +61,7 @@ function compiled(file: string): string {
 }
 
 function endWith(error: unknown): void {
-  report({ kind: "uncaught", text: inspect(error) });
+  report({ kind: "uncaught", text: typeof error === "string" ? error : inspect(error) });
   // After the reporter has passed on the results so far.
   setImmediate(() => process.exit(1));
 }
