@@ -286,7 +286,8 @@ test("denialOf: of all commands, few go over keys that rules do not name", () =>
   const elsewhere = new Set(allowedCommands({ keys: everyKey, namespaces: ["other"] }));
   const wholeNamespace = withKeys.filter((name) => withoutKeys.has(name) && !elsewhere.has(name));
   // The commands of a script are checked one by one.
-  const ofKeys = wholeNamespace.filter((name) => !/^(?:EVENT|SERIES|NAMESPACE|eval)/.test(name));
+  const others = /^(?:EVENT|SERIES|NAMESPACE|eval|fcall)/;
+  const ofKeys = wholeNamespace.filter((name) => !others.test(name));
   assert.equal(
     ofKeys.toSorted().join(" "),
     "BUCKET.ADVANCE BUCKET.CLOSE BUCKET.CURSORS BUCKET.LIST cluster|countkeysinslot " +

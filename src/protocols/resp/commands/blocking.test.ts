@@ -43,7 +43,7 @@ test("any write of the key wakes a waiter; transactions do not wait", async (t) 
     ["MULTI", "BLPOP a 0", "RPUSH a x", "EXEC"],
     ["BEGIN", "BLPOP a 0", "RPUSH a x", "COMMIT"],
     ["BEGIN EXCLUSIVE", "RPUSH a x", "COMMIT"],
-    ["EVAL redis.call('blpop','a',0)redis.call('rpush','a','x') 0"],
+    ["EVAL redis.call('blmpop',0,1,'a','left')redis.call('rpush','a','x') 0"],
   ]) {
     const { reply } = await block("BLPOP a 0");
     assert.equal((await admin.pipeline(...commands, "LPOP a")).at(-1), undefined);
