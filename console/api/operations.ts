@@ -1,5 +1,5 @@
 /** The operations that the console calls. Written by tools/generate-console-api.ts. */
-import type * as S from "./schemas.js";
+import type * as S from "./schemas.ts";
 
 /** Method, path, and "namespace" if it takes one. */
 export const routes = {
