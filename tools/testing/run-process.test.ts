@@ -37,6 +37,14 @@ test("runProcess() reports each test with its file, and the time of each file", 
   assert.match(failuresOf([result])[0]?.text ?? "", /^Error: wrong/);
 });
 
+test("runProcess() loads files with and without a top-level await", async (t) => {
+  const plain = 'import "../src/base/key.js"; test("a", () => {});';
+  const awaiting = `await new Promise(setImmediate); ${plain}`;
+  const { tests, files } = await run(t, [awaiting, plain, awaiting]);
+  const expected = files.map((file) => [file, "passed"]);
+  assert.deepEqual(tests.map(({ file, outcome }) => [file, outcome]), expected);
+});
+
 const never = "new Promise(() => {})";
 const faults: Readonly<Record<string, readonly [text: string, expected: RegExp]>> = {
   "a file that does not load": ['throw new Error("at load")', /at load/],

@@ -5,11 +5,11 @@
  */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { pathToFileURL } from "node:url";
 import { inspect } from "node:util";
 import { testSeed } from "../../test/support/torture.ts";
 import { projectRoot } from "../source-tree.ts";
 import { watchLeftovers } from "./leftovers.ts";
+import { loadModule } from "./load-module.ts";
 import { report } from "./process-events.ts";
 import { loadNodeTest, stopPromiseTracking } from "./promise-tracking.ts";
 
@@ -47,7 +47,7 @@ for (const file of files) {
       stopPromiseTracking();
       report({ kind: "begin", file, cpuMs: cpuMs() });
     });
-    const loaded = import(pathToFileURL(compiled(file)).href);
+    const loaded = loadModule(compiled(file));
     loading.push(loaded);
     await loaded;
     after(() => report({ kind: "end", file, cpuMs: cpuMs() }));
