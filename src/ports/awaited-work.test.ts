@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { AsyncLocalStorage } from "node:async_hooks";
 import { test } from "node:test";
 import { scenarioPause } from "../../test/support/scenario-pause.ts";
 import { AwaitedWork } from "./awaited-work.ts";
@@ -43,6 +44,15 @@ test("a handler that waits for the clock is not waited for until it goes on", as
   end();
   await handler;
   work.pause()();
+});
+
+test("clocks share one AsyncLocalStorage, and each pauses only its own handler", (t) => {
+  const run = t.mock.method(AsyncLocalStorage.prototype, "run");
+  const [outer, inner] = [new AwaitedWork(), new AwaitedWork()];
+  void outer.handle(() => inner.handle(async () => void outer.pause()));
+  assert.equal(outer.next(forEver), undefined);
+  assert.ok(inner.next(forEver) !== undefined);
+  assert.equal(new Set(run.mock.calls.map((call) => call.this)).size, 1);
 });
 
 test("handlers of which none ends are given up, writes are not", async () => {

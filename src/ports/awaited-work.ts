@@ -31,9 +31,14 @@ interface Handler {
   isGivenUp: boolean;
 }
 
+/**
+ * The handler that code runs in, for each clock. All clocks share one storage: before Node 24 a
+ * storage is never collected, and each one slows down every promise of the process.
+ */
+const current = new AsyncLocalStorage<ReadonlyMap<AwaitedWork, Handler>>();
+
 export class AwaitedWork {
   readonly #handlers = new Set<Handler>();
-  readonly #current = new AsyncLocalStorage<Handler>();
   #writes = 0;
   /** Counts everything that may start more work. */
   #steps = 0;
@@ -46,7 +51,7 @@ export class AwaitedWork {
   handle<T>(run: () => T): T {
     const handler: Handler = { pauses: 0, isGivenUp: false };
     this.#handlerStep();
-    const result = this.#current.run(handler, run);
+    const result = current.run(new Map(current.getStore()).set(this, handler), run);
     if (isThenable(result)) {
       this.#handlers.add(handler);
       const end = (): void => {
@@ -76,7 +81,7 @@ export class AwaitedWork {
 
   /** The handler that calls this, if one does, waits for the clock until it calls the result. */
   pause(): () => void {
-    const handler = this.#current.getStore();
+    const handler = current.getStore()?.get(this);
     if (handler === undefined) return () => {};
     let isPaused = true;
     handler.pauses++;
@@ -127,10 +132,12 @@ export class AwaitedWork {
 }
 
 /** Lets the code run that is ready now, and what that wakes within a few turns. */
-export async function passRound(): Promise<void> {
-  for (let turn = 0; turn < ROUND_TURNS; turn++) {
-    await new Promise<void>((resolve) => nextTurn(resolve));
-  }
+export function passRound(): Promise<void> {
+  return new Promise((resolve) => {
+    let turns = 0;
+    const pass = (): void => (turns++ < ROUND_TURNS ? nextTurn(pass) : resolve());
+    pass();
+  });
 }
 
 function isThenable(value: unknown): value is PromiseLike<unknown> {
