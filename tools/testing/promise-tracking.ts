@@ -3,7 +3,7 @@
  * attach the tests of a file to their suite, and to blame an uncaught error on a test. It also
  * takes a fifth of the simulations' time, so a test process turns it off when its files are loaded.
  */
-import asyncHooks from "node:async_hooks";
+import asyncHooks, { AsyncLocalStorage } from "node:async_hooks";
 import type { AsyncHook } from "node:async_hooks";
 import type * as NodeTest from "node:test";
 
@@ -32,6 +32,26 @@ export async function loadNodeTest(): Promise<Suites> {
 export function stopPromiseTracking(): void {
   isTracking = false;
   for (const hook of hooks) hook.disable();
+}
+
+/**
+ * Before Node 24, an AsyncLocalStorage that was used once keeps a hook on every promise. Returns a
+ * function that disables those used so far, so that the next file does not pay for them. run()
+ * enables a storage again.
+ */
+export function trackStorages(): () => void {
+  const used = new Set<AsyncLocalStorage<unknown>>();
+  const { prototype } = AsyncLocalStorage;
+  prototype.run = new Proxy(prototype.run, {
+    apply(run, storage: AsyncLocalStorage<unknown>, args): unknown {
+      used.add(storage);
+      return Reflect.apply(run, storage, args);
+    },
+  });
+  return () => {
+    for (const storage of used) storage.disable();
+    used.clear();
+  };
 }
 
 /** Without tracking, a hook would belong to the process, and run after the last of its files. */

@@ -45,6 +45,19 @@ test("runProcess() loads files with and without a top-level await", async (t) =>
   assert.deepEqual(tests.map(({ file, outcome }) => [file, outcome]), expected);
 });
 
+test("runProcess() leaves no hook on promises from one file to the next", async (t) => {
+  const text = `
+    import assert from "node:assert/strict";
+    import { AsyncLocalStorage } from "node:async_hooks";
+    const storage = (globalThis.storage ??= new AsyncLocalStorage());
+    test("a", async () => {
+      await new Promise(setImmediate);
+      assert.deepEqual(Object.getOwnPropertySymbols(Promise.resolve()), []);
+      assert.equal(await storage.run(7, () => Promise.resolve().then(() => storage.getStore())), 7);
+    });`;
+  assert.deepEqual(failuresOf([await run(t, [text, text])]), []);
+});
+
 const never = "new Promise(() => {})";
 const faults: Readonly<Record<string, readonly [text: string, expected: RegExp]>> = {
   "a file that does not load": ['throw new Error("at load")', /at load/],

@@ -11,7 +11,7 @@ import { projectRoot } from "../source-tree.ts";
 import { watchLeftovers } from "./leftovers.ts";
 import { loadModule } from "./load-module.ts";
 import { report } from "./process-events.ts";
-import { loadNodeTest, stopPromiseTracking } from "./promise-tracking.ts";
+import { loadNodeTest, stopPromiseTracking, trackStorages } from "./promise-tracking.ts";
 
 /** Linux reports processor time in hundredths of a second. */
 const TICK_MS = 10;
@@ -20,6 +20,7 @@ const EXIT_MS_MAX = Number(process.env["TEST_EXIT_MS"] ?? 60_000);
 
 const files = process.argv.splice(2);
 const { after, before, describe } = await loadNodeTest();
+const disableStorages = trackStorages();
 
 // Loading fast-check takes time, so only where it is used.
 if (files.some((file) => /fast-check|-contract\.js/.test(readFileSync(compiled(file), "utf8")))) {
@@ -45,6 +46,7 @@ for (const file of files) {
   describe(file, async () => {
     before(() => {
       stopPromiseTracking();
+      disableStorages();
       report({ kind: "begin", file, cpuMs: cpuMs() });
     });
     const loaded = loadModule(compiled(file));
