@@ -21,7 +21,10 @@ const bodies = [
 const fields = `|flags={'no-writes'}|flags={'allow-oom','NO-WRITES'}|description='é'|\
 description=''|description={}|flags=1|flags={'x'}|x=1`.split("|");
 const faults = [
-  ...["", "x = 1", "math.random()", "redis.call('ping')"],
+  "",
+  "x = 1",
+  "math.random()",
+  "redis.call('ping')",
   ...["", "'f'", "'f', 1", "{}, f", "'a b', f", "{}", "{function_name='f'}"].map((args) => {
     return `redis.register_function(${args})`;
   }),

@@ -151,8 +151,8 @@ export function hscan(client: RespClient, args: readonly Buffer[], reply: ReplyW
       return ifAllShort(fields, ([name, value]) => Math.max(name.length, value.length));
     };
     const page = (from: Key, limit: number): MemberPage<Field> => {
-      const items = from === "" && length <= WHOLE_ELEMENTS_MAX && whole();
-      if (items) return { items, next: undefined };
+      const all = from === "" && length <= WHOLE_ELEMENTS_MAX && whole();
+      if (all) return { items: all, next: undefined };
       const after = from === "" ? {} : { after: from.slice(1) };
       const found = listFields(session.view(), session.keys(), { key, limit: limit + 1, ...after });
       // One character before the name, which may be empty.
