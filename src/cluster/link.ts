@@ -5,8 +5,9 @@
  *   frame    0  4  bytes of the rest, little-endian
  *            4  n  [time of the sender's shard, message …] as V8 serializes it
  *
- * Nodes of a cluster may run different releases: a change of this, or of a call, needs another
- * LINK_VERSION. A call is never sent again: when the link ends before its answer, nobody knows
+ * Nodes of a cluster may run different releases: a change of this, or of a call's meaning, needs
+ * another LINK_VERSION, which rules out a rolling upgrade. A call that the other side does not know
+ * only fails. A call is never sent again: when the link ends before its answer, nobody knows
  * whether it has run.
  */
 import { DefaultDeserializer, DefaultSerializer } from "node:v8";
