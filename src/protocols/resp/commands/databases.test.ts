@@ -1,7 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import type { TestContext } from "node:test";
 import type { PipeClient } from "../../../../test/support/pipe-client.ts";
 import { SimulatedShards } from "../../../../test/support/simulated-shards.ts";
+import { testSeed } from "../../../../test/support/torture.ts";
 
 async function last(client: PipeClient, commands: string) {
   return (await client.pipeline(...commands.split("; "))).at(-1);
@@ -92,4 +94,51 @@ test("SELECT writes nothing, and MONITOR shows the database", async (t) => {
   await all.settle();
   assert.equal(shard.written, written);
   assert.match(String(monitor.pushes.at(-1)), /\[15 .*"GET"/);
+});
+
+const listKeys = Array.from({ length: 30 }, (_, n) => `k${n}`);
+
+/** Lists in database 0 of one shard, whose slots have just begun to move to three shards. */
+async function movingLists(t: TestContext) {
+  const plan = { count: 3, spread: 1, delayMsMax: 2, seed: testSeed };
+  const all = await SimulatedShards.start(t, plan);
+  await all.until(all.connect(0).pipeline(...listKeys.map((key) => `RPUSH ${key} ${key} x`)));
+  const moved = all.shards(0).spreadOver(3);
+  const isMoving = (): boolean => all.shards(0).routes.map.isMoving;
+  for (let ms = 0; ms < 1_000 && !isMoving(); ms++) await all.time.advance(1);
+  assert.ok(isMoving());
+  const assertAllIn = async (database: number): Promise<void> => {
+    await all.until(moved);
+    const reads = listKeys.map((key) => `LRANGE ${key} 0 -1`);
+    const [, ...lists] = await all.until(all.connect(1).pipeline(`SELECT ${database}`, ...reads));
+    assert.deepEqual(lists, listKeys.map((key) => [key, "x"]));
+    assert.equal(all.keyCounts().reduce((a, b) => a + b), listKeys.length);
+  };
+  return { all, assertAllIn };
+}
+
+test("MOVE neither loses nor duplicates keys while slots move", async (t) => {
+  const { all, assertAllIn } = await movingLists(t);
+  const moves = listKeys.map((key, n) => {
+    return all.connect(n % 3).pipeline(`MOVE ${key} 2`, "SELECT 2", `MOVE ${key} 1`);
+  });
+  for (const replies of await all.until(Promise.all(moves))) assert.equal(`${replies}`, "1,OK,1");
+  await assertAllIn(1);
+});
+
+test("SWAPDB is refused until slots have moved", async (t) => {
+  const { all, assertAllIn } = await movingLists(t);
+  const swaps = [
+    "SWAPDB 0 1",
+    "MULTI; SWAPDB 0 2; EXEC",
+    "BEGIN; SWAPDB 0 3; COMMIT",
+    "EVAL return(redis.call('swapdb',0,4)) 0",
+    "MULTI; SWAPDB 0 5; FLUSHDB; EXEC",
+  ].map((swap) => all.connect(0).raw(...swap.split("; ")));
+  for (const replies of await all.until(Promise.all(swaps))) {
+    assert.match(replies.join(), /-(TRYAGAIN|NOT_COMMITTED) .*slots/);
+  }
+  await assertAllIn(0);
+  assert.equal(await all.until(all.connect(2).call("SWAPDB 0 1")), "OK");
+  await assertAllIn(1);
 });

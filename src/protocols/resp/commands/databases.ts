@@ -2,9 +2,10 @@
 import { orUndefined } from "../../../base/or-undefined.ts";
 import { copyKey, moveKey } from "../../../models/keys/generic.ts";
 import { swapKeys } from "../../../models/keys/swap-keys.ts";
+import { branchOf } from "../../../sharding/transactions/branch.ts";
 import type { RespClient } from "../command.ts";
 import { databaseAt } from "../database-arguments.ts";
-import { ReplyError, syntaxError } from "../reply-error.ts";
+import { ReplyError, syntaxError, TransactionError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
 import { routesItself } from "../routing/redirects.ts";
 import { family, firstKey, firstTwoKeys, int32At, isWord, keyAt } from "./arguments.ts";
@@ -82,6 +83,10 @@ function swap(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): 
   const keys = session.keys();
   const first = keys.inDatabase(databaseAt(args, 0));
   const second = keys.inDatabase(databaseAt(args, 1));
+  // A move visits one database after the other, and would leave swapped keys behind.
+  if (server.engine.shards !== undefined && branchOf(session).place.map.isMoving) {
+    throw new TransactionError("TRYAGAIN Cannot swap databases while slots move between shards");
+  }
   session.write((tx) => {
     swapKeys(tx, first, second);
     tx.onDurable(() => server.engine.keyspaceEvents.tracking.allChanged());

@@ -82,8 +82,10 @@ export async function onKeyspace(
     for (const shard of plan.shards) coordinator.use(shard, plan.isWrite);
     const all = await Promise.all(plan.shards.map((shard) => parts.part(shard, command)));
     const failed = all.filter((each) => firstError([each]) !== undefined);
-    // In MULTI or BEGIN, the parts of the other shards would still be committed.
-    if (plan.isWrite && failed.length > 0 && failed.length < all.length) {
+    // In MULTI or BEGIN, the parts of the other shards would still be committed. After TRYAGAIN the
+    // client repeats the whole transaction.
+    const endsTransaction = failed.length < all.length || String(failed[0]).startsWith("-TRYAGAIN");
+    if (plan.isWrite && failed.length > 0 && endsTransaction) {
       coordinator.fail(errorOf(failed[0] as Buffer));
     }
     throwIfError(all);
