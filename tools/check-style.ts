@@ -124,7 +124,6 @@ const untested: Readonly<Record<string, string>> = {
   "src/protocols/resp/commands/lists.ts": "test/conformance/redis-lists.test.ts",
   "src/protocols/resp/commands/list-pops.ts": "redis-lists.test.ts and blocking.test.ts",
   "src/models/keys/rdb/rdb-input.ts": "test/conformance/redis-dump.test.ts",
-  "src/models/keys/rdb/read-stream.ts": "test/conformance/redis-dump.test.ts",
   "src/models/keys/rdb/read-value.ts": "test/conformance/redis-dump.test.ts",
   "src/models/keys/rdb/restore-key.ts": "test/conformance/redis-dump.test.ts",
   "src/models/keys/rdb/write-stream.ts": "test/conformance/redis-dump.test.ts",

@@ -9,6 +9,8 @@
  */
 import { keyFromBytes } from "../../../base/key.ts";
 import { isInt64Text, parseInt64 } from "../numbers.ts";
+import { addedUpTo } from "../streams/deliveries.ts";
+import type { StreamCounters } from "../streams/deliveries.ts";
 import { ID_BYTES, lowestId } from "../streams/stream-id.ts";
 import type { StreamId } from "../streams/stream-id.ts";
 import { listpackEntries } from "./packed-lists.ts";
@@ -25,10 +27,11 @@ const TIME_MAX = 2 ** 48 - 1;
 export const newStreamTypes = { withProducers: 26, withReleased: 27 };
 
 export function* readStream(input: RdbInput, type: number): Reading<void, StreamPart> {
-  let [count, highest] = [0, lowestId];
+  let [count, firstId, highest] = [0, lowestId, lowestId];
   for (let nodes = yield* input.length(); nodes > 0; nodes--) {
     for (const entry of entriesIn(yield* input.text(), yield* input.text())) {
       if (entry.id <= highest) throw damaged("the entries of a stream are out of order");
+      if (count === 0) firstId = entry.id;
       [count, highest] = [count + 1, entry.id];
       yield entry;
     }
@@ -43,7 +46,8 @@ export function* readStream(input: RdbInput, type: number): Reading<void, Stream
     throw damaged("the counters of a stream do not match its entries");
   }
   yield { kind: "stream", lastId, maxDeletedId, entriesAdded };
-  for (let groups = yield* input.length(); groups > 0; groups--) yield* readGroup(input, type);
+  const stream = { length, state: { firstId, lastId, maxDeletedId, entriesAdded } };
+  for (let left = yield* input.length(); left > 0; left--) yield* readGroup(input, type, stream);
   if (type >= newStreamTypes.withProducers) yield* skipProducers(input);
 }
 
@@ -91,9 +95,13 @@ function* entriesIn(base: Buffer, listpack: Buffer) {
   if (items.next().done !== true) throw damaged("a node of a stream has uncounted entries");
 }
 
-function* readGroup(input: RdbInput, type: number): Reading<void, StreamPart> {
+function* readGroup(
+  input: RdbInput,
+  type: number,
+  stream: StreamCounters,
+): Reading<void, StreamPart> {
   const [name, lastId] = [keyFromBytes(yield* input.text()), yield* readId(input)];
-  const read = type >= rdbTypes.stream ? yield* input.length() : -1;
+  const read = type >= rdbTypes.stream ? yield* input.length() : addedUpTo(stream, lastId);
   yield { kind: "group", name, lastId, entriesRead: read < 2 ** 63 ? read : -1 };
   const unowned = new Map<StreamId, { deliveredAt: number; deliveries: number }>();
   for (let left = yield* input.length(); left > 0; left--) {

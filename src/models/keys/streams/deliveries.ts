@@ -5,8 +5,8 @@ import { ResultLimit } from "../result-limit.ts";
 import type { ConsumerGroup } from "./consumer-group.ts";
 import { adjacentId, allIds, highestId, lowestId } from "./stream-id.ts";
 import type { IdRange, StreamId } from "./stream-id.ts";
-import type { PendingEntry } from "./stream-rows.ts";
-import type { Stream, StreamEntry } from "./stream.ts";
+import type { PendingEntry, StreamState } from "./stream-rows.ts";
+import type { StreamEntry } from "./stream.ts";
 
 export const UNKNOWN = -1;
 /** XAUTOCLAIM looks at so many pending entries for each one that it may return. */
@@ -167,13 +167,18 @@ export function lagOf({ stream, state }: ConsumerGroup): number | undefined {
   return read === UNKNOWN ? undefined : entriesAdded - read;
 }
 
+export interface StreamCounters {
+  readonly length: number;
+  readonly state: Pick<StreamState, "firstId" | "lastId" | "maxDeletedId" | "entriesAdded">;
+}
+
 /** Whether XDEL may have removed an entry at or after the id. */
-function hasGapsFrom({ length, state }: Stream, id: StreamId): boolean {
+function hasGapsFrom({ length, state }: StreamCounters, id: StreamId): boolean {
   return length > 0 && state.maxDeletedId >= state.firstId && state.maxDeletedId >= id;
 }
 
 /** How many entries were ever added up to an id. It is only known at the ends of the stream. */
-function addedUpTo(stream: Stream, id: StreamId): number {
+export function addedUpTo(stream: StreamCounters, id: StreamId): number {
   const { entriesAdded, firstId, lastId } = stream.state;
   if (id > lastId) return UNKNOWN;
   if (id === lastId || stream.length === 0) return entriesAdded;
