@@ -19,6 +19,8 @@ export interface StreamState {
   /** Entries in the open block, and how many were added to it. */
   openCount: number;
   openAdded: number;
+  /** The size of those added, up to the limit of a block. */
+  openBytes: number;
   entriesAdded: number;
   /** For groups and consumers. */
   nextNumber: number;
@@ -51,7 +53,7 @@ export interface PendingEntry {
   readonly deliveries: number;
 }
 
-const STATE_BYTES = 84;
+const STATE_BYTES = 86;
 const newState = Buffer.alloc(STATE_BYTES);
 
 export function decodeState(state: Buffer): StreamState {
@@ -67,6 +69,7 @@ export function decodeState(state: Buffer): StreamState {
     openAdded: bytes.readUInt16LE(68),
     entriesAdded: bytes.readDoubleLE(70),
     nextNumber: bytes.readUIntLE(78, 6),
+    openBytes: bytes.readUInt16LE(84),
   };
 }
 
@@ -78,6 +81,7 @@ export function encodeState(state: StreamState): Buffer {
   bytes.writeUInt16LE(state.openAdded, 68);
   bytes.writeDoubleLE(state.entriesAdded, 70);
   bytes.writeUIntLE(state.nextNumber, 78, 6);
+  bytes.writeUInt16LE(state.openBytes, 84);
   return bytes;
 }
 

@@ -58,6 +58,19 @@ test("approximate trimming costs a few rows per block; a large trim deletes rang
   assert.deepEqual([work.writes, countElementRows(db)], [5, 99]);
 });
 
+test("approximate trimming keeps less than 4 KB of extra entries", async () => {
+  const db = await keysFixture();
+  const trim = { ...exact, maxLength: 5, isApproximate: true };
+  for (const [bytes, longest] of [[70_000, 5], [1_000, 8]] as const) {
+    const fields = [Buffer.from("f"), Buffer.alloc(bytes)];
+    const lengths = Array.from({ length: 20 }, () => db.run((tx, at) => {
+      addEntry(tx, at, { ...entry, fields, trim });
+      return Stream.open(tx, at, key).length;
+    }));
+    assert.equal(Math.max(...lengths), longest);
+  }
+});
+
 test("entries are claimed once idle, and a destroyed group leaves no rows", async () => {
   const db = await keysFixture();
   const name = "\0".repeat(3_000);

@@ -21,6 +21,8 @@ import type { StreamState } from "./stream-rows.ts";
 
 export const BLOCK_ENTRIES = 100;
 export const BLOCK_ENTRIES_MAX = 10_000;
+/** Of names and values. It limits what approximate trimming keeps of large entries. */
+const BLOCK_BYTES = 4096;
 /** Deleted ranges slow down all reads until the next flush. */
 const POINT_DELETES_MAX = 64;
 const type = keyTypes.stream;
@@ -114,7 +116,10 @@ export class Stream {
   /** The id must be above the last one. */
   append(tx: Transaction, { id, fields = [] }: StreamEntry, blockEntries = BLOCK_ENTRIES): void {
     const { state } = this;
-    if (state.openAdded >= blockEntries) {
+    let bytes = 0;
+    for (const field of fields) bytes += field.length;
+    const isFull = state.openAdded >= blockEntries || state.openBytes + bytes > BLOCK_BYTES;
+    if (isFull && state.openCount > 0) {
       const { lastId, openCount: count } = state;
       this.#putBlock(tx, { lastId, count, isOpen: false });
       this.#putBlock(tx, { lastId, count: 0, isOpen: true });
@@ -125,6 +130,7 @@ export class Stream {
     state.lastId = id;
     state.openCount++;
     state.openAdded++;
+    state.openBytes = Math.min(state.openBytes + bytes, BLOCK_BYTES);
     state.entriesAdded++;
   }
 
@@ -248,7 +254,7 @@ export class Stream {
   #putBlock(tx: Transaction, { lastId, count, isOpen }: Block): void {
     if (isOpen) {
       this.state.openCount = count;
-      if (count === 0) this.state.openAdded = 0;
+      if (count === 0) this.state.openAdded = this.state.openBytes = 0;
     } else if (count === 0) tx.delete(this.#blocks + lastId);
     else tx.reserve(this.#blocks + lastId, 2).writeUInt16LE(count);
   }
