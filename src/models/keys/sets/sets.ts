@@ -99,6 +99,10 @@ export function* combineSets(
   }
 }
 
+export function isInteger(member: Key): boolean {
+  return /^(?:0|-?[1-9]\d{0,18})$/.test(member);
+}
+
 /** Collects members for a reply. */
 export function listMembers(members: Iterable<Key>): Key[] {
   const limit = new ResultLimit();
@@ -107,7 +111,6 @@ export function listMembers(members: Iterable<Key>): Key[] {
     limit.add(member.length);
     list.push(member);
   }
-  const isInteger = (member: Key): boolean => /^(?:0|-?[1-9]\d{0,18})$/.test(member);
   if (list.length > ORDERED_INTEGERS_MAX || !list.every(isInteger)) return list;
   return list.sort((a, b) => Number(a) - Number(b) || Number(BigInt(a) - BigInt(b)));
 }

@@ -5,13 +5,13 @@ import { memoryEngine } from "../../../../test/support/memory-engine.ts";
 import { RealClock } from "../../../ports/real-clock.ts";
 
 const types = [
-  ["HSCAN", "HSET k NAME 1"],
-  ["SSCAN", "SADD k NAME"],
-  ["ZSCAN", "ZADD k 1 NAME"],
+  ["HSCAN", "HSET k NAME 1", "d".repeat(64), "e".repeat(65)],
+  ["SSCAN", "SADD k NAME", "-5", "e"],
+  ["ZSCAN", "ZADD k 1 NAME", "d".repeat(64), "e".repeat(65)],
 ] as const;
 
-for (const [scan, add] of types) {
-  test(`${scan} ignores COUNT for a small key only if all elements are short`, async (t) => {
+for (const [scan, add, packed, unpacked] of types) {
+  test(`${scan} ignores COUNT only for a key that Redis 7.0 would pack`, async (t) => {
     const { engine } = await memoryEngine();
     t.after(() => engine.close());
     const client = new LocalRespClient(engine, new RealClock());
@@ -21,9 +21,9 @@ for (const [scan, add] of types) {
       const size = items.filter((item) => item !== "1").length;
       return [size, ...(next === "0" ? [] : await pageSizes(next))];
     };
-    for (const name of ["a", "b", "c", "d".repeat(64)]) await ask(add.replace("NAME", name));
+    for (const name of ["2", "3", "4", packed]) await ask(add.replace("NAME", name));
     assert.deepEqual(await pageSizes(), [4]);
-    await ask(add.replace("NAME", "e".repeat(65)));
+    await ask(add.replace("NAME", unpacked));
     assert.deepEqual(await pageSizes(), [2, 2, 1]);
   });
 }

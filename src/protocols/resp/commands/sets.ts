@@ -1,6 +1,6 @@
 /** Commands on sets, as Redis 7 has them. */
 import type { Key } from "../../../base/key.ts";
-import { addToSet, combineSets, listMembers } from "../../../models/keys/sets/sets.ts";
+import { addToSet, combineSets, isInteger, listMembers } from "../../../models/keys/sets/sets.ts";
 import { moveBetweenSets, ORDERED_INTEGERS_MAX } from "../../../models/keys/sets/sets.ts";
 import { popFromSet, readSet, removeFromSet, storeSet } from "../../../models/keys/sets/sets.ts";
 import type { SetOperation } from "../../../models/keys/sets/sets.ts";
@@ -202,7 +202,9 @@ function sscan(client: RespClient, args: readonly Buffer[], reply: ReplyWriter):
       page: (from, limit) => {
         if (set.size > ORDERED_INTEGERS_MAX || from !== "") return set.page(from, limit);
         const all = ifAllShort(set.members(), (member) => member.length);
-        return all ? { items: listMembers(all), next: undefined } : set.page(from, limit);
+        // Redis 7.0 packs only sets of integers, and clients choose their paging by the version.
+        if (all?.every(isInteger) !== true) return set.page(from, limit);
+        return { items: listMembers(all), next: undefined };
       },
     };
   });
