@@ -127,7 +127,7 @@ export const defaultEngineSettings: EngineSettings = Object.freeze({
   queryRowsMax: 50_000_000,
   commandItemsMax: 100_000,
   scriptStepsMax: 200_000_000,
-  scriptMemoryBytes: 256 * 1024 * 1024,
+  scriptMemoryBytes: 128 * 1024 * 1024,
   scriptDepthMax: 1_000,
   scriptTimeoutMs: 5_000,
 });
