@@ -8,7 +8,7 @@ const files = [
   "src/log/a.test.ts",
   "test/crash/log.test.ts",
   "test/torture/b.test.ts",
-  "bench/load.test.ts",
+  "bench/jobs.test.ts",
 ];
 
 test("the three tiers together run every test file of the project once", () => {
@@ -36,6 +36,9 @@ test("selectFiles() takes the parts of the long tier whose folders have changed"
     return selectFiles(files, { suite: "long", filters: [], changed });
   };
   assert.deepEqual(after("README.md"), []);
-  assert.deepEqual(after("bench/support/redis.ts"), ["bench/load.test.ts"]);
+  assert.deepEqual(after("bench/tsbs.ts", "bench/results/redis.jsonl"), []);
+  for (const name of ["jobs.test", "jobs", "support/redis", "support/job-rivals"]) {
+    assert.deepEqual(after(`bench/${name}.ts`), ["bench/jobs.test.ts"], name);
+  }
   assert.deepEqual(after("src/cluster/members.ts"), ["test/torture/b.test.ts"]);
 });

@@ -6,6 +6,7 @@
  *   integration  real servers, foreign clients, clusters, shards, the browser, installation
  *   long         `npm run test:long`; CI runs the parts whose folders have changed
  */
+import { benchSources } from "./bench-sources.ts";
 
 export const tiers = ["quick", "integration", "long"] as const;
 export type Tier = (typeof tiers)[number];
@@ -25,9 +26,8 @@ export const endToEnd: readonly string[] = [
   "test/upgrade/",
 ];
 
-/** The long tier: each part, and the folders in which a change makes CI run it. */
+/** The long tier besides bench/: each part, and the folders in which a change makes CI run it. */
 export const longParts: ByPath<readonly string[]> = {
-  "bench/": ["bench/"],
   "src/cli/cluster/rebuild-cluster.test.ts": ["src/cli/cluster/", "src/cluster/"],
   "src/cluster/broker-space.test.ts": ["src/cluster/"],
   "test/console/pages.test.ts": ["console/", "test/console/"],
@@ -100,7 +100,7 @@ export const tierByPath: ByPath<Tier> = {
     "src/mql/expression/compile-expression.fuzz.test.ts",
     "src/protocols/resp/routing/router.fuzz.test.ts",
   ], "integration"),
-  ...all(Object.keys(longParts), "long"),
+  ...all(["bench/", ...Object.keys(longParts)], "long"),
 };
 
 /**
@@ -157,7 +157,7 @@ export function budgetSecondsOf(file: string): number {
 
 /** Whether the file is of a part of the long tier that one of these changed files concerns. */
 export function isConcernedBy(file: string, changed: readonly string[]): boolean {
-  const folders = lookUp(longParts, file) ?? [];
+  const folders = file.startsWith("bench/") ? benchSources(file) : lookUp(longParts, file) ?? [];
   return changed.some((path) => folders.some((folder) => path.startsWith(folder)));
 }
 
