@@ -116,7 +116,7 @@ async function runSuite(files: readonly string[], suite: Suite | undefined, run:
 function concurrencyOf(suite: Suite | undefined): number {
   if (suite === "torture") return 1;
   // Tests of real servers wait for a third of their time.
-  const extra = suite === "integration" ? 1 : 0;
+  const extra = suite === "integration" || suite === "long" ? 1 : 0;
   return Math.min(availableParallelism() + extra, PROCESSES_MAX);
 }
 
