@@ -223,8 +223,7 @@ class Worker {
   }
 }
 
-const [, program, directory, planFile] = process.argv;
-if (program === import.meta.filename && directory !== undefined && planFile !== undefined) {
+async function main(directory: string, planFile: string): Promise<void> {
   const plan = JSON.parse(readFileSync(planFile, "utf8")) as WorkerPlan;
   const [start, cpuStart] = [performance.now(), processorMs()];
   const db = await open(directory, {
@@ -233,4 +232,9 @@ if (program === import.meta.filename && directory !== undefined && planFile !== 
   });
   say({ kind: "ready", ms: performance.now() - start, cpuMs: processorMs() - cpuStart });
   await new Worker(db, plan).run();
+}
+
+const [, program, directory, planFile] = process.argv;
+if (program === import.meta.filename && directory !== undefined && planFile !== undefined) {
+  void main(directory, planFile);
 }

@@ -112,5 +112,5 @@ async function loop(events: AsyncIterable<EventDelivery>): Promise<void> {
 
 const [, program, directory, plan] = process.argv;
 if (program === import.meta.filename && directory !== undefined && plan !== undefined) {
-  await run(directory, JSON.parse(plan) as MortalPlan);
+  void run(directory, JSON.parse(plan) as MortalPlan);
 }

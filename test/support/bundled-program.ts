@@ -1,10 +1,35 @@
-/** For programs that a test starts very often: one file loads in a third of the time. */
+/** For programs that a test starts very often: one script with a code cache, like `cronosdb`. */
+import { writeFileSync } from "node:fs";
+import { pathToFileURL } from "node:url";
 import { buildSync } from "esbuild";
+import { must } from "../../src/base/assert.ts";
+import { asAscii } from "../../tools/bundle.ts";
 
-/** `path`: of a compiled program. Returns that of its bundle, which is beside it. */
+const codeCache = new URL("../../src/cli/code-cache.js", import.meta.url);
+
+/** `path`: of a compiled program without a top-level await. Returns the file to start instead. */
 export function bundledProgram(path: string): string {
-  const outfile = path.replace(/\.js$/, ".bundle.mjs");
-  const how = { bundle: true, format: "esm", platform: "node", packages: "external" } as const;
-  buildSync({ ...how, entryPoints: [path], outfile, logLevel: "error" });
-  return outfile;
+  const script = path.replace(/\.js$/, ".bundle.cjs");
+  const launcher = path.replace(/\.js$/, ".bundle.mjs");
+  const { outputFiles } = buildSync({
+    entryPoints: [path],
+    bundle: true,
+    format: "cjs",
+    platform: "node",
+    external: ["lmdb"],
+    banner: { js: '"use strict";' },
+    define: {
+      "import.meta.filename": JSON.stringify(launcher),
+      "import.meta.url": JSON.stringify(pathToFileURL(launcher)),
+    },
+    write: false,
+    logLevel: "error",
+  });
+  writeFileSync(script, asAscii(must(outputFiles[0]).text));
+  writeFileSync(launcher, `
+    import { cacheDirectory, loadScript } from ${JSON.stringify(codeCache)};
+    const options = { directory: cacheDirectory(process.env), variant: "test" };
+    loadScript(${JSON.stringify(script)}, options).saveCache();
+  `);
+  return launcher;
 }
