@@ -161,8 +161,9 @@ async function main(args: readonly string[]): Promise<number> {
     PATH: [join(projectRoot, ".tmp/current/bin"), process.env["PATH"]].join(delimiter),
     TMPDIR: folder,
     XDG_CACHE_HOME: join(projectRoot, "dist/.cache"),
-    // No test leaves the machine, and each of their many processes would read these certificates.
+    // Each of the many processes would read these certificates. Only the rehearsal needs them.
     NODE_EXTRA_CA_CERTS: undefined,
+    TEST_EXTRA_CA_CERTS: process.env["NODE_EXTRA_CA_CERTS"],
   };
   try {
     const run = { ...parseArguments(args), environment, signal: interrupted.signal };

@@ -8,7 +8,9 @@ import { requireServer } from "../support/real-server.ts";
 test("the steps of deploy.md work with the packed package and the npm registry", (t) => {
   if (requireServer(t, "nats-server") === undefined) return;
   const program = join(projectRoot, "dist/tools/rehearse-deploy.js");
-  const { status, stdout, stderr } = spawnSync(process.execPath, [program], { encoding: "utf8" });
+  const env = { ...process.env, NODE_EXTRA_CA_CERTS: process.env["TEST_EXTRA_CA_CERTS"] };
+  const options = { env, encoding: "utf8" } as const;
+  const { status, stdout, stderr } = spawnSync(process.execPath, [program], options);
   assert.equal(status, 0, stdout + stderr);
   assert.match(stdout, /all of it passed/);
 });
