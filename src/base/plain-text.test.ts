@@ -48,3 +48,11 @@ test("plainText() gives back any text that has a mark, and lines in UTF-16 witho
     }),
   );
 });
+
+test("plainText() recognizes UTF-16 whose letters have zero bytes on the other side", () => {
+  for (const tag of ["😀😀😀😀", "\u{10000}\u{10000}", "一一一", "a\u0300e\u0300o\u0300u\u0300"]) {
+    const line = `m,t=${tag} v=1`;
+    assert.equal(plainText(Buffer.from(line, "utf16le"), "Text"), line);
+    assert.equal(plainText(Buffer.from(line, "utf16le").swap16(), "Text"), line);
+  }
+});

@@ -10,12 +10,12 @@
 import { isUtf8 } from "node:buffer";
 import { CronosError } from "./errors.ts";
 
-/** Bytes that are looked at for the zeros of UTF-16. */
+/** How many bytes are examined to recognize UTF-16 without a byte-order mark. */
 const SAMPLE_BYTES = 256;
-/** Text without a mark is UTF-16 if one byte of so many is zero, on one side of each pair. */
-const BYTES_PER_ZERO = 16;
-/** And if that side has so many times as many as the other. */
-const SIDES_APART = 3;
+/** Such text must have one ASCII character in this many bytes. */
+const BYTES_PER_ASCII = 16;
+/** It must also have this many times as many as it would have in the other byte order. */
+const BYTE_ORDER_MAJORITY = 2;
 
 /** From 80 to 9F; what follows is as in Latin-1. */
 const windows1252 = "€ ‚ƒ„…†‡ˆ‰Š‹Œ Ž  ‘’“”•–—˜™š›œ žŸ";
@@ -77,14 +77,23 @@ export function utf16Of(bytes: Buffer): "utf-16le" | "utf-16be" | undefined {
   const [first, second] = bytes;
   if (first === 0xff && second === 0xfe) return "utf-16le";
   if (first === 0xfe && second === 0xff) return "utf-16be";
-  // Text in UTF-8 has none. In UTF-16 every digit, space and sign has one, always on the same side;
-  // few letters have one on the other.
+  // UTF-8 text has no zero bytes, while every ASCII character in UTF-16 has one. Other zeros say
+  // nothing about the byte order: U+1F600 and U+0300 have theirs on the opposite side.
   const sample = bytes.subarray(0, SAMPLE_BYTES);
   if (bytes.length % 2 !== 0 || !sample.includes(0)) return undefined;
-  const zeros: [number, number] = [0, 0];
-  for (const [at, byte] of sample.entries()) if (byte === 0) zeros[at % 2 === 0 ? 0 : 1]++;
-  const [before, behind] = zeros;
-  const [more, fewer] = before > behind ? [before, behind] : [behind, before];
-  if (more * BYTES_PER_ZERO < sample.length || fewer * SIDES_APART > more) return undefined;
-  return before > behind ? "utf-16be" : "utf-16le";
+  let little = 0;
+  let big = 0;
+  for (let at = 0; at < sample.length; at += 2) {
+    if (isAsciiText(sample.readUInt16LE(at))) little++;
+    if (isAsciiText(sample.readUInt16BE(at))) big++;
+  }
+  const more = Math.max(little, big);
+  if (more * BYTES_PER_ASCII < sample.length) return undefined;
+  if (Math.min(little, big) * BYTE_ORDER_MAJORITY > more) return undefined;
+  return big > little ? "utf-16be" : "utf-16le";
+}
+
+/** A printable ASCII character, a tab or a line end. */
+function isAsciiText(code: number): boolean {
+  return (code >= 0x20 && code < 0x7f) || code === 0x09 || code === 0x0a || code === 0x0d;
 }
