@@ -70,15 +70,26 @@ export function isInUse(client: RedisClient): boolean {
   return isIoredis(client) ? !["wait", "end"].includes(client.status) : client.isOpen;
 }
 
+/** Its numbered database. Unlike ioredis, node-redis does not reveal a later select(). */
+function databaseOf(client: RedisClient): number {
+  const { condition, options } = client as {
+    readonly condition?: { readonly select?: number } | null;
+    readonly options?: { readonly db?: number; readonly database?: number };
+  };
+  return Number(condition?.select ?? options?.db ?? options?.database ?? 0);
+}
+
 export class RedisConnection<Client extends RedisClient = RedisClient>
   implements TransactionConnection<Client>
 {
   readonly client: Client;
+  readonly #original: Client;
   readonly #clock: Clock;
   #isClosed = false;
 
-  private constructor(client: Client, clock: Clock) {
+  private constructor(client: Client, original: Client, clock: Clock) {
     this.client = client;
+    this.#original = original;
     this.#clock = clock;
   }
 
@@ -92,7 +103,7 @@ export class RedisConnection<Client extends RedisClient = RedisClient>
     let cause: unknown;
     // The commands that fail because of it are rejected as well.
     client.on("error", (error) => (cause ??= error));
-    const connection = new RedisConnection(client, clock);
+    const connection = new RedisConnection(client, original, clock);
     try {
       await client.connect();
       return connection;
@@ -114,13 +125,19 @@ export class RedisConnection<Client extends RedisClient = RedisClient>
   }
 
   /**
-   * The previous function may have watched keys, and selected another namespace. Without permission
-   * for NAMESPACE it cannot have done so, and the error is ignored.
+   * The previous function may have watched keys, and selected another namespace or database.
+   * Without permission for these commands it cannot have done so, and the error is ignored.
    */
   async begin(isExclusive: boolean): Promise<void> {
     const moved = this.ask("NAMESPACE", "USE", "global").catch(() => {});
+    const database = databaseOf(this.#original);
+    const selected = this.ask("SELECT", String(database)).catch(async (error: unknown) => {
+      if (database === 0) return;
+      await this.rollback();
+      throw error;
+    });
     const options = isExclusive ? ["EXCLUSIVE"] : [];
-    await Promise.all([moved, this.ask("UNWATCH"), this.ask("BEGIN", ...options)]);
+    await Promise.all([moved, selected, this.ask("UNWATCH"), this.ask("BEGIN", ...options)]);
   }
 
   async commit(token: string): Promise<void> {

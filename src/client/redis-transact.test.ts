@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { Cluster, Redis } from "ioredis";
+import { createClient } from "redis";
 import { respDatabase } from "../../test/support/resp-database.ts";
 import { until } from "../../test/support/until.ts";
 import { TRANSACTIONS_MAX } from "./redis-connections.ts";
@@ -169,5 +170,22 @@ test("transact() refuses what is no address", async (t) => {
   for (const addresses of [["redis://a:5484"], ["a"], [""]]) {
     const refused = transact(redis, async () => {}, { addresses });
     await assert.rejects(refused, { code: "INVALID_ARGUMENT", message: /"host:port".*: got / });
+  }
+});
+
+test("transact() uses the numbered database of its client", async (t) => {
+  const redis = await connect(t);
+  const port = Number(redis.options.port);
+  await transact(new Redis({ port, db: 1, lazyConnect: true }), (tx) => tx.set("k", "1"));
+  await transact(createClient({ url: `redis://127.0.0.1:${port}/2` }), (tx) => tx.set("k", "2"));
+  await transact(redis, (tx) => tx.select(4));
+  await transact(redis, (tx) => tx.set("k", "0"));
+  await redis.select(3);
+  await transact(redis, (tx) => tx.set("k", "3"));
+  const missing = new Redis({ port, db: 16, lazyConnect: true });
+  await assert.rejects(transact(missing, (tx) => tx.set("k", "16")), /DB index is out of range/);
+  for (const [database, value] of ["0", "1", "2", "3", null].entries()) {
+    await redis.select(database);
+    assert.equal(await redis.get("k"), value);
   }
 });

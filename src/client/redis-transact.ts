@@ -32,7 +32,8 @@ const connectionsOf = new WeakMap<RedisClient, RedisConnections<RedisClient>>();
  *
  * @param client Provides the server's address. It need not be connected, but connections are reused
  * between transactions only while it is, and are closed with it.
- * @param run The transaction function. It starts in the namespace `global`.
+ * @param run The transaction function. It starts in the namespace `global`, in the client's
+ * numbered database. For node-redis, that is the one in its options or URL.
  * @returns The function's result, once the transaction is durable.
  * @throws The function's error; the server's last NOT_COMMITTED, or the client's last error,
  * after the last attempt; a CronosError UNAVAILABLE with the `token` in its details when the
