@@ -9,6 +9,7 @@ import type { Engine } from "../../src/engine/engine.ts";
 import { numbered } from "../support/documents-database.ts";
 import { documentOf, encoded } from "../support/documents-fixture.ts";
 import { Inbox } from "../support/engine-fixture.ts";
+import { serveResp } from "../support/resp-database.ts";
 import { SimulatedNode } from "../support/simulated-node.ts";
 import { seeds } from "../support/torture.ts";
 import { until } from "../support/until.ts";
@@ -183,6 +184,49 @@ test("on a full disk all goes on that frees space", async () => {
   assert.equal(db.notWritable(), undefined);
   await keys.set("new", "x");
   await db.close();
+});
+
+test("on a full disk, consumers of lists, sorted sets and streams continue", async (t) => {
+  const node = new SimulatedNode(4);
+  const db = await node.open();
+  const server = await serveResp(db, node.clock);
+  t.after(() => server.close());
+  const client = server.pipe();
+  const jobs = Array.from({ length: 1000 }, (_, n) => `job${n}`);
+  await db.keys.list.push("list", ...jobs);
+  await db.keys.sorted.addMany("sorted", jobs.map((member, score) => ({ member, score })));
+  await client.pipeline(...jobs.map((job, n) => `XADD stream 1-${n} job ${job}`));
+  await client.call("XGROUP CREATE stream group 0");
+  await fillByOthers(node, db);
+
+  const consuming = [
+    ...Array.from({ length: 100 }, () => "ZPOPMIN sorted"),
+    ...jobs.slice(100, 300).flatMap((job, n) => (n % 2 === 0 ? [`LREM list 1 ${job}`] : [])),
+    "BZPOPMIN sorted 1",
+    "LMOVE list active LEFT RIGHT",
+    "BRPOPLPUSH list active 1",
+    "LREM active 1 job0",
+    "XREADGROUP GROUP group ann COUNT 100 STREAMS stream >",
+    "XREADGROUP GROUP group ann NOACK COUNT 1 STREAMS stream >",
+    "XREADGROUP GROUP group ann STREAMS stream 0",
+    "XAUTOCLAIM stream group robert 0 0",
+    "XACK stream group 1-0",
+    "XDEL stream 1-0",
+    "XTRIM stream MAXLEN 990",
+    "BEGIN",
+    "LPOP list",
+    "COMMIT TOKEN 5b0f7c1e-5f0a-4a52-9a55-0d1c2f6f8a11",
+  ];
+  for (const command of consuming) {
+    assert.doesNotMatch(String(await client.call(command)), /full|ERR/, command);
+  }
+  const sizes = await client.pipeline("ZCARD sorted", "LLEN list", "XLEN stream");
+  assert.deepEqual(sizes, ["899", "897", "990"]);
+  for (const command of ["RPUSH list x", "ZADD sorted 1 x", "XADD stream * a b"]) {
+    assert.match(String(await client.call(command)), /Disk is full/, command);
+  }
+  const [, , commit] = await client.pipeline("BEGIN", "RPUSH list x", "COMMIT TOKEN other");
+  assert.match(String(commit), /Disk is full/);
 });
 
 test("createIndexes() fails when the disk fills up, and a background build pauses", async (t) => {

@@ -2,6 +2,7 @@
  * A database in memory behind a RESP listener with every command, and connections to it.
  */
 import { connect } from "node:net";
+import type { Engine } from "../../src/engine/engine.ts";
 import type { Clock } from "../../src/ports/clock.ts";
 import { RealClock } from "../../src/ports/real-clock.ts";
 import { commandTable } from "../../src/protocols/resp/commands.ts";
@@ -12,6 +13,11 @@ import { RespConnection } from "./resp-connection.ts";
 
 export async function respDatabase(clock: Clock = new RealClock()) {
   const { engine, log } = await memoryEngine(clock);
+  return { log, ...(await serveResp(engine, clock)) };
+}
+
+/** The same for any engine, which close() closes. */
+export async function serveResp(engine: Engine, clock: Clock) {
   const listener = await listenResp({
     host: "127.0.0.1",
     port: 0,
@@ -29,7 +35,6 @@ export async function respDatabase(clock: Clock = new RealClock()) {
   const clients: (RespConnection | PipeClient)[] = [];
   return {
     engine,
-    log,
     port: listener.port,
     server: listener.server,
     async connect(): Promise<RespConnection> {

@@ -36,6 +36,7 @@ const ageKind: Key = `T${keyU8(1)}`;
 const DONE = 1;
 const VOID = 2;
 const STAMP_AT = 7;
+const OUTCOME_BYTES_MAX = 17;
 
 /** `stamp` is the place of the commit; a void transaction has none. */
 export interface CommitOutcome {
@@ -87,7 +88,10 @@ function write(tx: Transaction, token: Key, value: (stamp: () => Uint8Array) => 
   // This outcome is too old to count, but removeOld() has not come to it yet.
   if (old !== undefined) tx.delete(ageKey(timeOf(old), token));
   tx.modify(row, (_before, stamp) => value(stamp));
-  tx.put(ageKey(tx.now, token), new Uint8Array(0));
+  const age = ageKey(tx.now, token);
+  tx.put(age, new Uint8Array(0));
+  // Only the transaction's own writes decide whether a full disk accepts it.
+  tx.useReserve(row.length + OUTCOME_BYTES_MAX + age.length);
 }
 
 function removeOld(tx: Transaction): void {

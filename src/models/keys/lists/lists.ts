@@ -25,6 +25,10 @@ interface Element {
 }
 
 const type = keyTypes.list;
+/** At least the size of a new list's header, without its key. */
+const NEW_HEADER_BYTES = 128;
+/** What a gap in the middle of a list may add to its tree of pieces. */
+const GAP_BYTES = 192;
 
 /** LLEN. */
 export function listLength(view: ReadView, keys: KeyContext, key: Key): number {
@@ -114,6 +118,8 @@ export function moveElement(tx: Transaction, keys: KeyContext, move: Move): Uint
   const destination = key === move.source ? source : openList(tx, keys, key);
   const span = spanAt(source, move.from, 1);
   const value = source.get(span.from);
+  // Consumers of reliable queues move an element before they delete it.
+  tx.useReserve(key.length + NEW_HEADER_BYTES);
   source.remove(tx, span);
   pushTo(tx, destination, { key, end: move.to, values: [value] });
   source.save(tx, popEvent(move.from));
@@ -172,7 +178,9 @@ export function removeElements(
   const before = list.length;
   // From the right, so that the other indexes stay valid.
   for (const span of count < 0 ? spans : spans.toReversed()) list.remove(tx, span);
-  if (spans.length > 0) list.save(tx, "lrem");
+  if (spans.length === 0) return 0;
+  tx.useReserve(GAP_BYTES * spans.length);
+  list.save(tx, "lrem");
   return before - list.length;
 }
 

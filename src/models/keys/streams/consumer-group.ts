@@ -17,6 +17,11 @@ import type { Stream } from "./stream.ts";
 export type GroupPosition = Pick<GroupState, "lastId" | "entriesRead">;
 
 const noBytes = new Uint8Array(0);
+/**
+ * At least the size of the rows of a consumer or a pending entry, without names. A full disk
+ * accepts them, because entries must be delivered before they can be trimmed.
+ */
+const DELIVERY_BYTES = 160;
 
 export class ConsumerGroup {
   readonly stream: Stream;
@@ -67,6 +72,7 @@ export class ConsumerGroup {
     const known = this.consumer(name);
     const consumer = known ?? { name, number: stream.state.nextNumber++, seenAt: 0, pending: 0 };
     consumer.seenAt = stream.now;
+    tx.useReserve(DELIVERY_BYTES + 2 * name.length);
     this.#changed.set(name, consumer);
     if (known === undefined) {
       this.state.consumers++;
@@ -112,6 +118,7 @@ export class ConsumerGroup {
       this.#count(tx, entry, 1);
     }
     tx.put(this.#pendingRow(entry.id), encodePending(entry));
+    tx.useReserve(DELIVERY_BYTES + entry.consumer.length);
   }
 
   /** Returns whether it was pending. */
