@@ -56,7 +56,8 @@ export class MapMover {
         await routes.reached(version);
         routes.check(version);
         // Transactions that were routed by the previous placement may still write.
-        await own.locks.inTurn({ names: undefined, isWrite: true }, () => own.shard.tipDurable());
+        await own.locks.whenReleased();
+        await own.shard.tipDurable();
       },
     });
     this.#service = links.offer<Calls>("maps", {

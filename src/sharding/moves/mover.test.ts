@@ -29,6 +29,22 @@ test("Mover brings a large hash in steps, with its expiry, and nobody is notifie
   assert.deepEqual(client.pushes, []);
 });
 
+test("small keys do not wait while a large one moves", async (t) => {
+  const { all, client, rows } = await withLargeHash(t);
+  for (let n = 0; n < 10; n++) {
+    const more = fields.flatMap(([name, value]) => [`${name}.${n}`, value as string]);
+    await all.until(client.pipeline(["HSET", "a", ...more]));
+  }
+  await all.until(client.call("MSET 0{a} before {a}z after"));
+  const moved = all.shards(0).spreadOver(2);
+  while (rows(fieldKind) === 0) await all.time.advance(1);
+  const replies = await all.until(client.pipeline("GET 0{a}", "GET {a}z", "SET {a}new 1"));
+  assert.match(replies.join(), /before.*after.*OK/);
+  assert.ok(rows(fieldKind) < 330);
+  await all.until(moved);
+  assert.deepEqual([all.keyCounts(), rows(fieldKind)], [[0, 4], 330]);
+});
+
 for (const killed of [0, 1]) {
   test(`fields that have come ahead go when shard ${killed} is killed`, async (t) => {
     const { all, rows } = await withLargeHash(t);

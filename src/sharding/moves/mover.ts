@@ -6,7 +6,7 @@
  * transaction over the two shards, so each key is on exactly one of them after any crash.
  */
 import { keySlot } from "../../base/crc16.ts";
-import { keyToBytes, readKeyU32 } from "../../base/key.ts";
+import { keyAfterPrefix, keyToBytes, readKeyU32 } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
 import type { Service } from "../../cluster/links.ts";
 import { headerKey } from "../../models/keys/header.ts";
@@ -105,7 +105,7 @@ export class Mover {
     await routes.reached(version);
     routes.check(version);
     // Transactions that were routed by the map before may still add keys.
-    await locks.inTurn({ names: undefined, isWrite: true }, () => {});
+    await locks.whenReleased();
     for (let from: Key | undefined = headerKind; from !== undefined;) {
       routes.check(version);
       const { map } = routes;
@@ -126,19 +126,37 @@ export class Mover {
       await new Promise<void>((resolve) => clock.soon(resolve));
     }
     // Moves that others have asked for may not be finished.
-    await locks.inTurn({ names: undefined, isWrite: true }, () => shard.tipDurable());
+    await locks.whenReleased();
+    await shard.tipDurable();
   }
 
   async #handOver(all: readonly PlacedKey[], owner: number, map: Placement): Promise<void> {
     const { shard, locks } = this.#host;
-    let keys = all.filter((key) => {
+    const keys = all.filter((key) => {
       const name = nameOf(key);
       return shard.tip.get(name) !== undefined || !locks.isFree({ names: [name], isWrite: false });
     });
     await shard.tipDurable();
-    while (keys.length > 0) {
-      keys = keys.slice(await this.#move(keys.slice(0, STEP_KEYS), owner, map));
+    for (let at = 0; at < keys.length; ) {
+      at += await this.#move(this.#nextStep(keys.slice(at, at + STEP_KEYS)), owner, map);
     }
+  }
+
+  /** The first keys that fit into a step. A larger one goes alone, so no other waits for it. */
+  #nextStep(keys: readonly PlacedKey[]): readonly PlacedKey[] {
+    const { tip } = this.#host.shard;
+    let room = STEP_BYTES / 2;
+    const count = keys.findIndex(([namespaceId, key]) => {
+      const header = tip.get(nameOf([namespaceId, key]));
+      const prefix = header && elementsPrefix(new Keyspace(namespaceId), key, header);
+      if (prefix === undefined) return false;
+      for (const [row, value] of tip.range(prefix, keyAfterPrefix(prefix))) {
+        room -= row.length + value.length;
+        if (room <= 0) return true;
+      }
+      return false;
+    });
+    return count < 0 ? keys : keys.slice(0, Math.max(1, count));
   }
 
   /** One transaction. Resolves with how many of the keys it has dealt with. */

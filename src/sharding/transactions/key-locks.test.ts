@@ -52,3 +52,21 @@ test("covers() wants every name, and the right to write", () => {
   assert.ok(!covers(read("a"), write("a")) && !covers(write("a"), write("b")));
   assert.ok(!covers(write("a"), everything));
 });
+
+test("whenReleased() waits for earlier locks, and later locks do not wait for it", async () => {
+  const locks = new KeyLocks();
+  await locks.whenReleased();
+  const earlier = [locks.take(write("a")), locks.take(read("a"))];
+  let isReleased = false;
+  const released = locks.whenReleased().then(() => (isReleased = true));
+  const later = locks.take(write("b"));
+  assert.equal(later.granted, undefined);
+  for (const lock of earlier) {
+    await new Promise(setImmediate);
+    assert.equal(isReleased, false);
+    lock.release();
+  }
+  await released;
+  later.release();
+  assert.ok(locks.isEmpty);
+});

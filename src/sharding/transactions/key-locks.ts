@@ -69,7 +69,17 @@ export class KeyLocks {
 
   take({ names: given, isWrite }: LockRequest): KeyLock {
     const names = given && [...new Set(given)];
-    const earlier = this.#earlier({ names, isWrite });
+    return this.#enqueue(names, isWrite, this.#earlier({ names, isWrite }));
+  }
+
+  /** Resolves when all locks that exist now are released. It does not delay later ones. */
+  async whenReleased(): Promise<void> {
+    const barrier = this.#enqueue([], false, new Set(this.#entries));
+    barrier.release();
+    await barrier.granted;
+  }
+
+  #enqueue(names: Key[] | undefined, isWrite: boolean, earlier: ReadonlySet<Entry>): KeyLock {
     const entry: Entry = {
       names,
       isWrite,
