@@ -4,9 +4,9 @@ import { DATABASES } from "../../models/namespaces/databases.ts";
 import { RespError } from "../reply-reader.ts";
 import { withOutput } from "./output.ts";
 import { readRedis } from "./read-redis.ts";
-import { shownKey } from "./redis-keys.ts";
+import { LIBRARIES_NOT_COPIED, shownKey } from "./redis-keys.ts";
 import type { DatabaseStart, RedisKey } from "./redis-keys.ts";
-import { isRedisUrl, namedDatabase, openOwnResp } from "./redis-links.ts";
+import { isRedisUrl, namedDatabase, openOwnResp, renumbered } from "./redis-links.ts";
 import type { RedisGiven } from "./redis-links.ts";
 import { RedisNodes } from "./redis-nodes.ts";
 import type { RespLink } from "./resp-link.ts";
@@ -30,6 +30,11 @@ export async function exportRedis(
   const keys = keysOf(from, database === undefined ? DATABASES : 1, tally);
   let to: RedisNodes | undefined;
   try {
+    if (database !== undefined && database > 0 && given.namespace === undefined) {
+      tally.note(renumbered(0, database));
+    }
+    const [libraries] = await from.run([["FUNCTION", "LIST"]]);
+    if (Array.isArray(libraries) && libraries.length > 0) tally.note(LIBRARIES_NOT_COPIED);
     if (isRedisUrl(target)) {
       to = await RedisNodes.open(target, given.db);
       return await writeKeys(keys, { to }, tally);

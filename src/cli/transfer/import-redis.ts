@@ -5,9 +5,9 @@ import type { Checkpoint } from "./checkpoint.ts";
 import { counted } from "./counted.ts";
 import { readRdb } from "./read-rdb.ts";
 import { readRedis } from "./read-redis.ts";
-import { isWantedDatabase } from "./redis-keys.ts";
+import { isWantedDatabase, LIBRARIES_NOT_COPIED } from "./redis-keys.ts";
 import type { DatabaseStart, OtherKey, RedisKey } from "./redis-keys.ts";
-import { isRedisUrl, namedDatabase, openOwnResp } from "./redis-links.ts";
+import { isRedisUrl, namedDatabase, openOwnResp, renumbered } from "./redis-links.ts";
 import type { RedisGiven } from "./redis-links.ts";
 import { RedisNodes } from "./redis-nodes.ts";
 import type { RespLink } from "./resp-link.ts";
@@ -33,13 +33,17 @@ export async function importRedis(
     const onOther = (database: number, count = 1): void => {
       others.set(database, (others.get(database) ?? 0) + count);
     };
+    const reading = { wanted, onOther, onLibrary: () => tally.note(LIBRARIES_NOT_COPIED) };
     const { checkpoint, read } = tally;
     const keys =
       from === undefined
-        ? marked(readRdb(sourceBytes(file, read), { wanted, onOther }), checkpoint)
-        : scanned(from, { wanted, onOther }, checkpoint);
+        ? marked(readRdb(sourceBytes(file, read), reading), checkpoint)
+        : scanned(from, reading, checkpoint);
     await writeKeys(keys, { to, limits: ownLimits }, tally);
     await from?.checkStable();
+    if (wanted !== undefined && wanted > 0 && given.namespace === undefined) {
+      tally.note(renumbered(wanted, 0));
+    }
     for (const [other, count] of others) {
       const found = `${counted(count, "keys")} ${count === 1 ? "is" : "are"}`;
       const what = wanted === undefined ? "Databases 0 to 15 were" : `Database ${wanted} was`;
@@ -71,11 +75,12 @@ async function* marked(keys: ReturnType<typeof readRdb>, checkpoint: Checkpoint)
  */
 async function* scanned(
   { primaries, layout }: RedisNodes,
-  { wanted, onOther }: Parameters<typeof readRdb>[1],
+  { wanted, onOther, onLibrary }: Parameters<typeof readRdb>[1],
   checkpoint: Checkpoint,
 ): MarkedKeys {
   const infos = await Promise.all(primaries.map(async (link) => String(await link.ask(["INFO"]))));
   const about = infos.join("\n");
+  if (/^number_of_libraries:[1-9]/m.test(about)) onLibrary?.();
   const databases = new Set([wanted ?? 0]);
   for (const [, number, count] of about.matchAll(/^db(\d+):keys=(\d+)/gm)) {
     if (isWantedDatabase(Number(number), wanted)) databases.add(Number(number));

@@ -36,11 +36,13 @@ export interface RdbDatabase {
   readonly wanted: number | undefined;
   /** Called for the keys of other databases; by default `count` is 1. */
   readonly onOther: (database: number, count?: number) => void;
+  /** Called if there are function libraries. */
+  readonly onLibrary?: () => void;
 }
 
 export async function* readRdb(
   parts: AsyncIterable<Buffer>,
-  { wanted, onOther }: RdbDatabase,
+  { wanted, onOther, onLibrary }: RdbDatabase,
 ): AsyncGenerator<RedisKey | OtherKey | DatabaseStart, void> {
   const from = new RdbBytes(parts);
   const start = (await from.bytes(9)).toString("latin1");
@@ -61,6 +63,7 @@ export async function* readRdb(
       if (!/^REDIS000[1-4]/.test(start)) await from.verify();
       return from.checkEnd();
     }
+    if (code === opcodes.library) onLibrary?.();
     if (code === opcodes.expiryMs) expiresAt = Number((await from.bytes(8)).readBigUInt64LE());
     else if (code === opcodes.expirySeconds)
       expiresAt = (await from.bytes(4)).readUInt32LE() * 1000;

@@ -34,6 +34,10 @@ export function isWantedDatabase(database: number, wanted: number | undefined): 
 
 export const EXPIRING_FIELDS = "a hash with fields that expire";
 
+/** They are code for the whole server, so copying keys must not replace them. */
+export const LIBRARIES_NOT_COPIED =
+  "Function libraries were not copied: use FUNCTION DUMP and FUNCTION RESTORE";
+
 export type RedisKeys = AsyncIterable<RedisKey | OtherKey>;
 
 /** The lowest value of --command-max-items. */

@@ -1,6 +1,6 @@
 /** Connections for imports and exports of keys: to a server of Redis, and to that of CronosDB. */
 import { CronosError } from "../../base/errors.ts";
-import { basePath, databaseOfPath } from "../../models/namespaces/databases.ts";
+import { basePath, databaseOfPath, DATABASES } from "../../models/namespaces/databases.ts";
 import { shownTarget, targetUrl } from "../http-target.ts";
 import { RespLink } from "./resp-link.ts";
 import type { RespPlace } from "./resp-link.ts";
@@ -30,6 +30,12 @@ export function namedDatabase(place: string, given: RedisGiven): number | undefi
   const isInUrl = isRedisUrl(place) && targetUrl(place).pathname.length > 1;
   const isNamed = isInUrl || given.db !== undefined || databaseOfPath(given.namespace ?? "") > 0;
   return isNamed ? databaseOf(place, given.db) : undefined;
+}
+
+/** A note for users who expect `--db` to select the database on both sides. */
+export function renumbered(from: number, to: number): string {
+  const other = `--namespace global..db${Math.min(Math.max(from, to), DATABASES - 1)}`;
+  return `Database ${from} goes into database ${to}; ${other} selects another one in CronosDB`;
 }
 
 export async function openRedis(url: string, db?: string): Promise<RespLink> {

@@ -84,3 +84,21 @@ test("an import that meets a rate limit writes each element once, in order", asy
   await link.ask(["NAMESPACE", "USE", "slow"]);
   assert.deepEqual(await readAllTypes(link), expected);
 });
+
+test("the summary mentions function libraries and a changed database number", async (t) => {
+  const folder = newFolder(t);
+  const port = await startRedisServer(t, folder);
+  if (port === undefined) return;
+  const [url, { resp }] = [`redis://127.0.0.1:${port}`, await wholeServer(t)];
+  const library = "#!lua name=one\nredis.register_function('f', function() end)";
+  const load = ["FUNCTION", "LOAD", library];
+  await (await linkTo(t, url)).run([load, ["SAVE"]]);
+  await (await linkTo(t, `redis://${resp}`)).ask(load);
+  for (const place of [url, join(folder, "dump.rdb")]) {
+    for (const [copy, from, to] of [[importRedis, 3, 0], [exportRedis, 0, 3]] as const) {
+      const summary = await summaryOf((tally) => copy(place, { resp, db: "3" }, tally));
+      assert.match(summary, /Function libraries were not copied/);
+      assert.match(summary, new RegExp(`Database ${from} goes into database ${to}; .*global..db3`));
+    }
+  }
+});
