@@ -170,7 +170,11 @@ const keys = {
     count: noKey,
     range: [[["a", { min: 1 }], "options.min 1: expected one of gt, gte, lt, lte"]],
     delete: noKey,
-    deleteByScore: [[["a"], "bounds undefined: expected an object with gt"]],
+    deleteByScore: [
+      [["a"], "bounds undefined: expected an object with gt"],
+      [["a", {}], "bounds {}: expected an object with gt"],
+      [["a", { gte: 0, lt: undefined }], "bounds.lt undefined: expected a number"],
+    ],
     deleteByRank: noKey,
     popMin: noKey,
     popMax: noKey,

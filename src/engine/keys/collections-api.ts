@@ -112,7 +112,7 @@ export interface SortedScope {
   range(key: Bytes, options?: SortedRangeOptions): SortedEntry[];
   /** Deletes members and returns how many of them existed. */
   delete(key: Bytes, ...members: Value[]): number;
-  /** Deletes the members within the bounds and returns their number. */
+  /** Deletes the members within the bounds and returns their number. One bound is required. */
   deleteByScore(key: Bytes, bounds: ScoreBounds): number;
   /** Deletes the ranks from `start` to `stop`, both included; -1 is the highest rank. */
   deleteByRank(key: Bytes, start: number, stop: number): number;

@@ -8,7 +8,7 @@ import { binary } from "../auth/binary.ts";
 import { keyUses } from "../auth/key-use.ts";
 import { namespaceNeeds } from "../auth/namespace-access.ts";
 import { bytes, fields, flag, int64, number, oneOf, onOff, optional } from "../common/shape.ts";
-import { integer, listOf, ordinal } from "../common/shape.ts";
+import { integer, listOf, ordinal, refusalOf } from "../common/shape.ts";
 import { recordOf, signal, text, textOrNumber, value } from "../common/shape.ts";
 import type { Shape } from "../common/shape.ts";
 import type { KeyWaitOptions, ScoreBounds, SetPageOptions } from "../keys/collections-api.ts";
@@ -127,7 +127,21 @@ const conditions = fields<SortedAddOptions>({
 });
 const someScore = optional(score);
 const scores = { gt: someScore, gte: someScore, lt: someScore, lte: someScore };
-const ofScores = takes({ key: bytes, bounds: fields<ScoreBounds>(scores) });
+const scoreBounds = fields<ScoreBounds>(scores);
+const ofScores = takes({ key: bytes, bounds: scoreBounds });
+/** A bound that is undefined by mistake must not delete more members. */
+const definedBounds: Shape = {
+  expected: "an object with gt, gte, lt or lte",
+  accepts: (given) => {
+    const values: unknown[] = scoreBounds.accepts(given) ? Object.values(given as object) : [];
+    return values.length > 0 && !values.includes(undefined);
+  },
+  refusal: (given, field) => {
+    const [name] = Object.entries(given as object).find(([, bound]) => bound === undefined) ?? [];
+    if (name === undefined) return scoreBounds.refusal?.(given, field);
+    return refusalOf(score, undefined, `${field}.${name}`);
+  },
+};
 const order = { reverse: optional(flag) };
 const sortedPage = { ...scores, ...order, offset: optional(ordinal), limit: optional(ordinal) };
 const sortedRange = fields<SortedRangeOptions>(sortedPage);
@@ -143,7 +157,7 @@ const sorted = {
   count: on("zcount", ofScores),
   range: on("zrange", takes({ key: bytes, options: optional(sortedRange) })),
   delete: on("zrem", ofMembers),
-  deleteByScore: on("zremrangebyscore", ofScores),
+  deleteByScore: on("zremrangebyscore", takes({ key: bytes, bounds: definedBounds })),
   deleteByRank: on("zremrangebyrank", ofSpan),
   popMin: on("zpopmin", ofKey),
   popMax: on("zpopmax", ofKey),
