@@ -232,7 +232,8 @@ export function badWrite(bytes: number, bytesMax: number): CronosError {
   }
   return new CronosError(
     "TOO_LARGE",
-    `Transaction must write at most ${bytesMax} bytes: it writes ${bytes}`,
+    `Transaction must write at most ${bytesMax} bytes: it writes ${bytes} or more; ` +
+      "change fewer keys, elements or documents at a time",
     { details: { bytes, bytesMax } },
   );
 }

@@ -73,7 +73,9 @@ async function allTypes(keys: KeysApi, key = "key"): Promise<void> {
     assert.equal(await keys.type(key), type);
     assert.equal(String(await itemsOf(keys.scan({ type }))), key);
     assert.deepEqual(await itemsOf(keys.scan({ type: "stream" })), []);
-    await assert.rejects(keys[type === "list" ? "sorted" : "list"].take(key), /wrong kind/);
+    await assert.rejects(keys[type === "list" ? "sorted" : "list"].take(key), {
+      message: new RegExp(`wrong kind of value: key .* is a ${type}, not a (list|zset)$`),
+    });
     await keys.delete(key);
   }
 }

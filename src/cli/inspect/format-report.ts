@@ -72,9 +72,11 @@ const modelNames = new Map([
   ["K", "keys"],
   ["L", "limits"],
   ["N", "namespaces"],
+  ["O", "logins and audit"],
   ["P", "scripts"],
   ["S", "time series"],
   ["T", "transactions"],
+  ["X", "shards"],
   ["Z", "ordered maps"],
 ]);
 

@@ -1,6 +1,6 @@
 /** How the library's operations on keys fail: atomically, with an error that names the key. */
 import { CronosError } from "../../base/errors.ts";
-import { KeyError } from "../../models/keys/key-error.ts";
+import { KeyError, WrongTypeError } from "../../models/keys/key-error.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { Bytes } from "./zmap-api.ts";
 
@@ -20,7 +20,8 @@ export function inOurWords<T>(key: Bytes, operation: () => T): T {
     if (!(error instanceof KeyError)) throw error;
     const [, word = "ERR", rest = error.message] = /^([A-Z]+) ([^]*)$/.exec(error.message) ?? [];
     const name = Buffer.from(key).toString("utf8").slice(0, KEY_SHOWN_MAX);
-    const message = `${rest.charAt(0).toUpperCase()}${rest.slice(1)}: key ${name}`;
+    let message = `${rest.charAt(0).toUpperCase()}${rest.slice(1)}: key ${name}`;
+    if (error instanceof WrongTypeError) message += ` is a ${error.found}, not a ${error.expected}`;
     throw new CronosError("INVALID_ARGUMENT", message, { cause: error, details: { word, key } });
   }
 }

@@ -7,6 +7,18 @@ export class KeyError extends Error {
   override readonly name = "KeyError";
 }
 
+/** The library's message also names the two types. */
+export class WrongTypeError extends KeyError {
+  readonly found: string;
+  readonly expected: string;
+
+  constructor(found: string, expected: string) {
+    super(wrongType);
+    this.found = found;
+    this.expected = expected;
+  }
+}
+
 export const wrongType = "WRONGTYPE Operation against a key holding the wrong kind of value";
 export const notInteger = "ERR value is not an integer or out of range";
 export const notFloat = "ERR value is not a valid float";

@@ -13,8 +13,8 @@ import type { ReadView } from "../../store/base-tree.ts";
 import { emptyDamagedKey } from "./damaged-key.ts";
 import { headerExpiry, headerSize, headerType, writeHeaderStart } from "./header.ts";
 import type { HeaderStart, KeyType } from "./header.ts";
-import { KeyError, wrongType } from "./key-error.ts";
-import { elementsPrefix, typeRowOf } from "./key-types.ts";
+import { WrongTypeError } from "./key-error.ts";
+import { elementsPrefix, keyTypeRow, typeRowOf } from "./key-types.ts";
 import { countPrefix, countPrefixEnd } from "./rows.ts";
 import type { Keyspace } from "./rows.ts";
 
@@ -202,7 +202,8 @@ function countOf(row: Uint8Array | undefined): { readonly keys: number; readonly
 
 /** Throws WRONGTYPE unless the row, if there is one, is of the type. */
 export function requireType(row: Uint8Array | undefined, type: KeyType): void {
-  if (row !== undefined && headerType(row) !== type) throw new KeyError(wrongType);
+  if (row === undefined || headerType(row) === type) return;
+  throw new WrongTypeError(typeRowOf(row).name, keyTypeRow(type).name);
 }
 
 /**

@@ -20,6 +20,10 @@ export function parsePath(path: string): readonly string[] {
     const text = `Namespace '${shown}' is a numbered database: expected the path before its '..'`;
     throw invalidNamespace(shown, text);
   }
+  if (/\.\.db\d+$/.test(path)) {
+    const expected = "expected ..db1 to ..db15; database 0 is the namespace itself";
+    throw invalidNamespace(shown, `Namespace '${shown}' is not a numbered database: ${expected}`);
+  }
   if (names.length > DEPTH_MAX) throw tooDeep(shown);
   for (const name of names) {
     const bytes = Buffer.byteLength(name);

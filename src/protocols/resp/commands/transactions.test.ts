@@ -134,7 +134,7 @@ scenario("MULTI and BEGIN refuse what does not belong inside", async (a) => {
 });
 
 const mebibyte = "x".repeat(1024 * 1024);
-const tooLarge = /^-ERR Transaction must write at most 33554432 bytes: it writes \d+$/;
+const tooLarge = /^-ERR Transaction must write at most 33554432 bytes: it writes \d+ or more; /;
 
 /** Ten fields of 1 MiB. */
 const largeHash = ["HSET", "new", ...Array.from("abcdefghij", (name) => [name, mebibyte]).flat()];
