@@ -14,3 +14,16 @@ export type Working<T> = Generator<undefined, T, undefined>;
 export function* resultsOf<T>(steps: Steps<T>): Iterable<T> {
   for (const step of steps) if (step !== undefined) yield step;
 }
+
+/** Without the first `skip` results, and at most `limit` of the others. */
+export function* sliced<T>(steps: Steps<T>, skip: number, limit: number | undefined): Steps<T> {
+  let [skipped, count] = [0, 0];
+  for (const step of steps) {
+    if (step === undefined) yield undefined;
+    else if (skipped < skip) skipped++;
+    else {
+      yield step;
+      if (++count === limit) return;
+    }
+  }
+}

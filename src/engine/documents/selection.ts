@@ -15,6 +15,7 @@ import { TURN_DOCUMENTS } from "../../mql/pipeline/stage.ts";
 import type { QueryContext, SharedMemory } from "../../mql/query-context.ts";
 import { sortDocuments } from "../../mql/sort-documents.ts";
 import type { SortField, SortOrder } from "../../mql/sort-order.ts";
+import { sliced } from "../../mql/steps.ts";
 import type { Steps } from "../../mql/steps.ts";
 import { rulesOf } from "../../models/documents/bucket-rules.ts";
 import type { IndexRules } from "../../models/documents/bucket-rules.ts";
@@ -177,11 +178,11 @@ export class Selection {
     const source = skip > 0 && (order === undefined || plan.isSorted) && this.#exactSource(plan);
     if (source && inserted === undefined) {
       const own = asQuery(scan);
-      return part(documentsWith(part(idKeysOf(source, own), skip, undefined), own), 0, limit);
+      return sliced(documentsWith(sliced(idKeysOf(source, own), skip, undefined), own), 0, limit);
     }
     let documents = inserted ?? documentsOf(plan.read, scan);
     if (sort !== undefined && !plan.isSorted) documents = sort(documents);
-    return skip === 0 && limit === undefined ? documents : part(documents, skip, limit);
+    return skip === 0 && limit === undefined ? documents : sliced(documents, skip, limit);
   }
 
   /** A source whose candidates all match, so that they can be counted or skipped unread. */
@@ -245,7 +246,7 @@ export class Selection {
       : documentsOf(plan.plan.read, scan);
     const { skip = 0, limit } = this.#request;
     if (limit === 0) return [];
-    return skip === 0 && limit === undefined ? all : part(all, skip, limit);
+    return skip === 0 && limit === undefined ? all : sliced(all, skip, limit);
   }
 
   #countByFigures(view: ReadView): number {
@@ -265,18 +266,6 @@ function* blanks(count: number): Steps<Buffer> {
 
 function* blanksFor(items: Steps<unknown>): Steps<Buffer> {
   for (const item of items) yield item === undefined ? undefined : blank;
-}
-
-function* part<T>(documents: Steps<T>, skip: number, limit: number | undefined): Steps<T> {
-  let [skipped, count] = [0, 0];
-  for (const document of documents) {
-    if (document === undefined) yield undefined;
-    else if (skipped < skip) skipped++;
-    else {
-      yield document;
-      if (++count === limit) return;
-    }
-  }
 }
 
 interface Hint {

@@ -1,0 +1,64 @@
+/** Merges the results of several shards, reading only as far as its own result is read. */
+import { Heap } from "../../base/heap.ts";
+import { compareKeys } from "../../base/key.ts";
+import type { Key } from "../../base/key.ts";
+import { orderedKeyOf } from "../../bson/ordered-key.ts";
+import { findElement } from "../../bson/read.ts";
+import { pausing } from "../pauses.ts";
+import { isTurnAfter } from "../pipeline/stage.ts";
+import type { SortKey, SortOrder } from "../sort-order.ts";
+import type { Steps, Working } from "../steps.ts";
+
+type Part = Iterator<Buffer | undefined>;
+
+interface Head {
+  readonly part: Part;
+  readonly document: Buffer;
+  readonly key: SortKey;
+  readonly id: Key;
+}
+
+export interface MergeOrder {
+  /** Each part is in this order. */
+  readonly order?: SortOrder | undefined;
+  /** Of `_id`, which decides between equal documents, as in a scan of one shard. */
+  readonly isReversed?: boolean;
+}
+
+const idName = Buffer.from("_id");
+/** The key of a longer `_id` is not worth its time. */
+const ID_BYTES_MAX = 1024;
+
+export function* mergeParts(
+  parts: readonly Steps<Buffer>[],
+  { order, isReversed = false }: MergeOrder,
+): Steps<Buffer> {
+  const sign = isReversed ? -1 : 1;
+  const heads = new Heap<Head>((a, b) => {
+    return (order?.compare(a.key, b.key) || sign * compareKeys(a.id, b.id)) < 0;
+  });
+  function* advance(part: Part): Working<void> {
+    let step = part.next();
+    for (; step.done !== true && step.value === undefined; step = part.next()) yield undefined;
+    if (step.done === true) return;
+    const document = step.value as Buffer;
+    const key = order === undefined ? [] : yield* pausing(order.keyOf, document);
+    heads.push({ part, document, key, id: idOf(document) });
+    if (isTurnAfter(document)) yield undefined;
+  }
+  const open = parts.map((part) => part[Symbol.iterator]());
+  try {
+    for (const part of open) yield* advance(part);
+    for (let head = heads.pop(); head !== undefined; head = heads.pop()) {
+      yield head.document;
+      yield* advance(head.part);
+    }
+  } finally {
+    for (const part of open) part.return?.();
+  }
+}
+
+function idOf(document: Buffer): Key {
+  const id = findElement(document, 0, idName);
+  return id === undefined || id.end - id.at > ID_BYTES_MAX ? "" : orderedKeyOf(id);
+}

@@ -1,0 +1,60 @@
+/**
+ * Grouping stages as two steps: each shard groups its own documents, and their groups are combined.
+ * Accumulators that depend on the order or grow with the input are not split.
+ */
+import { documentOf } from "../../bson/types.ts";
+import type { BsonArray, BsonDocument, BsonValue } from "../../bson/types.ts";
+import type { StageSpec } from "../pipeline/parse-stages.ts";
+
+export interface PartialGroup {
+  readonly onShards: BsonDocument;
+  readonly combining: BsonArray;
+}
+
+const combinedBy: ReadonlyMap<string, string> = new Map([
+  ["$avg", "$sum"],
+  ["$count", "$sum"],
+  ["$max", "$max"],
+  ["$min", "$min"],
+  ["$sum", "$sum"],
+]);
+
+/** The stage must be valid. Undefined: it needs all documents in one place. */
+export function partialGroup({ name, argument }: StageSpec): PartialGroup | undefined {
+  if (name === "$group") return split(argument as BsonDocument, []);
+  const count = documentOf({ $sum: 1 });
+  if (name === "$sortByCount") {
+    const sort = documentOf({ $sort: documentOf({ count: -1 }) });
+    return split(documentOf({ _id: argument, count }), [sort]);
+  }
+  if (name !== "$count") return undefined;
+  const named = documentOf({ $replaceWith: new Map([[argument as string, "$count"]]) });
+  return split(documentOf({ _id: null, count }), [named]);
+}
+
+function split(group: BsonDocument, following: BsonArray): PartialGroup | undefined {
+  const partial = new Map<string, BsonValue>([["_id", group.get("_id") ?? null]]);
+  const combined = new Map<string, BsonValue>([["_id", "$_id"]]);
+  const result = new Map(combined);
+  /** Returns the path of the combined value. */
+  const add = (operator: string, argument: BsonValue): string => {
+    const field = `f${partial.size}`;
+    partial.set(field, new Map([[operator, argument]]));
+    combined.set(field, new Map([[combinedBy.get(operator) as string, `$${field}`]]));
+    return `$${field}`;
+  };
+  for (const [name, accumulator] of group) {
+    if (name === "_id") continue;
+    const [[operator, argument] = ["", null]] = accumulator as BsonDocument;
+    if (name === "" || !combinedBy.has(operator)) return undefined;
+    if (operator !== "$avg") {
+      result.set(name, add(operator, argument));
+      continue;
+    }
+    const sum = add("$sum", argument);
+    const count = add("$sum", documentOf({ $cond: [documentOf({ $isNumber: [argument] }), 1, 0] }));
+    result.set(name, documentOf({ $cond: [count, documentOf({ $divide: [sum, count] }), null] }));
+  }
+  const combining = [documentOf({ $group: combined }), documentOf({ $replaceWith: result })];
+  return { onShards: documentOf({ $group: partial }), combining: [...combining, ...following] };
+}

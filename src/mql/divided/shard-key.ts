@@ -1,0 +1,109 @@
+/** The fields by whose hash the documents of a divided collection are assigned to slots. */
+import { crc16, SLOTS } from "../../base/crc16.ts";
+import { keyToBytes } from "../../base/key.ts";
+import type { Key } from "../../base/key.ts";
+import { areEqual } from "../../bson/compare.ts";
+import { missingKey, orderedKey, orderedKeyOf, typeClasses } from "../../bson/ordered-key.ts";
+import { findElement } from "../../bson/read.ts";
+import { bsonTypes } from "../../bson/types.ts";
+import type { BsonArray, BsonDocument } from "../../bson/types.ts";
+import type { Collation } from "../collation.ts";
+import type { FilterNode } from "../filter/filter-node.ts";
+import { mqlError } from "../mql-error.ts";
+import { fieldPath } from "../pipeline/field-path.ts";
+import { showValue } from "../show-value.ts";
+
+/** As many as an index may have. */
+const FIELDS_MAX = 32;
+/** A filter that allows more values of the key goes to all shards anyway. */
+const VALUES_MAX = 1_000;
+const collatedClasses: readonly number[] = [typeClasses.string, typeClasses.document];
+
+export class ShardKey {
+  readonly paths: readonly string[];
+  readonly #spec: BsonDocument;
+  readonly #names: readonly (readonly Buffer[])[];
+
+  /** Fields with 1 and with "hashed" mean the same: the whole key is hashed. */
+  constructor(spec: BsonDocument) {
+    const areValid = [...spec.values()].every((kind) => kind === "hashed" || areEqual(kind, 1));
+    if (!areValid || spec.size === 0 || spec.size > FIELDS_MAX) {
+      const expected = `expected 1 to ${FIELDS_MAX} fields, each with 1 or "hashed"`;
+      throw mqlError("BadValue", `Invalid shard key ${showValue(spec)}: ${expected}`);
+    }
+    this.#spec = spec;
+    this.paths = [...spec.keys()];
+    this.#names = this.paths.map((path) => fieldPath(path).map((name) => Buffer.from(name)));
+  }
+
+  /** A missing field counts as null. Throws if a path of the key has an array. */
+  slotOf(document: Buffer): number {
+    let key = "";
+    for (const names of this.#names) key += keyAt(document, names);
+    return slotOfKey(key);
+  }
+
+  /** The slots that can have matching documents; undefined: all. */
+  slotsOf(filter: FilterNode, collation?: Collation): ReadonlySet<number> | undefined {
+    let keys: readonly Key[] = [""];
+    for (const path of this.paths) {
+      const values = allowedValues(filter, path);
+      if (values === undefined || values.length * keys.length > VALUES_MAX) return undefined;
+      const parts = values.map(orderedKey);
+      const isCollated = (part: Key): boolean => collatedClasses.includes(part.charCodeAt(0));
+      if (collation !== undefined && parts.some(isCollated)) return undefined;
+      keys = keys.flatMap((key) => parts.map((part) => key + part));
+    }
+    return new Set(keys.map(slotOfKey));
+  }
+
+  /** Throws unless all documents with the same key in this unique index are in the same slot. */
+  checkUnique(index: { readonly key: BsonDocument; readonly collation?: unknown }): void {
+    const fields = [...index.key.keys()];
+    const begins = this.paths.every((path, at) => fields[at] === path);
+    if (begins && index.collation === undefined) return;
+    const rule = `must begin with the shard key ${showValue(this.#spec)} and have no collation`;
+    throw mqlError("CannotCreateIndex", `Unique index ${showValue(index.key)} ${rule}`);
+  }
+}
+
+/** Stored documents depend on this function: it must never change. */
+function slotOfKey(key: Key): number {
+  return crc16(keyToBytes(key)) % SLOTS;
+}
+
+function keyAt(document: Buffer, names: readonly Buffer[]): Key {
+  let at = 0;
+  for (const [depth, name] of names.entries()) {
+    const found = findElement(document, at, name);
+    if (found === undefined || found.type === bsonTypes.undefined) break;
+    if (found.type === bsonTypes.array) {
+      const path = names.slice(0, depth + 1).join(".");
+      throw mqlError("BadValue", `Field ${path} is an array: a shard key must be a single value`);
+    }
+    if (depth === names.length - 1) return orderedKeyOf(found);
+    if (found.type !== bsonTypes.document) break;
+    ({ at } = found);
+  }
+  return missingKey;
+}
+
+/** Every matching document has one of them at the path; undefined: it may have any. */
+function allowedValues(filter: FilterNode, path: string): BsonArray | undefined {
+  switch (filter.kind) {
+    case "compare":
+      return filter.path === path && filter.operator === "eq" ? [filter.value] : undefined;
+    case "in":
+      return filter.path === path && filter.regexes.length === 0 ? filter.values : undefined;
+    case "and": {
+      const all = filter.filters.map((each) => allowedValues(each, path));
+      return all.filter((each) => each !== undefined).sort((a, b) => a.length - b.length)[0];
+    }
+    case "or": {
+      const all = filter.filters.map((each) => allowedValues(each, path));
+      return all.includes(undefined) ? undefined : all.flatMap((each) => each ?? []);
+    }
+    default:
+      return undefined;
+  }
+}

@@ -1,0 +1,77 @@
+/** A find on a divided collection: what each shard does, and how the results are merged. */
+import { areEqual } from "../../bson/compare.ts";
+import { documentOf, isDocument } from "../../bson/types.ts";
+import type { BsonDocument } from "../../bson/types.ts";
+import { compileProjection } from "../compile-projection.ts";
+import { compileSort } from "../compile-sort.ts";
+import { compileFilter } from "../filter/compile-filter.ts";
+import type { FilterNode } from "../filter/filter-node.ts";
+import { eachDocument } from "../pipeline/each-document.ts";
+import { topOf } from "../pipeline/filter-fields.ts";
+import type { QueryContext } from "../query-context.ts";
+import { sliced } from "../steps.ts";
+import type { Steps } from "../steps.ts";
+import { mergeParts } from "./merge-parts.ts";
+
+export interface FindPart {
+  readonly filter?: BsonDocument | undefined;
+  readonly sort?: BsonDocument | undefined;
+  readonly projection?: BsonDocument | undefined;
+  readonly limit?: number | undefined;
+}
+
+export interface WholeFind extends FindPart {
+  readonly skip?: number | undefined;
+  /** Instead of a projection: the caller reads only these top-level fields. */
+  readonly fields?: ReadonlySet<string> | undefined;
+}
+
+export interface SplitFind {
+  /** The request for each shard. */
+  readonly part: FindPart;
+  /** For ShardKey.slotsOf(). */
+  readonly filter: FilterNode;
+  readonly merge: (parts: readonly Steps<Buffer>[]) => Steps<Buffer>;
+}
+
+const byDistance = documentOf({ distance: documentOf({ $meta: "geoNearDistance" }) });
+
+export function splitFind(find: WholeFind, query: QueryContext): SplitFind {
+  const { skip = 0, limit, fields } = find;
+  const filter = compileFilter(find.filter ?? new Map(), query);
+  const context = { ...query, filter };
+  const natural = find.sort?.get("$natural");
+  const spec = find.sort?.size ? find.sort : filter.distance && byDistance;
+  const sort = natural === undefined ? spec : undefined;
+  const order = sort && compileSort(sort, context);
+  const isReversed = natural !== undefined && areEqual(natural, -1);
+  const wanted = find.projection?.size ? find.projection : undefined;
+  const projection = wanted && compileProjection(wanted, context);
+  // The merge needs the sort keys and the _id.
+  const isPushed = order === undefined && wanted?.has("_id") === false;
+  return {
+    part: {
+      filter: find.filter,
+      sort: find.sort,
+      projection: isPushed ? wanted : fields && projectionOf(fields, sort),
+      limit: limit && Math.min(limit + skip, Number.MAX_SAFE_INTEGER),
+    },
+    filter: filter.node,
+    merge: (parts) => {
+      const documents = sliced(mergeParts(parts, { order, isReversed }), skip, limit);
+      if (projection === undefined || isPushed) return documents;
+      return eachDocument(documents, (document) => projection.apply(document));
+    },
+  };
+}
+
+/** Keeps the fields and the sort keys; undefined: whole documents are needed. */
+function projectionOf(
+  fields: ReadonlySet<string>,
+  sort: BsonDocument = new Map(),
+): BsonDocument | undefined {
+  const names = ["_id", ...fields, ...Array.from(sort.keys(), topOf)];
+  const hasMetadata = [...sort.values()].some(isDocument);
+  if (hasMetadata || names.some((name) => /^$|^\$|[.\0]/.test(name))) return undefined;
+  return new Map(names.map((name) => [name, 1]));
+}

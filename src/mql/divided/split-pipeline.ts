@@ -1,0 +1,115 @@
+/**
+ * A pipeline on a divided collection. The shards run its first stages, as far as that reduces what
+ * they send. At the least they do what the planner does on one shard: see documents-start.ts.
+ */
+import { toDouble } from "../../bson/arithmetic.ts";
+import type { BsonNumber } from "../../bson/arithmetic.ts";
+import { findElement, readField } from "../../bson/read.ts";
+import type { RawValue } from "../../bson/read.ts";
+import { documentOf } from "../../bson/types.ts";
+import type { BsonArray, BsonDocument, BsonValue } from "../../bson/types.ts";
+import { compileFilter } from "../filter/compile-filter.ts";
+import type { FilterNode } from "../filter/filter-node.ts";
+import { bytesOf } from "../mql-document.ts";
+import type { MqlDocument } from "../mql-document.ts";
+import { compilePipeline } from "../pipeline/compile-pipeline.ts";
+import { hasText } from "../pipeline/filter-fields.ts";
+import { parseStages } from "../pipeline/parse-stages.ts";
+import type { Pipeline, PipelineEnd, PipelineSources } from "../pipeline/pipeline.ts";
+import { scoredDocument } from "../pipeline/stages/vector-search.ts";
+import type { QueryContext } from "../query-context.ts";
+import type { Steps } from "../steps.ts";
+import { partialGroup } from "./partial-group.ts";
+import { splitFind } from "./split-find.ts";
+import type { FindPart, WholeFind } from "./split-find.ts";
+
+type Parts = readonly Steps<Buffer>[];
+
+export interface SplitPipeline {
+  /** The request for each shard. */
+  readonly part: FindPart | { readonly pipeline: BsonArray };
+  /** For ShardKey.slotsOf(). */
+  readonly filter: FilterNode;
+  readonly end: PipelineEnd | undefined;
+  readonly merge: (parts: Parts, sources: PipelineSources) => Steps<Buffer>;
+}
+
+interface Halves extends Pick<SplitPipeline, "part"> {
+  readonly input: (parts: Parts) => Steps<MqlDocument>;
+  readonly rest: Pipeline;
+}
+
+/** Stages whose results for a document do not depend on other documents. */
+const independent: ReadonlySet<string> = new Set(
+  "$addFields $match $project $redact $replaceRoot $replaceWith $set $unset $unwind".split(" "),
+);
+
+/** Throws as compilePipeline() does. Undefined: it does not begin with the documents. */
+export function splitPipeline(stages: BsonArray, context: QueryContext): SplitPipeline | undefined {
+  const whole = compilePipeline(stages, context);
+  const { start, end } = whole;
+  if (start.kind !== "documents" && start.kind !== "vectors") return undefined;
+  const { filter = new Map() } = start.kind === "vectors" ? start.query : start;
+  const { part, input, rest } = start.kind === "vectors"
+    ? { ...splitVectorSearch(stages[0] as BsonValue, start.query.count, context), rest: whole }
+    : splitStages(stages, whole, context);
+  return {
+    part,
+    end,
+    filter: compileFilter(filter, context).node,
+    *merge(parts, sources) {
+      for (const document of rest.run(input(parts), sources)) yield document && bytesOf(document);
+    },
+  };
+}
+
+function splitStages(stages: BsonArray, whole: Pipeline, context: QueryContext): Halves {
+  const specs = parseStages(stages, undefined);
+  const dependent = specs.findIndex(({ name }) => !independent.has(name));
+  const [first, next] = [dependent < 0 ? specs : specs.slice(0, dependent), specs[dependent]];
+  const group = next && partialGroup(next);
+  if (group !== undefined) {
+    const rest = compilePipeline([...group.combining, ...stages.slice(dependent + 1)], context);
+    const pipeline = [...stages.slice(0, dependent), group.onShards];
+    return { part: { pipeline }, input: splitFind({}, context).merge, rest };
+  }
+  const matched = first.findLastIndex(({ name }) => name === "$match") + 1;
+  const count = next?.name === "$sort" ? dependent : matched;
+  // The score of a text is computed again from the unchanged document.
+  const isScored = first[0]?.name === "$match" && hasText(first[0].argument);
+  if (isScored || first.slice(0, count).every(({ name }) => name === "$match")) {
+    const start = whole.start as WholeFind;
+    const { part, merge } = splitFind(isScored ? { ...start, fields: undefined } : start, context);
+    return { part, input: merge, rest: whole };
+  }
+  const rest = compilePipeline(stages.slice(count), context);
+  const { part, merge } = splitFind(rest.start as WholeFind, context);
+  return { part: { pipeline: [...stages.slice(0, count), ...stagesOf(part)] }, input: merge, rest };
+}
+
+function stagesOf({ filter, sort, limit, projection }: FindPart): BsonArray {
+  const all = documentOf({ $match: filter, $sort: sort, $limit: limit, $project: projection });
+  return Array.from(all, (stage) => new Map([stage]));
+}
+
+function splitVectorSearch(
+  search: BsonValue,
+  limit: number,
+  context: QueryContext,
+): Omit<Halves, "rest"> {
+  const score = documentOf({ $meta: "vectorSearchScore" });
+  const wrap = documentOf({ $replaceWith: documentOf({ _id: "$_id", score, found: "$$ROOT" }) });
+  const { merge } = splitFind({ sort: documentOf({ score: -1 }), limit }, context);
+  return {
+    part: { pipeline: [search, wrap] },
+    *input(parts) {
+      for (const result of merge(parts)) yield result && unwrapped(result);
+    },
+  };
+}
+
+function unwrapped(result: Buffer): BsonDocument {
+  const { at, end } = findElement(result, 0, Buffer.from("found")) as RawValue;
+  const score = toDouble(readField(result, "score") as BsonNumber);
+  return scoredDocument(score, result.subarray(at, end));
+}

@@ -1,0 +1,66 @@
+/** Compares queries over three parts with the same queries over one collection. */
+import assert from "node:assert/strict";
+import type { TestContext } from "node:test";
+import { documentsDatabase, numbered } from "./documents-database.ts";
+import { bson, documentOf, encoded, plain } from "./documents-fixture.ts";
+import { must } from "../../src/base/assert.ts";
+import { readDocument } from "../../src/bson/read.ts";
+import type { BsonArray } from "../../src/bson/types.ts";
+import { rulesOf } from "../../src/models/documents/bucket-rules.ts";
+import { BucketCatalog } from "../../src/models/documents/catalog.ts";
+import { vectorIndexRequest } from "../../src/models/documents/vector/vector-index.ts";
+import { resultsOf } from "../../src/mql/steps.ts";
+import type { Steps } from "../../src/mql/steps.ts";
+import { splitFind } from "../../src/mql/divided/split-find.ts";
+import type { WholeFind } from "../../src/mql/divided/split-find.ts";
+import { splitPipeline } from "../../src/mql/divided/split-pipeline.ts";
+
+const rows = numbered(40, (id) => ({
+  a: id % 4,
+  ...(id % 5 > 0 && { n: [id, BigInt(id), id / 4, null, "text"][id % 7 % 5] }),
+  tags: ["x", "y", "z"].slice(id % 4),
+  words: `${"red ".repeat(id % 2 === 0 ? 1 : 0)}${"blue ".repeat(1 + ((id * 7) % 40))}`,
+  place: [(id * 11) % 40, 0],
+}));
+const parts = ["p0", "p1", "p2"];
+const indexes = [{ words: "text" }, { place: "2d" }].map((key) => ({ key: documentOf(key) }));
+const vector = { name: "v", field: "place", dimensions: 2, distance: "euclidean" } as const;
+
+function shown(steps: Steps<Buffer>): unknown[] {
+  return Array.from(resultsOf(steps), (row) => plain(readDocument(row)));
+}
+
+export async function dividedQueries(t: TestContext) {
+  const { documents, session, engine } = await documentsDatabase();
+  t.after(() => engine.close());
+  for (const bucket of ["whole", ...parts]) {
+    const own = rows.filter((_, at) => bucket === "whole" || bucket === parts[at % 3]);
+    await documents.createIndexes(session, bucket, [...indexes, vectorIndexRequest(vector)]);
+    await documents.insert(session, { bucket, documents: own.map(encoded) });
+  }
+  await session.settled();
+  const ask = async (bucket: string, request: WholeFind | { pipeline: BsonArray }) => {
+    const cursor = await ("pipeline" in request
+      ? documents.aggregate(session, { bucket, ...request })
+      : documents.find(session, { bucket, ...request }));
+    const found: (Buffer | undefined)[] = [];
+    while (!cursor.isExhausted) found.push(undefined, ...(await cursor.next(5, Infinity)));
+    cursor.close();
+    return found;
+  };
+  const whole = must(new BucketCatalog().find(engine.shardParts.shard.tip, 0, "whole"));
+  const context = { now: 0, searchIndexes: rulesOf(whole).searchIndexes };
+  /** Returns how many documents the parts have sent. */
+  return async (given: object): Promise<number> => {
+    const request = Array.isArray(given)
+      ? { pipeline: bson(given) as BsonArray }
+      : (Object.fromEntries(documentOf({ ...given })) as WholeFind);
+    const split = "pipeline" in request
+      ? must(splitPipeline(request.pipeline, context))
+      : splitFind(request, context);
+    const sent = await Promise.all(parts.map((bucket) => ask(bucket, split.part)));
+    const merged = shown(split.merge(sent, { find: () => [] }));
+    assert.deepEqual(merged, shown(await ask("whole", request)), JSON.stringify(given));
+    return shown(sent.flat()).length;
+  };
+}
