@@ -71,6 +71,7 @@ import { ZMapWatches } from "./keys/zmap-watches.ts";
 import { Monitors } from "./monitor/monitors.ts";
 import { Limits } from "./limits/limits.ts";
 import { closeParts, openEvents, shardOptions } from "./parts/open-parts.ts";
+import { protectPrepared } from "./layout/protect-prepared.ts";
 import { StartingLease } from "./parts/starting-lease.ts";
 import type { MonitorsParts } from "./monitor/monitors.ts";
 import { Webhooks } from "./webhooks/webhooks.ts";
@@ -219,6 +220,7 @@ export class Engine implements EmbeddedDatabase, StatsSource {
     // First, so that quotas apply to the work that became due while the database was closed.
     if (this.#parts.ignoresQuotas !== true) this.limits.start();
     this.seriesWork.start();
+    protectPrepared(this.shardParts.shard);
     this.documents.start();
     this.documentBindings.start();
     this.monitors.start();

@@ -88,6 +88,11 @@ export interface Transaction extends CheckedView {
    */
   atCommit(run: (tx: Transaction) => void, heldBytes?: number): void;
   /**
+   * Only present while a commit is prepared, to be applied later. Writes that depend on that later
+   * moment, such as sequence numbers, are stored as a call instead: see Finishers in spread.ts.
+   */
+  atFinish?(kind: string, argument: Uint8Array): void;
+  /**
    * Changes one row by a function of its value alone. In an interactive transaction that happens at
    * commit, so that it never makes two conflict; a read before that shows the change, and is a read
    * like any other. `heldBytes` is what the function keeps in memory until then.

@@ -27,10 +27,28 @@ const TURN_MS_MAX = 10_000;
 /** Keys above which an area is the range that they are in. */
 const KEYS_MAX = 1_000;
 
+export interface StoredArea {
+  readonly keys: readonly Key[];
+  readonly ranges: readonly KeyRange[];
+}
+
 /** Rows: single ones and ranges. */
 export class Area implements WriteSink {
-  #keys = new Set<Key>();
-  readonly #ranges: KeyRange[] = [];
+  #keys: Set<Key>;
+  readonly #ranges: KeyRange[];
+
+  constructor(stored?: StoredArea) {
+    this.#keys = new Set(stored?.keys);
+    this.#ranges = [...(stored?.ranges ?? [])];
+  }
+
+  get isEmpty(): boolean {
+    return this.#keys.size + this.#ranges.length === 0;
+  }
+
+  toJSON(): StoredArea {
+    return { keys: [...this.#keys], ranges: this.#ranges };
+  }
 
   put(key: Key): void {
     this.#keys.add(key);

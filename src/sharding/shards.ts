@@ -10,8 +10,10 @@ import { topicRef } from "../models/events/messages/topic-ref.ts";
 import { countAllKeys } from "../models/keys/keys.ts";
 import type { Random } from "../ports/random.ts";
 import { within } from "../ports/sleep.ts";
+import { everything } from "../shard/turns.ts";
 import { SpreadTopics } from "./topics/spread-topics.ts";
 import type { EventParts } from "./topics/topic-parts.ts";
+import type { Documents } from "../engine/documents/documents.ts";
 import { endOf } from "../engine/keys/key-waits.ts";
 import type { KeyWaits } from "../engine/keys/key-waits.ts";
 import type { KeysApi } from "../engine/keys/keys-api.ts";
@@ -34,6 +36,7 @@ import { Branches } from "./transactions/branches.ts";
 import { Coordinator } from "./transactions/coordinator.ts";
 import type { CoordinatorHost } from "./transactions/coordinator.ts";
 import { Decisions } from "./transactions/decisions.ts";
+import { HeldRows } from "./transactions/held-rows.ts";
 import { KeyLocks } from "./transactions/key-locks.ts";
 import { LogEnds } from "./links/log-ends.ts";
 import { MapMover } from "./moves/map-mover.ts";
@@ -69,6 +72,7 @@ export interface ShardEngine extends MetaParts, StatsSource {
     readonly series: SeriesParts;
     readonly topics: EventParts;
   };
+  readonly documents: Documents;
   readonly pubsub: PubSub;
   readonly scripts: Scripts;
   readonly keyspaceEvents: KeyspaceEvents;
@@ -135,12 +139,14 @@ export class Shards implements OtherShards {
     const { shard, clock, random, series } = engine.shardParts;
     const links = new Links({ ...options, clock, time: shard });
     const routes = new Routes(placementIn(shard.tip.get(mapKey)), clock);
-    const locks = new KeyLocks();
-    const own: OwnShard = { ...engine.shardParts, links, routes, locks };
+    const [locks, held] = [new KeyLocks(), new HeldRows(clock)];
+    const own: OwnShard = { ...engine.shardParts, links, routes, locks, held };
     const open = new Map<string, Branch>();
     const abort = (id: string): void => open.get(id)?.rollback();
     const decisions = new Decisions(own, { abort, prepared: () => prepared.ids });
-    const prepared: Prepared = new Prepared(own, decisions);
+    const { documents } = engine;
+    const models = { finishers: documents.finishers, onRecovered: () => documents.rowsChanged() };
+    const prepared: Prepared = new Prepared(own, decisions, models);
     const fetch: Mover["fetch"] = (namespaceId, keys) => mover.fetch(namespaceId, keys);
     const maps = new MapMover(own);
     const branches = new Branches({ ...own, open, decisions, prepared, fetch, maps });
@@ -184,7 +190,11 @@ export class Shards implements OtherShards {
       },
     });
     shard.spread = {
-      check: (operation) => locks.check(operation),
+      check: (operation) => {
+        locks.check(operation);
+        held.check(operation);
+      },
+      requireDocuments: () => held.require(everything),
       copying: (operation) => meta.copying(operation),
     };
     engine.shards = this;
@@ -279,6 +289,7 @@ export class Shards implements OtherShards {
 
   close(): void {
     this.health.close();
+    this.#own.held.close();
     this.topics.close();
     this.links.close();
   }

@@ -16,6 +16,7 @@ import { documentsHead, entriesHead } from "../../models/documents/rows.ts";
 import { mqlError } from "../../mql/mql-error.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { InteractiveTransaction } from "../../shard/interactive.ts";
+import { RowsLocked } from "../../shard/spread.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { Session } from "../sessions/session.ts";
 import type { MaybePromise } from "./documents-api.ts";
@@ -27,11 +28,12 @@ interface Lock {
 
 /** Undoes a write that has to wait. */
 export class Locked extends Error {
-  readonly key: Key;
+  /** The key of a lock here, or the error of a prepared transaction's. */
+  readonly by: Key | RowsLocked;
 
-  constructor(key: Key) {
+  constructor(by: Key | RowsLocked) {
     super("Document is locked");
-    this.key = key;
+    this.by = by;
   }
 }
 
@@ -55,9 +57,16 @@ export class DocumentLocks {
 
   /** As session.write(); outside of a transaction it throws Locked, and has done nothing then. */
   write<T>(session: Session, operation: (tx: Transaction) => T): T {
-    if (this.#locks.size === 0 || session.isAtomic || session.transaction !== undefined) {
-      return session.write(operation);
+    if (session.isAtomic || session.transaction !== undefined) return session.write(operation);
+    try {
+      return this.#writeAlone(session, operation);
+    } catch (error) {
+      throw error instanceof RowsLocked ? new Locked(error) : error;
     }
+  }
+
+  #writeAlone<T>(session: Session, operation: (tx: Transaction) => T): T {
+    if (this.#locks.size === 0) return session.write(operation);
     return session.write((tx) => {
       this.#canWait = true;
       try {
@@ -111,8 +120,9 @@ export class DocumentLocks {
   }
 
   /** Throws MaxTimeMSExpired. */
-  released({ key }: Locked, deadline?: number): Promise<void> {
-    const lock = this.#locks.get(key);
+  released({ by }: Locked, deadline?: number): Promise<void> {
+    if (by instanceof RowsLocked) return by.rerun(async () => {});
+    const lock = this.#locks.get(by);
     if (lock === undefined) return Promise.resolve();
     const waiters = (lock.waiters ??= new Set());
     return new Promise((resolve, reject) => {

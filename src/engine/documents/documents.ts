@@ -17,6 +17,7 @@ import { bucketsOf, entriesHead, rangeOf, readBucketKey } from "../../models/doc
 import type { VectorMatch } from "../../models/documents/vector/search-vectors.ts";
 import type { Random } from "../../ports/random.ts";
 import type { Shard } from "../../shard/shard.ts";
+import type { Finishers } from "../../shard/spread.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import type { EngineStats } from "../common/metrics.ts";
 import type { Session } from "../sessions/session.ts";
@@ -125,6 +126,16 @@ export class Documents extends BucketDefinitions {
 
   changeSettings(settings: Pick<EngineSettings, "queryMemoryBytes">): void {
     this.#parts.use.changeSettings(settings);
+  }
+
+  get finishers(): Finishers {
+    return this.#parts.changes.finishers;
+  }
+
+  /** To be called when rows were written without the model, and are durable. */
+  rowsChanged(): void {
+    this.#parts.images.clear();
+    this.#keeper.changed();
   }
 
   /** For /metrics. */

@@ -24,6 +24,7 @@ import { lacksUniqueEntries, reachedBy } from "../../models/documents/rebuilt-in
 import { buildKey, CHECKING, documentsHead } from "../../models/documents/rows.ts";
 import { HEAD_BYTES, rangeOf } from "../../models/documents/rows.ts";
 import { searchIndexOf } from "../../models/documents/vector/vector-index.ts";
+import { RowsLocked } from "../../shard/spread.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import type { SessionNamespace } from "../common/session-namespace.ts";
@@ -139,10 +140,13 @@ export class IndexBuilder {
     const { shard } = this.#parts;
     const pace = new WritePace(this.#parts);
     let name = known;
+    const locked: RowsLocked[] = [];
     for (;;) {
       try {
-        await (this.#fills.get(indexId)?.isWriting === false ? pace.turn() : pace.next());
+        const isReading = this.#fills.get(indexId)?.isWriting === false;
+        await (locked.pop()?.rerun(async () => {}) ?? (isReading ? pace.turn() : pace.next()));
         if (this.#isClosed) throw new CronosError("CLOSED", "Database is closed");
+        shard.spread?.requireDocuments?.();
         const place = shard.run((tx) => {
           const found = this.#find(tx, indexId, name);
           return found && { ...found, isDone: this.#slice(tx, found) };
@@ -154,6 +158,10 @@ export class IndexBuilder {
         if (place.isDone) return await shard.tipDurable();
         if (!lacksUniqueEntries(shard.tip, place.index)) this.#tellFilled(indexId);
       } catch (error) {
+        if (error instanceof RowsLocked) {
+          locked.push(error);
+          continue;
+        }
         if (isOfDocument(error)) await this.#fail(indexId, error.message);
         if (!canPass(error)) throw error;
         this.#tellFilled(indexId);

@@ -146,9 +146,9 @@ class Insert {
   async runOn(): Promise<InsertResult> {
     const pace = new WritePace(this.#parts);
     do {
+      await pace.next();
       if (this.#locked) await this.#parts.buckets.locks.released(this.#locked, this.deadline);
       this.#locked = undefined;
-      await pace.next();
       await this.#session.room();
     } while (!this.run());
     return this.result;

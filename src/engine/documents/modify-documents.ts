@@ -250,9 +250,9 @@ class LongModification {
         this.#hadCandidates ||= keys.length > 0;
         for (let at = 0; at < keys.length; ) {
           await pace.next();
-          at = this.#writeFrom(keys, at);
           if (this.#locked) await this.#parts.buckets.locks.released(this.#locked, this.#deadline);
           this.#locked = undefined;
+          at = this.#writeFrom(keys, at);
           if (this.#verdicts.isWaiting) await this.#verdicts.finish(this.#check);
         }
       }

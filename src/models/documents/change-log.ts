@@ -10,16 +10,17 @@ import { readDocument } from "../../bson/read.ts";
 import { Binary } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import { encodeDocument } from "../../bson/write.ts";
+import type { Finishers } from "../../shard/spread.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
+import type { WrittenDocument } from "./bucket-writer.ts";
 import { concerns, containsScope, scopeOf, scopesAround } from "./change-scope.ts";
 import type { BucketPlace, WatchedScope } from "./change-scope.ts";
 import { appendChanges, bytesOfChange, nextNumber, numberAt, placesOf } from "./changes.ts";
-import { lastStoredAt, timeOf, withinRoom } from "./changes.ts";
+import { decodeChange, encodeChange, lastStoredAt, timeOf, withinRoom } from "./changes.ts";
 import type { ChangedPlace, StoredChange } from "./changes.ts";
 import { ChangeTimes, untrackedUntil } from "./change-times.ts";
-import { RecentChanges } from "./recent-changes.ts";
-import type { UnwatchedWrites } from "./recent-changes.ts";
+import { RecentChanges, UnwatchedWrites } from "./recent-changes.ts";
 import { changeKey, changes, readChangeKey, watchedKey } from "./rows.ts";
 
 /** How long changes are kept, as long as nobody has more of them. */
@@ -104,6 +105,7 @@ export class ChangeLog {
     const added = changed.map(withinRoom);
     const bytes = added.reduce((sum, change) => sum + bytesOfChange(change), 0);
     tx.atCommit((own) => {
+      if (own.atFinish !== undefined) return postpone(own, "change", added);
       appendChanges(own, added);
       own.onDurable(this.#onDurable);
       this.#pending.add(own);
@@ -114,6 +116,7 @@ export class ChangeLog {
   addUnwatched(tx: Transaction, place: ChangedPlace, writes: UnwatchedWrites): void {
     if (writes.count === 0) return;
     tx.atCommit((own) => {
+      if (own.atFinish !== undefined) return postponeWrites(own, place, writes);
       const { now } = own;
       this.#timesIn(own).note(own, scopeOf(place.namespace, place.bucket));
       this.#pending.add(own);
@@ -123,19 +126,34 @@ export class ChangeLog {
 
   /** A change that has no documents, whether it is watched or not. */
   note(tx: Transaction, change: StoredChange): void {
-    const places = change.to === undefined ? [change] : [change, change.to];
-    const isKept = places.some((place) => this.keeps(tx, place));
+    const isKept = bucketsOfChange(change).some((place) => this.keeps(tx, place));
     if (isKept) this.add(tx, [change]);
-    const isOfOneBucket = change.to === undefined && change.bucket !== "";
-    if (isKept && isOfOneBucket) return;
+    if (!isKept || !isOfOneBucket(change)) this.#noteUnwatched(tx, change);
+  }
+
+  /** Changes of a prepared transaction get their numbers and times when it is finished. */
+  readonly finishers: Finishers = {
+    change: (tx, bytes) => this.add(tx, [decodeChange(0, bytes)]),
+    "unwatched change": (tx, bytes) => this.#noteUnwatched(tx, decodeChange(0, bytes)),
+    "unwatched write": (tx, bytes) => {
+      const { kind, before, after, namespace, bucket, uuid } = decodeChange(0, bytes);
+      const writes = new UnwatchedWrites();
+      if (kind === "watch") writes.count = Infinity;
+      else writes.add({ kind: kind as WrittenDocument["kind"], before, after });
+      this.addUnwatched(tx, { namespace, bucket, uuid: uuid && Buffer.from(uuid) }, writes);
+    },
+  };
+
+  #noteUnwatched(tx: Transaction, change: StoredChange): void {
     tx.atCommit((own) => {
+      if (own.atFinish !== undefined) return postpone(own, "unwatched change", [change]);
       const { now } = own;
       this.#pending.add(own);
-      for (const { namespace, bucket } of places) {
+      for (const { namespace, bucket } of bucketsOfChange(change)) {
         const changed = scopeOf(namespace, bucket);
         this.#timesIn(own).note(own, changed);
         own.onApplied(() => {
-          if (isOfOneBucket) this.#recent.addOther(change, now, bytesOfChange(change));
+          if (isOfOneBucket(change)) this.#recent.addOther(change, now, bytesOfChange(change));
           // Stored for one of its buckets, it would come before the recent changes of another one.
           else this.#recent.lose(changed, now);
         });
@@ -248,6 +266,26 @@ class PendingTimes {
     tx.onApplied(() => this.#times.push(now));
     tx.onDurable(this.#remove);
   }
+}
+
+function postpone(tx: Transaction, kind: string, changed: readonly StoredChange[]): void {
+  for (const change of changed) tx.atFinish?.(kind, encodeChange(change, 0));
+}
+
+/** A change of the kind "watch" stands for more writes than memory keeps. */
+function postponeWrites(tx: Transaction, place: ChangedPlace, writes: UnwatchedWrites): void {
+  const written = writes.written.map(({ kind, before, after }) => {
+    return { ...place, kind, before, after };
+  });
+  postpone(tx, "unwatched write", writes.fits ? written : [{ ...place, kind: "watch" }]);
+}
+
+function bucketsOfChange(change: StoredChange): readonly BucketPlace[] {
+  return change.to === undefined ? [change] : [change, change.to];
+}
+
+function isOfOneBucket(change: StoredChange): boolean {
+  return change.to === undefined && change.bucket !== "";
 }
 
 function isWatched(watched: WatchedScopes, { namespace, bucket }: BucketPlace): boolean {

@@ -83,7 +83,7 @@ export function bytesOfChange({ before, after, was, is }: StoredChange): number 
 export function appendChanges(tx: Transaction, added: Iterable<StoredChange>): void {
   let number = nextNumber(tx);
   for (const change of added) {
-    const row = encode(change, tx.now);
+    const row = encodeChange(change, tx.now);
     tx.put(changeKey(number++), row);
     // Watching must not keep a full disk from getting emptier.
     if (change.kind === "delete" && change.before === undefined) tx.useReserve(row.length);
@@ -127,7 +127,7 @@ export function nextNumber(view: ReadView): number {
 /** Changes from a number on. */
 export function* changesFrom(view: ReadView, from: number): Iterable<NumberedChange> {
   for (const [row, value] of view.range(changeKey(from), changes.end)) {
-    yield decode(readChangeKey(row), asBuffer(value));
+    yield decodeChange(readChangeKey(row), asBuffer(value));
   }
 }
 
@@ -155,7 +155,7 @@ export function lastStoredAt(view: ReadView): number {
   return row === undefined ? -1 : timeOf(asBuffer(row));
 }
 
-/** When a change was stored. That is its first field: see encode(). */
+/** When a change was stored. That is its first field: see encodeChange(). */
 export function timeOf(bytes: Buffer): number {
   return Number(bytes.readBigInt64LE(TIME_AT));
 }
@@ -171,7 +171,7 @@ export function placesOf(bytes: Buffer): readonly BucketPlace[] {
 /** Behind the length, the type and the name "t". */
 const TIME_AT = 7;
 
-function encode(change: StoredChange, now: number): Buffer {
+export function encodeChange(change: StoredChange, now: number): Buffer {
   const { kind, namespace, bucket, id, before, after, description, to } = change;
   const fields = new Map<string, BsonValue>([
     ["t", new BsonDate(now)],
@@ -200,7 +200,7 @@ function encode(change: StoredChange, now: number): Buffer {
   return encodeDocument(fields);
 }
 
-function decode(number: number, bytes: Buffer): NumberedChange {
+export function decodeChange(number: number, bytes: Buffer): NumberedChange {
   const fields = readDocument(bytes);
   const to = fields.get("r") as readonly [string, string] | undefined;
   const bytesOf = (name: string) => (fields.get(name) as Binary | undefined)?.bytes;

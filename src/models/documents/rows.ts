@@ -31,7 +31,7 @@
 import { assert } from "../../base/assert.ts";
 import type { Key } from "../../base/key.ts";
 import { keyAfterPrefix, keyFromBytes, keyToBytes, keyU32, keyU48, keyU8 } from "../../base/key.ts";
-import { readKeyU48 } from "../../base/key.ts";
+import { readKeyU32, readKeyU48 } from "../../base/key.ts";
 import { memoize } from "../../base/maps.ts";
 import { sha256 } from "../../base/sha256.ts";
 import { keyBytesMax } from "../../store/base-tree.ts";
@@ -148,6 +148,11 @@ export function idKeyAt(row: Key, value: Uint8Array): number {
 
 export function figuresKey(bucketId: number): Key {
   return figuresKind + keyU32(bucketId);
+}
+
+/** Undefined: it is a row of another kind. */
+export function bucketOfFigures(row: Key): number | undefined {
+  return row.startsWith(figuresKind) ? readKeyU32(row, figuresKind.length) : undefined;
 }
 
 export function changeKey(number: number): Key {

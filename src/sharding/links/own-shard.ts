@@ -11,6 +11,7 @@ import type { KeysShared } from "../../engine/keys/keys-shared.ts";
 import type { NamespacesService } from "../../engine/keys/namespaces-service.ts";
 import type { ZMapWatches } from "../../engine/keys/zmap-watches.ts";
 import type { Session } from "../../engine/sessions/session.ts";
+import type { HeldRows } from "../transactions/held-rows.ts";
 import type { KeyLocks } from "../transactions/key-locks.ts";
 import type { Routes } from "../placement/routes.ts";
 
@@ -29,6 +30,7 @@ export interface ShardParts {
 export interface OwnShard extends ShardParts {
   readonly links: Links;
   readonly locks: KeyLocks;
+  readonly held: HeldRows;
   readonly routes: Routes;
 }
 

@@ -16,9 +16,12 @@ import type { Timer } from "../../ports/clock.ts";
 import type { CommitPlace } from "../../shard/interactive-host.ts";
 import type { InteractiveTransaction } from "../../shard/interactive.ts";
 import type { Transaction } from "../../shard/transaction.ts";
+import { everything } from "../../shard/turns.ts";
+import type { Footprint } from "../../shard/turns.ts";
 import type { Session } from "../../engine/sessions/session.ts";
 import type { Decisions } from "./decisions.ts";
 import { Doubts } from "./doubts.ts";
+import type { Claim } from "./held-rows.ts";
 import { covers } from "./key-locks.ts";
 import type { KeyLock, LockRequest } from "./key-locks.ts";
 import { footprintOf, stampClaims, stripesOf } from "./lock-names.ts";
@@ -28,6 +31,7 @@ import { voided, withoutQuotas } from "../links/own-shard.ts";
 import type { OwnShard } from "../links/own-shard.ts";
 import type { Placement } from "../../engine/layout/placement.ts";
 import type { Prepared } from "./prepared.ts";
+import { allDocumentRows, RowFootprint } from "./row-footprint.ts";
 
 /** How long a lock is kept for a coordinator that says nothing. */
 const LOCK_MS_MAX = 10_000;
@@ -40,6 +44,8 @@ export interface BeginRequest {
   readonly version: number;
   readonly lock?: LockRequest | undefined;
   readonly isExclusive?: boolean;
+  /** Of one with a lock: it also uses documents or events here, perhaps only at commit. */
+  readonly claimsAll?: boolean;
   /** Of one with a lock: it is an EXEC, or it moves keys to their owner. */
   readonly purpose?: "exec" | "move" | undefined;
 }
@@ -95,6 +101,9 @@ export interface BranchHost extends OwnShard {
 
 interface Open extends Omit<BeginRequest, "lock"> {
   lock: KeyLock | undefined;
+  /** Complete at the end. See held-rows.ts. */
+  readonly rows: RowFootprint;
+  claim: Claim | undefined;
   timer: Timer | undefined;
   /** Keys may arrive that its snapshot does not have. */
   mayMiss: boolean;
@@ -211,6 +220,8 @@ export class Branch {
     const open: Open = {
       ...request,
       lock: undefined,
+      rows: new RowFootprint(),
+      claim: undefined,
       timer: undefined,
       mayMiss: false,
       awaited: [],
@@ -229,6 +240,8 @@ export class Branch {
     open.lock = wanted && locks.take(wanted);
     await open.lock?.granted;
     this.#stillOpen(open);
+    // Now, because it must not wait here once it has locks on lower shards.
+    if (open.claimsAll === true || open.isExclusive === true) await this.#claim(open, everything);
     routes.check(open.version);
     open.placement = routes.map;
     this.keepAlive();
@@ -245,7 +258,7 @@ export class Branch {
     const { routes, shard } = this.#host;
     open.mayMiss = routes.map.isMoving;
     open.awaited = this.#host.maps.awaited;
-    open.doubts = new Doubts(shard, this.#host.prepared);
+    open.doubts = new Doubts(this.#host, this.#host.prepared);
     await this.session.begin(open.isExclusive);
     const { transaction } = this.session;
     if (this.#open === undefined && transaction !== undefined) this.session.rollback(transaction);
@@ -254,6 +267,11 @@ export class Branch {
     if (open.isExclusive !== true) return;
     // It has taken too long, and goes on as any other.
     void shard.turns.exclusive?.ended.then(() => open.isEnding || this.#unlock(open));
+  }
+
+  /** Other transactions that use the same name wait while this one is prepared. */
+  hold(name: Key): void {
+    this.#open?.rows.writes.put(name);
   }
 
   /** The client is at work on another shard. */
@@ -279,10 +297,13 @@ export class Branch {
 
   /** Promises to commit if `decider` does. Rejects with CONFLICT as a commit does. */
   async prepare(decider: number): Promise<ClaimedStamp | undefined> {
+    this.#noteRows();
     const { place, claim } = await this.#end({}, (operation, open, lock) => {
-      const promised = { id: open.id, decider, coordinator: this.#coordinator, lock };
+      const { id, rows: footprint } = open;
+      const promised = { id, decider, coordinator: this.#coordinator, lock, footprint };
       const durable = this.#host.prepared.add(promised, operation);
       open.lock = undefined;
+      this.#unlock(open);
       return durable;
     });
     return place && claim > stampClaims.none ? { bytes: place.stamp, claim } : undefined;
@@ -290,15 +311,20 @@ export class Branch {
 
   async commit(request: CommitRequest): Promise<Committed> {
     const { token, among } = request;
-    const { shard, locks, links, decisions } = this.#host;
+    const { shard, locks, held, links, decisions } = this.#host;
+    this.#noteRows();
     const { open, transaction } = this.#ending();
     const { results } = this;
     const isAlone = among === undefined && open.lock === undefined;
-    if (isAlone && (transaction.hasWrites || open.doubts?.concern(transaction) !== true)) {
+    const isInDoubt = (): boolean => open.doubts?.concern(transaction, open.rows) === true;
+    if (isAlone && (transaction.hasWrites || !isInDoubt())) {
       // What it has read must not be prepared, which nothing ever is on the meta shard.
       if (transaction.hasWrites && links.own !== META) {
         const needed = footprintOf(transaction);
-        transaction.checkAtCommit(() => locks.require(needed));
+        transaction.checkAtCommit(() => {
+          locks.require(needed);
+          held.require(open.rows);
+        });
       }
       const committed = this.session.commit(transaction, token);
       return { place: await committed.finally(() => this.#close(open)), results };
@@ -339,6 +365,7 @@ export class Branch {
       const lock = (open.lock ??= locks.take(needed));
       if (!covers(lock, needed)) throw voided("its namespace was changed meanwhile");
       await lock.granted;
+      if (!open.rows.isEmpty) await this.#claim(open, open.rows);
       const waitsForRoom = transaction.hasWrites && !transaction.holdsWrites;
       if (waitsForRoom) await shard.room();
       this.#stillOpen(open);
@@ -358,6 +385,22 @@ export class Branch {
     } finally {
       if (this.#open === open) this.rollback();
     }
+  }
+
+  /** Nothing is ever prepared on the meta shard, so its rows are always free. */
+  #noteRows(): void {
+    if (this.#host.links.own === META) return;
+    const { open, transaction } = this.#ending();
+    const { reading, writing } = open.rows;
+    transaction.showRows(reading, writing);
+    if (open.claimsAll === true) reading.deleteRange(allDocumentRows.start, allDocumentRows.end);
+  }
+
+  async #claim(open: Open, footprint: Footprint): Promise<void> {
+    this.#stillOpen(open);
+    open.claim ??= this.#host.held.claim(footprint);
+    await open.claim.granted;
+    this.#stillOpen(open);
   }
 
   #ending(): { readonly open: Open; readonly transaction: InteractiveTransaction } {
@@ -419,7 +462,8 @@ export class Branch {
   #unlock(open: Open): void {
     open.timer?.cancel();
     open.lock?.release();
-    open.lock = undefined;
+    open.claim?.release();
+    open.lock = open.claim = undefined;
   }
 
   #close(open: Open): void {

@@ -7,8 +7,8 @@
  *      transaction is committed, whatever process ends.
  *   3. The others *finish*. The client is answered then.
  *
- * The coordinator stores nothing: a shard that does not hear from it asks the decider. Only keys
- * and ordered maps are ever prepared: everything else is on the meta shard, which is the lowest.
+ * The coordinator stores nothing: a shard that does not hear from it asks the decider. Points
+ * and namespaces are never prepared: they are written on the meta shard, which is the lowest.
  *
  * A transaction that has used one shard commits there as if there were no others. One that only
  * reads is checked on each.
@@ -67,6 +67,8 @@ export interface LockOptions extends Pick<BeginRequest, "purpose"> {
   readonly map: Placement;
   /** All other writes to the meta shard wait, as for BEGIN EXCLUSIVE. */
   readonly holdsMeta?: boolean;
+  /** The shards on which it uses documents or events. They must have locks, if only empty ones. */
+  readonly claimed?: readonly number[];
 }
 
 interface Open {
@@ -215,7 +217,7 @@ export class Coordinator implements Transactions {
    */
   async lock(
     locks: ReadonlyMap<number, LockRequest>,
-    { map, purpose, holdsMeta = false }: LockOptions,
+    { map, purpose, holdsMeta = false, claimed = [] }: LockOptions,
   ): Promise<boolean> {
     const open = this.#start(map, true);
     open.hasWriteLocks = [...locks.values()].some(({ isWrite }) => isWrite);
@@ -224,8 +226,9 @@ export class Coordinator implements Transactions {
     await this.#orRollBack(open, async () => {
       for (const shard of shards) await this.#host.links.whenUp(shard);
       for (const shard of shards) {
+        const claimsAll = shard !== META && claimed.includes(shard);
         const how = { lock: locks.get(shard), purpose, isExclusive: holdsMeta && shard === META };
-        hasChanged ||= await this.#beginOn(open, shard, how);
+        hasChanged ||= await this.#beginOn(open, shard, { ...how, claimsAll });
         if (hasChanged) return;
         open.used.add(shard);
       }

@@ -4,7 +4,9 @@
  * if it has used no other shard.
  */
 import type { InteractiveTransaction } from "../../shard/interactive.ts";
-import type { Shard } from "../../shard/shard.ts";
+import type { Footprint } from "../../shard/turns.ts";
+import type { OwnShard } from "../links/own-shard.ts";
+import { conflicts } from "./held-rows.ts";
 import type { LockRequest } from "./key-locks.ts";
 import { footprintOf } from "./lock-names.ts";
 import type { Prepared } from "./prepared.ts";
@@ -13,10 +15,12 @@ import type { Prepared } from "./prepared.ts";
 export class Doubts {
   readonly #prepared: Prepared;
   readonly #locks: readonly LockRequest[];
+  readonly #held: readonly Footprint[];
   readonly #preparedCount: number;
   readonly #index: number;
 
-  constructor(shard: Shard, prepared: Prepared) {
+  constructor({ shard, held }: Pick<OwnShard, "shard" | "held">, prepared: Prepared) {
+    this.#held = held.footprints;
     this.#prepared = prepared;
     this.#locks = prepared.writeLocks;
     this.#preparedCount = prepared.count;
@@ -24,10 +28,11 @@ export class Doubts {
   }
 
   /** Whether it may have read what was prepared. */
-  concern(transaction: InteractiveTransaction): boolean {
+  concern(transaction: InteractiveTransaction, rows: Footprint): boolean {
     // One that has waited for its turn, or is long, has a newer snapshot than these locks.
     const hasMovedOn = transaction.readVersion > this.#index;
     if (hasMovedOn && this.#prepared.count > this.#preparedCount) return true;
+    if (this.#held.some((each) => conflicts(each, rows))) return true;
     if (this.#locks.length === 0) return false;
     const { names } = footprintOf(transaction);
     if (names === undefined) return true;

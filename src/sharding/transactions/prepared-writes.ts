@@ -1,8 +1,9 @@
 /**
  * What a transaction will write on a shard once another has decided for it, as the value of a row.
  *
- * Its keys and entries stay locked until then, so its mutations are right whenever they are
- * applied. Only the counts of keys change meanwhile; of these the difference is kept.
+ * Its keys, entries and documents stay locked until then, so its mutations are right whenever they
+ * are applied. Only the counts of keys and documents change meanwhile; of these the difference is
+ * kept. Anything else is a call that runs at that time.
  */
 import { asBuffer } from "../../base/as-buffer.ts";
 import type { ShardTimeMs } from "../../base/ids.ts";
@@ -10,6 +11,8 @@ import type { Key } from "../../base/key.ts";
 import { readKeyU32 } from "../../base/key.ts";
 import { MutationArena } from "../../log/mutation-arena.ts";
 import { decodeMutations } from "../../log/mutation-codec.ts";
+import { addFigures, figuresOf } from "../../models/documents/figures.ts";
+import { bucketOfFigures, figuresKey } from "../../models/documents/rows.ts";
 import { readJson } from "../../models/events/topics/rows.ts";
 import { addToCount, countsOf } from "../../models/keys/keys.ts";
 import type { KeyWatcher } from "../../models/keys/keys.ts";
@@ -18,10 +21,13 @@ import { Operation } from "../../shard/operation.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import type { LockRequest } from "./key-locks.ts";
+import type { RowFootprint, StoredFootprint } from "./row-footprint.ts";
 
 const LENGTH_BYTES = 4;
 
 type CountChange = readonly [namespaceId: number, keys: number, timed: number];
+type FiguresChange = readonly [bucketId: number, documents: number, bytes: number];
+type Call = readonly [kind: string, argument: Uint8Array];
 
 export interface PreparedHead {
   /** The shard that decides. */
@@ -29,11 +35,24 @@ export interface PreparedHead {
   readonly lock: LockRequest;
   /** Absent: all keys are locked, and the mutations have the counts. */
   readonly counts?: readonly CountChange[];
+  readonly held?: StoredFootprint;
+  readonly figures?: readonly FiguresChange[];
+  /** Their arguments are between the head and the mutations. */
+  readonly calls?: readonly (readonly [kind: string, bytes: number])[];
+}
+
+class TrialOperation extends Operation {
+  readonly calls: Call[] = [];
+
+  atFinish(kind: string, argument: Uint8Array): void {
+    this.calls.push([kind, argument]);
+    this.onUndone(() => this.calls.pop());
+  }
 }
 
 /** An operation that has run on the side: nothing of it is in the shard. */
 export interface Trial {
-  readonly operation: Operation;
+  readonly operation: TrialOperation;
   readonly mutations: readonly Uint8Array[];
 }
 
@@ -48,7 +67,7 @@ export class Trials {
 
   run(now: ShardTimeMs, view: ReadView, run: (tx: Operation) => void): Trial {
     const arena = this.#arena;
-    const operation = new Operation(view, Number.POSITIVE_INFINITY, this.#stamp);
+    const operation = new TrialOperation(view, Number.POSITIVE_INFINITY, this.#stamp);
     operation.begin(arena, now);
     try {
       run(operation);
@@ -64,16 +83,37 @@ function noStamp(): never {
   throw new RangeError("Keys have no stamps");
 }
 
-export function encodePrepared(about: PreparedHead, trial: Trial, tip: ReadView): Buffer {
+type About = Pick<PreparedHead, "decider" | "lock"> & { readonly footprint?: RowFootprint };
+
+export function encodePrepared(about: About, trial: Trial, tip: ReadView): Buffer {
   const {
     decider,
     lock: { names, isWrite },
   } = about;
   const counts = names && countChanges(trial.operation, tip);
-  const head = Buffer.from(JSON.stringify({ decider, lock: { names, isWrite }, counts }));
+  const { calls } = trial.operation;
+  const held = about.footprint?.isEmpty === false ? about.footprint : undefined;
+  const further = {
+    ...(held && { held, figures: figuresChanges(trial.operation, tip) }),
+    ...(calls.length > 0 && { calls: calls.map(([kind, { length }]) => [kind, length]) }),
+  };
+  const lock = { names, isWrite };
+  const head = Buffer.from(JSON.stringify({ decider, lock, counts, ...further }));
   const length = Buffer.allocUnsafe(LENGTH_BYTES);
   length.writeUInt32LE(head.length);
-  return Buffer.concat([length, head, ...trial.mutations]);
+  return Buffer.concat([length, head, ...calls.map(([, bytes]) => bytes), ...trial.mutations]);
+}
+
+function figuresChanges(operation: Operation, tip: ReadView): FiguresChange[] {
+  const ids = new Set<number | undefined>();
+  const put = (row: Key): void => void ids.add(bucketOfFigures(row));
+  operation.peek({ put, delete: () => {}, deleteRange: () => {} });
+  return [...ids].flatMap((id) => {
+    // A bucket that was dropped has no figures.
+    if (id === undefined || operation.get(figuresKey(id)) === undefined) return [];
+    const [before, after] = [figuresOf(tip, id), figuresOf(operation, id)];
+    return [[id, after.documents - before.documents, after.bytes - before.bytes]];
+  });
 }
 
 function countChanges(operation: Operation, tip: ReadView): CountChange[] {
@@ -92,9 +132,11 @@ export function preparedHead(row: Uint8Array): PreparedHead {
 }
 
 export function applyPrepared(tx: Transaction, row: Uint8Array, watcher: KeyWatcher): void {
-  const { counts } = preparedHead(row);
-  decodeMutations(row.subarray(headEnd(row)), {
+  const { counts, figures = [], calls = [] } = preparedHead(row);
+  const mutationsAt = calls.reduce((at, [, bytes]) => at + bytes, headEnd(row));
+  decodeMutations(row.subarray(mutationsAt), {
     put: (key, value) => {
+      if (bucketOfFigures(key) !== undefined) return;
       if (counts !== undefined && key.startsWith(countPrefix)) return;
       tx.put(key, value);
       if (!key.startsWith(expiryPrefix)) return;
@@ -104,6 +146,14 @@ export function applyPrepared(tx: Transaction, row: Uint8Array, watcher: KeyWatc
     deleteRange: (start, end) => tx.deleteRange(start, end),
   });
   for (const [id, keys, timed] of counts ?? []) addToCount(tx, new Keyspace(id), { keys, timed });
+  for (const [id, documents, bytes] of figures) addFigures(tx, id, { documents, bytes });
+}
+
+/** The calls of Transaction.atFinish(), in their order. */
+export function preparedCalls(row: Uint8Array): (readonly [kind: string, argument: Buffer])[] {
+  const { calls = [] } = preparedHead(row);
+  let at = headEnd(row);
+  return calls.map(([kind, bytes]) => [kind, Buffer.from(row.subarray(at, (at += bytes)))]);
 }
 
 function headEnd(row: Uint8Array): number {

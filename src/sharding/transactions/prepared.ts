@@ -10,12 +10,16 @@
 import { assert, must } from "../../base/assert.ts";
 import type { Timer } from "../../ports/clock.ts";
 import type { Operation } from "../../shard/operation.ts";
+import type { Finishers } from "../../shard/spread.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { Decisions } from "./decisions.ts";
+import type { Hold } from "./held-rows.ts";
 import type { KeyLock } from "./key-locks.ts";
 import { retryUntilDone, withoutQuotas } from "../links/own-shard.ts";
 import type { OwnShard } from "../links/own-shard.ts";
 import { applyPrepared, encodePrepared, preparedHead, Trials } from "./prepared-writes.ts";
+import { preparedCalls } from "./prepared-writes.ts";
+import { RowFootprint } from "./row-footprint.ts";
 import { preparedKind, rowsOf } from "../../engine/layout/rows.ts";
 
 const PATIENCE_MS = 5_000;
@@ -27,11 +31,21 @@ export interface Promised {
   readonly coordinator: number | undefined;
   /** Granted; released here from now on. */
   readonly lock: KeyLock;
+  /** Free now; held from now on. */
+  readonly footprint: RowFootprint;
+}
+
+/** What the models add to the mutations of a prepared transaction. */
+export interface PreparedModels {
+  readonly finishers: Finishers;
+  /** Called instead of the hooks that were lost in a restart, if it held rows. */
+  readonly onRecovered: () => void;
 }
 
 interface Entry extends Promised {
   /** Notifications of its changes. They are lost with the process, as those of any write are. */
   readonly hooks: readonly (() => void)[];
+  readonly hold: Hold | undefined;
   readonly timer: Timer;
   /** Of the namespaces, when quotas counted it. */
   readonly version: number;
@@ -44,17 +58,20 @@ interface Entry extends Promised {
 export class Prepared {
   /** How many there have been in this process. */
   count = 0;
+  readonly finishers: Finishers;
   readonly #own: OwnShard;
   readonly #decisions: Decisions;
   readonly #entries = new Map<string, Entry>();
   readonly #trials = new Trials(() => this.#own.shard.stamps.next());
 
-  constructor(own: OwnShard, decisions: Decisions) {
+  constructor(own: OwnShard, decisions: Decisions, { finishers, onRecovered }: PreparedModels) {
+    this.finishers = { ...finishers };
     this.#own = own;
     this.#decisions = decisions;
     for (const [id, row] of rowsOf(own.shard.tip, preparedKind)) {
-      const { decider, lock } = preparedHead(row);
-      this.#remember({ id, decider, coordinator: undefined, lock: own.locks.take(lock) }, []);
+      const { decider, lock, held } = preparedHead(row);
+      const locked = { lock: own.locks.take(lock), footprint: new RowFootprint(held) };
+      this.#remember({ id, decider, coordinator: undefined, ...locked }, held ? [onRecovered] : []);
     }
     own.links.onUp((shard) =>
       this.#resolveAll(({ decider, coordinator }) => {
@@ -80,6 +97,8 @@ export class Prepared {
     const { shard } = this.#own;
     assert(!this.#entries.has(promised.id), "A transaction must be prepared only once");
     const trial = this.#trials.run(shard.now, shard.tip, operation);
+    trial.operation.peek(promised.footprint.writing);
+    this.#own.held.require(promised.footprint);
     shard.guard?.(trial.operation);
     const row = encodePrepared(promised, trial, shard.tip);
     shard.run((tx) => {
@@ -138,15 +157,20 @@ export class Prepared {
   }
 
   async #finish(entry: Entry, isCommitted: boolean): Promise<void> {
-    const { shard, locks, keys, namespaces } = this.#own;
+    const { shard, locks, held, keys, namespaces } = this.#own;
     const key = preparedKind + entry.id;
     const finish = (tx: Transaction): void => {
       tx.useReserve();
-      if (isCommitted) applyPrepared(tx, must(tx.get(key)), keys);
-      if (isCommitted) for (const hook of entry.hooks) tx.onDurable(hook);
+      const row = isCommitted ? must(tx.get(key)) : undefined;
       tx.delete(key);
+      if (row === undefined) return;
+      applyPrepared(tx, row, keys);
+      for (const [kind, argument] of preparedCalls(row)) must(this.finishers[kind])(tx, argument);
+      for (const hook of entry.hooks) tx.onDurable(hook);
     };
-    withoutQuotas(shard, () => locks.as(entry.lock, () => shard.run(finish)));
+    withoutQuotas(shard, () => {
+      locks.as(entry.lock, () => held.unchecked(() => shard.run(finish)));
+    });
     // They have measured again since, without its rows.
     if (namespaces.version !== entry.version) namespaces.touch();
     await shard.tipDurable();
@@ -157,16 +181,18 @@ export class Prepared {
     const timer = this.#own.clock.after(PATIENCE_MS, () => this.resolve(promised.id));
     const { version } = this.#own.namespaces;
     const state = { isAsking: false, isCommitted: undefined, finishing: undefined };
-    const entry = { ...promised, ...state, hooks, timer, version };
+    const hold = promised.footprint.isEmpty ? undefined : this.#own.held.hold(promised.footprint);
+    const entry = { ...promised, ...state, hooks, hold, timer, version };
     this.#entries.set(promised.id, entry);
     this.count++;
     return entry;
   }
 
-  #forget({ id, timer, lock }: Entry): void {
+  #forget({ id, timer, lock, hold }: Entry): void {
     timer.cancel();
     this.#entries.delete(id);
     lock.release();
+    hold?.release();
   }
 
   #resolveAll(isMeant: (entry: Entry) => boolean): void {

@@ -1,0 +1,156 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import type { TestContext } from "node:test";
+import { allOf, documentOf, encoded } from "../../../test/support/documents-fixture.ts";
+import { SimulatedShards } from "../../../test/support/simulated-shards.ts";
+import { must } from "../../base/assert.ts";
+import { isCronosError } from "../../base/errors.ts";
+import { seeds } from "../../../test/support/torture.ts";
+
+type Fields = Record<string, unknown>;
+const bucket = "accounts";
+
+/** The shard's own bucket, without any routing. */
+function on(all: SimulatedShards, shard: number, session = all.engine(shard).openSession()) {
+  const { documents } = all.engine(shard);
+  const settled = async <T>(result: T) => (await result, await session.settled(), result);
+  return {
+    documents,
+    session,
+    insert: (...rows: Fields[]) => {
+      return settled(documents.insert(session, { bucket, documents: rows.map(encoded) }));
+    },
+    add: (_id: number, n: number) => {
+      const [filter, update] = [documentOf({ _id }), documentOf({ $inc: { n } })];
+      return settled(documents.update(session, { bucket, filter, update, isMulti: false }));
+    },
+    find: async (fields: Fields = {}) => {
+      return allOf(await documents.find(session, { bucket, filter: documentOf(fields) }));
+    },
+  };
+}
+
+async function start(t: TestContext, plan: { seed?: number; delayMsMax?: number } = {}) {
+  const all = await SimulatedShards.start(t, { count: 3, ...plan });
+  for (const shard of [1, 2]) {
+    const { documents, session, insert } = on(all, shard);
+    const index = { key: documentOf({ name: 1 }), isUnique: true };
+    await all.until(Promise.resolve(documents.createIndexes(session, bucket, [index])));
+    await all.until(insert(...[1, 2, 3].map((_id) => ({ _id, name: `n${_id}`, n: 0 }))));
+  }
+  return all;
+}
+
+async function begin(all: SimulatedShards) {
+  const coordinator = all.shards(0).coordinate(all.engine(0).openSession());
+  await coordinator.begin();
+  const at = (shard: number, isWrite = true) => {
+    coordinator.use(shard, isWrite);
+    return on(all, shard, must(all.shards(shard).branches.find(0, coordinator.client)).session);
+  };
+  return { at, commit: () => coordinator.end().finally(() => coordinator.close()) };
+}
+
+/** Shard 2 has prepared; shard 1, which decides, is paused before it can. */
+async function inDoubt(all: SimulatedShards) {
+  const { at, commit } = await all.until(begin(all));
+  await at(1).add(1, -5);
+  await at(2).add(1, 5);
+  await at(2).find({ _id: 2 });
+  await at(2).insert({ _id: 4, name: "new" });
+  all.lives[1]?.clock.pause();
+  const committed = commit().then(() => true, () => false);
+  await all.settle();
+  return { committed };
+}
+
+for (const isRestarted of [false, true]) {
+  test(`a prepared transaction holds only its documents; restart: ${isRestarted}`, async (t) => {
+    const all = await start(t);
+    const feed = on(all, 2).documents.watch(on(all, 2).session, { bucket });
+    const after = feed.token;
+    feed.close();
+    await all.settle();
+    const { committed } = await inDoubt(all);
+    if (isRestarted) await all.restart(2, "power loss");
+    await all.until(on(all, 2).add(3, 1));
+    await all.until(on(all, 2).insert({ _id: 5, name: "other" }));
+    const duplicate = on(all, 2).insert({ _id: 6, name: "new" });
+    const waiting = [on(all, 2).add(1, 1), on(all, 2).add(2, 1), duplicate];
+    for (const write of waiting) assert.ok(await all.waits(write));
+    all.lives[1]?.clock.resume();
+    await all.until(Promise.all([committed, ...waiting]));
+    assert.match(String((await duplicate).failed[0]?.error), /duplicate key/);
+    const { documents, session, find } = on(all, 2);
+    assert.deepEqual(await find({ name: "n1" }), [{ _id: 1, name: "n1", n: 6 }]);
+    assert.equal(documents.stats(session, bucket).documents, 5);
+    const changes = await all.until(documents.watch(session, { bucket, after }).next(100, 0));
+    assert.deepEqual(changes.map(({ id }) => id), [3, 5, 1, 4, 1, 2]);
+  });
+}
+
+test("an aborted transaction leaves no documents, counts or locks", async (t) => {
+  const all = await start(t);
+  const { committed } = await inDoubt(all);
+  await all.restart(1, "power loss");
+  assert.equal(await committed, false);
+  const { documents, session, insert, find } = on(all, 2);
+  assert.equal((await all.until(insert({ _id: 6, name: "new" }))).inserted, 1);
+  assert.deepEqual(await find({ n: 5 }), []);
+  assert.equal(documents.stats(session, bucket).documents, 4);
+});
+
+test("a feed that starts in the past has the unwatched writes of a prepared one", async (t) => {
+  const all = await start(t);
+  await all.time.advance(10);
+  const from = all.time.now();
+  const { committed } = await inDoubt(all);
+  all.lives[1]?.clock.resume();
+  assert.ok(await all.until(committed));
+  const { documents, session } = on(all, 2);
+  const changes = await all.until(documents.watch(session, { bucket, from }).next(100, 100));
+  assert.deepEqual(changes.map(({ kind, id }) => [kind, id]), [["update", 1], ["insert", 4]]);
+});
+
+test("a transaction that has read held documents conflicts when they change", async (t) => {
+  const all = await start(t);
+  const reader = await all.until(begin(all));
+  await inDoubt(all);
+  await reader.at(2).find({ _id: 1 });
+  await reader.at(2).add(3, 1);
+  const committed = reader.commit();
+  assert.ok(await all.waits(committed));
+  all.lives[1]?.clock.resume();
+  await assert.rejects(all.until(committed), { code: "CONFLICT" });
+});
+
+test("a write waits for an undecided transaction for a limited time", async (t) => {
+  const all = await start(t);
+  await inDoubt(all);
+  await assert.rejects(all.until(on(all, 2).add(1, 1), 500), /locked by a cross-shard/);
+});
+
+for (const seed of seeds(2)) {
+  test(`transfers between shards keep their sum for every reader, seed ${seed}`, async (t) => {
+    const all = await start(t, { seed, delayMsMax: 3 });
+    const sumOf = (rows: readonly unknown[]) => {
+      return (rows as { n: number }[]).reduce((sum, { n }) => sum + n, 0);
+    };
+    const client = async (isReader: boolean): Promise<void> => {
+      for (let done = 0; done < 10; ) {
+        const { at, commit } = await begin(all);
+        let sum = 0;
+        for (const [shard, n] of [[1, -1], [2, 1]] as const) {
+          if (isReader) sum += sumOf(await at(shard, false).find());
+          else await at(shard).add(1 + all.random.below(3), n);
+        }
+        const error = await commit().then(() => undefined, (thrown: unknown) => thrown);
+        if (isCronosError(error, "CONFLICT")) continue;
+        assert.deepEqual([error, sum], [undefined, 0]);
+        done++;
+      }
+    };
+    await all.until(Promise.all([false, false, false, true, true].map(client)));
+    assert.deepEqual([sumOf(await on(all, 1).find()), sumOf(await on(all, 2).find())], [-30, 30]);
+  });
+}

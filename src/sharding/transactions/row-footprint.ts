@@ -1,0 +1,53 @@
+/** The rows of documents that an operation or a transaction uses: see held-rows.ts. */
+import type { Key } from "../../base/key.ts";
+import { bucketOfFigures, documentsHead } from "../../models/documents/rows.ts";
+import { documentsPrefix, rangeOf } from "../../models/documents/rows.ts";
+import { Area } from "../../shard/turns.ts";
+import type { Footprint, StoredArea } from "../../shard/turns.ts";
+import type { WriteSink } from "../../shard/write-overlay.ts";
+
+export const allDocumentRows = rangeOf(documentsPrefix);
+
+export interface StoredFootprint {
+  readonly reads: StoredArea;
+  readonly writes: StoredArea;
+}
+
+export class RowFootprint implements Footprint {
+  readonly reads: Area;
+  readonly writes: Area;
+
+  constructor(stored?: StoredFootprint) {
+    this.reads = new Area(stored?.reads);
+    this.writes = new Area(stored?.writes);
+  }
+
+  get isEmpty(): boolean {
+    return this.reads.isEmpty && this.writes.isEmpty;
+  }
+
+  /** Adds the rows that it is shown. The figures of a bucket depend on all its documents. */
+  get reading(): WriteSink {
+    return documentRows(this.reads, (bucketId) => {
+      const { start, end } = rangeOf(documentsHead(bucketId));
+      this.reads.deleteRange(start, end);
+    });
+  }
+
+  /** Changes of figures are sums, so their order does not matter. */
+  get writing(): WriteSink {
+    return documentRows(this.writes, () => {});
+  }
+}
+
+function documentRows(area: Area, onFigures: (bucketId: number) => void): WriteSink {
+  const add = (row: Key): void => {
+    const bucketId = bucketOfFigures(row);
+    if (bucketId !== undefined) onFigures(bucketId);
+    else if (row.startsWith(documentsPrefix)) area.put(row);
+  };
+  const deleteRange = (start: Key, end: Key | undefined): void => {
+    if (start.startsWith(documentsPrefix)) area.deleteRange(start, end);
+  };
+  return { put: add, delete: add, deleteRange };
+}
