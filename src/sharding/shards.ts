@@ -52,6 +52,7 @@ import { routedKeys } from "./keys/routed-keys.ts";
 import type { WithCoordinator } from "./keys/routed-keys.ts";
 import { routedZMap } from "./keys/routed-zmap.ts";
 import { SpreadWaits } from "./keys/spread-waits.ts";
+import { LoadBalancer } from "./placement/load-balancer.ts";
 import { Routes } from "./placement/routes.ts";
 import { mapKey, placementIn } from "../engine/layout/rows.ts";
 import { ShardHealth } from "./links/shard-health.ts";
@@ -127,6 +128,7 @@ export class Shards implements OtherShards {
   readonly health: ShardHealth;
   /** Of use on the meta shard. */
   readonly balancer: Balancer;
+  readonly loadBalancer: LoadBalancer;
   readonly readBack: ReadBack;
   readonly #own: OwnShard;
   readonly #host: CoordinatorHost;
@@ -161,7 +163,8 @@ export class Shards implements OtherShards {
     const checkCurrent = (): void => {
       if (this.behind !== undefined) throw this.behind;
     };
-    const ofTopics = { ...engine.shardParts.topics, random, owners, checkCurrent };
+    const loadBalancer = (this.loadBalancer = new LoadBalancer({ clock, links, owners }));
+    const ofTopics = { ...engine.shardParts.topics, random, owners, checkCurrent, loadBalancer };
     const topics = new SpreadTopics({ ...own, ...ofTopics });
     const points = new PointMover(shard, series.models);
     this.balancer = new Balancer(own, { keys: mover, maps, points, topics: topics.placer });
@@ -290,6 +293,7 @@ export class Shards implements OtherShards {
   close(): void {
     this.health.close();
     this.#own.held.close();
+    this.loadBalancer.close();
     this.topics.close();
     this.links.close();
   }

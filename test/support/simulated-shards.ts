@@ -10,6 +10,7 @@ import type { Engine } from "../../src/engine/engine.ts";
 import { openDirectory } from "../../src/engine/open/open.ts";
 import type { SendPoints } from "../../src/engine/series/standing/subscription-sender.ts";
 import type { EngineSettings } from "../../src/engine/common/settings.ts";
+import type { BalancerMode } from "../../src/sharding/placement/load-balancer.ts";
 import type { Shards } from "../../src/sharding/shards.ts";
 import { countAllKeys } from "../../src/models/keys/keys.ts";
 import { SeededRandom } from "../../src/ports/seeded-random.ts";
@@ -38,6 +39,8 @@ export interface ShardsPlan {
   readonly count: number;
   /** Shards that have slots at first. Default: all. */
   readonly spread?: number;
+  /** Default: "on". */
+  readonly balancer?: BalancerMode;
   readonly seed?: number;
   /** Of the network. With 0 no time has to pass for an answer. */
   readonly delayMsMax?: number;
@@ -171,6 +174,7 @@ export class SimulatedShards {
     const address = { host: "127.0.0.1", port: SHARED_PORT + 1 + own };
     limits.start();
     const { routing, shards } = await serveShard(engine, { links, resp, address });
+    shards.loadBalancer.mode = () => this.#plan.balancer ?? "on";
     await listenResp({ ...resp, ...address, port: SHARED_PORT, routing, table: commandTable });
     Object.assign(life, { engine, shards, routing });
   }

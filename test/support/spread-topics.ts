@@ -45,7 +45,7 @@ export class TopicShards {
   }
 
   static async start(t: TestContext, plan: Partial<ShardsPlan> = {}): Promise<TopicShards> {
-    return new TopicShards(await SimulatedShards.start(t, { count: 3, ...plan }));
+    return new TopicShards(await SimulatedShards.start(t, { count: 3, balancer: "off", ...plan }));
   }
 
   get events(): ScopedEvents {

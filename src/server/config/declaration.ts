@@ -17,9 +17,8 @@ import { parsePrefix } from "./path-prefix.ts";
 import { duration, flag, integer, oneOf, parsed, path, size } from "./setting-checks.ts";
 import { formatDuration, formatSize } from "./units.ts";
 import { defaultDeadlines } from "../../cluster/deadlines.ts";
-import { SHARDS_MAX } from "../../cluster/slot-map.ts";
 import { mongoIsolations } from "../../protocols/mongo/sessions/isolation.ts";
-import { parseProcesses, parseShardPorts } from "./shard-settings.ts";
+import { shardSettings } from "./shard-settings.ts";
 
 export interface Setting {
   /** The name of the value in help texts. */
@@ -230,18 +229,7 @@ export const declaration = {
     help: "Address of RESP for operators: KR.ADMIN, INFO, CONFIG, ACL and others, no data",
     check: address,
   },
-  processes: {
-    form: "count",
-    default: "last",
-    help: "Number of shards, one process each; auto: one per core; last: unchanged, at first 1",
-    check: parsed(parseProcesses, `a number from 1 to ${SHARDS_MAX}, auto or last`),
-  },
-  "shard-ports": {
-    form: "port",
-    default: "auto",
-    help: "First of the shards' ports for Redis Cluster clients; auto: the RESP port plus 1",
-    check: parsed(parseShardPorts, "a port, auto or off"),
-  },
+  ...shardSettings,
   cluster: {
     form: "servers",
     default: "off",

@@ -56,6 +56,7 @@ export interface ServerConfig extends Readonly<Partial<Record<ListenerName, List
   readonly webhookHosts: readonly AllowedHost[];
   /** Absent: the server makes no backups by itself. */
   readonly backups?: BackupSchedule;
+  readonly balancer: SettingValues["balancer"];
   readonly processes: Processes;
   readonly shardPorts: ShardPorts;
   /** Absent: the database stands alone. */
@@ -165,6 +166,7 @@ export function serverConfig(values: SettingValues): ServerConfig {
     webhookHosts: values["webhook-hosts"],
     ...backupSchedule(values),
     processes: values.processes,
+    balancer: values.balancer,
     shardPorts: values["shard-ports"],
     ...clusterConfig(values),
     isDetached: values.detach,

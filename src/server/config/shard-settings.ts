@@ -1,10 +1,34 @@
-/** The values of the settings about several shards. */
+/** The settings about several shards: a part of declaration.ts. */
 import { SHARDS_MAX } from "../../cluster/slot-map.ts";
+import { balancerModes } from "../../sharding/placement/load-balancer.ts";
+import { oneOf, parsed } from "./setting-checks.ts";
 
 export type Processes = number | "auto" | "last";
 export type ShardPorts = number | "auto" | "off";
 
 const PORT_MAX = 65_535;
+
+export const shardSettings = {
+  processes: {
+    form: "count",
+    default: "last",
+    help: "Number of shards, one process each; auto: one per core; last: unchanged, at first 1",
+    check: parsed(parseProcesses, `a number from 1 to ${SHARDS_MAX}, auto or last`),
+  },
+  "shard-ports": {
+    form: "port",
+    default: "auto",
+    help: "First of the shards' ports for Redis Cluster clients; auto: the RESP port plus 1",
+    check: parsed(parseShardPorts, "a port, auto or off"),
+  },
+  balancer: {
+    form: "mode",
+    default: "on",
+    help: "Automatic placement on shards: on, new (places new data, moves nothing later) or off",
+    check: oneOf(balancerModes),
+    reload: "yes",
+  },
+} as const;
 
 export function parseProcesses(text: string): Processes | undefined {
   const word = text.trim().toLowerCase();

@@ -184,6 +184,7 @@ export class ShardProcess {
     const { shards, reports } = served;
     reports.sendTo(context);
     context.metrics.observeShards(() => shards.report());
+    shards.loadBalancer.mode = () => context.configNow().balancer;
     shards.topics.onMoved = (moved) => context.log.info(moved, "Topic has moved");
     await this.#planner.lead(engine, shards);
     const control = new ShardControl({

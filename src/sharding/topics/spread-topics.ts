@@ -18,13 +18,16 @@ import { TopicCounts } from "./topic-counts.ts";
 import { TopicLoads } from "./topic-loads.ts";
 import { TopicMover } from "./topic-mover.ts";
 import type { TopicParts } from "./topic-parts.ts";
-import { byShard, placeOf } from "./topic-place.ts";
+import { placeOf } from "./topic-place.ts";
 import { TopicPlacer } from "./topic-placer.ts";
 import type { PlacerParts } from "./topic-placer.ts";
 import { TopicRoutes } from "./topic-routes.ts";
 
+type SpreadParts = TopicParts &
+  Pick<PlacerParts, "owners" | "loadBalancer"> &
+  Pick<DirectParts, "checkCurrent">;
+
 export class SpreadTopics {
-  /** To be shown each operation of the shard. */
   /** On the meta shard all calls reach their topics; on others those of DirectEvents. */
   readonly events: ScopedEvents;
   /** On the meta shard. */
@@ -34,7 +37,7 @@ export class SpreadTopics {
   readonly #parts: TopicParts;
   readonly #routes: TopicRoutes;
 
-  constructor(parts: TopicParts & Pick<PlacerParts, "owners"> & Pick<DirectParts, "checkCurrent">) {
+  constructor(parts: SpreadParts) {
     const [routes, calls] = [new TopicRoutes(parts), new TopicCalls(parts)];
     const [copies, streams] = [new TopicCopies(parts), new HostedStreams(parts)];
     const [loads, reads] = [new TopicLoads(parts), offerReads(parts)];
@@ -83,9 +86,7 @@ export class SpreadTopics {
 
   /** On the meta shard. */
   countOn(shard: number): number {
-    const { placed } = this.#routes;
-    const own = byShard(placed.values()).get(shard)?.length ?? 0;
-    return shard === META ? this.#parts.events.scope.parts.topics.count - placed.size + own : own;
+    return this.placer?.countOn(shard) ?? 0;
   }
 
   /** Resolves when the calls are over that run now. */

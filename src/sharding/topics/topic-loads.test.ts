@@ -1,6 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { TopicShards } from "../../../test/support/spread-topics.ts";
+import { sleep } from "../../ports/sleep.ts";
+import { ROUND_MS } from "../placement/load-balancer.ts";
 import { KeptMetrics } from "./topic-loads.ts";
 
 test("KeptMetrics keeps those of events until they are taken, and lags in few classes", () => {
@@ -24,15 +26,14 @@ test("KeptMetrics keeps those of events until they are taken, and lags in few cl
 
 test("a topic too busy for one shard is divided, unless it has partition keys", async (t) => {
   const world = await TopicShards.start(t, { count: 2 });
+  for (const topic of ["keyed", "plain"]) await world.divide(topic, [0, 0, 0, 0]);
+  world.all.shards(0).loadBalancer.mode = () => "on";
   for (const [topic, meta] of [
     ["keyed", { partition_key: "k" }],
     ["plain", {}],
   ] as const) {
-    await world.done(world.events.configureTopic(topic, { partitions: 4 }));
-    for (let second = 0; second < 3; second++) {
-      await world.publish(topic, 6_000, { from: 6_000 * second, meta });
-      await world.pass(1_000);
-    }
+    for (const from of [0, 6_000]) await world.publish(topic, 6_000, { from, meta });
+    await world.all.until(sleep(world.all.time, ROUND_MS + 1_000), 20);
   }
   assert.deepEqual(
     [world.homesOf("keyed"), world.homesOf("plain")],

@@ -2,11 +2,12 @@
 import type { Service } from "../../cluster/links.ts";
 import { META } from "../../cluster/slot-map.ts";
 import type { EngineCounter, EngineMetrics, EngineTiming } from "../../engine/common/metrics.ts";
+import type { Timer } from "../../ports/clock.ts";
 import { within } from "../../ports/sleep.ts";
-import type { TopicRate } from "./next-move.ts";
 import { whyWhole } from "./topic-copies.ts";
 import type { TopicParts } from "./topic-parts.ts";
 
+const REPORT_MS = 1_000;
 const ANSWER_MS_MAX = 1_000;
 
 interface Kept {
@@ -35,8 +36,10 @@ export class KeptMetrics implements EngineMetrics {
   }
 }
 
-interface Published extends Omit<TopicRate, "rate"> {
+export interface Published {
+  readonly topicId: number;
   readonly events: number;
+  readonly isDivisible: boolean;
 }
 
 interface Calls {
@@ -47,12 +50,14 @@ interface Calls {
 export class TopicLoads {
   readonly #parts: TopicParts;
   readonly #service: Service<Calls>;
-  #readAt: number;
+  /** On the meta shard, by topic: what all shards have reported since take(). */
+  readonly #published = new Map<number, Published>();
+  #timer: Timer | undefined;
 
   constructor(parts: TopicParts) {
     const { model, links, metrics } = parts;
     this.#parts = parts;
-    this.#readAt = parts.clock.monotonic();
+    if (links.own === META) this.#collectLater();
     let published = new Map<number, number>();
     model.onPublished = (topicId, events) => add(published, topicId, events);
     this.#service = links.offer<Calls>("topic loads", {
@@ -72,23 +77,29 @@ export class TopicLoads {
     });
   }
 
-  /** On the meta shard: the rates since the last call. The shards' metrics are added to its own. */
-  async read(): Promise<TopicRate[]> {
-    const { clock, links } = this.#parts;
-    const seconds = Math.max(1, clock.monotonic() - this.#readAt) / 1_000;
-    this.#readAt = clock.monotonic();
-    const reports = [META, ...links.others].map((shard) => {
-      return within(clock, ANSWER_MS_MAX, this.#report(shard)).catch(() => undefined);
-    });
-    const rates = new Map<number, TopicRate>();
-    for (const { events, ...topic } of (await Promise.all(reports)).flatMap((each) => each ?? [])) {
-      const before = rates.get(topic.topicId)?.rate ?? 0;
-      rates.set(topic.topicId, { ...topic, rate: before + events / seconds });
-    }
-    return [...rates.values()];
+  /** On the meta shard: the topics that got events since the last call. */
+  take(): Published[] {
+    const published = [...this.#published.values()];
+    this.#published.clear();
+    return published;
   }
 
-  async #report(shard: number): Promise<readonly Published[]> {
+  close(): void {
+    this.#timer?.cancel();
+  }
+
+  #collectLater(): void {
+    const { clock, links } = this.#parts;
+    const collect = async (): Promise<void> => {
+      const reports = [META, ...links.others].map((shard) => this.#collect(shard));
+      await within(clock, ANSWER_MS_MAX, Promise.allSettled(reports));
+      if (!links.isClosed) this.#collectLater();
+    };
+    this.#timer = clock.after(REPORT_MS, () => void collect());
+  }
+
+  /** The shard's metrics are added to those of the meta shard. */
+  async #collect(shard: number): Promise<void> {
     const { metrics, events } = this.#parts;
     const { published, kept } = await this.#service.call(shard, "report");
     for (const [counter, by] of kept?.counts ?? []) metrics.count(counter, by);
@@ -96,7 +107,10 @@ export class TopicLoads {
       metrics.observe("fireLag", lagMs, count);
       events.scope.parts.options.fireLag.add(lagMs, count);
     }
-    return published;
+    for (const each of published) {
+      const before = this.#published.get(each.topicId)?.events ?? 0;
+      this.#published.set(each.topicId, { ...each, events: before + each.events });
+    }
   }
 }
 

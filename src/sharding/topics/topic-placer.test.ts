@@ -1,12 +1,14 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { TopicShards } from "../../../test/support/spread-topics.ts";
+import { sleep } from "../../ports/sleep.ts";
+import { ROUND_MS } from "../placement/load-balancer.ts";
 
 async function keepBusy(world: TopicShards, topics: readonly string[]): Promise<void> {
-  for (let second = 0; second < 4; second++) {
-    for (const topic of topics)
-      await world.publish(topic, 2_500, { from: second * 2_500, in: 1e7 });
-    await world.pass(1_000);
+  world.all.shards(0).loadBalancer.mode = () => "on";
+  for (let round = 0; round < 2; round++) {
+    for (const topic of topics) await world.publish(topic, 5_000, { from: round * 5_000, in: 1e7 });
+    await world.all.until(sleep(world.all.time, ROUND_MS + 1_000), 20);
   }
 }
 
@@ -17,7 +19,7 @@ test("busy topics go to the other shards, but not those that must stay", async (
     world.events.schedule({ topic: "runs", name: "s", cron: "0 0 1 1 *", payload: "x" }),
   );
   await world.publish("resp", 1);
-  await world.publish("quiet", 100);
+  for (const topic of ["a", "b", "quiet"]) await world.publish(topic, 1, { from: -1 });
   await world.done(client.call(["EVENT.PUBLISH", "resp", "r", "IN", "0", "x"]));
   await keepBusy(world, ["a", "b", "runs", "resp"]);
   const shards = ["a", "b", "runs", "resp", "quiet"].map((topic) => world.shardOf(topic));
@@ -56,6 +58,7 @@ test("a schedule, a binding, a quota or many writes over RESP bring a topic back
 
 test("a shard that is drained gives its topics away, at last to shard 0", async (t) => {
   const world = await TopicShards.start(t);
+  await world.create("other", 0);
   await world.create("t", 2);
   await world.publish("t", 3);
   await world.all.spreadOver(2);

@@ -1,7 +1,6 @@
 /**
- * On the meta shard: decides where topics are. All begin here. A busy one moves to the shard with
- * the least work, one that is too much for any is divided, and one that only the meta shard can
- * serve comes back.
+ * On the meta shard: moves topics for the balancer, for operators and for drains, and brings back
+ * a topic that only the meta shard can serve.
  */
 import { CronosError, toCronosError } from "../../base/errors.ts";
 import { keyU32 } from "../../base/key.ts";
@@ -10,47 +9,45 @@ import { META } from "../../cluster/slot-map.ts";
 import { prefixEnd, webhookPrefix } from "../../models/events/topics/rows.ts";
 import type { Topic } from "../../models/events/topics/topic.ts";
 import type { Timer } from "../../ports/clock.ts";
-import { nextMove } from "./next-move.ts";
-import type { TopicLoad, TopicRate } from "./next-move.ts";
+import type { LoadBalancer, UnitKind } from "../placement/load-balancer.ts";
+import type { Unit } from "../placement/next-move.ts";
 import type { TopicLoads } from "./topic-loads.ts";
 import type { TopicMover } from "./topic-mover.ts";
 import type { TopicParts } from "./topic-parts.ts";
-import { byShard, homesOf, partitionsOn, shardsOf } from "./topic-place.ts";
+import { homesOf, partitionsOn, shardsOf } from "./topic-place.ts";
 import type { TopicRoutes } from "./topic-routes.ts";
+import { topicUnits } from "./topic-units.ts";
 
 const LOOK_MS = 1_000;
 const RESP_WRITES_MAX = 50;
-/** How long a topic stays after a claim, after a move, and after a move that has failed. */
-const STAY_MS = { claimed: 3_600_000, moved: 600_000, failed: 60_000 } as const;
 
 export interface PlacerParts extends TopicParts {
   readonly routes: TopicRoutes;
   readonly mover: TopicMover;
   readonly loads: TopicLoads;
+  readonly loadBalancer: LoadBalancer;
   /** The shards that have slots, and are to keep some. */
   readonly owners: () => readonly number[];
 }
 
-export class TopicPlacer {
+export class TopicPlacer implements UnitKind {
   readonly #parts: PlacerParts;
-  /** By topic: until when, in monotonic ms. */
-  readonly #claimed = new Map<number, number>();
-  readonly #resting = new Map<number, number>();
+  /** Topics that the balancer leaves on the meta shard, because they would be claimed again. */
+  readonly #claimed = new Set<number>();
   /** Moves to the meta shard, by topic. */
   readonly #coming = new Map<number, Promise<void>>();
   /** Since the last look, by topic. */
   readonly #respWrites = new Map<number, number>();
-  #lastRates = new Map<number, number>();
   #timer: Timer;
   #asked = 0;
-  #isBalancing = false;
   /** Why the last move that an operator has asked for was not made. */
   problem: string | undefined;
 
   constructor(parts: PlacerParts) {
     const { model, clock } = parts;
     this.#parts = parts;
-    this.#timer = clock.after(LOOK_MS, () => void this.#look());
+    this.#timer = clock.after(LOOK_MS, () => this.#look());
+    parts.loadBalancer.register(this);
     model.consumers.claim = (topic) => this.claim(topic);
     model.catalog.onAway = (topic) => void this.claim(topic)?.catch(() => {});
   }
@@ -60,10 +57,10 @@ export class TopicPlacer {
     return this.#asked > 0;
   }
 
-  /** Keeps the topic on the meta shard for a while. What is returned resolves when it is here. */
+  /** Keeps the topic on the meta shard. What is returned resolves when it is here. */
   claim({ id, isWhole }: Topic): Promise<void> | undefined {
-    const { clock, routes } = this.#parts;
-    this.#claimed.set(id, clock.monotonic() + STAY_MS.claimed);
+    const { routes } = this.#parts;
+    this.#claimed.add(id);
     if (isWhole && routes.held(id) === undefined) return undefined;
     return getOrCreate(this.#coming, id, () => {
       return this.#bringBack(id).finally(() => this.#coming.delete(id));
@@ -84,7 +81,7 @@ export class TopicPlacer {
 
   /** For an operator; it goes on after this returns. Throws INVALID_ARGUMENT. */
   place(topic: Topic, to: number, partitions?: readonly number[]): void {
-    const { mover, clock, routes, model, warn } = this.#parts;
+    const { mover, routes, model, warn } = this.#parts;
     const [{ id: topicId }, homes] = [topic, homesOf(topic)];
     const wrong = partitions?.findLast((each) => homes[each] === undefined);
     if (wrong !== undefined) {
@@ -95,7 +92,6 @@ export class TopicPlacer {
     const check = (): void => this.#check(topicId, to);
     check();
     this.problem = undefined;
-    this.#resting.set(topicId, clock.monotonic() + STAY_MS.claimed);
     const isThere = (partitions ?? [...homes.keys()]).every((each) => homes[each] === to);
     if (isThere && this.#asked === 0 && !routes.held(topicId)) return;
     this.#asked++;
@@ -115,17 +111,13 @@ export class TopicPlacer {
 
   /** Moves the topics of all other shards to these. Rejects if that is not possible now. */
   async gatherOn(shards: readonly number[]): Promise<void> {
-    const { routes, mover } = this.#parts;
+    const { routes, mover, loadBalancer } = this.#parts;
     // A move that has begun may be to a shard that is to be left.
     await mover.idle();
     for (const { id: topicId, homes, away = META } of Array.from(routes.placed.values())) {
       for (const shard of new Set(homes ?? [away])) {
         if (shard === META || shards.includes(shard)) continue;
-        const topics = byShard(routes.placed.values());
-        const countOn = (each: number): number => topics.get(each)?.length ?? 0;
-        const mayStay = this.#whyStays(topicId) === undefined;
-        const others = mayStay ? shards.filter((at) => at !== META) : [];
-        const [to = META] = others.toSorted((a, b) => countOn(a) - countOn(b));
+        const to = this.#whyStays(topicId) ? META : loadBalancer.leastLoadedOf(shards);
         const partitions = homes && partitionsOn(homes, shard);
         const check = (): void => this.#check(topicId, to, shards);
         await mover.move({ topicId, to, partitions, isNeeded: true, check });
@@ -136,8 +128,35 @@ export class TopicPlacer {
     if (isLeft) throw new CronosError("UNAVAILABLE", "Topics are still moving");
   }
 
+  measure(seconds: number): Unit[] {
+    const { loads, model, mover } = this.#parts;
+    return loads.take().flatMap(({ topicId, events, isDivisible }) => {
+      const topic = model.catalog.byId(topicId);
+      if (topic === undefined) return [];
+      return topicUnits(topic, {
+        load: events / seconds,
+        isDivisible,
+        mayMove: () => this.#whyStays(topicId) === undefined,
+        move: (to, partitions) => {
+          const check = (): void => this.#check(topicId, to);
+          return mover.move({ topicId, to, partitions, isNeeded: false, check });
+        },
+      });
+    });
+  }
+
+  countOn(shard: number): number {
+    const { routes, events } = this.#parts;
+    let count = shard === META ? events.scope.parts.topics.count - routes.placed.size : 0;
+    for (const { homes, away } of routes.placed.values()) {
+      if (homes?.includes(shard) ?? away === shard) count++;
+    }
+    return count;
+  }
+
   close(): void {
     this.#timer.cancel();
+    this.#parts.loads.close();
   }
 
   async #bringBack(topicId: number): Promise<void> {
@@ -161,7 +180,7 @@ export class TopicPlacer {
   }
 
   #whyStays(topicId: number): string | undefined {
-    const { model, shard, clock, hasQuota } = this.#parts;
+    const { model, shard, hasQuota } = this.#parts;
     const topic = model.catalog.byId(topicId);
     if (topic === undefined) return undefined;
     if (topic.awaited !== undefined) return "it has no events or settings yet";
@@ -178,57 +197,19 @@ export class TopicPlacer {
       ...each.members.values(),
     ]);
     if (members.some(({ subscriber }) => subscriber.moved === undefined)) return "it has a binding";
-    const isClaimed = (this.#claimed.get(topicId) ?? 0) > clock.monotonic();
-    return isClaimed
+    return this.#claimed.has(topicId)
       ? "a transaction, a write over RESP or a new limit has needed it there"
       : undefined;
   }
 
-  async #look(): Promise<void> {
-    const { loads, routes, links, clock, model, hasQuota } = this.#parts;
-    const now = clock.monotonic();
+  #look(): void {
+    const { routes, clock, model, hasQuota } = this.#parts;
     this.#respWrites.clear();
-    for (const ends of [this.#claimed, this.#resting]) {
-      for (const [id, until] of ends) if (until <= now) ends.delete(id);
-    }
+    for (const id of this.#claimed) if (!model.catalog.byId(id)) this.#claimed.delete(id);
     for (const id of routes.placed.keys()) {
       const topic = model.catalog.byId(id);
       if (topic !== undefined && hasQuota(topic.namespaceId)) this.claim(topic)?.catch(() => {});
     }
-    const read = await loads.read();
-    if (links.isClosed) return;
-    this.#timer = clock.after(LOOK_MS, () => void this.#look());
-    // One burst moves nothing.
-    const lasting = read.map((load) => {
-      return { ...load, rate: Math.min(load.rate, this.#lastRates.get(load.topicId) ?? 0) };
-    });
-    this.#lastRates = new Map(read.map(({ topicId, rate }) => [topicId, rate]));
-    if (!this.#isBalancing) await this.#balance(lasting);
-  }
-
-  async #balance(given: readonly TopicRate[]): Promise<void> {
-    const { mover, model, clock, owners, links } = this.#parts;
-    const mayMove = (id: number): boolean => {
-      return !this.#resting.has(id) && this.#whyStays(id) === undefined;
-    };
-    this.#isBalancing = true;
-    while (!links.isClosed) {
-      const loads = given.flatMap((each): TopicLoad[] => {
-        const topic = model.catalog.byId(each.topicId);
-        return topic === undefined ? [] : [{ ...each, homes: homesOf(topic) }];
-      });
-      const shards = owners().filter((shard) => links.to(shard) !== undefined);
-      const next = nextMove(loads, { shards, mayMove });
-      if (next === undefined) break;
-      const { topicId, homes } = next;
-      let stayMs: number = STAY_MS.moved;
-      for (const to of new Set(homes)) {
-        const move = { topicId, to, partitions: partitionsOn(homes, to), isNeeded: false };
-        const check = (): void => this.#check(topicId, to);
-        await mover.move({ ...move, check }).catch(() => (stayMs = STAY_MS.failed));
-      }
-      this.#resting.set(topicId, clock.monotonic() + stayMs);
-    }
-    this.#isBalancing = false;
+    this.#timer = clock.after(LOOK_MS, () => this.#look());
   }
 }

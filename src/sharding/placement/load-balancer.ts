@@ -1,0 +1,106 @@
+/**
+ * On the meta shard: chooses the shard of a new topic or bucket, and moves busy ones by the rule in
+ * next-move.ts. It stores nothing: each kind of unit knows where its units are, and moves them.
+ */
+import type { Links } from "../../cluster/links.ts";
+import { META } from "../../cluster/slot-map.ts";
+import type { Clock, Timer } from "../../ports/clock.ts";
+import { LOAD_GAP_MIN, loadsOf, nextMove } from "./next-move.ts";
+import type { Unit } from "./next-move.ts";
+
+/** "new" only places new units. With "off" they start on the meta shard. */
+export const balancerModes = ["on", "new", "off"] as const;
+export type BalancerMode = (typeof balancerModes)[number];
+
+export const ROUND_MS = 10_000;
+
+/** Topics, or buckets. */
+export interface UnitKind {
+  /** The units that were used since the last call, which was `seconds` ago. */
+  measure(seconds: number): Promise<readonly Unit[]> | readonly Unit[];
+  /** The number of units on a shard, used or not. */
+  countOn(shard: number): number;
+}
+
+export interface LoadBalancerParts {
+  readonly clock: Clock;
+  readonly links: Pick<Links, "to" | "isClosed">;
+  /** The shards that have slots, and are to keep some. */
+  readonly owners: () => readonly number[];
+}
+
+export class LoadBalancer {
+  /** A reload can change it. */
+  mode: () => BalancerMode = () => "on";
+  readonly #parts: LoadBalancerParts;
+  readonly #kinds: UnitKind[] = [];
+  /** By shard, in the last round. */
+  #loads: ReadonlyMap<number, number> = new Map();
+  /** Units whose move has failed. They wait until no other move is left. */
+  readonly #failed = new Set<string>();
+  #measuredAt: number;
+  #timer: Timer | undefined;
+
+  constructor(parts: LoadBalancerParts) {
+    this.#parts = parts;
+    this.#measuredAt = parts.clock.monotonic();
+  }
+
+  register(kind: UnitKind): void {
+    this.#kinds.push(kind);
+    this.#timer ??= this.#nextRound();
+  }
+
+  /** The shard for a new unit. */
+  leastLoadedShard(): number {
+    return this.mode() === "off" ? META : this.leastLoadedOf(this.#targets);
+  }
+
+  /** Among shards with about the lowest load, the first one with the fewest units. */
+  leastLoadedOf(shards: readonly number[]): number {
+    const loadOf = (shard: number): number => this.#loads.get(shard) ?? 0;
+    const lowest = Math.min(...shards.map(loadOf));
+    const idle = shards.filter((shard) => loadOf(shard) - lowest < LOAD_GAP_MIN);
+    const counts = idle.map((shard) => {
+      return this.#kinds.reduce((sum, kind) => sum + kind.countOn(shard), 0);
+    });
+    return idle[counts.indexOf(Math.min(...counts))] ?? META;
+  }
+
+  close(): void {
+    this.#timer?.cancel();
+  }
+
+  get #targets(): readonly number[] {
+    const { owners, links } = this.#parts;
+    return owners().filter((shard) => links.to(shard) !== undefined);
+  }
+
+  #nextRound(): Timer {
+    return this.#parts.clock.after(ROUND_MS, () => void this.#round());
+  }
+
+  async #round(): Promise<void> {
+    const { links } = this.#parts;
+    // A shard that does not answer would look idle, so the round is skipped.
+    const units = await this.#measure().catch(() => undefined);
+    if (units !== undefined && !links.isClosed) {
+      this.#loads = loadsOf(units);
+      if (this.mode() === "on") await this.#moveOne(units);
+    }
+    if (!links.isClosed) this.#timer = this.#nextRound();
+  }
+
+  async #measure(): Promise<Unit[]> {
+    const now = this.#parts.clock.monotonic();
+    const seconds = (now - this.#measuredAt) / 1_000;
+    this.#measuredAt = now;
+    return (await Promise.all(this.#kinds.map(async (kind) => kind.measure(seconds)))).flat();
+  }
+
+  async #moveOne(units: readonly Unit[]): Promise<void> {
+    const next = nextMove(units, this.#targets, this.#failed);
+    if (next === undefined) return this.#failed.clear();
+    await next.unit.move(next.to).catch(() => this.#failed.add(next.unit.id));
+  }
+}

@@ -1,0 +1,29 @@
+/** A topic as the balancer sees it: one unit on each shard that has partitions of it. */
+import type { Topic } from "../../models/events/topics/topic.ts";
+import type { Unit } from "../placement/next-move.ts";
+import { homesOf, partitionsOn, shardsOf } from "./topic-place.ts";
+
+export interface BusyTopic {
+  /** Events per second. Its partitions are taken to have equal shares. */
+  readonly load: number;
+  readonly isDivisible: boolean;
+  readonly mayMove: () => boolean;
+  readonly move: (to: number, partitions: readonly number[]) => Promise<void>;
+}
+
+export function topicUnits(topic: Topic, { load, isDivisible, mayMove, move }: BusyTopic): Unit[] {
+  const homes = homesOf(topic);
+  const partitionLoad = load / homes.length;
+  const unitOf = (shard: number, partitions: readonly number[]): Unit => ({
+    id: `topic ${topic.id}`,
+    shard,
+    load: partitionLoad * partitions.length,
+    mayMove,
+    move: (to) => move(to, partitions),
+    part: (wanted) => {
+      const count = Math.round(wanted / partitionLoad);
+      return isDivisible && count > 0 ? unitOf(shard, partitions.slice(-count)) : undefined;
+    },
+  });
+  return shardsOf(topic).map((shard) => unitOf(shard, partitionsOn(homes, shard)));
+}
