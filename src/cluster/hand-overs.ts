@@ -1,9 +1,11 @@
 /** Decides which shard another node is to lead next, so that all nodes lead about as many. */
+import { holdersOf, isHolder } from "./assignment.ts";
+import type { Assignment } from "./assignment.ts";
 import { leaderAmong } from "./roster.ts";
 import type { ShardReplica } from "./roster.ts";
 import { META } from "./slot-map.ts";
 
-export interface LeaderWishes {
+export interface LeaderWishes extends Assignment {
   /** Those that have work: the meta shard, and the owners of slots. */
   readonly busy: readonly number[];
   /** Nodes that are to lead no shard. */
@@ -30,15 +32,19 @@ export function handOvers(replicas: readonly ShardReplica[], wishes: LeaderWishe
   const [needed, evening]: [HandOver[], HandOver[]] = [[], []];
   for (const leader of leaders) {
     const { shard, node } = leader;
+    const mayLead = (name: string): boolean => {
+      return !drained.includes(name) && isHolder(wishes, shard, name);
+    };
     const able = replicas
       .filter((each) => each.shard === shard && each.role === "following")
+      .filter((each) => holdersOf(wishes, shard) === undefined || each.isCurrent === true)
       .map((each) => each.node)
-      .filter((each) => !drained.includes(each))
+      .filter((each) => mayLead(each))
       .sort((a, b) => loadOf(a) - loadOf(b) || (a < b ? -1 : 1));
     const [least, pin] = [able[0], pinned.get(shard)];
-    if (least === undefined || pin === node) continue;
+    if (least === undefined || (pin === node && mayLead(node))) continue;
     if (pin !== undefined && able.includes(pin)) needed.push({ leader, to: pin });
-    else if (drained.includes(node)) needed.push({ leader, to: least });
+    else if (!mayLead(node)) needed.push({ leader, to: least });
     else if (shard !== META && busy.includes(shard) && loadOf(node) - loadOf(least) > 1) {
       evening.push({ leader, to: least });
     }

@@ -44,9 +44,11 @@ export class LeaderNetwork implements Network {
     this.#parts = parts;
     const onStream = (port: string, stream: NodeStream): boolean => this.#take(port, stream);
     this.#streams = new NodeStreams({ ...parts, node: peerName(parts.own()), onStream });
-    parts.roster.onNews = () => {
-      for (const [stream, other] of this.#open) if (this.#isReplaced(other)) stream.destroy();
-    };
+    parts.roster.onNews(({ shard, epoch }) => {
+      for (const [stream, other] of this.#open) {
+        if (other.shard === shard && other.epoch < epoch) stream.destroy();
+      }
+    });
   }
 
   async listen(_address: string, accept: (channel: Channel) => void): Promise<Listening> {

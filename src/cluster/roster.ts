@@ -1,8 +1,10 @@
 /**
- * Which processes a cluster of several shards has: on each node one for each shard. All tell the
- * others again and again what they are. As with members.ts, no safety rests on it.
+ * Which processes a cluster of several shards has: one for each replica. All announce their state
+ * again and again. The order of writes does not depend on it, but the removal of a replica does.
  */
 import type { Clock, Timer } from "../ports/clock.ts";
+import { isHolder } from "./assignment.ts";
+import type { Assignment } from "./assignment.ts";
 import { lacksRows } from "./cluster-view.ts";
 import type { Role } from "./cluster-view.ts";
 import type { Peers } from "./peers.ts";
@@ -21,6 +23,13 @@ export interface ShardReplica {
   readonly index: number;
   /** Nodes whose rows of this shard differ, as far as it knows. */
   readonly differing?: readonly string[];
+  /** It is a holder, has all rows and keeps up with the leader. Absent in earlier releases. */
+  readonly isCurrent?: boolean;
+  /** Its disk is full. */
+  readonly isFull?: boolean;
+  readonly zone?: string | undefined;
+  /** From the leader of the meta shard. */
+  readonly assignment?: Assignment | undefined;
 }
 
 /** Its name among the peers. */
@@ -29,8 +38,7 @@ export function peerName({ shard, node }: Pick<ShardReplica, "shard" | "node">):
 }
 
 export class Roster {
-  /** Called after each news. */
-  onNews: () => void = () => {};
+  readonly #listeners: ((replica: ShardReplica) => void)[] = [];
   readonly #peers: Peers;
   readonly #clock: Clock;
   readonly #own: () => ShardReplica;
@@ -62,6 +70,10 @@ export class Roster {
     return highest;
   }
 
+  onNews(listener: (replica: ShardReplica) => void): void {
+    this.#listeners.push(listener);
+  }
+
   /** Now, and from time to time. */
   tell(): void {
     this.#timer?.cancel();
@@ -77,7 +89,7 @@ export class Roster {
     const replica = replicaOf(news);
     if (replica === undefined || peerName(replica) === peerName(this.#own())) return;
     this.#others.set(peerName(replica), { replica, at: this.#clock.monotonic() });
-    this.onNews();
+    for (const listener of this.#listeners) listener(replica);
   }
 }
 
@@ -88,17 +100,22 @@ export function leaderAmong(replicas: readonly ShardReplica[], shard: number) {
   return own.find(({ role, epoch }) => role === "leading" && epoch === newest);
 }
 
-/** The number of shards that have a process on any node. */
+/** The number of shards that have a process on any node, or holders. */
 export function shardCountOf(replicas: readonly ShardReplica[] = []): number {
-  return Math.max(0, ...replicas.map(({ shard }) => shard)) + 1;
+  const counts = replicas.map(({ shard, assignment }) => assignment?.holders?.length ?? shard + 1);
+  return Math.max(1, ...counts);
 }
 
-/** A shard that has a leader and that the node cannot take over, if it runs shards at all. */
-export function missingShard(replicas: readonly ShardReplica[], node: string): number | undefined {
+/** A shard of the node that has a leader and that it cannot take over, if it runs shards at all. */
+export function missingShard(
+  replicas: readonly ShardReplica[],
+  node: string,
+  assignment: Assignment = {},
+): number | undefined {
   const own = replicas.filter((replica) => replica.node === node);
   const isMissing = ({ shard, role }: ShardReplica): boolean => {
     const has = own.some((each) => each.shard === shard && !lacksRows(each.role));
-    return role === "leading" && !has;
+    return role === "leading" && !has && isHolder(assignment, shard, node);
   };
   return own.length === 0 ? undefined : replicas.find(isMissing)?.shard;
 }
