@@ -20,8 +20,10 @@ import { leaveCutOffBrokers } from "./leave-broker.ts";
 import { natsBrokerChoice } from "./nats-broker-choice.ts";
 import { NatsPeers } from "./nats-peers.ts";
 import type { StandInPlace } from "./nats-stand-in.ts";
+import { natsStreamAdmin } from "./nats-stream-admin.ts";
 import type { Peers } from "./peers.ts";
 import { StandInThread } from "./stand-in-thread.ts";
+import type { StreamAdmin } from "./stream-keeper.ts";
 import { watchConnection } from "./watch-connection.ts";
 
 /** In an account that requires limits. A lease stream keeps less than 100 kB. */
@@ -33,6 +35,7 @@ const LEASE_BYTES_MAX = 16 * 1024 * 1024;
  */
 export interface NodePlace extends BrokerPlace {
   readonly node: string;
+  readonly zone?: string | undefined;
   /** "host:port" of the server on this machine, which is tried first. */
   readonly localServer?: string | undefined;
   /** The limit of a new log, if the account requires one. */
@@ -53,6 +56,7 @@ export interface NodeConnection {
   readonly brokers: { readonly isInMinority: boolean };
   readonly peers: Peers;
   readonly brokerSpace: BrokerSpace;
+  readonly streamAdmin: StreamAdmin;
   /** With several shards: the way to the processes of all, and the log of another one. */
   allPeers(name: string): Peers;
   logOf(shard: number): Promise<ShardStream>;
@@ -111,7 +115,7 @@ export async function connectNode(
       return ofShards;
     };
     const logOf = async (other: number) => (await openLog(String(other))).stream;
-    const streams = { log, logMadeAt, leases, logOf };
+    const streams = { log, logMadeAt, leases, logOf, streamAdmin: natsStreamAdmin(connection) };
     const brokerSpace = new NatsBrokerSpace(connection, place, warn);
     return { ...streams, standIn, brokers, brokerSpace, peers, allPeers, report, close, watch };
   } catch (error) {

@@ -63,6 +63,9 @@ export function checkConfig(
   const actual = new Map<string, unknown>(Object.entries(config));
   // With `discard: new` a limit refuses messages, as a full disk does, and removes none.
   if ((config.max_bytes ?? 0) > 0) actual.set("max_bytes", required.max_bytes);
+  // --replicas adds copies to the usual three.
+  const hasMore = required.num_replicas === 3 && (config.num_replicas ?? 0) > 3;
+  if (hasMore) actual.set("num_replicas", required.num_replicas);
   const differing = Object.entries(required)
     .filter(([key, value]) => JSON.stringify(actual.get(key)) !== JSON.stringify(value))
     .map(([key, value]) => {
@@ -74,7 +77,7 @@ export function checkConfig(
   }
   if (differing.length === 0) return;
   const way =
-    config.num_replicas === required.num_replicas
+    hasMore || config.num_replicas === required.num_replicas
       ? ""
       : ". Name all servers of the cluster; the number of copies is changed with " +
         `\`nats stream edit ${required.name} --replicas ${required.num_replicas}\``;

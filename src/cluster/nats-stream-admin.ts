@@ -1,0 +1,25 @@
+/** The JetStream requests of stream-keeper.ts. */
+import { jetstreamManager } from "@nats-io/jetstream";
+import type { NatsConnection } from "@nats-io/transport-node";
+import { CronosError } from "../base/errors.ts";
+import type { StreamAdmin } from "./stream-keeper.ts";
+
+/** The servers must agree on the change before they answer. */
+const CHANGE_MS_MAX = 10_000;
+
+export function natsStreamAdmin(connection: NatsConnection): StreamAdmin {
+  const timeout = CHANGE_MS_MAX;
+  return {
+    // The client library has no method for this request.
+    async replaceCopy(stream, peer) {
+      const subject = `$JS.API.STREAM.PEER.REMOVE.${stream}`;
+      const answer = await connection.request(subject, JSON.stringify({ peer }), { timeout });
+      const { error } = answer.json<{ readonly error?: { readonly description: string } }>();
+      if (error !== undefined) throw new CronosError("UNAVAILABLE", error.description);
+    },
+    async setCopies(stream, count) {
+      const { streams } = await jetstreamManager(connection, { timeout, checkAPI: false });
+      await streams.update(stream, { num_replicas: count });
+    },
+  };
+}
