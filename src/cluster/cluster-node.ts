@@ -175,6 +175,15 @@ export class ClusterNode {
     return this.#log?.head ?? this.#rows.replica.index;
   }
 
+  /** `isWhole`: the node has all rows, and they have the history of the log. */
+  get storage(): { readonly isWhole: boolean; readonly isFull: boolean } {
+    return { isWhole: this.#rows.isWhole && this.#rows.isChecked, isFull: this.#disk.isFull };
+  }
+
+  keepLogFor(holders: readonly string[]): void {
+    this.#members.forgetSilent(holders);
+  }
+
   /** How many records others are known to have that this node has not. */
   get recordsBehind(): number {
     return Math.max(0, this.#members.newestIndex - this.index);

@@ -15,6 +15,8 @@ import type { SharedTime } from "./link.ts";
 import { SHARDS_MAX } from "./slot-map.ts";
 
 const REDIAL_MS = 50;
+/** With `mayBeAbsent`, after so many failures in a row. */
+const SLOW_REDIAL = { failures: 100, ms: 1_000 };
 const HEARD_MS_MAX = 2_000;
 /** How long after a process has ended requests wait for the next one. */
 export const RESTART_MS_MAX = 10_000;
@@ -27,6 +29,8 @@ export interface LinksParts {
   readonly clock: Clock;
   readonly time: SharedTime;
   readonly onFault: (error: unknown) => void;
+  /** Some shards may have no process for good. */
+  readonly mayBeAbsent?: boolean;
   /** Why this process must not make a call, if so. A notice is dropped then. */
   readonly refusal?: (name: string, args: readonly unknown[]) => CronosError | undefined;
 }
@@ -162,11 +166,11 @@ export class Links {
   }
 
   /** Keeps a link to a process with a lower number from now on. */
-  dial(shard: number): void {
+  dial(shard: number, failures = 0): void {
     const { network, addressOf } = this.#parts;
     network.connect(addressOf(shard)).then(
       (channel) => this.#open(channel, shard),
-      () => this.#dialLater(shard),
+      () => this.#dialLater(shard, failures + 1),
     );
   }
 
@@ -239,9 +243,11 @@ export class Links {
     if (shard < this.own) this.#dialLater(shard);
   }
 
-  #dialLater(shard: number): void {
+  #dialLater(shard: number, failures = 0): void {
     if (this.#isClosed) return;
-    this.#redials[shard] = this.#parts.clock.after(REDIAL_MS, () => this.dial(shard));
+    const { clock, mayBeAbsent = false } = this.#parts;
+    const ms = mayBeAbsent && failures >= SLOW_REDIAL.failures ? SLOW_REDIAL.ms : REDIAL_MS;
+    this.#redials[shard] = clock.after(ms, () => this.dial(shard, failures));
   }
 
   #beginGap(shard: number): void {

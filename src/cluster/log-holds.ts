@@ -8,8 +8,22 @@ export interface HeldLog {
   readonly wholeFrom: number;
   /** Known to be in the log, whatever a NATS server says that is behind. */
   readonly newest: number;
+  /** The files of the store, if the log is held on another node. */
+  readonly readStore?: (() => StorePieces) | undefined;
   release(): void;
 }
+
+export type StorePiece =
+  | { readonly kind: "file"; readonly path: string }
+  | { readonly kind: "bytes"; readonly bytes: Uint8Array };
+
+/** The store has all records up to `min`, and nothing of those after `max`. */
+export interface AppliedRange {
+  readonly min: number;
+  readonly max: number;
+}
+
+export type StorePieces = AsyncGenerator<StorePiece, AppliedRange>;
 
 export class LogHolds {
   readonly #holds = new Set<{ readonly after: number }>();

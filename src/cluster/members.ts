@@ -60,6 +60,13 @@ export class Members {
     this.#members.set(news.node, { ...news, heardAt: this.#clock.monotonic() });
   }
 
+  /** The log is no longer kept for silent nodes, except for these. */
+  forgetSilent(except: readonly string[]): void {
+    for (const { node, isLive } of this.all) {
+      if (!isLive && !except.includes(node)) this.#members.delete(node);
+    }
+  }
+
   /** The others that were heard of lately, the most advanced first. */
   get live(): readonly News[] {
     return this.#heardWithin(this.#liveMs).sort((a, b) => b.applied - a.applied);

@@ -17,9 +17,9 @@ async function filled() {
 }
 
 async function verify(world: ClusterWorld, { node, clock }: Machine) {
-  const nodes = world.machines.map(({ name }) => name);
+  const nodesOf = () => world.machines.map(({ name }) => name);
   const compare = (_shard: number, start: string) => must(node).check.compare(start);
-  const found = await world.until(verifyReplicas({ clock, shardCount: 1, nodes, compare }));
+  const found = await world.until(verifyReplicas({ clock, shardCount: 1, nodesOf, compare }));
   const { differing, notCompared, next } = must(found);
   assert.equal(next, undefined);
   return { differing, notCompared };

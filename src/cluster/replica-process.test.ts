@@ -1,11 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SimulatedNetwork } from "../../test/support/simulated-peers.ts";
+import { must } from "../base/assert.ts";
 import { CronosError } from "../base/errors.ts";
 import { logIndex } from "../base/ids.ts";
 import { SeededRandom } from "../ports/seeded-random.ts";
 import { SimulatedClock } from "../ports/simulated-clock.ts";
-import type { HeldLog } from "./log-holds.ts";
+import type { HeldLog, StorePieces } from "./log-holds.ts";
 import { ReplicaProcess } from "./replica-process.ts";
 import type { ReplicaParts } from "./replica-process.ts";
 
@@ -18,6 +19,8 @@ function twoShards() {
     epoch: 1,
     index: logIndex(9),
     holdsLease: false,
+    storage: { isWhole: true, isFull: false },
+    keepLogFor: () => {},
     check: { differing: [], compare: () => assert.fail("Nothing is compared") },
     transfer: (to) => Promise.reject(new CronosError("INVALID_ARGUMENT", `No node ${to}`)),
     holdLog: (after = 0) => {
@@ -26,15 +29,15 @@ function twoShards() {
       return log as HeldLog;
     },
   };
-  const start = (shard: number): ReplicaProcess => {
-    const peers = network.connect(`${shard}-a`, clock);
-    return new ReplicaProcess({ shard, name: "a", node, peers, clock, random });
+  const start = (shard: number, name = "a", more: Partial<ReplicaParts> = {}): ReplicaProcess => {
+    const peers = network.connect(`${shard}-${name}`, clock);
+    return new ReplicaProcess({ shard, name, node, peers, clock, random, ...more });
   };
   const soon = async <T>(work: Promise<T>): Promise<T> => {
     await Promise.allSettled([work, clock.advance(500)]);
     return work;
   };
-  return { clock, network, held, soon, meta: start(0), other: start(1) };
+  return { clock, network, held, soon, node, start, meta: start(0), other: start(1) };
 }
 
 test("ReplicaProcess holds a log until it is released, or the asker is gone", async () => {
@@ -61,3 +64,52 @@ test("ReplicaProcess passes refusals on, and leaves the roster when its node sto
   await clock.advance(100);
   assert.equal(meta.roster.replicas.length, 1);
 });
+
+test("ReplicaProcess sends its store to another node, and never the beginning twice", async () => {
+  const { clock, network, soon, start, meta } = twoShards();
+  const pieces = [
+    { kind: "file", path: "store/base.mdb" },
+    { kind: "bytes", bytes: Buffer.from("a\nb") },
+  ] as const;
+  async function* readStore(): StorePieces {
+    yield* pieces;
+    return { min: 3, max: 4 };
+  }
+  start(2, "b", { readStore });
+  await clock.advance(500);
+  const open = async () => must((await soon(meta.holdLog(2, 0, meta.sourceOf(2)))).readStore)();
+  const [whole, broken] = [await open(), await open()];
+  for (const expected of [...pieces, { min: 3, max: 4 }]) {
+    assert.deepEqual((await soon(whole.next())).value, expected);
+  }
+  await soon(broken.next());
+  network.cutOff.add("0-a");
+  await clock.advance(31_000);
+  network.cutOff.clear();
+  await clock.advance(6_000);
+  await assert.rejects(soon(broken.next()), /Node b was interrupted in sending shard 2/);
+});
+
+for (const obstacle of ["lag", "copy", "unchecked rows", "backup"] as const) {
+  test(`ReplicaProcess is surplus only after this obstacle is gone: ${obstacle}`, async () => {
+    const { clock, soon, node, start } = twoShards();
+    const leading = { ...node, role: "leading", holdsLease: true } as const;
+    const meta = start(0, "b", { node: leading });
+    const storage = (isWhole: boolean) => ({ isWhole, isFull: false });
+    const index = logIndex(obstacle === "lag" ? 8 : 9);
+    const next = { ...node, index, storage: storage(obstacle !== "copy") };
+    const old = { ...node, storage: storage(obstacle !== "unchecked rows") };
+    let calls = 0;
+    start(2, "b", { node: leading });
+    start(2, "c", { node: next });
+    start(2, "d", { node: old, onSurplus: () => void calls++ });
+    const hold = obstacle === "backup" ? await soon(meta.holdLog(2, 0, "d")) : undefined;
+    meta.announce({ replicas: 2, holders: [[], [], ["b", "c"]] });
+    await clock.advance(10_000);
+    assert.equal(calls, 0);
+    for (const each of [next, old]) Object.assign(each, node);
+    hold?.release();
+    await clock.advance(3_000);
+    assert.equal(calls, 1);
+  });
+}

@@ -4,20 +4,28 @@
  *
  *   transfer   let another node lead
  *   compare    compare a range of the shard's rows on all nodes
- *   hold       keep the log for a backup that this node makes; to be asked again and again
+ *   hold       keep the log for a backup; to be asked again and again
+ *   read       the next piece of the store's files, for the backup that has this hold
+ *
+ * An answer is JSON; bytes follow it after a line feed.
  */
 import { must } from "../base/assert.ts";
 import { CronosError, toCronosError } from "../base/errors.ts";
 import type { ErrorCode } from "../base/errors.ts";
 import type { Clock, Timer } from "../ports/clock.ts";
 import type { Random } from "../ports/random.ts";
+import { holdersOf, isHolder } from "./assignment.ts";
+import type { Assignment } from "./assignment.ts";
 import type { ClusterNode } from "./cluster-node.ts";
+import { lacksRows } from "./cluster-view.ts";
 import { LeaderNetwork } from "./leader-network.ts";
-import type { HeldLog } from "./log-holds.ts";
+import type { AppliedRange, HeldLog, StorePieces } from "./log-holds.ts";
 import type { Peers } from "./peers.ts";
 import type { RangeComparison, ReplicaCheck } from "./replica-check.ts";
-import { peerName, Roster } from "./roster.ts";
+import { ReplicaProgress } from "./replica-progress.ts";
+import { leaderAmong, peerName, Roster } from "./roster.ts";
 import type { ShardReplica } from "./roster.ts";
+import { META } from "./slot-map.ts";
 
 const HOLD_AGAIN_MS = 5_000;
 const HOLD_MS = 30_000;
@@ -26,11 +34,23 @@ type Question =
   | { readonly kind: "transfer"; readonly to: string }
   | { readonly kind: "hold"; readonly id: string; readonly after?: number | undefined }
   | { readonly kind: "compare"; readonly start: string }
+  | { readonly kind: "read"; readonly id: string; readonly piece: number }
   | { readonly kind: "release"; readonly id: string };
 
 type Held = Pick<HeldLog, "wholeFrom" | "newest">;
+type Peer = Pick<ShardReplica, "shard" | "node">;
+
+interface Hold {
+  readonly log: HeldLog;
+  timer?: Timer;
+  store?: StorePieces;
+  piecesRead: number;
+}
 
 interface Answer {
+  readonly path?: string;
+  readonly bytes?: Uint8Array;
+  readonly applied?: AppliedRange;
   readonly held?: Held;
   readonly compared?: RangeComparison;
   readonly error?: { readonly code: ErrorCode; readonly message: string };
@@ -41,40 +61,56 @@ export interface ReplicaParts {
   readonly name: string;
   readonly node: Pick<
     ClusterNode,
-    "role" | "epoch" | "index" | "holdsLease" | "transfer" | "holdLog"
+    "role" | "epoch" | "index" | "holdsLease" | "transfer" | "holdLog" | "storage" | "keepLogFor"
   > & { readonly check: Pick<ReplicaCheck, "differing" | "compare"> };
   /** Those of all shards. */
   readonly peers: Peers;
   readonly clock: Clock;
   readonly random: Random;
+  readonly zone?: string | undefined;
+  readonly readStore?: () => StorePieces;
+  /** Called once, when other nodes have replaced this replica: it is to be closed and removed. */
+  readonly onSurplus?: (() => void) | undefined;
 }
 
 export class ReplicaProcess {
   readonly roster: Roster;
   readonly network: LeaderNetwork;
   readonly #parts: ReplicaParts;
-  readonly #holds = new Map<string, { readonly log: HeldLog; readonly timer: Timer }>();
+  readonly #holds = new Map<string, Hold>();
+  readonly #progress: ReplicaProgress;
+  /** The newest announcement of a leader of the meta shard. */
+  #announced: Pick<ShardReplica, "epoch" | "index" | "assignment"> = { epoch: 0, index: 0 };
   #isStopping = false;
 
   constructor(parts: ReplicaParts) {
-    const { shard, name, node, peers, clock } = parts;
-    const own = (): ShardReplica => {
-      const role = this.#isStopping && node.role !== "leading" ? "stopped" : node.role;
-      const { differing } = node.check;
-      const replica = { shard, node: name, role, epoch: node.epoch, index: node.index };
-      return differing.length === 0 ? replica : { ...replica, differing };
-    };
+    const { node, peers, clock } = parts;
+    const own = (): ShardReplica => this.#own();
     this.#parts = parts;
+    this.#progress = new ReplicaProgress(clock, () => node.index);
     this.roster = new Roster(peers, clock, own);
+    this.roster.onNews((replica) => this.#hear(replica));
     const holdsLease = (): boolean => node.holdsLease;
     this.network = new LeaderNetwork({ ...parts, roster: this.roster, own, holdsLease });
     peers.onQuestion(async (question) => {
-      const answer = await this.#answer(question).catch((error: unknown): Answer => {
+      const { bytes, ...answer } = await this.#answer(question).catch((error: unknown): Answer => {
         const { code, message } = toCronosError(error);
         return { error: { code, message } };
       });
-      return Buffer.from(JSON.stringify(answer));
+      const text = JSON.stringify(answer);
+      return bytes ? Buffer.concat([Buffer.from(`${text}\n`), bytes]) : Buffer.from(text);
     });
+  }
+
+  /** Undefined until a leader of the meta shard has announced it. */
+  get assignment(): Assignment | undefined {
+    return this.#announced.assignment;
+  }
+
+  /** For the leader of the meta shard, with the durable plan. */
+  announce({ replicas, holders }: Assignment): void {
+    const { epoch, index, holdsLease } = this.#parts.node;
+    if (holdsLease) this.#announced = { epoch, index, assignment: { replicas, holders } };
   }
 
   /** Resolves when the other node is ready to lead. Throws UNAVAILABLE, INVALID_ARGUMENT. */
@@ -82,9 +118,31 @@ export class ReplicaProcess {
     await this.#ask(leader, { kind: "transfer", to });
   }
 
-  /** As ClusterNode.holdLog(), of this node's process for another shard. */
-  async holdLog(shard: number, after?: number): Promise<Omit<HeldLog, "stream">> {
-    const { name: node, clock, random } = this.#parts;
+  /** The node to ask about a shard: this one if it has the rows, else preferably a follower. */
+  sourceOf(shard: number): string {
+    const { name } = this.#parts;
+    const all = this.roster.replicas.filter((each) => {
+      return each.shard === shard && !lacksRows(each.role);
+    });
+    const holders = all.filter(({ node }) => isHolder(this.assignment ?? {}, shard, node));
+    const source =
+      holders.find(({ node }) => node === name) ??
+      holders.find(({ role, isCurrent }) => role === "following" && isCurrent === true) ??
+      leaderAmong(all, shard) ??
+      all[0];
+    if (source !== undefined) return source.node;
+    // Its process may have started a moment ago.
+    if (isHolder(this.assignment ?? {}, shard, name)) return name;
+    throw new CronosError("UNAVAILABLE", `No running node has shard ${shard}`);
+  }
+
+  /** As ClusterNode.holdLog(), of a node's process for another shard. */
+  async holdLog(
+    shard: number,
+    after?: number,
+    node = this.#parts.name,
+  ): Promise<Omit<HeldLog, "stream">> {
+    const { name, clock, random } = this.#parts;
     const id = Buffer.from(random.bytes(9)).toString("base64");
     const ask = (kind: "hold" | "release") => this.#ask({ shard, node }, { kind, id, after });
     const { held = { wholeFrom: 0, newest: 0 } } = await ask("hold");
@@ -97,12 +155,14 @@ export class ReplicaProcess {
       timer.cancel();
       ask("release").catch(() => {});
     };
-    return { ...held, release };
+    const readStore = node === name ? undefined : () => this.#fetchStore({ shard, node }, id);
+    return { ...held, release, readStore };
   }
 
   /** As ReplicaCheck.compare(), for any shard. */
   async compare(shard: number, start: string): Promise<RangeComparison> {
-    const answer = await this.#ask({ shard, node: this.#parts.name }, { kind: "compare", start });
+    const node = this.sourceOf(shard);
+    const answer = await this.#ask({ shard, node }, { kind: "compare", start });
     return must(answer.compared);
   }
 
@@ -120,14 +180,90 @@ export class ReplicaProcess {
     this.#parts.peers.close();
   }
 
-  async #ask(whom: Pick<ShardReplica, "shard" | "node">, question: Question): Promise<Answer> {
+  #own(): ShardReplica {
+    const { shard, name, node, zone } = this.#parts;
+    const { epoch, index, check: { differing } } = node;
+    const role = this.#isStopping && node.role !== "leading" ? "stopped" : node.role;
+    const announces = shard === META && role === "leading" && this.#announced.epoch === epoch;
+    const replica = { shard, node: name, role, epoch, index, zone, isCurrent: this.#isCurrent };
+    return {
+      ...replica,
+      ...(node.storage.isFull && { isFull: true }),
+      ...(differing.length > 0 && { differing }),
+      ...(announces && { assignment: this.assignment }),
+    };
+  }
+
+  /** Only a replica that knows that it stays counts, so two never leave for each other. */
+  get #isCurrent(): boolean {
+    const { shard, name, node } = this.#parts;
+    const { assignment } = this;
+    if (this.#isStopping || !assignment || !isHolder(assignment, shard, name)) return false;
+    if (node.check.differing.includes(name)) return false;
+    return node.role === "leading" || (node.storage.isWhole && this.#progress.keepsUp);
+  }
+
+  #hear(other: ShardReplica): void {
+    const { shard, node, onSurplus } = this.#parts;
+    const leads = other.shard === shard && other.role === "leading" && other.epoch >= node.epoch;
+    if (leads) this.#progress.leaderIsAt(other.index);
+    const { epoch, index } = this.#announced;
+    if (!other.assignment || (other.epoch - epoch || other.index - index) < 0) return;
+    this.#announced = other;
+    const holders = holdersOf(other.assignment, shard) ?? [];
+    if (holders.length === 0) return;
+    node.keepLogFor(holders);
+    if (!this.#isSurplus(holders, must(other.assignment.replicas))) return;
+    this.stopping();
+    onSurplus?.();
+  }
+
+  /** The plan alone is not enough: the holders may have failed since this replica left it. */
+  #isSurplus(holders: readonly string[], wanted: number): boolean {
+    const { shard, name, node } = this.#parts;
+    if (this.#isStopping || holders.includes(name) || this.#holds.size > 0) return false;
+    // Rows that were not compared with the log yet may have records that the log has lost.
+    const mayGo = node.role === "joining" || (node.role === "following" && node.storage.isWhole);
+    const current = this.roster.replicas.filter((each) => {
+      return each.shard === shard && each.isCurrent === true && holders.includes(each.node);
+    });
+    return mayGo && current.length >= wanted;
+  }
+
+  async *#fetchStore(from: Peer, id: string): StorePieces {
+    for (let piece = 0; ; piece++) {
+      const { path, bytes, applied } = await this.#ask(from, { kind: "read", id, piece });
+      if (applied !== undefined) return applied;
+      if (path !== undefined) yield { kind: "file", path };
+      else if (bytes !== undefined) yield { kind: "bytes", bytes };
+      else {
+        const text = `Node ${from.node} runs a version that cannot send shard ${from.shard}`;
+        throw new CronosError("UNAVAILABLE", text);
+      }
+    }
+  }
+
+  async #readStore(id: string, piece: number): Promise<Answer> {
+    const { shard, name, readStore } = this.#parts;
+    const hold = this.#holds.get(id);
+    // After a restart, or a hold that expired, the files would begin again.
+    if (hold?.piecesRead === piece) {
+      hold.piecesRead++;
+      const next = await (hold.store ??= must(readStore)()).next();
+      return next.done === true ? { applied: next.value } : next.value;
+    }
+    throw new CronosError("UNAVAILABLE", `Node ${name} was interrupted in sending shard ${shard}`);
+  }
+
+  async #ask(whom: Peer, question: Question): Promise<Answer> {
     const bytes = await this.#parts.peers.ask(
       peerName(whom),
       Buffer.from(JSON.stringify(question)),
     );
-    const answer = JSON.parse(bytes.toString()) as Answer;
+    const end = bytes.indexOf("\n");
+    const answer = JSON.parse(bytes.toString("utf8", 0, end < 0 ? undefined : end)) as Answer;
     if (answer.error !== undefined) throw new CronosError(answer.error.code, answer.error.message);
-    return answer;
+    return end < 0 ? answer : { ...answer, bytes: bytes.subarray(end + 1) };
   }
 
   async #answer(bytes: Buffer): Promise<Answer> {
@@ -135,19 +271,23 @@ export class ReplicaProcess {
     const question = JSON.parse(bytes.toString()) as Question;
     if (question.kind === "transfer") await node.transfer(question.to, false);
     if (question.kind === "compare") return { compared: await node.check.compare(question.start) };
+    if (question.kind === "read") return this.#readStore(question.id, question.piece);
     if (question.kind === "release") this.#release(question.id);
     if (question.kind !== "hold") return {};
     const { id, after } = question;
-    const { log = node.holdLog(after), timer } = this.#holds.get(id) ?? {};
-    timer?.cancel();
-    this.#holds.set(id, { log, timer: clock.after(HOLD_MS, () => this.#release(id)) });
-    return { held: { wholeFrom: log.wholeFrom, newest: log.newest } };
+    const hold = this.#holds.get(id) ?? { log: node.holdLog(after), piecesRead: 0 };
+    hold.timer?.cancel();
+    hold.timer = clock.after(HOLD_MS, () => this.#release(id));
+    this.#holds.set(id, hold);
+    return { held: { wholeFrom: hold.log.wholeFrom, newest: hold.log.newest } };
   }
 
   #release(id: string): void {
-    const { log, timer } = this.#holds.get(id) ?? {};
+    const { log, timer, store } = this.#holds.get(id) ?? {};
     this.#holds.delete(id);
     timer?.cancel();
     log?.release();
+    // This closes the files; nobody reads the result.
+    store?.return({ min: 0, max: 0 }).catch(() => {});
   }
 }

@@ -13,7 +13,7 @@ test("verifyReplicas() goes through all shards in steps", async () => {
     const equal = ["a", "b"].filter((node) => !differing.includes(node));
     return { rows: 1, next: start === "" ? "\xff" : undefined, equal, differing };
   };
-  const parts = { clock, shardCount: 2, nodes: ["a", "b"], compare };
+  const parts = { clock, shardCount: 2, nodesOf: () => ["a", "b"], compare };
   const first = await verifyReplicas(parts);
   assert.deepEqual(first, { rows: 3, differing: [], notCompared: [], next: "1:ff" });
   const second = await verifyReplicas(parts, first.next);

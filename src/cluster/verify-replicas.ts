@@ -2,6 +2,9 @@
 import { CronosError } from "../base/errors.ts";
 import type { Key } from "../base/key.ts";
 import type { Clock } from "../ports/clock.ts";
+import { holdersOf } from "./assignment.ts";
+import type { Assignment } from "./assignment.ts";
+import type { NodeView } from "./cluster-view.ts";
 import type { RangeComparison } from "./replica-check.ts";
 
 const STEP_MS = 1_000;
@@ -20,21 +23,29 @@ export interface Verification {
 export interface VerifyParts {
   readonly clock: Clock;
   readonly shardCount: number;
-  /** All that should have the rows. */
-  readonly nodes: readonly string[];
+  /** All that should have the rows of a shard. */
+  readonly nodesOf: (shard: number) => readonly string[];
   readonly compare: (shard: number, start: Key) => Promise<RangeComparison>;
+}
+
+/** A node that is gone and whose replicas were replaced is not expected to have any shard. */
+export function expectedNodes(nodes: readonly NodeView[], assignment: Assignment, shard: number) {
+  const isMember = ({ name, role }: NodeView): boolean => {
+    return role !== "gone" || (assignment.holders?.flat().includes(name) ?? true);
+  };
+  return holdersOf(assignment, shard) ?? nodes.filter(isMember).map(({ name }) => name);
 }
 
 /** Throws INVALID_ARGUMENT, UNAVAILABLE. */
 export async function verifyReplicas(parts: VerifyParts, after = "0:"): Promise<Verification> {
-  const { clock, shardCount, nodes, compare } = parts;
+  const { clock, shardCount, nodesOf, compare } = parts;
   const until = clock.monotonic() + STEP_MS;
   const [differing, notCompared] = [new Set<string>(), new Set<string>()];
   let { shard, start } = placeOf(after);
   let rows = 0;
   const named = (node: string): string => (shardCount > 1 ? `${node}, shard ${shard}` : node);
   while (shard < shardCount && clock.monotonic() < until) {
-    let missing = nodes.filter((node) => !notCompared.has(named(node)));
+    let missing = nodesOf(shard).filter((node) => !notCompared.has(named(node)));
     let found: RangeComparison;
     let tries = 0;
     do {

@@ -13,7 +13,7 @@ import type { BackupCounts, BackupSchedule, ScheduledBackupParts } from "./sched
 type Parts = Pick<ScheduledBackupParts, "clock" | "log">;
 type Node = Promise<
   Pick<OpenNode, "holdLog" | "holdLogOf"> & {
-    /** Of the cluster, now. Rejects if this node does not have all of them. */
+    /** Of the cluster, now. Rejects if this node runs no shard processes. */
     countShards(): Promise<number>;
   }
 >;
@@ -49,7 +49,7 @@ export class ServerBackups {
     const further = async () => {
       return firstShards(await countShards())
         .slice(1)
-        .map((shard) => ({ shard, holdLog: (after?: number) => holdLogOf(shard, after) }));
+        .map((shard) => ({ shard, holdLog: holdLogOf(shard) }));
     };
     return paced(createNodeBackup(dataDir, { ...parts, holdLog, further }, since), parts.clock);
   };

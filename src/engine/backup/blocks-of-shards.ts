@@ -8,6 +8,7 @@
  */
 import { must } from "../../base/assert.ts";
 import { CronosError, toCronosError } from "../../base/errors.ts";
+import type { StorePieces } from "../../cluster/log-holds.ts";
 import { META } from "../../cluster/slot-map.ts";
 import type { Disk } from "../../ports/disk.ts";
 import { shardDirectory } from "../layout/directories.ts";
@@ -43,6 +44,8 @@ export interface ShardLogs<Log> {
   /** Keeps the records behind `after`; without it, those that the store does not have. */
   hold(shard: number, after: number | undefined): Promise<Log>;
   release(log: Log): Promise<void> | void;
+  /** Undefined: the store is in the data directory. */
+  remoteStore?(log: Log): StorePieces | undefined;
   /** Each log up to a cut that has all that was acknowledged until now. */
   cut(all: readonly HeldShard<Log>[]): Promise<readonly CutLog[]>;
   /** The shards beside the meta shard as they are now. */
@@ -68,7 +71,8 @@ export async function* blocksOfShards<Log>(
       if (after !== undefined) all.push({ log, after, needed: 0 });
       else {
         yield { kind: "shard", shard };
-        const { min, max } = yield* storeBlocks(shardDirectory(dataDir, shard), disk);
+        const store = logs.remoteStore?.(log) ?? storeBlocks(shardDirectory(dataDir, shard), disk);
+        const { min, max } = yield* store;
         all.push({ log, after: min, needed: max });
       }
     }

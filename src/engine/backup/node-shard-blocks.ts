@@ -1,7 +1,7 @@
 /**
  * The blocks of a backup of a cluster with several shards, on any of its nodes that runs: the
- * stores of that node, and the logs behind them from their streams. The leaders have different
- * clocks, so no moment is a cut: causal-cut.ts finds one.
+ * store of one replica of each, and the logs behind them from their streams. The leaders have
+ * different clocks, so no moment is a cut: causal-cut.ts finds one.
  */
 import { must } from "../../base/assert.ts";
 import type { HeldLog } from "../../cluster/log-holds.ts";
@@ -44,6 +44,7 @@ export async function* nodeShardBlocks(
       return { held: await again(), again };
     },
     release: ({ held }) => held.release(),
+    remoteStore: ({ held }) => held.readStore?.(),
     async cut(all) {
       const time = parts.clock.now();
       const streams = all.map((each) => new StreamLog(each, parts.clock, isFull));

@@ -5,30 +5,21 @@
  */
 import { systemCode } from "../../base/any-realm.ts";
 import { incompleteError } from "../../base/incomplete.ts";
+import type { StorePiece, StorePieces } from "../../cluster/log-holds.ts";
 import type { Disk } from "../../ports/disk.ts";
 import { readRunList } from "../../store/runs/run-tree.ts";
 import { pieceBytes } from "./backup-blocks.ts";
-import type { BackupBlock } from "./backup-blocks.ts";
 
 /** How often runs are looked for again that a merge has replaced. */
 const MANIFESTS_MAX = 1000;
 
-/** Up to which record the store has something of the log. */
-interface Applied {
-  readonly min: number;
-  readonly max: number;
-}
-
-export async function* storeBlocks(
-  dataDir: string,
-  disk: Disk,
-): AsyncGenerator<BackupBlock, Applied> {
+export async function* storeBlocks(dataDir: string, disk: Disk): StorePieces {
   const tree = yield* treeBlocks(`${dataDir}/store`, disk);
   const runs = yield* runBlocks(`${dataDir}/store/runs`, disk);
   return { min: tree.min, max: Math.max(tree.max, runs) };
 }
 
-async function* treeBlocks(directory: string, disk: Disk): AsyncGenerator<BackupBlock, Applied> {
+async function* treeBlocks(directory: string, disk: Disk): StorePieces {
   if (!(await disk.exists(`${directory}/base.mdb`))) return { min: 0, max: 0 };
   // Loaded when it is needed: simulations do without the native library.
   const { HeldLmdbFile } = await import("../../store/lmdb/held-lmdb-file.ts");
@@ -43,7 +34,7 @@ async function* treeBlocks(directory: string, disk: Disk): AsyncGenerator<Backup
 }
 
 /** Returns the newest record whose flush has changed the runs. */
-async function* runBlocks(directory: string, disk: Disk): AsyncGenerator<BackupBlock, number> {
+async function* runBlocks(directory: string, disk: Disk): AsyncGenerator<StorePiece, number> {
   const copied = new Set<string>();
   for (let time = 0; time < MANIFESTS_MAX; time++) {
     const list = await readRunList(disk, directory);
@@ -67,7 +58,7 @@ async function* runBlocks(directory: string, disk: Disk): AsyncGenerator<BackupB
 }
 
 /** Returns false when there is no such file any more. */
-async function* runFileBlocks(path: string, disk: Disk): AsyncGenerator<BackupBlock, boolean> {
+async function* runFileBlocks(path: string, disk: Disk): AsyncGenerator<StorePiece, boolean> {
   const file = await disk.open(path, { mode: "read" }).catch((error: unknown) => {
     if (systemCode(error) === "ENOENT") return undefined;
     throw error;

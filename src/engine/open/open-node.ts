@@ -29,9 +29,10 @@ import { catchUp } from "../../cluster/catch-up.ts";
 import { ReplicaProcess } from "../../cluster/replica-process.ts";
 import { peerName, shardCountOf } from "../../cluster/roster.ts";
 import { META } from "../../cluster/slot-map.ts";
-import { verifyReplicas } from "../../cluster/verify-replicas.ts";
+import { expectedNodes, verifyReplicas } from "../../cluster/verify-replicas.ts";
 import type { Verification } from "../../cluster/verify-replicas.ts";
 import { StopPatience } from "../../cluster/stop-patience.ts";
+import type { StreamAdmin } from "../../cluster/stream-keeper.ts";
 import type { Clock } from "../../ports/clock.ts";
 import { RealDisk } from "../../ports/real-disk.ts";
 import { RealRandom } from "../../ports/real-random.ts";
@@ -47,6 +48,7 @@ import { openFileTree } from "./open-file-tree.ts";
 import { setAside } from "./set-aside.ts";
 import type { AsideParts } from "./set-aside.ts";
 import type { EngineSettings } from "../common/settings.ts";
+import { storeBlocks } from "../backup/store-blocks.ts";
 import { refuseUnfinishedCopy } from "../backup/unfinished-copy.ts";
 
 /** What the owner of the database says of it. */
@@ -72,6 +74,8 @@ export interface OpenNodeOptions extends Pick<
   ) => Promise<Leader>;
   /** Whether it is one of the processes that a node has for its shards. */
   readonly isShard?: boolean;
+  /** See ReplicaParts. */
+  readonly onSurplus?: () => void;
   /** Takes a client's connection that another node passes on; false: nobody takes it. */
   readonly onStream: (port: string, stream: NodeStream) => boolean;
 }
@@ -94,8 +98,9 @@ export interface OpenNode {
   report(): Promise<BrokerReport>;
   /** With `isShard`. */
   readonly process: ReplicaProcess | undefined;
-  /** The same as holdLog() for another shard of this node. */
-  holdLogOf(shard: number, after?: number): Promise<HeldLog>;
+  /** The same as holdLog() for another shard on one node that has it. Throws UNAVAILABLE. */
+  holdLogOf(shard: number): (after?: number) => Promise<HeldLog>;
+  readonly streamAdmin: StreamAdmin;
   /** Connections to other nodes. */
   readonly streams: NodeStreams;
   /** See ClusterNode.retire(). */
@@ -161,7 +166,7 @@ export async function openNode(path: string, options: OpenNodeOptions): Promise<
       memtableBytesMax,
       disk: space,
     });
-    const process = processOf(node, connection, options);
+    const process = processOf(node, { connection, path }, options);
     const stop = stopOf(node, { connection, streams, process }, options);
     closers.push(...stop.closers);
     return opened(node, { close, retire: stop.retire, streams, process, connection }, options);
@@ -204,22 +209,29 @@ function opened(
 ): OpenNode {
   return {
     ...rest,
+    streamAdmin: connection.streamAdmin,
     report: () => connection.report(),
     catchUp: () => catchUp(node, { peers: connection.peers, clock, timeoutMs }),
     transfer: (to, isAwaited) => node.transfer(to, isAwaited),
     verify: (after) => {
       const { process } = rest;
-      const nodes = node.view.nodes.map(({ name }) => name);
+      const nodesOf = (shard: number) => {
+        return expectedNodes(node.view.nodes, process?.assignment ?? {}, shard);
+      };
       const compare = (shard: number, start: string) => {
         return process?.compare(shard, start) ?? node.check.compare(start);
       };
       const shardCount = shardCountOf(process?.roster.replicas);
-      return verifyReplicas({ clock, shardCount, nodes, compare }, after);
+      return verifyReplicas({ clock, shardCount, nodesOf, compare }, after);
     },
     holdLog: (after) => node.holdLog(after),
-    holdLogOf: async (shard, after) => {
-      const stream = await connection.logOf(shard);
-      return { ...(await must(rest.process).holdLog(shard, after)), stream };
+    holdLogOf: (shard) => {
+      const replica = must(rest.process);
+      const source = replica.sourceOf(shard);
+      return async (after) => {
+        const stream = await connection.logOf(shard);
+        return { ...(await replica.holdLog(shard, after, source)), stream };
+      };
     },
     get leader() {
       return node.leader;
@@ -256,12 +268,16 @@ function stopOf(
   return { closers, retire: () => begin().then(() => node.retire()) };
 }
 
-function processOf(node: ClusterNode, connection: NodeConnection, options: OpenNodeOptions) {
-  const { place, clock, isShard = false } = options;
+function processOf(
+  node: ClusterNode,
+  { connection, path }: { readonly connection: NodeConnection; readonly path: string },
+  { place, clock, onSurplus, isShard = false }: OpenNodeOptions,
+) {
   if (!isShard) return undefined;
   const [shard, name] = [Number(place.shard), place.node];
   const peers = connection.allPeers(peerName({ shard, node: name }));
-  return new ReplicaProcess({ shard, name, node, peers, clock, random: new RealRandom() });
+  const own = { shard, name, zone: place.zone, readStore: () => storeBlocks(path, new RealDisk()) };
+  return new ReplicaProcess({ ...own, onSurplus, node, peers, clock, random: new RealRandom() });
 }
 
 /** What is opened while the node leads, and while it follows. */
