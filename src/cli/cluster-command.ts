@@ -25,6 +25,7 @@ export function clusterCommand(): Command {
     .addCommand(addCommand())
     .addCommand(drainCommand())
     .addCommand(moveCommand())
+    .addCommand(replicasCommand())
     .addCommand(changeCommand("rebalance", "Rebalance slots over shards and shards over nodes"));
 }
 
@@ -35,7 +36,7 @@ function addCommand(): Command {
 }
 
 function drainCommand(): Command {
-  return changeCommand("drain", "Move all slots off a shard, or all shard leaders off a node")
+  return changeCommand("drain", "Move all slots off a shard, or leaders and replicas off a node")
     .option("--shard <number>", "Shard to drain; its slots move to the other shards", wholeNumber)
     .option("--node <node>", "Node to drain; it leads no shards until it is added again");
 }
@@ -48,6 +49,12 @@ function moveCommand(): Command {
     .option("--partitions <first-last>", "Move only these partitions of the topic")
     .option("--namespace <name>", "Namespace of the topic; default: global")
     .option("--node <node>", "Make this node the shard's leader until the next rebalance");
+}
+
+function replicasCommand(): Command {
+  return changeCommand("replicas", "Set how many nodes store each shard")
+    .option("--count <number>", "Number of nodes, from 2 to 5", wholeNumber)
+    .option("--all", "Store every shard on every node");
 }
 
 function changeCommand(action: ShardAction, description: string): Command {

@@ -1,5 +1,6 @@
 /** `cronosdb repair`: repairs the faults that `cronosdb inspect` finds. */
 import { Command } from "commander";
+import { isShardedNode } from "../engine/layout/directories.ts";
 import { exitCodes } from "../server/exit-codes.ts";
 import { reportDataError } from "./data-error.ts";
 import type { RepairReport } from "./repair/repair-data.ts";
@@ -40,7 +41,7 @@ export async function repairDirectory(dataDir: string, acceptLoss: boolean): Pro
   const openStore = (directory: string) => openFileTree(disk, directory, { warn });
   const store = { verifyStore: verify.verifyLmdbTree, rebuildStore: rebuild.rebuildLmdbTree };
   const parts = { disk, clock, random, openStore, ...store };
-  const run = (await node.isNodeWithShards(disk, dataDir)) ? node.repairNode : repairData;
+  const run = (await isShardedNode(disk, dataDir)) ? node.repairNode : repairData;
   return run(dataDir, parts, { acceptLoss });
 }
 

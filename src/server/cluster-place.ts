@@ -14,7 +14,7 @@ export function clusterPlace(config: ServerConfig, cluster: ClusterConfig, shard
   const credentials = cluster.credentials && credentialsReader(cluster.credentials);
   const access = { servers, clusterName, monitors, tls, credentials, timeoutMs };
   const { logBytesMax = defaultLogBytesMax } = cluster;
-  const own = { shard: String(shard), node: config.engine.nodeId };
+  const own = { shard: String(shard), node: config.engine.nodeId, zone: cluster.zone };
   return { ...access, ...own, logBytesMax, localServer: localServer(servers) };
 }
 

@@ -5,6 +5,7 @@
  */
 import { must } from "../base/assert.ts";
 import { CronosError } from "../base/errors.ts";
+import type { Assignment } from "../cluster/assignment.ts";
 import type { ClientAddresses, ClusterView, NodeView, Role } from "../cluster/cluster-view.ts";
 import { LAST_CLIENTS_MS, leaderWaitMs } from "../cluster/deadlines.ts";
 import { missingShard, shardCountOf } from "../cluster/roster.ts";
@@ -50,7 +51,7 @@ export interface NodeShards {
   /** When it leads. */
   join(engine: Engine, context: ListenContext, node: OpenNode): Promise<JoinedShards>;
   /** When it follows; the result ends that. */
-  follow(engine: Engine): () => void;
+  follow(engine: Engine, announced: () => Assignment | undefined): () => void;
   readonly serveCopy: ServeCopy;
 }
 
@@ -68,6 +69,7 @@ export class ClusterServer {
   #isReady = false;
   #isStopping = false;
   #isCutOff = false;
+  #hasFollowedAll = false;
   #onFollowing: () => void = () => {};
 
   private constructor(options: ClusterServerOptions, ports: NodePorts) {
@@ -149,8 +151,8 @@ export class ClusterServer {
     if (replicas === undefined) return view;
     // Operators go by this role before they stop another node.
     const nodes = view.nodes.map((each): NodeView => {
-      const lacks = each.role === "following" && missingShard(replicas, each.name) !== undefined;
-      return lacks ? { ...each, role: "joining" } : each;
+      const lacks = missingShard(replicas, each.name, this.#assignment) !== undefined;
+      return lacks && each.role === "following" ? { ...each, role: "joining" } : each;
     });
     return { ...view, nodes };
   };
@@ -250,7 +252,7 @@ export class ClusterServer {
         return engine;
       },
     });
-    const stopFollowing = shards?.follow(must(engine));
+    const stopFollowing = shards?.follow(must(engine), () => this.#assignment);
     if (shards === undefined && isPartial()) parts.log.warn({}, this.#noProcesses().message);
     this.#ready(server);
     this.#onFollowing();
@@ -268,9 +270,16 @@ export class ClusterServer {
     return hasDiverged ? "This node has records that the NATS servers have lost" : undefined;
   }
 
+  get #assignment(): Assignment | undefined {
+    return this.#opened?.process?.assignment;
+  }
+
+  /** A node stays ready while a replica moves to it: after a failure that may be every node. */
   #unfollowedShard(): string | undefined {
     const replicas = this.#opened?.process?.roster.replicas ?? [];
-    const shard = missingShard(replicas, this.#options.config.engine.nodeId);
+    if (this.#hasFollowedAll && this.#assignment?.replicas !== undefined) return undefined;
+    const shard = missingShard(replicas, this.#options.config.engine.nodeId, this.#assignment);
+    this.#hasFollowedAll = shard === undefined && this.#assignment !== undefined;
     return shard === undefined ? undefined : `This node does not follow shard ${shard} yet`;
   }
 

@@ -29,11 +29,12 @@ import { tellConsole, tellWarnings } from "./tell-console.ts";
 import { terminalLines } from "./terminal-log.ts";
 import { startTracing } from "./tracing/start-tracing.ts";
 import { consoleAddress } from "./web-settings.ts";
-import { furtherShards } from "../engine/layout/directories.ts";
+import { furtherShards, isShardedNode } from "../engine/layout/directories.ts";
 import { currentPlatform } from "../ports/platform.ts";
 import { RealDisk } from "../ports/real-disk.ts";
 
 const stderrDescriptor = 2;
+const replicasIgnored = "--replicas has no effect without --processes: every node stores shard 0";
 
 export interface RunOptions {
   readonly values: SettingValues;
@@ -125,7 +126,9 @@ async function start(
     const { detach } = await import("./detach.ts");
     await detach(config, parts);
   }
-  const isSpread = (await furtherShards(new RealDisk(), dataDir)).length > 0;
+  const disk = new RealDisk();
+  const isSpread =
+    (await furtherShards(disk, dataDir)).length > 0 || (await isShardedNode(disk, dataDir));
   if (isSpread || (processes !== "last" && processes !== 1)) {
     const { Supervisor } = await import("./processes/supervisor.ts");
     await parts.probes.release();
@@ -135,6 +138,7 @@ async function start(
     return supervisor;
   }
   if (cluster !== undefined && !isDetached) {
+    if (typeof cluster.replicas === "number") parts.log.warn({}, replicasIgnored);
     const { ClusterServer } = await import("./cluster-server.ts");
     return ClusterServer.start({ config, cluster, parts, onReady });
   }

@@ -1,9 +1,13 @@
 /** What an operator sees of the shards, and changes about them. On the meta shard. */
 import { CronosError } from "../base/errors.ts";
+import { holdersOf } from "../cluster/assignment.ts";
+import type { ReplicaCount } from "../cluster/assignment.ts";
 import { leaderAmong } from "../cluster/roster.ts";
+import { META } from "../cluster/slot-map.ts";
 import type { LeaderKeeper } from "./leader-keeper.ts";
-import { addShards, drainShard, moveSlots, rebalance } from "./placement/plan.ts";
+import { addShards, drainShard, moveSlots, rebalance, withReplicas } from "./placement/plan.ts";
 import type { Plan } from "./placement/plan.ts";
+import type { ReplicaKeeper } from "./replica-keeper.ts";
 import type { Shards, TopicMove } from "./shards.ts";
 
 export type ShardChange =
@@ -12,6 +16,7 @@ export type ShardChange =
   | { readonly kind: "move slots"; readonly shard: number; readonly slots: [number, number] }
   | { readonly kind: "add node" | "drain node"; readonly node: string }
   | { readonly kind: "move shard"; readonly shard: number; readonly node: string }
+  | { readonly kind: "set replicas"; readonly count: ReplicaCount }
   | { readonly kind: "rebalance" };
 
 export type TopicChange = TopicMove & { readonly kind: "move topic" };
@@ -32,6 +37,10 @@ export interface ShardStatus {
   readonly leader?: string | undefined;
   readonly pinnedTo?: string | undefined;
   readonly followers: readonly string[];
+  /** The nodes that are to store it; absent: all nodes. */
+  readonly holders?: readonly string[] | undefined;
+  /** The holders that are down, or have not caught up. */
+  readonly behind?: readonly string[] | undefined;
 }
 
 export interface ShardsStatus {
@@ -40,6 +49,10 @@ export interface ShardsStatus {
   /** What holds that up; at rest, why the last topic that was to move did not. */
   readonly problem?: string | undefined;
   readonly drainedNodes: readonly string[];
+  /** Absent: every node stores every shard. */
+  readonly replicas?: number | undefined;
+  /** The running nodes that have a zone. */
+  readonly zones?: readonly { readonly node: string; readonly zone: string }[];
   readonly shards: readonly ShardStatus[];
 }
 
@@ -47,6 +60,7 @@ export interface ControlParts {
   readonly shards: Shards;
   /** In a cluster. */
   readonly leaders?: LeaderKeeper | undefined;
+  readonly replicas?: ReplicaKeeper | undefined;
   /** Stores a plan, once that is safe. Default: at once. */
   readonly change?: (change: (plan: Plan) => Plan) => Promise<void>;
 }
@@ -59,18 +73,21 @@ export class ShardControl {
   }
 
   async status(): Promise<ShardsStatus> {
-    const { shards: all, leaders } = this.#parts;
+    const { shards: all, leaders, replicas: keeper } = this.#parts;
     const {
       balancer,
       topics: { placer },
     } = all;
-    const isMoving = [balancer, leaders, placer].some((each) => each?.isMoving === true);
+    const isMoving = [balancer, leaders, keeper, placer].some((each) => each?.isMoving === true);
     const reports = await all.report();
-    const [{ map, drained, pinned }, replicas] = [balancer.plan, leaders?.replicas ?? []];
+    const [{ plan }, replicas] = [balancer, leaders?.replicas ?? []];
+    const { map, drained, pinned } = plan;
     const shards = reports.map(({ shard, slots, topics, figures }): ShardStatus => {
       const following = replicas.filter(
         (each) => each.shard === shard && each.role === "following",
       );
+      const current = replicas.filter((each) => each.shard === shard && each.isCurrent === true);
+      const holders = holdersOf(plan, shard);
       return {
         shard,
         isUp: figures !== undefined,
@@ -83,10 +100,16 @@ export class ShardControl {
         leader: leaderAmong(replicas, shard)?.node,
         pinnedTo: new Map(pinned).get(shard),
         followers: following.map(({ node }) => node).sort(),
+        holders,
+        behind: holders?.filter((name) => !current.some(({ node }) => node === name)),
       };
     });
-    const problem = isMoving ? (balancer.problem ?? leaders?.problem) : placer?.problem;
-    return { isMoving, problem, drainedNodes: drained, shards };
+    const zones = replicas
+      .flatMap(({ shard, node, zone }) => (shard === META && zone ? [{ node, zone }] : []))
+      .sort((a, b) => (a.node < b.node ? -1 : 1));
+    const obstacle = balancer.problem ?? leaders?.problem ?? keeper?.problem;
+    const problem = isMoving ? obstacle : placer?.problem;
+    return { isMoving, problem, drainedNodes: drained, replicas: plan.replicas, zones, shards };
   }
 
   /** Resolves when the plan is stored; the work goes on after that. Throws INVALID_ARGUMENT. */
@@ -109,6 +132,8 @@ export class ShardControl {
         return moveSlots(plan, change.slots, change.shard);
       case "rebalance":
         return rebalance(plan);
+      case "set replicas":
+        return this.#setReplicas(plan, change.count);
       case "add node":
         this.#checkNode(change.node, [...plan.drained, ...this.#nodes()]);
         return { ...plan, drained: plan.drained.filter((node) => node !== change.node) };
@@ -119,11 +144,24 @@ export class ShardControl {
     }
   }
 
+  #setReplicas(plan: Plan, count: ReplicaCount): Plan {
+    const { leaders } = this.#parts;
+    if (leaders === undefined) throw refused("The server is not part of a cluster");
+    const old = leaders.replicas.find(({ isCurrent }) => isCurrent === undefined);
+    if (old === undefined || count === "all") return withReplicas(plan, count);
+    throw refused(`Cannot set ${count} replicas: upgrade node ${old.node} first`);
+  }
+
   #drainNode(plan: Plan, node: string): Plan {
-    this.#checkNode(node, this.#nodes());
+    this.#checkNode(node, [...this.#nodes(), ...(plan.holders?.flat() ?? [])]);
     const drained = [...new Set([...plan.drained, node])];
-    if (this.#nodes().every((each) => drained.includes(each))) {
+    const left = this.#nodes().filter((each) => !drained.includes(each)).length;
+    if (left === 0) {
       throw refused(`Cannot drain node ${node}: no other running node can become the leader`);
+    }
+    if (left < (plan.replicas ?? 0)) {
+      const state = `${plan.replicas} replicas need as many running nodes, not ${left}`;
+      throw refused(`Cannot drain node ${node}: ${state}`);
     }
     return { ...plan, drained, pinned: plan.pinned.filter(([, pin]) => pin !== node) };
   }

@@ -137,6 +137,7 @@ const server: readonly Operation[] = [
       ["POST /api/v1/shards/drain", { shard: 1 }],
       ["POST /api/v1/shards/move", { shard: 1, slots: "0" }],
       "POST /api/v1/shards/rebalance",
+      ["POST /api/v1/shards/replicas", { count: 3 }],
     ],
   },
   { does: "reload the settings", needs: "@admin", http: ["POST /api/v1/reload"] },

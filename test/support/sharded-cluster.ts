@@ -1,10 +1,11 @@
 /**
- * A cluster of several shards on simulated time: each node has a process for each shard, with the
- * parts that a server gives it. Processes can be killed, paused and cut off.
+ * A cluster of several shards on simulated time: each node has a process for each replica, with
+ * the parts that a server gives it. Processes can be killed, paused and cut off.
  */
 import assert from "node:assert/strict";
 import type { TestContext } from "node:test";
 import { must } from "../../src/base/assert.ts";
+import { isHolder } from "../../src/cluster/assignment.ts";
 import { ClusterNode } from "../../src/cluster/cluster-node.ts";
 import type { CopyPlace } from "../../src/cluster/copy-rows.ts";
 import type { ClusterNodeOptions } from "../../src/cluster/node-options.ts";
@@ -15,6 +16,7 @@ import { Engine } from "../../src/engine/engine.ts";
 import { noMetrics } from "../../src/engine/common/metrics.ts";
 import { engineSettings } from "../../src/engine/common/settings.ts";
 import { LeaderKeeper } from "../../src/sharding/leader-keeper.ts";
+import { ReplicaKeeper } from "../../src/sharding/replica-keeper.ts";
 import { ShardControl } from "../../src/sharding/shard-control.ts";
 import type { RecordMark } from "../../src/log/jetstream/own-history.ts";
 import { SeededRandom } from "../../src/ports/seeded-random.ts";
@@ -35,6 +37,7 @@ import type { SimulatedStreamConnection } from "./simulated-stream.ts";
 
 const PORT = 5484;
 const PATIENCE_MS = 120_000;
+export const REPLACE_AFTER_MS = 8_000;
 const ordinary = { ...noFaults, delayMsMax: 4 };
 const cutOff = { ...noFaults, lostMessage: 1, noAnswerToRead: 1 };
 
@@ -51,6 +54,16 @@ interface Serving {
   readonly control: ShardControl | undefined;
 }
 
+export interface ClusterShape {
+  readonly shards?: number;
+  readonly seed?: number;
+  readonly nodes?: number;
+  /** Default: all nodes. */
+  readonly replicas?: number;
+  /** The nodes are in these zones in turn. */
+  readonly zones?: readonly string[];
+}
+
 export class Replica {
   readonly shard: number;
   readonly name: string;
@@ -59,11 +72,12 @@ export class Replica {
   node: ClusterNode | undefined;
   process: ReplicaProcess | undefined;
   serving: Serving | undefined;
+  hasDirectory = false;
   readonly #world: ShardedCluster;
-  readonly #storage = new MemoryTreeStorage();
+  #storage = new MemoryTreeStorage();
   readonly #clients: PipeClient[] = [];
   #place: CopyPlace | undefined;
-  readonly #history = memoryStateFile<RecordMark>();
+  #history = memoryStateFile<RecordMark>();
   #connections: SimulatedStreamConnection[] = [];
 
   constructor(world: ShardedCluster, shard: number, name: string) {
@@ -76,6 +90,7 @@ export class Replica {
   async start(): Promise<void> {
     const { time, random, parts, everybody } = this.#world;
     const { shard, name } = this;
+    this.hasDirectory = true;
     const own = must(parts[shard]);
     const clock = (this.clock = new NodeClock(time));
     const log = own.log.connect({ clock, random, faults: ordinary });
@@ -99,11 +114,43 @@ export class Replica {
       setAside: async () => assert.fail("No record was lost"),
       memtableBytesMax: 64_000,
       lead: (...opened) => this.#lead(clock, ...opened),
-      onRole: () => this.process?.roster.tell(),
+      onRole: (role) => {
+        if (role === "joining") this.#world.counts.copies++;
+        this.process?.roster.tell();
+      },
     });
     const peers = everybody.connect(peerName({ shard, node: name }), clock);
     this.node = node;
-    this.process = new ReplicaProcess({ shard, name, node, peers, clock, random });
+    const onSurplus = (): void => void clock.after(50, () => this.#remove());
+    const about = { shard, name, zone: this.#world.zoneOf(name), onSurplus };
+    this.process = new ReplicaProcess({ ...about, node, peers, clock, random });
+  }
+
+  /** As the supervisor does it. Enough other disks must have the whole shard by then. */
+  #remove(): void {
+    const { faults, counts } = this.#world;
+    const others = this.#world.replicas.filter((each) => {
+      if (each === this || each.shard !== this.shard || !each.hasDirectory) return false;
+      return each.#place?.next === undefined && each.node?.index !== 0;
+    });
+    if (others.length < (this.process?.assignment?.replicas ?? 0)) {
+      faults.push(`${this.name} removed shard ${this.shard}, leaving ${others.length} replicas`);
+    }
+    this.kill();
+    counts.removals++;
+    this.hasDirectory = false;
+    this.#storage = new MemoryTreeStorage();
+    this.#history = memoryStateFile<RecordMark>();
+    this.#place = undefined;
+  }
+
+  /** From the servers and from all other processes. */
+  set isCutOff(isCutOff: boolean) {
+    const { parts, everybody } = this.#world;
+    const change = isCutOff ? "add" : "delete";
+    this.hasServers = !isCutOff;
+    must(parts[this.shard]).peers.cutOff[change](this.name);
+    everybody.cutOff[change](peerName({ shard: this.shard, node: this.name }));
   }
 
   kill(): void {
@@ -160,8 +207,10 @@ export class Replica {
     const { shards, routing } = served;
     const leaders = this.shard === META ? new LeaderKeeper(shards, process, clock) : undefined;
     if (leaders !== undefined) void shards.balancer.reached();
+    const keeping = { shards, process, clock, replaceAfterMs: REPLACE_AFTER_MS, info: () => {} };
+    const replicas = leaders && new ReplicaKeeper(keeping);
     const openPort: OpenPort = async (address, acceptor) => {
-      const control = leaders && new ShardControl({ shards, leaders });
+      const control = leaders && new ShardControl({ shards, leaders, replicas });
       if (this.clock === clock) this.serving = { engine, acceptor, control };
       return { ...address, close: async () => void (this.serving = undefined) };
     };
@@ -181,30 +230,69 @@ export class ShardedCluster {
   readonly everybody: SimulatedNetwork;
   readonly replicas: readonly Replica[];
   readonly faults: unknown[] = [];
+  readonly counts = { copies: 0, removals: 0 };
+  /** n1, n2 and so on. */
+  readonly names: readonly string[];
+  readonly #zones: readonly string[];
 
-  /** Of the nodes n1, n2 and n3. */
-  constructor(shards: number, seed: number) {
+  constructor({ shards = 3, seed = 1, nodes = 3, zones = [] }: ClusterShape) {
+    this.names = Array.from({ length: nodes }, (_, at) => `n${at + 1}`);
+    this.#zones = zones;
     const random = (this.random = new SeededRandom(seed));
     this.everybody = new SimulatedNetwork(random, 2);
     this.parts = firstShards(shards).map(() => {
       const [log, leases] = [new SimulatedStream(), new SimulatedStream()];
       return { log, leases, peers: new SimulatedNetwork(random) };
     });
-    this.replicas = ["n1", "n2", "n3"].flatMap((name) => {
+    this.replicas = this.names.flatMap((name) => {
       return firstShards(shards).map((shard) => new Replica(this, shard, name));
     });
   }
 
   /** All shards have slots, and the nodes their shares. It ends with the test. */
-  static async start(t: TestContext, { shards = 3, seed = 1 } = {}): Promise<ShardedCluster> {
-    const all = new ShardedCluster(shards, seed);
+  static async start(t: TestContext, shape: ClusterShape = {}): Promise<ShardedCluster> {
+    const all = new ShardedCluster(shape);
     t.after(() => {
       for (const replica of all.replicas) replica.kill();
       assert.deepEqual(all.faults, []);
     });
-    for (const replica of all.replicas) await replica.start();
-    await all.change({ kind: "add shards", count: shards - 1 });
+    const count = shape.replicas;
+    for (const replica of all.replicas) {
+      if (count === undefined || replica.shard === META) await replica.start();
+    }
+    if (count !== undefined) {
+      await all.change({ kind: "set replicas", count });
+      await all.time.advance(1_000);
+    }
+    all.#supervise();
+    await all.change({ kind: "add shards", count: all.doors - 1 });
     return all;
+  }
+
+  /** Starts the replicas that are newly assigned to running nodes. */
+  #supervise(): void {
+    for (const { name, process, clock } of this.replicas.filter(({ shard }) => shard === META)) {
+      const assignment = clock.isPaused ? undefined : process?.assignment;
+      for (const each of this.replicas) {
+        if (assignment === undefined || each.name !== name || each.hasDirectory) continue;
+        if (isHolder(assignment, each.shard, name)) void each.start();
+      }
+    }
+    this.time.after(250, () => this.#supervise());
+  }
+
+  zoneOf(node: string): string | undefined {
+    return this.#zones[this.names.indexOf(node) % this.#zones.length];
+  }
+
+  /** The replicas that a node has on its disk. */
+  storedOn(node: string): Replica[] {
+    return this.replicas.filter(({ name, hasDirectory }) => name === node && hasDirectory);
+  }
+
+  /** The nodes that run a shard. */
+  nodesOf(shard: number): string[] {
+    return this.replicas.flatMap((each) => (each.shard === shard && each.node ? each.name : []));
   }
 
   get doors(): number {

@@ -1,6 +1,6 @@
 /** This server, and the nodes of its cluster. */
 import { call } from "../../api/call.ts";
-import type { Cluster } from "../../api/schemas.ts";
+import type { Cluster, Shards } from "../../api/schemas.ts";
 import { Button } from "../../parts/button.tsx";
 import { Dialog, open } from "../../parts/dialog.tsx";
 import { Empty, Facts, Head, Loaded, Section } from "../../parts/layout.tsx";
@@ -17,6 +17,7 @@ type Node = Cluster["nodes"][number];
 export function Nodes() {
   const poll = useAnswer("getServer", {}, 10_000);
   const nodes = useAnswer("getCluster", {}).value?.nodes ?? [];
+  const status = useAnswer("getShards", {}, 5_000).value;
   return (
     <>
       <Head
@@ -27,8 +28,8 @@ export function Nodes() {
           <Button onClick={() => open(<Reload />)}>Reload settings…</Button>
         )}
       </Head>
-      {nodes.length > 1 && <NodeTable nodes={nodes} />}
-      <ShardTable />
+      {nodes.length > 1 && <NodeTable nodes={nodes} status={status} />}
+      <ShardTable status={status} />
       <div class="columns">
         <ServerFacts title="Machine" />
         <Loaded poll={poll}>
@@ -66,18 +67,37 @@ export function Nodes() {
   );
 }
 
-function NodeTable({ nodes }: { readonly nodes: readonly Node[] }) {
+interface NodeTableProps {
+  readonly nodes: readonly Node[];
+  readonly status: Shards | undefined;
+}
+
+function NodeTable({ nodes, status }: NodeTableProps) {
+  const { shards = [], zones = [], drainedNodes = [], replicas } = status ?? {};
   const findings = useAnswer("getClusterBrokers", {}, 30_000).value?.findings ?? [];
   const columns: readonly (Column<Node> | false)[] = [
     { title: "Node", cell: ({ name }) => <b>{name}</b> },
     {
       title: "Role",
-      cell: ({ role, isFull }) => (
+      cell: ({ name, role, isFull }) => (
         <span class={role === "gone" || isFull ? "bad" : undefined}>
           {role}
           {isFull && ", disk full"}
+          {drainedNodes.includes(name) && ", drained"}
         </span>
       ),
+    },
+    zones.length > 0 && {
+      title: "Zone",
+      cell: ({ name }) => zones.find(({ node }) => node === name)?.zone,
+    },
+    replicas !== undefined && {
+      title: "Shards",
+      cell: ({ name }) =>
+        shards
+          .filter(({ holders }) => holders?.includes(name) ?? true)
+          .map(({ shard }) => shard)
+          .join(", "),
     },
     { title: "HTTP", kind: "wide", cell: ({ addresses }) => <code>{addresses.http}</code> },
     { title: "Records behind", kind: "number", cell: ({ recordsBehind }) => count(recordsBehind) },

@@ -6,19 +6,27 @@ import { Dialog, open } from "../../parts/dialog.tsx";
 import { Section } from "../../parts/layout.tsx";
 import { Table } from "../../parts/table.tsx";
 import type { Column } from "../../parts/table.tsx";
-import { useAnswer } from "../../state/poll.ts";
 import { may } from "../../state/session.ts";
 import { count, size } from "../../text/figures.ts";
 
 type Shard = Shards["shards"][number];
 
-export function ShardTable() {
-  const { shards = [], isMoving, problem } = useAnswer("getShards", {}, 5_000).value ?? {};
+export function ShardTable({ status }: { readonly status: Shards | undefined }) {
+  const { shards = [], isMoving, problem, replicas } = status ?? {};
   if (shards.length === 0) return null;
   const columns: readonly (Column<Shard> | false)[] = [
     { title: "Shard", cell: ({ shard }) => <b>{shard}</b> },
     { title: "State", cell: ({ isUp }) => (isUp ? "up" : <span class="bad">down</span>) },
     shards.some(({ leader }) => leader) && { title: "Leader", cell: ({ leader }) => leader },
+    replicas !== undefined && {
+      title: "Stored on",
+      cell: ({ holders, behind = [] }) => (
+        <span class={holders && holders.length - behind.length < replicas ? "bad" : undefined}>
+          {holders?.map((node) => (behind.includes(node) ? `${node} (behind)` : node)).join(", ") ??
+            "all nodes"}
+        </span>
+      ),
+    },
     {
       title: "Slots",
       kind: "number",
@@ -49,7 +57,7 @@ function Add() {
   };
   return (
     <Dialog title="Add a shard" action="Add" onSubmit={add}>
-      <p>Each machine starts another process, which gets its share of the keys and points.</p>
+      <p>The new shard gets its share of the keys and points.</p>
     </Dialog>
   );
 }

@@ -18,7 +18,6 @@ import { HttpClient } from "../http-client.ts";
 import { natsConfig, quoted } from "./nats-config.ts";
 import { ownPort } from "./own-port.ts";
 
-const serverCount = 3;
 const ATTEMPTS_MAX = 3;
 const readyMsMax = 30_000;
 const pollMs = 50;
@@ -56,6 +55,8 @@ export interface BrokerOptions {
   readonly isDetached?: boolean;
   /** The `max_file_store` of each. Default: "2GB". */
   readonly storeMax?: string;
+  /** Default: 3. */
+  readonly serverCount?: number;
 }
 
 interface ServerPlan {
@@ -117,6 +118,10 @@ export class LocalBrokers {
 
   get serverNames(): readonly string[] {
     return this.#plans.map((plan) => plan.name);
+  }
+
+  get pids(): number[] {
+    return [...this.#running.values()].flatMap(({ pid }) => pid ?? []);
   }
 
   /** Addresses for a client, all servers. */
@@ -200,7 +205,7 @@ export async function natsVersion(program: string): Promise<string> {
 async function planServers(
   directory: string,
   version: string,
-  { access, between, isDetached = false, storeMax = "2GB" }: BrokerOptions,
+  { access, between, isDetached = false, storeMax = "2GB", serverCount = 3 }: BrokerOptions,
 ): Promise<ServerPlan[]> {
   const ports = await Promise.all(Array.from({ length: serverCount * 3 }, ownPort));
   const plans: ServerPlan[] = [];
@@ -283,7 +288,7 @@ async function waitUntilComplete(plans: readonly ServerPlan[]): Promise<void> {
   const leadsAll = async ({ monitorPort }: ServerPlan): Promise<boolean> => {
     const answer = await new HttpClient(`127.0.0.1:${monitorPort}`).send({ path: "/jsz" });
     const others = (JSON.parse(await answer.text()) as JetStreamState).meta_cluster?.replicas ?? [];
-    return others.filter(({ current }) => current).length === serverCount - 1;
+    return others.filter(({ current }) => current).length === plans.length - 1;
   };
   await poll("JetStream knows all servers", async () => {
     return (await Promise.all(plans.map(leadsAll))).includes(true);

@@ -56,3 +56,10 @@ test("whenTopicMoved() asks again until the topic is there, but not after a fail
   });
   assert.deepEqual([asked, failed.problem], [3, "No"]);
 });
+
+test("shownShards() names the shards that lack replicas", () => {
+  const shards = [shard, { ...shard, shard: 1, holders: ["a", "b"], behind: ["b"] }];
+  const shown = shownShards({ ...done, shards, replicas: 2, zones: [{ node: "a", zone: "east" }] });
+  const notes = ["Replicas: 2", "Shard 1 has 1 of 2: b down or catching up", "Zones: a east"];
+  assert.deepEqual(shown.split("\n").slice(3), notes);
+});

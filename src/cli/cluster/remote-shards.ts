@@ -12,7 +12,7 @@ const SILENT_MS_MAX = 60_000;
 /** A problem is told when it has lasted so long: a new process needs a moment to start. */
 const PROBLEM_MS = 10_000;
 
-export type ShardAction = "add" | "drain" | "move" | "rebalance";
+export type ShardAction = "add" | "drain" | "move" | "rebalance" | "replicas";
 
 export async function readShards(url: string): Promise<ShardsStatus> {
   return (await ask(url, "/api/v1/shards")) as ShardsStatus;
@@ -67,15 +67,28 @@ export async function whenTopicMoved(
 }
 
 /** A table, one line per shard. */
-export function shownShards({ shards, isMoving, problem, drainedNodes }: ShardsStatus): string {
+export function shownShards(status: ShardsStatus): string {
+  const { shards, isMoving, problem, drainedNodes, replicas, zones = [] } = status;
   const hasNodes = shards.some(({ leader }) => leader !== undefined);
   const titles = ["SHARD", "STATE", "SLOTS", "KEYS", "TOPICS", "DISK", "LEADER", "FOLLOWERS"];
   const rows = [titles, ...shards.map(rowOf)].map((row) => (hasNodes ? row : row.slice(0, -2)));
+  const places = zones.map(({ node, zone }) => `${node} ${zone}`);
   const notes = [
+    ...(replicas === undefined ? [] : replicaNotes(shards, replicas)),
+    ...(zones.length > 0 ? [`Zones: ${places.join(", ")}`] : []),
     ...(drainedNodes.length > 0 ? [`Drained: ${drainedNodes.join(", ")}`] : []),
     ...(isMoving ? [problem === undefined ? "Moving" : `Move is blocked: ${problem}`] : []),
   ];
   return [tableOf(rows), ...notes].join("\n");
+}
+
+function replicaNotes(shards: readonly ShardStatus[], replicas: number): string[] {
+  const weak = shards.flatMap(({ shard, holders, behind = [] }) => {
+    const current = (holders?.length ?? replicas) - behind.length;
+    const cause = behind.length > 0 ? `${behind.join(", ")} down or catching up` : "too few nodes";
+    return current < replicas ? `Shard ${shard} has ${current} of ${replicas}: ${cause}` : [];
+  });
+  return [`Replicas: ${replicas}`, ...weak];
 }
 
 function rowOf(status: ShardStatus): string[] {

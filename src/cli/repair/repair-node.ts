@@ -7,15 +7,17 @@
  * was on disk, and one that it has not heard of is put aside. Shard 0 comes last, so an
  * interrupted repair can be run again.
  */
-import { META } from "../../cluster/slot-map.ts";
+import { CronosError } from "../../base/errors.ts";
+import { holdersOf } from "../../cluster/assignment.ts";
+import { firstShards, META } from "../../cluster/slot-map.ts";
 import { databaseId } from "../../engine/common/database-id.ts";
-import { furtherShards, shardDirectory, shardsOfNode } from "../../engine/layout/directories.ts";
+import { furtherShards, shardDirectory } from "../../engine/layout/directories.ts";
 import { identityKey, mapKey, placementIn } from "../../engine/layout/rows.ts";
 import { readIdentity, storedShards } from "../../engine/layout/rows.ts";
 import { jsonValue } from "../../models/events/topics/rows.ts";
 import { countAllKeys } from "../../models/keys/keys.ts";
-import type { Disk } from "../../ports/disk.ts";
 import type { Transaction } from "../../shard/transaction.ts";
+import { planIn } from "../../sharding/placement/plan.ts";
 import type { BaseTree, ReadView } from "../../store/base-tree.ts";
 import { repairData } from "./repair-data.ts";
 import type { RepairOptions, RepairParts, RepairReport } from "./repair-data.ts";
@@ -23,11 +25,6 @@ import type { RepairOptions, RepairParts, RepairReport } from "./repair-data.ts"
 const loss =
   "Records that are only in the logs of the cluster, and parts of transactions over shards. " +
   "While NATS has the whole log, `cronosdb serve --detach --cluster …` loses nothing";
-
-export async function isNodeWithShards(disk: Disk, dataDir: string): Promise<boolean> {
-  if ((await furtherShards(disk, dataDir)).length === 0) return false;
-  return (await shardsOfNode(disk, dataDir)).length > 0;
-}
 
 /** Without `acceptLoss` no data is changed. Rejects as repairData() does. */
 export async function repairNode(
@@ -38,6 +35,7 @@ export async function repairNode(
   const reports: RepairReport[] = [{ repaired: [], lost: [loss] }];
   const unlock = await parts.disk.lockDirectory(dataDir);
   try {
+    await refusePartial(dataDir, parts);
     reports.push(...(await (acceptLoss ? repairFurther : foreseeLoss)(dataDir, parts)));
   } finally {
     await unlock();
@@ -45,6 +43,22 @@ export async function repairNode(
   if (acceptLoss) reports.push(await repairShard({ dataDir, shard: META }, parts));
   const repaired = reports.flatMap((report) => report.repaired);
   return { repaired, lost: reports.flatMap(({ lost }) => lost) };
+}
+
+/** A shard that is on other nodes must not silently become an empty one. */
+async function refusePartial(dataDir: string, parts: RepairParts): Promise<void> {
+  const read = (base: BaseTree) => ({ plan: planIn(base), count: storedShards(base) });
+  const { plan, count } = await readStore(dataDir, parts, read);
+  const present = await furtherShards(parts.disk, dataDir);
+  const missing = firstShards(count).flatMap((shard) => {
+    const holders = holdersOf(plan, shard);
+    return holders && !present.includes(shard) ? [`shards/${shard} (${holders.join(", ")})`] : [];
+  });
+  if (missing.length === 0) return;
+  const text =
+    `Node in ${dataDir} does not store all shards. Copy these directories from stopped nodes, ` +
+    `or create them empty to give up their data: ${missing.join(", ")}`;
+  throw new CronosError("INVALID_ARGUMENT", text, { details: { dataDir } });
 }
 
 async function foreseeLoss(dataDir: string, parts: RepairParts): Promise<RepairReport[]> {

@@ -17,7 +17,7 @@ import { encodeBackup } from "./encode-backup.ts";
 import { checkSameShards, continuing } from "./increment.ts";
 import type { BackupEnd } from "./increment.ts";
 import { storeBlocks } from "./store-blocks.ts";
-import { furtherShards } from "../layout/directories.ts";
+import { furtherShards, isShardedNode } from "../layout/directories.ts";
 import { recordBlocks } from "./record-blocks.ts";
 import type { BackupParts } from "./record-blocks.ts";
 import { shardBlocks } from "./shard-blocks.ts";
@@ -42,7 +42,7 @@ export async function createBackup(
   }
   const further = await furtherShards(parts.disk, dataDir);
   const directory = await findLogDirectory(parts.disk, dataDir);
-  if (further.length > 0) {
+  if (further.length > 0 || (await isShardedNode(parts.disk, dataDir))) {
     if (directory === undefined && (await parts.disk.exists(`${dataDir}/node`))) {
       if (since !== undefined) throw withoutLog(dataDir);
       return encodeBackup(await stoppedShardBlocks(dataDir, parts.disk), "shards");

@@ -57,7 +57,8 @@ async function* emptyLog(last: LogPosition): AsyncGenerator<BackupBlock, void> {
 
 function notAligned(dataDir: string): CronosError {
   const state =
-    `${dataDir} belongs to a cluster node, whose shards are at different points in time`;
+    `${dataDir} belongs to a cluster node that lacks shards, ` +
+    "or whose shards are at different points in time";
   const way = "use the HTTP address of a running node, such as http://localhost:8080";
   return new CronosError("INVALID_ARGUMENT", `${state}: ${way}`, { details: { dataDir } });
 }

@@ -26,3 +26,9 @@ export async function shardsOfNode(disk: Disk, dataDir: string): Promise<number[
   }
   return found;
 }
+
+/** Whether it is a node of a cluster with several shards, even if it stores only the meta shard. */
+export async function isShardedNode(disk: Disk, dataDir: string): Promise<boolean> {
+  if (!(await disk.exists(`${dataDir}/shards`).catch(() => false))) return false;
+  return (await shardsOfNode(disk, dataDir)).length > 0;
+}

@@ -220,7 +220,8 @@ export function lacksShard(path: string, shard: number): CronosError {
   return new CronosError(
     "INVALID_ARGUMENT",
     `Node in ${path} has no copy of shard ${shard}. Start it with --cluster and --processes ` +
-      "until it follows all shards, and detach it afterwards",
+      "until it follows all shards, and detach it afterwards. With --replicas, restore a backup " +
+      `instead, or copy shards/${shard} from a stopped node that has it`,
     { details: { path } },
   );
 }

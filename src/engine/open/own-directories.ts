@@ -1,4 +1,4 @@
-/** What is checked and removed by whoever runs all shards of a database that is in no cluster. */
+/** What is checked and removed by whoever runs the shards of a data directory. */
 import { CronosError } from "../../base/errors.ts";
 import { nodeFile } from "../../cluster/node-file.ts";
 import { META } from "../../cluster/slot-map.ts";
@@ -45,15 +45,38 @@ export async function hasDrained(disk: Disk, dataDir: string): Promise<boolean> 
   return names.some((name) => drainedName.test(name));
 }
 
-/**
- * Removes shards that are drained and closed, given in order. Each loses its name first: half of a
- * directory, which a kill could leave, would be taken for a damaged shard.
- */
+/** Removes shards that are drained and closed, given in order. */
 export async function removeDrained(
   disk: Disk,
   dataDir: string,
   shards: readonly number[],
 ): Promise<void> {
+  const parent = `${dataDir}/shards`;
+  await removeShards(disk, dataDir, shards);
+  if ((await disk.list(parent)).length === 0) removeDirectory(parent);
+}
+
+/**
+ * Removes closed replicas of a node, and the rest of an interrupted removal. `shards/` exists
+ * afterwards: see isShardedNode().
+ */
+export async function removeReplicas(
+  disk: Disk,
+  dataDir: string,
+  shards: readonly number[],
+): Promise<void> {
+  await disk.makeDirectory(`${dataDir}/shards`);
+  for (const shard of shards) {
+    const path = shardDirectory(dataDir, shard);
+    // Rows that were set aside may be the only copy of acknowledged writes.
+    const saved = (await disk.list(path)).filter((name) => name.startsWith("diverged-"));
+    for (const name of saved) await disk.rename(`${path}/${name}`, `${path}-${name}`);
+  }
+  await removeShards(disk, dataDir, shards);
+}
+
+/** Each loses its name first: half of a directory would be taken for a damaged shard. */
+async function removeShards(disk: Disk, dataDir: string, shards: readonly number[]): Promise<void> {
   const parent = `${dataDir}/shards`;
   const left = (await disk.list(parent)).filter((name) => drainedName.test(name));
   for (const name of left) removeDirectory(`${parent}/${name}`);
@@ -64,5 +87,4 @@ export async function removeDrained(
     await disk.syncDirectory(parent);
     removeDirectory(`${path}.drained`);
   }
-  if ((await disk.list(parent)).length === 0) removeDirectory(parent);
 }

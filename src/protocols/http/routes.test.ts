@@ -127,6 +127,7 @@ const samples: Readonly<Record<string, Sample>> = {
   drainShards: { body: { shard: 1 } },
   moveShards: { body: { shard: 1, slots: "0-9" } },
   rebalanceShards: {},
+  setReplicas: { body: { count: 3 } },
   getSchedulerStatus: { query: "?partition=0" },
   listBuckets: {},
   getBucket: {},

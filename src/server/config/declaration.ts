@@ -14,6 +14,7 @@ import { parseListenAddress } from "./listen-address.ts";
 import { natsSettings } from "./nats-settings.ts";
 import { parseOrigins } from "./origins.ts";
 import { parsePrefix } from "./path-prefix.ts";
+import { replicaSettings } from "./replica-settings.ts";
 import { duration, flag, integer, oneOf, parsed, path, size } from "./setting-checks.ts";
 import { formatDuration, formatSize } from "./units.ts";
 import { defaultDeadlines } from "../../cluster/deadlines.ts";
@@ -238,6 +239,7 @@ export const declaration = {
     mayHaveSecret: true,
   },
   ...natsSettings,
+  ...replicaSettings,
   "advertise-host": {
     form: "host",
     default: "auto",

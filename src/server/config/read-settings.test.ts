@@ -124,7 +124,7 @@ test("serverConfig() takes the servers of a cluster, and a name for the node", (
   const { cluster } = serverConfig(readSettings({ ...nothing, flags }).values);
   const deadlines = { leaseMs: 2_000, timeoutMs: 1_000 };
   const servers = ["nats://a:4222", "b:4222", "c"];
-  assert.deepEqual(cluster, { servers, deadlines, alignMs: 4_000 });
+  assert.deepEqual(cluster, { servers, deadlines, alignMs: 4_000, replaceAfterMs: 600_000 });
 });
 
 test("serverConfig() refuses what cannot be served", () => {

@@ -3,6 +3,7 @@
  * checks across settings.
  */
 import { CronosError } from "../../base/errors.ts";
+import type { ReplicaCount } from "../../cluster/assignment.ts";
 import type { Deadlines } from "../../cluster/deadlines.ts";
 import { engineSettings } from "../../engine/common/settings.ts";
 import type { EngineSettings } from "../../engine/common/settings.ts";
@@ -82,6 +83,10 @@ export interface ClusterConfig {
   readonly deadlines: Deadlines;
   /** How long a node with several shards reads the logs when it stops. */
   readonly alignMs: number;
+  /** For a new cluster; absent: as its database has it. */
+  readonly replicas?: ReplicaCount;
+  readonly zone?: string;
+  readonly replaceAfterMs: number;
 }
 
 /** Paths of PEM files for connections that this server opens. */
@@ -191,6 +196,8 @@ const withoutCluster = {
   "cluster-tls-ca": "off",
   "cluster-tls-cert": "off",
   "cluster-tls-key": "off",
+  replicas: "last",
+  zone: "off",
 } as const satisfies Partial<SettingValues>;
 
 /** For the processes of shards: with --detach, the cluster is only asked before they start. */
@@ -263,6 +270,9 @@ function clusterConfig(values: SettingValues): Pick<ServerConfig, "cluster"> {
       ...clusterMonitors(values["cluster-monitor"]),
       deadlines: { leaseMs: values["cluster-lease"], timeoutMs: values["cluster-timeout"] },
       alignMs: values["cluster-align-timeout"],
+      replaceAfterMs: values["cluster-replace-after"],
+      ...(values.replicas === "last" ? {} : { replicas: values.replicas }),
+      ...(values.zone === "off" ? {} : { zone: values.zone }),
       ...(isTls ? { tls: tls ?? {} } : {}),
       ...(advertise === "auto" ? {} : { advertise }),
     },

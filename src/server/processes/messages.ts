@@ -41,8 +41,9 @@ export interface Ready {
 /** From the meta shard, at its start and with each change. */
 export interface Planned {
   readonly kind: "planned";
-  /** Processes that must run. */
+  /** The number of shards, and those that must run on this machine. */
   readonly count: number;
+  readonly held: readonly number[];
   /** Shards that have data, and so must have directories; and those that are to get clients. */
   readonly stored: number;
   readonly wanted: number;
@@ -61,6 +62,8 @@ export type ShardMessage =
   | { readonly kind: "offered"; readonly isTaken: boolean }
   | { readonly kind: "reloaded"; readonly values: SettingValues }
   | { readonly kind: "pong" }
+  /** On a node: other nodes have replaced its replica, which is to be removed. */
+  | { readonly kind: "surplus" }
   /** On a node: it leads no longer. `hasHandedOver`: it did, and another node does now. */
   | { readonly kind: "retired"; readonly hasHandedOver: boolean }
   /** Its clients are answered; it still serves those of the others. */

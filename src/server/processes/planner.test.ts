@@ -15,6 +15,7 @@ async function planned(t: TestContext) {
     const log = { info: () => {}, warn: assert.fail, error: assert.fail };
     const planner = new Planner({
       ...given,
+      nodeId: "n1",
       clock: all.time,
       log,
       tell: (each) => told.push(each),
@@ -58,4 +59,22 @@ test("Planner lets the drained shards of a cluster go once the database is alone
   await lead({ processes: 3, isNode: true });
   await lead({ processes: 1, isNode: false });
   assert.deepEqual(take().at(-1), [1, true]);
+});
+
+test("Planner applies --replicas only to a new cluster, and forgets old holders", async (t) => {
+  const { all, lead } = await planned(t);
+  const { balancer } = all.shards(0);
+  await lead({ processes: 3, isNode: true });
+  const warnings: string[] = [];
+  const warn = (_: unknown, text?: string): void => void warnings.push(String(text));
+  const log = { info: () => {}, warn, error: assert.fail };
+  const node = { processes: 3, replicas: 2, isNode: true, nodeId: "n1" };
+  const planner = new Planner({ ...node, clock: all.time, log, tell: () => {} });
+  await all.until(planner.lead(all.engine(0), all.shards(0)));
+  assert.deepEqual([balancer.plan.replicas], [undefined]);
+  assert.match(String(warnings), /keeps each shard on all nodes/);
+  await all.until(balancer.change((plan) => ({ ...plan, replicas: 3, holders: [[], ["x"]] })));
+  planner.isEntering = true;
+  await all.until(planner.lead(all.engine(0), all.shards(0)));
+  assert.deepEqual([balancer.plan.replicas, balancer.plan.holders], [2, []]);
 });

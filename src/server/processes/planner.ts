@@ -1,6 +1,8 @@
-/** In the process of the meta shard: tells the supervisor how many processes the plan needs. */
+/** In the process of the meta shard: tells the supervisor which processes the plan needs. */
 import { availableParallelism } from "node:os";
 import { CronosError, toCronosError } from "../../base/errors.ts";
+import { shardsHeldBy } from "../../cluster/assignment.ts";
+import type { Assignment, ReplicaCount } from "../../cluster/assignment.ts";
 import { SHARDS_MAX } from "../../cluster/slot-map.ts";
 import type { Engine } from "../../engine/engine.ts";
 import { firstMap } from "../../sharding/moves/drop-maps.ts";
@@ -9,6 +11,7 @@ import {
   processesNeeded,
   spreadOver,
   withoutCluster,
+  withReplicas,
 } from "../../sharding/placement/plan.ts";
 import type { Plan } from "../../sharding/placement/plan.ts";
 import { planKey, storedShards } from "../../engine/layout/rows.ts";
@@ -29,10 +32,14 @@ export interface PlannerParts {
   /** What the settings say. A process that is started again has "last". */
   readonly processes: Processes;
   readonly isNode: boolean;
+  readonly nodeId: string;
+  readonly replicas?: ReplicaCount | undefined;
   readonly tell: (planned: Planned) => void;
 }
 
 export class Planner {
+  /** This start brings a restored or standalone database into a cluster. */
+  isEntering = false;
   readonly #parts: PlannerParts;
   #told = "";
   /** What waits until the supervisor has followed all that it was told. */
@@ -46,8 +53,10 @@ export class Planner {
   /** This process leads the meta shard from now on. */
   async lead(engine: Engine, { balancer }: Shards): Promise<void> {
     const { log } = this.#parts;
-    const wanted = this.#wanted(engine);
-    if (wanted !== undefined) {
+    const changes = [this.#wanted(engine), this.#wantedReplicas(engine)];
+    this.isEntering = false;
+    if (changes.some((change) => change !== undefined)) {
+      const wanted = (plan: Plan) => changes.reduce((next, change) => change?.(next) ?? next, plan);
       await balancer.change(wanted).catch((error: unknown) => {
         log.warn({}, `The number of shards is unchanged: ${toCronosError(error).message}`);
       });
@@ -64,16 +73,16 @@ export class Planner {
     balancer.resume();
   }
 
-  /** The same while it follows; the result ends that. */
-  follow(engine: Engine): () => void {
+  /** The same while it follows; the result ends that. Its rows may have an outdated plan. */
+  follow(engine: Engine, announced: () => Assignment | undefined): () => void {
     const { clock } = this.#parts;
     const look = (): void => {
       engine.refresh("keys");
-      this.#tell(engine, false);
+      this.#tell(engine, false, announced());
       timer = clock.after(LOOK_MS, look);
     };
     let timer = clock.after(LOOK_MS, look);
-    this.#tell(engine, false);
+    this.#tell(engine, false, announced());
     return () => timer.cancel();
   }
 
@@ -94,10 +103,11 @@ export class Planner {
   #wanted({ shardParts: { shard } }: Engine): ((plan: Plan) => Plan) | undefined {
     const { processes, isNode, log } = this.#parts;
     const count = processes === "auto" ? Math.min(availableParallelism(), SHARDS_MAX) : processes;
-    const hasLeft = !isNode && planIn(shard.tip).kept > 1;
+    const stored = planIn(shard.tip);
+    const hasLeft = !isNode && withoutCluster(stored) !== stored;
     if (count === "last") return hasLeft ? withoutCluster : undefined;
     if (!isNode) return (plan) => spreadOver(withoutCluster(plan), count);
-    const { length } = planIn(shard.tip).map.owners;
+    const { length } = stored.map.owners;
     if (length === 1 && shard.tip.get(planKey) === undefined) {
       return (plan) => keepingShards(spreadOver(plan, count), plan);
     }
@@ -106,14 +116,30 @@ export class Planner {
     return undefined;
   }
 
+  #wantedReplicas({ shardParts: { shard } }: Engine): ((plan: Plan) => Plan) | undefined {
+    const { isNode, log } = this.#parts;
+    const stored = planIn(shard.tip).replicas ?? "all";
+    const { replicas = stored } = this.#parts;
+    if (!isNode || (stored === "all" && replicas === "all")) return undefined;
+    if (this.isEntering || shard.tip.get(planKey) === undefined) {
+      // A restored plan names the nodes of another cluster.
+      return (plan) => withReplicas({ ...plan, holders: [], drained: [], pinned: [] }, replicas);
+    }
+    const text = `The cluster keeps each shard on ${stored} nodes: use cronosdb cluster replicas`;
+    if (replicas !== stored) log.warn({ replicas }, text);
+    return undefined;
+  }
+
   /** By the tip: a change that is not durable yet may need a shard again. */
-  #tell({ shardParts: { shard }, seriesModels }: Engine, isReached: boolean): void {
-    const { tip } = shard;
+  #tell(engine: Engine, isReached: boolean, announced?: Assignment): void {
+    const { shardParts: { shard: { tip } }, seriesModels } = engine;
+    const assignment = this.#parts.isNode ? (announced ?? planIn(tip)) : {};
     const stored = storedShards(tip);
     const count = countAllKeys(tip) + seriesModels.catalog.databases.length;
     const planned: Planned = {
       kind: "planned",
       count: processesNeeded(tip),
+      held: shardsHeldBy(assignment, this.#parts.nodeId, processesNeeded(tip)),
       stored,
       wanted: planIn(tip).map.shards.length,
       isReached,

@@ -12,6 +12,7 @@ import { shardDirectory } from "../../engine/layout/directories.ts";
 import { clusterPlace } from "../cluster-place.ts";
 import type { ClusterConfig, ServerConfig } from "../config/server-config.ts";
 import type { ServerParts } from "../server.ts";
+import { tell } from "./messages.ts";
 import type { ServeCopy } from "./served-copy.ts";
 
 export interface ShardNodeOptions extends Pick<ServerParts, "clock" | "log" | "leaseProgram"> {
@@ -41,6 +42,7 @@ export async function openShardNode(options: ShardNodeOptions): Promise<OpenNode
     place: { ...clusterPlace(config, cluster, shard), leaseProgram, shardCount },
     deadlines: cluster.deadlines,
     isShard: true,
+    onSurplus: () => void tell({ kind: "surplus" }),
     info: (message) => log.info({}, message),
     lead: async (open) => {
       const engine = await open({ metrics: new KeptMetrics(), warn });

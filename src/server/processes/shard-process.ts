@@ -13,9 +13,10 @@ import type { OpenNode } from "../../engine/open/open-node.ts";
 import { open } from "../../engine/open/open.ts";
 import type { ShardOpenOptions } from "../../engine/open/open.ts";
 import { shardDirectory } from "../../engine/layout/directories.ts";
-import { LeaderKeeper } from "../../sharding/leader-keeper.ts";
+import { findLogDirectory } from "../../log/segments/log-directory.ts";
 import { ShardControl } from "../../sharding/shard-control.ts";
 import { removeDirectory } from "../../ports/real-directories.ts";
+import { RealDisk } from "../../ports/real-disk.ts";
 import { RealNetwork } from "../../ports/real-network.ts";
 import { Clients } from "../../protocols/clients.ts";
 import { commandTable } from "../../protocols/resp/commands.ts";
@@ -30,6 +31,7 @@ import { reachableHost } from "../reachable-address.ts";
 import { sendPoints } from "../send-points.ts";
 import { Server } from "../server.ts";
 import type { JoinedShards, ListenContext, ReadyLine, ServerParts } from "../server.ts";
+import { startKeepers } from "./cluster-keepers.ts";
 import { startFront } from "./front.ts";
 import { isShared, tell } from "./messages.ts";
 import type { Order, ShardPlace } from "./messages.ts";
@@ -79,7 +81,8 @@ export class ShardProcess {
     const isNode = config.cluster !== undefined;
     // The plan may have been changed since the server was started.
     const processes = place.before === undefined || isNode ? config.processes : "last";
-    this.#planner = new Planner({ ...parts, processes, isNode, tell: (each) => void tell(each) });
+    const ofNode = { isNode, nodeId: config.engine.nodeId, replicas: config.cluster?.replicas };
+    this.#planner = new Planner({ ...parts, ...ofNode, processes, tell: (it) => void tell(it) });
   }
 
   /** Resolves with the exit status. */
@@ -145,6 +148,9 @@ export class ShardProcess {
 
   async #startMetaOfNode(cluster: ClusterConfig): Promise<Stop> {
     const { ClusterServer } = await import("../cluster-server.ts");
+    // What is wrong with the directory is reported when it is opened.
+    const ownLog = await findLogDirectory(new RealDisk(), this.#config.dataDir).catch(() => {});
+    this.#planner.isEntering = ownLog !== undefined;
     const server = await ClusterServer.start({
       config: this.#config,
       cluster,
@@ -153,7 +159,7 @@ export class ShardProcess {
       shards: {
         sharedPort: this.#ports.opener,
         join: (engine, context, node) => this.#join(engine, context, node),
-        follow: (engine) => this.#planner.follow(engine),
+        follow: (engine, announced) => this.#planner.follow(engine, announced),
         serveCopy: this.#serveCopy,
       },
     });
@@ -179,7 +185,7 @@ export class ShardProcess {
 
   /** For the meta shard, whose server has the listeners. */
   async #join(engine: Engine, context: ListenContext, node?: OpenNode): Promise<JoinedShards> {
-    const { tls, clients, clock } = context;
+    const { tls, clients } = context;
     const served = await this.#serve(engine, { ...commandParts(context), tls, clients }, node);
     const { shards, reports } = served;
     reports.sendTo(context);
@@ -189,7 +195,7 @@ export class ShardProcess {
     await this.#planner.lead(engine, shards);
     const control = new ShardControl({
       shards,
-      leaders: node?.process && new LeaderKeeper(shards, node.process, clock),
+      ...(node && startKeepers(shards, node, context)),
       change: (change) => this.#planner.change(shards, change),
     });
     await tell({ kind: "serving", isOn: true });

@@ -4,7 +4,7 @@
  * process.
  *
  *   start   the meta shard, which knows how many there are; then all others
- *   change  it starts those that the plan needs, and ends those that are drained
+ *   change  it starts those that the plan needs, and ends those that are drained or surplus
  *   stop    those of a node hand their shards over; the ports close; all drain their clients;
  *           then all close their shards; those of a node are aligned
  */
@@ -17,6 +17,7 @@ import {
   checkShardsThere,
   refuseHalfDetached,
   removeDrained,
+  removeReplicas,
 } from "../../engine/open/own-directories.ts";
 import { backoffMs } from "../../ports/backoff.ts";
 import type { Timer } from "../../ports/clock.ts";
@@ -53,7 +54,6 @@ export class Supervisor {
   #plan: Planned | undefined;
   /** Those in force. */
   #values: SettingValues;
-  #highest = META;
   #state: "starting" | "ready" | "handing over" | "stopping" = "starting";
   /** Plans are followed one after the other. */
   #following = Promise.resolve();
@@ -72,15 +72,15 @@ export class Supervisor {
   /** Rejects with the reason of the first process that fails; none runs then. */
   async start(): Promise<ReadyLine> {
     try {
-      await this.#findShards();
+      const found = await this.#findShards();
       await this.#ports.listen(this.#config, this.#parts.probes);
       this.#following = new Promise((resolve) => (this.#isStarted = resolve));
       const meta = this.#fork(META);
-      const { count, stored, isEmpty } = await meta.says("planned");
+      const { held, stored, isEmpty } = await meta.says("planned");
       const isNode = this.#config.cluster !== undefined;
       // A node copies what it does not have.
       if (!isNode) await checkShardsThere(new RealDisk(), this.#config.dataDir, stored);
-      this.#forkUpTo(Math.max(count, this.#highest + 1));
+      this.#forkMissing([...held, ...found]);
       const children = [...this.#children.values()];
       const failed = Promise.race(children.map(({ ended }) => ended));
       const ready = Promise.all(children.map((child) => child.says("ready")));
@@ -113,7 +113,9 @@ export class Supervisor {
     await this.#following;
     const failed = running.find(({ hasClosed }) => !hasClosed);
     if (failed !== undefined) throw await failed.ended;
-    if (this.#config.cluster !== undefined && children.length > 1) await this.#align();
+    // A node that lacks shards cannot be detached or backed up by itself.
+    const hasAll = this.#children.size >= Math.max(2, this.#plan?.count ?? 0);
+    if (this.#config.cluster !== undefined && hasAll) await this.#align();
   }
 
   /**
@@ -163,8 +165,8 @@ export class Supervisor {
     return isOpen ? ready.map(([, child]) => child) : [];
   }
 
-  #forkUpTo(count: number): void {
-    for (const shard of firstShards(count)) if (!this.#children.has(shard)) this.#fork(shard);
+  #forkMissing(shards: readonly number[]): void {
+    for (const shard of shards) if (!this.#children.has(shard)) this.#fork(shard);
   }
 
   #fork(shard: number, failedStarts = 0): Child {
@@ -179,6 +181,7 @@ export class Supervisor {
     void child.ended.then(({ message }) => {
       this.#ports.ended(child);
       if (this.#state !== "ready" || this.#children.get(shard) !== child) return;
+      if (child.heard("surplus") !== undefined) return;
       const failures = child.heard("ready") === undefined ? failedStarts + 1 : 0;
       const afterMs = backoffMs(RESTART_BACKOFF, failures);
       this.#parts.log.error({ shard, afterMs }, `${message}. Restarting it`);
@@ -199,6 +202,7 @@ export class Supervisor {
       this.#parts.log.info(about, "A shard is ready");
       this.#ports.handOut();
     } else if (message.kind === "planned") this.#followSoon(message);
+    else if (message.kind === "surplus") this.#removeSoon(shard);
     else if (message.kind === "pong" || message.kind === "serving") this.#ports.handOut();
     else if (message.kind === "reloaded" && shard === META) this.#reloaded(message.values);
   }
@@ -220,13 +224,35 @@ export class Supervisor {
     this.#following = this.#following.then(async () => {
       // One that is not the newest may have too few.
       const isFinal = plan.isReached && plan === this.#plan && this.#config.cluster === undefined;
-      if (this.#state === "ready") this.#forkUpTo(plan.count);
+      if (this.#state === "ready") this.#forkMissing(plan.held);
+      if (plan.held.length < plan.count) await this.#removeReplicas([]);
       if (isFinal) {
         await this.#retire(plan.count).catch((err: unknown) => {
           this.#parts.log.error({ err }, "The directory of a drained shard could not be removed");
         });
       }
       meta?.order("followed");
+    });
+  }
+
+  #removeSoon(shard: number): void {
+    const child = this.#children.get(shard);
+    this.#following = this.#following.then(async () => {
+      child?.order("retire");
+      child?.order("drain");
+      await child?.ended;
+      this.#children.delete(shard);
+      this.#addresses.delete(shard);
+      this.#parts.log.info({ shard }, `Shard ${shard} has moved to other nodes: removing it here`);
+      await this.#removeReplicas([shard]);
+      // It may have been assigned to this node again meanwhile.
+      if (this.#state === "ready") this.#forkMissing(this.#plan?.held ?? []);
+    });
+  }
+
+  async #removeReplicas(shards: readonly number[]): Promise<void> {
+    await removeReplicas(new RealDisk(), this.#config.dataDir, shards).catch((err: unknown) => {
+      this.#parts.log.error({ err }, "The directory of a moved shard could not be removed");
     });
   }
 
@@ -249,12 +275,14 @@ export class Supervisor {
   }
 
   /** All that have a directory are started: one that the map does not know may have keys. */
-  async #findShards(): Promise<void> {
-    const [{ dataDir }, disk] = [this.#config, new RealDisk()];
-    this.#highest = (await furtherShards(disk, dataDir)).at(-1) ?? META;
-    if (this.#highest === META) return;
+  async #findShards(): Promise<number[]> {
+    const [{ dataDir, cluster }, disk] = [this.#config, new RealDisk()];
+    const found = await furtherShards(disk, dataDir);
+    if (found.length === 0) return [];
     await refuseHalfDetached(disk, dataDir);
-    if (this.#config.cluster === undefined) await checkMetaThere(disk, dataDir);
+    if (cluster !== undefined) return found;
+    await checkMetaThere(disk, dataDir);
+    return firstShards(Math.max(...found) + 1);
   }
 }
 

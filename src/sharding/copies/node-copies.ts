@@ -1,9 +1,10 @@
 /**
- * Old reads in a cluster of several shards. A node has a copy of each, in a process of its own that
+ * Old reads in a cluster of several shards. Each replica of a node has a process of its own, which
  * leads or follows. These have links among themselves, which need no NATS and carry only reads.
  *
  * Each copy is of another moment. That is harmless unless data has moved between them, so each says
- * whether it has what the one who asks expects. If not, the leaders answer.
+ * whether it has what the one who asks expects. If not, or if the node does not store a shard,
+ * the leaders answer.
  */
 import { defaultDeadlines } from "../../cluster/deadlines.ts";
 import { Links } from "../../cluster/links.ts";
@@ -47,7 +48,7 @@ export class NodeCopies {
     };
     // Nothing is written because of what they hear.
     const time = { now: 0, notBefore: () => {} };
-    const links = new Links({ ...options, clock: own.clock, time, refusal });
+    const links = new Links({ ...options, clock: own.clock, time, refusal, mayBeAbsent: true });
     [this.#engine, this.links] = [engine, links];
     this.keys = new CopiedKeys({ ...own, links });
     this.#topics = new CopiedTopics({ ...own, ...topics, links, isCopy: true });

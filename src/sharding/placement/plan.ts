@@ -1,18 +1,19 @@
 /** What the operator wants of the shards. The meta shard stores it, and works towards it. */
 import { CronosError } from "../../base/errors.ts";
 import { SLOTS } from "../../base/crc16.ts";
+import type { Assignment, ReplicaCount } from "../../cluster/assignment.ts";
 import { firstShards, META, SHARDS_MAX, SlotMap } from "../../cluster/slot-map.ts";
 import type { StoredMap } from "../../cluster/slot-map.ts";
 import { readJson } from "../../models/events/topics/rows.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import { mapIn, mapKey, planKey, storedShards } from "../../engine/layout/rows.ts";
 
-export interface Plan {
+export interface Plan extends Assignment {
   /** Settled: who is to own each slot. */
   readonly map: SlotMap;
   /** In a cluster: the most shards that there have been. Their logs stay, so they keep running. */
   readonly kept: number;
-  /** Nodes that are to lead no shard. */
+  /** Nodes that are to lead no shard, and with `replicas` to store only the meta shard. */
   readonly drained: readonly string[];
   /** Shards that a certain node is to lead. */
   readonly pinned: readonly (readonly [shard: number, node: string])[];
@@ -28,7 +29,7 @@ export function planIn(view: ReadView): Plan {
   return { map: mapIn(view.get(mapKey)).settled(), kept: 1, drained: [], pinned: [] };
 }
 
-/** How many processes each machine must run. */
+/** How many shards must run. */
 export function processesNeeded(view: ReadView): number {
   const { map, kept } = planIn(view);
   return Math.max(map.shards.length, kept, storedShards(view));
@@ -42,7 +43,13 @@ export function spreadOver(plan: Plan, count: number): Plan {
 
 /** For a database that has left its cluster, or is restored from one: drained shards can go. */
 export function withoutCluster(plan: Plan): Plan {
-  return plan.kept === 1 ? plan : { map: plan.map, kept: 1, drained: [], pinned: [] };
+  const isAlone = plan.kept === 1 && plan.replicas === undefined;
+  return isAlone ? plan : { map: plan.map, kept: 1, drained: [], pinned: [] };
+}
+
+export function withReplicas(plan: Plan, count: ReplicaCount): Plan {
+  if (count !== "all") return { ...plan, replicas: count };
+  return { ...plan, replicas: undefined, holders: undefined };
 }
 
 /** Those without slots come first. */

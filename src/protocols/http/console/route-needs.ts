@@ -136,6 +136,7 @@ const table: readonly (readonly [names: string, need: Need])[] = [
   ["getStats getCluster getClusterBrokers", figures],
   ["verifyReplicas", admin("failover")],
   ["transferLeadership addShards drainShards moveShards rebalanceShards", admin("failover")],
+  ["setReplicas", admin("failover")],
   ["getBackup", admin("bgsave")],
   ["getServer getShards", ({ allows }) => allows(serverRequest())],
   ["reloadSettings putLimits deleteLimits", admin("config|set")],

@@ -1,5 +1,6 @@
 /** For operators: the shards, and changing them while the database runs. */
 import { CronosError } from "../../../base/errors.ts";
+import { REPLICAS_MAX, REPLICAS_MIN } from "../../../cluster/assignment.ts";
 import { SHARDS_MAX } from "../../../cluster/slot-map.ts";
 import { adminRequest } from "../../../engine/auth/admin-request.ts";
 import { serverRequest } from "../../../engine/auth/figures-request.ts";
@@ -15,11 +16,13 @@ const node = string({ description: "The --node-id of a node of the cluster", max
 
 const Shards = object(
   {
-    isMoving: boolean({ description: "Slots, topics or leaders are still being moved" }),
+    isMoving: boolean({ description: "Slots, topics, replicas or leaders are still being moved" }),
     problem: optional(string({
       description: "What blocks the move, or why a topic was not moved",
     })),
     drainedNodes: array(string()),
+    replicas: optional(integer({ description: "Nodes that store each shard; absent: all" })),
+    zones: optional(array(object({ node: string(), zone: string() }))),
     shards: array(
       object({
         shard: integer(),
@@ -33,6 +36,8 @@ const Shards = object(
         leader: optional(string({ description: "In a cluster: its leader" })),
         pinnedTo: optional(string({ description: "The node that it was moved to" })),
         followers: array(string()),
+        holders: optional(array(string({ description: "A node that is to store the shard" }))),
+        behind: optional(array(string({ description: "A holder that is down or catching up" }))),
       }),
     ),
   },
@@ -125,12 +130,30 @@ const rebalanceShards = route({
   handle: (_request, backend) => change(backend, () => ({ kind: "rebalance" })),
 });
 
+const setReplicas = route({
+  method: "POST",
+  path: "/api/v1/shards/replicas",
+  summary: "Set how many nodes store each shard",
+  body: object({
+    count: optional(integer({ minimum: REPLICAS_MIN, maximum: REPLICAS_MAX })),
+    all: optional(boolean({ description: "Every node stores every shard" })),
+  }),
+  responses,
+  handle({ body: { count, all = false } }, backend) {
+    return change(backend, () => {
+      if (all === (count !== undefined)) return oneOf("count", "all");
+      return { kind: "set replicas", count: count ?? "all" };
+    });
+  },
+});
+
 export const shardRoutes = routeGroup("Operation", {
   getShards,
   addShards,
   drainShards,
   moveShards,
   rebalanceShards,
+  setReplicas,
 });
 
 async function change(

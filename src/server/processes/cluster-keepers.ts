@@ -1,0 +1,31 @@
+/** The background work of the meta shard's leader in a cluster. It ends with the shards. */
+import { must } from "../../base/assert.ts";
+import { keepStreams } from "../../cluster/stream-keeper.ts";
+import type { OpenNode } from "../../engine/open/open-node.ts";
+import { LeaderKeeper } from "../../sharding/leader-keeper.ts";
+import { ReplicaKeeper } from "../../sharding/replica-keeper.ts";
+import type { ControlParts } from "../../sharding/shard-control.ts";
+import type { Shards } from "../../sharding/shards.ts";
+import type { ListenContext } from "../server.ts";
+
+export function startKeepers(
+  shards: Shards,
+  node: OpenNode,
+  { clock, log, config }: Pick<ListenContext, "clock" | "log" | "config">,
+): Pick<ControlParts, "leaders" | "replicas"> {
+  const [process, { replaceAfterMs }] = [must(node.process), must(config.cluster)];
+  void keepStreams({
+    clock,
+    replaceAfterMs,
+    admin: node.streamAdmin,
+    report: () => node.report(),
+    replicas: () => shards.balancer.plan.replicas,
+    isClosed: () => shards.links.isClosed,
+    warn: (message) => log.warn({}, message),
+  });
+  const info = (message: string): void => log.info({}, message);
+  return {
+    leaders: new LeaderKeeper(shards, process, clock),
+    replicas: new ReplicaKeeper({ shards, process, clock, replaceAfterMs, info }),
+  };
+}

@@ -1,0 +1,116 @@
+/** On the meta shard of a cluster: keeps the holders in the plan up to date, and announces them. */
+import { isDeepStrictEqual } from "node:util";
+import { toCronosError } from "../base/errors.ts";
+import { isHolder } from "../cluster/assignment.ts";
+import type { Holders } from "../cluster/assignment.ts";
+import { nextHolders } from "../cluster/replica-moves.ts";
+import type { ReplicaProcess } from "../cluster/replica-process.ts";
+import { peerName } from "../cluster/roster.ts";
+import type { Clock } from "../ports/clock.ts";
+import { sleep } from "../ports/sleep.ts";
+import type { Plan } from "./placement/plan.ts";
+import type { Shards } from "./shards.ts";
+
+const LOOK_MS = 250;
+
+export interface ReplicaKeeperParts {
+  readonly shards: Shards;
+  readonly process: ReplicaProcess;
+  readonly clock: Clock;
+  readonly replaceAfterMs: number;
+  readonly info: (message: string) => void;
+}
+
+export class ReplicaKeeper {
+  readonly #parts: ReplicaKeeperParts;
+  /** Monotonic ms, by peer name. A new leader counts anew: it may have been cut off itself. */
+  #downSince = new Map<string, number>();
+  #failure: string | undefined;
+
+  /** It works until the shards are closed. */
+  constructor(parts: ReplicaKeeperParts) {
+    this.#parts = parts;
+    void this.#run();
+  }
+
+  get isMoving(): boolean {
+    const { plan } = this.#parts.shards.balancer;
+    return this.problem !== undefined || this.#next(plan) !== undefined;
+  }
+
+  /** What the moves wait for. */
+  get problem(): string | undefined {
+    const { plan } = this.#parts.shards.balancer;
+    if (plan.replicas === undefined) return undefined;
+    if (this.#failure !== undefined) return this.#failure;
+    const running = this.#parts.process.roster.replicas;
+    const nodes = new Set(running.map(({ node }) => node));
+    const current = new Set(running.filter(({ isCurrent }) => isCurrent).map(peerName));
+    const held = replicasIn(plan);
+    const late = held.find((each) => nodes.has(each.node) && !current.has(peerName(each)));
+    if (late !== undefined) return `Node ${late.node} has not caught up with shard ${late.shard}`;
+    const leaving =
+      held.find(({ node }) => plan.drained.includes(node)) ??
+      running.find(({ shard, node }) => !isHolder(plan, shard, node));
+    const until = `until ${plan.replicas} other nodes have it, and no backup reads it`;
+    return leaving && `Node ${leaving.node} keeps shard ${leaving.shard} ${until}`;
+  }
+
+  async #run(): Promise<void> {
+    const { shards, clock } = this.#parts;
+    for (; !shards.links.isClosed; await sleep(clock, LOOK_MS)) {
+      const { plan } = shards.balancer;
+      this.#parts.process.announce(plan);
+      this.#noteDown(plan);
+      try {
+        await this.#step(plan);
+        this.#failure = undefined;
+      } catch (error) {
+        this.#failure = `Replicas cannot move: ${toCronosError(error).message}`;
+      }
+    }
+  }
+
+  #noteDown(plan: Plan): void {
+    const { clock } = this.#parts;
+    const running = new Set(this.#parts.process.roster.replicas.map(peerName));
+    const down = replicasIn(plan).map(peerName).filter((name) => !running.has(name));
+    const since = (name: string): number => this.#downSince.get(name) ?? clock.monotonic();
+    this.#downSince = new Map(down.map((name) => [name, since(name)]));
+  }
+
+  async #step(before: Plan): Promise<void> {
+    const { shards, info } = this.#parts;
+    let holders = this.#next(before);
+    if (holders === undefined) return;
+    await shards.balancer.change((plan) => {
+      // An operator's change may not have been durable yet.
+      holders = this.#next(plan);
+      return holders === undefined ? plan : { ...plan, holders };
+    });
+    for (const [shard, nodes] of holders?.entries() ?? []) {
+      if (isDeepStrictEqual(nodes, before.holders?.[shard] ?? [])) continue;
+      info(`Shard ${shard} is assigned to nodes ${nodes.join(", ")}`);
+    }
+  }
+
+  /** Undefined: nothing changes. */
+  #next(plan: Plan): Holders | undefined {
+    const { shards, clock, replaceAfterMs } = this.#parts;
+    const { replicas, holders = [], map, kept } = plan;
+    if (replicas === undefined) return undefined;
+    const stored = shards.routes.map.shards.length;
+    const count = Math.max(map.shards.length, kept, stored);
+    const isLost = (shard: number, node: string): boolean => {
+      const since = this.#downSince.get(peerName({ shard, node })) ?? Infinity;
+      return clock.monotonic() - since >= replaceAfterMs;
+    };
+    const wishes = { ...plan, replicas, holders, count, stored, isLost };
+    const next = nextHolders(this.#parts.process.roster.replicas, wishes);
+    return isDeepStrictEqual(next, holders) ? undefined : next;
+  }
+}
+
+function replicasIn({ holders = [] }: Plan) {
+  return holders.flatMap((nodes, shard) => nodes.map((node) => ({ shard, node })));
+}
