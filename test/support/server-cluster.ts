@@ -1,4 +1,4 @@
-/** Three server processes that are the nodes of one cluster, on three nats-servers. */
+/** Server processes that are the nodes of one cluster, with their nats-servers. */
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -8,10 +8,11 @@ import { NodeProcess } from "./node-process.ts";
 import type { NodeOptions } from "./node-process.ts";
 import { until } from "./until.ts";
 
-const names = ["n1", "n2", "n3"];
 const LOG_CHARACTERS_MAX = 4_000;
 
 export interface ClusterOptions {
+  /** Default: 3. */
+  readonly count?: number;
   /** For all nodes. */
   readonly flags?: readonly string[];
   /** What is different for one of them. Its flags come after those for all. */
@@ -34,7 +35,8 @@ export class ServerCluster<Nats extends NatsAccount = NatsCluster> {
     nats: Nats,
     options: ClusterOptions = {},
   ): Promise<ServerCluster<Nats>> {
-    const { flags = [], optionsOf } = options;
+    const { flags = [], optionsOf, count = 3 } = options;
+    const names = Array.from({ length: count }, (_, at) => `n${at + 1}`);
     const directory = await mkdtemp(join(tmpdir(), "cronosdb-cluster-"));
     const nodes: NodeProcess[] = [];
     for (const name of names) {
@@ -77,7 +79,7 @@ export class ServerCluster<Nats extends NatsAccount = NatsCluster> {
         const live = view.nodes.filter(({ name, role }) => {
           return role === (name === leader.name ? "leading" : "following");
         });
-        if (live.length < names.length) return undefined;
+        if (live.length < this.nodes.length) return undefined;
         const indexes = live.map(({ index }) => index);
         wanted ??= Math.max(...indexes);
         if (Math.min(...indexes) < wanted) return undefined;

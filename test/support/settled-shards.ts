@@ -1,4 +1,4 @@
-/** Waiting for a real cluster with two shards. */
+/** Waiting for a real cluster with several shards. */
 import { isCronosError } from "../../src/base/errors.ts";
 import { readShards } from "../../src/cli/cluster/remote-shards.ts";
 import type { ShardsStatus } from "../../src/sharding/shard-control.ts";
@@ -27,4 +27,22 @@ export function settledShards(
     return !status.isMoving && ready.length === 2 && status;
   };
   return until(probe, { explain: () => `${JSON.stringify(last)}\n${node.log ?? ""}` });
+}
+
+/** Waits until nothing moves, and all shards have their replicas, on all of these nodes only. */
+export function settledReplicas(nodes: readonly NodeProcess[]): Promise<ShardsStatus> {
+  const names = nodes.map(({ name }) => name).sort();
+  let last: ShardsStatus | undefined;
+  const probe = async (): Promise<ShardsStatus | false> => {
+    last = await readShards(nodes[0]?.url("") ?? "").catch(() => undefined);
+    if (last === undefined || last.isMoving || last.shards.some(({ isUp }) => !isUp)) return false;
+    const { shards, replicas } = last;
+    const used = [...new Set(shards.flatMap(({ holders = [] }) => holders))].sort();
+    const isWhole = shards.slice(1).every(({ holders, behind }) => {
+      return holders?.length === replicas && behind?.length === 0;
+    });
+    return isWhole && String(used) === String(names) && last;
+  };
+  const logs = () => nodes.map(({ name, log }) => `${name}: ${log.slice(-3_000)}`).join("\n");
+  return until(probe, { explain: () => `${JSON.stringify(last)}\n${logs()}` });
 }

@@ -49,9 +49,14 @@ export const longParts: ByPath<readonly string[]> = {
   ],
   "test/server/large-batch.test.ts": ["src/models/events/results/"],
   "test/server/large-writes.test.ts": ["src/cluster/", "src/log/jetstream/"],
+  "test/server/replicas.test.ts": [
+    "src/cluster/replica-process.ts",
+    "src/server/processes/supervisor.ts",
+  ],
   "test/server/stop-sharded-node.test.ts": ["src/cluster/", "src/server/processes/"],
   "test/server/try-cluster.test.ts": ["deploy/nats.conf", "src/cli/cluster/"],
   "test/torture/": ["src/cluster/", "src/log/jetstream/", "test/torture/"],
+  "test/torture/lost-machines.test.ts": ["src/cluster/stream-keeper.ts"],
 };
 
 export const tierByPath: ByPath<Tier> = {

@@ -1,0 +1,103 @@
+/**
+ * Five machines, each with a node and a NATS server, and three replicas. One machine is lost with
+ * its disk, the cluster heals, and a second one is lost that shared a stream with the first.
+ */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { Redis } from "ioredis";
+import { must } from "../../src/base/assert.ts";
+import { verifyCluster } from "../../src/cli/cluster/remote-cluster.ts";
+import { brokerReport } from "../../src/cluster/broker-report.ts";
+import { connectNats } from "../../src/log/jetstream/connect-nats.ts";
+import { NatsCluster } from "../support/nats-cluster.ts";
+import type { NodeProcess } from "../support/node-process.ts";
+import { requireServer } from "../support/real-server.ts";
+import { scenarioPause } from "../support/scenario-pause.ts";
+import { ServerCluster } from "../support/server-cluster.ts";
+import { settledReplicas } from "../support/settled-shards.ts";
+import { until } from "../support/until.ts";
+
+const SHARDS = 3;
+const flags = [
+  `--processes=${SHARDS}`,
+  "--replicas=3",
+  "--shard-ports=0",
+  "--cluster-replace-after=5s",
+  // The logs are trimmed, so that replacements must copy rows.
+  "--memtable-size=1MB",
+];
+const valueOf = (key: string): string => key.padEnd(20_000, "x");
+
+/** For each stream, the servers with a current copy. */
+async function currentCopies({ addresses: servers }: NatsCluster): Promise<string[][]> {
+  const connection = await connectNats(servers);
+  const place = { servers, shard: "0", shardCount: () => SHARDS };
+  const { streams } = await brokerReport(connection, place).finally(() => connection.close());
+  return streams.map(({ copies }) => {
+    return copies.filter(({ state }) => state === "current").map(({ server }) => server);
+  });
+}
+
+async function healed({ nats, nodes }: ServerCluster): Promise<string[][]> {
+  const running = nodes.filter(({ isRunning }) => isRunning);
+  const isRunning = (server: string): boolean => running.some(({ name }) => name === server);
+  let streams: string[][] = [];
+  await settledReplicas(running);
+  const isWhole = async (): Promise<boolean> => {
+    streams = await currentCopies(nats);
+    return streams.every((servers) => servers.filter(isRunning).length === 3);
+  };
+  await until(isWhole, { explain: () => JSON.stringify(streams) });
+  return streams;
+}
+
+function clientOf(node: NodeProcess): Redis {
+  return new Redis(node.ports.resp, "127.0.0.1", { commandTimeout: 30_000 }).on("error", () => {});
+}
+
+test("two of five machines are lost one after the other, and no acknowledged write", async (t) => {
+  const program = requireServer(t, "nats-server");
+  if (program === undefined) return;
+  const nats = await NatsCluster.start(program, { serverCount: 5 });
+  const cluster = await ServerCluster.start(nats, { flags, count: 5 });
+  t.after(() => cluster.close());
+  const streams = await healed(cluster);
+  const first = await cluster.leader();
+  const shared = streams.find((servers) => servers.includes(first.name)) ?? must(streams[0]);
+  const second = must(cluster.nodes.find((node) => node !== first && shared.includes(node.name)));
+  const survivor = must(cluster.nodes.find((node) => node !== first && node !== second));
+  const redis = clientOf(survivor);
+  const [acknowledged, run] = [[] as string[], { isOver: false }];
+  t.after(() => {
+    run.isOver = true;
+    redis.disconnect();
+  });
+  const writing = (async () => {
+    for (let round = 0; !run.isOver; round++) {
+      const keys = ["a", "b", "c", "d"].map((name) => `${name}${round}`);
+      const reply = await redis.mset(keys.flatMap((key) => [key, valueOf(key)])).catch(String);
+      if (reply === "OK") acknowledged.push(...keys);
+      await scenarioPause(50);
+    }
+  })();
+  await cluster.until(() => acknowledged.length > 400);
+  for (const node of [first, second]) {
+    const lostAt = performance.now();
+    await Promise.all([node.stop("SIGKILL"), nats.kill(node.name)]);
+    await healed(cluster);
+    t.diagnostic(`${node.name} was replaced after ${Math.round(performance.now() - lostAt)} ms`);
+    const before = acknowledged.length;
+    await cluster.until(() => acknowledged.length > before + 40);
+  }
+  run.isOver = true;
+  await writing;
+  // Its directory must still belong to the streams, which have moved.
+  await survivor.stop();
+  await survivor.start();
+  await healed(cluster);
+  for (const key of acknowledged) assert.ok((await redis.get(key)) === valueOf(key), key);
+  const { text, isEqual } = await verifyCluster(survivor.url(""));
+  assert.ok(isEqual, text);
+  assert.match(cluster.nodes.map(({ log }) => log).join(""), /Shard \d is joining here/);
+  t.diagnostic(`${acknowledged.length} acknowledged keys`);
+});
