@@ -20,7 +20,6 @@ import type { BucketRules, IndexRules } from "./bucket-rules.ts";
 import { withArrayAt, withIndex } from "./bucket.ts";
 import type { Bucket, Index } from "./bucket.ts";
 import { cappedLimits, CappedOrder } from "./capped.ts";
-import type { BucketCatalog } from "./catalog.ts";
 import { duplicateKey } from "./duplicate-key.ts";
 import { addFigures } from "./figures.ts";
 import type { DocumentKeys } from "./index-keys.ts";
@@ -56,7 +55,8 @@ export interface WrittenDocument {
 
 export interface BucketWriterOptions {
   readonly tx: Transaction;
-  readonly catalog: BucketCatalog;
+  /** Stores the definition when an index has met an array or a long key. */
+  readonly catalog: Record<"save" | "saveShape", (tx: Transaction, bucket: Bucket) => void>;
   readonly bucket: Bucket;
   /** "namespace.bucket", for errors. */
   readonly fullName: string;

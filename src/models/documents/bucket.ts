@@ -6,6 +6,8 @@ import { readDocument } from "../../bson/read.ts";
 import { Binary, documentOf, isArray, isDocument } from "../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../bson/types.ts";
 import { encodeDocument } from "../../bson/write.ts";
+import { decodePlacement, encodePlacement } from "./placement.ts";
+import type { BucketPlacement } from "./placement.ts";
 import { entriesVersionOf } from "./search/entries-version.ts";
 import { decodeCollation, encodeCollation } from "./stored-collation.ts";
 import { storedDefinition } from "./text-definition.ts";
@@ -75,6 +77,7 @@ export interface Bucket {
   readonly isRemoved: boolean;
   /** Some ids have a hash in place of an end: the documents are not in the order of their ids. */
   readonly hasLongIds: boolean;
+  readonly placement?: BucketPlacement | undefined;
 }
 
 /** Fields of an index by its key; none for special kinds. */
@@ -148,6 +151,7 @@ export function encodeBucket(bucket: Bucket): Buffer {
       removed: isRemoved || undefined,
       longIds: hasLongIds || undefined,
       indexes: indexes.map(encodeIndex),
+      placement: bucket.placement && encodePlacement(bucket.placement),
     }),
   );
 }
@@ -183,6 +187,7 @@ function encodeIndex(index: Index): BsonDocument {
 export function decodeBucket(bytes: Buffer, namespaceId: number, name: string): Bucket {
   const row = readDocument(bytes);
   const indexes = row.get("indexes");
+  const placement = documentIn(row, "placement");
   return {
     id: row.get("id") as number,
     namespaceId,
@@ -198,6 +203,7 @@ export function decodeBucket(bytes: Buffer, namespaceId: number, name: string): 
     indexes: isArray(indexes) ? indexes.filter(isDocument).map(decodeIndex) : [],
     isRemoved: row.get("removed") === true,
     hasLongIds: row.get("longIds") === true,
+    ...(placement && { placement: decodePlacement(placement) }),
   };
 }
 

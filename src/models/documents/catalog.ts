@@ -11,6 +11,8 @@ import type { ReadView } from "../../store/base-tree.ts";
 import { decodeBucket, encodeBucket, withShapeOf } from "./bucket.ts";
 import type { Bucket, BucketSettings } from "./bucket.ts";
 import { figuresOf } from "./figures.ts";
+import { checkLayout, rowIdsOf } from "./placement-rules.ts";
+import { bucketAway, placementOf } from "./placement.ts";
 import { viewForDefinitions } from "./query-views.ts";
 import { bucketKey, bucketsOf, buildKey, documentsHead, entriesHead, figuresKey } from "./rows.ts";
 import { batchKey, nextIdKey, rangeOf, readBucketKey, removedHead, vectorsHead } from "./rows.ts";
@@ -50,6 +52,15 @@ export class BucketCatalog {
     return bytes === undefined ? undefined : this.#decode(key, bytes);
   }
 
+  /** The same bucket in a newer state. Throws if its documents have moved meanwhile. */
+  again(view: ReadView, bucket: Bucket): Bucket | undefined {
+    const now = this.find(view, bucket.namespaceId, bucket.name);
+    if (now?.placement === undefined) return now;
+    const isSame = String(now.placement.shards) === String(placementOf(bucket).shards);
+    if (now.id !== bucket.id || !isSame) throw bucketAway(bucket.name);
+    return now;
+  }
+
   /** In the order of their names. */
   *list(view: ReadView, namespaceId?: number): Iterable<Bucket> {
     const { start, end } = bucketsOf(namespaceId);
@@ -81,6 +92,8 @@ export class BucketCatalog {
   }
 
   save(tx: Transaction, bucket: Bucket): void {
+    if (bucket.placement !== undefined) checkLayout(bucket, bucket.placement);
+    if (bucket.placement?.move !== undefined) checkLayout(bucket, bucket.placement.move);
     const key = bucketKey(bucket.namespaceId, bucket.name);
     tx.checkRow?.(key);
     tx.put(key, encodeBucket(bucket));
@@ -111,9 +124,25 @@ export class BucketCatalog {
     tx.delete(bucketKey(bucket.namespaceId, bucket.name));
     if (figuresOf(tx, bucket.id).documents > 0) deleteAll(tx, documentsHead(bucket.id));
     tx.delete(figuresKey(bucket.id));
+    if (bucket.placement?.move !== undefined) dropUnused(tx, [bucket], []);
     for (const head of [orderHead, positionsHead]) deleteAll(tx, head(bucket.id));
     for (const { id } of bucket.indexes) dropEntries(tx, id);
     tx.useReserve();
+  }
+}
+
+/** Deletes the rows of all ids that only the earlier definitions have. */
+export function dropUnused(
+  tx: Transaction,
+  before: readonly Bucket[],
+  after: readonly Bucket[],
+): void {
+  const used = new Set(after.flatMap(rowIdsOf));
+  for (const id of before.flatMap(rowIdsOf)) {
+    if (used.has(id)) continue;
+    deleteAll(tx, documentsHead(id));
+    tx.delete(figuresKey(id));
+    dropEntries(tx, id);
   }
 }
 

@@ -47,6 +47,8 @@ interface Watched extends KeptHistory {
 type WatchedScopes = ReadonlyMap<WatchedScope, Watched>;
 
 export class ChangeLog {
+  /** Whether other shards have documents of the scope, whose recent changes are not known here. */
+  isSpread: (scope: WatchedScope) => boolean = () => false;
   readonly #onDurable: () => void;
   readonly #recent = new RecentChanges();
   #watched: WatchedScopes = new Map();
@@ -92,6 +94,13 @@ export class ChangeLog {
     const kept = keptOf(watched, scope) ?? this.#begin(tx, scope, storesRecent);
     watched.set(scope, { ...kept, until: tx.now + KEPT_MS });
     this.#save(tx, watched);
+  }
+
+  /** On other shards than shard 0: keeps the changes of exactly these scopes. */
+  follow(tx: Transaction, scopes: readonly WatchedScope[]): void {
+    if (JSON.stringify(watchedScopes(tx)) === JSON.stringify(scopes)) return;
+    const kept = { since: 0, from: 0, until: Number.MAX_SAFE_INTEGER };
+    this.#save(tx, new Map(scopes.map((scope) => [scope, kept])));
   }
 
   /** Undefined: the scope is not watched. */
@@ -206,6 +215,7 @@ export class ChangeLog {
     // Behind the stored changes of a part of the scope, older ones would be out of order.
     const tooOldAt = parts.length === 0 ? -1 : recent.newestAt(scope, lastStoredAt(tx));
     let from = Math.max(recent.lostAt(scope), storesRecent ? tooOldAt : newestAt) + 1;
+    if (this.isSpread(scope)) from = tx.now + 1;
     for (const [, part] of parts) from = Math.max(from, part.from);
     // No token that was given out until now is valid, unless it is newer than all lost changes.
     const since = Math.min(numberAt(tx, from), nextNumber(tx)) + 1;
@@ -311,6 +321,10 @@ function shorten(watched: Map<WatchedScope, Watched>, changed: WatchedScope, tim
     if (old === undefined || !concerns(scope, changed)) continue;
     watched.set(scope, { ...old, from: Math.max(old.from, time + 1) });
   }
+}
+
+export function watchedScopes(view: ReadView): readonly WatchedScope[] {
+  return [...readWatched(view).keys()];
 }
 
 function readWatched(view: ReadView): WatchedScopes {

@@ -7,7 +7,8 @@
  *   6   8  number of the command in its session
  *   14  1  what was done: see receiptKinds
  *   15  1  what the answer has of the document: see ANSWER
- *   16  n  of an insert: u32, how many documents from this statement on
+ *   16  n  of an insert: u32, how many documents from this statement on; or 0, and
+ *          the statements as u32 each, for a part of a divided bucket
  *          else {_id: …} in BSON, and the document of the answer
  *
  * A document for which the operation had no room follows in a row of its own: the first 14 bytes,
@@ -36,6 +37,7 @@ const PRUNED_BYTES = 1024 * 1024;
 const KIND_AT = 14;
 const ANSWER_AT = 15;
 const HEAD_BYTES = 16;
+const LIST_AT = HEAD_BYTES + 4;
 const ANSWER = { absent: 0, none: 1, here: 2, apart: 3 } as const;
 const receiptKinds = ["insert", "update", "upsert", "delete"] as const;
 const INSERT = receiptKinds.indexOf("insert");
@@ -68,9 +70,15 @@ export interface Receipt {
   readonly answer: Buffer | null | undefined;
 }
 
-/** Notes documents that were inserted, from the named statement on. */
-export function putInserted(tx: Transaction, name: WriteName, count: number): void {
-  const row = tx.reserve(keyOf(name), HEAD_BYTES + 4);
+/** Notes so many inserted documents from the named statement on, or those of these statements. */
+export function putInserted(
+  tx: Transaction,
+  name: WriteName,
+  inserted: number | readonly number[],
+): void {
+  const [count, listed] = typeof inserted === "number" ? [inserted, []] : [0, inserted];
+  const row = tx.reserve(keyOf(name), LIST_AT + 4 * listed.length);
+  for (let at = 0; at < listed.length; at++) row.writeUInt32LE(listed[at] ?? 0, LIST_AT + 4 * at);
   writeHead(row, tx.now, name.number);
   row[KIND_AT] = INSERT;
   row[ANSWER_AT] = ANSWER.absent;
@@ -163,7 +171,10 @@ export function findInserted(
     const isApart = key.length !== FIRST_BYTES && key.length !== FURTHER_BYTES;
     if (isApart || numberIn(row) !== name.number || row[KIND_AT] !== INSERT) continue;
     const at = key.length === FIRST_BYTES ? 0 : readKeyU32(key, FIRST_BYTES);
-    found.set(at - statement, row.readUInt32LE(HEAD_BYTES));
+    if (row.length === LIST_AT) found.set(at - statement, row.readUInt32LE(HEAD_BYTES));
+    for (let from = LIST_AT; from < row.length; from += 4) {
+      found.set(row.readUInt32LE(from) - statement, 1);
+    }
   }
   return found;
 }
@@ -173,6 +184,12 @@ export function dropReceipts(tx: Transaction, session: Key): void {
   const { start, end } = rangeOf(session);
   const keys = Array.from(tx.range(start, end, { limit: PRUNED_MAX }), ([key]) => key);
   for (const key of keys) tx.delete(key);
+}
+
+/** Stores a receipt of another shard, unless its session has a newer one here. */
+export function adoptReceipt(tx: Transaction, key: Key, row: Buffer): void {
+  const own = tx.get(key);
+  if (own === undefined || numberIn(asBuffer(own)) < numberIn(row)) tx.put(key, row);
 }
 
 export function hasReceipts(view: ReadView): boolean {

@@ -22,6 +22,8 @@
  *   13 position   bucket id u32, id key                           u48; without an id key, the state
  *   14 removed    index id u32, fields, id key                    nothing (index-fill.ts)
  *   15 batch      index id u32                                    u32, id key (index-fill.ts)
+ *   16 collected  shard u8                                        u48 time, u48 number of its last
+ *                                                                 change that shard 0 has stored
  *
  * Integers are big-endian in keys, little-endian in values; names are UTF-8. Buckets and indexes
  * take their ids from one number; an id is never used again. An id key is orderedKey() of the _id,
@@ -54,6 +56,7 @@ const orderKind: Key = `D${keyU8(12)}`;
 const positionKind: Key = `D${keyU8(13)}`;
 const removedKind: Key = `D${keyU8(14)}`;
 const batchKind: Key = `D${keyU8(15)}`;
+const collectedKind: Key = `D${keyU8(16)}`;
 
 /** Bytes before an id key, or before the fields of an entry. */
 export const HEAD_BYTES = 6;
@@ -153,6 +156,10 @@ export function figuresKey(bucketId: number): Key {
 /** Undefined: it is a row of another kind. */
 export function bucketOfFigures(row: Key): number | undefined {
   return row.startsWith(figuresKind) ? readKeyU32(row, figuresKind.length) : undefined;
+}
+
+export function collectedKey(shard: number): Key {
+  return collectedKind + keyU8(shard);
 }
 
 export function changeKey(number: number): Key {

@@ -1,0 +1,62 @@
+/** What keeps each document of a bucket on exactly one shard. */
+import { mqlError } from "../../mql/mql-error.ts";
+import { showValue } from "../../mql/show-value.ts";
+import type { Bucket } from "./bucket.ts";
+import { bucketAway, placementOf, shardKeyOf, shardOfSlot } from "./placement.ts";
+import type { Layout } from "./placement.ts";
+
+type Written = Readonly<Record<"before" | "after", Buffer | undefined>>;
+
+/** Views have no documents, capped buckets have an order, and $out fills its own on shard 0. */
+export function isMovable({ settings: { others } }: Bucket): boolean {
+  return !others?.has("viewOn") && others?.get("capped") !== true && others?.get("temp") !== true;
+}
+
+/** Throws unless the bucket can have this layout. */
+export function checkLayout(bucket: Bucket, layout: Layout): void {
+  const { name, indexes } = bucket;
+  if (!isMovable(bucket)) {
+    const text = `Bucket '${name}' is a view or capped, so it must stay whole on shard 0`;
+    throw mqlError("InvalidOptions", text);
+  }
+  if (layout.key === undefined) return;
+  const key = shardKeyOf(layout);
+  if (key.paths.length > 1 && key.paths.includes("_id")) {
+    const text = `Invalid shard key ${showValue(layout.key)}: _id must be its only field`;
+    throw mqlError("BadValue", text);
+  }
+  for (const index of indexes) if (index.isUnique || index.preparesUnique) key.checkUnique(index);
+}
+
+/** Throws unless the shard may write the document. `details.owner` is the shard that may. */
+export function checkOwner(bucket: Bucket, shard: number, written: Written): void {
+  const [placement, { before, after }] = [placementOf(bucket), written];
+  const { shards, move } = placement;
+  if (move?.phase === "fenced" || !shards.includes(shard)) throw bucketAway(bucket.name);
+  if (shards.length === 1 || after === undefined) return;
+  const key = shardKeyOf(placement);
+  const slot = key.slotOf(after);
+  if (before !== undefined && key.slotOf(before) !== slot) {
+    const text = `An update must not change the shard key (${key.paths.join(", ")})`;
+    throw mqlError("ImmutableField", `${text}: delete the document and insert it again`);
+  }
+  const owner = shardOfSlot(placement, slot);
+  if (owner === shard) return;
+  const text = `The document belongs on shard ${owner}: the filter must have its shard key`;
+  throw mqlError("ImmutableField", text, { details: { owner } });
+}
+
+/** All ids under which the bucket may have rows. */
+export function rowIdsOf({ id, indexes, placement }: Bucket): readonly number[] {
+  const move = placement?.move;
+  const ofCopy = move ? [move.id, ...move.indexIds.map((_, at) => move.id + 1 + at)] : [];
+  return [id, ...indexes.map((index) => index.id), ...ofCopy];
+}
+
+/** The bucket after its move. Undefined: it has no move, or its indexes have changed since. */
+export function movedBucket(bucket: Bucket): Bucket | undefined {
+  const [{ move }, ids] = [placementOf(bucket), bucket.indexes.map(({ id }) => id)];
+  if (move === undefined || String(ids) !== String(move.indexIds)) return undefined;
+  const indexes = bucket.indexes.map((index, at) => ({ ...index, id: move.id + 1 + at }));
+  return { ...bucket, id: move.id, indexes, placement: { shards: move.shards, key: move.key } };
+}
