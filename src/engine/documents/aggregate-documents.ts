@@ -1,6 +1,7 @@
 /** Aggregations: the planner finds the documents, the stages do the rest. */
 import { Double, isDocument } from "../../bson/types.ts";
 import type { BsonArray, BsonDocument, BsonValue } from "../../bson/types.ts";
+import { bucketAway, isOnlyOn } from "../../models/documents/placement.ts";
 import { filterOf } from "../../mql/filter/compile-filter.ts";
 import type { Filter } from "../../mql/filter/filter.ts";
 import type { SearchIndexes } from "../../mql/filter/search-indexes.ts";
@@ -19,10 +20,12 @@ import { documentsOf } from "../../models/documents/plan/scan.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import type { SessionNamespace } from "../common/session-namespace.ts";
 import type { Session } from "../sessions/session.ts";
+import type { ScanRequest } from "./document-calls.ts";
 import { StepCursor } from "./document-cursor.ts";
 import type { AggregateRequest, DocumentCursor, MaybePromise } from "./documents-api.ts";
 import { vectorResults } from "./find-vectors.ts";
 import type { VectorParts } from "./find-vectors.ts";
+import type { Source } from "./views.ts";
 import { writeResults } from "./write-results.ts";
 import { distinctIn } from "./read-documents.ts";
 import type { ReadParts } from "./read-documents.ts";
@@ -70,7 +73,35 @@ export function distinctResults(
   return distinctIn(parts, (view) => run.documents(view), { path, collation });
 }
 
-interface CompiledAggregate {
+/** What a stage such as $lookup reads of another bucket, for a pipeline on another shard. */
+export function scanDocuments(
+  parts: ReadParts,
+  session: Session,
+  request: ScanRequest,
+): DocumentCursor {
+  const known = parts.buckets.find(session.view(), session, request.bucket);
+  const open = (view: ReadView): Steps<Buffer> => {
+    const bucket = known && parts.buckets.catalog.again(view, known);
+    if (bucket === undefined) return [];
+    const context = queryContext(parts, bucket, request);
+    return matchesIn(view, bucket, { filter: filterOf(request.node, context), context });
+  };
+  return new StepCursor(new StepReader<Buffer>({ ...parts, session, open }));
+}
+
+function matchesIn(
+  view: ReadView,
+  bucket: Bucket,
+  { filter, context }: { readonly filter: Filter | undefined; readonly context: SelectionContext },
+): Steps<Buffer> {
+  const { collation, examined: counts = { keys: 0, documents: 0 } } = context;
+  const { read } = choosePlan({ bucket, filter: filter?.node ?? { kind: "always" }, collation });
+  return documentsOf(read, { view, bucketId: bucket.id, filter, counts });
+}
+
+export interface CompiledAggregate {
+  /** With the stages and the collation of the views that it reads. */
+  readonly asked: AggregateRequest;
   readonly bucket: Bucket | undefined;
   readonly context: SelectionContext;
   readonly pipeline: Pipeline;
@@ -93,7 +124,7 @@ export function compileAggregate(
   const own = queryContext(parts, source?.bucket, asked);
   const context = { ...own, searchIndexesOf, scriptMs: undefined };
   const pipeline = compilePipeline(asked.pipeline, context);
-  return { bucket: source?.bucket, context, pipeline };
+  return { asked, bucket: source?.bucket, context, pipeline };
 }
 
 function indexesOf(bucket: Bucket | undefined): SearchIndexes | undefined {
@@ -112,7 +143,7 @@ interface ViewRun {
   readonly sources: PipelineSources;
 }
 
-interface RunOptions extends CompiledAggregate {
+interface RunOptions extends Omit<CompiledAggregate, "asked"> {
   readonly request: AggregateRequest;
 }
 
@@ -134,7 +165,7 @@ class PipelineRun {
     // This may be a newer state, in which the bucket has other indexes.
     if (bucket !== undefined) {
       const { catalog } = this.#parts.buckets;
-      this.#bucket = catalog.find(view, bucket.namespaceId, bucket.name);
+      this.#bucket = catalog.again(view, bucket);
     }
     for (const document of pipeline.run(this.#input(view), this.#sources(view, 0))) {
       yield document && bytesOf(document);
@@ -160,7 +191,7 @@ class PipelineRun {
     return {
       searchVectors: ({ database = own, collection: name }, query) => {
         const namespace = this.#namespaceOf(view, database);
-        const source = namespace && sourceOf(this.#parts.buckets, view, { namespace, name });
+        const source = namespace && this.#sourceHere(view, namespace, name);
         // A view has no indexes.
         const bucket = source?.pipeline === undefined ? source?.bucket : undefined;
         return vectorResults(view, query, { bucket, context: this.#options.context });
@@ -168,7 +199,7 @@ class PipelineRun {
       find: ({ database = own, collection: name }, node = { kind: "always" }) => {
         const namespace = this.#namespaceOf(view, database);
         if (namespace === undefined) return [];
-        const source = sourceOf(this.#parts.buckets, view, { namespace, name });
+        const source = this.#sourceHere(view, namespace, name);
         const { bucket, pipeline } = source;
         const context = { ...this.#options.context, searchIndexes: indexesOf(bucket) };
         const filter = node.kind === "always" ? undefined : filterOf(node, context);
@@ -177,13 +208,17 @@ class PipelineRun {
           const sources = this.#sources(view, depth + 1, namespace.name);
           return this.#viewDocuments(view, { bucket, pipeline, filter, sources });
         }
-        if (bucket === undefined) return [];
-        const { collation } = context;
-        const { read } = choosePlan({ bucket, filter: node, collation });
-        const counts = context.examined ?? { keys: 0, documents: 0 };
-        return documentsOf(read, { view, bucketId: bucket.id, filter, counts });
+        return bucket === undefined ? [] : matchesIn(view, bucket, { filter, context });
       },
     };
+  }
+
+  /** A bucket may have moved between the routing and the first read. */
+  #sourceHere(view: ReadView, namespace: SessionNamespace, name: string): Source {
+    const { buckets } = this.#parts;
+    const source = sourceOf(buckets, view, { namespace, name });
+    if (source.bucket && !isOnlyOn(source.bucket, buckets.shard)) throw bucketAway(name);
+    return source;
   }
 
   /** The documents of a view that another stage reads. */

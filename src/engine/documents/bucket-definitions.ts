@@ -1,6 +1,7 @@
 /** Creates, changes, renames and drops buckets. */
 import { areEqual } from "../../bson/compare.ts";
 import type { BsonDocument } from "../../bson/types.ts";
+import { placementOf } from "../../models/documents/placement.ts";
 import { compileFilter } from "../../mql/filter/compile-filter.ts";
 import { nearNotAllowed } from "../../mql/filter/search-indexes.ts";
 import { makeCollation } from "../../mql/make-collation.ts";
@@ -204,6 +205,7 @@ function areSame(a: BucketSettings, b: BucketSettings): boolean {
   );
 }
 
-function infoOf({ name, uuid, settings, isRemoved }: Bucket): BucketInfo {
-  return { name, uuid, options: settings, isRemoved };
+function infoOf(bucket: Bucket): BucketInfo {
+  const { name, uuid, settings, isRemoved } = bucket;
+  return { name, uuid, options: settings, isRemoved, layout: placementOf(bucket) };
 }

@@ -1,8 +1,11 @@
 /** Buckets as sessions see them, and the writers of their documents. */
 import { isCronosError } from "../../base/errors.ts";
 import { findElement, readValue } from "../../bson/read.ts";
-import { ObjectId } from "../../bson/types.ts";
+import { documentOf, ObjectId } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
+import { encodeDocument } from "../../bson/write.ts";
+import { checkOwner } from "../../models/documents/placement-rules.ts";
+import { shardOfDocument } from "../../models/documents/placement.ts";
 import { mqlError } from "../../mql/mql-error.ts";
 import { BucketCatalog } from "../../models/documents/catalog.ts";
 import type { Bucket, Index } from "../../models/documents/bucket.ts";
@@ -18,6 +21,7 @@ import type { ReadView } from "../../store/base-tree.ts";
 import type { VectorChange } from "../../models/documents/vector/vector-rows.ts";
 import type { SessionNamespace } from "../common/session-namespace.ts";
 import type { Session } from "../sessions/session.ts";
+import type { DocumentRouter } from "./document-calls.ts";
 import { DocumentLocks } from "./document-locks.ts";
 import type { DocumentUse } from "./document-use.ts";
 import type { VectorImages } from "./vector-images.ts";
@@ -40,6 +44,10 @@ export interface BucketsParts {
 const UUID_BYTES = 16;
 
 export class Buckets {
+  /** The number of this shard. Only shard 0 creates buckets; the others have copies. */
+  shard = 0;
+  /** Set while this is one of several shards. */
+  router: DocumentRouter | undefined;
   readonly catalog: BucketCatalog;
   readonly locks: DocumentLocks;
   readonly #parts: BucketsParts;
@@ -82,6 +90,7 @@ export class Buckets {
     };
     const namespace = find();
     if (namespace !== undefined) return namespace;
+    if (this.shard !== 0) throw noBucket(name);
     return session.writeApart((tx) => {
       session.namespaces.create(tx, name);
       return session.namespaces.find(tx, name);
@@ -126,6 +135,7 @@ export class Buckets {
     namespace: SessionNamespace,
     { name, settings }: { readonly name: string; readonly settings?: Bucket["settings"] },
   ): Bucket {
+    if (this.shard !== 0) throw noBucket(`${namespace.name}.${name}`);
     const uuid = Buffer.from(this.#parts.random.bytes(UUID_BYTES));
     uuid[6] = ((uuid[6] as number) & 0x0f) | 0x40;
     uuid[8] = ((uuid[8] as number) & 0x3f) | 0x80;
@@ -166,7 +176,7 @@ export class Buckets {
 
   /** Keeps a change for those who watch. */
   note(tx: Transaction, change: StoredChange): void {
-    checked(tx, () => this.#parts.changes.note(tx, change));
+    if (this.shard === 0) checked(tx, () => this.#parts.changes.note(tx, change));
   }
 
   /** Writes documents of one bucket. What is watched is noted when `work` has ended. */
@@ -185,6 +195,7 @@ export class Buckets {
     const place = placeOf({ namespace, bucket });
     const unwatched = changes.keeps(tx, place) ? undefined : new UnwatchedWrites();
     const note = (written: WrittenDocument): void => {
+      if (bucket.placement !== undefined) checkOwner(bucket, this.shard, written);
       this.locks.onWritten(tx, bucket, written);
       if (unwatched !== undefined) return unwatched.add(written);
       const change = { ...place, ...changeOf(written) };
@@ -223,6 +234,19 @@ export class Buckets {
   }
 
   readonly newId = (): BsonValue => this.#ids.next();
+
+  /** Makes ids with which a new document of the bucket belongs on this shard. */
+  idsOf(bucket: Bucket | undefined): () => BsonValue {
+    const layout = bucket?.placement;
+    if (layout?.key?.has("_id") !== true || !layout.shards.includes(this.shard)) return this.newId;
+    return () => {
+      for (;;) {
+        const id = this.newId();
+        const document = encodeDocument(documentOf({ _id: id }));
+        if (shardOfDocument(layout, document) === this.shard) return id;
+      }
+    };
+  }
 }
 
 export interface WriteTarget {

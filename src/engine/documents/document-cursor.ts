@@ -2,6 +2,7 @@
 import { toCronosError } from "../../base/errors.ts";
 import type { DocumentCursor, MaybePromise } from "./documents-api.ts";
 import type { DocumentUse, UnreadCursor } from "./document-use.ts";
+import { afterwards } from "./soon.ts";
 import type { StepReader } from "./step-reader.ts";
 
 export interface StepCursorOptions {
@@ -92,4 +93,16 @@ export class StepCursor implements DocumentCursor, UnreadCursor {
     this.#left = 0;
     this.#reader.close();
   }
+}
+
+/** The first document of a query. Closes its cursor. */
+export function firstDocument(
+  found: MaybePromise<DocumentCursor>,
+): MaybePromise<Buffer | undefined> {
+  return afterwards(found, (cursor) => {
+    return afterwards(cursor.next(1, 0), ([first]) => {
+      cursor.close();
+      return first;
+    });
+  });
 }

@@ -55,6 +55,10 @@ export class DocumentLocks {
     this.#locking.set(transaction, transaction);
   }
 
+  isIsolated(transaction: InteractiveTransaction): boolean {
+    return this.#locking.has(transaction);
+  }
+
   /** As session.write(); outside of a transaction it throws Locked, and has done nothing then. */
   write<T>(session: Session, operation: (tx: Transaction) => T): T {
     if (session.isAtomic || session.transaction !== undefined) return session.write(operation);

@@ -3,6 +3,7 @@ import type { BsonArray, BsonDocument, BsonValue } from "../../bson/types.ts";
 import type { CronosError } from "../../base/errors.ts";
 import type { NumberedChange, StoredKind } from "../../models/documents/changes.ts";
 import type { IndexDefinition } from "../../models/documents/define-index.ts";
+import type { Layout } from "../../models/documents/placement.ts";
 import type { WriteName } from "../../models/documents/receipts.ts";
 
 export type MaybePromise<T> = T | Promise<T>;
@@ -24,6 +25,7 @@ export interface BucketInfo {
   readonly options: BucketOptions;
   /** It was removed, and is not purged yet. */
   readonly isRemoved: boolean;
+  readonly layout: Layout;
 }
 
 export interface BucketStats {
@@ -116,6 +118,8 @@ export interface InsertRequest {
   readonly documents: readonly Buffer[];
   /** Each document counts as a statement. */
   readonly once?: Once | undefined;
+  /** For a part of a divided bucket: the places of its documents in the whole insert. */
+  readonly positions?: readonly number[] | undefined;
   /** Stop at the first that fails. Default: true. */
   readonly isOrdered?: boolean | undefined;
   /** All or none: the first error is thrown. */
@@ -191,6 +195,8 @@ export interface FindAndModifyResult {
 export interface VectorRequest extends BucketRequest {
   /** The field, which must have a vector index. */
   readonly field: string;
+  /** For $vectorSearch: the name of that index. */
+  readonly index?: string | undefined;
   readonly vector: Float32Array;
   /** Results, at most. */
   readonly count: number;

@@ -7,6 +7,7 @@ import { BsonDate } from "../../bson/types.ts";
 import type { Bucket, Index } from "../../models/documents/bucket.ts";
 import { documentAt } from "../../models/documents/bucket-writer.ts";
 import type { ChangeLog } from "../../models/documents/change-log.ts";
+import { isHeld } from "../../models/documents/placement.ts";
 import { inverted, keyRangesOf } from "../../models/documents/plan/key-ranges.ts";
 import { entriesHead, idKeyAt } from "../../models/documents/rows.ts";
 import type { Timer } from "../../ports/clock.ts";
@@ -115,8 +116,10 @@ export class DocumentsKeeper {
     try {
       for (const each of this.#findExpiring()) while (await this.#expire(each));
       const checks = this.#checks++;
-      if (changes.isKeeping && isDiskFull()) await this.#pruneRead();
-      if (changes.isKeeping && checks % PRUNE_CHECKS === 0) await this.#prune();
+      // Other shards delete their changes when shard 0 has them.
+      const prunes = changes.isKeeping && this.#parts.buckets.shard === 0;
+      if (prunes && isDiskFull()) await this.#pruneRead();
+      if (prunes && checks % PRUNE_CHECKS === 0) await this.#prune();
       if (receipts.isKeeping && checks % RECEIPT_CHECKS === 0) {
         await receipts.prune(() => this.#isClosed);
       }
@@ -140,7 +143,7 @@ export class DocumentsKeeper {
     const { buckets, shard } = this.#parts;
     const found: Expiring[] = [];
     for (const bucket of buckets.catalog.list(shard.tip)) {
-      if (bucket.isRemoved) continue;
+      if (bucket.isRemoved || isHeld(bucket)) continue;
       for (const index of bucket.indexes) {
         if (index.expireAfterSeconds !== undefined && index.fields.length === 1) {
           found.push({ bucket, index });
@@ -176,6 +179,7 @@ export class DocumentsKeeper {
       const now = buckets.catalog.find(tx, bucket.namespaceId, bucket.name);
       const name = namespaceName(bucket.namespaceId);
       if (now?.id !== bucket.id || now.isRemoved || name === undefined) return false;
+      if (isHeld(now)) return false;
       const { expireAfterSeconds } = now.indexes.find(({ id }) => id === index.id) ?? {};
       if (expireAfterSeconds !== index.expireAfterSeconds) return false;
       const keys = new Set<string>();

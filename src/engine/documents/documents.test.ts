@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { documentOf } from "../../../test/support/documents-fixture.ts";
 import { documentsDatabase, isCode, numbered } from "../../../test/support/documents-database.ts";
+import { atOnce } from "./soon.ts";
 
 test("stats() and listNamespaces() say what is there", async () => {
   const { engine, documents, session, insert } = await documentsDatabase();
@@ -12,7 +13,7 @@ test("stats() and listNamespaces() say what is there", async () => {
   const other = engine.openSession();
   other.enterNamespace("a.b");
   documents.createBucket(other, "c");
-  const { documents: count, bytes, indexes } = documents.stats(session, "b");
+  const { documents: count, bytes, indexes } = atOnce(documents.stats(session, "b"));
   assert.deepEqual([count, bytes], [10, 10 * 23]);
   assert.equal(indexes[0]?.name, "a_1");
   assert.ok((indexes[0]?.bytes ?? 0) > 100);

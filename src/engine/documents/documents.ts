@@ -5,59 +5,51 @@
  * What is done within a turn of the event loop is returned at once, other results as a promise.
  * While a session is atomic (MULTI), all are returned at once. Answers wait for session.settled().
  *
+ * With several shards, calls go through a router. An atomic session cannot wait for another shard,
+ * and gets bucketAway() of placement.ts instead.
+ *
  * Errors are those of mql-error.ts, with MongoDB's code. Statements of one insert, update or delete
  * that fail are in its result.
  */
 import type { BsonArray, BsonDocument } from "../../bson/types.ts";
 import { ChangeLog } from "../../models/documents/change-log.ts";
 import type { BucketCheck } from "../../models/documents/check-bucket.ts";
-import { figuresOf } from "../../models/documents/figures.ts";
+import { checkLayout } from "../../models/documents/placement-rules.ts";
 import type { WriteName } from "../../models/documents/receipts.ts";
-import { bucketsOf, entriesHead, rangeOf, readBucketKey } from "../../models/documents/rows.ts";
+import { bucketsOf, readBucketKey } from "../../models/documents/rows.ts";
 import type { VectorMatch } from "../../models/documents/vector/search-vectors.ts";
+import { mqlError } from "../../mql/mql-error.ts";
 import type { Random } from "../../ports/random.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { Finishers } from "../../shard/spread.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import type { EngineStats } from "../common/metrics.ts";
-import type { Session } from "../sessions/session.ts";
+import { readIdentity } from "../layout/rows.ts";
+import type { Session, Transactions } from "../sessions/session.ts";
 import type { EngineSettings } from "../common/settings.ts";
-import { aggregate, distinctResults } from "./aggregate-documents.ts";
 import { BucketDefinitions } from "./bucket-definitions.ts";
-import { Buckets, noBucket } from "./buckets.ts";
+import { Buckets } from "./buckets.ts";
 import { BucketFeed, ChangeSignal } from "./change-feeds.ts";
+import type { AtomicWork, DocumentCalls, DocumentRouter } from "./document-calls.ts";
 import type { DocumentUseParts } from "./document-use.ts";
-import type { AggregateRequest, BucketStats } from "./documents-api.ts";
+import type { AggregateRequest, BucketOptions, BucketStats } from "./documents-api.ts";
 import type { ChangeFeed, DeleteRequest, DeleteResult } from "./documents-api.ts";
 import type { DocumentCursor, ExplainRequest, Explanation } from "./documents-api.ts";
 import type { FindAndModifyRequest, FindAndModifyResult, FindRequest } from "./documents-api.ts";
 import type { IndexChange, IndexInfo } from "./documents-api.ts";
 import type { IndexRequest, InsertRequest, InsertResult } from "./documents-api.ts";
 import type { MaybePromise, UpdateRequest, UpdateResult } from "./documents-api.ts";
-import type { ModifyRequest, VectorRequest, WatchRequest } from "./documents-api.ts";
+import type { VectorRequest, WatchRequest } from "./documents-api.ts";
 import { DocumentUse } from "./document-use.ts";
 import { DocumentsKeeper } from "./documents-keeper.ts";
-import { explain } from "./explain.ts";
 import { IndexBuilder } from "./index-builder.ts";
-import { IndexChanges } from "./index-changes.ts";
 import type { AddedIndexes, CreatedIndexes } from "./index-definitions.ts";
 import { IndexRebuilds } from "./index-rebuilds.ts";
+import { ownCalls } from "./own-calls.ts";
 import { VectorImages } from "./vector-images.ts";
 import { beginIndexes, createIndexes, dropIndexes, listIndexes } from "./index-definitions.ts";
-import { findVectors } from "./find-vectors.ts";
-import { insertDocuments } from "./insert-documents.ts";
-import {
-  checkDocuments,
-  countDocuments,
-  distinctValues,
-  findDocuments,
-} from "./read-documents.ts";
-import type { ReadParts } from "./read-documents.ts";
-import { SlowValues } from "./slow-values.ts";
-import { afterwards } from "./soon.ts";
+import { afterwards, atOnce } from "./soon.ts";
 import { TurnCursor } from "./turn-cursor.ts";
-import { deleteDocuments, findAndModify, updateDocuments } from "./update-documents.ts";
-import type { UpdateParts } from "./update-documents.ts";
 import { aggregationOf, countIn, countRequest, isRefusedView } from "./views.ts";
 import { WriteReceipts } from "./write-receipts.ts";
 import { dropUnfinished } from "./write-results.ts";
@@ -71,12 +63,10 @@ export interface DocumentsParts extends DocumentUseParts {
   readonly namespaceName: (id: number) => string | undefined;
 }
 
-/** Entries that are read to estimate the size of an index. */
-const SAMPLE_ENTRIES = 100;
-
 export class Documents extends BucketDefinitions {
   readonly #parts;
-  readonly #indexChanges: IndexChanges;
+  readonly #ownCalls: DocumentCalls;
+  #calls: DocumentCalls;
   readonly #rebuilds: IndexRebuilds;
   readonly #keeper: DocumentsKeeper;
 
@@ -90,12 +80,13 @@ export class Documents extends BucketDefinitions {
     const hooks = { onChanged, isDiskFull, onWritten: () => this.#keeper.written() };
     const buckets = new Buckets({ ...given, ...hooks, changes, images, use });
     super(buckets);
+    buckets.shard = readIdentity(given.shard.tip)?.shard ?? 0;
     const receipts = new WriteReceipts(given.shard, onChanged);
     const parts = { ...given, signal, changes, buckets, images, receipts, use, isDiskFull };
     const builder = new IndexBuilder(parts);
     this.#parts = { ...parts, builder };
-    this.#indexChanges = new IndexChanges(parts);
     this.#rebuilds = new IndexRebuilds(parts, builder);
+    this.#calls = this.#ownCalls = ownCalls(this.#parts, this.#rebuilds);
     this.#keeper = new DocumentsKeeper(parts);
     const rebuild = (tip: ReadView): void => {
       changes.rebuild(tip, given.log.headTime);
@@ -105,6 +96,16 @@ export class Documents extends BucketDefinitions {
     };
     rebuild(given.shard.tip);
     given.shard.attach({ rebuild });
+  }
+
+  /** What a router needs of this shard. */
+  get shardParts() {
+    return { parts: this.#parts, calls: this.#ownCalls };
+  }
+
+  routeThrough(router: DocumentRouter): void {
+    this.#parts.buckets.router = router;
+    this.#calls = router.calls;
   }
 
   /** Starts the background work. */
@@ -161,23 +162,53 @@ export class Documents extends BucketDefinitions {
     }
   }
 
-  stats(session: Session, name: string): BucketStats {
-    const view = session.view();
+  override createBucket(session: Session, name: string, options?: BucketOptions): void {
+    this.creating(session, name, () => super.createBucket(session, name, options));
+  }
+
+  /** Runs what may create a bucket without documents, and then chooses the new bucket's shard. */
+  creating<T>(session: Session, bucket: string, create: () => T): T {
+    const { router } = this.#parts.buckets;
+    return router === undefined ? create() : router.creating(session, bucket, create);
+  }
+
+  /** Spreads a bucket over all shards by the hash of a key. Creates the bucket if there is none. */
+  async divide(session: Session, name: string, key: BsonDocument): Promise<void> {
+    if (session.isAtomic || session.transaction !== undefined) {
+      const text = `Bucket '${name}' cannot be divided in a transaction`;
+      throw mqlError("OperationNotSupportedInTransaction", text);
+    }
     const { buckets } = this.#parts;
-    const namespace = buckets.namespaceOf(session);
-    const bucket = namespace && buckets.findAny(view, namespace, name);
-    if (bucket === undefined) throw noBucket(`${session.namespaceName}.${name}`);
-    const { documents, bytes } = figuresOf(view, bucket.id);
-    const indexes = bucket.indexes.map((index) => ({
-      name: index.name,
-      bytes: Math.round(documents * averageEntry(view, index.id)),
-    }));
-    return { documents, bytes, indexes };
+    const namespace = buckets.namespaceToWrite(session);
+    const placement = { shards: [0], key };
+    const bucket = session.write((tx) => {
+      const found = buckets.findOrCreate(tx, namespace, name);
+      checkLayout(found, placement);
+      if (buckets.router === undefined) buckets.catalog.save(tx, { ...found, placement });
+      return found;
+    });
+    await buckets.router?.divide(bucket, key);
+  }
+
+  /** As Session.atomically(), for calls on one bucket, which may be on other shards. */
+  atomically<T>(session: Session, bucket: string, work: AtomicWork<T>): MaybePromise<T> {
+    const { router } = this.#parts.buckets;
+    if (router !== undefined) return router.atomically(session, bucket, work);
+    return session.atomically(() => atOnce(work(session)));
+  }
+
+  /** Begins and ends one transaction of a session that uses no keys of other shards. */
+  transactionsOf(session: Session): Transactions {
+    return this.#parts.buckets.router?.transactionsOf(session) ?? session;
+  }
+
+  stats(session: Session, bucket: string): MaybePromise<BucketStats> {
+    return this.#calls.stats(session, { bucket });
   }
 
   /** Reads all documents and entries of indexes. Throws NamespaceNotFound. */
   check(session: Session, bucket: string, maxTimeMs?: number): MaybePromise<BucketCheck> {
-    return checkDocuments(this.#parts, session, { bucket, maxTimeMs });
+    return this.#calls.check(session, { bucket, maxTimeMs });
   }
 
   /** Buckets that do not exist are created. Resolves when the indexes are ready. */
@@ -186,17 +217,23 @@ export class Documents extends BucketDefinitions {
     bucket: string,
     indexes: readonly IndexRequest[],
   ): MaybePromise<CreatedIndexes> {
-    return createIndexes(this.#parts, session, { bucket, indexes });
+    return this.createIndexesWithin(session, { bucket, indexes });
   }
 
   /** The same with a time limit, after which none of them is left. */
   createIndexesWithin(session: Session, request: AddedIndexes): MaybePromise<CreatedIndexes> {
-    return createIndexes(this.#parts, session, request);
+    const create = () => createIndexes(this.#parts, session, request);
+    return this.creating(session, request.bucket, create);
   }
 
   /** The same, but builds in the background. */
-  beginIndexes(session: Session, bucket: string, indexes: readonly IndexRequest[]): void {
-    beginIndexes(this.#parts, session, { bucket, indexes });
+  beginIndexes(
+    session: Session,
+    bucket: string,
+    indexes: readonly IndexRequest[],
+  ): MaybePromise<void> {
+    const begin = () => beginIndexes(this.#parts, session, { bucket, indexes });
+    return this.creating(session, bucket, begin);
   }
 
   /** Omits the index on _id. Throws NamespaceNotFound. */
@@ -210,20 +247,17 @@ export class Documents extends BucketDefinitions {
   }
 
   changeIndex(session: Session, bucket: string, change: IndexChange): MaybePromise<void> {
-    return this.#indexChanges.change(session, bucket, change);
+    return this.#calls.changeIndex(session, { ...change, bucket });
   }
 
   /** Creates the bucket if there is none. */
   insert(session: Session, request: InsertRequest): MaybePromise<InsertResult> {
-    const write = { bucket: request.bucket, isWhole: request.isAtomic === true };
-    return this.#rebuilds.guard(session, write, () => {
-      return insertDocuments(this.#parts, session, request);
-    });
+    return this.#calls.insert(session, request);
   }
 
   find(session: Session, request: FindRequest): MaybePromise<DocumentCursor> {
     try {
-      return this.#pausing(session, request, (parts) => findDocuments(parts, session, request));
+      return this.#calls.find(session, request);
     } catch (error) {
       if (!isRefusedView(error)) throw error;
       return this.aggregate(session, aggregationOf(request));
@@ -231,7 +265,7 @@ export class Documents extends BucketDefinitions {
   }
 
   aggregate(session: Session, request: AggregateRequest): MaybePromise<DocumentCursor> {
-    return this.#pausing(session, request, (parts) => aggregate(parts, session, request));
+    return this.#calls.aggregate(session, request);
   }
 
   /** The cursor for a loop that reads all of it: other work runs between its batches. */
@@ -241,7 +275,7 @@ export class Documents extends BucketDefinitions {
 
   count(session: Session, request: FindRequest): MaybePromise<number> {
     try {
-      return countDocuments(this.#parts, session, request);
+      return this.#calls.count(session, request);
     } catch (error) {
       if (!isRefusedView(error)) throw error;
       return afterwards(this.aggregate(session, countRequest(request)), countIn);
@@ -253,49 +287,27 @@ export class Documents extends BucketDefinitions {
     request: FindRequest & { readonly path: string },
   ): MaybePromise<BsonArray> {
     try {
-      return distinctValues(this.#parts, session, request);
+      return this.#calls.distinct(session, request);
     } catch (error) {
       if (!isRefusedView(error)) throw error;
       const onView = { ...aggregationOf(request), path: request.path };
-      return this.#pausing(session, onView, (parts) => distinctResults(parts, session, onView));
+      return this.#calls.distinctResults(session, onView);
     }
   }
 
   update(session: Session, request: UpdateRequest): MaybePromise<UpdateResult> {
-    const { bucket, maxTimeMs, isMulti } = request;
-    return this.#rebuilds.guard(session, { bucket, maxTimeMs, isWhole: !isMulti }, () => {
-      return this.#pausing(session, request, (parts) => updateDocuments(parts, session, request));
-    });
+    return this.#calls.update(session, request);
   }
 
   delete(session: Session, request: DeleteRequest): MaybePromise<DeleteResult> {
-    return this.#pausing(session, request, (parts) => deleteDocuments(parts, session, request));
+    return this.#calls.delete(session, request);
   }
 
   findAndModify(
     session: Session,
     request: FindAndModifyRequest,
   ): MaybePromise<FindAndModifyResult> {
-    const { bucket, maxTimeMs } = request;
-    return this.#rebuilds.guard(session, { bucket, maxTimeMs, isWhole: true }, () => {
-      const single = { ...request, isMulti: false };
-      return this.#pausing(session, single, (parts) => findAndModify(parts, session, request));
-    });
-  }
-
-  /** Runs a request, again if it has to compute a slow value first: see slow-values.ts. */
-  #pausing<T>(
-    session: Session,
-    request: FindRequest & Partial<Pick<ModifyRequest, "isUpsert" | "isMulti">>,
-    run: (parts: ReadParts & UpdateParts) => MaybePromise<T>,
-  ): MaybePromise<T> {
-    const { isUpsert = false, isMulti, projection } = request;
-    const isProjectedWrite = isMulti !== undefined && projection !== undefined;
-    const hasAny = request.let !== undefined || isUpsert || isProjectedWrite;
-    if (!hasAny || session.isAtomic) return run(this.#parts);
-    const slowValues = new SlowValues(this.#parts);
-    const deadline = this.#parts.buckets.locks.deadlineOf(request.maxTimeMs);
-    return slowValues.run(session, () => run({ ...this.#parts, slowValues }), deadline);
+    return this.#calls.findAndModify(session, request);
   }
 
   /** Gives the session's new transaction MongoDB's isolation: see document-locks.ts. */
@@ -310,18 +322,18 @@ export class Documents extends BucketDefinitions {
 
   explain(session: Session, request: ExplainRequest): MaybePromise<Explanation> {
     try {
-      return explain(this.#parts, session, request);
+      return this.#calls.explain(session, request);
     } catch (error) {
       if (!isRefusedView(error) || "pipeline" in request) throw error;
       const { isRun, isCount = false } = request;
       const ofView = isCount ? countRequest(request) : aggregationOf(request);
-      return explain(this.#parts, session, { ...ofView, isRun, isCount });
+      return this.#calls.explain(session, { ...ofView, isRun, isCount });
     }
   }
 
   /** The documents with the most similar vectors, best first. Throws IndexNotFound. */
   searchVectors(session: Session, request: VectorRequest): MaybePromise<readonly VectorMatch[]> {
-    return findVectors(this.#parts, session, request);
+    return this.#calls.searchVectors(session, request);
   }
 
   /** Changes from now on, or from where the request says. */
@@ -337,15 +349,4 @@ export class Documents extends BucketDefinitions {
   watch(session: Session, request: WatchRequest): ChangeFeed {
     return new BucketFeed(this.#parts, session, request);
   }
-}
-
-/** Bytes of an entry of the index, for each document that has one. */
-function averageEntry(view: ReadView, indexId: number): number {
-  const { start, end } = rangeOf(entriesHead(indexId));
-  let [count, bytes] = [0, 0];
-  for (const [row, value] of view.range(start, end, { limit: SAMPLE_ENTRIES })) {
-    count++;
-    bytes += row.length + value.length;
-  }
-  return count === 0 ? 0 : bytes / count;
 }

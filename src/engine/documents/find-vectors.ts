@@ -34,7 +34,11 @@ export function findVectors(
 ): MaybePromise<readonly VectorMatch[]> {
   const bucket = parts.buckets.get(session.view(), session, request.bucket);
   const context = queryContext(parts, bucket, request);
-  const search = searchIn({ bucket, context, ...indexOfField(bucket, request.field) }, request);
+  const { field, index } = request;
+  const chosen =
+    index === undefined ? indexOfField(bucket, field) : indexOfStage(bucket, { field, index });
+  if (chosen === undefined) return [];
+  const search = searchIn({ bucket, context, ...chosen }, request);
   const { projection: spec, filter = new Map() } = request;
   const projection = spec?.size
     ? compileProjection(spec, { ...context, filter: compileFilter(filter, context) })
@@ -160,7 +164,10 @@ function indexOfField(bucket: Bucket, field: string): VectorIndex {
 }
 
 /** Undefined: there is no index of this name, for which Atlas returns no documents. */
-export function indexOfStage(bucket: Bucket, query: VectorQuery): VectorIndex | undefined {
+export function indexOfStage(
+  bucket: Bucket,
+  query: Pick<VectorQuery, "index" | "field">,
+): VectorIndex | undefined {
   const named = vectorIndexesOf(bucket).filter(({ index }) => {
     return (searchIndexOf(index) ?? index.name) === query.index;
   });

@@ -13,6 +13,7 @@
  */
 import { asBuffer } from "../../base/as-buffer.ts";
 import { CronosError, isCronosError } from "../../base/errors.ts";
+import { isOnlyOn } from "../../models/documents/placement.ts";
 import { mongoCodeOf, mongoCodes, mqlError } from "../../mql/mql-error.ts";
 import { built, hasEntries, withIndex } from "../../models/documents/bucket.ts";
 import type { Bucket, Index } from "../../models/documents/bucket.ts";
@@ -140,12 +141,15 @@ export class IndexBuilder {
     const { shard } = this.#parts;
     const pace = new WritePace(this.#parts);
     let name = known;
+    let isBuiltElsewhere = this.#parts.buckets.shard !== 0;
     const locked: RowsLocked[] = [];
     for (;;) {
       try {
         const isReading = this.#fills.get(indexId)?.isWriting === false;
         await (locked.pop()?.rerun(async () => {}) ?? (isReading ? pace.turn() : pace.next()));
         if (this.#isClosed) throw new CronosError("CLOSED", "Database is closed");
+        if (!isBuiltElsewhere) await this.#buildElsewhere(indexId, name);
+        isBuiltElsewhere = true;
         shard.spread?.requireDocuments?.();
         const place = shard.run((tx) => {
           const found = this.#find(tx, indexId, name);
@@ -172,6 +176,15 @@ export class IndexBuilder {
         }
       }
     }
+  }
+
+  /** The state of an index on shard 0 stands for all parts of its bucket, so they come first. */
+  #buildElsewhere(indexId: number, name: BucketName | undefined): Promise<void> | undefined {
+    const { shard, buckets } = this.#parts;
+    const bucket = this.#find(shard.tip, indexId, name)?.bucket;
+    if (bucket === undefined || isOnlyOn(bucket, 0)) return undefined;
+    if (buckets.router !== undefined) return buckets.router.build(bucket, indexId);
+    throw new CronosError("UNAVAILABLE", "The other shards are not connected yet");
   }
 
   /** Tells why nothing can be written now, and waits before the next try. */

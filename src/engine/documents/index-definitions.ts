@@ -4,6 +4,7 @@ import { isCronosError } from "../../base/errors.ts";
 import { areEqual } from "../../bson/compare.ts";
 import { isDocument } from "../../bson/types.ts";
 import type { BsonDocument } from "../../bson/types.ts";
+import { isOnlyOn } from "../../models/documents/placement.ts";
 import { mqlError } from "../../mql/mql-error.ts";
 import { SMALL_BYTES, SMALL_DOCUMENTS } from "../../models/documents/bucket-writer.ts";
 import { hasEntries, withIndex } from "../../models/documents/bucket.ts";
@@ -18,6 +19,7 @@ import { CHECKING, documentsHead } from "../../models/documents/rows.ts";
 import { HEAD_BYTES, rangeOf } from "../../models/documents/rows.ts";
 import { searchIndexOf, vectorIndexOf } from "../../models/documents/vector/vector-index.ts";
 import type { Timer } from "../../ports/clock.ts";
+import { within } from "../../ports/sleep.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import type { SessionNamespace } from "../common/session-namespace.ts";
@@ -58,10 +60,16 @@ export function beginIndexes(
   parts: IndexParts,
   session: Session,
   { bucket, indexes }: AddedIndexes,
-): void {
+): MaybePromise<void> {
   const { ids } = addIndexes(parts, session, { bucket, indexes, keepsFailed: true });
-  for (const id of ids) void parts.builder.build(id);
+  const builds = ids.map((id) => parts.builder.build(id));
+  if (builds.length === 0) return undefined;
+  if (isOnlyOn(parts.buckets.get(session.view(), session, bucket), 0)) return undefined;
+  return within(parts.clock, SMALL_BUILD_MS, Promise.allSettled(builds)).then(() => {});
 }
+
+/** The index of a small bucket is ready with the answer, also if other shards build it. */
+const SMALL_BUILD_MS = 500;
 
 interface Builds extends Pick<AddedIndexes, "bucket" | "maxTimeMs"> {
   /** What is waited for, and what the request has defined. */
@@ -112,7 +120,8 @@ function addIndexes(
     const before = buckets.findIn(tx, namespace, name);
     const bucket = before ?? buckets.create(tx, namespace, { name });
     const figures = figuresOf(tx, bucket.id);
-    const isSmall = figures.documents <= SMALL_DOCUMENTS && figures.bytes <= SMALL_BYTES;
+    const isHere = isOnlyOn(bucket, buckets.shard);
+    const isSmall = isHere && figures.documents <= SMALL_DOCUMENTS && figures.bytes <= SMALL_BYTES;
     const isInside = session.isAtomic || session.transaction !== undefined;
     const ids: number[] = [];
     const added: number[] = [];

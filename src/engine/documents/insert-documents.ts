@@ -86,7 +86,7 @@ class Insert {
     this.#request = request;
     this.deadline = parts.buckets.locks.deadlineOf(request.maxTimeMs);
     this.#namespace = parts.buckets.namespaceToWrite(session);
-    this.#done = parts.receipts.inserted(session, request.documents.length, request.once);
+    this.#done = parts.receipts.inserted(session, request);
   }
 
   get result(): InsertResult {
@@ -103,13 +103,14 @@ class Insert {
     const bucket = buckets.catalog.find(session.transaction ?? shard.tip, this.#namespace.id, name);
     const validator = validatorOf(bucket, bypassValidation);
     const { deadline } = this;
-    return validator && withTurns(this.#validating(validator), this.#parts, { session, deadline });
+    const validating = validator && this.#validating(validator, buckets.idsOf(bucket));
+    return validating && withTurns(validating, this.#parts, { session, deadline });
   }
 
-  *#validating(validator: Validator): Working<void> {
+  *#validating(validator: Validator, newId: () => BsonValue): Working<void> {
     for (const [at, given] of this.#request.documents.entries()) {
       try {
-        const document = withId(given, this.#parts.buckets.newId);
+        const document = withId(given, newId);
         yield* pausing((each) => validator.prepare(each), document);
         this.#validated[at] = document;
       } catch (error) {
@@ -222,7 +223,7 @@ class Insert {
         for (let at = start; at < end; at++) {
           const given = this.#validated[at] ?? (documents[at] as Buffer);
           if (findElement(given, 0, idName) === undefined) {
-            const id = buckets.newId();
+            const id = buckets.idsOf(bucket)();
             writer.insert(withNewId(given, id), { hasNewId: true });
             written.push(id);
             continue;
@@ -235,8 +236,9 @@ class Insert {
       });
       if (once !== undefined) {
         const { session, number, statement } = once;
-        const first = { session, number, statement: statement + start };
-        receipts.putInserted(tx, first, end - start);
+        const listed = this.#request.positions?.slice(start, end).map((at) => statement + at);
+        const first = { session, number, statement: listed?.[0] ?? statement + start };
+        receipts.putInserted(tx, first, listed ?? end - start);
       }
       return inserted;
     });

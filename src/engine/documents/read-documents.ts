@@ -70,7 +70,7 @@ function selections(
 ): (view: ReadView) => Selection {
   return (view) => {
     if (isOfNow() || bucket === undefined) return selection;
-    const now = parts.buckets.catalog.find(view, bucket.namespaceId, bucket.name);
+    const now = parts.buckets.catalog.again(view, bucket);
     return now === bucket
       ? selection
       : new Selection(now, request, queryContext(parts, now, request));
@@ -155,7 +155,7 @@ function findDirectly(
     change: projection && ((document) => projection.apply(document)),
     isOfNow: () => {
       if (isUnchanged()) return true;
-      return bucket === parts.buckets.catalog.find(session.view(), bucket.namespaceId, bucket.name);
+      return bucket === parts.buckets.catalog.again(session.view(), bucket);
     },
     findAgain: () => findWithFilter(parts, session, request),
   });

@@ -15,3 +15,23 @@ export function atOnce<T>(result: MaybePromise<T>): T {
   assert(!(result instanceof Promise), "Nothing must wait in an atomic session");
   return result;
 }
+
+/** Like map(), one item after the other. It is synchronous until a result is a promise. */
+export function mapInOrder<T, R>(
+  items: readonly T[],
+  run: (item: T) => MaybePromise<R>,
+): MaybePromise<R[]> {
+  const results: R[] = [];
+  for (const item of items) {
+    const result = run(item);
+    if (result instanceof Promise) return finish(result);
+    results.push(result);
+  }
+  return results;
+
+  async function finish(first: Promise<R>): Promise<R[]> {
+    results.push(await first);
+    for (const item of items.slice(results.length)) results.push(await run(item));
+    return results;
+  }
+}

@@ -47,6 +47,14 @@ export interface StepReaderParts {
   readonly mayMoveOn?: (() => boolean) | undefined;
   /** It goes on when the client is gone that has asked: it is part of a write. */
   readonly isOfWrite?: boolean | undefined;
+  /** The steps read from other shards instead of the view. */
+  readonly inputs?: AwaitedInputs | undefined;
+}
+
+export interface AwaitedInputs {
+  /** What the steps wait for at their pause, if anything. It does not reject. */
+  readonly awaited: Promise<void> | undefined;
+  close(): void;
 }
 
 export class StepReader<T> {
@@ -71,7 +79,7 @@ export class StepReader<T> {
     this.#deadline = hasLimit ? clock.monotonic() + maxTimeMs : Number.POSITIVE_INFINITY;
     this.#view = new MovingView(session.view(), this.#newer);
     this.#isInside = session.isAtomic || session.transaction !== undefined;
-    this.#isLasting = this.#isInside;
+    this.#isLasting = this.#isInside || parts.inputs !== undefined;
   }
 
   /** Nothing is left. */
@@ -86,7 +94,7 @@ export class StepReader<T> {
     try {
       // Writes of the transaction since the last call must be seen.
       if (this.#isInside || this.#steps === undefined) this.#view.moveTo(session.view());
-      if (this.#steps === undefined) this.#seesTip = !this.#isInside && session.pending;
+      if (this.#steps === undefined) this.#seesTip = !this.#isLasting && session.pending;
       const isOver = this.#slice(taker, session.isAtomic);
       if (isOver && this.#isDone) return undefined;
       if (!this.#isLasting && !this.#seesTip) this.#holdState();
@@ -117,7 +125,8 @@ export class StepReader<T> {
   }
 
   #turn(): Promise<void> {
-    return new Promise((resolve) => this.#parts.clock.soon(resolve));
+    const { inputs, clock } = this.#parts;
+    return inputs?.awaited ?? new Promise((resolve) => clock.soon(resolve));
   }
 
   async #beginAgain(taker: Taker<T>): Promise<void> {
@@ -175,6 +184,7 @@ export class StepReader<T> {
         throw mqlError("MaxTimeMSExpired", "operation exceeded time limit");
       }
       if (!isEndless && now - began > SLICE_MS) return false;
+      if (this.#parts.inputs?.awaited !== undefined) return false;
     }
   }
 
@@ -189,6 +199,7 @@ export class StepReader<T> {
     this.#view.close();
     this.#snapshot?.release();
     this.#snapshot = undefined;
+    this.#parts.inputs?.close();
   }
 }
 

@@ -224,7 +224,8 @@ class Modify {
     this.upserted = buckets.locks.write(this.#session, (tx) => {
       const bucket = buckets.findOrCreate(tx, namespace, name);
       const { update } = this.#compile(bucket);
-      const compute = (): Buffer => withId((update as Update).insert(buckets.newId), buckets.newId);
+      const newId = buckets.idsOf(bucket);
+      const compute = (): Buffer => withId((update as Update).insert(newId), newId);
       const document = this.#parts.slowValues?.of("upsert", compute) ?? compute();
       const validator = validatorOf(bucket, skipsValidator);
       if (validator) this.#parts.slowValues?.of("validator", () => validator.prepare(document));
@@ -275,7 +276,7 @@ function compile(parts: UpdateParts, bucket: Bucket | undefined, request: Modify
   };
 }
 
-function withIds(filter: BsonDocument, ids: readonly BsonValue[]): BsonDocument {
+export function withIds(filter: BsonDocument, ids: readonly BsonValue[]): BsonDocument {
   const among: BsonDocument = new Map([["_id", new Map([["$in", [...ids]]])]]);
   return filter.size === 0 ? among : new Map([["$and", [among, filter]]]);
 }

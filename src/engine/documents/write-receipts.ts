@@ -5,7 +5,8 @@
 import { isCronosError } from "../../base/errors.ts";
 import type { Key } from "../../base/key.ts";
 import { mqlError } from "../../mql/mql-error.ts";
-import { dropReceipts, findInserted, findReceipt } from "../../models/documents/receipts.ts";
+import { adoptReceipt, dropReceipts, findInserted } from "../../models/documents/receipts.ts";
+import { findReceipt } from "../../models/documents/receipts.ts";
 import { hasReceipts, pruneReceipts, putApart } from "../../models/documents/receipts.ts";
 import { putInserted, putWritten } from "../../models/documents/receipts.ts";
 import type { Receipt, WriteName, Written } from "../../models/documents/receipts.ts";
@@ -13,7 +14,7 @@ import type { Shard } from "../../shard/shard.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import type { Session } from "../sessions/session.ts";
-import type { Once } from "./documents-api.ts";
+import type { InsertRequest, Once } from "./documents-api.ts";
 
 /** Sessions that are forgotten in one operation. */
 const DROPPED_MAX = 100;
@@ -48,18 +49,29 @@ export class WriteReceipts {
     return receipt;
   }
 
-  /** What an insert of so many documents has done: how many, by the place of the first. */
-  inserted(session: Session, count: number, once?: Once): ReadonlyMap<number, number> {
+  /** What an insert has done before: how many documents, by the place of the first. */
+  inserted(session: Session, request: InsertRequest): ReadonlyMap<number, number> {
+    const { once, documents, positions } = request;
     if (once?.mayBeDone !== true) return nothing;
-    return session.write((tx) => {
+    const found = session.write((tx) => {
       const first = findReceipt(tx, once);
       if (first !== undefined && changeOf(first) !== "insert") throw otherWrite(once);
-      return findInserted(tx, once, count);
+      return findInserted(tx, once, (positions?.at(-1) ?? documents.length - 1) + 1);
     });
+    if (positions === undefined || found.size === 0) return found;
+    const done = new Set<number>();
+    for (const [first, count] of found) for (let at = 0; at < count; at++) done.add(first + at);
+    return new Map(positions.flatMap((position, at) => (done.has(position) ? [[at, 1]] : [])));
   }
 
-  putInserted(tx: Transaction, name: WriteName, count: number): void {
-    putInserted(tx, name, count);
+  putInserted(tx: Transaction, name: WriteName, inserted: number | readonly number[]): void {
+    putInserted(tx, name, inserted);
+    this.#keeps(tx);
+  }
+
+  /** For a bucket that moves here. */
+  adopt(tx: Transaction, key: Key, row: Buffer): void {
+    adoptReceipt(tx, key, row);
     this.#keeps(tx);
   }
 

@@ -156,6 +156,9 @@ class OutWriter implements ResultWriter {
     const { buckets } = parts;
     session.write((tx) => {
       const old = buckets.findIn(tx, namespace, this.#name);
+      if (old?.placement?.key !== undefined) {
+        throw mqlError(28769, `$out cannot replace the divided bucket '${old.name}': use $merge`);
+      }
       const name = `${temporaryName}${takeId(tx)}`;
       this.#filled = name;
       this.#settings = old?.settings ?? defaultSettings;
@@ -251,9 +254,10 @@ class MergeWriter implements ResultWriter {
   }
 
   async write(documents: readonly Buffer[]): Promise<void> {
-    const { parts, session, deadline } = this.#target;
+    const { parts, session, deadline, namespace } = this.#target;
+    const newId = parts.buckets.idsOf(parts.buckets.findIn(parts.shard.tip, namespace, this.#name));
     const left = documents.map((given): Source => {
-      const document = withId(given, parts.buckets.newId);
+      const document = withId(given, newId);
       return { given, document, verdicts: new Verdicts(parts, deadline) };
     });
     await session.interruptions.during(async (checkInterrupt) => {

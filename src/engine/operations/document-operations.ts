@@ -269,6 +269,7 @@ export const documentOperations = {
   create,
   remove,
   purge,
+  divide: onBucket("divide slow", "write")(),
   list: onBucket("list fast observe", "read")(),
   describe: onBucket("locate fast observe", "read")(),
   explain: withPipeline(onBucket("explain slow", "read")()),

@@ -7,6 +7,7 @@
  */
 import { CronosError, isCronosError, toCronosError } from "../../../base/errors.ts";
 import { Fifo } from "../../../base/fifo.ts";
+import { isBucketAway } from "../../../models/documents/placement.ts";
 import type { Delivery } from "../../../models/events/groups/group.ts";
 import { decodeEvent } from "../../../models/events/messages/stored-event.ts";
 import type { DecodedEvent } from "../../../models/events/messages/stored-event.ts";
@@ -19,6 +20,7 @@ import { RareWarnings } from "../../common/rare-warnings.ts";
 import { BoundMember } from "../../events/binding-runner.ts";
 import type { BoundMemberOptions } from "../../events/binding-runner.ts";
 import type { Session } from "../../sessions/session.ts";
+import type { Documents } from "../documents.ts";
 import { failureText } from "./failure-text.ts";
 import type { WriteEvent } from "./write-event.ts";
 
@@ -40,6 +42,7 @@ export interface BoundTopicOptions extends Omit<BoundMemberOptions, "credits" | 
   readonly clock: Clock;
   readonly session: Session;
   readonly write: WriteEvent;
+  readonly documents: Pick<Documents, "transactionsOf">;
   /** The topic or the group is gone. */
   readonly onEnded: () => void;
 }
@@ -134,7 +137,7 @@ export class BoundTopic {
         session.write((tx) => this.#acknowledge(tx, delivery));
       });
     } catch (error) {
-      if (mongoCodeOf(error) === mongoCodes.MaxTimeMSExpired) {
+      if (mongoCodeOf(error) === mongoCodes.MaxTimeMSExpired || isBucketAway(error)) {
         return this.#writeSlowly(delivery, event).catch((late) => this.#fail(delivery, late));
       }
       return this.#fail(delivery, error);
@@ -146,21 +149,22 @@ export class BoundTopic {
     this.#options.model.consumers.settleIn(tx, deliveryId, { ok: true });
   }
 
-  /** The update looks at many documents: others have their turns meanwhile. */
+  /** The write needs many documents or other shards: others have their turns meanwhile. */
   async #writeSlowly(delivery: Delivery, event: DecodedEvent): Promise<void> {
     const { session, write, model } = this.#options;
     model.consumers.extend(delivery, TRANSACTION_MS_MAX);
     for (let tries = 1; ; tries++) {
-      await session.begin();
+      const transactions = this.#options.documents.transactionsOf(session);
+      await transactions.begin();
       const { transaction } = session;
       if (transaction === undefined) throw new CronosError("CLOSED", "Transaction has ended");
       try {
         await write(session, event);
         session.blindly((tx) => this.#acknowledge(tx, delivery));
-        await session.commit(transaction);
+        await transactions.commit(transaction);
         return;
       } catch (error) {
-        if (session.transaction !== undefined) session.rollback(transaction);
+        transactions.rollback(transaction);
         if (!isCronosError(error, "CONFLICT") || tries === TRIES_MAX) throw error;
       }
     }

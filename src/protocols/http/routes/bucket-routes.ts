@@ -81,6 +81,8 @@ const getBucket = route({
           ...bucketFields,
           documents: integer({ description: "Number of documents" }),
           bytes: integer({ description: "Size of the documents" }),
+          shards: optional(array(integer({ description: "Absent: it is on shard 0" }))),
+          shardKey: optional(array(string({ description: "Fields by which it is divided" }))),
         },
         { title: "BucketWithSize" },
       ),
@@ -92,7 +94,9 @@ const getBucket = route({
     const found = service.findBucket(session, bucket);
     if (found === undefined) throw noBucket(bucket);
     const { documents, bytes } = await place.settled(service.stats(session, bucket));
-    return ok({ ...shown(found), documents, bytes });
+    const { shards, key } = found.layout;
+    const where = shards.some((shard) => shard > 0) && { shards };
+    return ok({ ...shown(found), documents, bytes, ...where, shardKey: key && [...key.keys()] });
   },
 });
 
@@ -229,7 +233,7 @@ const createIndex = route({
     const { documents, session } = place;
     await place.written(async () => {
       if (wait) await documents.createIndexes(session, bucket, [index]);
-      else documents.beginIndexes(session, bucket, [index]);
+      else await documents.beginIndexes(session, bucket, [index]);
     });
     return { status: 201, body: { name: index.name ?? defaultName(index.key) } };
   },

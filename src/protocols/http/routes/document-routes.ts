@@ -7,7 +7,9 @@ import { parseExtendedDocument, printExtendedJson } from "../../../bson/extended
 import { readDocument } from "../../../bson/read.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import type { FindAndModifyRequest } from "../../../engine/documents/documents-api.ts";
-import { atOnce } from "../../../engine/documents/soon.ts";
+import type { MaybePromise } from "../../../engine/documents/documents-api.ts";
+import { firstDocument } from "../../../engine/documents/document-cursor.ts";
+import { afterwards } from "../../../engine/documents/soon.ts";
 import { documentOperations } from "../../../engine/operations/document-operations.ts";
 import { chargeBytes } from "../admit-request.ts";
 import { answerWith, plainJson } from "../documents/document-answer.ts";
@@ -210,15 +212,15 @@ function merge(
   { documents, session }: CallersDocuments,
   change: FindAndModifyRequest,
   fields: BsonDocument,
-): { readonly document: Buffer | undefined } {
-  return session.atomically(() => {
-    const { bucket, filter } = change;
-    const cursor = atOnce(documents.find(session, { bucket, filter, limit: 1 }));
-    const [found] = atOnce(cursor.next(1, 1));
-    cursor.close();
-    if (found === undefined) return { document: undefined };
-    const update = mergePatch(readDocument(found), fields);
-    return atOnce(documents.findAndModify(session, { ...change, update }));
+): MaybePromise<{ readonly document: Buffer | undefined }> {
+  const { bucket, filter } = change;
+  return documents.atomically(session, bucket, (own) => {
+    const first = firstDocument(documents.find(own, { bucket, filter, limit: 1 }));
+    return afterwards(first, (found) => {
+      if (found === undefined) return { document: undefined };
+      const update = mergePatch(readDocument(found), fields);
+      return documents.findAndModify(own, { ...change, update });
+    });
   });
 }
 

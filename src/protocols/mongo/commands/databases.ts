@@ -4,6 +4,7 @@ import type { BsonDocument } from "../../../bson/types.ts";
 import { encodeDocument } from "../../../bson/write.ts";
 import { binary } from "../../../engine/auth/binary.ts";
 import { usableNames } from "../../../engine/auth/namespace-access.ts";
+import { mapInOrder } from "../../../engine/documents/soon.ts";
 import { documentOperations } from "../../../engine/operations/document-operations.ts";
 import { compileFilter } from "../../../mql/filter/compile-filter.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
@@ -39,16 +40,16 @@ function databasesFor({ client, session }: Call): readonly string[] {
   return all.filter((name) => usable.has(name) || access.roles.shows(binary(name)));
 }
 
-function listDatabases(call: Call): BsonDocument {
+async function listDatabases(call: Call): Promise<BsonDocument> {
   requireAdmin(call);
   const { args, session } = call;
   const matches = matcher(args.document("filter"));
   const isNameOnly = args.flag("nameOnly") === true;
   let total = 0;
-  const databases = databasesFor(call).map((name) => {
+  const databases = await mapInOrder(databasesFor(call), async (name) => {
     if (isNameOnly) return documentOf({ name });
     session.enterNamespace(name);
-    const { bytes, indexBytes } = databaseFigures(call);
+    const { bytes, indexBytes } = await databaseFigures(call);
     const sizeOnDisk = bytes + indexBytes;
     total += sizeOnDisk;
     return documentOf({ name, sizeOnDisk: wholeNumber(sizeOnDisk), empty: false });

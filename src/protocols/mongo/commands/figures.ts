@@ -3,7 +3,7 @@ import { Binary, documentOf, Double } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { validating } from "../../../engine/auth/roles.ts";
 import type { BucketStats, MaybePromise } from "../../../engine/documents/documents-api.ts";
-import { afterwards } from "../../../engine/documents/soon.ts";
+import { afterwards, mapInOrder } from "../../../engine/documents/soon.ts";
 import { documentOperations } from "../../../engine/operations/document-operations.ts";
 import { cappedLimits } from "../../../models/documents/capped.ts";
 import type { BucketCheck } from "../../../models/documents/check-bucket.ts";
@@ -20,11 +20,12 @@ const nothing: BucketStats = { documents: 0, bytes: 0, indexes: [] };
 /** Documents lie in the order of their ids: that index takes no space of its own. */
 const idIndex = { name: "_id_", bytes: 0 };
 
-function statsOf({ client, session }: Call, bucket: string): BucketStats {
+function statsOf({ client, session }: Call, bucket: string): MaybePromise<BucketStats> {
   const { documents } = client.server;
   if (documents.findBucket(session, bucket) === undefined) return nothing;
-  const stats = documents.stats(session, bucket);
-  return { ...stats, indexes: [idIndex, ...stats.indexes] };
+  return afterwards(documents.stats(session, bucket), (stats) => {
+    return { ...stats, indexes: [idIndex, ...stats.indexes] };
+  });
 }
 
 /** Sizes are divided by the scale and cut off. */
@@ -39,10 +40,14 @@ function scaleIn({ args }: Call): number {
 }
 
 /** The sizes of a collection, as collStats and $collStats tell them. */
-export function collectionFigures(call: Call, bucket: string, scale: number): BsonDocument {
+export async function collectionFigures(
+  call: Call,
+  bucket: string,
+  scale: number,
+): Promise<BsonDocument> {
   const info = call.client.server.documents.findBucket(call.session, bucket);
   if (info !== undefined && isViewInfo(info)) throw isView(`${call.args.database}.${bucket}`);
-  const { documents, bytes, indexes } = statsOf(call, bucket);
+  const { documents, bytes, indexes } = await statsOf(call, bucket);
   const limits = info && cappedLimits(info.options);
   const indexBytes = indexes.reduce((sum, index) => sum + index.bytes, 0);
   const sizes = indexes.map((index) => [index.name, scaled(index.bytes, scale)] as const);
@@ -56,6 +61,7 @@ export function collectionFigures(call: Call, bucket: string, scale: number): Bs
     totalSize: scaled(bytes + indexBytes, scale),
     nindexes: indexes.length,
     indexSizes: new Map<string, BsonValue>(sizes),
+    sharded: info?.layout.key && true,
     capped: limits !== undefined,
     max: limits?.documentsMax,
     maxSize: limits && scaled(limits.bytesMax, scale),
@@ -73,11 +79,11 @@ export interface DatabaseFigures {
 }
 
 /** Of the session's database. */
-export function databaseFigures(call: Call): DatabaseFigures {
+export async function databaseFigures(call: Call): Promise<DatabaseFigures> {
   const { client, session } = call;
   const all = client.server.documents.listBuckets(session).filter((each) => !each.isRemoved);
   const buckets = all.filter((each) => !isViewInfo(each));
-  const stats = buckets.map(({ name }) => statsOf(call, name));
+  const stats = await mapInOrder(buckets, ({ name }) => statsOf(call, name));
   const indexes = stats.flatMap((each) => each.indexes);
   return {
     collections: buckets.length,
@@ -89,9 +95,9 @@ export function databaseFigures(call: Call): DatabaseFigures {
   };
 }
 
-function dbStats(call: Call): BsonDocument {
+async function dbStats(call: Call): Promise<BsonDocument> {
   const scale = scaleIn(call);
-  const { collections, views, documents, bytes, indexes, indexBytes } = databaseFigures(call);
+  const { collections, views, documents, bytes, indexes, indexBytes } = await databaseFigures(call);
   return documentOf({
     db: call.args.database,
     collections: wholeNumber(collections),
@@ -107,11 +113,11 @@ function dbStats(call: Call): BsonDocument {
   });
 }
 
-function dataSize(call: Call): BsonDocument {
+async function dataSize(call: Call): Promise<BsonDocument> {
   const { args, session, client } = call;
   const [database, collection] = splitNamespace(args.text(args.name) ?? "");
   if (database !== args.database) session.enterNamespace(database);
-  const { documents, bytes } = statsOf(call, collection);
+  const { documents, bytes } = await statsOf(call, collection);
   const millis = Math.max(0, client.server.clock.now() - client.server.time.now);
   return documentOf({
     size: wholeNumber(bytes),
@@ -177,10 +183,10 @@ export const figureCommands: CommandRows = {
     aliases: ["collstats"],
     takes: ["scale"],
     operations: onCollection(documentOperations.describe),
-    run(call) {
+    async run(call) {
       const bucket = collectionIn(call.args);
       const ns = `${call.args.database}.${bucket}`;
-      return new Map([["ns", ns], ...collectionFigures(call, bucket, scaleIn(call))]);
+      return new Map([["ns", ns], ...(await collectionFigures(call, bucket, scaleIn(call)))]);
     },
   },
   dbStats: {

@@ -30,12 +30,12 @@ const AWAIT_MS = 1000;
 /** Values that are written between two looks at the clock. */
 const STEP_VALUES = 2048;
 
-function tail({ client, session }: Call, request: FindRequest): MaybePromise<BatchSource> {
+async function tail({ client, session }: Call, request: FindRequest): Promise<BatchSource> {
   const { clock, documents } = client.server;
   const { bucket, filter, projection, collation } = request;
   const info = documents.findBucket(session, bucket);
   // As in MongoDB, such a cursor is at its end at once: there is no document to wait behind.
-  if (info === undefined || documents.stats(session, bucket).documents === 0) {
+  if (info === undefined || (await documents.stats(session, bucket)).documents === 0) {
     return new ListedDocuments([]);
   }
   if (cappedLimits(info.options) === undefined) {

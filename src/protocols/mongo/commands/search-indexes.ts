@@ -36,7 +36,7 @@ function isNamed(fields: Pick<Fields, "text">): (index: { readonly name: string 
   return ({ name: own }) => (name ?? own) === own && (id === undefined || id === idOf(own));
 }
 
-function createSearchIndexes(call: Call): BsonDocument {
+async function createSearchIndexes(call: Call): Promise<BsonDocument> {
   const { args, client, session } = call;
   const bucket = collectionIn(args);
   const known = new Map(searchIndexesOf(call, bucket).map((each) => [each.name, each.definition]));
@@ -50,7 +50,7 @@ function createSearchIndexes(call: Call): BsonDocument {
       kind: "ALREADY_EXISTS",
     });
   });
-  if (parts.length > 0) client.server.documents.beginIndexes(session, bucket, parts);
+  if (parts.length > 0) await client.server.documents.beginIndexes(session, bucket, parts);
   const indexesCreated = specs.map(({ name }) => documentOf({ id: idOf(name), name }));
   return documentOf({ indexesCreated });
 }
@@ -80,13 +80,14 @@ function namedIndex(call: Call, bucket: string): SearchIndex<IndexInfo> {
   throw mqlError(hasBucket ? "IndexNotFound" : "NamespaceNotFound", text, { kind: "NOT_FOUND" });
 }
 
-function updateSearchIndex(call: Call): BsonDocument {
+async function updateSearchIndex(call: Call): Promise<BsonDocument> {
   const { args, client, session } = call;
   const bucket = collectionIn(args);
   const { name, definition: before } = namedIndex(call, bucket);
   const definition = args.document("definition") ?? args.missing("definition");
   if (!areEqual(before, definition)) {
-    client.server.documents.beginIndexes(session, bucket, partsOfSearchIndex(name, definition));
+    const parts = partsOfSearchIndex(name, definition);
+    await client.server.documents.beginIndexes(session, bucket, parts);
   }
   return new Map();
 }

@@ -1,6 +1,7 @@
 /** Pipelines that begin with figures instead of documents of a collection. */
 import { BsonDate, documentOf, isDocument } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
+import type { MaybePromise } from "../../../engine/documents/documents-api.ts";
 import type { Call } from "../command.ts";
 import { Fields } from "../request/fields.ts";
 import { collectionFigures } from "./figures.ts";
@@ -10,9 +11,13 @@ import { operationsInProgress } from "./operations.ts";
 import { listSearchIndexes } from "./search-indexes.ts";
 
 /** The documents that such a stage begins with. */
-type Stage = (call: Call, bucket: string, argument: BsonValue) => readonly BsonDocument[];
+type Stage = (
+  call: Call,
+  bucket: string,
+  argument: BsonValue,
+) => MaybePromise<readonly BsonDocument[]>;
 
-function collStats(call: Call, bucket: string, argument: BsonValue): readonly BsonDocument[] {
+async function collStats(call: Call, bucket: string, argument: BsonValue): Promise<BsonDocument[]> {
   const { args, client } = call;
   const document = isDocument(argument) ? argument : new Map<string, BsonValue>();
   const fields = Fields.of("$collStats", document);
@@ -21,7 +26,7 @@ function collStats(call: Call, bucket: string, argument: BsonValue): readonly Bs
   }
   const storage = fields.document("storageStats");
   const scale = storage && Fields.of("$collStats.storageStats", storage).count("scale");
-  const figures = collectionFigures(call, bucket, scale === undefined || scale < 1 ? 1 : scale);
+  const figures = await collectionFigures(call, bucket, Math.max(scale ?? 1, 1));
   return [
     documentOf({
       ns: `${args.database}.${bucket}`,

@@ -8,11 +8,13 @@
  *
  * A commit leaves a mark in the database, so that its outcome is known after a restart, too.
  */
+import { must } from "../../../base/assert.ts";
 import { isCronosError } from "../../../base/errors.ts";
 import type { Key } from "../../../base/key.ts";
 import { keyFromBytes } from "../../../base/key.ts";
 import { sha256 } from "../../../base/sha256.ts";
-import type { Session } from "../../../engine/sessions/session.ts";
+import type { Documents } from "../../../engine/documents/documents.ts";
+import type { Session, Transactions } from "../../../engine/sessions/session.ts";
 import { writeSession } from "../../../models/documents/receipts.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
 
@@ -33,6 +35,7 @@ export class ClientSession {
   #number = NO_NUMBER;
   #state: State = "none";
   #session: Session | undefined;
+  #transactions: Transactions | undefined;
   #committing: Promise<void> | undefined;
   /** The command of the transaction that runs now. */
   #running: Promise<void> | undefined;
@@ -73,7 +76,7 @@ export class ClientSession {
   }
 
   /** Begins a transaction. What is returned must be awaited. */
-  begin(number: bigint): Promise<void> | undefined {
+  begin(number: bigint, documents?: Pick<Documents, "transactionsOf">): Promise<void> | undefined {
     this.#checkNumber(number);
     if (number === this.#number) {
       const text = `Cannot start a transaction at given transaction number ${number}`;
@@ -81,7 +84,11 @@ export class ClientSession {
     }
     this.#next(number);
     this.#state = "open";
-    return this.session.begin();
+    this.#transactions = documents?.transactionsOf(this.session) ?? this.session;
+    return this.#transactions.begin()?.catch((error: unknown) => {
+      if (number === this.#number) this.abort();
+      throw error;
+    });
   }
 
   /** Throws unless the transaction of this number is open. */
@@ -136,7 +143,7 @@ export class ClientSession {
     this.#state = "aborted";
     if (transaction === undefined) return;
     try {
-      await session.commit(transaction, this.#token(number));
+      await must(this.#transactions).commit(transaction, this.#token(number));
       this.#state = "committed";
     } catch (error) {
       // The log may have it all the same: whoever asks again is told by the mark.
@@ -151,7 +158,7 @@ export class ClientSession {
     this.#state = "aborted";
     this.#endCursors();
     const transaction = this.#session?.transaction;
-    if (transaction !== undefined) this.#session?.rollback(transaction);
+    if (transaction !== undefined) this.#transactions?.rollback(transaction);
   }
 
   /** As abort(), but a command that is running ends first. */

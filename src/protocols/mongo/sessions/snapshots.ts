@@ -5,6 +5,7 @@
  */
 import { Timestamp } from "../../../bson/types.ts";
 import type { BsonValue } from "../../../bson/types.ts";
+import type { Documents } from "../../../engine/documents/documents.ts";
 import type { Session } from "../../../engine/sessions/session.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
 import { timeOf, timestampOf } from "../cluster-time.ts";
@@ -34,8 +35,8 @@ export class Snapshots {
   }
 
   /** The state of this time, of those that were read before; undefined: the newest. */
-  use(time: BsonValue | undefined): Snapshot {
-    if (time === undefined) return this.#begin();
+  use(time: BsonValue | undefined, documents?: Documents): Snapshot {
+    if (time === undefined) return this.#begin(documents);
     if (!(time instanceof Timestamp)) {
       const text = "BSON field 'readConcern.atClusterTime' must be of the type 'timestamp'";
       throw mqlError("TypeMismatch", text);
@@ -53,14 +54,15 @@ export class Snapshots {
     this.#snapshots.clear();
   }
 
-  #begin(): Snapshot {
+  #begin(documents: Documents | undefined): Snapshot {
     this.#makeRoom();
     // No two states have the same time.
     const at = Math.max(this.#time.now, this.#newest + 1);
     this.#newest = at;
     this.#time.fields(at);
     const transaction = new ClientSession(`snapshot ${at}`, this.#openSession);
-    const snapshot = { time: timestampOf(at), transaction, begun: transaction.begin(NUMBER) };
+    const begun = transaction.begin(NUMBER, documents);
+    const snapshot = { time: timestampOf(at), transaction, begun };
     this.#snapshots.set(at, snapshot);
     return snapshot;
   }

@@ -1,6 +1,8 @@
 /** BUCKET.CREATE, LIST, LOCATE, REMOVE and PURGE, and BUCKET.INSERT. */
+import { must } from "../../../base/assert.ts";
 import type { BsonDocument } from "../../../bson/types.ts";
 import type { MaybePromise } from "../../../engine/documents/documents-api.ts";
+import { hashedKey } from "../../../models/documents/placement.ts";
 import type { RespClient } from "../command.ts";
 import { argumentAt, wordAt } from "../commands/arguments.ts";
 import { knownNodes } from "../known-nodes.ts";
@@ -12,9 +14,9 @@ import { isBson, newDocumentIn, writeIds } from "./document-forms.ts";
 import { indexRequestsIn } from "./index-schema.ts";
 import type { RequestedIndex } from "./index-schema.ts";
 import { documentsOf, findBucket, nameIn, openBucket } from "./open-bucket.ts";
-import { afterwards } from "../../../engine/documents/soon.ts";
+import { afterwards, atOnce } from "../../../engine/documents/soon.ts";
 
-/** The number of the only shard. */
+/** The only one that SHARDS accepts: the server chooses where a bucket is. */
 const SHARD = 0;
 
 interface NewBucket {
@@ -76,13 +78,22 @@ export function create(client: RespClient, args: readonly Buffer[], reply: Reply
     reply.ok();
     return;
   }
-  inBucket(name, () => {
-    session.atomically(() => {
-      documents.createBucket(session, name, { collation });
-      if (indexes.length > 0) documents.beginIndexes(session, name, indexes);
-    });
-  });
+  const define = (): void => {
+    documents.createBucket(session, name, { collation });
+    if (indexes.length > 0) atOnce(documents.beginIndexes(session, name, indexes));
+  };
+  inBucket(name, () => documents.creating(session, name, () => session.atomically(define)));
   reply.ok();
+}
+
+export function divide(
+  client: RespClient,
+  args: readonly Buffer[],
+  reply: ReplyWriter,
+): Promise<void> {
+  const { name, documents } = openBucket(client, argumentAt(args, 0));
+  const key = hashedKey(args.length === 1 ? ["_id"] : args.slice(1).map(String));
+  return documents.divide(client.session, name, key).then(() => reply.ok());
 }
 
 export function list(client: RespClient, _args: readonly Buffer[], reply: ReplyWriter): void {
@@ -90,11 +101,11 @@ export function list(client: RespClient, _args: readonly Buffer[], reply: ReplyW
   reply.value(buckets.filter(({ isRemoved }) => !isRemoved).map(({ name }) => name));
 }
 
-/** All buckets are where the node that leads is. */
+/** For each shard of the bucket: its number, and the nodes that take its commands. */
 export function locate(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
-  openBucket(client, argumentAt(args, 0));
+  const { layout } = must(findBucket(client, openBucket(client, argumentAt(args, 0)).name));
   const [leader, ...others] = knownNodes(client).map(({ host, port }) => `${host}:${port}`);
-  reply.value([SHARD, leader ?? "", others]);
+  reply.value(layout.shards.flatMap((shard) => [shard, leader ?? "", others]));
 }
 
 export function remove(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {

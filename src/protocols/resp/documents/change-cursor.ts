@@ -4,7 +4,9 @@
  */
 import { readField } from "../../../bson/read.ts";
 import type { BsonValue } from "../../../bson/types.ts";
+import type { AtomicWork } from "../../../engine/documents/document-calls.ts";
 import type { MaybePromise } from "../../../engine/documents/documents-api.ts";
+import type { Session } from "../../../engine/sessions/session.ts";
 import { AheadCursor } from "./ahead-cursor.ts";
 import type { Batch, BucketCursor } from "./bucket-cursors.ts";
 import { inBucket } from "./bucket-errors.ts";
@@ -15,16 +17,19 @@ import type { DocumentsCursorOptions } from "./find.ts";
 
 /**
  * Changes the documents, if they still match; returns the ids of those that it did change. Runs in
- * an atomic session: all are changed, or none.
+ * Documents.atomically(): all are changed, or none.
  */
-export type ChangeDocuments = (documents: readonly Buffer[]) => readonly BsonValue[];
+export type ChangeDocuments = (
+  session: Session,
+  documents: readonly Buffer[],
+) => MaybePromise<readonly BsonValue[]>;
 
 export interface ChangeCursorOptions extends Omit<DocumentsCursorOptions, "shape"> {
   /** All batches are one answer. */
   readonly isAll: boolean;
   readonly change: ChangeDocuments;
   /** What to do if there is no document at all: an upsert. */
-  readonly onNone?: (() => readonly BsonValue[]) | undefined;
+  readonly onNone?: AtomicWork<readonly BsonValue[]> | undefined;
 }
 
 export class ChangeCursor implements BucketCursor {
@@ -76,8 +81,8 @@ export class ChangeCursor implements BucketCursor {
       return afterwards(this.#found.next(limit), (documents) => {
         const insert = isFirst && documents.length === 0 ? onNone : undefined;
         if (documents.length === 0 && insert === undefined) return [];
-        const run = (): readonly BsonValue[] => insert?.() ?? change(documents);
-        return client.session.atomically(run);
+        const run = insert ?? ((session: Session) => change(session, documents));
+        return client.server.engine.documents.atomically(client.session, bucket, run);
       });
     });
   }

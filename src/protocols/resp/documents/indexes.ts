@@ -1,7 +1,8 @@
 /** BUCKET.INDEX: CREATE, LIST, DESCRIBE, DROP, TASKS and ANALYZE. */
 import { isArray, isNumeric } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
-import type { IndexInfo } from "../../../engine/documents/documents-api.ts";
+import type { IndexInfo, MaybePromise } from "../../../engine/documents/documents-api.ts";
+import { afterwards } from "../../../engine/documents/soon.ts";
 import { makeCollation } from "../../../mql/make-collation.ts";
 import { vectorIndexOf } from "../../../models/documents/vector/vector-index.ts";
 import type { RespClient } from "../command.ts";
@@ -65,13 +66,17 @@ export const indexSubcommands: Subcommands = {
   },
 };
 
-function create(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
+function create(
+  client: RespClient,
+  args: readonly Buffer[],
+  reply: ReplyWriter,
+): MaybePromise<void> {
   const { name, documents } = openBucket(client, argumentAt(args, 0));
   const collation = findBucket(client, name)?.options.collation;
   const indexes = indexRequestsIn(argumentAt(args, 1), collation);
   checkNew(documents.listIndexes(client.session, name), indexes);
-  inBucket(name, () => documents.beginIndexes(client.session, name, indexes));
-  reply.ok();
+  const begun = inBucket(name, () => documents.beginIndexes(client.session, name, indexes));
+  return afterwards(begun, () => reply.ok());
 }
 
 function checkNew(known: readonly IndexInfo[], indexes: readonly RequestedIndex[]): void {
@@ -120,12 +125,17 @@ function indexAt(
   return found;
 }
 
-function describe(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
+function describe(
+  client: RespClient,
+  args: readonly Buffer[],
+  reply: ReplyWriter,
+): MaybePromise<void> {
   const bucket = openBucket(client, argumentAt(args, 0));
   const index = indexAt(client, bucket, args);
-  const cardinality = bucket.documents.stats(client.session, bucket.name).documents;
   const facts = index === undefined ? primary : factsOf(index);
-  reply.value({ ...facts, statistics: { cardinality } });
+  return afterwards(bucket.documents.stats(client.session, bucket.name), ({ documents }) => {
+    reply.value({ ...facts, statistics: { cardinality: documents } });
+  });
 }
 
 const states = { building: "BUILDING", ready: "READY", failed: "FAILED" } as const;

@@ -1,8 +1,10 @@
 /** BUCKET.COUNT, DISTINCT, AGGREGATE and FINDANDMODIFY. */
 import { isArray, isDocument } from "../../../bson/types.ts";
 import type { BsonArray, BsonDocument } from "../../../bson/types.ts";
+import { firstDocument } from "../../../engine/documents/document-cursor.ts";
 import type { FindRequest, MaybePromise } from "../../../engine/documents/documents-api.ts";
 import { documentOperations } from "../../../engine/operations/document-operations.ts";
+import type { Session } from "../../../engine/sessions/session.ts";
 import { checkNeeds } from "../access.ts";
 import type { RespClient } from "../command.ts";
 import { argumentAt, isWord } from "../commands/arguments.ts";
@@ -20,7 +22,7 @@ import type { Query } from "./find.ts";
 import { openBucket } from "./open-bucket.ts";
 import type { OpenBucket } from "./open-bucket.ts";
 import { answerFirst } from "./queries.ts";
-import { afterwards, atOnce } from "../../../engine/documents/soon.ts";
+import { afterwards } from "../../../engine/documents/soon.ts";
 
 const everything: Query = { filter: new Map(), text: "{}" };
 
@@ -98,7 +100,7 @@ export function findAndModify(
   client: RespClient,
   args: readonly Buffer[],
   reply: ReplyWriter,
-): void {
+): MaybePromise<void> {
   const options = bucketOptions(args, 3, modifyWords);
   const isRemoved = isWord(args[2], "REMOVE");
   const given = isRemoved ? undefined : bucketUpdateIn(argumentAt(args, 2));
@@ -110,12 +112,19 @@ export function findAndModify(
   const { filter } = asked;
   const collation = collationFor(bucket, options);
   const projection = bucketProjection(options.projection, { filter, collation });
-  const document = inBucket(bucket.name, () => {
+  const modified = inBucket(bucket.name, () => {
     const request = { ...findRequest(client, { bucket, asked, options }), filter };
-    return client.session.atomically(() => modifyOne(client, { bucket, request, given, options }));
-  }) as Buffer | undefined;
-  if (document === undefined) reply.null();
-  else writeDocument(reply, client.attributes, projection.whole(document));
+    return bucket.documents.atomically(client.session, bucket.name, (session) => {
+      if (given === undefined) return bucket.documents.findAndModify(session, request);
+      const first = firstDocument(bucket.documents.find(session, { ...request, limit: 1 }));
+      const modification = { bucket, request, given, options };
+      return afterwards(first, (found) => modifyOne(session, found, modification));
+    });
+  });
+  return afterwards(modified, ({ document }) => {
+    if (document === undefined) reply.null();
+    else writeDocument(reply, client.attributes, projection.whole(document));
+  });
 }
 
 const modifyWords: readonly OptionWord[] = [
@@ -131,39 +140,33 @@ const modifyWords: readonly OptionWord[] = [
 interface Modification {
   readonly bucket: OpenBucket;
   readonly request: FindRequest & { readonly filter: BsonDocument };
-  /** Undefined: the document is deleted. */
-  readonly given: BucketUpdate | undefined;
+  readonly given: BucketUpdate;
   readonly options: BucketOptions;
 }
 
-/** Runs in an atomic session. */
 function modifyOne(
-  client: RespClient,
+  session: Session,
+  found: Buffer | undefined,
   { bucket, request, given, options }: Modification,
-): Buffer | undefined {
-  const { session } = client;
+): MaybePromise<{ readonly document: Buffer | undefined }> {
   const { documents } = bucket;
-  if (given === undefined) return atOnce(documents.findAndModify(session, request)).document;
-  const cursor = atOnce(documents.find(session, { ...request, limit: 1 }));
-  const [found] = atOnce(cursor.next(1, 0));
-  cursor.close();
   const { filter } = request;
   const collation = collationFor(bucket, options);
   const returnsNew = options.returnsNew === true;
   if (found === undefined) {
-    if (!given.isUpsert && options.isUpsert !== true) return undefined;
+    if (!given.isUpsert && options.isUpsert !== true) return { document: undefined };
     const { update, arrayFilters } = given;
     const filters = arrayFilters.length === 0 ? undefined : arrayFilters;
     const inserting = { ...request, update, arrayFilters: filters, isUpsert: true, returnsNew };
-    return atOnce(documents.findAndModify(session, inserting)).document;
+    return documents.findAndModify(session, inserting);
   }
   const [group] = updatesFor([found], given, { filter, collation });
   // Nothing of the update applies to this document.
-  if (group === undefined) return found;
+  if (group === undefined) return { document: found };
   const { ids, ...changes } = group;
   const only: BsonDocument = new Map([["_id", new Map([["$in", ids]])]]);
   const own = { ...request, filter: new Map([["$and", [only, filter]]]), ...changes, returnsNew };
-  return atOnce(documents.findAndModify(session, own)).document;
+  return documents.findAndModify(session, own);
 }
 
 function pipelineIn(args: readonly Buffer[]): BsonArray {

@@ -1,6 +1,8 @@
 /** BUCKET.QUERY, UPDATE and DELETE, and the cursors that go on with them. */
 import type { BsonValue } from "../../../bson/types.ts";
+import type { AtomicWork } from "../../../engine/documents/document-calls.ts";
 import type { MaybePromise } from "../../../engine/documents/documents-api.ts";
+import type { Session } from "../../../engine/sessions/session.ts";
 import type { RespClient } from "../command.ts";
 import { argumentAt, wordAt } from "../commands/arguments.ts";
 import { arityError, notAnInteger, ReplyError } from "../reply-error.ts";
@@ -20,7 +22,7 @@ import type { Asked, Query, Shape } from "./find.ts";
 import { openBucket } from "./open-bucket.ts";
 import type { OpenBucket } from "./open-bucket.ts";
 import { writeAdmission } from "../command-writes.ts";
-import { afterwards, atOnce } from "../../../engine/documents/soon.ts";
+import { afterwards, mapInOrder } from "../../../engine/documents/soon.ts";
 
 export const queryWords: readonly OptionWord[] = [
   "SORTBY",
@@ -101,7 +103,7 @@ interface Change {
   readonly asked: Query;
   readonly options: BucketOptions;
   readonly change: ChangeDocuments;
-  readonly onNone?: (() => readonly BsonValue[]) | undefined;
+  readonly onNone?: AtomicWork<readonly BsonValue[]> | undefined;
 }
 
 function changeInBatches(client: RespClient, work: Change, reply: ReplyWriter): MaybePromise<void> {
@@ -136,10 +138,10 @@ export function remove(
   const asked = queryIn(argumentAt(args, 1));
   const { name, documents } = bucket;
   const { collation } = options;
-  const change: ChangeDocuments = (found) => {
+  const change: ChangeDocuments = (session, found) => {
     const ids = idsOf(found);
     const request = { bucket: name, filter: asked.filter, ids, collation, isMulti: true };
-    return atOnce(documents.delete(client.session, request)).deletedIds;
+    return afterwards(documents.delete(session, request), ({ deletedIds }) => deletedIds);
   };
   return changeInBatches(client, { kind: "DELETE", bucket, asked, options, change }, reply);
 }
@@ -166,8 +168,8 @@ export function update(
       bucket,
       asked,
       options,
-      change: (found) => changeThose(client, updating, found),
-      onNone: isUpsert ? () => upsert(client, updating) : undefined,
+      change: (session, found) => changeThose(session, updating, found),
+      onNone: isUpsert ? (session) => upsert(session, updating) : undefined,
     },
     reply,
   );
@@ -178,28 +180,28 @@ interface Updating extends Asked {
 }
 
 function changeThose(
-  client: RespClient,
+  session: Session,
   { bucket, asked, options, given }: Updating,
   found: readonly Buffer[],
-): readonly BsonValue[] {
+): MaybePromise<readonly BsonValue[]> {
   const { filter } = asked;
   const collation = collationFor(bucket, options);
-  return updatesFor(found, given, { filter, collation }).flatMap((group) => {
+  const results = mapInOrder(updatesFor(found, given, { filter, collation }), (group) => {
     const request = { bucket: bucket.name, filter, collation: options.collation, ...group };
     // A whole document can only replace one; the engine refuses it for many.
     const isMulti = group.ids.length > 1;
-    const result = bucket.documents.update(client.session, { ...request, isMulti });
-    return atOnce(result).changedIds;
+    return bucket.documents.update(session, { ...request, isMulti });
   });
+  return afterwards(results, (all) => all.flatMap(({ changedIds }) => changedIds));
 }
 
 function upsert(
-  client: RespClient,
+  session: Session,
   { bucket, asked, options, given }: Updating,
-): readonly BsonValue[] {
+): MaybePromise<readonly BsonValue[]> {
   const { filter } = asked;
   const { update: changes, arrayFilters } = given;
-  const result = bucket.documents.update(client.session, {
+  const result = bucket.documents.update(session, {
     bucket: bucket.name,
     filter,
     update: changes,
@@ -208,8 +210,9 @@ function upsert(
     isMulti: false,
     isUpsert: true,
   });
-  const { upsertedId, changedIds } = atOnce(result);
-  return upsertedId === undefined ? changedIds : [upsertedId];
+  return afterwards(result, ({ upsertedId, changedIds }) => {
+    return upsertedId === undefined ? changedIds : [upsertedId];
+  });
 }
 
 function kindAt(args: readonly Buffer[]): CursorKind {

@@ -1,0 +1,51 @@
+/** The calls that need the documents of a bucket, and so run on the shards that have them. */
+import type { BsonArray, BsonDocument } from "../../bson/types.ts";
+import type { Bucket } from "../../models/documents/bucket.ts";
+import type { BucketCheck } from "../../models/documents/check-bucket.ts";
+import type { VectorMatch } from "../../models/documents/vector/search-vectors.ts";
+import type { FilterNode } from "../../mql/filter/filter-node.ts";
+import type { Session, Transactions } from "../sessions/session.ts";
+import type { AggregateRequest, BucketRequest, BucketStats } from "./documents-api.ts";
+import type { DeleteRequest, DeleteResult, DocumentCursor } from "./documents-api.ts";
+import type { ExplainRequest, Explanation, FindAndModifyRequest } from "./documents-api.ts";
+import type { FindAndModifyResult, FindRequest, IndexChange } from "./documents-api.ts";
+import type { InsertRequest, InsertResult, MaybePromise, UpdateRequest } from "./documents-api.ts";
+import type { UpdateResult, VectorRequest } from "./documents-api.ts";
+
+export type DistinctRequest = FindRequest & { readonly path: string };
+export type ScanRequest = BucketRequest & { readonly node: FilterNode };
+
+type Call<Request, Result> = (session: Session, request: Request) => MaybePromise<Result>;
+
+export interface DocumentCalls {
+  readonly stats: Call<BucketRequest, BucketStats>;
+  readonly check: Call<BucketRequest, BucketCheck>;
+  readonly insert: Call<InsertRequest, InsertResult>;
+  readonly find: Call<FindRequest, DocumentCursor>;
+  readonly scan: Call<ScanRequest, DocumentCursor>;
+  readonly aggregate: Call<AggregateRequest, DocumentCursor>;
+  readonly count: Call<FindRequest, number>;
+  readonly distinct: Call<DistinctRequest, BsonArray>;
+  readonly distinctResults: Call<AggregateRequest & DistinctRequest, BsonArray>;
+  readonly update: Call<UpdateRequest, UpdateResult>;
+  readonly delete: Call<DeleteRequest, DeleteResult>;
+  readonly findAndModify: Call<FindAndModifyRequest, FindAndModifyResult>;
+  readonly explain: Call<ExplainRequest, Explanation>;
+  readonly searchVectors: Call<VectorRequest, readonly VectorMatch[]>;
+  readonly changeIndex: Call<BucketRequest & IndexChange, void>;
+}
+
+/** Calls through the given session, which may be repeated. */
+export type AtomicWork<T> = (session: Session) => MaybePromise<T>;
+
+/** What the engine uses of the other shards. sharding/documents/ implements it. */
+export interface DocumentRouter {
+  readonly calls: DocumentCalls;
+  /** These four are described in documents.ts. */
+  atomically<T>(session: Session, bucket: string, work: AtomicWork<T>): MaybePromise<T>;
+  transactionsOf(session: Session): Transactions;
+  creating<T>(session: Session, bucket: string, create: () => T): T;
+  divide(bucket: Bucket, key: BsonDocument): Promise<void>;
+  /** Resolves when the other shards have built their parts of an index. */
+  build(bucket: Bucket, indexId: number): Promise<void>;
+}
