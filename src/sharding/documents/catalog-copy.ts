@@ -1,0 +1,198 @@
+/**
+ * Copies the definitions of buckets that have a placement, and the watched scopes, from the meta
+ * shard to all others. A change is acknowledged when all linked processes have received it.
+ *
+ * Unlike the rows of meta-copy.ts, a definition can be held by a prepared transaction that waits
+ * for the meta shard. So a process answers before it has stored it, and holds its calls until then.
+ */
+import { asBuffer } from "../../base/as-buffer.ts";
+import type { Key } from "../../base/key.ts";
+import { readField } from "../../bson/read.ts";
+import type { Service } from "../../cluster/links.ts";
+import { META } from "../../cluster/slot-map.ts";
+import { decodeBucket, withShapeOf } from "../../models/documents/bucket.ts";
+import type { Bucket } from "../../models/documents/bucket.ts";
+import { dropEntries, dropUnused } from "../../models/documents/catalog.ts";
+import { watchedScopes } from "../../models/documents/change-log.ts";
+import type { WatchedScope } from "../../models/documents/change-scope.ts";
+import { isOnlyOn, placementOf } from "../../models/documents/placement.ts";
+import { bucketKey, bucketsOf, readBucketKey, watchedKey } from "../../models/documents/rows.ts";
+import type { Operation } from "../../shard/operation.ts";
+import type { Transaction } from "../../shard/transaction.ts";
+import { executeWithoutQuotas, retryUntilDone, withoutQuotas } from "../links/own-shard.ts";
+import type { DocumentsHost } from "./documents-host.ts";
+
+/** How long the meta shard waits for a process, and with it all its writes. */
+const COPY_MS_MAX = 10_000;
+
+type Rows = Map<Key, Uint8Array | undefined>;
+
+interface Update {
+  readonly rows: Rows;
+  readonly scopes: readonly WatchedScope[];
+  /** Definitions that it does not have are gone. */
+  readonly isAll: boolean;
+}
+
+interface Calls {
+  update(update: Update): void;
+  resend(): void;
+}
+
+const definitions = bucketsOf();
+
+export class CatalogCopy {
+  readonly #host: DocumentsHost;
+  readonly #service: Service<Calls>;
+  /** On the meta shard: what the others have. On those: what they have not stored yet. */
+  readonly #rows: Rows = new Map();
+  #scopes: readonly WatchedScope[] = [];
+  #hasAll = false;
+  #isStoring = false;
+  #hasAway: boolean | undefined;
+
+  constructor(host: DocumentsHost) {
+    this.#host = host;
+    const { links, shard } = host;
+    this.#service = links.offer<Calls>("buckets", {
+      update: (_from, update) => this.#take(update),
+      resend: (from) => this.#sendAll(from),
+    });
+    shard.attach({ rebuild: () => void (this.#hasAway = undefined) });
+    // Nothing is sent until a bucket is placed, so earlier releases never see these calls.
+    if (links.own === META) {
+      for (const [key, row] of shard.tip.range(definitions.start, definitions.end)) {
+        if (isPlaced(row)) this.#rows.set(key, Buffer.from(row));
+      }
+      this.#scopes = watchedScopes(shard.tip);
+      links.onUp((other) => void (this.#rows.size > 0 && this.#sendAll(other)));
+      return;
+    }
+    links.onDown((other) => void (other === META && (this.#hasAll = false)));
+    links.onUp((other) => {
+      if (other !== META) return;
+      this.#hasAll = !this.#isStoring && this.#stored().length === 0;
+      if (!this.#hasAll) this.#service.tell(META, "resend");
+    });
+  }
+
+  /** Whether the definitions on this shard are those that the meta shard has acknowledged. */
+  get isCurrent(): boolean {
+    return this.#host.links.own === META || (this.#hasAll && !this.#isStoring);
+  }
+
+  /** Whether some bucket has documents outside of the meta shard, or is about to. */
+  get hasAway(): boolean {
+    return this.#isStoring || (this.#hasAway ??= this.#stored().some(isAway));
+  }
+
+  /** On the meta shard: see Spread.copying(). */
+  copying(operation: Operation): (() => Promise<void>) | undefined {
+    let rows: Rows | undefined;
+    const note = (key: Key): void => {
+      if (key === watchedKey) rows ??= new Map();
+      if (!key.startsWith(definitions.start)) return;
+      const row = operation.get(key);
+      const placed = row !== undefined && isPlaced(row) ? Buffer.from(row) : undefined;
+      if (placed || isPlaced(this.#host.shard.tip.get(key))) (rows ??= new Map()).set(key, placed);
+    };
+    operation.peek({ put: note, delete: note, deleteRange: () => {} });
+    if (rows === undefined) return undefined;
+    if (rows.size > 0) this.#hasAway = undefined;
+    const update = { rows, scopes: watchedScopes(operation), isAll: false };
+    return () => this.#send(update);
+  }
+
+  #sendAll(other: number): void {
+    const all = { rows: new Map(this.#rows), scopes: this.#scopes, isAll: true };
+    this.#service.tell(other, "update", all);
+  }
+
+  async #send(update: Update): Promise<void> {
+    const { links, clock } = this.#host;
+    const hasSameScopes = JSON.stringify(update.scopes) === JSON.stringify(this.#scopes);
+    this.#scopes = update.scopes;
+    if (update.rows.size === 0 && (hasSameScopes || this.#rows.size === 0)) return;
+    for (const [key, row] of update.rows) {
+      if (row === undefined) this.#rows.delete(key);
+      else this.#rows.set(key, row);
+    }
+    const calls = links.others.map(async (other) => {
+      const timer = clock.after(COPY_MS_MAX, () => links.drop(other));
+      await this.#service.call(other, "update", update).finally(() => timer.cancel());
+    });
+    // A process that has missed it gets everything with its next link.
+    await Promise.allSettled(calls);
+  }
+
+  #take({ rows, scopes, isAll }: Update): void {
+    const { shard } = this.#host;
+    if (isAll) {
+      this.#rows.clear();
+      for (const { namespaceId, name } of this.#stored()) {
+        this.#rows.set(bucketKey(namespaceId, name), undefined);
+      }
+      this.#hasAll = true;
+    }
+    for (const [key, row] of rows) this.#rows.set(key, row);
+    this.#scopes = scopes;
+    if (this.#isStoring) return;
+    try {
+      withoutQuotas(shard, () => shard.run(this.#store));
+    } catch {
+      this.#isStoring = true;
+      void retryUntilDone(this.#host, () => executeWithoutQuotas(shard, this.#store));
+    }
+  }
+
+  readonly #store = (tx: Transaction): void => {
+    const { parts, links, namespaces } = this.#host;
+    const { catalog } = parts.buckets;
+    const [before, after]: [Bucket[], Bucket[]] = [[], []];
+    for (const [key, row] of this.#rows) {
+      const { namespaceId, name } = readBucketKey(key);
+      const own = catalog.find(tx, namespaceId, name);
+      if (own !== undefined) before.push(own);
+      if (row === undefined) tx.delete(key);
+      else after.push(decodeBucket(Buffer.from(row), namespaceId, name));
+    }
+    const byId = new Map(before.map((bucket) => [bucket.id, bucket]));
+    for (const bucket of after) {
+      const own = placementOf(bucket).shards.includes(links.own) ? byId.get(bucket.id) : undefined;
+      catalog.save(tx, own === undefined ? bucket : withOwnState(bucket, own));
+      for (const { id, state } of bucket.indexes) if (state === "failed") dropEntries(tx, id);
+    }
+    dropUnused(tx, before, after);
+    parts.changes.follow(tx, this.#scopes);
+    tx.useReserve();
+    tx.onApplied(() => {
+      // Quotas have not seen these rows, and measure again.
+      if (this.#rows.size > 0) namespaces.touch();
+      this.#rows.clear();
+      [this.#isStoring, this.#hasAway] = [false, undefined];
+    });
+  };
+
+  #stored(): Bucket[] {
+    return [...this.#host.parts.buckets.catalog.list(this.#host.shard.tip)];
+  }
+}
+
+export function isAway(bucket: Bucket): boolean {
+  return !isOnlyOn(bucket, META) || bucket.placement?.move !== undefined;
+}
+
+function isPlaced(row: Uint8Array | undefined): boolean {
+  return row !== undefined && readField(asBuffer(row), "placement") !== undefined;
+}
+
+/** Each part knows how far its own indexes are built, and which arrays they have met. */
+function withOwnState(bucket: Bucket, own: Bucket): Bucket {
+  const indexes = bucket.indexes.map((index) => {
+    const known = own.indexes.find(({ id }) => id === index.id);
+    if (known === undefined || index.state === "failed") return index;
+    const { state, error, isRebuilding = false, hasStaleEntries = false } = known;
+    return { ...index, state, error, isRebuilding, hasStaleEntries };
+  });
+  return withShapeOf({ ...bucket, indexes }, own);
+}

@@ -1,0 +1,119 @@
+/**
+ * Brings the watched changes of all shards into the change log of the meta shard, so that a change
+ * stream has one order and one resume token, wherever its documents are.
+ *
+ * The change log of another shard is only an outbox. Its writes are acknowledged when the meta
+ * shard has their changes, so the stream keeps the order of a client's writes to several shards.
+ */
+import { must } from "../../base/assert.ts";
+import { keyFromBytes, keyToBytes, keyU48 } from "../../base/key.ts";
+import type { Key } from "../../base/key.ts";
+import type { Service } from "../../cluster/links.ts";
+import { META } from "../../cluster/slot-map.ts";
+import { decodeChange, nextNumber, timeOf } from "../../models/documents/changes.ts";
+import { changeKey, collectedKey, readChangeKey } from "../../models/documents/rows.ts";
+import { within } from "../../ports/sleep.ts";
+import type { Operation } from "../../shard/operation.ts";
+import type { Transaction } from "../../shard/transaction.ts";
+import { retryUntilDone } from "../links/own-shard.ts";
+import type { DocumentsHost } from "./documents-host.ts";
+
+const BATCH_BYTES = 1024 * 1024;
+/** After this time a write is acknowledged anyway, and its changes follow later. */
+const WAIT_MS_MAX = 2_000;
+
+type Change = readonly [number: number, row: Buffer];
+
+interface Calls {
+  collect(changes: readonly Change[]): void;
+}
+
+export class ChangeOutbox {
+  readonly #host: DocumentsHost;
+  readonly #service: Service<Calls>;
+  /** The changes before these numbers are in this shard's log, and on the meta shard. */
+  #logged: number;
+  #sent = 0;
+  #sending: Promise<void> | undefined;
+  #isRetrying = false;
+
+  constructor(host: DocumentsHost) {
+    this.#host = host;
+    this.#logged = nextNumber(host.shard.tip);
+    this.#service = host.links.offer<Calls>("document changes", {
+      collect: (from, batch) => this.#collect(from, batch),
+    });
+    host.links.onUp((other) => void (other === META && this.#sendOrRetry()));
+  }
+
+  /** On the other shards: see Spread.copying(). */
+  copying(operation: Operation): (() => Promise<void>) | undefined {
+    const { parts, shard, clock } = this.#host;
+    if (!parts.changes.isKeeping) return undefined;
+    const next = nextNumber(operation);
+    if (next === nextNumber(shard.tip)) return undefined;
+    return () => {
+      this.#logged = Math.max(this.#logged, next);
+      return within(clock, WAIT_MS_MAX, this.#sendOrRetry());
+    };
+  }
+
+  /** Resolves when the meta shard has all changes that are in the log now. */
+  async send(): Promise<void> {
+    if (this.#host.links.own === META) return;
+    // The other operations of the same record join the batch.
+    await Promise.resolve();
+    for (const end = this.#logged; this.#sent < end; ) {
+      await (this.#sending ??= this.#sendBatch().finally(() => (this.#sending = undefined)));
+    }
+  }
+
+  #sendOrRetry(): Promise<void> {
+    return this.send().catch(() => {
+      if (this.#isRetrying) return;
+      this.#isRetrying = true;
+      void retryUntilDone(this.#host, () => this.send()).then(() => (this.#isRetrying = false));
+    });
+  }
+
+  async #sendBatch(): Promise<void> {
+    const { shard } = this.#host;
+    const batch: Change[] = [];
+    let [bytes, end] = [0, this.#logged];
+    for (const [key, row] of shard.tip.range(changeKey(this.#sent), changeKey(end))) {
+      if ((bytes += row.length) > BATCH_BYTES && batch.length > 0) {
+        end = readChangeKey(key);
+        break;
+      }
+      batch.push([readChangeKey(key), Buffer.from(row)]);
+    }
+    if (batch.length > 0) {
+      await this.#service.call(META, "collect", batch);
+      const remove = (tx: Transaction): void => {
+        for (const [number] of batch) tx.delete(changeKey(number));
+      };
+      // Rows that stay are sent again after a restart, and ignored.
+      shard.execute(remove).catch(() => {});
+    }
+    this.#sent = end;
+  }
+
+  /** It does not wait for room: an exclusive transaction here may be waiting for the sender. */
+  #collect(from: number, batch: readonly Change[]): Promise<void> {
+    const { shard, parts } = this.#host;
+    shard.run((tx) => {
+      const last = keyFromBytes(tx.get(collectedKey(from)) ?? Buffer.alloc(0));
+      const fresh = batch.filter((change) => positionOf(change) > last);
+      if (fresh.length === 0) return;
+      const decoded = fresh.map(([number, row]) => decodeChange(number, row));
+      parts.changes.add(tx, decoded.filter((change) => parts.changes.keeps(tx, change)));
+      tx.put(collectedKey(from), keyToBytes(positionOf(must(fresh.at(-1)))));
+    });
+    return shard.tipDurable();
+  }
+}
+
+/** The time comes first, because a shard that is removed and added again counts from 1. */
+function positionOf([number, row]: Change): Key {
+  return keyU48(timeOf(row)) + keyU48(number);
+}

@@ -1,0 +1,35 @@
+/** What the parts of this folder know of their process. */
+import type { DocumentCalls } from "../../engine/documents/document-calls.ts";
+import type { MaybePromise } from "../../engine/documents/documents-api.ts";
+import type { Documents } from "../../engine/documents/documents.ts";
+import type { Session } from "../../engine/sessions/session.ts";
+import type { CoordinatorHost } from "../transactions/coordinator.ts";
+
+export interface DocumentsHost extends CoordinatorHost {
+  readonly documents: Documents;
+  /** The document services of this shard alone. */
+  readonly parts: Documents["shardParts"]["parts"];
+  readonly calls: DocumentCalls;
+}
+
+export type CallName = keyof DocumentCalls;
+export type RequestOf<Name extends CallName> = Parameters<DocumentCalls[Name]>[1];
+export type ResultOf<Name extends CallName> = Awaited<ReturnType<DocumentCalls[Name]>>;
+
+export function callOn<Name extends CallName>(
+  calls: DocumentCalls,
+  session: Session,
+  { name, request }: { readonly name: Name; readonly request: RequestOf<Name> },
+): MaybePromise<ResultOf<Name>> {
+  return calls[name](session, request as never) as MaybePromise<ResultOf<Name>>;
+}
+
+export function isWriteCall(name: CallName): boolean {
+  return name === "insert" || name === "update" || name === "delete" || name === "findAndModify";
+}
+
+export function sessionIn(host: Pick<DocumentsHost, "openSession">, namespace: string): Session {
+  const session = host.openSession();
+  session.enterNamespace(namespace);
+  return session;
+}
