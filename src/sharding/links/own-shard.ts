@@ -92,3 +92,4 @@ export const processGone = "a process of the database has ended or does not answ
 export const slotsMoved = "slots were reassigned to other shards";
 export const namespacesChanged = "namespaces were changed meanwhile";
 export const locksNeeded = "it needs keys that it has not locked";
+export const bucketMoved = "one of its buckets has moved";

@@ -132,6 +132,8 @@ export class Branch {
   onClose: (() => void) | undefined;
   /** Called when the transaction with this id has ended here because slots move. */
   onMoved: ((id: string) => void) | undefined;
+  /** In the process of the coordinator: see BranchCalls.enlist(). */
+  onEnlist: ((id: string, shard: number, isWrite: boolean) => void) | undefined;
   readonly #host: BranchHost;
   readonly #coordinator: number;
   #open: Open | undefined;
@@ -142,6 +144,10 @@ export class Branch {
     this.#coordinator = coordinator;
     bySession.set(session, this);
     session.checkMap = (namespaceId) => this.#checkHasMap(namespaceId);
+  }
+
+  get transactionId(): string | undefined {
+    return this.#open?.id;
   }
 
   /** This shard, and the map that the branch goes by. */

@@ -5,6 +5,7 @@ import { byProcess } from "../../cluster/links.ts";
 import { namespaceIn } from "../../engine/keys/assumed-namespace.ts";
 import type { AssumedNamespace } from "../../engine/keys/assumed-namespace.ts";
 import type { Session } from "../../engine/sessions/session.ts";
+import type { InteractiveTransaction } from "../../shard/interactive.ts";
 import { Branch } from "./branch.ts";
 import type { BeginRequest, BranchHost, ClaimedStamp, CommitRequest } from "./branch.ts";
 import type { Committed, KeyNeed } from "./branch.ts";
@@ -23,6 +24,13 @@ export interface WatchRequest extends Pick<OperationRequest, "namespace" | "vers
   readonly key: Key;
 }
 
+/** Names the branches of one transaction, on any shard. */
+export interface BranchAddress {
+  readonly process: number;
+  readonly client: number;
+  readonly id: string;
+}
+
 /** `client` is the number that a coordinator has in its process. */
 export interface BranchCalls {
   begin(client: number, request: BeginRequest): boolean;
@@ -36,6 +44,8 @@ export interface BranchCalls {
   commit(client: number, request: CommitRequest): Committed;
   rollback(client: number): void;
   close(client: number): void;
+  /** To the coordinator: a command of the transaction needs the documents of a shard. */
+  enlist(address: BranchAddress, shard: number, isWrite: boolean): void;
   /** To the coordinator: a shard has ended the transaction because slots move. */
   moved(id: string): void;
   /** Of a transaction that is prepared; undefined: only its decider knows the outcome. */
@@ -69,6 +79,11 @@ export class Branches {
       commit: (from, client, request) => this.of(from, client).commit(request),
       rollback: (from, client) => this.find(from, client)?.rollback(),
       close: (from, client) => this.#close(from, client),
+      enlist: (...[, { process, client, id }, shard, isWrite]) => {
+        const enlist = this.find(process, client)?.onEnlist;
+        if (enlist === undefined) throw voided("its client has disconnected");
+        enlist(id, shard, isWrite);
+      },
       moved: (_from, id) => host.open.get(id)?.session.transaction?.end(voided(slotsMoved)),
       finish: (_from, id, isCommitted) => {
         return isCommitted === undefined ? prepared.resolve(id) : prepared.finish(id, isCommitted);
@@ -102,6 +117,20 @@ export class Branches {
     this.#all[process]?.set(client, branch);
     this.#clients.set(branch.session.keysContext, [process, client]);
     return branch;
+  }
+
+  /** Undefined: the session is in no transaction that has a coordinator. */
+  addressOf(session: Session): BranchAddress | undefined {
+    const [process = -1, client = -1] = this.clientOf(session.keysContext) ?? [];
+    const id = this.find(process, client)?.transactionId;
+    return id === undefined ? undefined : { process, client, id };
+  }
+
+  /** This shard's part of a transaction. Throws CONFLICT if that has ended. */
+  transactionAt({ id }: BranchAddress): InteractiveTransaction {
+    const transaction = this.#host.open.get(id)?.session.transaction;
+    if (transaction === undefined) throw voided(processGone);
+    return transaction;
   }
 
   clientOf(context: object): readonly [process: number, client: number] | undefined {

@@ -65,7 +65,7 @@ export interface KeysUse {
 
 export interface LockOptions extends Pick<BeginRequest, "purpose"> {
   readonly map: Placement;
-  /** All other writes to the meta shard wait, as for BEGIN EXCLUSIVE. */
+  /** All other writes to the meta shard and the claimed ones wait, as for BEGIN EXCLUSIVE. */
   readonly holdsMeta?: boolean;
   /** The shards on which it uses documents or events. They must have locks, if only empty ones. */
   readonly claimed?: readonly number[];
@@ -106,6 +106,10 @@ export class Coordinator implements Transactions {
     this.client = host.newClient();
     this.branch = host.branches.of(host.links.own, this.client, session);
     this.#reached.add(host.links.own);
+    this.branch.onEnlist = (id, shard, isWrite) => {
+      if (this.#open?.id !== id) throw voided("its client has disconnected");
+      this.use(shard, isWrite);
+    };
   }
 
   /** That of the transaction, which keeps it to its end. */
@@ -227,7 +231,8 @@ export class Coordinator implements Transactions {
       for (const shard of shards) await this.#host.links.whenUp(shard);
       for (const shard of shards) {
         const claimsAll = shard !== META && claimed.includes(shard);
-        const how = { lock: locks.get(shard), purpose, isExclusive: holdsMeta && shard === META };
+        const isExclusive = holdsMeta && (shard === META || claimsAll);
+        const how = { lock: locks.get(shard), purpose, isExclusive };
         hasChanged ||= await this.#beginOn(open, shard, { ...how, claimsAll });
         if (hasChanged) return;
         open.used.add(shard);

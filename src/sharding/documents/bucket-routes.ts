@@ -1,0 +1,209 @@
+/**
+ * Finds the shards of a call's bucket, and waits while the bucket is held for a move. A call that a
+ * shard has refused is routed again; in a transaction the refusal is a conflict.
+ */
+import { must } from "../../base/assert.ts";
+import { CronosError, isCronosError, toCronosError } from "../../base/errors.ts";
+import { lostAnswer } from "../../cluster/link.ts";
+import { RESTART_MS_MAX } from "../../cluster/links.ts";
+import { META } from "../../cluster/slot-map.ts";
+import { allEnded } from "../../engine/common/all-ended.ts";
+import type { MaybePromise } from "../../engine/documents/documents-api.ts";
+import type { Session } from "../../engine/sessions/session.ts";
+import type { Bucket } from "../../models/documents/bucket.ts";
+import { bucketAway, isBucketAway, isHeld, isOnlyOn } from "../../models/documents/placement.ts";
+import { placementOf } from "../../models/documents/placement.ts";
+import { sleep } from "../../ports/sleep.ts";
+import { bucketMoved, voided } from "../links/own-shard.ts";
+import { isAnswerLost, notDone } from "../transactions/coordinator.ts";
+import { callOn, isWriteCall, sessionIn } from "./documents-host.ts";
+import type { CallName, ResultOf } from "./documents-host.ts";
+import { currentBucket, PartServer } from "./part-server.ts";
+import type { AddressedCall, PartCall, PartsHost } from "./part-server.ts";
+
+const AGAIN_MS = 5;
+/** A transaction waits so long before its conflict: its retries would be used up otherwise. */
+const CONFLICT_MS_MAX = 250;
+
+/** A bucket as it was when a call was routed. */
+export interface Target {
+  readonly session: Session;
+  readonly namespace: string;
+  readonly bucket: Bucket;
+}
+
+export class BucketRoutes {
+  readonly host: PartsHost;
+  readonly #server: PartServer;
+  /** How many writes each transaction has done on parts. */
+  readonly #writes = new WeakMap<object, number>();
+
+  constructor(host: PartsHost) {
+    this.host = host;
+    this.#server = new PartServer(host);
+  }
+
+  /** Runs a call on the shard of a whole bucket, or else as `divided` says. */
+  route<Name extends CallName>(
+    session: Session,
+    call: PartCall<Name>,
+    divided: (target: Target) => MaybePromise<ResultOf<Name>>,
+  ): MaybePromise<ResultOf<Name>> {
+    const { links, traffic, calls } = this.host;
+    const name = call.request.bucket;
+    return this.retrying(session, name, () => {
+      const target = this.find(session, name);
+      if (target === undefined && links.own !== META) return this.onMeta(session, call);
+      let result: MaybePromise<ResultOf<Name>>;
+      if (target === undefined) result = callOn(calls, session, call);
+      else {
+        const { shards } = placementOf(target.bucket);
+        result = shards.length > 1 ? divided(target) : this.on(target, shards[0] as number, call);
+      }
+      return isWriteCall(call.name) || call.mode ? traffic.writing(name, result) : result;
+    });
+  }
+
+  /** Undefined: there is none, or only the meta shard knows it. Throws bucketAway(). */
+  find(session: Session, name: string): Target | undefined {
+    const bucket = currentBucket(this.host, session, name);
+    if (!this.host.catalog.isCurrent || (bucket && isHeld(bucket))) throw bucketAway(name);
+    if (session.isAtomic && !isOnlyOn(bucket ?? {}, this.host.links.own)) throw bucketAway(name);
+    return bucket && { session, namespace: session.namespaceName, bucket };
+  }
+
+  /** Repeats an attempt while it throws bucketAway(). */
+  retrying<T>(session: Session, name: string, attempt: () => MaybePromise<T>): MaybePromise<T> {
+    if (session.isAtomic) return attempt();
+    const { transaction } = session;
+    const again = (error: unknown): Promise<T> => {
+      if (!isBucketAway(error)) throw error;
+      return transaction ? this.#conflict(session, name) : this.#repeat(session, attempt);
+    };
+    try {
+      const result = attempt();
+      return result instanceof Promise ? result.catch(again) : result;
+    } catch (error) {
+      return again(error);
+    }
+  }
+
+  onMeta<Name extends CallName>(session: Session, call: PartCall<Name>): Promise<ResultOf<Name>> {
+    if (session.transaction !== undefined) throw bucketAway(call.request.bucket);
+    return this.#server.call(META, { ...call, namespace: session.namespaceName });
+  }
+
+  /** As send(), in the turn in which the target was found: an own part needs no promise then. */
+  on<Name extends CallName>(
+    target: Target,
+    shard: number,
+    call: PartCall<Name>,
+  ): MaybePromise<ResultOf<Name>> {
+    const [{ links, held, calls, traffic }, { session, bucket }] = [this.host, target];
+    const isDirect = session.transaction === undefined ? held.isEmpty : isOnlyOn(bucket, META);
+    if (shard !== links.own || !isDirect || call.mode) return this.send(target, shard, call);
+    traffic.count(bucket.id);
+    return callOn(calls, session, call);
+  }
+
+  /** Runs a call on one part. Rejects with bucketAway() if the target is out of date. */
+  async send<Name extends CallName>(
+    target: Target,
+    shard: number,
+    { name, request, mode }: PartCall<Name>,
+  ): Promise<ResultOf<Name>> {
+    const [{ links, clock }, { session, namespace, bucket }] = [this.host, target];
+    const call = { name, request, mode, namespace, bucketId: bucket.id };
+    if (session.transaction !== undefined) return this.#inTransaction(session, shard, call);
+    // The part must see the session's earlier writes, and the definition that the session saw.
+    if (session.pending) await session.settled();
+    for (const since = clock.monotonic(); ; await sleep(clock, AGAIN_MS)) {
+      const starting = links.whenUp(shard);
+      if (starting !== undefined) await starting;
+      try {
+        return await this.#server.call(shard, call);
+      } catch (error) {
+        const isLostRead = isAnswerLost(error) && !isWriteCall(name) && mode === undefined;
+        const isBehind = isBucketAway(error) && this.#isCurrent(bucket);
+        if (!(isLostRead || isBehind) || this.#isLate(since)) throw error;
+      }
+    }
+  }
+
+  /** The results of writes on several parts. After a failure, some of them may be done. */
+  async together<T>({ session }: Target, writes: () => Promise<T>[]): Promise<T[]> {
+    if (session.transaction !== undefined) return this.orEnd(session, () => allEnded(writes()));
+    return allEnded(writes()).catch((error: unknown) => {
+      throw isCronosError(error, "UNAVAILABLE") ? lostAnswer() : error;
+    });
+  }
+
+  /** Ends the session's transaction if the work fails when a part of it is done. */
+  async orEnd<T>(session: Session, work: () => MaybePromise<T>): Promise<T> {
+    const transaction = must(session.transaction);
+    const before = this.#writes.get(transaction);
+    try {
+      return await work();
+    } catch (error) {
+      if (this.#writes.get(transaction) !== before) transaction.end(toCronosError(error));
+      throw error;
+    }
+  }
+
+  async #inTransaction<Name extends CallName>(
+    session: Session,
+    shard: number,
+    call: AddressedCall<Name>,
+  ): Promise<ResultOf<Name>> {
+    const [{ branches, parts }, own] = [this.host, must(session.transaction)];
+    const address = branches.addressOf(session);
+    // It began when all buckets were on the meta shard.
+    if (address === undefined) throw bucketAway(call.request.bucket);
+    const isWrite = isWriteCall(call.name) && call.mode === undefined;
+    try {
+      await branches.service.call(address.process, "enlist", address, shard, isWrite);
+      const transaction = { ...address, isIsolated: parts.buckets.locks.isIsolated(own) };
+      const result = await this.#server.call(shard, { ...call, transaction });
+      if (isWrite) this.#writes.set(own, (this.#writes.get(own) ?? 0) + 1);
+      return result;
+    } catch (thrown) {
+      const error = notDone(thrown);
+      if (isCronosError(error, "CONFLICT")) own.end(error);
+      throw error;
+    }
+  }
+
+  async #repeat<T>(session: Session, attempt: () => MaybePromise<T>): Promise<T> {
+    const [{ clock }, { resets }] = [this.host, session];
+    for (const since = clock.monotonic(); ; ) {
+      await sleep(clock, AGAIN_MS);
+      // The session is in another namespace then.
+      if (session.resets !== resets) throw new CronosError("CLOSED", "The connection was closed");
+      try {
+        return await attempt();
+      } catch (error) {
+        if (!isBucketAway(error) || this.#isLate(since)) throw error;
+      }
+    }
+  }
+
+  async #conflict(session: Session, name: string): Promise<never> {
+    const error = voided(bucketMoved);
+    const outside = sessionIn(this.host, session.namespaceName);
+    session.transaction?.end(error);
+    for (let ms = 0; ms < CONFLICT_MS_MAX; ms += AGAIN_MS) {
+      await sleep(this.host.clock, AGAIN_MS);
+      if (this.host.links.isClosed || !isHeld(currentBucket(this.host, outside, name) ?? {})) break;
+    }
+    throw error;
+  }
+
+  #isCurrent({ id, namespaceId, name, placement }: Bucket): boolean {
+    const now = this.host.parts.buckets.catalog.find(this.host.shard.tip, namespaceId, name);
+    return now?.id === id && String(now.placement?.shards) === String(placement?.shards);
+  }
+
+  #isLate(since: number): boolean {
+    return this.host.links.isClosed || this.host.clock.monotonic() - since > RESTART_MS_MAX;
+  }
+}

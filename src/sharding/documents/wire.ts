@@ -1,0 +1,84 @@
+/**
+ * Requests, results and errors in a form that links can carry, which lose the classes of values.
+ * Each array in that form is a tag and a payload.
+ */
+import { isError } from "../../base/any-realm.ts";
+import { CronosError, toCronosError } from "../../base/errors.ts";
+import { readDocument } from "../../bson/read.ts";
+import { isDocument, ObjectId } from "../../bson/types.ts";
+import type { BsonDocument, BsonValue } from "../../bson/types.ts";
+import { encodeDocument } from "../../bson/write.ts";
+
+const LIST = 0;
+const DOCUMENT = 1;
+const DOCUMENTS = 2;
+const OBJECT_ID = 3;
+const VALUE = 4;
+const ERROR = 5;
+
+/** A list of buffers must have a document in each. */
+export function toWire(value: unknown): unknown {
+  if (typeof value !== "object" || value === null) return value;
+  const bson = value as BsonValue;
+  if (isDocument(bson)) return [DOCUMENT, encodeDocument(bson).toString("latin1")];
+  if (value instanceof ObjectId) return [OBJECT_ID, value.hex];
+  if (Array.isArray(value)) {
+    if (!Buffer.isBuffer(value[0])) return [LIST, value.map(toWire)];
+    // The serializer calls back into JavaScript for each buffer, but not for a string.
+    return [DOCUMENTS, Buffer.concat(value).toString("latin1")];
+  }
+  if (isCarried(value)) return value;
+  if (isError(value)) {
+    const { code, message, details } = toCronosError(value);
+    return [ERROR, toWire({ code, message, details })];
+  }
+  if (Object.getPrototypeOf(value) === Object.prototype) return mapFields(value, toWire);
+  return [VALUE, toWire(new Map([["", value]]))];
+}
+
+export function fromWire(value: unknown): unknown {
+  if (typeof value !== "object" || value === null) return value;
+  if (isCarried(value)) return value;
+  if (!Array.isArray(value)) return mapFields(value, fromWire);
+  const [tag, payload] = value as [number, unknown];
+  if (tag === LIST) return (payload as unknown[]).map(fromWire);
+  if (tag === DOCUMENT) return readDocument(Buffer.from(payload as string, "latin1"));
+  if (tag === DOCUMENTS) return split(Buffer.from(payload as string, "latin1"));
+  if (tag === OBJECT_ID) return new ObjectId(payload as string);
+  if (tag === VALUE) return (fromWire(payload) as BsonDocument).get("");
+  const { code, message, details } = fromWire(payload) as CronosError;
+  return new CronosError(code, message, { details });
+}
+
+/** Bytes, vectors and sets of numbers need no other form. */
+function isCarried(value: object): boolean {
+  return !Array.isArray(value) && Symbol.iterator in value;
+}
+
+function mapFields(value: object, convert: (field: unknown) => unknown): object {
+  const fields: Record<string, unknown> = {};
+  for (const name in value) {
+    const field = (value as typeof fields)[name];
+    if (field !== undefined) fields[name] = convert(field);
+  }
+  return fields;
+}
+
+function split(bytes: Buffer): Buffer[] {
+  const documents: Buffer[] = [];
+  for (let at = 0; at < bytes.length; ) {
+    documents.push(bytes.subarray(at, (at += bytes.readInt32LE(at))));
+  }
+  return documents;
+}
+
+/** An answer that keeps all details of an error, such as the values of a duplicate key. */
+export function wireAnswer(result: Promise<unknown>): Promise<unknown> {
+  return result.then(toWire, toWire);
+}
+
+export function readAnswer<T>(answer: unknown): T {
+  const result = fromWire(answer);
+  if (isError(result)) throw result;
+  return result as T;
+}
