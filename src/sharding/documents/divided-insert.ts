@@ -1,0 +1,176 @@
+/**
+ * An insert into a divided bucket. An unordered one runs on its shards independently. An ordered or
+ * atomic one that needs several shards is a transaction, so that no document is stored behind one
+ * that has failed.
+ */
+import { must } from "../../base/assert.ts";
+import { crc16, SLOTS } from "../../base/crc16.ts";
+import { isCronosError } from "../../base/errors.ts";
+import { keyToBytes } from "../../base/key.ts";
+import { pushTo } from "../../base/maps.ts";
+import { findElement } from "../../bson/read.ts";
+import type { BsonValue } from "../../bson/types.ts";
+import { lostAnswer } from "../../cluster/link.ts";
+import { allEnded } from "../../engine/common/all-ended.ts";
+import type { FailedStatement, InsertRequest } from "../../engine/documents/documents-api.ts";
+import type { InsertResult, MaybePromise } from "../../engine/documents/documents-api.ts";
+import { isOfDocument } from "../../engine/documents/insert-documents.ts";
+import { idName } from "../../models/documents/bucket-writer.ts";
+import { placementOf, shardOfDocument, shardOfSlot } from "../../models/documents/placement.ts";
+import type { Layout } from "../../models/documents/placement.ts";
+import type { BucketRoutes, Target } from "./bucket-routes.ts";
+import { sumOf } from "./divided-reads.ts";
+import { transact } from "./document-transactions.ts";
+
+/** Of one transaction of an ordered insert. It holds rows exactly up to about this number. */
+const STEP_DOCUMENTS = 1_000;
+const STEP_BYTES = 4 * 1024 * 1024;
+
+/** The positions of documents in the request, by shard. */
+type Groups = ReadonlyMap<number, readonly number[]>;
+type Outcome = readonly [positions: readonly number[], result: InsertResult];
+
+/** Rolls back a transaction in which a document has failed. */
+class Stopped extends Error {
+  readonly at: FailedStatement;
+
+  constructor(at: FailedStatement) {
+    super(at.error.message);
+    this.at = at;
+  }
+}
+
+export function insertDivided(
+  routes: BucketRoutes,
+  target: Target,
+  request: InsertRequest,
+): MaybePromise<InsertResult> {
+  const { once, documents } = request;
+  const layout = placementOf(target.bucket);
+  // A retry must choose the same shard.
+  const any = once ? crc16(keyToBytes(once.session)) + Number(once.number % 64n) : undefined;
+  const free = shardOfSlot(layout, any ?? routes.host.parts.random.below(SLOTS));
+  const owners = documents.map((document) => ownerOfNew(layout, document) ?? free);
+  const [first = free] = owners;
+  if (owners.every((owner) => owner === first)) {
+    return routes.on(target, first, { name: "insert", request });
+  }
+  return new DividedInsert(routes, target, { request, owners }).run();
+}
+
+/** Undefined: any shard will do, because it makes the _id that is the key, or refuses the key. */
+export function ownerOfNew(layout: Layout, document: Buffer): number | undefined {
+  if (layout.key?.has("_id") && findElement(document, 0, idName) === undefined) return undefined;
+  try {
+    return shardOfDocument(layout, document);
+  } catch (error) {
+    if (!isOfDocument(error)) throw error;
+    return undefined;
+  }
+}
+
+class DividedInsert {
+  readonly #routes: BucketRoutes;
+  readonly #target: Target;
+  readonly #request: InsertRequest;
+  readonly #owners: readonly number[];
+
+  constructor(
+    routes: BucketRoutes,
+    target: Target,
+    { request, owners }: { readonly request: InsertRequest; readonly owners: readonly number[] },
+  ) {
+    [this.#routes, this.#target, this.#request, this.#owners] = [routes, target, request, owners];
+  }
+
+  async run(): Promise<InsertResult> {
+    const [{ isAtomic = false, isOrdered = true }, target] = [this.#request, this.#target];
+    if (isOrdered && !isAtomic) return this.#inOrder();
+    const groups = this.#groups(0, this.#owners.length);
+    if (isAtomic && target.session.transaction === undefined) {
+      return joined(await this.#transact(groups));
+    }
+    // The client's transaction continues after a duplicate, so that must leave nothing behind.
+    if (isAtomic) await allEnded(this.#send(target, groups, "trial"));
+    return joined(await this.#routes.together(target, () => this.#send(target, groups)));
+  }
+
+  async #inOrder(): Promise<InsertResult> {
+    const outcomes: Outcome[] = [];
+    let [start, limit] = [0, this.#owners.length];
+    let failed: readonly FailedStatement[] = [];
+    while (start < limit) {
+      const end = this.#stepEnd(start, limit);
+      const groups = this.#groups(start, end);
+      try {
+        const isOne = groups.size === 1;
+        const step = isOne ? allEnded(this.#send(this.#target, groups)) : this.#transact(groups);
+        outcomes.push(...(await step));
+        if (outcomes.at(-1)?.[1].failed.length) return joined(outcomes);
+        start = end;
+      } catch (error) {
+        if (error instanceof Stopped) [limit, failed] = [error.at.index, [error.at]];
+        else throw start > 0 && this.#isUncertain(error) ? lostAnswer() : error;
+      }
+    }
+    return { ...joined(outcomes), failed };
+  }
+
+  #isUncertain(error: unknown): boolean {
+    return this.#target.session.transaction === undefined && isCronosError(error, "UNAVAILABLE");
+  }
+
+  /** The client's transaction cannot undo a step, so there a step has only one shard. */
+  #stepEnd(start: number, limit: number): number {
+    const [owners, { documents }] = [this.#owners, this.#request];
+    const isInside = this.#target.session.transaction !== undefined;
+    let [end, bytes] = [start + 1, must(documents[start]).length];
+    for (; end < limit && end - start < STEP_DOCUMENTS; end++) {
+      bytes += must(documents[end]).length;
+      if (bytes > STEP_BYTES || (isInside && owners[end] !== owners[start])) break;
+    }
+    return end;
+  }
+
+  #transact(groups: Groups): Promise<Outcome[]> {
+    return transact(this.#routes.host, this.#target.session, async (session) => {
+      const outcomes = await allEnded(this.#send({ ...this.#target, session }, groups));
+      const [failed] = joined(outcomes).failed;
+      if (failed !== undefined) throw new Stopped(failed);
+      return outcomes;
+    });
+  }
+
+  #groups(start: number, end: number): Groups {
+    const groups = new Map<number, number[]>();
+    for (let at = start; at < end; at++) pushTo(groups, this.#owners[at] as number, at);
+    return groups;
+  }
+
+  #send(target: Target, groups: Groups, mode?: "trial"): Promise<Outcome>[] {
+    return Array.from(groups, async ([shard, positions]): Promise<Outcome> => {
+      const documents = positions.map((at) => this.#request.documents[at] as Buffer);
+      const request = { ...this.#request, documents, positions };
+      return [positions, await this.#routes.send(target, shard, { name: "insert", request, mode })];
+    });
+  }
+}
+
+/** The results of the parts, in the order of the request. */
+function joined(outcomes: readonly Outcome[]): InsertResult {
+  const ids: (BsonValue | undefined)[] = [];
+  const [failed, repeated]: [FailedStatement[], number[]] = [[], []];
+  for (const [positions, result] of outcomes) {
+    const skipped = new Set(result.failed.map(({ index }) => index));
+    const done = positions.filter((_, at) => !skipped.has(at));
+    for (let at = 0; at < done.length; at++) ids[done[at] as number] = result.ids[at];
+    for (const each of result.failed) failed.push({ ...each, index: must(positions[each.index]) });
+    for (const at of result.repeated ?? []) repeated.push(must(positions[at]));
+  }
+  return {
+    ids: ids.filter((id) => id !== undefined),
+    inserted: sumOf(outcomes, ([, { inserted }]) => inserted),
+    failed: failed.sort((a, b) => a.index - b.index),
+    repeated: repeated.length === 0 ? undefined : repeated.sort((a, b) => a - b),
+  };
+}

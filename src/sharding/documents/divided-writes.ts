@@ -1,0 +1,116 @@
+/** Updates and deletes in a divided bucket. */
+import { crc16 } from "../../base/crc16.ts";
+import { CronosError, isCronosError } from "../../base/errors.ts";
+import type { BsonDocument } from "../../bson/types.ts";
+import { encodeDocument } from "../../bson/write.ts";
+import { allEnded } from "../../engine/common/all-ended.ts";
+import { firstDocument } from "../../engine/documents/document-cursor.ts";
+import type { DeleteRequest, DeleteResult } from "../../engine/documents/documents-api.ts";
+import type { ModifyRequest, UpdateRequest } from "../../engine/documents/documents-api.ts";
+import type { UpdateResult } from "../../engine/documents/documents-api.ts";
+import { withIds } from "../../engine/documents/update-documents.ts";
+import { placementOf, shardOfDocument, shardOfSlot } from "../../models/documents/placement.ts";
+import type { BucketRoutes, Target } from "./bucket-routes.ts";
+import { sumOf } from "./divided-reads.ts";
+import type { DividedReads } from "./divided-reads.ts";
+import type { ResultOf } from "./documents-host.ts";
+import type { PartCall } from "./part-server.ts";
+
+/** How often a single document is looked for again that others have changed meanwhile. */
+const TRIES_MAX = 100;
+
+type SingleName = "update" | "delete" | "findAndModify";
+type Single = Omit<ModifyRequest, "isMulti">;
+
+export class DividedWrites {
+  readonly #routes: BucketRoutes;
+  readonly #reads: DividedReads;
+
+  constructor(routes: BucketRoutes, reads: DividedReads) {
+    [this.#routes, this.#reads] = [routes, reads];
+  }
+
+  async update(target: Target, request: UpdateRequest): Promise<UpdateResult> {
+    const call = { name: "update", request } as const;
+    const shards = this.#shardsOf(target, request);
+    if (!request.isMulti || shards.length === 1) return this.one(target, call, shards);
+    const all = await this.#onAll(target, shards, withoutUpsert(call));
+    const matched = sumOf(all, (each) => each.matched);
+    if (matched === 0 && request.isUpsert === true) return this.#upsert(target, shards, call);
+    const changedIds = all.flatMap((each) => each.changedIds);
+    return { matched, modified: changedIds.length, changedIds, upsertedId: undefined };
+  }
+
+  async delete(target: Target, request: DeleteRequest): Promise<DeleteResult> {
+    const call = { name: "delete", request } as const;
+    const shards = this.#shardsOf(target, request);
+    if (!request.isMulti || shards.length === 1) return this.one(target, call, shards);
+    const all = await this.#onAll(target, shards, call);
+    return { deletedIds: all.flatMap((each) => each.deletedIds) };
+  }
+
+  /** Without the shard key, it finds the first match on all shards, and then writes on that one. */
+  async one<Name extends SingleName>(
+    target: Target,
+    call: PartCall<Name>,
+    shards = this.#shardsOf(target, call.request),
+  ): Promise<ResultOf<Name>> {
+    if (shards.length === 1) return this.#upsert(target, shards, call);
+    const [routes, request]: [BucketRoutes, Single] = [this.#routes, call.request];
+    if (request.once?.mayBeDone === true) {
+      const asked = shards.map((shard) => routes.send(target, shard, { ...call, mode: "receipt" }));
+      const done = shards[(await allEnded(asked)).findIndex(({ isRepeated }) => isRepeated)];
+      if (done !== undefined) return routes.send(target, done, call);
+    }
+    const { bucket, sort, collation, hint, maxTimeMs } = request;
+    const options = { bucket, sort, collation, hint, maxTimeMs, let: request.let, limit: 1 };
+    for (let tries = 0; tries < TRIES_MAX; tries++) {
+      const cursor = this.#reads.find(target, { ...options, ...selected(request) });
+      const found = await firstDocument(cursor);
+      if (found === undefined) return this.#upsert(target, shards, call);
+      const owner = shardOfDocument(placementOf(target.bucket), found);
+      const result = await routes.send(target, owner, withoutUpsert(call));
+      if (hasMatched(result)) return result;
+    }
+    const text = `Other clients changed the matching document of '${bucket}' ${TRIES_MAX} times`;
+    throw new CronosError("CONFLICT", `${text}: add the shard key to the filter`);
+  }
+
+  /** Equal filters choose the same shard, so two such upserts cannot both insert. */
+  async #upsert<Name extends SingleName>(
+    target: Target,
+    shards: readonly number[],
+    call: PartCall<Name>,
+  ): Promise<ResultOf<Name>> {
+    const hash = shards.length === 1 ? 0 : crc16(encodeDocument(call.request.filter));
+    try {
+      return await this.#routes.send(target, shardOfSlot({ shards }, hash), call);
+    } catch (error) {
+      // The update has set the shard key of the new document.
+      const owner = isCronosError(error) ? error.details["owner"] : undefined;
+      if (typeof owner !== "number") throw error;
+      return this.#routes.send(target, owner, call);
+    }
+  }
+
+  #onAll<Name extends SingleName>(target: Target, shards: readonly number[], call: PartCall<Name>) {
+    const routes = this.#routes;
+    return routes.together(target, () => shards.map((shard) => routes.send(target, shard, call)));
+  }
+
+  #shardsOf(target: Target, request: Single): readonly number[] {
+    return this.#reads.shardsOf(target, { ...request, ...selected(request) });
+  }
+}
+
+function selected({ filter, ids }: Single): { readonly filter: BsonDocument } {
+  return { filter: ids === undefined ? filter : withIds(filter, ids) };
+}
+
+function withoutUpsert<Name extends SingleName>(call: PartCall<Name>): PartCall<Name> {
+  return { ...call, request: { ...call.request, isUpsert: false } };
+}
+
+function hasMatched(result: ResultOf<SingleName>): boolean {
+  return ("matched" in result ? result.matched : result.deletedIds.length) > 0;
+}

@@ -1,0 +1,74 @@
+/** The calls on documents, each on the shards that have its bucket. */
+import { META } from "../../cluster/slot-map.ts";
+import { allEnded } from "../../engine/common/all-ended.ts";
+import { compileAggregate } from "../../engine/documents/aggregate-documents.ts";
+import type { DocumentCalls } from "../../engine/documents/document-calls.ts";
+import type { MaybePromise } from "../../engine/documents/documents-api.ts";
+import { distinctIn } from "../../engine/documents/read-documents.ts";
+import { afterwards } from "../../engine/documents/soon.ts";
+import type { Session } from "../../engine/sessions/session.ts";
+import { bucketAway, isOnlyOn } from "../../models/documents/placement.ts";
+import type { BucketRoutes, Target } from "./bucket-routes.ts";
+import { insertDivided } from "./divided-insert.ts";
+import { DividedReads } from "./divided-reads.ts";
+import { DividedWrites } from "./divided-writes.ts";
+import type { CallName, RequestOf, ResultOf } from "./documents-host.ts";
+import { ShardInputs } from "./shard-inputs.ts";
+import { routePipeline, usesOtherShards } from "./spread-pipeline.ts";
+
+/** `beforeInsert` can create a bucket that is missing, on another shard. */
+export function routedCalls(
+  routes: BucketRoutes,
+  beforeInsert: (session: Session, bucket: string) => void,
+): DocumentCalls {
+  const reads = new DividedReads(routes);
+  const writes = new DividedWrites(routes, reads);
+  const routed = <Name extends CallName>(
+    name: Name,
+    divided: (target: Target, request: RequestOf<Name>) => MaybePromise<ResultOf<Name>>,
+  ) => {
+    return (session: Session, request: RequestOf<Name>) => {
+      if (name === "insert" || ("isUpsert" in request && request.isUpsert === true)) {
+        beforeInsert(session, request.bucket);
+      }
+      return routes.route(session, { name, request }, (target) => divided(target, request));
+    };
+  };
+  const calls: DocumentCalls = {
+    stats: routed("stats", reads.stats.bind(reads)),
+    check: routed("check", reads.check.bind(reads)),
+    find: routed("find", reads.find.bind(reads)),
+    scan: routed("scan", reads.scan.bind(reads)),
+    count: routed("count", reads.count.bind(reads)),
+    distinct: routed("distinct", reads.distinct.bind(reads)),
+    explain: routed("explain", reads.explain.bind(reads)),
+    searchVectors: routed("searchVectors", reads.searchVectors.bind(reads)),
+    insert: routed("insert", (target, request) => insertDivided(routes, target, request)),
+    update: routed("update", writes.update.bind(writes)),
+    delete: routed("delete", writes.delete.bind(writes)),
+    findAndModify: routed("findAndModify", (target, request) => {
+      return writes.one(target, { name: "findAndModify", request });
+    }),
+    aggregate: (session, request) => routePipeline({ routes, reads, calls }, session, request),
+    distinctResults: (session, request) => {
+      const [{ host }, { path, maxTimeMs }] = [routes, request];
+      if (!usesOtherShards(host, session, request)) {
+        return host.calls.distinctResults(session, request);
+      }
+      if (session.isAtomic) throw bucketAway(request.bucket);
+      const { collation } = compileAggregate(host.parts, session, request).context;
+      const parts = { ...host.parts, session, maxTimeMs, inputs: new ShardInputs() };
+      const open = () => parts.inputs.lazily(() => calls.aggregate(session, request));
+      return distinctIn(parts, open, { path, collation });
+    },
+    changeIndex: (session, request) => {
+      const checked = routes.retrying(session, request.bucket, () => {
+        const target = request.isUnique === true ? routes.find(session, request.bucket) : undefined;
+        if (target === undefined || isOnlyOn(target.bucket, META)) return undefined;
+        return allEnded(reads.scatter(target, "changeIndex", { ...request, isDryRun: true }));
+      });
+      return afterwards(checked, () => routes.host.calls.changeIndex(session, request));
+    },
+  };
+  return calls;
+}

@@ -1,0 +1,239 @@
+/**
+ * An aggregation that reads or writes buckets of other shards. The shards of its bucket run the
+ * first stages (mql/divided/), and this process the others. Stages such as $lookup read through the
+ * router. A pipeline that names other buckets runs on the meta shard, which knows them all.
+ */
+import { must } from "../../base/assert.ts";
+import { SLOTS } from "../../base/crc16.ts";
+import { pushTo } from "../../base/maps.ts";
+import { readDocument } from "../../bson/read.ts";
+import { documentOf } from "../../bson/types.ts";
+import type { BsonArray, BsonDocument } from "../../bson/types.ts";
+import { lostAnswer } from "../../cluster/link.ts";
+import { META } from "../../cluster/slot-map.ts";
+import { compileAggregate } from "../../engine/documents/aggregate-documents.ts";
+import type { CompiledAggregate } from "../../engine/documents/aggregate-documents.ts";
+import type { DocumentCalls } from "../../engine/documents/document-calls.ts";
+import { StepCursor } from "../../engine/documents/document-cursor.ts";
+import type { AggregateRequest, BucketRequest } from "../../engine/documents/documents-api.ts";
+import type { DocumentCursor, MaybePromise } from "../../engine/documents/documents-api.ts";
+import { StepReader } from "../../engine/documents/step-reader.ts";
+import { viewOf } from "../../engine/documents/view-definition.ts";
+import { sourceOf, tooDeep, VIEW_DEPTH_MAX } from "../../engine/documents/views.ts";
+import { writeResults } from "../../engine/documents/write-results.ts";
+import { bucketsInPipeline } from "../../engine/operations/pipeline-needs.ts";
+import type { Session } from "../../engine/sessions/session.ts";
+import { bucketAway, isBucketAway, placementOf } from "../../models/documents/placement.ts";
+import { shardKeyOf, shardOfSlot } from "../../models/documents/placement.ts";
+import type { Layout } from "../../models/documents/placement.ts";
+import { mergeParts } from "../../mql/divided/merge-parts.ts";
+import { splitPipeline } from "../../mql/divided/split-pipeline.ts";
+import { filterOf } from "../../mql/filter/compile-filter.ts";
+import type { FilterNode } from "../../mql/filter/filter-node.ts";
+import { bytesOf } from "../../mql/mql-document.ts";
+import type { MqlDocument } from "../../mql/mql-document.ts";
+import { mqlError } from "../../mql/mql-error.ts";
+import type { CollectionName, PipelineEnd, PipelineSources } from "../../mql/pipeline/pipeline.ts";
+import type { VectorQuery } from "../../mql/pipeline/pipeline.ts";
+import { matching } from "../../mql/pipeline/stages/match.ts";
+import { scoredDocument } from "../../mql/pipeline/stages/vector-search.ts";
+import type { Steps } from "../../mql/steps.ts";
+import type { BucketRoutes } from "./bucket-routes.ts";
+import { isAway } from "./catalog-copy.ts";
+import { ownerOfNew } from "./divided-insert.ts";
+import type { DividedReads } from "./divided-reads.ts";
+import { sessionIn } from "./documents-host.ts";
+import type { DocumentsHost } from "./documents-host.ts";
+import { currentBucket } from "./part-server.ts";
+import type { PartCall } from "./part-server.ts";
+import { ShardInputs } from "./shard-inputs.ts";
+
+/** Of one write of $merge. */
+const MERGE_DOCUMENTS = 500;
+const MERGE_BYTES = 1024 * 1024;
+
+const simple = documentOf({ locale: "simple" });
+
+export interface PipelineHost {
+  readonly routes: BucketRoutes;
+  readonly reads: DividedReads;
+  /** The routed ones. */
+  readonly calls: DocumentCalls;
+}
+
+/** `depth`: it reads a view for a stage of so many other views. */
+type Request = AggregateRequest & { readonly depth?: number };
+
+export function routePipeline(
+  host: PipelineHost,
+  session: Session,
+  request: Request,
+): MaybePromise<DocumentCursor> {
+  const [{ routes }, call] = [host, { name: "aggregate", request } as const];
+  const { links, calls, traffic, catalog } = routes.host;
+  const named = bucketsInPipeline(request.pipeline);
+  return routes.retrying(session, request.bucket, () => {
+    const target = routes.find(session, request.bucket);
+    if (target !== undefined && named.length === 0 && !viewOf(target.bucket.settings)) {
+      const [shard, other] = placementOf(target.bucket).shards;
+      if (other === undefined) return routes.on(target, must(shard), call);
+    } else if (links.own !== META) return routes.onMeta(session, call);
+    else if (!catalog.hasAway || !usesOtherShards(routes.host, session, request)) {
+      const written = named.find(({ isWritten }) => isWritten);
+      const result = calls.aggregate(session, request);
+      return written === undefined ? result : traffic.writing(written.bucket, result);
+    }
+    if (session.isAtomic) throw bucketAway(request.bucket);
+    return new SpreadPipeline(host, session, request).run();
+  });
+}
+
+export function usesOtherShards(host: DocumentsHost, session: Session, request: Request): boolean {
+  const seen = new Set<number>();
+  const uses = (own: Session, bucket: string, pipeline: BsonArray): boolean => {
+    return [{ namespace: undefined, bucket }, ...bucketsInPipeline(pipeline)].some((each) => {
+      const there = each.namespace === undefined ? own : sessionIn(host, each.namespace);
+      const found = currentBucket(host, there, each.bucket);
+      if (found === undefined || seen.has(found.id)) return false;
+      seen.add(found.id);
+      const view = viewOf(found.settings);
+      return view === undefined ? isAway(found) : uses(there, view.viewOn, view.pipeline);
+    });
+  };
+  return uses(session, request.bucket, request.pipeline);
+}
+
+class SpreadPipeline implements PipelineSources {
+  readonly #host: PipelineHost;
+  readonly #session: Session;
+  /** For other buckets. The client's session may be elsewhere when the cursor is read. */
+  readonly #reader: Session;
+  readonly #parts;
+  readonly #compiled: CompiledAggregate;
+  readonly #depth: number;
+  readonly #inputs = new ShardInputs();
+
+  constructor(host: PipelineHost, session: Session, request: Request) {
+    const { parts } = host.routes.host;
+    [this.#host, this.#session, this.#depth] = [host, session, request.depth ?? 0];
+    const { transaction, namespaceName } = session;
+    this.#reader = transaction ? session : sessionIn(host.routes.host, namespaceName);
+    this.#parts = { ...parts, memory: parts.use.memoryOfCursor(request.allowDiskUse) };
+    this.#compiled = compileAggregate(this.#parts, session, request);
+  }
+
+  async run(): Promise<DocumentCursor> {
+    const [parts, session, inputs] = [this.#parts, this.#session, this.#inputs];
+    const { asked, context, pipeline: { end } } = this.#compiled;
+    const { maxTimeMs, bypassValidation: skipsValidator } = asked;
+    const documents = await this.#open();
+    const open = (): Steps<Buffer> => documents;
+    const reader = new StepReader<Buffer>({ ...parts, session, inputs, maxTimeMs, open });
+    if (end === undefined) return new StepCursor(reader, parts);
+    if (end.stage === "$merge" && session.transaction === undefined) {
+      return this.#mergeAll(new StepCursor(reader), end);
+    }
+    const deadline = parts.buckets.locks.deadlineOf(maxTimeMs);
+    const results = { reader, end, context, skipsValidator, deadline };
+    return writeResults(parts, session, results).finally(() => reader.close());
+  }
+
+  find(from: CollectionName, node: FilterNode = { kind: "always" }): Steps<Buffer> {
+    const [{ calls }, { context }] = [this.#host, this.#compiled];
+    const { session, source } = this.#sourceOf(from);
+    const request = { ...this.#options, bucket: source?.bucket?.name ?? "" };
+    if (source?.pipeline === undefined) {
+      return this.#inputs.lazily(() => calls.scan(session, { ...request, node }));
+    }
+    if (this.#depth === VIEW_DEPTH_MAX) throw tooDeep();
+    const ofView = { ...request, pipeline: source.pipeline, depth: this.#depth + 1 };
+    const all = this.#inputs.lazily(() => routePipeline(this.#host, session, ofView));
+    return eachBytes(matching(all, filterOf(node, context)));
+  }
+
+  *searchVectors(from: CollectionName, query: VectorQuery): Steps<BsonDocument> {
+    const { session, source } = this.#sourceOf(from);
+    if (source?.bucket === undefined || source.pipeline !== undefined) return;
+    const request = { ...this.#options, ...query, bucket: from.collection };
+    const found = yield* this.#inputs.wait(() => this.#host.calls.searchVectors(session, request));
+    for (const { score, document } of found) yield scoredDocument(score, document);
+  }
+
+  /** Other buckets are read with the pipeline's collation, not with their own. */
+  get #options(): Omit<BucketRequest, "bucket"> {
+    const { asked, bucket } = this.#compiled;
+    const collation = asked.collation ?? bucket?.settings.collation ?? simple;
+    const { maxTimeMs, allowDiskUse } = asked;
+    return { collation, maxTimeMs, allowDiskUse, let: asked.let };
+  }
+
+  #sourceOf({ database, collection: name }: CollectionName) {
+    const { buckets } = this.#parts;
+    const isOwn = database === undefined || database === this.#reader.namespaceName;
+    const session = isOwn ? this.#reader : sessionIn(this.#host.routes.host, database);
+    const namespace = buckets.namespaceOf(session);
+    return { session, source: namespace && sourceOf(buckets, session.view(), { namespace, name }) };
+  }
+
+  async #open(): Promise<Steps<Buffer>> {
+    const [{ routes, reads }, { asked, bucket, context, pipeline }] = [this.#host, this.#compiled];
+    const target = bucket && routes.find(this.#session, bucket.name);
+    if (target === undefined || pipeline.start.kind === "none") {
+      return eachBytes(pipeline.run([], this));
+    }
+    const split = splitPipeline(asked.pipeline, context);
+    const { part = { pipeline: asked.pipeline.slice(0, 1) } } = split ?? {};
+    const { pipeline: _, ...options } = { ...asked, bucket: target.bucket.name };
+    const shards = reads.shardsOf(target, { ...options, ...(split && { node: split.filter }) });
+    const name = "pipeline" in part ? "aggregate" : "find";
+    const call = { name, request: { ...options, ...part } } as const;
+    const parts = await this.#inputs.open(shards.map((shard) => routes.send(target, shard, call)));
+    return split?.merge(parts, this) ?? eachBytes(pipeline.run(mergeParts(parts, {}), this));
+  }
+
+  async #mergeAll(results: DocumentCursor, end: PipelineEnd): Promise<DocumentCursor> {
+    const { session } = this.#sourceOf(end.into);
+    try {
+      do await this.#merge(session, end, await results.next(MERGE_DOCUMENTS, MERGE_BYTES));
+      while (!results.isExhausted);
+      await session.settled();
+      return results;
+    } catch (error) {
+      // It must not be run again from its start.
+      throw isBucketAway(error) ? lostAnswer() : error;
+    } finally {
+      results.close();
+    }
+  }
+
+  /** Each shard runs the $merge stage on its share of the documents. */
+  async #merge(session: Session, end: PipelineEnd, documents: readonly Buffer[]): Promise<void> {
+    const [{ routes }, { asked }] = [this.#host, this.#compiled];
+    const callFor = (share: readonly Buffer[]): PartCall<"aggregate"> => {
+      const $documents = documentOf({ $literal: share.map((each) => readDocument(each)) });
+      const pipeline = [documentOf({ $documents }), must(asked.pipeline.at(-1))];
+      const own = { bucket: end.into.collection, bypassValidation: asked.bypassValidation };
+      return { name: "aggregate", mode: "merge", request: { ...this.#options, ...own, pipeline } };
+    };
+    await routes.route(session, callFor(documents), async (target) => {
+      const layout = placementOf(target.bucket);
+      checkMergeFields(layout, end);
+      const any = shardOfSlot(layout, this.#parts.random.below(SLOTS));
+      const shares = new Map<number, Buffer[]>([[any, []]]);
+      for (const each of documents) pushTo(shares, ownerOfNew(layout, each) ?? any, each);
+      const send = () => [...shares].map(([to, share]) => routes.send(target, to, callFor(share)));
+      return must((await routes.together(target, send))[0]);
+    });
+  }
+}
+
+function checkMergeFields(layout: Layout, { argument, into }: PipelineEnd): void {
+  const [on, { paths }] = [[argument.get("on") ?? "_id"].flat(), shardKeyOf(layout)];
+  if (paths.every((path) => on.includes(path))) return;
+  const text = `$merge into '${into.collection}' must have the shard key in 'on'`;
+  throw mqlError(51183, `${text}: ${paths.join(", ")}`);
+}
+
+function* eachBytes(documents: Steps<MqlDocument>): Steps<Buffer> {
+  for (const document of documents) yield document && bytesOf(document);
+}
