@@ -27,6 +27,8 @@ export interface MovingModel<What, State> {
   stateOf(what: What): State;
   /** Resolves when the rows cannot change any more, and their last change is durable. */
   lastWrite(what: What): Promise<void>;
+  /** On the target: stores a piece in another form than as the same rows. */
+  apply?(tx: Transaction, piece: Piece, copy: Copy<What>): void;
   /** On the target, in the operation that stores a piece. */
   store?(tx: Transaction, state: State): void;
   /** Rebuilds what the model keeps in memory, when the piece is durable. */
@@ -113,7 +115,7 @@ export class RowMover<What, State> {
       await executeWithoutQuotas(this.#shard, (tx) => {
         check();
         options.check?.();
-        applyPiece(tx, piece);
+        (this.#model.apply ?? applyPiece)(tx, piece, copy);
         this.#model.store?.(tx, state);
       });
       this.#model.rebuild?.(piece, state);

@@ -32,6 +32,8 @@ export interface MovingRows {
   /** Limit of the changed rows in a piece, and again of the scanned ones. */
   readonly pieceRows: number;
   has(key: Key): boolean;
+  /** If the value decides whether a row moves. One that has stopped moving is sent as deleted. */
+  accepts?(key: Key, value: Uint8Array): boolean;
   /** Where the scan continues after a row that does not move. Default: at the next row. */
   skip?(key: Key): Key;
   /** The parts of a deleted range that the target must delete. */
@@ -139,7 +141,8 @@ export class RowSender {
       if (rows.length >= this.#moving.pieceRows || bytes >= PART_BYTES) break;
       this.#changed.delete(key);
       const value = this.#shard.durable.get(key);
-      rows.push([key, value && Buffer.from(value)]);
+      const isThere = value !== undefined && this.#moving.accepts?.(key, value) !== false;
+      rows.push([key, isThere ? Buffer.from(value) : undefined]);
       bytes += key.length + bytesOf(value);
     }
     return bytes;
@@ -156,8 +159,8 @@ export class RowSender {
       for (const [key, value] of this.#shard.durable.range(start, end)) {
         count++;
         bytes += key.length + bytesOf(value);
-        if (moving.has(key)) rows.push([key, Buffer.from(value)]);
-        else next = moving.skip?.(key);
+        if (!moving.has(key)) next = moving.skip?.(key);
+        else if (moving.accepts?.(key, value) !== false) rows.push([key, Buffer.from(value)]);
         if (isFull()) next ??= `${key}\0`;
         if (next !== undefined) break;
       }

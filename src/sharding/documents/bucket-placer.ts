@@ -1,0 +1,144 @@
+/**
+ * On the meta shard: decides where buckets go, and moves one at a time. A divided bucket is on all
+ * shards that have slots, and follows when shards are added or drained.
+ */
+import { CronosError, isCronosError, toCronosError } from "../../base/errors.ts";
+import type { BsonDocument } from "../../bson/types.ts";
+import { META } from "../../cluster/slot-map.ts";
+import type { Bucket } from "../../models/documents/bucket.ts";
+import { checkLayout } from "../../models/documents/placement-rules.ts";
+import { placementOf } from "../../models/documents/placement.ts";
+import type { Layout } from "../../models/documents/placement.ts";
+import { sleep } from "../../ports/sleep.ts";
+import type { LoadBalancer } from "../placement/load-balancer.ts";
+import { cancelMoves, moveBucket } from "./move-bucket.ts";
+import type { MovesHost } from "./move-bucket.ts";
+
+const TRIES_MAX = 5;
+const PAUSE_MS = 500;
+const WAITING_MAX = 1_000;
+
+export interface PlacerParts {
+  /** The shards that have slots, and are to keep some. */
+  readonly owners: () => readonly number[];
+  readonly loadBalancer: LoadBalancer;
+}
+
+type BucketName = Pick<Bucket, "namespaceId" | "name">;
+/** Called when the move has its turn. Undefined: the bucket can stay. */
+type ChooseLayout = (now: Layout) => Layout | undefined;
+
+export class BucketPlacer {
+  /** Why the last bucket that was to move did not. */
+  problem: string | undefined;
+  readonly #host: MovesHost & PlacerParts;
+  #last: Promise<unknown>;
+  #waiting = 0;
+
+  constructor(host: MovesHost & PlacerParts) {
+    this.#host = host;
+    this.#last = cancelMoves(host);
+    host.routes.onChange(() => this.#spread());
+    host.links.onUp(() => this.#spread());
+  }
+
+  get isMoving(): boolean {
+    return this.#waiting > 0;
+  }
+
+  get buckets(): readonly Bucket[] {
+    return [...this.#host.parts.buckets.catalog.list(this.#host.shard.tip)];
+  }
+
+  /** Makes a bucket whole on a shard. Throws at once if that is impossible. */
+  place(name: BucketName, shard: number): Promise<void> {
+    return this.#request(name, () => {
+      const shards = [...new Set([META, ...this.#owners])];
+      if (shards.includes(shard)) return { shards: [shard] };
+      const text = `Shard must be one of ${shards.join(", ")}: got ${shard}`;
+      throw new CronosError("INVALID_ARGUMENT", text);
+    });
+  }
+
+  /** The same for all shards. */
+  divide(name: BucketName, key: BsonDocument): Promise<void> {
+    return this.#request(name, () => ({ key, shards: this.#owners }));
+  }
+
+  /** Moves all buckets off the shards that are drained. */
+  async gather(): Promise<void> {
+    const choose: ChooseLayout = ({ key, shards }) => {
+      const owners = this.#owners;
+      if (shards.every((shard) => shard === META || owners.includes(shard))) return undefined;
+      return { key, shards: key ? owners : [this.#host.loadBalancer.leastLoadedOf(owners)] };
+    };
+    // A move that began under the former plan may still end on such a shard.
+    await this.#last;
+    for (;;) {
+      const bucket = this.buckets.find((each) => choose(placementOf(each)) !== undefined);
+      if (bucket === undefined) return;
+      await this.#move(bucket, choose);
+    }
+  }
+
+  get #owners(): readonly number[] {
+    const owners = this.#host.owners();
+    return owners.length === 0 ? [META] : owners;
+  }
+
+  #request(name: BucketName, choose: () => Layout): Promise<void> {
+    const [bucket, layout] = [this.#find(name), choose()];
+    if (bucket === undefined) throw new CronosError("NOT_FOUND", `No bucket '${name.name}'`);
+    this.problem = undefined;
+    if (!this.isMoving && isSame(placementOf(bucket), layout)) return Promise.resolve();
+    checkLayout(bucket, layout);
+    return this.#move(name, choose);
+  }
+
+  #spread(): void {
+    const choose: ChooseLayout = ({ key }) => key && { key, shards: this.#owners };
+    for (const bucket of this.buckets) {
+      const now = placementOf(bucket);
+      if (!isSame(now, choose(now) ?? now)) this.#move(bucket, choose).catch(() => {});
+    }
+  }
+
+  async #move(name: BucketName, choose: ChooseLayout): Promise<void> {
+    if (this.#waiting >= WAITING_MAX) {
+      throw new CronosError("OVERLOADED", `${WAITING_MAX} buckets are already waiting to move`);
+    }
+    this.#waiting++;
+    const moved = this.#last.then(() => this.#moveNow(name, choose));
+    this.#last = moved.catch((error: unknown) => {
+      this.problem = `Bucket '${name.name}' was not moved: ${toCronosError(error).message}`;
+      if (!this.#host.links.isClosed) this.#host.warn(this.problem);
+    });
+    return moved.finally(() => this.#waiting--);
+  }
+
+  async #moveNow(name: BucketName, choose: ChooseLayout): Promise<void> {
+    for (let tries = 1; ; tries++) {
+      const bucket = this.#find(name);
+      const layout = bucket && choose(placementOf(bucket));
+      if (!bucket || !layout || isSame(placementOf(bucket), layout)) return;
+      try {
+        await moveBucket(this.#host, bucket, layout);
+        this.problem = undefined;
+        return;
+      } catch (error) {
+        const isOver = tries === TRIES_MAX || this.#host.links.isClosed;
+        if (isOver || !isCronosError(error, "UNAVAILABLE")) throw error;
+        await sleep(this.#host.clock, PAUSE_MS);
+      }
+    }
+  }
+
+  #find({ namespaceId, name }: BucketName): Bucket | undefined {
+    return this.#host.parts.buckets.catalog.find(this.#host.shard.tip, namespaceId, name);
+  }
+}
+
+function isSame(a: Layout, b: Layout): boolean {
+  const [one, other] = [a, b].map(({ shards, key }) => [shards, [...(key?.keys() ?? [])]]);
+  return JSON.stringify(one) === JSON.stringify(other);
+}

@@ -1,0 +1,179 @@
+/**
+ * One move of a bucket to another layout, on the meta shard. Moving, dividing and gathering are the
+ * same steps. Each phase is stored in the bucket's definition, which all shards have:
+ *
+ *   copying ⇄ held ─▶ fenced ─▶ the copy replaces the bucket, and each shard drops its old rows
+ */
+import { must } from "../../base/assert.ts";
+import { CronosError } from "../../base/errors.ts";
+import type { Service } from "../../cluster/links.ts";
+import { META } from "../../cluster/slot-map.ts";
+import { allEnded } from "../../engine/common/all-ended.ts";
+import { decodeBucket, withShapeOf } from "../../models/documents/bucket.ts";
+import type { Bucket } from "../../models/documents/bucket.ts";
+import { dropUnused, takeId } from "../../models/documents/catalog.ts";
+import { movedBucket } from "../../models/documents/placement-rules.ts";
+import { placementOf } from "../../models/documents/placement.ts";
+import type { BucketMove, Layout, MovePhase } from "../../models/documents/placement.ts";
+import { sleep, within } from "../../ports/sleep.ts";
+import type { Transaction } from "../../shard/transaction.ts";
+import type { ReadView } from "../../store/base-tree.ts";
+import { executeWithoutQuotas, retryUntilDone } from "../links/own-shard.ts";
+import type { CopyProgress } from "../moves/row-sender.ts";
+import { runMove } from "../moves/run-move.ts";
+import type { MoveSteps } from "../moves/run-move.ts";
+import { moveInterrupted } from "./bucket-copies.ts";
+import type { CopyCalls, MoveName } from "./bucket-copies.ts";
+import type { DocumentsHost } from "./documents-host.ts";
+import type { PartsHost } from "./part-server.ts";
+
+/** How long calls are held for a long write to end, and how long they run before the next try. */
+const DRAIN_MS_MAX = 500;
+const DRAIN_PAUSE_MS = 2_000;
+const DRAINS_MAX = 30;
+/** Calls that outpace the copy are held for so long at a time. */
+const BRAKE_MS_MAX = 100;
+
+export interface MovesHost extends PartsHost {
+  readonly copies: Service<CopyCalls>;
+}
+
+export async function moveBucket(host: MovesHost, bucket: Bucket, layout: Layout): Promise<void> {
+  const steps = new BucketMoveSteps(host, bucket, layout);
+  await runMove(host, steps);
+  if (!steps.isDone) throw moveInterrupted();
+}
+
+/** Drops the copies of all moves that are stored, and lets their calls continue. */
+export function cancelMoves(host: DocumentsHost): Promise<void> {
+  const { shard, parts: { buckets: { catalog } } } = host;
+  const moving = (view: ReadView) => [...catalog.list(view)].filter((each) => each.placement?.move);
+  return retryUntilDone(host, async () => {
+    if (moving(shard.tip).length === 0) return;
+    await executeWithoutQuotas(shard, (tx) => {
+      for (const bucket of moving(tx)) replace(host, tx, withMove(bucket, undefined));
+    });
+  });
+}
+
+class BucketMoveSteps implements MoveSteps<readonly Bucket[]> {
+  isDone = false;
+  readonly #host: MovesHost;
+  readonly #bucket: Bucket;
+  readonly #layout: Layout;
+  readonly #pairs: readonly (readonly [source: number, target: number])[];
+  #name: MoveName;
+  #phase: MovePhase = "copying";
+  #enteredAt = 0;
+  #drains = 0;
+
+  constructor(host: MovesHost, bucket: Bucket, layout: Layout) {
+    [this.#host, this.#bucket, this.#layout] = [host, bucket, layout];
+    this.#name = { namespaceId: bucket.namespaceId, name: bucket.name, id: 0 };
+    this.#pairs = placementOf(bucket).shards.flatMap((source) => {
+      return layout.shards.map((target) => [source, target] as const);
+    });
+  }
+
+  async begin(): Promise<void> {
+    const { shard, links, copies } = this.#host;
+    for (const each of this.#shards) await links.whenUp(each);
+    await executeWithoutQuotas(shard, (tx) => {
+      const bucket = this.#find(tx);
+      if (bucket?.id !== this.#bucket.id) throw moveInterrupted();
+      if (bucket.indexes.some(({ state }) => state === "building")) {
+        throw new CronosError("UNAVAILABLE", `An index of '${bucket.name}' is being built`);
+      }
+      const [id, indexIds] = [takeId(tx), bucket.indexes.map((index) => index.id)];
+      for (const _ of indexIds) takeId(tx);
+      this.#name = { ...this.#name, id };
+      const move = { ...this.#layout, id, indexIds, phase: this.#phase };
+      replace(this.#host, tx, withMove(bucket, move));
+    });
+    await this.#reached(this.#shards);
+    await allEnded(this.#pairs.map(([from, to]) => copies.call(to, "begin", this.#name, from)));
+  }
+
+  async copy(): Promise<boolean> {
+    const { clock, links } = this.#host;
+    const all = await this.#pull(false);
+    if (!all.every(({ isLast }) => isLast)) {
+      const mayHold = this.#phase !== "held" || clock.monotonic() - this.#enteredAt < BRAKE_MS_MAX;
+      await this.#enter(mayHold && all.some(({ isOutrun }) => isOutrun) ? "held" : "copying");
+      return false;
+    }
+    await this.#enter("held");
+    const drained = this.#reached([META, ...links.others]);
+    if ((await within(clock, DRAIN_MS_MAX, drained)) !== undefined) return true;
+    if (++this.#drains === DRAINS_MAX) {
+      throw new CronosError("TIMEOUT", `Long writes to '${this.#name.name}' did not end`);
+    }
+    await this.#enter("copying");
+    await sleep(clock, DRAIN_PAUSE_MS);
+    return false;
+  }
+
+  async hold(): Promise<readonly Bucket[]> {
+    await this.#enter("fenced");
+    await this.#reached(this.#shards);
+    while (!(await this.#pull(true)).every(({ isLast }) => isLast));
+    const rows = this.#layout.shards.map((to) => this.#host.copies.call(to, "finish", this.#name));
+    return (await allEnded(rows)).map((row) => decodeBucket(row, 0, ""));
+  }
+
+  async switchTo(copies: readonly Bucket[]): Promise<void> {
+    await executeWithoutQuotas(this.#host.shard, (tx) => {
+      const bucket = this.#find(tx);
+      const moved = bucket && movedBucket(bucket);
+      if (moved?.id === this.#name.id) replace(this.#host, tx, copies.reduce(withShapeOf, moved));
+      this.isDone = this.#find(tx)?.id === this.#name.id;
+    });
+  }
+
+  settle(): Promise<void> {
+    for (const shard of this.#shards) this.#host.copies.tell(shard, "end");
+    return cancelMoves(this.#host);
+  }
+
+  get #shards(): readonly number[] {
+    return [...new Set(this.#pairs.flat())];
+  }
+
+  #pull(isFinal: boolean): Promise<CopyProgress[]> {
+    const { copies } = this.#host;
+    return allEnded(this.#pairs.map(([from, to]) => copies.call(to, "pull", from, isFinal)));
+  }
+
+  #reached(shards: readonly number[]): Promise<unknown[]> {
+    const { copies } = this.#host;
+    return allEnded(shards.map((shard) => copies.call(shard, "reach", this.#name, this.#phase)));
+  }
+
+  async #enter(phase: MovePhase): Promise<void> {
+    if (phase === this.#phase) return;
+    [this.#phase, this.#enteredAt] = [phase, this.#host.clock.monotonic()];
+    await executeWithoutQuotas(this.#host.shard, (tx) => {
+      const bucket = this.#find(tx);
+      const move = bucket?.placement?.move;
+      if (bucket === undefined || move?.id !== this.#name.id) throw moveInterrupted();
+      replace(this.#host, tx, withMove(bucket, { ...move, phase }));
+    });
+  }
+
+  #find(view: ReadView): Bucket | undefined {
+    return this.#host.parts.buckets.catalog.find(view, this.#name.namespaceId, this.#name.name);
+  }
+}
+
+function withMove(bucket: Bucket, move: BucketMove | undefined): Bucket {
+  return { ...bucket, placement: { ...placementOf(bucket), move } };
+}
+
+function replace({ parts, namespaces }: DocumentsHost, tx: Transaction, bucket: Bucket): void {
+  const { catalog } = parts.buckets;
+  dropUnused(tx, [must(catalog.find(tx, bucket.namespaceId, bucket.name))], [bucket]);
+  catalog.save(tx, bucket);
+  tx.useReserve();
+  // Quotas have not seen these rows, and measure again.
+  if (bucket.placement?.move === undefined) tx.onApplied(() => namespaces.touch());
+}
