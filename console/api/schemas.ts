@@ -161,7 +161,8 @@ export interface BucketWithSize { name: string;
     validator?: Readonly<Record<string, unknown>> | undefined;
     validationLevel?: "off" | "strict" | "moderate" | undefined;
     validationAction?: "error" | "warn" | undefined;
-    collation?: Readonly<Record<string, unknown>> | undefined; documents: number; bytes: number }
+    collation?: Readonly<Record<string, unknown>> | undefined; documents: number; bytes: number;
+    shards?: readonly number[] | undefined; shardKey?: readonly string[] | undefined }
 
 export interface Index { name: string; key: Readonly<Record<string, unknown>>;
     state: "building" | "ready" | "failed"; progress: number; unique: boolean; sparse: boolean;

@@ -26,6 +26,7 @@ export function clusterCommand(): Command {
     .addCommand(drainCommand())
     .addCommand(moveCommand())
     .addCommand(replicasCommand())
+    .addCommand(divideCommand())
     .addCommand(changeCommand("rebalance", "Rebalance slots over shards and shards over nodes"));
 }
 
@@ -42,12 +43,13 @@ function drainCommand(): Command {
 }
 
 function moveCommand(): Command {
-  return changeCommand("move", "Move slots or a topic to a shard, or a shard to a node")
+  return changeCommand("move", "Move slots, a topic or a bucket to a shard, or a shard to a node")
     .requiredOption("--shard <number>", "Target shard (may be new with --slots)", wholeNumber)
     .option("--slots <first-last>", "Slots to move to the shard")
     .option("--topic <name>", "Topic to move to the shard")
     .option("--partitions <first-last>", "Move only these partitions of the topic")
-    .option("--namespace <name>", "Namespace of the topic; default: global")
+    .option("--bucket <name>", "Bucket to move to the shard, with all its documents")
+    .option("--namespace <name>", "Namespace of the topic or bucket; default: global")
     .option("--node <node>", "Make this node the shard's leader until the next rebalance");
 }
 
@@ -55,6 +57,13 @@ function replicasCommand(): Command {
   return changeCommand("replicas", "Set how many nodes store each shard")
     .option("--count <number>", "Number of nodes, from 2 to 5", wholeNumber)
     .option("--all", "Store every shard on every node");
+}
+
+function divideCommand(): Command {
+  return changeCommand("divide", "Divide a bucket among all shards by the hash of a key")
+    .requiredOption("--bucket <name>", "Bucket to divide")
+    .option("--key <fields>", "Comma-separated fields of the shard key; default: _id")
+    .option("--namespace <name>", "Namespace of the bucket; default: global");
 }
 
 function changeCommand(action: ShardAction, description: string): Command {
@@ -68,11 +77,12 @@ function changeCommand(action: ShardAction, description: string): Command {
       const tell = (problem: string): void => void process.stderr.write(`Waiting: ${problem}\n`);
       const clock = new RealClock();
       const waiting = { read: () => remote.readShards(url), clock, tell, again: change };
-      const moved = "topic" in wanted ? remote.whenTopicMoved : remote.whenMoved;
+      const isOfOne = "topic" in wanted || "bucket" in wanted;
+      const moved = isOfOne ? remote.whenTopicMoved : remote.whenMoved;
       const begun = await change();
       const status = wait ? await moved(waiting) : begun;
       process.stdout.write(`${remote.shownShards(status)}\n`);
-      const isFailed = "topic" in wanted && !status.isMoving && status.problem !== undefined;
+      const isFailed = isOfOne && !status.isMoving && status.problem !== undefined;
       if (isFailed) throw new CronosError("UNAVAILABLE", status.problem);
     }));
 }

@@ -9,6 +9,7 @@ import type { Service } from "../cluster/links.ts";
 import type { SlotMap } from "../cluster/slot-map.ts";
 import { allEnded } from "../engine/common/all-ended.ts";
 import { jsonValue } from "../models/events/topics/rows.ts";
+import type { BucketPlacer } from "./documents/bucket-placer.ts";
 import { runMove } from "./moves/run-move.ts";
 import type { TopicPlacer } from "./topics/topic-placer.ts";
 import type { PointMover } from "./points/point-mover.ts";
@@ -33,6 +34,7 @@ interface Movers {
   readonly maps: MapMover;
   readonly points: PointMover;
   readonly topics: TopicPlacer | undefined;
+  readonly buckets: BucketPlacer | undefined;
 }
 
 export class Balancer {
@@ -47,15 +49,17 @@ export class Balancer {
   readonly #maps: MapMover;
   readonly #points: PointMover;
   readonly #topics: Movers["topics"];
+  readonly #buckets: Movers["buckets"];
   readonly #service: Service<Calls>;
   #working: Promise<void> | undefined;
 
-  constructor(own: OwnShard, { keys, maps, points, topics }: Movers) {
+  constructor(own: OwnShard, { keys, maps, points, topics, buckets }: Movers) {
     this.#own = own;
     this.#keys = keys;
     this.#maps = maps;
     this.#points = points;
     this.#topics = topics;
+    this.#buckets = buckets;
     this.#service = own.links.offer<Calls>("balancer", {
       // A shard that is in the map must know after a crash whose it is.
       ready: () => own.shard.tipDurable(),
@@ -131,8 +135,9 @@ export class Balancer {
   async #move(wanted: SlotMap): Promise<void> {
     const { routes, links } = this.#own;
     await this.#settle();
-    // First, so that topics are only on shards that the stored map has.
+    // First, so that topics and buckets are only on shards that the stored map has.
     await this.#topics?.gatherOn(this.owners);
+    await this.#buckets?.gather();
     const next = routes.map.towards(wanted);
     if (next !== routes.map) {
       await Promise.all(next.shards.map((shard) => this.#service.call(shard, "ready")));

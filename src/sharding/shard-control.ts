@@ -4,6 +4,7 @@ import { holdersOf } from "../cluster/assignment.ts";
 import type { ReplicaCount } from "../cluster/assignment.ts";
 import { leaderAmong } from "../cluster/roster.ts";
 import { META } from "../cluster/slot-map.ts";
+import type { BucketChange } from "./documents/spread-documents.ts";
 import type { LeaderKeeper } from "./leader-keeper.ts";
 import { addShards, drainShard, moveSlots, rebalance, withReplicas } from "./placement/plan.ts";
 import type { Plan } from "./placement/plan.ts";
@@ -67,6 +68,8 @@ export interface ControlParts {
 
 export class ShardControl {
   readonly #parts: ControlParts;
+  /** The last change. Its caller takes a problem at rest for its failure. */
+  #wasOfBucket = false;
 
   constructor(parts: ControlParts) {
     this.#parts = parts;
@@ -78,7 +81,8 @@ export class ShardControl {
       balancer,
       topics: { placer },
     } = all;
-    const isMoving = [balancer, leaders, keeper, placer].some((each) => each?.isMoving === true);
+    const buckets = all.documents.placer;
+    const isMoving = [balancer, leaders, keeper, placer, buckets].some((each) => each?.isMoving);
     const reports = await all.report();
     const [{ plan }, replicas] = [balancer, leaders?.replicas ?? []];
     const { map, drained, pinned } = plan;
@@ -108,13 +112,15 @@ export class ShardControl {
       .flatMap(({ shard, node, zone }) => (shard === META && zone ? [{ node, zone }] : []))
       .sort((a, b) => (a.node < b.node ? -1 : 1));
     const obstacle = balancer.problem ?? leaders?.problem ?? keeper?.problem;
-    const problem = isMoving ? obstacle : placer?.problem;
+    const problem = isMoving ? obstacle : (this.#wasOfBucket ? buckets : placer)?.problem;
     return { isMoving, problem, drainedNodes: drained, replicas: plan.replicas, zones, shards };
   }
 
   /** Resolves when the plan is stored; the work goes on after that. Throws INVALID_ARGUMENT. */
-  async change(wanted: ShardChange | TopicChange): Promise<void> {
+  async change(wanted: ShardChange | TopicChange | BucketChange): Promise<void> {
     const { shards, leaders, change = (each) => shards.balancer.change(each) } = this.#parts;
+    this.#wasOfBucket = wanted.kind === "move bucket";
+    if (wanted.kind === "move bucket") return shards.documents.move(wanted);
     if (wanted.kind === "move topic") return shards.moveTopic(wanted);
     return change((plan) => {
       const next = this.#changed(plan, wanted);

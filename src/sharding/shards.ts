@@ -11,6 +11,7 @@ import { countAllKeys } from "../models/keys/keys.ts";
 import type { Random } from "../ports/random.ts";
 import { within } from "../ports/sleep.ts";
 import { everything } from "../shard/turns.ts";
+import { SpreadDocuments } from "./documents/spread-documents.ts";
 import { SpreadTopics } from "./topics/spread-topics.ts";
 import type { EventParts } from "./topics/topic-parts.ts";
 import type { Documents } from "../engine/documents/documents.ts";
@@ -123,6 +124,7 @@ export class Shards implements OtherShards {
   readonly allKeys: AllKeys;
   readonly waits: SpreadWaits;
   readonly topics: SpreadTopics;
+  readonly documents: SpreadDocuments;
   /** For the clients of a process other than that of the meta shard. */
   readonly writes: PassedWrites;
   readonly health: ShardHealth;
@@ -167,7 +169,9 @@ export class Shards implements OtherShards {
     const ofTopics = { ...engine.shardParts.topics, random, owners, checkCurrent, loadBalancer };
     const topics = new SpreadTopics({ ...own, ...ofTopics });
     const points = new PointMover(shard, series.models);
-    this.balancer = new Balancer(own, { keys: mover, maps, points, topics: topics.placer });
+    this.documents = new SpreadDocuments({ ...this.#host, documents, owners, loadBalancer });
+    const placers = { topics: topics.placer, buckets: this.documents.placer };
+    this.balancer = new Balancer(own, { keys: mover, maps, points, ...placers });
     this.topics = topics;
     const meta = (this.#meta = new MetaCopy(own, engine));
     this.#ends = options.isNode === true ? undefined : new LogEnds(own);
@@ -183,7 +187,7 @@ export class Shards implements OtherShards {
       leaving: async (from) => {
         await routes.between(() => links.awaitNext(from));
         const writes = [series.models.spread.directWritesDone(), this.writes.done()];
-        await Promise.all([...writes, topics.callsDone()]);
+        await Promise.all([...writes, topics.callsDone(), this.documents.writesDone()]);
       },
       figures: async () => {
         const { logBytes, storeBytesOnDisk } = await engine.stats();
@@ -198,7 +202,7 @@ export class Shards implements OtherShards {
         held.check(operation);
       },
       requireDocuments: () => held.require(everything),
-      copying: (operation) => meta.copying(operation),
+      copying: (operation) => both(meta.copying(operation), this.documents.copying(operation)),
     };
     engine.shards = this;
   }
@@ -308,4 +312,12 @@ export class Shards implements OtherShards {
       }
     });
   };
+}
+
+type Copying = (() => Promise<void>) | undefined;
+
+/** In this order: the namespace of a bucket must arrive before the bucket. */
+function both(first: Copying, second: Copying): Copying {
+  if (first === undefined || second === undefined) return first ?? second;
+  return async () => void (await Promise.all([first(), second()]));
 }

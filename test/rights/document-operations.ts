@@ -122,6 +122,7 @@ export const documentOperations: readonly Operation[] = [
       "BUCKET.CREATE {bucket} IF-NOT-EXISTS",
       'BUCKET.INDEX CREATE {bucket} {"new":{"bson_type":"int32"}}',
       "BUCKET.INDEX DROP {bucket} selector:new.bsonType:INT32",
+      "BUCKET.DIVIDE {bucket}",
       "BUCKET.REMOVE {bucket}",
       "BUCKET.PURGE {bucket}",
     ],

@@ -24,6 +24,7 @@ export const mongoOperations: readonly Operation[] = [
     needs: "a login",
     mongo: [
       { startSession: 1 },
+      { enableSharding: "{namespace}" },
       { refreshSessions: [] },
       { endSessions: [] },
       { killSessions: [lsid] },
@@ -99,6 +100,11 @@ export const mongoOperations: readonly Operation[] = [
       { dropSearchIndex: "{key}", name: "search" },
       { drop: "{key}" },
     ],
+  },
+  {
+    does: "divide a collection",
+    needs: "@write, writes the key",
+    mongo: [["admin", { shardCollection: "{namespace}.{new}", key: { _id: "hashed" } }]],
   },
   {
     does: "rename a collection",

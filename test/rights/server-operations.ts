@@ -136,6 +136,7 @@ const server: readonly Operation[] = [
       "POST /api/v1/shards/add",
       ["POST /api/v1/shards/drain", { shard: 1 }],
       ["POST /api/v1/shards/move", { shard: 1, slots: "0" }],
+      ["POST /api/v1/shards/divide", { bucket: "b" }],
       "POST /api/v1/shards/rebalance",
       ["POST /api/v1/shards/replicas", { count: 3 }],
     ],

@@ -12,7 +12,7 @@ const SILENT_MS_MAX = 60_000;
 /** A problem is told when it has lasted so long: a new process needs a moment to start. */
 const PROBLEM_MS = 10_000;
 
-export type ShardAction = "add" | "drain" | "move" | "rebalance" | "replicas";
+export type ShardAction = "add" | "drain" | "move" | "divide" | "rebalance" | "replicas";
 
 export async function readShards(url: string): Promise<ShardsStatus> {
   return (await ask(url, "/api/v1/shards")) as ShardsStatus;

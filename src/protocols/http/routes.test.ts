@@ -126,6 +126,7 @@ const samples: Readonly<Record<string, Sample>> = {
   addShards: {},
   drainShards: { body: { shard: 1 } },
   moveShards: { body: { shard: 1, slots: "0-9" } },
+  divideBucket: { body: { bucket: "b", key: "a,b" } },
   rebalanceShards: {},
   setReplicas: { body: { count: 3 } },
   getSchedulerStatus: { query: "?partition=0" },

@@ -20,6 +20,7 @@ import { roleCommands } from "./commands/roles.ts";
 import { serverCommands } from "./commands/server.ts";
 import { sessionCommands } from "./commands/sessions.ts";
 import { settingCommands } from "./commands/settings.ts";
+import { shardingCommands } from "./commands/sharding.ts";
 import { userCommands } from "./commands/users.ts";
 import { writeCommands } from "./commands/writes.ts";
 
@@ -33,6 +34,7 @@ const all: readonly MongoCommand[] = Object.entries({
   ...collectionCommands,
   ...databaseCommands,
   ...indexCommands,
+  ...shardingCommands,
   ...explainCommands,
   ...fileCommands,
   ...figureCommands,

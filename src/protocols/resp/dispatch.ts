@@ -6,6 +6,7 @@
  */
 import { isCronosError } from "../../base/errors.ts";
 import { tooManyItems } from "../../engine/operations/item-limit.ts";
+import { isAnswerLost } from "../../sharding/transactions/coordinator.ts";
 import { accessDenial, checkAccess } from "./access.ts";
 import { admitCommand } from "./admit-command.ts";
 import { countItems } from "./command-keys.ts";
@@ -85,6 +86,8 @@ interface Failing {
 
 function fail(client: RespClient, { request, reply, before }: Failing, error: unknown): void {
   request.failure = error;
+  // No error can say that the outcome of a write on the bucket's shard is unknown.
+  if (request.spec?.group === "document" && isAnswerLost(error)) client.connection.destroy();
   reply.rewind(before);
   reply.error(errorText(error));
   if (!isReply(error) && (!isCronosError(error) || error.kind === "internal")) {

@@ -13,6 +13,7 @@ import { META } from "../../cluster/slot-map.ts";
 import { within } from "../../ports/sleep.ts";
 import { followsError } from "../../shard/following-shard.ts";
 import type { Engine } from "../../engine/engine.ts";
+import { isAway } from "../documents/catalog-copy.ts";
 import { CopiedTopics, isReadOfTopics } from "../topics/copied-topics.ts";
 import type { TopicShare } from "../topics/copied-topics.ts";
 import { servePoints } from "../points/serve-points.ts";
@@ -77,6 +78,9 @@ export class NodeCopies {
    */
   async show(timeoutMs = defaultDeadlines.timeoutMs): Promise<boolean> {
     this.#engine.refresh();
+    // Documents are routed only between leaders.
+    const { buckets, shard: own } = this.#engine.documents.shardParts.parts;
+    if ([...buckets.catalog.list(own.tip)].some(isAway)) return false;
     const [{ version, shards }, shares] = [this.keys.map, this.#topics.shares];
     const shown = shards.map((shard) => {
       return this.#service.call(shard, "show", version, shares.get(shard) ?? []);

@@ -8,7 +8,7 @@
 import { isCronosError } from "../../base/errors.ts";
 import type { Key } from "../../base/key.ts";
 import { META } from "../../cluster/slot-map.ts";
-import { locksNeeded } from "../links/own-shard.ts";
+import { bucketMoved, locksNeeded } from "../links/own-shard.ts";
 import { readName } from "../transactions/key-rows.ts";
 import type { KeyPlan } from "./several-keys.ts";
 
@@ -24,6 +24,8 @@ export class FoundLocks {
   usesAllKeys = false;
   /** Events and documents have no locks, and can conflict at commit. */
   usesMeta = false;
+  /** Its documents may be on other shards than the meta shard. */
+  usesBuckets = false;
   #tries = 1;
 
   addTo(plan: KeyPlan): KeyPlan {
@@ -31,6 +33,7 @@ export class FoundLocks {
     for (const [name, key] of this.keys) plan.addKeys(readName(name).namespaceId, [key]);
     for (const id of this.maps) plan.addEntries(id, "all");
     if (this.usesMeta) plan.addShard(META);
+    if (this.usesBuckets) plan.addBuckets();
     if (isStarving && this.usesMeta) plan.holdMeta();
     return this.usesAllKeys || isStarving ? plan.addAll() : plan;
   }
@@ -39,6 +42,7 @@ export class FoundLocks {
   restartsAfter(error: unknown): boolean {
     if (!isCronosError(error)) return false;
     const isConflict = error.code === "CONFLICT" && (this.keys.size > 0 || this.usesMeta);
-    return (isConflict || error.details["why"] === locksNeeded) && ++this.#tries <= TRIES_MAX;
+    const { why } = error.details;
+    return (isConflict || why === locksNeeded || why === bucketMoved) && ++this.#tries <= TRIES_MAX;
   }
 }

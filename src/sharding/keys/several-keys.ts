@@ -26,6 +26,7 @@ export class KeyPlan {
   /** The stripes of ordered maps, by namespace. */
   readonly #stripes = new Map<number, Set<Key>>();
   #holdsMeta = false;
+  #usesBuckets = false;
 
   constructor(coordinator: Coordinator) {
     this.#coordinator = coordinator;
@@ -65,7 +66,13 @@ export class KeyPlan {
     return this;
   }
 
-  /** Makes all other writes to the meta shard wait. */
+  /** It uses documents, which may be on any shard. */
+  addBuckets(): void {
+    for (const shard of this.#map.shards) this.addShard(shard);
+    this.#usesBuckets = true;
+  }
+
+  /** Makes all other writes wait: on the meta shard, and where it uses documents. */
   holdMeta(): void {
     this.addShard(META);
     this.#holdsMeta = true;
@@ -91,7 +98,9 @@ export class KeyPlan {
         isWrite: this.isWrite,
       });
     }
-    return this.#coordinator.lock(locks, { map: this.#map, purpose, holdsMeta: this.#holdsMeta });
+    const [map, holdsMeta] = [this.#map, this.#holdsMeta];
+    const claimed = this.#usesBuckets ? map.shards : [];
+    return this.#coordinator.lock(locks, { map, purpose, holdsMeta, claimed });
   }
 
   /** Runs work on these keys as one transaction, or as a part of the one that is open. */

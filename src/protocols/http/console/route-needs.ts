@@ -135,6 +135,7 @@ const table: readonly (readonly [names: string, need: Need])[] = [
   ["createSeriesKey listSeriesKeys revokeSeriesKey", ({ series }) => series === "admin"],
   ["getStats getCluster getClusterBrokers", figures],
   ["verifyReplicas", admin("failover")],
+  ["divideBucket", admin("failover")],
   ["transferLeadership addShards drainShards moveShards rebalanceShards", admin("failover")],
   ["setReplicas", admin("failover")],
   ["getBackup", admin("bgsave")],

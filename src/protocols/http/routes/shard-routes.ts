@@ -5,6 +5,8 @@ import { SHARDS_MAX } from "../../../cluster/slot-map.ts";
 import { adminRequest } from "../../../engine/auth/admin-request.ts";
 import { serverRequest } from "../../../engine/auth/figures-request.ts";
 import { requireAccess } from "../../../engine/auth/request-auth.ts";
+import { hashedKey } from "../../../models/documents/placement.ts";
+import type { BucketChange } from "../../../sharding/documents/spread-documents.ts";
 import type { ShardChange, TopicChange } from "../../../sharding/shard-control.ts";
 import { PARTITIONS_MAX } from "../../../models/events/topics/topic.ts";
 import type { HttpBackend, RouteAnswer } from "../route.ts";
@@ -89,28 +91,35 @@ const drainShards = route({
   },
 });
 
+const bucketName = string({ maxLength: 1024 });
+const namespaceName = string({ description: "Default: global", maxLength: 1024 });
+
 const moveShards = route({
   method: "POST",
   path: "/api/v1/shards/move",
-  summary: "Move slots or a topic to a shard, or a shard to a node",
+  summary: "Move slots, a topic or a bucket to a shard, or a shard to a node",
   body: object({
     shard,
     slots: optional(string({ description: "One, or first-last: 0-4095", maxLength: 32 })),
     node: optional(node),
     topic: optional(string({ maxLength: 1024 })),
     partitions: optional(string({ description: "Topic only: 0-3. Default: all", maxLength: 32 })),
-    namespace: optional(string({ description: "Topic only. Default: global", maxLength: 1024 })),
+    bucket: optional(bucketName),
+    namespace: optional(namespaceName),
   }),
   responses,
   handle({ body }, backend) {
     return change(backend, () => {
-      const { topic, namespace = "global" } = body;
-      const given = [body.slots, topic, body.node].filter((each) => each !== undefined);
-      if (given.length !== 1) return oneOf("slots, topic", "node");
+      const { topic, bucket, namespace = "global" } = body;
+      const given = [body.slots, topic, bucket, body.node].filter((each) => each !== undefined);
+      if (given.length !== 1) return oneOf("slots, topic, bucket", "node");
       if (topic !== undefined) {
         const partitions =
           body.partitions === undefined ? undefined : partitionsOf(body.partitions);
         return { kind: "move topic", shard: body.shard, namespace, topic, partitions };
+      }
+      if (bucket !== undefined && body.partitions === undefined) {
+        return { kind: "move bucket", shard: body.shard, namespace, bucket };
       }
       if (body.partitions !== undefined || body.namespace !== undefined) {
         throw new CronosError("INVALID_ARGUMENT", "Partitions and namespace need a topic");
@@ -119,6 +128,22 @@ const moveShards = route({
         return { kind: "move shard", shard: body.shard, node: body.node };
       return { kind: "move slots", shard: body.shard, slots: rangeOf("Slots", body.slots ?? "") };
     });
+  },
+});
+
+const divideBucket = route({
+  method: "POST",
+  path: "/api/v1/shards/divide",
+  summary: "Divide a bucket among all shards by the hash of a key",
+  body: object({
+    bucket: bucketName,
+    key: optional(string({ description: "Comma-separated fields. Default: _id", maxLength: 1024 })),
+    namespace: optional(namespaceName),
+  }),
+  responses,
+  handle({ body: { bucket, key = "_id", namespace = "global" } }, backend) {
+    const hashed = hashedKey(key.split(",").map((field) => field.trim()));
+    return change(backend, () => ({ kind: "move bucket", namespace, bucket, key: hashed }));
   },
 });
 
@@ -152,13 +177,14 @@ export const shardRoutes = routeGroup("Operation", {
   addShards,
   drainShards,
   moveShards,
+  divideBucket,
   rebalanceShards,
   setReplicas,
 });
 
 async function change(
   { caller, shards }: HttpBackend,
-  wanted: () => ShardChange | TopicChange,
+  wanted: () => ShardChange | TopicChange | BucketChange,
 ): Promise<RouteAnswer> {
   if (caller?.account !== undefined) requireAccess(caller.account, adminRequest("failover"));
   if (shards === undefined) {

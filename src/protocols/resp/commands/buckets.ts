@@ -1,5 +1,5 @@
 /** Commands on documents. What they do is in ../documents/. */
-import { create, insert, list, locate, purge } from "../documents/buckets.ts";
+import { create, divide, insert, list, locate, purge } from "../documents/buckets.ts";
 import { remove as removeBucket } from "../documents/buckets.ts";
 import { explain } from "../documents/explain.ts";
 import { indexSubcommands } from "../documents/indexes.ts";
@@ -20,6 +20,12 @@ export const bucketCommands = family({ group: "document", since, keys: firstKey 
     flags: writeSlow,
     summary: "Creates a bucket for documents",
     run: create,
+  },
+  "BUCKET.DIVIDE": {
+    arity: -2,
+    flags: writeSlow,
+    summary: "Divides a bucket among all shards by the hash of _id, or of other fields",
+    run: divide,
   },
   "BUCKET.LIST": {
     arity: 1,

@@ -74,6 +74,11 @@ export class Parts implements Here {
     return this.coordinator.ownerOfMap(this.client.session.namespaceName);
   }
 
+  /** Whether the meta shard may need other shards for the documents of this command. */
+  needsBuckets({ spec }: SentCommand): boolean {
+    return spec.group === "document" && this.shards.documents.hasAway;
+  }
+
   /** The reply of a command's handler on one shard, be it an error. Rejects if it is lost. */
   async part(shard: number, command: SentCommand): Promise<Buffer> {
     if (shard !== this.links.own) return this.forwarder.ask(shard, command, "parts");

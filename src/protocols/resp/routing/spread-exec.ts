@@ -10,6 +10,7 @@
  * Behind a change of the tree of namespaces, see foresee-namespaces.ts.
  */
 import { META } from "../../../cluster/slot-map.ts";
+import { namespaceIn } from "../../../engine/keys/assumed-namespace.ts";
 import { notDone } from "../../../sharding/transactions/coordinator.ts";
 import { notRun, voided } from "../../../sharding/links/own-shard.ts";
 import { KeyPlan } from "../../../sharding/keys/several-keys.ts";
@@ -41,6 +42,8 @@ export class SpreadExec {
   /** It could not run as one operation, even if its keys are on this shard. */
   needsSteps = false;
   hasScripts = false;
+  /** Its commands on documents run in the transaction, because they may need other shards. */
+  readonly #usesBuckets: boolean;
   readonly #parts: Parts;
   readonly #commands: readonly CountedCommand[];
   readonly #foreseen: ReadonlyMap<number, Foreseen>;
@@ -51,6 +54,8 @@ export class SpreadExec {
     this.#commands = commands;
     this.plan = new KeyPlan(coordinator);
     this.#foreseen = coordinator.isOpen ? new Map() : foreseeNamespaces(parts, commands);
+    this.#usesBuckets = this.needsSteps = commands.some((command) => parts.needsBuckets(command));
+    if (this.#usesBuckets) this.plan.addBuckets();
     let name = client.session.namespaceName;
     // Undefined: there is no such namespace, and commands on it fail.
     let id = coordinator.idOf(name);
@@ -82,7 +87,8 @@ export class SpreadExec {
 
   /** Writes the reply. Rejects if nothing was done, or as Coordinator.end() does. */
   async run(reply: ReplyWriter, watches: Pick<Watches, "areLost">): Promise<void> {
-    const { client, forwarder } = this.#parts;
+    const { client, forwarder, found } = this.#parts;
+    if (found !== undefined && this.#usesBuckets) found.usesBuckets = found.usesMeta = true;
     const { namespaceName, resets } = client.session;
     try {
       await this.#run(reply, watches);
@@ -111,7 +117,7 @@ export class SpreadExec {
       for (const [at, command] of this.#commands.entries()) {
         if (this.#isLater(command)) continue;
         const foreseen = this.#foreseen.get(at);
-        const isDeferred = foreseen !== undefined || (isOwn && this.#placeOf(command) === "meta");
+        const isDeferred = foreseen !== undefined || (isOwn && this.#runsAtCommit(command));
         if (isDeferred) atCommit.push(at);
         if (!this.#isSimple(command)) await Promise.all(replies);
         const own = isDeferred ? this.#defer(command) : this.#step(command);
@@ -200,8 +206,19 @@ export class SpreadExec {
   #isSimple(command: CountedCommand): boolean {
     const shard = this.#shardOf(command) ?? SEVERAL;
     const { links, coordinator } = this.#parts;
-    if (changesTree(command)) return false;
+    if (changesTree(command) || this.#isOnBuckets(command)) return false;
     return shard !== SEVERAL && (shard !== links.own || !coordinator.map.isMoving);
+  }
+
+  #runsAtCommit(command: CountedCommand): boolean {
+    return this.#placeOf(command) === "meta" && !this.#isOnBuckets(command);
+  }
+
+  /** A namespace that the queue creates exists only at commit, and has no other buckets. */
+  #isOnBuckets({ spec }: CountedCommand): boolean {
+    const { client: { session: { assumed } }, coordinator } = this.#parts;
+    const isNew = assumed && namespaceIn(coordinator.tip, assumed.name).id !== assumed.id;
+    return this.#usesBuckets && spec.group === "document" && isNew !== true;
   }
 
   #isLater(command: CountedCommand): boolean {

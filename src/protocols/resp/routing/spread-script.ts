@@ -195,7 +195,9 @@ class SpreadScript implements ScriptHost {
     const place = placeOf(command);
     const id = place === "map" ? coordinator.idOf(client.session.namespaceName) : undefined;
     const isNewMap = id !== undefined && !found.maps.has(id);
-    const isNew = isNewMap || (place === "keyspace" && !found.usesAllKeys);
+    const isNewBucket = !found.usesBuckets && parts.needsBuckets(command);
+    found.usesBuckets ||= isNewBucket;
+    const isNew = isNewMap || isNewBucket || (place === "keyspace" && !found.usesAllKeys);
     this.#hasSent = true;
     found.usesAllKeys ||= place === "keyspace";
     found.usesMeta ||= place === "meta";

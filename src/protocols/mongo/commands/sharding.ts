@@ -1,0 +1,41 @@
+/** shardCollection, and enableSharding, which scripts for MongoDB send before it. */
+import { documentOf } from "../../../bson/types.ts";
+import type { BsonDocument } from "../../../bson/types.ts";
+import { documentOperations } from "../../../engine/operations/document-operations.ts";
+import { ShardKey } from "../../../mql/divided/shard-key.ts";
+import type { Call, CommandRows } from "../command.ts";
+import { splitNamespace } from "../request/names.ts";
+import { requireAdmin } from "./databases.ts";
+
+function collectionOf({ args }: Call): { readonly namespace: string; readonly bucket: string } {
+  const [namespace, bucket] = splitNamespace(args.text(args.name) ?? args.missing(args.name));
+  return { namespace, bucket };
+}
+
+async function shardCollection(call: Call): Promise<BsonDocument> {
+  requireAdmin(call);
+  const [{ args, client, session }, { namespace, bucket }] = [call, collectionOf(call)];
+  const [{ documents }, key] = [client.server, args.neededDocument("key")];
+  const { paths } = new ShardKey(key);
+  session.enterNamespace(namespace);
+  if (args.flag("unique") === true && !key.has("_id")) {
+    const index = { key: new Map(paths.map((path) => [path, 1])), isUnique: true };
+    await documents.createIndexes(session, bucket, [index]);
+  }
+  await documents.divide(session, bucket, key);
+  return documentOf({ collectionsharded: `${namespace}.${bucket}` });
+}
+
+export const shardingCommands: CommandRows = {
+  enableSharding: { takes: ["primaryShard"], operations: "user", run: () => new Map() },
+  shardCollection: {
+    aliases: ["shardcollection", "reshardCollection"],
+    takes: ["key", "unique", "numInitialChunks", "presplitHashedZones", "collation"],
+    operations: (call) => {
+      const { divide, createIndex } = documentOperations;
+      const all = call.args.flag("unique") === true ? [divide, createIndex] : [divide];
+      return all.map((operation) => ({ ...collectionOf(call), operation }));
+    },
+    run: shardCollection,
+  },
+};

@@ -1,0 +1,183 @@
+/** The documents of all shards, as one process uses them. See docs/design/buckets.md. */
+import { must } from "../../base/assert.ts";
+import type { BsonDocument } from "../../bson/types.ts";
+import { shardDown } from "../../cluster/links.ts";
+import type { Service } from "../../cluster/links.ts";
+import { META } from "../../cluster/slot-map.ts";
+import type { AtomicWork, DocumentCalls } from "../../engine/documents/document-calls.ts";
+import type { DocumentRouter } from "../../engine/documents/document-calls.ts";
+import type { MaybePromise } from "../../engine/documents/documents-api.ts";
+import { atOnce } from "../../engine/documents/soon.ts";
+import type { Session, Transactions } from "../../engine/sessions/session.ts";
+import type { Bucket } from "../../models/documents/bucket.ts";
+import { containsScope, scopeOf } from "../../models/documents/change-scope.ts";
+import type { WatchedScope } from "../../models/documents/change-scope.ts";
+import { isMovable } from "../../models/documents/placement-rules.ts";
+import { isOnlyOn, placementOf } from "../../models/documents/placement.ts";
+import type { Operation } from "../../shard/operation.ts";
+import type { Unit } from "../placement/next-move.ts";
+import { BucketCopies } from "./bucket-copies.ts";
+import { BucketPlacer } from "./bucket-placer.ts";
+import type { PlacerParts } from "./bucket-placer.ts";
+import { BucketRoutes } from "./bucket-routes.ts";
+import { BucketTraffic } from "./bucket-traffic.ts";
+import { CatalogCopy } from "./catalog-copy.ts";
+import { ChangeOutbox } from "./change-outbox.ts";
+import { coordinatedTransaction, transact } from "./document-transactions.ts";
+import type { DocumentsHost } from "./documents-host.ts";
+import { currentBucket } from "./part-server.ts";
+import type { PartsHost } from "./part-server.ts";
+import { routedCalls } from "./routed-calls.ts";
+import { readAnswer, wireAnswer } from "./wire.ts";
+
+/** With a key the bucket is divided among all shards, otherwise it becomes whole on the shard. */
+export type BucketChange = {
+  readonly kind: "move bucket";
+  readonly namespace: string;
+  readonly bucket: string;
+} & ({ readonly shard: number } | { readonly key: BsonDocument });
+
+interface Calls {
+  build(indexId: number): unknown;
+  counts(): Map<number, number>;
+}
+
+export class SpreadDocuments implements DocumentRouter {
+  /** Whether the balancer places and moves buckets. */
+  isSpreading = false;
+  readonly calls: DocumentCalls;
+  /** On the meta shard. */
+  readonly placer: BucketPlacer | undefined;
+  readonly #host: PartsHost & PlacerParts;
+  readonly #routes: BucketRoutes;
+  readonly #outbox: ChangeOutbox;
+  readonly #service: Service<Calls>;
+
+  constructor(given: Omit<DocumentsHost, "parts" | "calls"> & PlacerParts) {
+    const own = { ...given, ...given.documents.shardParts };
+    const host = { ...own, catalog: new CatalogCopy(own), traffic: new BucketTraffic() };
+    const { links, parts, documents } = (this.#host = host);
+    parts.buckets.shard = links.own;
+    this.#routes = new BucketRoutes(host);
+    this.#outbox = new ChangeOutbox(host);
+    this.calls = routedCalls(this.#routes, (session, name) => {
+      if (this.#placesNew(session, name)) documents.createBucket(session, name);
+    });
+    this.#service = links.offer<Calls>("bucket work", {
+      build: (_from, indexId) => wireAnswer(this.#buildHere(indexId)),
+      counts: () => host.traffic.takeCounts(),
+    });
+    const copies = new BucketCopies(host, this.#outbox).service;
+    documents.routeThrough(this);
+    if (links.own !== META) return;
+    this.placer = new BucketPlacer({ ...host, copies });
+    parts.changes.isSpread = (scope) => this.#isSpread(scope);
+    host.loadBalancer.register({
+      measure: (seconds) => (this.isSpreading ? this.#measure(seconds) : []),
+      countOn: (shard) => (this.isSpreading ? this.countOn(shard) : 0),
+    });
+  }
+
+  /** Whether commands on documents may need other shards than the meta shard. */
+  get hasAway(): boolean {
+    return this.#host.catalog.hasAway;
+  }
+
+  /** On the meta shard: the buckets that have documents on a shard. */
+  countOn(shard: number): number {
+    const { buckets } = must(this.placer);
+    return buckets.filter((bucket) => placementOf(bucket).shards.includes(shard)).length;
+  }
+
+  /** On the meta shard: begins a move. Its failure becomes the placer's problem. */
+  move(wanted: BucketChange): void {
+    const [{ namespaces, shard }, placer] = [this.#host, must(this.placer)];
+    const { id: namespaceId } = namespaces.find(shard.tip, wanted.namespace);
+    const name = { namespaceId, name: wanted.bucket };
+    const moved =
+      "key" in wanted ? placer.divide(name, wanted.key) : placer.place(name, wanted.shard);
+    moved.catch(() => {});
+  }
+
+  writesDone(): Promise<void> {
+    return this.#host.traffic.writesDone();
+  }
+
+  /** See Spread.copying(). */
+  copying(operation: Operation): (() => Promise<void>) | undefined {
+    return (this.placer === undefined ? this.#outbox : this.#host.catalog).copying(operation);
+  }
+
+  atomically<T>(session: Session, name: string, work: AtomicWork<T>): MaybePromise<T> {
+    return this.#routes.retrying(session, name, () => {
+      const { bucket = {} } = this.#routes.find(session, name) ?? {};
+      const isHere = this.#host.links.own === META && isOnlyOn(bucket, META);
+      if (isHere) return session.atomically(() => atOnce(work(session)));
+      if (session.transaction === undefined) return transact(this.#host, session, work);
+      return this.#routes.orEnd(session, () => work(session));
+    });
+  }
+
+  transactionsOf(session: Session): Transactions {
+    return this.hasAway ? coordinatedTransaction(this.#host, session) : session;
+  }
+
+  creating<T>(session: Session, name: string, create: () => T): T {
+    if (!this.#placesNew(session, name)) return create();
+    const placement = { shards: [this.#host.loadBalancer.leastLoadedShard()] };
+    const result = create();
+    const bucket = currentBucket(this.#host, session, name);
+    if (bucket !== undefined && isMovable(bucket)) {
+      session.write((tx) => this.#host.parts.buckets.catalog.save(tx, { ...bucket, placement }));
+    }
+    return result;
+  }
+
+  divide(bucket: Bucket, key: BsonDocument): Promise<void> {
+    return must(this.placer).divide(bucket, key);
+  }
+
+  async build(bucket: Bucket, indexId: number): Promise<void> {
+    // Then the other shards have the definition.
+    await this.#host.shard.tipDurable();
+    const others = placementOf(bucket).shards.filter((shard) => shard !== META);
+    const builds = others.map((shard) => this.#service.call(shard, "build", indexId));
+    await Promise.all(builds.map((built) => built.then(readAnswer)));
+  }
+
+  async #buildHere(indexId: number): Promise<void> {
+    const { catalog, parts, links } = this.#host;
+    if (!catalog.isCurrent) throw shardDown(links.own);
+    await parts.builder.build(indexId);
+  }
+
+  /** A bucket that a transaction creates stays here: no other shard knows it before the commit. */
+  #placesNew(session: Session, name: string): boolean {
+    if (!this.isSpreading || session.isAtomic || session.transaction !== undefined) return false;
+    return currentBucket(this.#host, session, name) === undefined;
+  }
+
+  #isSpread(scope: WatchedScope): boolean {
+    return must(this.placer).buckets.some(({ placement, namespaceId, name }) => {
+      const namespace = placement && this.#host.namespaces.pathOf(namespaceId);
+      return namespace !== undefined && containsScope(scope, scopeOf(namespace, name));
+    });
+  }
+
+  async #measure(seconds: number): Promise<Unit[]> {
+    const placer = must(this.placer);
+    const counts = await Promise.all(
+      this.#host.routes.map.shards.map((shard) => this.#service.call(shard, "counts")),
+    );
+    return placer.buckets.flatMap((bucket) => {
+      const { shards, key } = placementOf(bucket);
+      return shards.map((shard) => ({
+        id: `bucket ${bucket.uuid.toString("hex")}${key === undefined ? "" : ` ${shard}`}`,
+        shard,
+        load: (counts[shard]?.get(bucket.id) ?? 0) / seconds,
+        mayMove: () => key === undefined && isMovable(bucket) && !placer.isMoving,
+        move: async (to: number) => placer.place(bucket, to),
+      }));
+    });
+  }
+}
