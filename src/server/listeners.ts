@@ -8,6 +8,7 @@ import type { HttpBackend } from "../protocols/http/route.ts";
 import type { RespListener } from "../protocols/resp/listen.ts";
 import { formatListenAddress, parseListenAddress } from "./config/listen-address.ts";
 import type { ListenAddress, ListenerName } from "./config/listen-address.ts";
+import { listenForMongo } from "./listen-mongo.ts";
 import type { ListenContext, Listener, StartListener } from "./server.ts";
 import type { LoneCommands } from "../protocols/resp/lone-commands.ts";
 import type { RespServerOptions } from "../protocols/resp/resp-server.ts";
@@ -146,32 +147,10 @@ async function loadCommands(context: ListenContext): Promise<LoneCommands> {
 }
 
 async function startMongo(address: ListenAddress, context: ListenContext): Promise<Listener> {
-  const [{ listenMongo }, { mongoCommands }] = await Promise.all([
-    import("../protocols/mongo/listen.ts"),
-    import("../protocols/mongo/commands.ts"),
-  ]);
-  const { engine, clock, log, config, clients, tls, openPort, leader, cluster } = context;
-  const { metrics } = context;
+  const { metrics, clients } = context;
   metrics.observeMongo(() => clients.countOf("mongo"));
-  const listener = await listenMongo({
-    ...address,
-    tls,
-    openPort,
-    leader,
-    cluster,
-    engine,
-    clock,
-    clients,
-    commands: mongoCommands,
-    publicAddress: config.mongoPublicAddress,
-    setName: config.mongoReplicaSet,
-    isolation: config.mongoIsolation,
-    hasFailPoints: config.hasMongoFailPoints,
-    memoryBytes: () => process.memoryUsage.rss(),
-    onAnswered: (durationMs) => metrics.mongoAnswered(durationMs),
-    onFault: (fault, command) => log.error({ err: fault, command }, "A command failed"),
-  });
-  return started(listener);
+  const onAnswered = (durationMs: number): void => metrics.mongoAnswered(durationMs);
+  return started(await listenForMongo(address, { ...context, onAnswered }));
 }
 
 async function startUdp(

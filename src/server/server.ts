@@ -28,6 +28,7 @@ import type { Clock } from "../ports/clock.ts";
 import { Clients } from "../protocols/clients.ts";
 import type { ServerControl } from "../protocols/http/server-control.ts";
 import type { LeaderRoute } from "../protocols/leader-route.ts";
+import type { RelayLink } from "../protocols/mongo/relay-link.ts";
 import type { OpenPort } from "../protocols/open-port.ts";
 import type { ListenerTls } from "../protocols/tls-port.ts";
 import { formatListenAddress, listenerNames } from "./config/listen-address.ts";
@@ -126,6 +127,7 @@ export interface ListenContext {
   /** With several shards. */
   readonly routing?: RespRouting | undefined;
   readonly oldReads?: OldReads | undefined;
+  readonly relayLink?: RelayLink | undefined;
   readonly shards?: ShardControl | undefined;
   readonly others?: JoinedShards["others"] | undefined;
   readonly backup: ServerBackups["create"];
@@ -169,6 +171,7 @@ export interface ServerParts {
 export interface JoinedShards {
   readonly routing: RespRouting;
   readonly oldReads?: OldReads | undefined;
+  readonly relayLink: RelayLink;
   readonly control: ShardControl;
   /** If all processes serve that port. */
   sharedPort(name: ListenerName): OpenPort | undefined;
@@ -326,6 +329,7 @@ export class Server {
         openPort: node?.openPort(name) ?? shards?.sharedPort(name) ?? (await probes?.handOver()),
         routing: shards?.routing,
         oldReads: shards?.oldReads ?? node?.oldReads?.(),
+        relayLink: shards?.sharedPort("mongo") && shards.relayLink,
         shards: shards?.control,
         others: shards?.others,
         leader: node?.leader?.(name),

@@ -13,7 +13,8 @@ export function admitCall(
 ): void {
   const { name, endsTransaction = false } = command;
   if (command.operations === "login" || endsTransaction || freeNames.has(name)) return;
-  const { account, slot } = call.client;
+  const { account, isGuest } = call.client;
+  const slot = isGuest ? undefined : call.client.slot;
   // bulkWrite is sent to "admin", and names its databases.
   const named = new Set(operations.map(({ namespace }) => namespace));
   const place = { account, namespaces: named.size === 0 ? [call.args.database] : [...named] };

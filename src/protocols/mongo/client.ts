@@ -68,6 +68,8 @@ export class MongoClient implements Client {
   cancelWait: ((why: WaitEnd) => void) | undefined;
   /** The listener of a node is closing: all further commands fail. */
   isRefused = false;
+  /** It is connected to another process: see relay.ts. */
+  isGuest = false;
   /** The last command has waited for documents. */
   hasWaited = false;
   /** In the answer to a hello that has waited, until that answer is sent. */
@@ -208,6 +210,7 @@ export class MongoClient implements Client {
   /** The connection is closed. */
   reset(): void {
     this.cancelWait?.("gone");
+    if (!this.isGuest) this.server.relayLink?.closed(this.id);
     this.#abandoning?.cancel();
     this.slot.leave();
     this.login = undefined;

@@ -18,6 +18,8 @@ import { admitCall } from "./admit-call.ts";
 import type { MongoClient } from "./client.ts";
 import type { Call, CommandLookup, MongoCommand } from "./command.ts";
 import type { Failure, RepeatableWrite } from "./fail-points.ts";
+import type { MongoServer } from "./mongo-server.ts";
+import { Relay, relayOf } from "./relay.ts";
 import { encodeAnswer, withField } from "./request/answer.ts";
 import type { Answer } from "./request/answer.ts";
 import { CommandArguments } from "./request/arguments.ts";
@@ -60,7 +62,12 @@ export function dispatch(
     const command = commandFor(client, { message, args, commands });
     place = placeOf(args);
     if (client.isRefused) throw refusal(args, place);
-    const done = begin({ client, args, commands }, command);
+    const asked = { client, args, commands };
+    const relayed = relayOf(client.server)?.pass(asked, command, message);
+    if (relayed !== undefined) {
+      return relayed.then((document) => ({ document, settled: undefined, instead: failed }), fail);
+    }
+    const done = begin(asked, command);
     const reply = afterwards(done, ({ document, session, isCut }) => {
       return { document, settled: session.settled(), instead: failed, isCut };
     });
@@ -68,6 +75,15 @@ export function dispatch(
   } catch (error) {
     return fail(error);
   }
+}
+
+/** Exchanges commands with the other processes that serve the same port, if there are any. */
+export function startRelay(server: MongoServer, commands: CommandLookup): void {
+  if (server.relayLink === undefined) return;
+  void new Relay(server, server.relayLink, async (client, message) => {
+    const { document, settled, instead } = await dispatch(client, message, commands);
+    return settled === undefined ? document : settled.then(() => document, instead);
+  });
 }
 
 function refusal({ name }: CommandArguments, { isInTransaction }: FailurePlace): CronosError {
@@ -180,7 +196,8 @@ function readSnapshot(call: Call, command: MongoCommand): MaybePromise<Done> {
   const isStream = changesFollowed(args.value("pipeline") ?? null) !== undefined;
   if (isStream || writesAny(operationsOf(call, command))) return perform(call, command);
   const at = args.document("readConcern")?.get("atClusterTime");
-  const { time: snapshotTime, transaction, begun } = client.server.snapshots.use(at);
+  const { snapshots, documents } = client.server;
+  const { time: snapshotTime, transaction, begun } = snapshots.use(at, documents);
   const read = (): MaybePromise<Done> => transaction.run(() => {
     return perform({ ...call, session: transaction.session, transaction, snapshotTime }, command);
   });
@@ -205,7 +222,7 @@ function runInTransaction(
   }
   const { server } = call.client;
   const isFirst = args.flag("startTransaction") === true;
-  const begun = isFirst ? transaction.begin(number) : undefined;
+  const begun = isFirst ? transaction.begin(number, server.documents) : undefined;
   const next = (): MaybePromise<Done> => transaction.run(() => {
     transaction.check(number);
     const { session } = transaction;
@@ -246,7 +263,8 @@ function writeOnce(call: Call, command: MongoCommand, place: WritePlace): MaybeP
         "write command.",
     );
   }
-  const mayBeDone = session.beginWrite(number);
+  // With a relay, another process may have had the first attempt.
+  const mayBeDone = session.beginWrite(number) || client.server.relayLink !== undefined;
   const { writing } = session;
   if (writing !== undefined) return writing.then(() => writeOnce(call, command, place));
   const once = { session: session.key, number, mayBeDone };

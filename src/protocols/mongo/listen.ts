@@ -4,6 +4,7 @@ import type { AcceptOptions, SocketListener } from "../accept-connections.ts";
 import { WriteTurn } from "../resp/output-queue.ts";
 import type { CommandLookup } from "./command.ts";
 import { MongoConnection } from "./connection.ts";
+import { startRelay } from "./dispatch.ts";
 import { MongoServer } from "./mongo-server.ts";
 import type { MongoServerOptions } from "./mongo-server.ts";
 
@@ -19,6 +20,7 @@ export interface MongoListener extends SocketListener {
 export async function listenMongo(options: MongoListenOptions): Promise<MongoListener> {
   const server = new MongoServer(options);
   const { clock, commands } = options;
+  startRelay(server, commands);
   const turn = new WriteTurn((run) => clock.soon(run));
   const listener = await acceptConnections(options, {
     server,

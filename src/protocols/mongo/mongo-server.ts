@@ -14,6 +14,7 @@ import type { LeaderRoute } from "../leader-route.ts";
 import { ClusterTime } from "./cluster-time.ts";
 import { Cursors } from "./cursors/cursors.ts";
 import { FailPoints } from "./fail-points.ts";
+import type { RelayLink } from "./relay-link.ts";
 import { ClientSessions } from "./sessions/client-sessions.ts";
 import type { MongoIsolation } from "./sessions/isolation.ts";
 import { Snapshots } from "./sessions/snapshots.ts";
@@ -56,6 +57,8 @@ export interface MongoServerOptions {
   readonly leader?: LeaderRoute | undefined;
   /** On a node of a cluster. */
   readonly cluster?: (() => ClusterView) | undefined;
+  /** If other processes serve the same port. */
+  readonly relayLink?: RelayLink | undefined;
   readonly random?: Random;
   readonly memoryBytes: () => number;
   readonly clientsMax?: number;
@@ -87,10 +90,12 @@ export class MongoServer {
   readonly startedAt: number;
   /** The listener ends: what waits is answered now. */
   isClosing = false;
+  readonly relayLink: RelayLink | undefined;
 
   constructor(options: MongoServerOptions) {
     const { engine, clock, random = new RealRandom(), hasFailPoints = false } = options;
     this.engine = engine;
+    this.relayLink = options.relayLink;
     this.clock = clock;
     this.random = random;
     this.memoryBytes = options.memoryBytes;
@@ -104,7 +109,7 @@ export class MongoServer {
     this.cluster = options.cluster;
     this.clientsMax = options.clientsMax ?? CLIENTS_MAX;
     this.time = new ClusterTime(clock, engine.documents);
-    this.cursors = new Cursors(clock, random);
+    this.cursors = new Cursors(clock, random, options.relayLink?.links.own);
     this.sessions = new ClientSessions(clock, () => engine.openSession());
     this.snapshots = new Snapshots(this.time, () => engine.openSession());
     this.failPoints = hasFailPoints ? new FailPoints(clock) : undefined;

@@ -28,7 +28,7 @@ export class ClientPorts {
   /** Those whose turn a process has. It is offered the first one. */
   readonly #assigned = new Map<Taker, Client[]>();
   /** Each port has its own, so that the connections of one program are spread evenly. */
-  readonly #turns = { grpc: 0, http: 0, resp: 0 };
+  readonly #turns = { grpc: 0, http: 0, resp: 0, mongo: 0 };
   #isClosed = false;
 
   /** `takers`: the processes that serve clients now. */

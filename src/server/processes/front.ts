@@ -1,11 +1,14 @@
 /**
  * The *front* of a process other than that of the meta shard: its listeners for gRPC and HTTP. They
- * take events, acknowledgements and points, and pass other requests on to the meta shard.
+ * take events, acknowledgements and points, and pass other requests on to the meta shard. For
+ * MongoDB's port, see protocols/mongo/relay.ts.
  */
+import { must } from "../../base/assert.ts";
 import { CronosError } from "../../base/errors.ts";
 import type { Engine } from "../../engine/engine.ts";
 import { formatListenAddress } from "../config/listen-address.ts";
 import type { ListenAddress } from "../config/listen-address.ts";
+import { listenForMongo } from "../listen-mongo.ts";
 import { logFaults } from "../listeners.ts";
 import type { ListenContext } from "../server.ts";
 import { webSettings } from "../web-settings.ts";
@@ -15,7 +18,7 @@ import type { SharedPorts } from "./shared-ports.ts";
 export interface FrontParts
   extends
     Pick<ListenContext, "clock" | "log" | "clients" | "config" | "configNow" | "tls">,
-    Pick<ServedShard, "shards" | "reports"> {
+    Pick<ServedShard, "shards" | "reports" | "relayLink"> {
   readonly engine: Engine;
   readonly ports: SharedPorts;
 }
@@ -30,11 +33,14 @@ export async function startFront(parts: FrontParts): Promise<() => Promise<unkno
   const { config, reports } = parts;
   const grpc = config.grpc && (await startGrpc(config.grpc, parts));
   const http = config.http && (await startHttp(config.http, parts));
+  const openPort = parts.ports.opener("mongo");
+  const mongo = openPort && (await listenForMongo(must(config.mongo), { ...parts, openPort }));
   reports.connections = () => ({
+    mongo: parts.clients.countOf("mongo"),
     grpc: (grpc?.connections() ?? 0) - parts.ports.continued("grpc"),
     http: (http?.connections() ?? 0) - parts.ports.continued("http"),
   });
-  return () => Promise.all([grpc?.close(), http?.close()]);
+  return () => Promise.all([grpc?.close(), http?.close(), mongo?.close()]);
 }
 
 async function startGrpc(address: ListenAddress, parts: FrontParts): Promise<FrontListener> {

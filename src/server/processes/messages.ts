@@ -1,5 +1,6 @@
 /** What the supervisor and the processes of the shards tell each other. */
 import type { ListenAddress } from "../config/listen-address.ts";
+import type { ServerConfig } from "../config/server-config.ts";
 import type { ReadyLine } from "../server.ts";
 import type { SettingValues } from "../config/declaration.ts";
 import type { CheckedTls } from "../config/read-tls.ts";
@@ -8,11 +9,16 @@ import type { CheckedTls } from "../config/read-tls.ts";
 export const shardVariable = "CRONOSDB_SHARD";
 
 /** The supervisor has these ports, and hands their connections to all processes. */
-export const sharedPortNames = ["grpc", "http", "resp"] as const;
+export const sharedPortNames = ["grpc", "http", "resp", "mongo"] as const;
 export type SharedPortName = (typeof sharedPortNames)[number];
 
 export function isShared(name: string): name is SharedPortName {
   return sharedPortNames.some((each) => each === name);
+}
+
+/** In a cluster, drivers connect to the leader of shard 0. Fail points are in one process. */
+export function sharesMongo(config: ServerConfig): boolean {
+  return config.spreadsBuckets && config.cluster === undefined && !config.hasMongoFailPoints;
 }
 
 export interface ShardPlace {

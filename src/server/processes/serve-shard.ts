@@ -1,4 +1,5 @@
 /** Links an open database to the other shards, and gives it its port for Redis Cluster. */
+import { RelayLink } from "../../protocols/mongo/relay-link.ts";
 import { Shards } from "../../sharding/shards.ts";
 import type { ShardEngine, ShardsOptions } from "../../sharding/shards.ts";
 import type { OldReads } from "../../protocols/resp/command.ts";
@@ -26,6 +27,7 @@ export interface ServedShard {
   /** On a node of a cluster. */
   readonly oldReads?: OldReads | undefined;
   readonly reports: FrontReports;
+  readonly relayLink: RelayLink;
   readonly port: number | undefined;
   /** Why not all shards take writes, if so. */
   notReady(): string | undefined;
@@ -39,6 +41,7 @@ export async function serveShard(engine: ShardEngine, serving: ShardServing): Pr
   const resp = { ...serving.resp, table: commandTable };
   const routing = new Routing(shards, resp);
   const reports = new FrontReports(shards.links, resp.clock);
+  const relayLink = new RelayLink(shards.links);
   await shards.start();
   const listener =
     address &&
@@ -50,6 +53,7 @@ export async function serveShard(engine: ShardEngine, serving: ShardServing): Pr
     shards,
     routing,
     reports,
+    relayLink,
     port: listener?.port,
     notReady: () => shards.health.problem,
     drain: async () => {

@@ -50,9 +50,10 @@ interface ShardParts extends ServerParts {
 }
 
 /** The values with the addresses of the process before. */
-export function pinned(values: SettingValues, { before }: ShardPlace): SettingValues {
+export function pinned(values: SettingValues, { before, ports }: ShardPlace): SettingValues {
   const addresses = listenerNames.flatMap((name) => {
-    const address = isShared(name) ? undefined : parseListenAddress(before?.line?.[name] ?? "");
+    const isOwn = name === "mongo" ? ports.mongo === undefined : !isShared(name);
+    const address = isOwn ? parseListenAddress(before?.line?.[name] ?? "") : undefined;
     return address === undefined ? [] : [[`${name}-addr`, address] as const];
   });
   return { ...values, ...Object.fromEntries(addresses) };
@@ -189,6 +190,7 @@ export class ShardProcess {
     const served = await this.#serve(engine, { ...commandParts(context), tls, clients }, node);
     const { shards, reports } = served;
     reports.sendTo(context);
+    shards.documents.isSpreading = context.config.spreadsBuckets;
     context.metrics.observeShards(() => shards.report());
     shards.loadBalancer.mode = () => context.configNow().balancer;
     shards.topics.onMoved = (moved) => context.log.info(moved, "Topic has moved");

@@ -31,7 +31,7 @@ export class SharedPorts {
   readonly #place: Pick<ShardPlace, "linksDir" | "ports">;
   readonly #clock: Clock;
   readonly #acceptors = new Map<SharedPortName, Acceptor>();
-  readonly #continued = { grpc: 0, http: 0, resp: 0 };
+  readonly #continued = { grpc: 0, http: 0, resp: 0, mongo: 0 };
 
   constructor(place: Pick<ShardPlace, "linksDir" | "ports">, clock: Clock) {
     [this.#place, this.#clock] = [place, clock];
@@ -39,7 +39,7 @@ export class SharedPorts {
 
   /** Undefined: the listener is to have a port of its own. */
   readonly opener = (name: string): OpenPort | undefined => {
-    if (!isShared(name)) return undefined;
+    if (!isShared(name) || (name === "mongo" && !this.#place.ports.mongo)) return undefined;
     return async (address, acceptor) => {
       this.#acceptors.set(name, acceptor);
       const close = async (): Promise<void> => {

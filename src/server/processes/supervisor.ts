@@ -32,6 +32,7 @@ import type { Certificate } from "../certificate.ts";
 import type { SettingValues } from "../config/declaration.ts";
 import { serverConfig } from "../config/server-config.ts";
 import { ClientPorts } from "./client-ports.ts";
+import { sharesMongo } from "./messages.ts";
 import { SLOW_PINGS, watchChildren } from "./watch-children.ts";
 
 /** Between starts of a process that fail; doubled each time. */
@@ -73,7 +74,9 @@ export class Supervisor {
   async start(): Promise<ReadyLine> {
     try {
       const found = await this.#findShards();
-      await this.#ports.listen(this.#config, this.#parts.probes);
+      const { mongo: _, ...withoutMongo } = this.#config;
+      const shared = sharesMongo(this.#config) ? this.#config : withoutMongo;
+      await this.#ports.listen(shared, this.#parts.probes);
       this.#following = new Promise((resolve) => (this.#isStarted = resolve));
       const meta = this.#fork(META);
       const { held, stored, isEmpty } = await meta.says("planned");

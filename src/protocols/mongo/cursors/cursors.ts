@@ -33,9 +33,12 @@ export interface OpenCursor extends CursorOptions {
 
 export class Cursors {
   readonly #random: Random;
+  /** Of its ids: see processOfCursor(). */
+  readonly #lowByte: number;
   readonly #cursors: CursorRegistry<bigint, OpenCursor>;
 
-  constructor(clock: Clock, random: Random) {
+  constructor(clock: Clock, random: Random, process = 0) {
+    this.#lowByte = 2 * process + 1;
     this.#random = random;
     this.#cursors = new CursorRegistry(clock, {
       countMax: CURSORS_MAX,
@@ -99,6 +102,11 @@ export class Cursors {
   /** Random, and never 0, which stands for a cursor that has ended. */
   #newId(): bigint {
     const bytes = Buffer.from(this.#random.bytes(8));
-    return (bytes.readBigUInt64LE() & 0x7fffffffffffffffn) | 1n;
+    bytes[0] = this.#lowByte;
+    return bytes.readBigUInt64LE() & 0x7fffffffffffffffn;
   }
+}
+
+export function processOfCursor(id: bigint): number {
+  return Number(id & 0xffn) >> 1;
 }

@@ -1,0 +1,42 @@
+/**
+ * Carries commands of MongoDB's protocol between processes: see relay.ts. It exists before the
+ * listener does, because a service must be offered before there are links.
+ */
+import type { Handlers, Links, Service } from "../../cluster/links.ts";
+import type { Message } from "./wire/message.ts";
+
+export interface RelayedCommand {
+  readonly client: number;
+  readonly user: string;
+  readonly ends: Readonly<Record<"remoteAddress" | "localAddress" | "reachedAt", string>>;
+  readonly message: Message;
+}
+
+export interface RelayCalls {
+  /** The answer, when it is durable. */
+  run(command: RelayedCommand): Buffer;
+  /** Ends a wait for documents. */
+  cancel(client: number): void;
+  close(client: number): void;
+}
+
+export class RelayLink {
+  readonly links: Links;
+  readonly service: Service<RelayCalls>;
+  /** Commands wait until the listener has called this. */
+  serve: (handlers: Handlers<RelayCalls>) => void = () => {};
+
+  constructor(links: Links) {
+    const served = new Promise<Handlers<RelayCalls>>((resolve) => (this.serve = resolve));
+    this.links = links;
+    this.service = links.offer<RelayCalls>("mongo", {
+      run: async (from, command) => (await served).run(from, command),
+      cancel: async (from, client) => (await served).cancel(from, client),
+      close: async (from, client) => (await served).close(from, client),
+    });
+  }
+
+  closed(client: number): void {
+    for (const other of this.links.others) this.service.tell(other, "close", client);
+  }
+}

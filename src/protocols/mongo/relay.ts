@@ -1,0 +1,128 @@
+/**
+ * When all processes serve MongoDB's port. A driver uses a cursor or a transaction over any of its
+ * connections, so a command runs in the process that has its state:
+ *
+ *   handshakes, logins; reads and writes of a collection that has a placement   here
+ *   getMore, killCursors, killOp                          in the process that the id names
+ *   transactions, change streams, definitions, the rest   in the process of the meta shard
+ */
+import { must } from "../../base/assert.ts";
+import { CronosError } from "../../base/errors.ts";
+import { getOrCreate, memoize } from "../../base/maps.ts";
+import { isDocument } from "../../bson/types.ts";
+import { byProcess } from "../../cluster/links.ts";
+import { META, SHARDS_MAX } from "../../cluster/slot-map.ts";
+import type { Session } from "../../engine/sessions/session.ts";
+import { sessionIn } from "../../sharding/documents/documents-host.ts";
+import { MongoClient } from "./client.ts";
+import type { Call, MongoCommand } from "./command.ts";
+import { processOfCursor } from "./cursors/cursors.ts";
+import type { MongoServer } from "./mongo-server.ts";
+import type { RelayedCommand, RelayLink } from "./relay-link.ts";
+import type { CommandArguments } from "./request/arguments.ts";
+import { checkDatabaseName } from "./request/names.ts";
+import type { Message } from "./wire/message.ts";
+
+const onDocuments: ReadonlySet<string> = new Set(
+  "insert find update delete findAndModify count distinct aggregate".split(" "),
+);
+const DATABASES_MAX = 1_000;
+const serverStage = /^\$(?:changeStream|\w+Stats|currentOp|list\w+)$/;
+
+type Dispatch = (client: MongoClient, message: Message) => Promise<Buffer>;
+type Asked = Pick<Call, "client" | "args">;
+
+const relays = new WeakMap<MongoServer, Relay>();
+
+/** Undefined: no other process serves the port. */
+export function relayOf(server: MongoServer): Relay | undefined {
+  return server.relayLink && relays.get(server);
+}
+
+export class Relay {
+  readonly #link: RelayLink;
+  /** The clients of other processes, by process and id. */
+  readonly #guests = byProcess(() => new Map<number, MongoClient>());
+  readonly #sessionIn: (database: string) => Session;
+
+  constructor(server: MongoServer, link: RelayLink, dispatch: Dispatch) {
+    this.#link = link;
+    relays.set(server, this);
+    this.#sessionIn = memoize(DATABASES_MAX, (database) => {
+      checkDatabaseName(database);
+      return sessionIn(server.engine, database);
+    });
+    link.serve({
+      run: (from, command) => dispatch(this.#guestFor(server, from, command), command.message),
+      cancel: (from, client) => this.#guests[from]?.get(client)?.cancelWait?.("timeout"),
+      close: (from, client) => this.#forget(from, client),
+    });
+    link.links.onDown((other) => {
+      for (const client of this.#guests[other]?.keys() ?? []) this.#forget(other, client);
+    });
+  }
+
+  pass(asked: Asked, command: MongoCommand, message: Message): Promise<Buffer> | undefined {
+    if (asked.client.isGuest || command.operations === "login") return undefined;
+    const process = this.#processOf(asked, command);
+    return process === this.#link.links.own ? undefined : this.#send(process, asked, message);
+  }
+
+  #processOf({ client, args }: Asked, { name }: MongoCommand): number {
+    const { links } = this.#link;
+    if (args.has("autocommit")) return META;
+    const named = namedProcess(name, args);
+    // This process reports that the cursor of one that has ended is gone.
+    if (named !== undefined) return links.to(named) === undefined ? links.own : named;
+    if (links.own === META || !onDocuments.has(name) || needsMeta(args)) return META;
+    const [bucket, session] = [args.value(args.name), this.#sessionIn(args.database)];
+    const found = typeof bucket === "string" && client.server.documents.findBucket(session, bucket);
+    return found ? links.own : META;
+  }
+
+  async #send(process: number, { client, args }: Asked, message: Message): Promise<Buffer> {
+    const [{ links, service }, { id, account, slot, server }] = [this.#link, client];
+    const { remoteAddress, localAddress, reachedAt } = client.connection;
+    const { limits } = server.engine;
+    // The other process counts the request, and this one the connection.
+    if (limits?.isOn) limits.admit({ account, namespaces: [args.database], amounts: {}, slot });
+    const { resets } = client.session;
+    await client.session.settled();
+    await links.whenUp(process);
+    if (client.session.resets !== resets) throw new CronosError("CLOSED", "Connection is closed");
+    const ends = { remoteAddress, localAddress, reachedAt };
+    client.hasWaited = args.name === "getMore";
+    if (client.hasWaited) client.cancelWait = () => service.tell(process, "cancel", id);
+    const answer = service.call(process, "run", { client: id, user: account.name, ends, message });
+    return answer.finally(() => (client.cancelWait = undefined));
+  }
+
+  #guestFor(server: MongoServer, from: number, command: RelayedCommand): MongoClient {
+    const guest = getOrCreate(must(this.#guests[from]), command.client, () => {
+      const unused = { isWaiting: true, destroy: () => {}, closeSoon: () => {} };
+      return new MongoClient(server, { ...command.ends, ...unused });
+    });
+    const account = server.engine.users.find(command.user);
+    [guest.isGuest, guest.isLoggedIn] = [true, account !== undefined];
+    if (account !== undefined) guest.account = account;
+    return guest;
+  }
+
+  #forget(from: number, client: number): void {
+    this.#guests[from]?.get(client)?.reset();
+    this.#guests[from]?.delete(client);
+  }
+}
+
+function namedProcess(name: string, args: CommandArguments): number | undefined {
+  if (name === "killOp") return (args.number("op") ?? META) % SHARDS_MAX;
+  if (name !== "getMore" && name !== "killCursors") return undefined;
+  const id = name === "getMore" ? args.value("getMore") : args.array("cursors")?.[0];
+  return typeof id === "bigint" ? processOfCursor(id) : undefined;
+}
+
+function needsMeta(args: CommandArguments): boolean {
+  if (args.document("readConcern")?.get("level") === "snapshot") return true;
+  const [first] = args.name === "aggregate" ? (args.array("pipeline") ?? []) : [];
+  return isDocument(first) && [...first.keys()].some((stage) => serverStage.test(stage));
+}

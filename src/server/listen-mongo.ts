@@ -1,0 +1,28 @@
+/** MongoDB's listener with the settings of a server, for any of its processes. */
+import type { MongoListener, MongoListenOptions } from "../protocols/mongo/listen.ts";
+import type { ListenAddress } from "./config/listen-address.ts";
+import type { ListenContext } from "./server.ts";
+
+type Context = Pick<ListenContext, "engine" | "clock" | "log" | "config" | "clients" | "tls"> &
+  Pick<MongoListenOptions, "openPort" | "leader" | "cluster" | "relayLink" | "onAnswered">;
+
+export async function listenForMongo(
+  address: ListenAddress,
+  { log, config, ...context }: Context,
+): Promise<MongoListener> {
+  const [{ listenMongo }, { mongoCommands }] = await Promise.all([
+    import("../protocols/mongo/listen.ts"),
+    import("../protocols/mongo/commands.ts"),
+  ]);
+  return listenMongo({
+    ...context,
+    ...address,
+    commands: mongoCommands,
+    publicAddress: config.mongoPublicAddress,
+    setName: config.mongoReplicaSet,
+    isolation: config.mongoIsolation,
+    hasFailPoints: config.hasMongoFailPoints,
+    memoryBytes: () => process.memoryUsage.rss(),
+    onFault: (fault, command) => log.error({ err: fault, command }, "A command failed"),
+  });
+}
