@@ -10,6 +10,7 @@ import type { Engine } from "../../src/engine/engine.ts";
 import { openDirectory } from "../../src/engine/open/open.ts";
 import type { SendPoints } from "../../src/engine/series/standing/subscription-sender.ts";
 import type { EngineSettings } from "../../src/engine/common/settings.ts";
+import type { RelayLink } from "../../src/protocols/mongo/relay-link.ts";
 import type { BalancerMode } from "../../src/sharding/placement/load-balancer.ts";
 import type { Shards } from "../../src/sharding/shards.ts";
 import { countAllKeys } from "../../src/models/keys/keys.ts";
@@ -62,6 +63,7 @@ export interface Life {
   engine?: Engine;
   shards?: Shards;
   routing?: Routing;
+  relayLink?: RelayLink;
 }
 
 export class SimulatedShards {
@@ -173,10 +175,10 @@ export class SimulatedShards {
     const links = { own, network: life.host, addressOf: String, onFault };
     const address = { host: "127.0.0.1", port: SHARED_PORT + 1 + own };
     limits.start();
-    const { routing, shards } = await serveShard(engine, { links, resp, address });
+    const { routing, shards, relayLink } = await serveShard(engine, { links, resp, address });
     shards.loadBalancer.mode = () => this.#plan.balancer ?? "on";
     await listenResp({ ...resp, ...address, port: SHARED_PORT, routing, table: commandTable });
-    Object.assign(life, { engine, shards, routing });
+    Object.assign(life, { engine, shards, routing, relayLink });
   }
 
   kill(shard: number, death: Death = "kill"): void {

@@ -98,6 +98,7 @@ export const tierByPath: ByPath<Tier> = {
     "src/engine/documents/index-entries.fuzz.test.ts",
     "src/engine/documents/plans.fuzz.test.ts",
     "src/engine/monitor/monitor.fuzz.test.ts",
+    "src/sharding/documents/",
     "src/sharding/topics/",
     "src/engine/series/points/point-views.test.ts",
     "src/sharding/points/",

@@ -2,40 +2,45 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { allOf, documentOf, encoded } from "../../../test/support/documents-fixture.ts";
-import { SimulatedShards } from "../../../test/support/simulated-shards.ts";
+import { BucketShards } from "../../../test/support/spread-buckets.ts";
+import type { SimulatedShards } from "../../../test/support/simulated-shards.ts";
 import { must } from "../../base/assert.ts";
 import { isCronosError } from "../../base/errors.ts";
 import { seeds } from "../../../test/support/torture.ts";
 
 type Fields = Record<string, unknown>;
-const bucket = "accounts";
+/** That of shard 2. */
+const bucket = "accounts2";
 
 /** The shard's own bucket, without any routing. */
 function on(all: SimulatedShards, shard: number, session = all.engine(shard).openSession()) {
   const { documents } = all.engine(shard);
+  const [{ calls }, own] = [documents.shardParts, { bucket: `accounts${shard}` }];
   const settled = async <T>(result: T) => (await result, await session.settled(), result);
   return {
     documents,
     session,
     insert: (...rows: Fields[]) => {
-      return settled(documents.insert(session, { bucket, documents: rows.map(encoded) }));
+      return settled(calls.insert(session, { ...own, documents: rows.map(encoded) }));
     },
     add: (_id: number, n: number) => {
       const [filter, update] = [documentOf({ _id }), documentOf({ $inc: { n } })];
-      return settled(documents.update(session, { bucket, filter, update, isMulti: false }));
+      return settled(calls.update(session, { ...own, filter, update, isMulti: false }));
     },
     find: async (fields: Fields = {}) => {
-      return allOf(await documents.find(session, { bucket, filter: documentOf(fields) }));
+      return allOf(await calls.find(session, { ...own, filter: documentOf(fields) }));
     },
   };
 }
 
 async function start(t: TestContext, plan: { seed?: number; delayMsMax?: number } = {}) {
-  const all = await SimulatedShards.start(t, { count: 3, ...plan });
+  const db = await BucketShards.start(t, plan);
+  const { all } = db;
   for (const shard of [1, 2]) {
-    const { documents, session, insert } = on(all, shard);
-    const index = { key: documentOf({ name: 1 }), isUnique: true };
-    await all.until(Promise.resolve(documents.createIndexes(session, bucket, [index])));
+    const { insert } = on(all, shard);
+    const indexes = [{ key: { name: 1 }, name: "name", unique: true }];
+    await db.run({ createIndexes: `accounts${shard}`, indexes });
+    await db.move(`accounts${shard}`, shard);
     await all.until(insert(...[1, 2, 3].map((_id) => ({ _id, name: `n${_id}`, n: 0 }))));
   }
   return all;
@@ -67,7 +72,7 @@ async function inDoubt(all: SimulatedShards) {
 for (const isRestarted of [false, true]) {
   test(`a prepared transaction holds only its documents; restart: ${isRestarted}`, async (t) => {
     const all = await start(t);
-    const feed = on(all, 2).documents.watch(on(all, 2).session, { bucket });
+    const feed = on(all, 0).documents.watch(on(all, 0).session, { bucket });
     const after = feed.token;
     feed.close();
     await all.settle();
@@ -83,8 +88,9 @@ for (const isRestarted of [false, true]) {
     assert.match(String((await duplicate).failed[0]?.error), /duplicate key/);
     const { documents, session, find } = on(all, 2);
     assert.deepEqual(await find({ name: "n1" }), [{ _id: 1, name: "n1", n: 6 }]);
-    assert.equal(documents.stats(session, bucket).documents, 5);
-    const changes = await all.until(documents.watch(session, { bucket, after }).next(100, 0));
+    assert.equal((await documents.stats(session, bucket)).documents, 5);
+    const resumed = on(all, 0).documents.watch(on(all, 0).session, { bucket, after });
+    const changes = await all.until(resumed.next(100, 0));
     assert.deepEqual(changes.map(({ id }) => id), [3, 5, 1, 4, 1, 2]);
   });
 }
@@ -97,7 +103,7 @@ test("an aborted transaction leaves no documents, counts or locks", async (t) =>
   const { documents, session, insert, find } = on(all, 2);
   assert.equal((await all.until(insert({ _id: 6, name: "new" }))).inserted, 1);
   assert.deepEqual(await find({ n: 5 }), []);
-  assert.equal(documents.stats(session, bucket).documents, 4);
+  assert.equal((await documents.stats(session, bucket)).documents, 4);
 });
 
 test("a feed that starts in the past has the unwatched writes of a prepared one", async (t) => {

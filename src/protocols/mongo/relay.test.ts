@@ -1,0 +1,32 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { batchOf, BucketShards, cursorIdOf } from "../../../test/support/spread-buckets.ts";
+import { numbered, retryable } from "../../../test/support/spread-buckets.ts";
+
+test("a cursor can be read and killed through any process", async (t) => {
+  const db = await BucketShards.divided(t, 9);
+  const id = cursorIdOf(await db.run({ find: "b", batchSize: 1 }, 1));
+  const more = { getMore: id, collection: "b", batchSize: 1 };
+  for (const at of [0, 1, 2]) {
+    assert.deepEqual(batchOf(await db.run(more, at)), numbered(1, at + 1));
+  }
+  assert.deepEqual((await db.run({ killCursors: "b", cursors: [id] }, 2))["cursorsKilled"], [id]);
+  assert.equal((await db.ask(more))["codeName"], "CursorNotFound");
+});
+
+test("the commands of a transaction can arrive at any process", async (t) => {
+  const db = await BucketShards.divided(t, 0);
+  const inside = { ...retryable(1, 1), autocommit: false };
+  await db.run({ insert: "b", documents: numbered(9), ...inside, startTransaction: true }, 1);
+  assert.deepEqual([await db.find("b", inside, 2), await db.find("b")], [numbered(9), []]);
+  await db.run({ commitTransaction: 1, ...inside, $db: "admin" }, 2);
+  assert.deepEqual(await db.find("b", {}, 1), numbered(9));
+});
+
+test("a relayed command has the permissions of its user", async (t) => {
+  const db = await BucketShards.divided(t, 1);
+  await db.all.until(db.all.connect(0).call("ACL SETUSER default -@write"));
+  for (const command of [{ drop: "b" }, { shardCollection: "global.b", key: { k: 1 } }]) {
+    assert.match(String((await db.ask(command, 1))["errmsg"]), /^not authorized/);
+  }
+});

@@ -1,0 +1,16 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { BucketShards, numbered } from "../../../test/support/spread-buckets.ts";
+
+test("buckets leave a drained shard, and a divided one spreads to a new shard", async (t) => {
+  const db = await BucketShards.divided(t, 90);
+  await db.run({ insert: "whole", documents: numbered(10) });
+  await db.move("whole", 2);
+  await db.all.spreadOver(1);
+  assert.deepEqual(db.stored(), [100, 0, 0]);
+  await assert.rejects(db.move("whole", 2), /Shard must be one of 0: got 2/);
+  await db.all.spreadOver(3);
+  await db.all.time.advance(1_000);
+  assert.ok(db.stored().every((count) => count > 15), String(db.stored()));
+  assert.deepEqual(await db.find("b", {}, 2), numbered(90));
+});

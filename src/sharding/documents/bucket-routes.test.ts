@@ -1,0 +1,46 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { BucketShards, numbered } from "../../../test/support/spread-buckets.ts";
+
+const add = 'BUCKET.UPDATE b {} {"$inc":{"n":1}} ALL';
+
+test("MULTI, scripts and BEGIN are atomic over keys and a divided bucket", async (t) => {
+  const db = await BucketShards.divided(t, 12);
+  const key = db.all.keyOn(2);
+  const call = `redis.call('${add.split(" ").join("','")}')`;
+  const script = ["EVAL", `${call} return redis.call('INCR', KEYS[1])`, "1", key];
+  const undone = ["BEGIN", add, `INCR ${key}`, "ROLLBACK"];
+  const work = [0, 1, 2].flatMap((process) => [
+    db.all.connect(process).pipeline("MULTI", add, `INCR ${key}`, "EXEC", script, ...undone),
+    db.all.connect(process).pipeline("MULTI", add, "EXEC", add),
+  ]);
+  assert.doesNotMatch(String(await db.all.until(Promise.all(work))), /-[A-Z]/);
+  assert.equal(await db.all.until(db.all.connect(0).call(`GET ${key}`)), "6");
+  assert.equal((await db.find("b", { filter: { n: 12 } })).length, 12);
+});
+
+test("a transaction conflicts with a move of its bucket", async (t) => {
+  const db = await BucketShards.divided(t, 12);
+  const client = db.all.connect(1);
+  await db.all.until(client.pipeline("BEGIN", add));
+  await db.move("b", 2);
+  assert.match(String(await db.all.until(client.call("COMMIT"))), /^-NOT_COMMITTED/);
+  assert.deepEqual(await db.find("b"), numbered(12));
+});
+
+test("the library's transactions and bindings write on other shards", async (t) => {
+  const db = await BucketShards.divided(t, 0);
+  const engine = db.all.engine(0);
+  engine.documentBindings.put(engine.openSession(), { name: "in", topic: "t", bucket: "b" });
+  const done = engine.transactAsync(async (tx) => {
+    await tx.bucket("b").insertMany(numbered(6));
+    await assert.rejects(tx.bucket("b").insertMany(numbered(20, 5)), { code: "ALREADY_EXISTS" });
+  });
+  await db.all.until(done);
+  for (const each of numbered(6, 6)) {
+    const [payload, at] = [JSON.stringify(each), db.all.time.now()];
+    await db.all.until(engine.events.publish({ topic: "t", id: `e${each["_id"]}`, at, payload }));
+  }
+  await db.all.time.advance(1_000);
+  assert.deepEqual(await db.find("b"), numbered(12));
+});

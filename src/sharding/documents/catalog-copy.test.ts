@@ -1,0 +1,33 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { BucketShards, numbered } from "../../../test/support/spread-buckets.ts";
+
+test("a definition applies on all shards when it is acknowledged", async (t) => {
+  const db = await BucketShards.divided(t, 30);
+  await db.run({ collMod: "b", validator: { k: { $lt: 0 } } });
+  const refused = await db.ask({ insert: "b", documents: numbered(9, 30), ordered: false }, 1);
+  assert.equal(refused["n"], 0);
+  await db.run({ renameCollection: "global.b", to: "other.c", $db: "admin" });
+  assert.deepEqual(await db.find("c", { $db: "other" }, 2), numbered(30));
+  const client = db.all.connect(1);
+  await db.all.until(client.pipeline("NAMESPACE REMOVE other", "NAMESPACE PURGE other"));
+  assert.deepEqual(db.stored(), [0, 0, 0]);
+});
+
+test("a shard that was down drops its part of a bucket that is gone", async (t) => {
+  const db = await BucketShards.divided(t, 30);
+  db.all.kill(2);
+  await db.run({ drop: "b" });
+  await db.all.restart(2);
+  assert.deepEqual(db.stored(), [0, 0, 0]);
+});
+
+test("a TTL index deletes on all shards", async (t) => {
+  const db = await BucketShards.divided(t, 30);
+  const updates = [{ q: {}, u: { $currentDate: { at: true } }, multi: true }];
+  await db.run({ update: "b", updates });
+  const indexes = [{ key: { at: 1 }, name: "at", expireAfterSeconds: 2 }];
+  await db.run({ createIndexes: "b", indexes });
+  await db.all.time.advance(5_000);
+  assert.deepEqual(db.stored(), [0, 0, 0]);
+});

@@ -1,0 +1,31 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { batchOf, BucketShards, numbered } from "../../../test/support/spread-buckets.ts";
+import type { Plain } from "../../../test/support/spread-buckets.ts";
+import { changeKey } from "../../models/documents/rows.ts";
+
+test("a change stream has one order and one token over moves and restarts", async (t) => {
+  const db = await BucketShards.start(t);
+  const open = (options: Plain) => {
+    return db.run({ aggregate: "b", pipeline: [{ $changeStream: options }], cursor: {} }, 1);
+  };
+  const resumeAfter = ((await open({}))["cursor"] as Plain)["postBatchResumeToken"];
+  for (const [round, to] of [1, "_id", 2, "k"].entries()) {
+    for (const each of numbered(5, 5 * round)) await db.run({ insert: "b", documents: [each] }, 2);
+    await db.move("b", to);
+    await db.all.restart(round % 3);
+  }
+  await db.run({ drop: "b" });
+  const events = batchOf(await open({ resumeAfter }));
+  const shown = events.map((each) => each["fullDocument"] ?? each["operationType"]);
+  assert.deepEqual(shown, [...numbered(20), "drop"]);
+  assert.deepEqual(db.stored(changeKey(0)).slice(1), [0, 0]);
+});
+
+test("a stream cannot start before its spread bucket was first watched", async (t) => {
+  const db = await BucketShards.divided(t, 0);
+  const { operationTime } = await db.run({ insert: "b", documents: numbered(9) });
+  const pipeline = [{ $changeStream: { startAtOperationTime: operationTime } }];
+  const { codeName } = await db.ask({ aggregate: "b", pipeline, cursor: {} });
+  assert.equal(codeName, "ChangeStreamHistoryLost");
+});

@@ -1,0 +1,35 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { BucketShards, numbered, retryable } from "../../../test/support/spread-buckets.ts";
+import type { Plain } from "../../../test/support/spread-buckets.ts";
+
+test("an ordered insert stores nothing behind a duplicate", async (t) => {
+  const db = await BucketShards.divided(t, 1);
+  const documents = [...numbered(10, 1), { _id: 0 }, ...numbered(10, 11)];
+  const { n, writeErrors } = await db.ask({ insert: "b", documents }, 1);
+  const [{ index, keyValue }] = writeErrors as [Plain];
+  assert.deepEqual([n, index, keyValue], [10, 10, { _id: 0 }]);
+  assert.deepEqual(await db.find("b"), numbered(11));
+});
+
+test("a retried insert is done once, whatever layout its bucket has by then", async (t) => {
+  const db = await BucketShards.start(t);
+  for (const [round, to] of ["_id", "k", 1, "_id"].entries()) {
+    const [documents, ordered] = [numbered(20, 20 * round), round % 2 === 0];
+    const command = { insert: "b", documents, ordered, ...retryable(1, round) };
+    await db.run(command, 1);
+    await db.move("b", to);
+    assert.equal((await db.run(command, 2))["n"], 20);
+  }
+  assert.deepEqual(await db.find("b"), numbered(80));
+});
+
+test("documents without an _id are found by the one that they get", async (t) => {
+  const db = await BucketShards.divided(t, 0);
+  const bucket = db.all.engine(0).bucket("b");
+  await db.run({ insert: "b", documents: Array.from({ length: 9 }, () => ({})) });
+  assert.equal(await db.all.until(bucket.count()), 9);
+  for (const filter of await db.find("b")) {
+    assert.deepEqual(await db.find("b", { filter }), [filter]);
+  }
+});

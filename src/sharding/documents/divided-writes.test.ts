@@ -1,0 +1,29 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { BucketShards, numbered, retryable } from "../../../test/support/spread-buckets.ts";
+
+test("an update must not change the shard key, but an upsert may set it", async (t) => {
+  const db = await BucketShards.divided(t, 1, "k");
+  const changed = await db.ask({ findAndModify: "b", query: {}, update: { $set: { k: 7 } } });
+  assert.match(String(changed["errmsg"]), /must not change the shard key \(k\)/);
+  for (const { _id, k } of numbered(9, 1)) {
+    await db.run({ update: "b", updates: [{ q: { _id }, u: { $set: { k } }, upsert: true }] }, 1);
+    assert.deepEqual(await db.find("b", { filter: { k } }), [{ _id, k }]);
+  }
+});
+
+test("a retried delete without the key deletes one document, also after a move", async (t) => {
+  const db = await BucketShards.divided(t, 20);
+  const command = { delete: "b", deletes: [{ q: {}, limit: 1 }], ...retryable(1, 1) };
+  for (const process of [0, 1, 2]) assert.equal((await db.run(command, process))["n"], 1);
+  await db.move("b", "k");
+  await db.run(command);
+  assert.deepEqual(await db.find("b"), numbered(19, 1));
+});
+
+test("equal upserts without the key insert one document", async (t) => {
+  const db = await BucketShards.divided(t, 0);
+  const updates = [{ q: { k: 1 }, u: { $inc: { n: 1 } }, upsert: true }];
+  await db.all.until(Promise.all([0, 1, 2].map((at) => db.send({ update: "b", updates }, at))));
+  assert.deepEqual(await db.find("b", { projection: { _id: 0 } }), [{ k: 1, n: 3 }]);
+});

@@ -1,0 +1,18 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { batchOf, BucketShards, cursorIdOf } from "../../../test/support/spread-buckets.ts";
+import { numbered } from "../../../test/support/spread-buckets.ts";
+
+test("a cursor keeps its state over a move, and fails when its shard restarts", async (t) => {
+  const db = await BucketShards.divided(t, 900);
+  const open = async () => cursorIdOf(await db.run({ find: "b", batchSize: 2 }));
+  const [kept, lost] = [await open(), await open()];
+  await db.move("b", 1);
+  assert.deepEqual(batchOf(await db.run({ getMore: kept, collection: "b" })), numbered(898, 2));
+  await db.all.restart(2);
+  assert.equal((await db.ask({ getMore: lost, collection: "b" }))["codeName"], "CursorKilled");
+  await db.all.settle();
+  for (const shard of [0, 1, 2]) {
+    assert.equal(db.all.engine(shard).documents.counts().documentCursors, 0);
+  }
+});

@@ -1,0 +1,42 @@
+/** A divided bucket on real processes: MongoDB's driver, the CLI, a backup, and open(). */
+import assert from "node:assert/strict";
+import { join } from "node:path";
+import { test } from "node:test";
+import { MongoClient } from "mongodb";
+import { open } from "../../src/index.ts";
+import { runCommand } from "../support/server-process.ts";
+import { shardedServers } from "../support/sharded-server.ts";
+
+test("a divided bucket is served by all processes, backed up, and gathered", async (t) => {
+  const servers = shardedServers(t);
+  const flags = ["--processes", "2", "--spread-buckets", "--mongo-addr", "127.0.0.1:0"];
+  const server = await servers.start(flags);
+  const run = async (...args: string[]): Promise<void> => {
+    const { code, stderr } = await runCommand(args);
+    assert.equal(code, 0, stderr);
+  };
+  const client = await MongoClient.connect(`mongodb://${server.ready.mongo}/global`);
+  t.after(() => client.close());
+  const orders = client.db().collection("orders");
+  await orders.insertMany(Array.from({ length: 300 }, (_, n) => ({ n, k: n % 30 })));
+  await run("cluster", "divide", "--bucket", "orders", "--key", "k", server.url(""));
+  const shown = await (await fetch(server.url("/api/v1/buckets/orders"))).text();
+  assert.match(shown, /"documents":300,.*"shards":\[0,1\],"shardKey":\["k"\]/);
+  // They take turns on the connections of the pool, which are in both processes.
+  const readers = [1, 2, 3, 4].map(() => orders.find({}, { batchSize: 20 }).toArray());
+  for (const found of await Promise.all(readers)) assert.equal(found.length, 300);
+  await client.withSession((session) => {
+    return session.withTransaction(() => orders.deleteMany({ n: { $lt: 100 } }, { session }));
+  });
+  const [file, restored] = [join(servers.folder, "backup"), join(servers.folder, "restored")];
+  await run("backup", server.url(""), file);
+  await run("cluster", "move", "--bucket", "orders", "--shard", "1", server.url(""));
+  const ask = await servers.connect(server);
+  assert.match(await ask("BUCKET.LOCATE", "orders"), /^1,[^,]*,$/);
+  assert.equal(await ask("BUCKET.DIVIDE", "orders"), "OK");
+  assert.equal(await ask("BUCKET.COUNT", "orders"), "200");
+  await client.close();
+  await run("restore", file, restored);
+  const db = await open(restored, { warn: () => {} });
+  assert.equal(await db.bucket("orders").count({ k: { $gte: 0 } }).finally(() => db.close()), 200);
+});

@@ -1,0 +1,86 @@
+/** Random commands have the same answers on buckets that move and divide as on one shard. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { must } from "../../src/base/assert.ts";
+import { SeededRandom } from "../../src/ports/seeded-random.ts";
+import { mongoCommander } from "../support/mongo-fixture.ts";
+import { BucketShards } from "../support/spread-buckets.ts";
+import type { Plain } from "../support/spread-buckets.ts";
+import { seeds } from "../support/torture.ts";
+
+const STEPS = 250;
+const lookup = { from: "c", localField: "n", foreignField: "k", as: "joined" };
+const byId = { $sort: { _id: 1 } };
+const sums = { n: { $sum: "$n" }, mean: { $avg: "$n" }, top: { $max: "$tags" } };
+const graph = { from: "c", startWith: "$k", connectFromField: "n", connectToField: "_id" };
+const joinedIds = { $set: { joined: { $sortArray: { input: "$joined._id", sortBy: 1 } } } };
+const pipelines: readonly Plain[][] = [
+  [{ $group: { _id: "$k", ...sums } }, byId],
+  [{ $unwind: "$tags" }, { $sortByCount: "$tags" }, byId],
+  [byId, { $group: { _id: "$n", ids: { $push: "$_id" } } }, byId],
+  [{ $lookup: lookup }, joinedIds, byId],
+  [{ $lookup: { ...lookup, from: "view" } }, joinedIds, byId],
+  [{ $lookup: { ...lookup, pipeline: [byId, { $limit: 2 }] } }, byId, { $limit: 3 }],
+  [byId, { $limit: 3 }, { $graphLookup: { ...graph, as: "joined" } }, joinedIds],
+  [byId, { $unionWith: { coll: "view", pipeline: [byId] } }],
+  [{ $facet: { count: [{ $count: "n" }], some: [byId, { $skip: 2 }, { $limit: 2 }] } }],
+  [{ $project: { n: 1 } }, { $merge: "merged" }],
+];
+
+function randomCommand(random: SeededRandom): Plain {
+  const pick = <T>(items: readonly T[]): T => items[random.below(items.length)] as T;
+  const [small, flag] = [() => random.below(8), () => random.below(2) === 0];
+  const keyed = (_id = random.below(120)) => ({ _id, k: _id % 8 });
+  const [bucket, source] = [pick(["b", "b", "c"]), pick(["b", "b", "c", "view", "merged"])];
+  const narrow = [keyed(), { _id: random.below(120) }, { k: small(), n: small() }];
+  const wide = [{}, { k: { $in: [small(), small()] } }, { n: { $gt: small() } }, { tags: small() }];
+  const [q, sort] = [pick([...narrow, ...wide]), { [pick(["n", "k", "tags"])]: -1, _id: 1 }];
+  const u = pick([{ $inc: { n: 1 } }, { $set: { n: small() } }, { $addToSet: { tags: small() } }]);
+  const documents = Array.from({ length: 1 + small() }, () => ({ ...keyed(), n: small() }));
+  const [page, field] = [{ skip: random.below(3), limit: small() }, pick(["n", "k", "tags"])];
+  const projection = pick([{}, { n: 1 }, { _id: 0, k: 1 }]);
+  const pipeline = [{ $match: q }, ...pick(pipelines)];
+  return pick<Plain>([
+    { insert: bucket, documents },
+    { insert: bucket, documents, ordered: false },
+    { update: bucket, updates: [{ q, u, multi: true }, { q: keyed(), u, upsert: flag() }] },
+    { delete: bucket, deletes: [{ q: pick(narrow), limit: 0 }] },
+    { findAndModify: bucket, query: q, sort, ...pick([{ update: u }, { remove: true }]) },
+    { find: source, filter: q, sort, projection, ...page, batchSize: 1_000 },
+    { count: source, query: q, ...page },
+    { distinct: source, key: field, query: q },
+    { aggregate: source, pipeline, cursor: { batchSize: 1_000 } },
+    { aggregate: bucket, pipeline, cursor: { batchSize: 1_000 } },
+    pick<Plain>([
+      { createIndexes: bucket, indexes: [{ key: { [field]: 1 }, name: field }] },
+      { dropIndexes: bucket, index: field },
+      { validate: bucket },
+      { find: bucket, filter: { n: { $wrong: 1 } } },
+    ]),
+  ]);
+}
+
+function comparable(answer: Plain): Plain {
+  return { ...answer, $clusterTime: 0, operationTime: 0, uuid: 0 };
+}
+
+for (const seed of seeds(2, 40)) {
+  test(`buckets on three shards answer as on one, seed ${seed}`, async (t) => {
+    const [one, db] = [await mongoCommander(t), await BucketShards.start(t, { seed })];
+    const random = new SeededRandom(seed);
+    const compare = async (command: Plain): Promise<void> => {
+      const expected = comparable(await one({ ...command, $db: "global" }));
+      const got = comparable(await db.ask(command, random.below(3)));
+      assert.deepEqual({ command, ...got }, { command, ...expected });
+    };
+    for (const create of ["b", "c", "merged"]) await compare({ create });
+    await compare({ create: "view", viewOn: "b", pipeline: [{ $match: { n: { $gt: 1 } } }] });
+    await db.divide("merged");
+    for (let step = 0; step < STEPS; step++) {
+      const to = must([0, 1, 2, "_id", "_id", "k", "k"][random.below(7)]);
+      if (step % 15 === 0) await db.move(step % 2 === 0 ? "b" : "c", to);
+      await compare(randomCommand(random));
+    }
+    for (const find of ["b", "c", "merged"]) await compare({ find, batchSize: 1_000 });
+  });
+}

@@ -1,0 +1,135 @@
+/** Simulated shards that take MongoDB's commands in every process, as plain objects. */
+import assert from "node:assert/strict";
+import type { TestContext } from "node:test";
+import { must } from "../../src/base/assert.ts";
+import { getOrCreate } from "../../src/base/maps.ts";
+import { readDocument } from "../../src/bson/read.ts";
+import { Binary } from "../../src/bson/types.ts";
+import { documentsHead, rangeOf } from "../../src/models/documents/rows.ts";
+import { globalId } from "../../src/models/namespaces/rows.ts";
+import { mongoCodes } from "../../src/mql/mql-error.ts";
+import { MongoClient } from "../../src/protocols/mongo/client.ts";
+import { mongoCommands } from "../../src/protocols/mongo/commands.ts";
+import { dispatch, startRelay } from "../../src/protocols/mongo/dispatch.ts";
+import { MongoServer } from "../../src/protocols/mongo/mongo-server.ts";
+import { documentOf, encoded, plain } from "./documents-fixture.ts";
+import type { Life, ShardsPlan } from "./simulated-shards.ts";
+import { SimulatedShards } from "./simulated-shards.ts";
+
+export type Plain = Readonly<Record<string, unknown>>;
+
+export interface PlainCursor {
+  readonly id: bigint;
+  readonly firstBatch?: Plain[];
+  readonly nextBatch?: Plain[];
+}
+
+const ends = { remoteAddress: "127.0.0.1:1", localAddress: "127.0.0.1:2", reachedAt: "here:2" };
+const connection = { ...ends, isWaiting: false, destroy: () => {}, closeSoon: () => {} };
+
+export class BucketShards {
+  readonly all: SimulatedShards;
+  readonly #servers = new WeakMap<Life, MongoServer>();
+
+  private constructor(all: SimulatedShards) {
+    this.all = all;
+  }
+
+  static async start(t: TestContext, plan: Partial<ShardsPlan> = {}): Promise<BucketShards> {
+    return new BucketShards(await SimulatedShards.start(t, { count: 3, ...plan }));
+  }
+
+  /** With the bucket "b" of numbered() documents, divided by a key. */
+  static async divided(t: TestContext, count: number, key = "_id"): Promise<BucketShards> {
+    const db = await BucketShards.start(t);
+    if (count > 0) await db.run({ insert: "b", documents: numbered(count) });
+    await db.divide("b", key);
+    return db;
+  }
+
+  /** Lets no time pass. It never resolves if its process is killed. */
+  async send(command: Plain, process = 0): Promise<Plain> {
+    const server = this.all.lives.map((life) => life?.relayLink && this.#serverOf(life))[process];
+    if (server === undefined) return { code: mongoCodes.HostUnreachable };
+    const body = encoded({ ...command, $db: command["$db"] ?? "global" });
+    const head = { requestId: 1, isOld: false, database: undefined, wantsAnswer: true };
+    const client = new MongoClient(server, connection);
+    const reply = await dispatch(client, { ...head, body, sequences: new Map() }, mongoCommands);
+    const answer = await Promise.resolve(reply.settled).then(() => reply.document, reply.instead);
+    return plain(readDocument(answer)) as Plain;
+  }
+
+  ask(command: Plain, process = 0): Promise<Plain> {
+    return this.all.until(this.send(command, process), 1);
+  }
+
+  /** The same for a command that must succeed. */
+  async run(command: Plain, process = 0): Promise<Plain> {
+    const answer = await this.ask(command, process);
+    assert.deepEqual(answer["errmsg"] ?? answer["writeErrors"], undefined);
+    return answer;
+  }
+
+  async find(bucket: string, options: Plain = {}, process = 0): Promise<Plain[]> {
+    return batchOf(await this.run({ find: bucket, batchSize: 1e6, ...options }, process));
+  }
+
+  async aggregate(bucket: string, pipeline: readonly Plain[], process = 0): Promise<Plain[]> {
+    const cursor = { batchSize: 1e6 };
+    return batchOf(await this.run({ aggregate: bucket, pipeline, cursor }, process));
+  }
+
+  divide(bucket: string, key = "_id"): Promise<Plain> {
+    return this.run({ shardCollection: `global.${bucket}`, key: { [key]: 1 }, $db: "admin" });
+  }
+
+  /** To a shard, or divided by a field. Lets no time pass. */
+  async beginMove(name: string, to: number | string): Promise<void> {
+    const placer = must(this.all.shards(0).documents.placer);
+    const bucket = { namespaceId: globalId, name };
+    if (typeof to === "number") return placer.place(bucket, to);
+    return placer.divide(bucket, documentOf({ [to]: 1 }));
+  }
+
+  move(bucket: string, to: number | string): Promise<void> {
+    return this.all.until(this.beginMove(bucket, to));
+  }
+
+  /** How many rows of documents, or of another kind, each shard has. */
+  stored(head = documentsHead(0)): number[] {
+    const { start, end } = rangeOf(head.slice(0, 2));
+    return this.all.storages.map((_, shard) => {
+      return [...this.all.engine(shard).shardParts.shard.tip.range(start, end)].length;
+    });
+  }
+
+  #serverOf(life: Life): MongoServer {
+    return getOrCreate(this.#servers, life, () => {
+      const [engine, relayLink, { random }] = [must(life.engine), must(life.relayLink), this.all];
+      const { lives, faults } = this.all;
+      const onFault = (fault: unknown) => lives.includes(life) && faults.push(fault);
+      const parts = { engine, relayLink, random, clock: life.clock };
+      const server = new MongoServer({ ...parts, onFault, memoryBytes: () => 0 });
+      startRelay(server, mongoCommands);
+      return server;
+    });
+  }
+}
+
+export function numbered(count: number, from = 0): Plain[] {
+  return Array.from({ length: count }, (_, at) => ({ _id: from + at, k: (from + at) % 10 }));
+}
+
+export function batchOf(answer: Plain): Plain[] {
+  const { firstBatch, nextBatch } = answer["cursor"] as PlainCursor;
+  return must(firstBatch ?? nextBatch);
+}
+
+export function cursorIdOf(answer: Plain): bigint {
+  return (answer["cursor"] as PlainCursor).id;
+}
+
+/** The fields of a retryable write. */
+export function retryable(session: number, number: number): Plain {
+  return { lsid: { id: new Binary(4, Buffer.alloc(16, session)) }, txnNumber: BigInt(number) };
+}
