@@ -1,9 +1,10 @@
 /**
- * Keys, events and points on several processes (cronosdb serve --processes).
+ * Keys, events, points and documents on several processes (cronosdb serve --processes).
  *
  *   sets           SET of 64 bytes, 50 clients at depth 64, each process on a quarter of a core
  *   publishing     batches of 100 events to 12 topics over gRPC, on the same shares
  *   series         TSBS cpu-only over HTTP: ingest and double-groupby-all, on the same shares
+ *   documents      a divided bucket: inserts of 100, reads by _id and $group, on the same shares
  *   forwarding     processor time of both processes for a command that is passed on, at depth 16
  *   transactions   MSET of two keys on two shards, 50 clients
  *   moving         all keys of a shard, 1 GB, go to another, while 8 clients read and write
@@ -27,6 +28,7 @@ import { checkoutAt, thisCheckout } from "./support/checkout.ts";
 import type { Checkout } from "./support/checkout.ts";
 import { CpuQuotas } from "./support/cpu-quota.ts";
 import { addressesOf, withServer } from "./support/cronosdb.ts";
+import { dividedLoad } from "./support/divided-load.ts";
 import { median, medianFigures } from "./support/figures.ts";
 import type { Figures } from "./support/figures.ts";
 import { formatMachine, machine } from "./support/machine.ts";
@@ -44,6 +46,7 @@ const parts = [
   "sets",
   "publishing",
   "series",
+  "documents",
   "forwarding",
   "transactions",
   "moving",
@@ -78,6 +81,7 @@ export async function benchProcesses(options: ProcessesOptions): Promise<Process
     sets: await part("sets", () => onShares(options, setLoad)),
     publishing: await part("publishing", () => onShares(options, publishLoad)),
     series: await part("series", () => onShares(options, spreadLoad)),
+    documents: await part("documents", () => onShares(options, dividedLoad)),
     forwarding: await part("forwarding", async () => {
       return medianCosts(await rounds((server) => forwardingCost(server, timing)));
     }),
@@ -146,7 +150,8 @@ function ofPair<T>(use: (server: Addresses) => Promise<T>): Promise<T> {
 }
 
 function served<T>(processes: number, use: (server: ServerProcess) => Promise<T>): Promise<T> {
-  return withServer(use, thisCheckout, ["--processes", String(processes)]);
+  const forDocuments = ["--mongo-addr", "127.0.0.1:0", "--spread-buckets"];
+  return withServer(use, thisCheckout, ["--processes", String(processes), ...forDocuments]);
 }
 
 if (process.argv[1] === import.meta.filename) {

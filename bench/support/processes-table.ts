@@ -11,6 +11,12 @@ import { markdownTable } from "./results.ts";
 /** Of a core, for each process. */
 export const SHARE = 0.25;
 const scalingTargets: Readonly<Record<string, string>> = { 2: "≥ 1.8 ×", 4: "≥ 3.4 ×" };
+const documentTitles = {
+  inserts: "documents/s inserted",
+  ordered: "documents/s inserted in order",
+  reads: "documents/s read by key",
+  groups: "$group/s",
+};
 const moveTargets = ["", "none fails", "p99 < 250 ms with 1 GB"];
 
 /** Empty if the processes could not be held to their shares. */
@@ -21,6 +27,7 @@ export interface ProcessesFigures {
   readonly sets?: ByProcesses | undefined;
   readonly publishing?: ByProcesses | undefined;
   readonly series?: ByProcesses | undefined;
+  readonly documents?: ByProcesses | undefined;
   readonly forwarding?: ForwardingCost | undefined;
   readonly transactions?: number | undefined;
   readonly moving?: MoveFigures | undefined;
@@ -40,6 +47,7 @@ export function formatProcesses(result: ProcessesFigures): string {
     ...shareRows(result.sets, setTitles),
     ...shareRows(result.publishing, { events: "events/s published" }),
     ...shareRows(result.series, { values: "values/s written", queries: "double-groupby-all/s" }),
+    ...shareRows(result.documents, documentTitles),
     ...costs,
     ...moved.map((row, at) => [...row, moveTargets[at] ?? ""]),
     ...(transactions === undefined

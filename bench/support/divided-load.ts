@@ -1,0 +1,107 @@
+/**
+ * Documents in a divided bucket, over MongoDB's protocol. Messages are prepared, and only their ids
+ * change: a driver would need more processor time than the server.
+ */
+import { must } from "../../src/base/assert.ts";
+import { readField } from "../../src/bson/read.ts";
+import { documentOf } from "../../test/support/documents-fixture.ts";
+import { MongoSocket, opMsg } from "../../test/support/mongo-fixture.ts";
+import type { ServerProcess } from "../../test/support/server-process.ts";
+import type { Figures } from "./figures.ts";
+import { cpuMs } from "./process-usage.ts";
+import type { SpreadLoad } from "./spread-load.ts";
+
+const CONNECTIONS = 128;
+const BATCH = 100;
+const READ_DOCUMENTS = 100_000;
+/** Warming up is for each process. */
+const MS = { warming: 1_500, measured: 5_000 } as const;
+/** Stands for an id in a prepared message. */
+const MARK = 0x7a7b7c7d;
+const BODY_AT = 21;
+
+interface Work {
+  readonly name: string;
+  readonly message: () => Buffer;
+  readonly connections: number;
+  /** What one answer counts for. */
+  readonly amount: number;
+}
+
+/** Documents and queries a second; with "Busiest", in a second of the busiest process. */
+export async function dividedLoad(server: ServerProcess, load: SpreadLoad): Promise<Figures> {
+  const port = Number(must(server.ready.mongo).split(":").at(-1));
+  const sockets = Array.from({ length: CONNECTIONS }, () => new MongoSocket(port));
+  const run = async ({ message, connections }: Work, goesOn: (sent: number) => boolean) => {
+    let sent = 0;
+    const client = async (socket: MongoSocket): Promise<void> => {
+      while (goesOn(sent) && ++sent > 0) await ask(socket, message());
+    };
+    await Promise.all(sockets.slice(0, connections).map(client));
+    return sent;
+  };
+  const runFor = (work: Work, ms: number): Promise<number> => {
+    const end = performance.now() + ms * load.scale;
+    return run(work, () => performance.now() < end);
+  };
+  try {
+    for (const name of ["read", "inserts", "ordered"]) {
+      const command = { shardCollection: `bench.${name}`, key: { _id: "hashed" }, $db: "admin" };
+      await ask(must(sockets[0]), prepared(command)());
+    }
+    const count = READ_DOCUMENTS * load.scale;
+    await run(inserting("read"), (sent) => sent * BATCH < count);
+    const all = [...reading(count), inserting("inserts"), inserting("ordered")];
+    for (const work of all.toReversed()) await runFor(work, MS.warming * load.pids.length);
+    if (!load.limit()) return {};
+    const figures: Record<string, number> = {};
+    for (const work of all) {
+      const [before, began] = [load.pids.map(cpuMs), performance.now()];
+      const amount = (await runFor(work, MS.measured)) * work.amount * 1_000;
+      figures[work.name] = amount / (performance.now() - began);
+      const used = load.pids.map((pid, at) => cpuMs(pid) - (before[at] ?? 0));
+      figures[`${work.name}Busiest`] = amount / Math.max(1, ...used);
+    }
+    return figures;
+  } finally {
+    for (const socket of sockets) socket.close();
+  }
+}
+
+function inserting(name: string): Work {
+  const documents = Array.from({ length: BATCH }, (_, n) => {
+    return { _id: MARK, city: `city ${n % 20}`, n, text: "x".repeat(150) };
+  });
+  let id = 0;
+  const message = prepared({ insert: name, documents, ordered: name === "ordered" }, () => id++);
+  return { name, message, connections: CONNECTIONS / 2, amount: BATCH };
+}
+
+function reading(count: number): Work[] {
+  const anyId = (): number => Math.floor(Math.random() * count);
+  const find = prepared({ find: "read", filter: { _id: MARK }, limit: 1 }, anyId);
+  const pipeline = [{ $group: { _id: "$city", sum: { $sum: "$n" }, mean: { $avg: "$n" } } }];
+  const group = prepared({ aggregate: "read", pipeline, cursor: {} });
+  return [
+    { name: "reads", message: find, connections: CONNECTIONS, amount: 1 },
+    { name: "groups", message: group, connections: 4, amount: 1 },
+  ];
+}
+
+function prepared(command: Record<string, unknown>, nextId = (): number => 0): () => Buffer {
+  const fields = documentOf({ ...command, $db: command["$db"] ?? "bench" });
+  const bytes = opMsg(Object.fromEntries(fields));
+  const marks = [...bytes.subarray(3).keys()].filter((at) => bytes.readInt32LE(at) === MARK);
+  return () => {
+    const message = Buffer.from(bytes);
+    for (const at of marks) message.writeInt32LE(nextId(), at);
+    return message;
+  };
+}
+
+async function ask(socket: MongoSocket, message: Buffer): Promise<void> {
+  socket.send(message);
+  const body = must(await socket.message()).subarray(BODY_AT);
+  if (!body.includes("errmsg")) return;
+  throw new Error(`A command failed: ${String(readField(body, "errmsg") ?? body)}`);
+}
