@@ -1,7 +1,7 @@
 /**
  * In a process of a shard other than the meta shard: answered here are the requests that programs
- * send all the time, with events, acknowledgements and points, and probes. The meta shard answers
- * the rest.
+ * send all the time, with events, subscriptions, acknowledgements and points, and probes. The meta
+ * shard answers the rest.
  */
 import type { IncomingMessage, Server } from "node:http";
 import { seriesCredentials } from "../../engine/series/access/series-credentials.ts";
@@ -10,6 +10,7 @@ import { passRequests } from "./pass-requests.ts";
 import type { OtherServer } from "./pass-requests.ts";
 
 const ofEvents = /^\/api\/v1\/(?:topics\/[^/?]+\/events(?:\/batch)?|deliveries\/[^?]+)(?:\?|$)/;
+const ofSubscribers = /^\/api\/v1\/topics\/[^/?]+\/subscribe(?:\?|$)/;
 const ofPoints = /^\/(?:api\/v2\/)?write(?:\?|$)/;
 const noParameters = new Map<string, string>();
 
@@ -28,15 +29,17 @@ export function frontRequests(server: Server, route: FrontRoute, web: OtherServe
     // Here the answer is no.
     if (path === "/health/ready")
       return void route.isAwake().then((is) => (is ? pass() : answer()));
-    const isFrequent = ofEvents.test(url) || (ofPoints.test(url) && route.takesPoints());
+    const isWrite = ofEvents.test(url) || (ofPoints.test(url) && route.takesPoints());
+    const { method } = request;
+    const isFrequent = method === "GET" ? ofSubscribers.test(url) : method === "POST" && isWrite;
     return isFrequent && isOfProgram(request) ? answer() : pass();
   });
 }
 
 /** Only the meta shard has the logins of browsers, and API keys. */
-function isOfProgram({ method, headers }: IncomingMessage): boolean {
+function isOfProgram({ headers }: IncomingMessage): boolean {
   const { cookie, origin, authorization } = headers;
-  if (method !== "POST" || cookie !== undefined || origin !== undefined) return false;
+  if (cookie !== undefined || origin !== undefined) return false;
   const { kind } = seriesCredentials(noParameters, authorization);
   return kind === "none" || kind === "password";
 }

@@ -32,3 +32,14 @@ test("a subscriber there hears of a mistyped topic, unless rights hide some", as
   const opened = await world.done(limited.subscribeEncoded({ topic: "ordres" }, inbox));
   assert.equal(opened.warning, undefined);
 });
+
+test("deliveries and acknowledgements do not pass the meta shard", async (t) => {
+  const world = await TopicShards.start(t);
+  await world.create("t", 1);
+  const { inbox, subscription } = await world.subscribe({ topic: "t", group: "g" }, 2);
+  world.all.lives[0]?.clock.pause();
+  await world.done(world.eventsAt(2).publish({ topic: "t", id: "1", payload: "x" }));
+  await world.pass(20);
+  assert.deepEqual(inbox.ids, ["1"]);
+  await world.done(subscription.ack(inbox.deliveries[0]?.deliveryId ?? ""));
+});

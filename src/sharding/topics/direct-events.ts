@@ -1,4 +1,4 @@
-/** What each process of several sends straight to the shard of a partition: events, and answers. */
+/** The calls that each process sends straight to the shard of a partition. */
 import { META } from "../../cluster/slot-map.ts";
 import { notFound } from "../../models/events/deliveries/delivery-errors.ts";
 import { claimedOrigin } from "../../models/events/groups/delivery-id.ts";
@@ -6,25 +6,24 @@ import { movedAway } from "../../models/events/topics/topic.ts";
 import { activeTrace } from "../../ports/trace-context.ts";
 import type { DeliveryTopic, EncodedSubscribeOptions } from "../../engine/events/encoded-events.ts";
 import type { EncodedSubscriber, EncodedSubscription } from "../../engine/events/encoded-events.ts";
+import type { EncodedTake, TakeOptions } from "../../engine/events/event-take.ts";
 import type { BatchReceipt, PublishReceipt } from "../../engine/events/events-api.ts";
 import type { EventsService, ServiceScope } from "../../engine/events/events-service.ts";
 import type { PublishCall, Receipt } from "./publish-call.ts";
 import type { PublishRouter } from "./publish-router.ts";
 import { RoutedSubscription } from "./routed-subscription.ts";
 import type { StreamParts } from "./routed-subscription.ts";
-import type { SharedPlaces } from "./shared-places.ts";
+import { routedTake } from "./routed-take.ts";
 import type { ArgumentsOf, CallName, ResultOf, TopicCalls } from "./topic-calls.ts";
 import { shardOf } from "./topic-place.ts";
 
 export interface DirectParts extends Omit<StreamParts, "namespaceId"> {
   readonly calls: TopicCalls;
-  readonly places: SharedPlaces;
   readonly router: PublishRouter;
   /** Throws if this process may not know the newest users. */
   readonly checkCurrent: () => void;
 }
 
-/** It can also subscribe, through the meta shard. */
 export class DirectEvents {
   /** The events of this shard, in the same namespace. */
   readonly local: EventsService;
@@ -80,10 +79,14 @@ export class DirectEvents {
     return RoutedSubscription.open(this.streamParts, wanted);
   }
 
+  takeEncoded(options: TakeOptions): EncodedTake {
+    return routedTake(this.streamParts, options);
+  }
+
   topicOfDelivery(deliveryId: string): DeliveryTopic | undefined {
     if (this.#parts.links.own === META) return this.local.topicOfDelivery(deliveryId);
     const topic = this.#parts.places.byId(claimedOrigin(deliveryId)?.topicId ?? 0);
-    if (topic === undefined) return undefined;
+    if (topic === undefined) return this.local.topicOfDelivery(deliveryId);
     const namespace = this.scope.parts.options.namespaceName(topic.namespaceId) ?? "";
     return { topic: topic.name, namespace };
   }

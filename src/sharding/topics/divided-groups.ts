@@ -4,8 +4,10 @@
  */
 import { checkWellFormed } from "../../base/well-formed.ts";
 import type { Service } from "../../cluster/links.ts";
+import { META } from "../../cluster/slot-map.ts";
 import { checkGroupName, checkReached } from "../../models/events/groups/groups.ts";
 import { newName } from "../../models/events/groups/new-name.ts";
+import { topicRef } from "../../models/events/messages/topic-ref.ts";
 import type { Topic } from "../../models/events/topics/topic.ts";
 import type { EncodedSubscribeOptions } from "../../engine/events/encoded-events.ts";
 import { subscribeRequest } from "../../engine/events/subscribe-request.ts";
@@ -14,21 +16,51 @@ import type { TopicCalls } from "./topic-calls.ts";
 import type { TopicParts } from "./topic-parts.ts";
 import { shardsOf } from "./topic-place.ts";
 
-export interface GroupParts extends Pick<TopicParts, "model" | "shard" | "random"> {
+export interface GroupParts extends Pick<TopicParts, "model" | "shard" | "random" | "links"> {
   readonly calls: TopicCalls;
   readonly topicParts: Service<PartCalls>;
+}
+
+type Admission = Pick<EncodedSubscribeOptions, "privateGroup">;
+
+/** For the consumers of all processes. */
+interface Calls {
+  admit(namespaceId: number, options: EncodedSubscribeOptions): Admission;
+  sought(topicId: number, group: string): void;
 }
 
 /** All calls are to be made while the topic stays where it is. */
 export class DividedGroups {
   readonly #parts: GroupParts;
+  readonly #service: Service<Calls>;
   /** Names of the groups that all shards are known to have. */
   readonly #agreed = new WeakMap<Topic, Set<string>>();
   /** The newest change, by topic. It does not reject. */
   readonly #last = new WeakMap<Topic, Promise<unknown>>();
 
   constructor(parts: GroupParts) {
+    const { links, model } = parts;
     this.#parts = parts;
+    this.#service = links.offer<Calls>("topic groups", {
+      admit: (_from, namespaceId, options) => {
+        const topic = model.catalog.find(topicRef(namespaceId, options.topic));
+        return topic?.homes === undefined ? {} : this.#prepare(topic, options);
+      },
+      sought: (_from, topicId, group) => {
+        const topic = model.catalog.byId(topicId);
+        return topic && this.moved(topic, group);
+      },
+    });
+  }
+
+  /** In any process: what the legs need beside their options. Throws as they would. */
+  admit(namespaceId: number, options: EncodedSubscribeOptions): Promise<Admission> {
+    return this.#service.call(META, "admit", namespaceId, options);
+  }
+
+  /** In any process: see moved(). */
+  sought(topicId: number, group: string): Promise<void> {
+    return this.#service.call(META, "sought", topicId, group);
   }
 
   /** Creates the group where it is missing. `ifNew` may refuse one that no shard has. */
@@ -63,11 +95,7 @@ export class DividedGroups {
     });
   }
 
-  /** What the subscriptions on all shards need beside their options. Throws as they would. */
-  async prepare(
-    topic: Topic,
-    options: EncodedSubscribeOptions,
-  ): Promise<Pick<EncodedSubscribeOptions, "privateGroup">> {
+  async #prepare(topic: Topic, options: EncodedSubscribeOptions): Promise<Admission> {
     const { group, from, partition, replay } = subscribeRequest({ ...options, topic: topic.ref });
     const check = async (): Promise<void> => {
       const isOffset = typeof from === "object" && "offset" in from;

@@ -1,7 +1,6 @@
 /**
  * What lasts longer than a call, on the shard that has its topic: subscriptions, takes, replays and
- * watches. Each has a number from the process that asks, and ends with the link to that. The meta
- * shard asks for all; it also has the subscriptions of the clients of other processes.
+ * watches. Each has a number from the process that asks, and ends with the link to that.
  */
 import { CronosError } from "../../base/errors.ts";
 import type { Service } from "../../cluster/links.ts";
@@ -49,9 +48,15 @@ export type News =
   | readonly ["notice", notice: Notice]
   | readonly ["ended", reason: string, how?: { readonly isPassing: boolean } | undefined];
 
+interface LegPlace extends StreamPlace, Pick<EncodedSubscriber, "origin"> {
+  readonly isShared: boolean;
+  /** Absent with the earlier release, whose meta shard has the legs of all processes. */
+  readonly isDirect?: boolean;
+}
+
 export interface StreamCalls {
   subscribe(
-    place: StreamPlace & Pick<EncodedSubscriber, "origin"> & { readonly isShared: boolean },
+    place: LegPlace,
     options: EncodedSubscribeOptions,
   ): Record<"resumeId" | "warning", string | undefined> & { readonly subscriptionId: string };
   order(id: number, order: Order): void;
@@ -72,7 +77,7 @@ interface Hosted {
 
 export class HostedStreams {
   readonly service: Service<StreamCalls>;
-  /** On the meta shard: the events of all shards, for other processes. */
+  /** On the meta shard: the events of all shards. See LegPlace.isDirect. */
   routed: ScopedEvents | undefined;
   /** Who listens to each stream, and where that is. */
   readonly #listeners = new Map<number, { shard: number; hear: (news?: News) => void }>();
@@ -155,7 +160,8 @@ export class HostedStreams {
       ended: (reason, how) => over("ended", reason, how),
     };
     try {
-      const routed = from === META ? undefined : this.routed?.inNamespace(() => namespaceId);
+      const isDirect = from === META || place.isDirect === true;
+      const routed = isDirect ? undefined : this.routed?.inNamespace(() => namespaceId);
       const events = routed ?? this.#eventsOf(place, options.topic);
       subscription = await events.subscribeEncoded(options, subscriber);
     } finally {

@@ -8,7 +8,6 @@ import type { Topic } from "../../models/events/topics/topic.ts";
 import type { EncodedEvent, EncodedSubscribeOptions } from "../../engine/events/encoded-events.ts";
 import type { EncodedSubscriber } from "../../engine/events/encoded-events.ts";
 import type { EventCounts } from "../../engine/events/event-counts.ts";
-import type { EncodedTake, TakeOptions } from "../../engine/events/event-take.ts";
 import type { ReplayOptions } from "../../engine/events/events-api.ts";
 import { DirectEvents } from "./direct-events.ts";
 import type { DirectParts } from "./direct-events.ts";
@@ -16,7 +15,6 @@ import { DividedTopic } from "./divided-topic.ts";
 import type { DividedParts } from "./divided-topic.ts";
 import { addedUp, joinedBy, joinGroups, joinTopics } from "./join-parts.ts";
 import { RoutedReplay } from "./routed-replay.ts";
-import { routedTake } from "./routed-take.ts";
 import { RoutedSubscription } from "./routed-subscription.ts";
 import type { ArgumentsOf, CallName, ResultOf } from "./topic-calls.ts";
 import { byShard, shardOf, shardsOf } from "./topic-place.ts";
@@ -101,10 +99,6 @@ export class RoutedEvents extends DirectEvents {
     const opened = await RoutedSubscription.open(parts, wanted);
     if (warning !== undefined) opened.warning = warning;
     return opened;
-  }
-
-  takeEncoded(options: TakeOptions): EncodedTake {
-    return routedTake(this.streamParts, options);
   }
 
   replay(options: ReplayOptions) {

@@ -1,17 +1,16 @@
 /**
  * A subscription to a topic on any shards, with a *leg* on each. It goes on where the topic is:
  * after a move with all that its consumer has, and after the end of a process as a consumer that
- * connects again would. In other processes than that of the meta shard it has one leg, to that.
+ * connects again would.
  *
  *   joining ──▶ joined ──partitions move, or a link ends──▶ joining … ──▶ over
  */
 import { toCronosError } from "../../base/errors.ts";
+import { shardDown } from "../../cluster/links.ts";
 import { META } from "../../cluster/slot-map.ts";
 import { claimedOrigin } from "../../models/events/groups/delivery-id.ts";
 import type { MovedMember } from "../../models/events/groups/group.ts";
 import { newName } from "../../models/events/groups/new-name.ts";
-import { topicRef } from "../../models/events/messages/topic-ref.ts";
-import type { Topic } from "../../models/events/topics/topic.ts";
 import type {
   EncodedEventsApi,
   EncodedSubscribeOptions,
@@ -21,9 +20,11 @@ import { DeliveryQueue } from "./delivery-queue.ts";
 import type { Leg } from "./delivery-queue.ts";
 import type { DividedGroups } from "./divided-groups.ts";
 import type { HostedStreams, News, Order } from "./hosted-streams.ts";
+import type { SharedPlaces } from "./shared-places.ts";
 import type { TopicCalls } from "./topic-calls.ts";
 import type { TopicParts } from "./topic-parts.ts";
 import { shardOf, shardsOf } from "./topic-place.ts";
+import type { TopicPlace } from "./topic-place.ts";
 import type { TopicRoutes } from "./topic-routes.ts";
 
 export interface StreamParts extends Pick<
@@ -31,6 +32,7 @@ export interface StreamParts extends Pick<
   "model" | "clock" | "links" | "random" | "isCopy"
 > {
   readonly routes: TopicRoutes;
+  readonly places: SharedPlaces;
   readonly streams: HostedStreams;
   readonly calls: TopicCalls;
   readonly groups: DividedGroups;
@@ -114,28 +116,32 @@ export class RoutedSubscription implements EncodedSubscription {
     return this.#queue.passedId;
   }
 
-  readonly #topic = (): Topic | undefined => {
-    const { model, namespaceId, links } = this.#parts;
-    if (links.own !== META) return undefined;
-    return model.catalog.find(topicRef(namespaceId, this.#wanted.options.topic));
+  /** A meta shard of the earlier release must be the only leg, and finds the topic itself. */
+  get #isDirect(): boolean {
+    return !this.#parts.places.runsEarlierRelease(META);
+  }
+
+  readonly #topic = (): TopicPlace | undefined => {
+    const { places, namespaceId } = this.#parts;
+    return this.#isDirect ? places.find(namespaceId, this.#wanted.options.topic) : undefined;
   };
 
   #join(options: EncodedSubscribeOptions): Promise<void> {
-    const { routes, groups, links } = this.#parts;
-    // The meta shard may hold it for a move, which must not wait for it here.
-    const place = { topics: () => [this.#topic()], isWait: links.own !== META };
-    return routes.run(place, async () => {
+    const { routes, groups, namespaceId } = this.#parts;
+    return routes.run({ topics: () => [this.#topic()], isWait: !this.#isDirect }, async () => {
       const topic = this.#topic();
       if (topic?.homes === undefined) return this.#addLegs(options);
-      await this.#addLegs({ ...options, ...(await groups.prepare(topic, options)) });
-      if (options.replay === true && options.group) await groups.moved(topic, options.group);
+      await this.#addLegs({ ...options, ...(await groups.admit(namespaceId, options)) });
+      if (options.replay === true && options.group) await groups.sought(topic.id, options.group);
     });
   }
 
   /** On the shards that lack one. */
   async #addLegs(options: EncodedSubscribeOptions): Promise<void> {
     const [topic, { moved }] = [this.#topic(), options];
-    if (this.#topicId !== undefined && topic?.id !== this.#topicId) {
+    // Without it no topic is known here.
+    if (!this.#parts.links.to(META)) throw shardDown(META);
+    if (this.#isDirect && this.#topicId !== undefined && topic?.id !== this.#topicId) {
       return this.#end(`Topic ${options.topic} was deleted`);
     }
     const shards = shardsOf(topic, options.partition);
@@ -150,7 +156,7 @@ export class RoutedSubscription implements EncodedSubscription {
     });
     await Promise.allSettled(opened);
     await Promise.all(opened);
-    this.#topicId = this.#topic()?.id;
+    this.#topicId = (topic ?? this.#topic())?.id;
     return undefined;
   }
 
@@ -167,7 +173,8 @@ export class RoutedSubscription implements EncodedSubscription {
       tell: (order) => void (leg.isOpen && streams.service.tell(shard, "order", id, order)),
     };
     this.#legs.set(shard, leg);
-    const place = { id, namespaceId, origin: this.#wanted.subscriber.origin, isShared };
+    const { origin } = this.#wanted.subscriber;
+    const place = { id, namespaceId, origin, isShared, isDirect: this.#isDirect };
     const options = { ...given, subscriptionId: this.subscriptionId, occupied: leg.occupied };
     const opened = await streams.service.call(shard, "subscribe", place, options);
     leg.isOpen = true;
@@ -222,6 +229,8 @@ export class RoutedSubscription implements EncodedSubscription {
     if (comesBack || this.#isOver || this.#parts.links.isClosed) {
       return this.#end(`The process of shard ${shard} has ended`, { isPassing: true });
     }
+    // A restart forgets a topic that only consumers have named.
+    if (shard === META) this.#topicId = undefined;
     this.#dropLegs();
     this.#queue.clear();
     return this.#joinAgain((options) => this.#join(options));

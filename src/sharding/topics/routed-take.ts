@@ -1,12 +1,12 @@
 /** Takes events of a topic on any shards. */
-import { topicRef } from "../../models/events/messages/topic-ref.ts";
-import type { Topic } from "../../models/events/topics/topic.ts";
+import { isCronosError } from "../../base/errors.ts";
 import type { EncodedDelivery } from "../../engine/events/encoded-events.ts";
 import { TAKE_BYTES } from "../../engine/events/event-take.ts";
 import type { EncodedTake, TakeOptions } from "../../engine/events/event-take.ts";
 import { bytesOf } from "./hosted-streams.ts";
 import type { StreamParts } from "./routed-subscription.ts";
 import { shardOf, shardsOf } from "./topic-place.ts";
+import type { TopicPlace } from "./topic-place.ts";
 
 const notNow = { ok: false, error: "", delayMs: 0, isPostponed: true } as const;
 
@@ -44,8 +44,8 @@ class RoutedTake implements EncodedTake {
   }
 
   async #take(): Promise<readonly EncodedDelivery[]> {
-    const { routes, model, namespaceId } = this.#parts;
-    const find = () => model.catalog.find(topicRef(namespaceId, this.#options.topic));
+    const { routes, places, namespaceId } = this.#parts;
+    const find = () => places.find(namespaceId, this.#options.topic);
     for (;;) {
       const ready = find()?.homes && (await routes.at(find, (topic) => this.#collect(topic)));
       if (ready !== undefined && (ready.length > 0 || this.#waitMs === 0)) return ready;
@@ -59,11 +59,11 @@ class RoutedTake implements EncodedTake {
   }
 
   /** What the shards of a divided topic have now. Each has its turn to be the first. */
-  async #collect(topic: Topic | undefined): Promise<Taken> {
+  async #collect(topic: TopicPlace | undefined): Promise<Taken> {
     if (topic?.homes === undefined) return undefined;
     const { count, group } = this.#options;
     const [shards, taken] = [shardsOf(topic), [] as EncodedDelivery[]];
-    await this.#parts.groups.prepare(topic, { topic: topic.name, group });
+    await this.#parts.groups.admit(topic.namespaceId, { topic: topic.name, group });
     const first = this.#parts.random.below(shards.length);
     for (const shard of [...shards.slice(first), ...shards.slice(0, first)]) {
       const more = await this.#from(shard, count - taken.length, 0).catch((error: unknown) => {
@@ -77,7 +77,7 @@ class RoutedTake implements EncodedTake {
   }
 
   /** Waits on all of them. What comes at once from several, and is too much, goes back. */
-  async #first(topic: Topic): Promise<Taken> {
+  async #first(topic: TopicPlace): Promise<Taken> {
     const { calls, namespaceId } = this.#parts;
     const shards = shardsOf(topic);
     const asked = shards.map((shard) => this.#from(shard, 1).finally(() => this.#endWaits()));
@@ -98,11 +98,18 @@ class RoutedTake implements EncodedTake {
 
   async #from(shard: number, count: number, waitMs = this.#waitMs): Promise<Taken> {
     if (this.#isCancelled) return [];
-    const { streams, namespaceId } = this.#parts;
+    const { streams, namespaceId, places, routes } = this.#parts;
+    const { version } = places;
     const options = { ...this.#options, count, waitMs };
     this.#shards.add(shard);
     try {
       return await streams.service.call(shard, "take", { id: this.#id, namespaceId }, options);
+    } catch (error) {
+      // A move does not wait for a take, and may overtake it on another link.
+      const isHeld = routes.held(places.find(namespaceId, options.topic)?.id ?? 0) !== undefined;
+      const isRefused = isCronosError(error) && error.details["isMoving"] === true;
+      if (isRefused && (isHeld || places.version !== version)) return undefined;
+      throw error;
     } finally {
       this.#shards.delete(shard);
     }

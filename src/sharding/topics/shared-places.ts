@@ -19,34 +19,54 @@ const DRAIN_MS_MAX = 2_000;
 type Hold = readonly [topicId: number, what: Held] | undefined;
 
 interface Calls {
-  all(places: readonly TopicPlace[]): void;
+  /** The earlier release sends no key of delivery ids, and gets no upgraded() in return. */
+  all(places: readonly TopicPlace[], key?: Uint8Array): void;
+  upgraded(): void;
   put(place: TopicPlace): void;
   remove(topicId: number): void;
   hold(hold: Hold): void;
   drained(topicId: number): void;
+  /** These shards had closed the topic that is held, and have opened it again. */
+  rejoin(shards: readonly number[]): void;
   ping(): void;
 }
 
 export class SharedPlaces {
+  /** Grows whenever a topic is added, moved or removed. */
+  version = 0;
   readonly #parts: TopicParts;
   readonly #routes: TopicRoutes;
   readonly #service: Service<Calls>;
   /** The copies; the meta shard has its catalog instead. */
   readonly #byId = new Map<number, TopicPlace>();
   readonly #byName = new Map<string, TopicPlace>();
+  readonly #upgraded = new Set<number>();
   #hold: Hold;
 
   constructor(parts: TopicParts, routes: TopicRoutes) {
     const { links, model, shard } = parts;
     [this.#parts, this.#routes] = [parts, routes];
     this.#service = links.offer<Calls>("topic places", {
-      all: (_from, places) => this.#takeAll(places),
+      all: (from, places, key) => {
+        this.#takeAll(places);
+        if (key === undefined) return;
+        model.dispatcher.open.key = Buffer.from(key);
+        this.#upgraded.add(from);
+        this.#service.tell(from, "upgraded");
+      },
+      upgraded: (from) => void this.#upgraded.add(from),
       put: (_from, place) => this.#take(place),
       remove: (_from, topicId) => this.#forget(topicId),
       hold: (_from, hold) => (hold === undefined ? routes.release() : routes.hold(...hold)),
       drained: (_from, topicId) => routes.drained(topicId),
+      rejoin: async (_from, shards) => {
+        // Their notices to the subscriptions come over other links than this call.
+        await Promise.allSettled(shards.map((each) => this.#service.call(each, "ping")));
+        await routes.runAhead();
+      },
       ping: () => {},
     });
+    links.onDown((other) => this.#upgraded.delete(other));
     if (links.own === META) {
       links.onUp((other) => this.#tellAll(other));
       shard.attach({ rebuild: () => links.others.forEach((other) => this.#tellAll(other)) });
@@ -72,6 +92,13 @@ export class SharedPlaces {
     return links.own === META ? model.catalog.byId(topicId) : this.#byId.get(topicId);
   }
 
+  /** During a rolling upgrade. Known only between the meta shard and another shard. */
+  runsEarlierRelease(shard: number): boolean {
+    const { links, isCopy } = this.#parts;
+    if (shard === links.own || isCopy === true) return false;
+    return links.to(shard) !== undefined && !this.#upgraded.has(shard);
+  }
+
   /** Resolves when this process has heard all that the meta shard has told until now. */
   async catchUp(): Promise<void> {
     await this.#service.call(META, "ping");
@@ -80,6 +107,7 @@ export class SharedPlaces {
   /** This and the rest are for the meta shard. */
   changed(topicId: number): void {
     const topic = this.byId(topicId);
+    this.version++;
     for (const other of this.#parts.links.others) {
       if (topic === undefined) this.#service.tell(other, "remove", topicId);
       else this.#service.tell(other, "put", placeOf(topic));
@@ -101,12 +129,22 @@ export class SharedPlaces {
     await Promise.all([own, within(clock, DRAIN_MS_MAX, Promise.allSettled(others))]);
   }
 
+  /** Resolves when the subscriptions of all processes have followed the topic that is held. */
+  async rejoined(shards: readonly number[]): Promise<void> {
+    const { links, clock } = this.#parts;
+    const others = links.others.map((other) => this.#service.call(other, "rejoin", shards));
+    const own = this.#routes.runAhead();
+    await Promise.all([own, within(clock, DRAIN_MS_MAX, Promise.allSettled(others))]);
+  }
+
   #tellAll(other: number): void {
-    this.#service.tell(other, "all", Array.from(this.#parts.model.catalog.topics(), placeOf));
+    const { catalog, dispatcher } = this.#parts.model;
+    this.#service.tell(other, "all", Array.from(catalog.topics(), placeOf), dispatcher.open.key);
     this.#service.tell(other, "hold", this.#hold);
   }
 
   #takeAll(places: readonly TopicPlace[]): void {
+    this.version++;
     for (const each of [this.#byId, this.#byName, this.#routes.placed]) each.clear();
     for (const place of places) this.#take(place);
   }
@@ -120,6 +158,7 @@ export class SharedPlaces {
 
   #forget(topicId: number): void {
     const place = this.#byId.get(topicId);
+    this.version++;
     if (place === undefined) return;
     const name = `${place.namespaceId} ${place.name}`;
     if (this.#byName.get(name) === place) this.#byName.delete(name);

@@ -149,10 +149,10 @@ export class TopicMover {
 
   /** Consumers resubscribe before held calls continue, so answers find their deliveries. */
   async #resume({ from, to }: Leg): Promise<void> {
-    const { clock, routes, places, copies } = this.#parts;
+    const { clock, places, copies } = this.#parts;
     const times = new Map(this.#times);
     this.#times.clear();
-    await within(clock, DRAIN_MS.needed, routes.runAhead());
+    await within(clock, DRAIN_MS.needed, places.rejoined([from, to]));
     if (times.size > 0)
       for (const each of [from, to]) copies.service.tell(each, "giveTimes", times);
     places.hold(undefined);
