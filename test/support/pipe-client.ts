@@ -26,6 +26,7 @@ export class PipeClient {
       read: () => {},
       write: (bytes: Buffer, _encoding, done) => {
         const take = (): void => {
+          if (socket.destroyed) return done(new Error("The client has gone"));
           this.#take(bytes.toString("latin1"));
           done();
         };
@@ -68,6 +69,8 @@ export class PipeClient {
 
   close(): void {
     this.socket.destroy();
+    // As on a real socket, a write that waits fails.
+    this.resume();
   }
 
   #send(commands: readonly Command[]): Promise<(readonly [Reply | undefined, string])[]> {

@@ -56,6 +56,15 @@ export class DirectEvents {
     });
   }
 
+  /** This and the next are for RESP commands whose topic has left this shard meanwhile. */
+  async cancel(...args: ArgumentsOf<"cancel">) {
+    return this.#parts.calls.route(this.scope.namespaceId(), "cancel", args);
+  }
+
+  async reschedule(...args: ArgumentsOf<"reschedule">) {
+    return this.#parts.calls.route(this.scope.namespaceId(), "reschedule", args);
+  }
+
   settleEncoded(...args: ArgumentsOf<"settleEncoded">) {
     return this.#ofDelivery("settleEncoded", args);
   }

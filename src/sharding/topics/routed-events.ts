@@ -38,11 +38,11 @@ export class RoutedEvents extends DirectEvents {
     this.#parts = parts;
   }
 
-  async cancel(...args: ArgumentsOf<"cancelEvents">) {
+  override async cancel(...args: ArgumentsOf<"cancelEvents">) {
     return (await this.at(args[0].topic, "cancelEvents", args)).changed;
   }
 
-  async reschedule(...args: ArgumentsOf<"rescheduleEvents">) {
+  override async reschedule(...args: ArgumentsOf<"rescheduleEvents">) {
     return (await this.at(args[0].topic, "rescheduleEvents", args)).changed;
   }
 

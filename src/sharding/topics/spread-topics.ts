@@ -1,5 +1,6 @@
 /** Lets topics be on any shard. docs/design/shards.md says how. */
 import { META } from "../../cluster/slot-map.ts";
+import { claimedOrigin } from "../../models/events/groups/delivery-id.ts";
 import type { TopicRef } from "../../models/events/messages/topic-ref.ts";
 import type { ScopedEvents } from "../../engine/events/events-service.ts";
 import { CheckedPublishes } from "./checked-publishes.ts";
@@ -18,7 +19,7 @@ import { TopicCounts } from "./topic-counts.ts";
 import { TopicLoads } from "./topic-loads.ts";
 import { TopicMover } from "./topic-mover.ts";
 import type { TopicParts } from "./topic-parts.ts";
-import { placeOf } from "./topic-place.ts";
+import { placeOf, shardOf } from "./topic-place.ts";
 import { TopicPlacer } from "./topic-placer.ts";
 import type { PlacerParts } from "./topic-placer.ts";
 import { TopicRoutes } from "./topic-routes.ts";
@@ -32,6 +33,7 @@ export class SpreadTopics {
   readonly events: ScopedEvents;
   /** On the meta shard. */
   readonly placer: TopicPlacer | undefined;
+  readonly places: SharedPlaces;
   readonly counts: TopicCounts["read"];
   onMoved: TopicMover["onMoved"] = () => {};
   readonly #parts: TopicParts;
@@ -44,6 +46,7 @@ export class SpreadTopics {
     [this.#parts, this.#routes] = [parts, routes];
     this.counts = new TopicCounts({ ...parts, routes, calls }).read;
     const [places, topicParts] = [new SharedPlaces(parts, routes), offerParts(parts)];
+    this.places = places;
     const claim: TopicPlacer["claim"] = (topic) => this.placer?.claim(topic);
     const shared = { ...parts, routes, places, calls, streams, topicParts, claim };
     const checked = new CheckedPublishes(shared);
@@ -62,7 +65,7 @@ export class SpreadTopics {
     const mover = new TopicMover({ ...shared, copies });
     mover.onMoved = (moved) => this.onMoved(moved);
     this.placer = new TopicPlacer({ ...parts, routes, mover, loads });
-    this.events = streams.routed = routedEvents(routing, parts.events);
+    this.events = streams.routed = calls.routed = routedEvents(routing, parts.events);
     parts.monitors.spreadOver(new SpreadReads({ ...routing, reads }));
   }
 
@@ -73,10 +76,24 @@ export class SpreadTopics {
     return topic && this.placer?.claim(topic);
   }
 
-  /** For a write over RESP: see TopicPlacer.isAway(). */
+  /** Whether a write must go through `events`, instead of straight into this shard's model. */
   isAway(ref: TopicRef): boolean {
-    const topic = this.#parts.model.catalog.find(ref);
-    return topic !== undefined && this.placer?.isAway(topic) === true;
+    const { model, links } = this.#parts;
+    const topic = model.catalog.find(ref);
+    if (topic === undefined) return links.own !== META;
+    return !topic.isWhole || this.#routes.held(topic.id) !== undefined;
+  }
+
+  /** The shard that has all of a topic, or else the meta shard. */
+  ownerOf(namespaceId: number, name: string): number {
+    const topic = this.places.find(namespaceId, name);
+    const isDirect = topic?.homes === undefined && !this.places.runsEarlierRelease(META);
+    return isDirect ? shardOf(topic) : META;
+  }
+
+  ownerOfDelivery(deliveryId: string): number {
+    const { topicId = 0, partition } = claimedOrigin(deliveryId) ?? {};
+    return shardOf(this.places.byId(topicId), partition);
   }
 
   /** See TopicPlacer.place(). Throws NOT_FOUND, too. */

@@ -1,8 +1,11 @@
 /** The calls of the events interface, made on the shard that has their topic. */
+import { must } from "../../base/assert.ts";
 import { CronosError } from "../../base/errors.ts";
 import type { Service } from "../../cluster/links.ts";
+import { META } from "../../cluster/slot-map.ts";
+import { invoker } from "../../engine/operations/operation.ts";
 import { globalTopics } from "../../models/events/messages/topic-ref.ts";
-import type { EventsService } from "../../engine/events/events-service.ts";
+import type { EventsService, ScopedEvents } from "../../engine/events/events-service.ts";
 import type { TopicParts } from "./topic-parts.ts";
 
 /** Those whose arguments and results are plain data. */
@@ -25,10 +28,13 @@ export interface CallScope {
 
 interface Calls {
   call(scope: CallScope, name: CallName, args: readonly unknown[]): unknown;
+  route(namespaceId: number, name: CallName, args: readonly unknown[]): unknown;
   counts(): ReturnType<EventsService["counts"]>;
 }
 
 export class TopicCalls {
+  /** On the meta shard: the events of all shards. */
+  routed: ScopedEvents | undefined;
   readonly #service: Service<Calls>;
 
   constructor({ links, events }: TopicParts) {
@@ -45,6 +51,9 @@ export class TopicCalls {
         const own = topics === undefined ? all : all.withTopics((topic) => shown.has(topic));
         return Reflect.apply(own[name], own, args);
       },
+      route: (...[, namespaceId, name, args]) => {
+        return invoker(name)(must(this.routed).inNamespace(() => stillThere(namespaceId)), args);
+      },
       counts: () => events.counts(),
     });
   }
@@ -55,6 +64,11 @@ export class TopicCalls {
     args: ArgumentsOf<Name>,
   ): Promise<ResultOf<Name>> {
     return this.#service.call(place.shard, "call", place, name, args) as Promise<ResultOf<Name>>;
+  }
+
+  /** Lets the meta shard find the topic. */
+  route<Name extends CallName>(namespaceId: number, name: Name, args: ArgumentsOf<Name>) {
+    return this.#service.call(META, "route", namespaceId, name, args) as Promise<ResultOf<Name>>;
   }
 
   /** Of all namespaces. */

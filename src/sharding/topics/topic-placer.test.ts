@@ -20,7 +20,9 @@ test("busy topics go to the other shards, but not those that must stay", async (
   );
   await world.publish("resp", 1);
   for (const topic of ["a", "b", "quiet"]) await world.publish(topic, 1, { from: -1 });
-  await world.done(client.call(["EVENT.PUBLISH", "resp", "r", "IN", "0", "x"]));
+  for (const words of [["MULTI"], ["EVENT.PUBLISH", "resp", "r", "IN", "0", "x"], ["EXEC"]]) {
+    await world.done(client.call(words));
+  }
   await keepBusy(world, ["a", "b", "runs", "resp"]);
   const shards = ["a", "b", "runs", "resp", "quiet"].map((topic) => world.shardOf(topic));
   assert.deepEqual(shards, [1, 2, 0, 0, 0]);
@@ -28,7 +30,7 @@ test("busy topics go to the other shards, but not those that must stay", async (
   await assert.rejects(world.move("quiet", 5), /one of 0, 1, 2, got 5/);
 });
 
-test("a schedule, a binding, a quota or many writes over RESP bring a topic back", async (t) => {
+test("a schedule, a binding or a quota brings a topic back, but RESP does not", async (t) => {
   const world = await TopicShards.start(t);
   const [engine, client] = [world.all.engine(0), world.all.connect(2)];
   const topics = ["runs", "bound", "resp", "counted"];
@@ -42,12 +44,11 @@ test("a schedule, a binding, a quota or many writes over RESP bring a topic back
   await world.done(series.query("CREATE BINDING b ON db FROM TOPIC bound INTO m"));
   for (let n = 0; n < 60; n++) {
     await world.done(client.call(["EVENT.PUBLISH", "resp", `${n}`, "IN", "0", "x"]));
-    if (n === 10) assert.equal(world.shardOf("resp"), 1);
   }
   await world.pass(1_500);
   assert.deepEqual(
     topics.map((topic) => world.shardOf(topic)),
-    [0, 0, 0, 1],
+    [0, 0, 1, 1],
   );
   assert.match(JSON.stringify(await world.done(series.query("SELECT v FROM m"))), /7/);
   await world.done(engine.limits.set({ kind: "namespaces", name: "global" }, { pendingEvents: 1 }));

@@ -19,7 +19,6 @@ import type { TopicRoutes } from "./topic-routes.ts";
 import { topicUnits } from "./topic-units.ts";
 
 const LOOK_MS = 1_000;
-const RESP_WRITES_MAX = 50;
 
 export interface PlacerParts extends TopicParts {
   readonly routes: TopicRoutes;
@@ -36,8 +35,6 @@ export class TopicPlacer implements UnitKind {
   readonly #claimed = new Set<number>();
   /** Moves to the meta shard, by topic. */
   readonly #coming = new Map<number, Promise<void>>();
-  /** Since the last look, by topic. */
-  readonly #respWrites = new Map<number, number>();
   #timer: Timer;
   #asked = 0;
   /** Why the last move that an operator has asked for was not made. */
@@ -65,18 +62,6 @@ export class TopicPlacer implements UnitKind {
     return getOrCreate(this.#coming, id, () => {
       return this.#bringBack(id).finally(() => this.#coming.delete(id));
     });
-  }
-
-  /**
-   * Whether another shard has the topic, for a write over RESP. Pipelines are quick only on the
-   * meta shard, so that keeps the topic here, and many such writes bring it back.
-   */
-  isAway(topic: Topic): boolean {
-    const isHere = topic.isWhole && this.#parts.routes.held(topic.id) === undefined;
-    const writes = isHere ? Infinity : (this.#respWrites.get(topic.id) ?? 0) + 1;
-    if (!isHere) this.#respWrites.set(topic.id, writes);
-    if (writes >= RESP_WRITES_MAX) this.claim(topic)?.catch(() => {});
-    return !isHere;
   }
 
   /** For an operator; it goes on after this returns. Throws INVALID_ARGUMENT. */
@@ -198,13 +183,12 @@ export class TopicPlacer implements UnitKind {
     ]);
     if (members.some(({ subscriber }) => subscriber.moved === undefined)) return "it has a binding";
     return this.#claimed.has(topicId)
-      ? "a transaction, a write over RESP or a new limit has needed it there"
+      ? "a transaction or a new limit has needed it there"
       : undefined;
   }
 
   #look(): void {
     const { routes, clock, model, hasQuota } = this.#parts;
-    this.#respWrites.clear();
     for (const id of this.#claimed) if (!model.catalog.byId(id)) this.#claimed.delete(id);
     for (const id of routes.placed.keys()) {
       const topic = model.catalog.byId(id);

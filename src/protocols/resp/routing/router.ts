@@ -3,8 +3,8 @@
  *
  * Commands on keys follow each other without waiting, as with Redis Cluster: each shard keeps their
  * order, and so do the replies. Those on the ordered map do the same among themselves, as do those
- * on other data. Any other change of places waits until all before it is answered. So does a
- * change of shards before or after a script that may use undeclared keys.
+ * on topics and those on other data. Any other change of places waits until all before it is
+ * answered. So does a change of shards before or after a script that may use undeclared keys.
  */
 import { CronosError, isCronosError } from "../../../base/errors.ts";
 import { META } from "../../../cluster/slot-map.ts";
@@ -35,6 +35,7 @@ import { runSplit } from "./split-commands.ts";
 import { runBlocking } from "./spread-blocking.ts";
 import { SpreadExec } from "./spread-exec.ts";
 import { spreadScript } from "./spread-script.ts";
+import { consumesHere, shardOfTopic } from "./topic-places.ts";
 import { Watches } from "./watches.ts";
 import { slotAskedFor } from "../commands/cluster.ts";
 
@@ -45,7 +46,6 @@ type Spread = (parts: Parts, command: CountedCommand, reply: ReplyWriter) => Pro
 
 /** Each try fails only because another client has succeeded. */
 const EXEC_TRIES_MAX = 100;
-const subscribing = /^(?:EVENT\.SUBSCRIBE|SERIES\.STREAM)$/;
 const multi = { name: Buffer.from("multi"), args: [] };
 const exec = { name: Buffer.from("exec"), args: [] };
 const otherShardReply = Buffer.from(`-${onOtherShard}\r\n`);
@@ -56,7 +56,9 @@ export class Router implements CommandRouter {
   readonly #host: RouterHost;
   /** Made when they are needed, and again after a reset. */
   #made: { readonly parts: Parts; readonly watches: Watches } | undefined;
-  #lastData: Place = "keys";
+  #lastData: Place | "topic" = "keys";
+  /** Of the places of topics, for the commands that have no reply yet. */
+  #topicsVersion = 0;
   /** A script without a reply may use undeclared keys. */
   #awaitsScript = false;
 
@@ -93,6 +95,7 @@ export class Router implements CommandRouter {
   run(command: CountedCommand, reply: ReplyWriter): Done {
     const { behind, routes } = this.#host.shards;
     if (behind !== undefined) throw behind;
+    if (command.spec.group === "event") return this.#onEvents(command, reply);
     const place = placeOf(command);
     const isOfData = place === "keys" || place === "map" || place === "meta";
     const ready = this.#ready(place) ?? (isOfData ? routes.held : undefined);
@@ -129,12 +132,12 @@ export class Router implements CommandRouter {
   }
 
   /** What a command of this place must wait for. */
-  #ready(place: Place): Promise<void> | undefined {
+  #ready(place: Place | "topic"): Promise<void> | undefined {
     const forwarder = this.#made?.parts.forwarder;
     if (place === this.#lastData) return forwarder?.isFull === true ? forwarder.idle() : undefined;
     const idle = forwarder?.idle();
     if (idle !== undefined || place === "here") return idle;
-    if (place === "keys" || place === "map" || place === "meta") this.#lastData = place;
+    if (place !== "keyspace" && place !== "all" && place !== "shared") this.#lastData = place;
     const { session } = this.#client;
     // The replies before it report a loss.
     return session.pending ? session.settled()?.catch(() => {}) : undefined;
@@ -145,6 +148,18 @@ export class Router implements CommandRouter {
     const made = this.#made;
     await wait;
     if (this.#made !== made) throw clientGone();
+  }
+
+  #onEvents(command: CountedCommand, reply: ReplyWriter): Done {
+    const [{ parts }, { routes, topics }] = [this.#state, this.#host.shards];
+    const [owner, isHere] = [shardOfTopic(parts, command), consumesHere(parts, command)];
+    // A command must not overtake another on the way to its topic's former shard.
+    const { version } = topics.places;
+    const idle = isHere || version !== this.#topicsVersion ? parts.forwarder.idle() : undefined;
+    const ready = idle ?? this.#ready(owner === undefined ? "meta" : "topic") ?? routes.held;
+    if (ready !== undefined) return this.#unlessGone(ready).then(() => this.run(command, reply));
+    this.#topicsVersion = version;
+    return this.#onShard(isHere ? parts.links.own : (owner ?? META), command, reply);
   }
 
   #onKeys(command: CountedCommand, reply: ReplyWriter): Done {
@@ -195,9 +210,7 @@ export class Router implements CommandRouter {
     }
     if (shard === links.own) return this.#local(command, reply);
     client.tracking?.ran(spec, args);
-    if (spec.group === "event" && subscribing.test(spec.name)) {
-      forwarder.guestOn(shard).isSubscribed = true;
-    }
+    if (spec.name === "SERIES.STREAM") forwarder.guestOn(shard).isSubscribed = true;
     const mayFollow = client.replyMode === "on" && client.connection.expect !== undefined;
     if (mayFollow && !spec.flags.includes("blocking")) {
       return forwarder.forward(shard, command, !spec.flags.includes("readonly"));

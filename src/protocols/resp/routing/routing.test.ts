@@ -2,16 +2,15 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SimulatedShards } from "../../../../test/support/simulated-shards.ts";
 
-test("events are pushed to a client of another process, until the meta shard ends", async (t) => {
+test("events are pushed to a client of another process, also after a restart", async (t) => {
   const all = await SimulatedShards.start(t, { count: 3 });
   const [consumer, other] = [all.connect(1), all.connect(2)];
   await consumer.pipeline("HELLO 3", "EVENT.SUBSCRIBE t GROUP g");
+  await all.restart(0);
   await other.call("EVENT.PUBLISH t id IN 50 payload");
   await all.time.advance(200);
   assert.match(String(consumer.pushes), /payload/);
   assert.match(String(await other.call("CLIENT LIST TOPIC t")), /^id=65 [^\n]*\n$/);
-  await all.restart(0);
-  assert.deepEqual([consumer.isClosed, other.isClosed], [true, false]);
 });
 
 test("EVENT.TAKE waits on the meta shard, and what never left is given back", async (t) => {
