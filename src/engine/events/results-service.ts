@@ -57,7 +57,8 @@ export class ResultsService {
     const invalid = retry && retryError(retry, "retry");
     if (invalid !== undefined) throw invalid;
     return this.#shard.execute((tx) => {
-      const topic = catalog.ensureWhole(tx, ref);
+      if (deadLetterTopic !== undefined) catalog.findWhole(ref);
+      const topic = catalog.ensure(tx, ref);
       catalog.changeJobs(tx, topic, { retry, deadLetterTopic });
       if (deadLetterTopic === undefined) return;
       catalog.ensureWhole(tx, topicRef(topic.namespaceId, deadLetterTopic));

@@ -57,7 +57,7 @@ export class SchedulesService {
   async list(topic: TopicRef | undefined, namespaceId: number): Promise<readonly Schedule[]> {
     const { catalog } = this.#model;
     const found = topic === undefined ? [...catalog.topicsIn(namespaceId)] : [catalog.find(topic)];
-    const ids = found.flatMap((each) => (each === undefined ? [] : [each.id]));
+    const ids = found.flatMap((each) => (each?.isWhole !== true ? [] : [each.id]));
     // Opening a database may move them to the time of the clock. Changes that were lost are not
     // shown.
     await this.#shard.tipDurable().catch(() => undefined);

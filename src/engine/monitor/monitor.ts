@@ -8,7 +8,6 @@ import { checkWellFormed } from "../../base/well-formed.ts";
 import type { Watcher } from "../../models/events/history/topic-watchers.ts";
 import { contentMatcher } from "../../models/events/monitor/event-filter.ts";
 import type { TimeAxis } from "../../models/events/monitor/time-bins.ts";
-import { scheduleKey } from "../../models/events/topics/rows.ts";
 import type { Topic } from "../../models/events/topics/topic.ts";
 import { deleteKeysRequest, listKeysRequest } from "../operations/key-requests.ts";
 import { asShown, hiddenText, showsPayloads } from "../operations/payload-rights.ts";
@@ -29,14 +28,12 @@ import type { KeysPage, KeysQuery } from "./list-keys.ts";
 import type { RateHistory, RateHistoryParts } from "./rate-history.ts";
 import { readRates } from "./read-rates.ts";
 import type { Rates, RatesQuery } from "./read-rates.ts";
-import { listRuns, listSchedules, withLastRun } from "./schedule-lists.ts";
 import type { ListedSchedule, RunsQuery, ScheduleRuns } from "./schedule-lists.ts";
 import type { SchedulesPage, SchedulesQuery } from "./schedule-lists.ts";
 import type { DeadQuery } from "./search-dead-letters.ts";
 import type { FoundEvent, Listed, SearchPage, SearchQuery } from "./search-events.ts";
 import type { GroupStanding, TopicStanding } from "./standings.ts";
 import type { Timelines } from "./timelines.ts";
-import { readEach } from "./topic-reads.ts";
 import type { DeadErrors, EventLife, TopicReads } from "./topic-reads.ts";
 import type { Viewer } from "./viewer.ts";
 
@@ -135,7 +132,7 @@ export class Monitor {
   }
 
   async schedules(query: SchedulesQuery): Promise<SchedulesPage<ListedSchedule>> {
-    const page = await listSchedules(this.#parts, this.#scheduleTopics(query), query);
+    const page = await this.#parts.reads().schedules(idsOf(this.#scheduleTopics(query)), query);
     const { access } = this.#viewer;
     const schedules = page.schedules.map((each) => asShown(access, "listSchedules", each));
     return this.#durable({ ...page, schedules });
@@ -143,17 +140,14 @@ export class Monitor {
 
   /** Of schedules that the viewer was given. */
   withLastRuns(schedules: readonly Schedule[]): Promise<readonly ListedSchedule[]> {
-    return readEach(this.#parts, schedules, (schedule) => {
-      const topic = this.#viewer.find(schedule.topic);
-      if (topic === undefined) return schedule;
-      return withLastRun(this.#parts.shard.tip, schedule, scheduleKey(topic.id, schedule.name));
-    });
+    const idOf = ({ topic }: Schedule): number => this.#viewer.find(topic)?.id ?? 0;
+    return this.#parts.reads().withLastRuns(schedules.map((each) => [idOf(each), each]));
   }
 
   async runs(query: RunsQuery): Promise<SchedulesPage<ScheduleRuns>> {
     const topics = this.#scheduleTopics(query);
     checkTimes(query, this.#parts.clock.now());
-    return this.#durable(await listRuns(this.#parts, topics, query));
+    return this.#durable(await this.#parts.reads().runs(idsOf(topics), query));
   }
 
   async keys(query: KeysQuery): Promise<KeysPage> {

@@ -87,6 +87,23 @@ export function withLastRun(view: ReadView, schedule: Schedule, key: Key): Liste
   return { ...schedule, lastRun: { at: last.at, outcome: last.outcome } };
 }
 
+/** One page of the pages of several shards. It ends where the first of them does. */
+export function mergeSchedulePages<Item extends Pick<Schedule, "topic" | "name">>(
+  pages: readonly SchedulesPage<Item>[],
+  limit: number,
+): SchedulesPage<Item> {
+  const ends = pages.flatMap(({ next }) => (next === undefined ? [] : [placeIn(next, isPlace)]));
+  const [end] = ends.sort((a, b) => compare(...a, b));
+  const all = pages
+    .flatMap(({ schedules }) => schedules)
+    .filter(({ topic, name }) => end === undefined || compare(topic, name, end) <= 0)
+    .sort((a, b) => compare(a.topic, a.name, [b.topic, b.name]));
+  const last = all.length > limit ? all[limit - 1] : undefined;
+  const next = last === undefined ? end : [last.topic, last.name];
+  const total = pages.reduce((sum, page) => sum + page.total, 0);
+  return { schedules: all.slice(0, limit), total, next: next && tokenOf(next) };
+}
+
 type SomeRuns = Pick<ScheduleRuns, "runs" | "isCut">;
 
 function runsBefore(latestFirst: Generator<Run, boolean>, from: number): SomeRuns {

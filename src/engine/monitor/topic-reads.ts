@@ -9,7 +9,9 @@ import type { EventWhereabouts } from "../../models/events/monitor/event-life.ts
 import { deadTally } from "../../models/events/monitor/tallies.ts";
 import type { TimeAxis } from "../../models/events/monitor/time-bins.ts";
 import type { TimedNote } from "../../models/events/topics/note.ts";
+import { scheduleKey } from "../../models/events/topics/rows.ts";
 import type { Topic } from "../../models/events/topics/topic.ts";
+import type { Schedule } from "../events/events-api.ts";
 import { Budget, TallyReader } from "./budget.ts";
 import { groupsOf } from "./filter.ts";
 import type { EventFilter } from "./filter.ts";
@@ -17,6 +19,9 @@ import { nextStep } from "./job-step.ts";
 import type { JobStep, StepParts } from "./job-step.ts";
 import type { JobRow } from "./job.ts";
 import type { Figures, RateHistory } from "./rate-history.ts";
+import { listRuns, listSchedules, withLastRun } from "./schedule-lists.ts";
+import type { ListedSchedule, RunsQuery, ScheduleRuns } from "./schedule-lists.ts";
+import type { SchedulesPage, SchedulesQuery } from "./schedule-lists.ts";
 import { deadErrors, searchDeadLetters } from "./search-dead-letters.ts";
 import type { DeadError, DeadPage, DeadQuery } from "./search-dead-letters.ts";
 import { searchEvents, searchPart } from "./search-events.ts";
@@ -36,6 +41,8 @@ export interface GroupPlace {
   readonly topicId: number;
   readonly group: string;
 }
+
+export type ScheduleOf = readonly [topicId: number, schedule: Schedule];
 
 export interface EventLife {
   /** Undefined: it was cancelled, or retention has removed it. */
@@ -58,6 +65,9 @@ export interface TopicReads {
   life(topicId: number, id: string): Promise<EventLife | undefined>;
   deadLetters(ids: Ids, query: DeadQuery): Promise<DeadPage>;
   deadErrors(ids: Ids, filter: GroupFilter): Promise<DeadErrors>;
+  schedules(ids: Ids, query: SchedulesQuery): Promise<SchedulesPage<ListedSchedule>>;
+  runs(ids: Ids, query: RunsQuery): Promise<SchedulesPage<ScheduleRuns>>;
+  withLastRuns(schedules: readonly ScheduleOf[]): Promise<readonly ListedSchedule[]>;
   /** Throws NOT_FOUND if the filter names a topic and a group that it does not have. */
   checkGroup(ids: Ids, filter: GroupFilter): Promise<void>;
   /** Tells what fires and settles from now on; the result ends that. */
@@ -146,6 +156,20 @@ export class OwnReads implements TopicReads {
     const isCounted = await this.#tallies.read(dying.map(deadTally), new Budget(this.#parts));
     const complete = isCounted && dying.every(({ isIndexed }) => isIndexed);
     return { errors: deadErrors(dying), complete };
+  }
+
+  schedules(ids: Ids, query: SchedulesQuery) {
+    return listSchedules(this.#parts, this.#find(ids), query);
+  }
+
+  runs(ids: Ids, query: RunsQuery) {
+    return listRuns(this.#parts, this.#find(ids), query);
+  }
+
+  withLastRuns(schedules: readonly ScheduleOf[]) {
+    return readEach(this.#parts, schedules, ([topicId, schedule]) => {
+      return withLastRun(this.#parts.shard.tip, schedule, scheduleKey(topicId, schedule.name));
+    });
   }
 
   async checkGroup(ids: Ids, filter: GroupFilter): Promise<void> {

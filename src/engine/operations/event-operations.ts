@@ -49,6 +49,8 @@ const ofReplay = atOnce(takes({ options: shapes.replayOptions }));
 const custom = { at: "custom" } as const;
 const meta = { at: "meta" } as const;
 const atTopic = { at: "topic", merge: "custom" } as const;
+/** A divided topic has no schedules, so all its shards give the same answer. */
+const ofSchedules = { at: "topic", merge: "first" } as const;
 
 const publishing: EventFacts = {
   ...custom,
@@ -121,6 +123,7 @@ const results = {
   // It has no audit entry, because each worker declares the policy when it starts.
   setFailurePolicy: row(tend("setfailurepolicy"), policyTopics, {
     ...custom,
+    merge: "first",
     takes: takes({ topic: text, policy: shapes.failurePolicy }),
     includes: (args) => (policyTopics(args).length > 1 ? [publish] : []),
   }),
@@ -158,6 +161,7 @@ const deadLetters = {
 
 const schedules = {
   schedule: row(tend("schedule"), selected, {
+    ...ofSchedules,
     ...custom,
     takes: takes({ schedule: shapes.schedule }),
     includes: () => [publish],
@@ -165,16 +169,20 @@ const schedules = {
       return { operation: "set the schedule", topic, detail: `${name}: ${cron}` };
     }),
   }),
-  listSchedules: row(look("listschedules"), named(0), { ...meta, takes: ofSomeTopic }),
+  listSchedules: row(look("listschedules"), named(0), {
+    ...ofSchedules,
+    ...custom,
+    takes: ofSomeTopic,
+  }),
   pauseSchedule: row(tend("pauseschedule"), named(0), {
-    ...meta,
+    ...ofSchedules,
     takes: takes({ ...ofSchedule, paused: onOff }),
     audit: audited<"pauseSchedule">(([topic, name, isPaused]) => {
       return { operation: `${verb(isPaused)} the schedule`, topic, detail: name };
     }),
   }),
   runSchedule: row(tend("runschedule"), named(0), {
-    ...meta,
+    ...ofSchedules,
     takes: takes(ofSchedule),
     includes: () => [publish],
     audit: audited<"runSchedule">(([topic, name], { id }) => {
@@ -182,7 +190,7 @@ const schedules = {
     }),
   }),
   deleteSchedule: row(tend("deleteschedule"), named(0), {
-    ...meta,
+    ...ofSchedules,
     takes: takes(ofSchedule),
     audit: audited<"deleteSchedule">(([topic, name], isDone) => {
       return isDone && { operation: "deleted the schedule", topic, detail: name };

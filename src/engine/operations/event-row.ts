@@ -23,7 +23,7 @@ import type { Arguments, Operation } from "./operation.ts";
 export type Placement = "topic" | "meta" | "custom";
 
 /** How the results from the shards of a divided topic combine (divided-topic.ts). */
-export type Merge = "sum" | "topic" | "group" | "custom";
+export type Merge = "first" | "sum" | "topic" | "group" | "custom";
 
 export interface EventFacts {
   readonly takes: Row;

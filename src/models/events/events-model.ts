@@ -242,6 +242,7 @@ export class EventsModel implements DerivedState {
       execute: (operation) => shard.execute(operation),
       publish: (tx, events, topicId) => this.#publishRuns(tx, events, topicId),
       isUnfinished: (tx, key, id) => overlap.mustWait(tx, key, id),
+      isClosed: (topicId) => this.catalog.byId(topicId)?.away !== undefined,
       onPublished: (runs) => listener.scheduleRuns(runs),
       onRefused: (topicId, { name, error }) => {
         const topic = this.catalog.byId(topicId)?.name ?? topicId;
@@ -445,6 +446,7 @@ export class EventsModel implements DerivedState {
     });
     topic.hasArrived = true;
     for (const partition of topic.partitions) this.#firing.arm(partition);
+    this.schedules.loadTopic(this.#shard.tip, topic.id);
     this.dedup.opened(this.#shard.tip, topic, hasIds);
     for (const group of this.groups.of(topic).values()) this.#startGroup(group);
     this.#index(this.groups.of(topic).values());
@@ -519,12 +521,12 @@ export class EventsModel implements DerivedState {
   }
 
   #topicRemoved(topic: Topic): void {
-    this.schedules.forgetTopic(topic.id);
     this.#forget(topic);
     this.onTopicRemoved(topic);
   }
 
   #forget(topic: Topic): void {
+    this.schedules.forgetTopic(topic.id);
     this.history.watchers.end(topic);
     this.results.waiters.wakeAll();
     for (const partition of topic.partitions) this.#alarm.cancel(partition);

@@ -24,6 +24,7 @@ import type { TopicCalls } from "./topic-calls.ts";
 import type { TopicParts } from "./topic-parts.ts";
 import { shardOf, shardsOf } from "./topic-place.ts";
 import type { TopicPlace } from "./topic-place.ts";
+import type { TopicPlacer } from "./topic-placer.ts";
 import type { TopicRoutes } from "./topic-routes.ts";
 
 export interface CheckParts extends Pick<TopicParts, "model" | "shard" | "clock"> {
@@ -31,8 +32,7 @@ export interface CheckParts extends Pick<TopicParts, "model" | "shard" | "clock"
   readonly places: SharedPlaces;
   readonly calls: TopicCalls;
   readonly topicParts: Service<PartCalls>;
-  /** See TopicPlacer. */
-  readonly claim: (topic: Topic) => Promise<void> | undefined;
+  readonly placer: Pick<TopicPlacer, "gather">;
 }
 
 /** The requests of one topic. */
@@ -117,7 +117,7 @@ export class CheckedPublishes {
   #step(topic: Topic | undefined, job: Job): Step {
     const { lane, items } = job;
     if (topic?.homes !== undefined) {
-      if (job.needsWhole) return { before: async () => this.#parts.claim(topic) };
+      if (job.needsWhole) return { before: async () => this.#parts.placer.gather(topic) };
       if (topic.isKeyless) return { before: () => this.#endKeyless(topic) };
       const same = items.find(({ hash }) => lane.busy.has(hash));
       if (same !== undefined) return { before: async () => lane.busy.get(same.hash) };

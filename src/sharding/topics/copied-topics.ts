@@ -66,7 +66,8 @@ export class CopiedTopics {
       throw followsError();
     };
     const others = { places: new SharedPlaces(parts, routes), topicParts: offerParts(parts) };
-    const shared = { ...parts, ...others, routes, claim: refuse, checkCurrent: refuse };
+    const placer = { claim: refuse, gather: refuse };
+    const shared = { ...parts, ...others, routes, placer, checkCurrent: refuse };
     const router = new PublishRouter({ ...shared, check: refuse });
     const routing = { ...shared, router, groups: new DividedGroups(shared) };
     parts.monitors.spreadOver(new SpreadReads(routing));

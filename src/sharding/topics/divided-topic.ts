@@ -38,7 +38,12 @@ const changes = [
   "unknown",
 ] as const;
 
-const merges = { sum: (a: number, b: number) => a + b, topic: joinTopics, group: joinGroups };
+const merges = {
+  first: (one: unknown) => one,
+  sum: (a: number, b: number) => a + b,
+  topic: joinTopics,
+  group: joinGroups,
+};
 
 export interface DividedParts {
   readonly groups: DividedGroups;

@@ -66,3 +66,54 @@ test("lists and figures have only the topics of the namespace that may be seen",
   await world.all.settle();
   assert.deepEqual(world.blockCounts(), [0, 2, 0]);
 });
+
+test("a schedule moves with its topic, and each run is published once", async (t) => {
+  const world = await TopicShards.start(t);
+  await world.divide("t", [1, 2]);
+  await world.done(world.events.configureTopic("t", { dedupTtlMs: 0 }));
+  const schedule = { topic: "t", name: "s", cron: "* * * * * *", payload: "x" };
+  await world.done(world.events.schedule(schedule));
+  assert.deepEqual(world.homesOf("t"), [1, 1]);
+  const { inbox } = await world.subscribe({ topic: "t", group: "g", credits: 99, batchSize: 1 });
+  for (const shard of [2, 0, 1]) {
+    await world.move("t", shard);
+    await world.all.restart(shard === 2 ? 1 : 2);
+    await world.pass(2_000);
+    assert.equal((await world.done(world.all.engine(0).stats())).schedules, 1);
+  }
+  const seconds = inbox.ids.map((id) => Number(id.slice(2)) / 1_000);
+  assert.deepEqual(seconds.map((each) => each - Math.min(...seconds)), [0, 1, 2, 3, 4, 5]);
+  await assert.rejects(world.divide("t", [1, 2]), /must stay together: it has schedules/);
+  assert.equal(await world.done(world.events.deleteSchedule("t", "s")), true);
+});
+
+test("schedules of all shards are listed in order, in pages", async (t) => {
+  const world = await TopicShards.start(t);
+  for (const [at, topic] of ["a", "b", "c", "d"].entries()) {
+    await world.create(topic, (at + 1) % 3);
+    for (const name of ["1", "2"]) {
+      await world.done(world.events.schedule({ topic, name, cron: "0 0 1 1 *", payload: "x" }));
+    }
+  }
+  await world.done(world.events.runSchedule("b", "1"));
+  const monitor = world.all.engine(0).monitors.of("global");
+  const listed = await world.done(world.events.listSchedules());
+  const all = await world.done(monitor.withLastRuns(listed));
+  assert.equal(all.map(({ topic, name }) => topic + name).join(" "), "a1 a2 b1 b2 c1 c2 d1 d2");
+  assert.equal(all.findIndex(({ lastRun }) => lastRun !== undefined), 2);
+  let after: string | undefined;
+  for (const from of [0, 3, 6]) {
+    const page = await world.done(monitor.schedules({ limit: 3, after }));
+    assert.deepEqual([page.schedules, page.total], [all.slice(from, from + 3), 8]);
+    after = page.next;
+  }
+  assert.equal(after, undefined);
+});
+
+test("a retry policy leaves its topic where it is", async (t) => {
+  const world = await TopicShards.start(t);
+  await world.divide("t", [1, 2]);
+  await world.done(world.events.setFailurePolicy("t", { retry: { attempts: 7 } }));
+  const attempts = [1, 2].map((at) => world.model(at).catalog.get("t").attemptsFor(undefined));
+  assert.deepEqual(attempts, [7, 7]);
+});

@@ -18,10 +18,10 @@ import { RoutedReplay } from "./routed-replay.ts";
 import { RoutedSubscription } from "./routed-subscription.ts";
 import type { ArgumentsOf, CallName, ResultOf } from "./topic-calls.ts";
 import { byShard, shardOf, shardsOf } from "./topic-place.ts";
+import type { TopicPlacer } from "./topic-placer.ts";
 
 export interface RoutingParts extends DirectParts, Pick<DividedParts, "topicParts"> {
-  /** See TopicPlacer. */
-  readonly claim: (topic: Topic) => Promise<void> | undefined;
+  readonly placer: Pick<TopicPlacer, "claim" | "gather">;
 }
 
 /** A signal cannot reach another process, so a wait there ends by itself. */
@@ -58,22 +58,29 @@ export class RoutedEvents extends DirectEvents {
     const topic = this.#find(args[1]);
     // Limits are for all partitions together.
     const isLimited = Object.keys(args[2] ?? {}).length > 0;
-    if (topic?.homes !== undefined && isLimited) await this.#parts.claim(topic);
+    if (topic?.homes !== undefined && isLimited) await this.#parts.placer.gather(topic);
     return this.at(args[1], "limitGroup", args);
   }
 
   async schedule(...args: ArgumentsOf<"schedule">) {
     const topic = this.#find(args[0].topic);
-    if (topic !== undefined) await this.#parts.claim(topic);
-    return this.local.schedule(...args);
+    if (topic !== undefined) await this.#parts.placer.gather(topic);
+    return this.at(args[0].topic, "schedule", args);
+  }
+
+  async listSchedules(topic?: string) {
+    if (topic !== undefined) return this.at(topic, "listSchedules", [topic]);
+    const [own, others] = await this.#everywhere("listSchedules", []);
+    const idOf = (name: string): number => this.#find(name)?.id ?? 0;
+    return [...own, ...others.flat()].sort((a, b) => idOf(a.topic) - idOf(b.topic));
   }
 
   async setFailurePolicy(...[name, policy]: ArgumentsOf<"setFailurePolicy">) {
-    for (const each of [name, policy.deadLetterTopic]) {
-      const topic = this.#find(each);
-      if (topic !== undefined) await this.#parts.claim(topic);
+    // A dead letter and its copy are stored in one record.
+    for (const each of policy.deadLetterTopic === undefined ? [] : [name, policy.deadLetterTopic]) {
+      await this.#parts.placer.claim(topicRef(this.#namespaceId, each));
     }
-    return this.local.setFailurePolicy(name, policy);
+    return this.at(name, "setFailurePolicy", [name, policy]);
   }
 
   /** Only the read is a routed call: a move waits for those, but ends the wait. */
@@ -219,6 +226,7 @@ export class RoutedEvents extends DirectEvents {
 /** The others are known to the meta shard. */
 export const countsOfShards = [
   "subscriptions",
+  "schedules",
   "eventsPending",
   "eventsReady",
   "eventsInFlight",

@@ -13,6 +13,7 @@ import type { Topic } from "../../models/events/topics/topic.ts";
 import { pageLimit } from "../../engine/common/page.ts";
 import type { JobRow } from "../../engine/monitor/job.ts";
 import { placeIn, tokenOf } from "../../engine/monitor/page-token.ts";
+import { mergeSchedulePages, RUN_SCHEDULES_MAX } from "../../engine/monitor/schedule-lists.ts";
 import { isCursor, mostFrequent } from "../../engine/monitor/search-dead-letters.ts";
 import type {
   DeadError,
@@ -163,6 +164,29 @@ export class SpreadReads implements TopicReads, AwayReads {
     return { errors, complete: read.every(({ complete }) => complete) };
   }
 
+  async schedules(...[ids, query]: Parameters<TopicReads["schedules"]>) {
+    const read = (shard: number, own: Ids) => this.#read(shard, "schedules", own, query);
+    return mergeSchedulePages(await this.#each(this.#scheduled(ids), read), pageLimit(query.limit));
+  }
+
+  async runs(...[ids, query]: Parameters<TopicReads["runs"]>) {
+    const read = (shard: number, own: Ids) => this.#read(shard, "runs", own, query);
+    const limit = Math.min(query.limit ?? Infinity, RUN_SCHEDULES_MAX);
+    return mergeSchedulePages(await this.#each(this.#scheduled(ids), read), limit);
+  }
+
+  async withLastRuns(...[schedules]: Parameters<TopicReads["withLastRuns"]>) {
+    const ids = this.#scheduled([...new Set(schedules.map(([topicId]) => topicId))]);
+    const read = await this.#each(ids, async (shard, own) => {
+      const here = new Set(own);
+      const asked = schedules.filter(([topicId]) => here.has(topicId));
+      const listed = await this.#read(shard, "withLastRuns", asked);
+      return asked.map((each, at) => [each, listed[at]] as const);
+    });
+    const found = new Map(read.flat());
+    return schedules.map((each) => found.get(each) ?? each[1]);
+  }
+
   async checkGroup(...[ids, filter]: Parameters<TopicReads["checkGroup"]>): Promise<void> {
     if (filter.topic === undefined || filter.group === undefined) return;
     await this.#each(ids, (shard, own) => this.#read(shard, "checkGroup", own, filter));
@@ -201,6 +225,12 @@ export class SpreadReads implements TopicReads, AwayReads {
     const { items, end, isFull } = mergePages(ranked, { limit: query.limit, bytesOf: answerBytes });
     const complete = isFull || pages.every((page) => page.complete);
     return { items, ...(end && { next: end.token }), scanned, complete };
+  }
+
+  /** The topics whose shards can be asked for schedules. */
+  #scheduled(ids: Ids): Ids {
+    const whole = this.#find(ids).filter(({ homes }) => homes === undefined);
+    return idsOf(whole.filter((topic) => !this.#parts.places.runsEarlierRelease(shardOf(topic))));
   }
 
   #find(ids: Ids): Topic[] {

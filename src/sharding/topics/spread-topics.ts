@@ -11,6 +11,7 @@ import { HostedStreams } from "./hosted-streams.ts";
 import { offerParts } from "./part-calls.ts";
 import { PublishRouter } from "./publish-router.ts";
 import type { RouterParts } from "./publish-router.ts";
+import type { RoutingParts } from "./routed-events.ts";
 import { SharedPlaces } from "./shared-places.ts";
 import { offerReads, SpreadReads } from "./spread-reads.ts";
 import { TopicCalls } from "./topic-calls.ts";
@@ -47,8 +48,11 @@ export class SpreadTopics {
     this.counts = new TopicCounts({ ...parts, routes, calls }).read;
     const [places, topicParts] = [new SharedPlaces(parts, routes), offerParts(parts)];
     this.places = places;
-    const claim: TopicPlacer["claim"] = (topic) => this.placer?.claim(topic);
-    const shared = { ...parts, routes, places, calls, streams, topicParts, claim };
+    const placer: RoutingParts["placer"] = {
+      claim: (ref) => this.placer?.claim(ref),
+      gather: (topic) => this.placer?.gather(topic),
+    };
+    const shared = { ...parts, routes, places, calls, streams, topicParts, placer };
     const checked = new CheckedPublishes(shared);
     const checks = parts.links.offer<Pick<CheckedPublishes, "publish">>("checked publishes", {
       publish: (_from, topic, request) => checked.publish(topic, request),
@@ -64,16 +68,16 @@ export class SpreadTopics {
     }
     const mover = new TopicMover({ ...shared, copies });
     mover.onMoved = (moved) => this.onMoved(moved);
-    this.placer = new TopicPlacer({ ...parts, routes, mover, loads });
+    this.placer = new TopicPlacer({ ...parts, routes, places, mover, loads });
     this.events = streams.routed = calls.routed = routedEvents(routing, parts.events);
     parts.monitors.spreadOver(new SpreadReads({ ...routing, reads }));
   }
 
   /** On the meta shard: see TopicPlacer.claim(). A delivery id stands for its topic. */
   claim(what: { topic: TopicRef } | { deliveryId: string }): Promise<void> | undefined {
-    const { catalog, consumers } = this.#parts.model;
-    const topic = "topic" in what ? catalog.find(what.topic) : consumers.topicOf(what.deliveryId);
-    return topic && this.placer?.claim(topic);
+    const { consumers } = this.#parts.model;
+    const ref = "topic" in what ? what.topic : consumers.topicOf(what.deliveryId)?.ref;
+    return ref === undefined ? undefined : this.placer?.claim(ref);
   }
 
   /** Whether a write must go through `events`, instead of straight into this shard's model. */

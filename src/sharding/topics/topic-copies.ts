@@ -8,6 +8,7 @@
 import { isDeepStrictEqual } from "node:util";
 import { CronosError } from "../../base/errors.ts";
 import { keyU32, readKeyU16 } from "../../base/key.ts";
+import type { Key } from "../../base/key.ts";
 import type { Service } from "../../cluster/links.ts";
 import { META } from "../../cluster/slot-map.ts";
 import { outlivesMove } from "../../models/events/events-model.ts";
@@ -24,6 +25,7 @@ import {
   jsonValue,
   prefixEnd,
   readJson,
+  schedulesPrefix,
 } from "../../models/events/topics/rows.ts";
 import { movedAway, Topic } from "../../models/events/topics/topic.ts";
 import type { TopicRow } from "../../models/events/topics/topic.ts";
@@ -187,7 +189,7 @@ export class TopicCopies {
 
   #checkDivisible(topic: Topic): void {
     if (topic.away !== undefined) throw movedAway(topic.name);
-    const why = this.#sendsPart ? whyWhole(this.#parts.model, topic) : undefined;
+    const why = this.#sendsPart ? whyWhole(this.#parts, topic) : undefined;
     if (why === undefined) return;
     throw new CronosError("INVALID_ARGUMENT", `Its partitions must stay together: ${why}`);
   }
@@ -292,9 +294,13 @@ export class TopicCopies {
 }
 
 /** Why an open topic cannot be divided, if so: these would need a round between its shards. */
-export function whyWhole({ groups }: TopicParts["model"], topic: Topic): string | undefined {
+export function whyWhole({ model, shard }: TopicParts, topic: Topic): string | undefined {
+  const has = (prefix: Key): boolean => {
+    return [...shard.tip.range(prefix, prefixEnd(prefix), { limit: 1 })].length > 0;
+  };
+  if (has(schedulesPrefix(topic.id))) return "it has schedules";
   if (topic.priorities.length > 0) return "its events have priorities";
-  const limited = [...groups.of(topic).values()].find(({ isLimited }) => isLimited);
+  const limited = [...model.groups.of(topic).values()].find(({ isLimited }) => isLimited);
   return limited && `its group ${limited.name} has limits`;
 }
 

@@ -66,7 +66,7 @@ export class TopicLoads {
           published: Array.from(published, ([topicId, events]) => {
             const topic = model.catalog.byId(topicId);
             // With partition keys, the checks of ids cost the meta shard what a division saves.
-            const isDivisible = topic?.isKeyless === true && whyWhole(model, topic) === undefined;
+            const isDivisible = topic?.isKeyless === true && whyWhole(parts, topic) === undefined;
             return { topicId, events, isDivisible };
           }),
           kept: metrics instanceof KeptMetrics ? metrics.take() : undefined,

@@ -15,9 +15,7 @@ async function keepBusy(world: TopicShards, topics: readonly string[]): Promise<
 test("busy topics go to the other shards, but not those that must stay", async (t) => {
   const world = await TopicShards.start(t);
   const client = world.all.connect(1);
-  await world.done(
-    world.events.schedule({ topic: "runs", name: "s", cron: "0 0 1 1 *", payload: "x" }),
-  );
+  await world.done(world.events.setFailurePolicy("runs", { deadLetterTopic: "dead" }));
   await world.publish("resp", 1);
   for (const topic of ["a", "b", "quiet"]) await world.publish(topic, 1, { from: -1 });
   for (const words of [["MULTI"], ["EVENT.PUBLISH", "resp", "r", "IN", "0", "x"], ["EXEC"]]) {
@@ -26,11 +24,11 @@ test("busy topics go to the other shards, but not those that must stay", async (
   await keepBusy(world, ["a", "b", "runs", "resp"]);
   const shards = ["a", "b", "runs", "resp", "quiet"].map((topic) => world.shardOf(topic));
   assert.deepEqual(shards, [1, 2, 0, 0, 0]);
-  await assert.rejects(world.move("runs", 1), /Topic must stay on shard 0: it has schedules/);
+  await assert.rejects(world.move("runs", 1), /must stay on shard 0: it has a dead-letter topic/);
   await assert.rejects(world.move("quiet", 5), /one of 0, 1, 2, got 5/);
 });
 
-test("a schedule, a binding or a quota brings a topic back, but RESP does not", async (t) => {
+test("a binding or a quota brings a topic back, but a schedule or RESP does not", async (t) => {
   const world = await TopicShards.start(t);
   const [engine, client] = [world.all.engine(0), world.all.connect(2)];
   const topics = ["runs", "bound", "resp", "counted"];
@@ -48,7 +46,7 @@ test("a schedule, a binding or a quota brings a topic back, but RESP does not", 
   await world.pass(1_500);
   assert.deepEqual(
     topics.map((topic) => world.shardOf(topic)),
-    [0, 0, 1, 1],
+    [1, 0, 1, 1],
   );
   assert.match(JSON.stringify(await world.done(series.query("SELECT v FROM m"))), /7/);
   await world.done(engine.limits.set({ kind: "namespaces", name: "global" }, { pendingEvents: 1 }));

@@ -6,22 +6,28 @@ import { CronosError, toCronosError } from "../../base/errors.ts";
 import { keyU32 } from "../../base/key.ts";
 import { getOrCreate } from "../../base/maps.ts";
 import { META } from "../../cluster/slot-map.ts";
+import { nameOf, namespaceOf } from "../../models/events/messages/topic-ref.ts";
+import type { TopicRef } from "../../models/events/messages/topic-ref.ts";
 import { prefixEnd, webhookPrefix } from "../../models/events/topics/rows.ts";
 import type { Topic } from "../../models/events/topics/topic.ts";
 import type { Timer } from "../../ports/clock.ts";
 import type { LoadBalancer, UnitKind } from "../placement/load-balancer.ts";
 import type { Unit } from "../placement/next-move.ts";
+import type { SharedPlaces } from "./shared-places.ts";
 import type { TopicLoads } from "./topic-loads.ts";
 import type { TopicMover } from "./topic-mover.ts";
 import type { TopicParts } from "./topic-parts.ts";
-import { homesOf, partitionsOn, shardsOf } from "./topic-place.ts";
+import { homesOf, partitionsOn, shardOf, shardsOf } from "./topic-place.ts";
 import type { TopicRoutes } from "./topic-routes.ts";
 import { topicUnits } from "./topic-units.ts";
 
 const LOOK_MS = 1_000;
+/** The claim of a topic that does not exist is kept for the transaction that may create it. */
+const UNUSED_CLAIM_MS = 60_000;
 
 export interface PlacerParts extends TopicParts {
   readonly routes: TopicRoutes;
+  readonly places: SharedPlaces;
   readonly mover: TopicMover;
   readonly loads: TopicLoads;
   readonly loadBalancer: LoadBalancer;
@@ -32,9 +38,11 @@ export interface PlacerParts extends TopicParts {
 export class TopicPlacer implements UnitKind {
   readonly #parts: PlacerParts;
   /** Topics that the balancer leaves on the meta shard, because they would be claimed again. */
-  readonly #claimed = new Set<number>();
-  /** Moves to the meta shard, by topic. */
-  readonly #coming = new Map<number, Promise<void>>();
+  readonly #claimed = new Map<string, { readonly ref: TopicRef; readonly at: number }>();
+  /** Ids of the topics that it does not divide, for the same reason. */
+  readonly #gathered = new Set<number>();
+  /** Moves that calls wait for, by topic and target. */
+  readonly #coming = new Map<string, Promise<void>>();
   #timer: Timer;
   #asked = 0;
   /** Why the last move that an operator has asked for was not made. */
@@ -45,8 +53,8 @@ export class TopicPlacer implements UnitKind {
     this.#parts = parts;
     this.#timer = clock.after(LOOK_MS, () => this.#look());
     parts.loadBalancer.register(this);
-    model.consumers.claim = (topic) => this.claim(topic);
-    model.catalog.onAway = (topic) => void this.claim(topic)?.catch(() => {});
+    model.consumers.claim = (topic) => this.claim(topic.ref);
+    model.catalog.onAway = (topic) => void this.claim(topic.ref)?.catch(() => {});
   }
 
   /** A move that an operator has asked for is not over. */
@@ -55,13 +63,24 @@ export class TopicPlacer implements UnitKind {
   }
 
   /** Keeps the topic on the meta shard. What is returned resolves when it is here. */
-  claim({ id, isWhole }: Topic): Promise<void> | undefined {
-    const { routes } = this.#parts;
-    this.#claimed.add(id);
-    if (isWhole && routes.held(id) === undefined) return undefined;
-    return getOrCreate(this.#coming, id, () => {
-      return this.#bringBack(id).finally(() => this.#coming.delete(id));
-    });
+  claim(ref: TopicRef): Promise<void> | undefined {
+    const { model, clock, routes } = this.#parts;
+    const topic = model.catalog.find(ref);
+    this.#claimed.set(fullName(ref), { ref, at: clock.monotonic() });
+    const isHere = topic === undefined || (topic.isWhole && !routes.held(topic.id));
+    return isHere ? undefined : this.#bring(topic.id, META);
+  }
+
+  /** Keeps a topic on one shard, whichever. What is returned resolves when it is there. */
+  gather({ id }: Pick<Topic, "id">): Promise<void> | undefined {
+    const { model, places, routes } = this.#parts;
+    const [topic, held] = [model.catalog.byId(id), routes.held(id)];
+    this.#gathered.add(id);
+    if (held !== undefined) return held.then(() => this.gather({ id }));
+    if (places.runsEarlierRelease(shardOf(topic))) return this.#bring(id, META);
+    if (topic?.homes === undefined) return undefined;
+    const owners = this.#parts.owners();
+    return this.#bring(id, topic.homes.find((shard) => owners.includes(shard)) ?? META);
   }
 
   /** For an operator; it goes on after this returns. Throws INVALID_ARGUMENT. */
@@ -73,7 +92,7 @@ export class TopicPlacer implements UnitKind {
       const text = `Partitions of ${topic.name} must be from 0 to ${homes.length - 1}`;
       throw new CronosError("INVALID_ARGUMENT", `${text}: got ${wrong}`);
     }
-    this.#claimed.delete(topicId);
+    this.#claimed.delete(fullName(topic.ref));
     const check = (): void => this.#check(topicId, to);
     check();
     this.problem = undefined;
@@ -120,7 +139,7 @@ export class TopicPlacer implements UnitKind {
       if (topic === undefined) return [];
       return topicUnits(topic, {
         load: events / seconds,
-        isDivisible,
+        isDivisible: isDivisible && !this.#gathered.has(topicId),
         mayMove: () => this.#whyStays(topicId) === undefined,
         move: (to, partitions) => {
           const check = (): void => this.#check(topicId, to);
@@ -144,10 +163,14 @@ export class TopicPlacer implements UnitKind {
     this.#parts.loads.close();
   }
 
-  async #bringBack(topicId: number): Promise<void> {
+  #bring(topicId: number, to: number): Promise<void> {
     const { mover, links, model } = this.#parts;
-    for (const shard of shardsOf(model.catalog.byId(topicId))) await links.whenUp(shard);
-    await mover.move({ topicId, to: META, isNeeded: true, check: () => {} });
+    const move = async (): Promise<void> => {
+      for (const shard of shardsOf(model.catalog.byId(topicId))) await links.whenUp(shard);
+      await mover.move({ topicId, to, isNeeded: true, check: () => this.#check(topicId, to) });
+    };
+    const key = `${topicId} ${to}`;
+    return getOrCreate(this.#coming, key, () => move().finally(() => this.#coming.delete(key)));
   }
 
   #check(topicId: number, to: number, owners = this.#parts.owners()): void {
@@ -158,6 +181,9 @@ export class TopicPlacer implements UnitKind {
         "INVALID_ARGUMENT",
         `Shard must be 0 or have slots: one of ${all}, got ${to}`,
       );
+    }
+    if (this.#parts.places.runsEarlierRelease(to)) {
+      throw new CronosError("UNAVAILABLE", `Shard ${to} runs an earlier release: upgrade it first`);
     }
     const why = this.#whyStays(topicId);
     if (why === undefined) return;
@@ -170,7 +196,6 @@ export class TopicPlacer implements UnitKind {
     if (topic === undefined) return undefined;
     if (topic.awaited !== undefined) return "it has no events or settings yet";
     if (hasQuota(topic.namespaceId)) return "a quota counts its events";
-    if (model.schedules.countIn([topicId]) > 0) return "it has schedules";
     if (topic.jobs.hasBatches === true) return "it takes part in batches";
     if (topic.jobs.deadLetterTopic !== undefined) return "it has a dead-letter topic";
     for (const { jobs } of model.catalog.topicsIn(topic.namespaceId)) {
@@ -182,18 +207,24 @@ export class TopicPlacer implements UnitKind {
       ...each.members.values(),
     ]);
     if (members.some(({ subscriber }) => subscriber.moved === undefined)) return "it has a binding";
-    return this.#claimed.has(topicId)
-      ? "a transaction or a new limit has needed it there"
-      : undefined;
+    return this.#claimed.has(fullName(topic.ref)) ? "a transaction has needed it there" : undefined;
   }
 
   #look(): void {
     const { routes, clock, model, hasQuota } = this.#parts;
-    for (const id of this.#claimed) if (!model.catalog.byId(id)) this.#claimed.delete(id);
+    for (const [name, { ref, at }] of this.#claimed) {
+      const isOld = at + UNUSED_CLAIM_MS < clock.monotonic();
+      if (isOld && !model.catalog.find(ref)) this.#claimed.delete(name);
+    }
+    for (const id of this.#gathered) if (!model.catalog.byId(id)) this.#gathered.delete(id);
     for (const id of routes.placed.keys()) {
       const topic = model.catalog.byId(id);
-      if (topic !== undefined && hasQuota(topic.namespaceId)) this.claim(topic)?.catch(() => {});
+      if (topic !== undefined && hasQuota(topic.namespaceId)) this.#bring(id, META).catch(() => {});
     }
     this.#timer = clock.after(LOOK_MS, () => this.#look());
   }
+}
+
+function fullName(ref: TopicRef): string {
+  return `${namespaceOf(ref)} ${nameOf(ref)}`;
 }

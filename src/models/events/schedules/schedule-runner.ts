@@ -57,6 +57,8 @@ export interface ScheduleRunnerOptions {
   ) => OccurrencesOutcome;
   /** Whether the schedule of this key must wait for its run with this id; see overlap-check.ts. */
   readonly isUnfinished: (tx: Transaction, key: Key, id: string) => boolean;
+  /** The topic moves between shards, or has moved: its rows here must not be used. */
+  readonly isClosed?: (topicId: number) => boolean;
   /** So many occurrences were published durably. */
   readonly onPublished: (runs: number) => void;
   /** `publish` has thrown LIMIT_EXCEEDED. The schedule continues with its next occurrence. */
@@ -137,9 +139,15 @@ export class ScheduleRunner {
   /** Loads the state from the rows: at the start, and when the tip rolled back. */
   load(view: ReadView): void {
     for (const key of this.#entries.keys()) this.#forget(key);
-    const prefix = schedulesPrefix();
+    this.loadTopic(view, undefined);
+  }
+
+  /** Adds the schedules of a topic, or of all. */
+  loadTopic(view: ReadView, topicId: number | undefined): void {
+    const prefix = schedulesPrefix(topicId);
     const places: SchedulePlace[] = [];
     for (const row of view.range(prefix, prefixEnd(prefix))) {
+      if (this.#options.isClosed?.(scheduleKeyTopic(row[0])) === true) continue;
       const place = readSchedulePlace(row);
       if (place !== undefined) places.push(place);
     }
@@ -186,7 +194,7 @@ export class ScheduleRunner {
     return isDeleted;
   }
 
-  /** The topic's rows are gone, those of its schedules among them. */
+  /** The topic is deleted or closed. */
   forgetTopic(topicId: number): void {
     const prefix = schedulesPrefix(topicId);
     for (const key of this.#entries.keys()) if (key.startsWith(prefix)) this.#forget(key);
@@ -276,6 +284,7 @@ export class ScheduleRunner {
   #step(tx: Transaction, entry: Entry): number {
     const { clock, publish, isUnfinished, onRefused } = this.#options;
     const topicId = scheduleKeyTopic(entry.key);
+    if (this.#options.isClosed?.(topicId) === true) return 0;
     const taken = publishDueOccurrences(tx, entry.key, {
       // The clock may have been set back since.
       now: Math.min(entry.wokenAt, clock.now()),
