@@ -536,7 +536,8 @@ export class Engine implements EmbeddedDatabase, StatsSource {
     const [shard, memory] = [this.#shard, this.#queryMemory];
     const series = { shard, models, writes, rights, bypass: seriesWork.bypass, memory };
     const hasQuota = (id: number): boolean => this.limits.countsEventsOf(id);
-    const topics = { shard, model: this.#model, events: this.#events, monitors, metrics, hasQuota };
+    const [model, events, { webhooks }] = [this.#model, this.#events, this];
+    const topics = { shard, model, events, monitors, webhooks, metrics, hasQuota };
     return { ...this.#keyParts, ...own, shard: this.#keysShard, random, warn, log, series, topics };
   }
 

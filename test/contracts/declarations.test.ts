@@ -138,7 +138,7 @@ function webhookCase(): Case {
       // No post is left when the database is killed or closed.
       if (step === 2 || step === 7) await db.advance(2 * STEP_MS);
       await db.quiet();
-      const webhooks = db.engine.webhooks.list(caller);
+      const webhooks = await db.engine.webhooks.list(caller);
       return { posted: [...posted], posts: posted.length, secrets: secrets.size, webhooks };
     },
     last: { posts: 4, secrets: 1 },

@@ -33,7 +33,7 @@ export async function writeOperator(engine: Engine): Promise<void> {
 export async function checkOperator(engine: Engine): Promise<void> {
   const { webhooks, limits, users, clock } = engine;
   const monitor = engine.monitors.of("global");
-  assert.deepEqual(webhooks.list(caller).map((each) => each.url), [url]);
+  assert.deepEqual((await webhooks.list(caller)).map((each) => each.url), [url]);
   const life = await monitor.life(topic, "dead");
   assert.match(JSON.stringify(life?.history), /broken/);
   assert.deepEqual((await monitor.deadErrors({})).errors.map(({ count }) => count), [1]);

@@ -24,7 +24,7 @@ test("410 stops a webhook until it is set again, and loses no event", async (t) 
   db.engine.webhooks.start(receiver);
   await publish("b");
   assert.deepEqual(receiver.take(), ["a/1"]);
-  assert.match(db.engine.webhooks.list(everybody)[0]?.status ?? "", /^stopped: .*410/);
+  assert.match((await db.engine.webhooks.list(everybody))[0]?.status ?? "", /^stopped: .*410/);
   await put();
   await db.advance(100);
   assert.deepEqual(receiver.take(), ["a/1", "b/1"]);
@@ -36,7 +36,7 @@ test("custom headers are validated and sent, and their values are not shown", as
   await publish("a");
   assert.equal(receiver.posts[0]?.headers["authorization"], "Bearer hush");
   assert.deepEqual(info.headerNames, ["authorization"]);
-  assert.doesNotMatch(JSON.stringify([info, db.engine.webhooks.list(everybody)]), /hush/);
+  assert.doesNotMatch(JSON.stringify([info, await db.engine.webhooks.list(everybody)]), /hush/);
   const wrong: Record<string, string>[] = [
     { Host: "hush" },
     { "Webhook-Id": "hush" },

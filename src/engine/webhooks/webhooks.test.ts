@@ -93,23 +93,24 @@ test("events wait while the host or the user is not allowed", async (t) => {
   const rules = (user: string, text: string) => users.change(user, text.split(" "), names);
   await rules("ann", "on >x +@all ~*");
   await webhooks.put({ ...everybody, account: users.find("ann") }, name, { url });
-  const status = (): unknown => webhooks.list(everybody)[0]?.status;
+  const status = async (): Promise<unknown> => (await webhooks.list(everybody))[0]?.status;
   await rules("ann", "resetkeys");
   await db.advance(100);
   await publish("a");
-  assert.match(String(status()), /^stopped: .*ann.* may not use topic t$/);
+  assert.match(String(await status()), /^stopped: .*ann.* may not use topic t$/);
   await rules("ann", "~t");
   webhooks.start(Object.assign(receiver, { host: "b.example" }));
   await publish("b");
-  assert.deepEqual([status(), receiver.take()], ["stopped: a.example is not allowed", []]);
+  assert.deepEqual([await status(), receiver.take()], ["stopped: a.example is not allowed", []]);
   webhooks.start(Object.assign(receiver, { host: "a.example" }));
   await db.advance(100);
-  assert.deepEqual([status(), receiver.take()], ["running", ["a/1", "b/1"]]);
+  assert.deepEqual([await status(), receiver.take()], ["running", ["a/1", "b/1"]]);
 
   await rules("bob", "on >x +@all %R~*");
-  const [seen] = webhooks.list({ ...everybody, account: users.find("bob") });
+  const [seen] = await webhooks.list({ ...everybody, account: users.find("bob") });
   assert.equal(seen?.url, "https://a.example/…");
-  assert.equal(webhooks.list(everybody)[0]?.url, "https://a.example/hook/7?token=[REDACTED]");
+  const [whole] = await webhooks.list(everybody);
+  assert.equal(whole?.url, "https://a.example/hook/7?token=[REDACTED]");
 });
 
 test("a webhook ends with itself, its group and its topic", async (t) => {
@@ -128,7 +129,7 @@ test("a webhook ends with itself, its group and its topic", async (t) => {
     await db.advance(100);
     await db.events.createGroup("g", "t");
     await publish(`e${at}`);
-    assert.deepEqual([webhooks.list(everybody), receiver.take()], [[], []]);
+    assert.deepEqual([await webhooks.list(everybody), receiver.take()], [[], []]);
   }
   assert.equal(await webhooks.delete(everybody, name), false);
 });

@@ -59,6 +59,20 @@ export interface GroupName {
   readonly group: string;
 }
 
+/** A group in a namespace. */
+export interface WebhookPlace extends GroupName {
+  readonly namespaceId: number;
+}
+
+type CheckedRequest = WebhookRequest & Pick<WebhookRow, "user">;
+
+/** The rows, which are on the shards of their topics. Permissions were checked before. */
+export interface WebhookStore {
+  list(namespaceId: number): Promise<readonly (WebhookInfo & { readonly origin: string })[]>;
+  put(place: WebhookPlace, request: CheckedRequest): Promise<WebhookInfo>;
+  delete(place: WebhookPlace): Promise<boolean>;
+}
+
 interface Stored {
   readonly group: Group;
   readonly namespace: string;
@@ -66,6 +80,19 @@ interface Stored {
 }
 
 export class Webhooks {
+  /** Those of this shard. */
+  readonly own: WebhookStore = {
+    list: async (namespaceId) => {
+      const stored = this.#stored().filter(({ group }) => group.topic.namespaceId === namespaceId);
+      return stored.map((each) => {
+        return { ...this.#infoOf(each), origin: new URL(each.row.url).origin };
+      });
+    },
+    put: (place, request) => this.#put(place, request),
+    delete: (place) => this.#delete(place),
+  };
+  /** Replaced if there are several shards. */
+  store = this.own;
   readonly #parts: WebhooksParts;
   /** By the id of the group and the text of the row. */
   readonly #running = new Map<string, EventWorker>();
@@ -75,6 +102,8 @@ export class Webhooks {
   /** Undefined: none runs. */
   #outbound: Outbound | undefined;
   #isLooking = false;
+  /** The id of the topic that is about to move to another shard. */
+  #leaving: number | undefined;
 
   constructor(parts: WebhooksParts) {
     this.#parts = parts;
@@ -96,23 +125,33 @@ export class Webhooks {
     await Promise.all(this.#ending);
   }
 
-  list(caller: WebhookCaller): WebhookInfo[] {
+  /** Resolves when the topic has no posts in progress. It gets none until resume(). */
+  async suspend(topicId: number): Promise<void> {
+    this.#leaving = topicId;
+    this.#look();
+    await Promise.all(this.#ending);
+  }
+
+  /** Also starts the webhooks of topics that have arrived. */
+  resume(): void {
+    this.#leaving = undefined;
+    this.#lookSoon();
+  }
+
+  async list(caller: WebhookCaller): Promise<WebhookInfo[]> {
     const viewer = this.#viewerOf(caller);
     viewer.require("listGroups");
-    const shown = this.#stored().filter(({ group: { topic } }) => {
-      return topic.namespaceId === viewer.namespaceId && viewer.sees("listGroups", topic.name);
-    });
-    return shown.map((each) => {
-      const info = this.#infoOf(each);
+    const all = await this.store.list(viewer.namespaceId);
+    const shown = all.filter(({ topic }) => viewer.sees("listGroups", topic));
+    return shown.map(({ origin, ...info }) => {
       // The path of many a receiver is all that one needs to post to it.
-      const mayChange = viewer.may("createGroup", each.group.topic.name);
-      return mayChange ? info : { ...info, url: `${new URL(each.row.url).origin}/…` };
+      const mayChange = viewer.may("createGroup", info.topic);
+      return mayChange ? info : { ...info, url: `${origin}/…` };
     });
   }
 
   /** Creates the group if it is new, and sets or changes its webhook. */
   async put(caller: WebhookCaller, name: GroupName, request: WebhookRequest): Promise<WebhookInfo> {
-    const { shard, model, clock, random } = this.#parts;
     const { namespace, account } = caller;
     const viewer = this.#allowedToChange(caller, name);
     if (account !== undefined) {
@@ -123,10 +162,23 @@ export class Webhooks {
     if (request.secret !== undefined) checkSecret(request.secret);
     const headers = request.headers && customHeaders(request.headers);
     await this.#parts.eventsOf(namespace).createGroup(name.group, name.topic);
-    await model.consumers.claim(viewer.topic(name.topic));
+    const checked = { ...request, headers, user: bindingUser(account) };
+    return this.store.put({ ...name, namespaceId: viewer.namespaceId }, checked);
+  }
+
+  /** The group stays. False: it had none. */
+  async delete(caller: WebhookCaller, name: GroupName): Promise<boolean> {
+    const { namespaceId } = this.#allowedToChange(caller, name);
+    return this.store.delete({ ...name, namespaceId });
+  }
+
+  #put(place: WebhookPlace, request: CheckedRequest): Promise<WebhookInfo> {
+    const { shard, model, clock, random, namespaceName } = this.#parts;
+    const ref = topicRef(place.namespaceId, place.topic);
+    const namespace = namespaceName(place.namespaceId) ?? "";
     return shard.execute((tx) => {
-      const topic = model.catalog.get(topicRef(viewer.namespaceId, name.topic));
-      const group = model.groups.get(topic, name.group);
+      const topic = model.catalog.findWhole(ref) ?? model.catalog.get(ref);
+      const group = model.groups.get(topic, place.group);
       const all = this.#stored();
       const old = all.find((each) => each.group === group)?.row;
       if (old === undefined && all.length >= WEBHOOKS_MAX) {
@@ -140,8 +192,8 @@ export class Webhooks {
         before: old?.secret === secret ? old.before : replaced,
         concurrency: request.concurrency ?? defaults.concurrency,
         timeoutMs: request.timeoutMs ?? defaults.timeoutMs,
-        headers,
-        user: bindingUser(account),
+        headers: request.headers,
+        user: request.user,
       };
       tx.put(webhookKey(topic.id, group.name), jsonValue(row));
       tx.onDurable(() => this.#look());
@@ -150,12 +202,11 @@ export class Webhooks {
     });
   }
 
-  /** The group stays. False: it had none. */
-  async delete(caller: WebhookCaller, name: GroupName): Promise<boolean> {
-    const viewer = this.#allowedToChange(caller, name);
-    return this.#parts.shard.execute((tx) => {
-      const topic = viewer.find(name.topic);
-      const key = topic && webhookKey(topic.id, name.group);
+  #delete(place: WebhookPlace): Promise<boolean> {
+    const { shard, model } = this.#parts;
+    return shard.execute((tx) => {
+      const topic = model.catalog.findOpen(topicRef(place.namespaceId, place.topic));
+      const key = topic && webhookKey(topic.id, place.group);
       if (key === undefined || tx.get(key) === undefined) return false;
       tx.delete(key);
       tx.onApplied(() => this.#lookSoon());
@@ -230,6 +281,7 @@ export class Webhooks {
     const stopped = new Set<string>();
     for (const stored of this.#stored()) {
       const { group, namespace, row } = stored;
+      if (group.topic.id === this.#leaving) continue;
       const refusal = this.#refusalOf(stored);
       if (refusal === undefined) wanted.set(JSON.stringify([group.id, namespace, row]), stored);
       else stopped.add(`${titleOf(group)} in namespace ${namespace} is stopped: ${refusal}`);

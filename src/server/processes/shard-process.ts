@@ -4,6 +4,7 @@
  * lead.
  */
 import type { Socket } from "node:net";
+import { isDeepStrictEqual } from "node:util";
 import { must } from "../../base/assert.ts";
 import { toCronosError } from "../../base/errors.ts";
 import { META } from "../../cluster/slot-map.ts";
@@ -27,6 +28,7 @@ import type { ListenAddress } from "../config/listen-address.ts";
 import type { ClusterConfig, ServerConfig } from "../config/server-config.ts";
 import { exitCodes } from "../exit-codes.ts";
 import { commandParts } from "../listeners.ts";
+import { webhookOutbound } from "../post-webhooks.ts";
 import { reachableHost } from "../reachable-address.ts";
 import { sendPoints } from "../send-points.ts";
 import { Server } from "../server.ts";
@@ -228,11 +230,25 @@ export class ShardProcess {
     };
     const listener = address && (await listenResp({ ...resp, ...shared, ...address }));
     const closeFront = await startFront({ ...context, ...served, ports: this.#ports });
+    const keepHosts = this.#startWebhooks(engine);
     await tell({ kind: "serving", isOn: true });
     return () => {
+      keepHosts?.();
       ignoreReloads?.();
       return this.#drain(served, Promise.all([listener?.close(), closeFront()]));
     };
+  }
+
+  /** They follow reloads of the allowed hosts until the result is called. */
+  #startWebhooks({ webhooks }: Engine): (() => void) | undefined {
+    const { clock, settings } = this.#parts;
+    let hosts = (settings?.config ?? this.#config).webhookHosts;
+    webhooks.start(webhookOutbound(hosts, clock));
+    return settings?.onChange(({ webhookHosts }) => {
+      if (isDeepStrictEqual(webhookHosts, hosts)) return;
+      hosts = webhookHosts;
+      webhooks.start(webhookOutbound(hosts, clock));
+    });
   }
 
   async #serve(engine: Engine, resp: ShardServing["resp"], node?: OpenNode): Promise<ServedShard> {

@@ -10,6 +10,7 @@ import { routedEvents } from "./events-on-shards.ts";
 import { HostedStreams } from "./hosted-streams.ts";
 import { offerParts } from "./part-calls.ts";
 import { PublishRouter } from "./publish-router.ts";
+import { offerWebhooks, routedWebhooks } from "./routed-webhooks.ts";
 import { isElsewhere, SharedPlaces } from "./shared-places.ts";
 import { offerReads, SpreadReads } from "./spread-reads.ts";
 import { TopicCalls } from "./topic-calls.ts";
@@ -33,7 +34,7 @@ export function isReadOfTopics(name: string, args: readonly unknown[]): boolean 
     return call === "countsOfTopics" || !eventOperation(call).writes(given);
   }
   if (name === "topic reads.read") return args[0] !== "step";
-  return /^(?:topics\.counts|topic streams\.(?:replay|end))$/.test(name);
+  return /^(?:topics\.counts|webhooks\.list|topic streams\.(?:replay|end))$/.test(name);
 }
 
 export class CopiedTopics {
@@ -70,6 +71,7 @@ export class CopiedTopics {
     const shared = { ...parts, ...others, routes, placer, checkCurrent: refuse };
     const router = new PublishRouter({ ...shared, check: refuse });
     const routing = { ...shared, router, groups: new DividedGroups(shared) };
+    parts.webhooks.store = routedWebhooks(routing, parts.webhookCalls);
     parts.monitors.spreadOver(new SpreadReads(routing));
     parts.shard.attach({ rebuild: () => this.#findPlaces(routes) });
     this.#findPlaces(routes);
@@ -133,6 +135,7 @@ function offer(parts: TopicParts) {
   return {
     calls: new TopicCalls(parts),
     streams: new HostedStreams(parts),
+    webhookCalls: offerWebhooks(parts),
     reads: offerReads(parts),
   };
 }

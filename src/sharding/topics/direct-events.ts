@@ -88,6 +88,11 @@ export class DirectEvents {
     return RoutedSubscription.open(this.streamParts, wanted);
   }
 
+  /** For the webhooks of this shard. */
+  work(...args: Parameters<EventsService["work"]>) {
+    return this.local.work(...args);
+  }
+
   takeEncoded(options: TakeOptions): EncodedTake {
     return routedTake(this.streamParts, options);
   }

@@ -12,6 +12,7 @@ import { offerParts } from "./part-calls.ts";
 import { PublishRouter } from "./publish-router.ts";
 import type { RouterParts } from "./publish-router.ts";
 import type { RoutingParts } from "./routed-events.ts";
+import { offerWebhooks, routedWebhooks } from "./routed-webhooks.ts";
 import { SharedPlaces } from "./shared-places.ts";
 import { offerReads, SpreadReads } from "./spread-reads.ts";
 import { TopicCalls } from "./topic-calls.ts";
@@ -62,6 +63,7 @@ export class SpreadTopics {
     };
     const router = new PublishRouter({ ...shared, check });
     const routing = { ...shared, router, groups: new DividedGroups(shared) };
+    const webhookCalls = offerWebhooks(parts);
     if (parts.links.own !== META) {
       this.events = directEvents(routing, parts.events);
       return;
@@ -70,6 +72,7 @@ export class SpreadTopics {
     mover.onMoved = (moved) => this.onMoved(moved);
     this.placer = new TopicPlacer({ ...parts, routes, places, mover, loads });
     this.events = streams.routed = calls.routed = routedEvents(routing, parts.events);
+    parts.webhooks.store = routedWebhooks(routing, webhookCalls);
     parts.monitors.spreadOver(new SpreadReads({ ...routing, reads }));
   }
 

@@ -26,6 +26,7 @@ import {
   prefixEnd,
   readJson,
   schedulesPrefix,
+  webhookPrefix,
 } from "../../models/events/topics/rows.ts";
 import { movedAway, Topic } from "../../models/events/topics/topic.ts";
 import type { TopicRow } from "../../models/events/topics/topic.ts";
@@ -64,6 +65,7 @@ export interface CopyCalls {
   /** On the source. */
   send(moving: MovingTopic): void;
   groups(topicId: number): NamedGroups;
+  suspendWebhooks(topicId: number): void;
   /** Stops deliveries, also on a target. False: some that would be lost are still out. */
   quiet(topicId: number): boolean;
   /** See EventsModel.closeTopic(). */
@@ -113,6 +115,7 @@ export class TopicCopies {
       send: (_from, moving) => this.#send(moving),
       groups: (_from, topicId) => groupsIn(shard.tip, this.#topic(topicId).id),
       addGroups: (_from, topicId, groups) => this.#addGroups(topicId, groups),
+      suspendWebhooks: (_from, topicId) => parts.webhooks.suspend(this.#topic(topicId).id),
       quiet: (_from, topicId) => this.#quiet(topicId),
       close: (_from, topicId) => this.#close(topicId),
       receive: (...[, source, moving, topic]) => this.#receive(source, moving, topic),
@@ -163,6 +166,7 @@ export class TopicCopies {
   end(): void {
     const [topic, { groups, dispatcher }] = [this.#quieted, this.#parts.model];
     this.#interrupt();
+    this.#parts.webhooks.resume();
     this.#quieted = undefined;
     if (topic === undefined) return;
     topic.isLeaving = false;
@@ -288,7 +292,8 @@ export class TopicCopies {
       if (kept === undefined) shard.run((tx) => model.catalog.remove(tx, topic.ref));
       else this.settle(topic, kept);
     }
-    if (moving === undefined) this.end();
+    // If the link is new, this shard takes no part in the move that is in progress.
+    if (moving === undefined || moving !== this.#moving) this.end();
     return shard.tipDurable();
   }
 }
@@ -299,6 +304,7 @@ export function whyWhole({ model, shard }: TopicParts, topic: Topic): string | u
     return [...shard.tip.range(prefix, prefixEnd(prefix), { limit: 1 })].length > 0;
   };
   if (has(schedulesPrefix(topic.id))) return "it has schedules";
+  if (has(webhookPrefix + keyU32(topic.id))) return "it has a webhook";
   if (topic.priorities.length > 0) return "its events have priorities";
   const limited = [...model.groups.of(topic).values()].find(({ isLimited }) => isLimited);
   return limited && `its group ${limited.name} has limits`;

@@ -132,6 +132,9 @@ export class TopicMover {
         return isScanned;
       },
       hold: async () => {
+        const { places, copies } = this.#parts;
+        const mayPost = !places.runsEarlierRelease(from);
+        if (mayPost) await copies.service.call(from, "suspendWebhooks", topicId);
         await this.#close(leg.joinsOthers ? [from, to] : [from], leg);
         return this.#copyRest(leg);
       },

@@ -7,6 +7,7 @@ import type { Shard } from "../../shard/shard.ts";
 import type { EngineMetrics } from "../../engine/common/metrics.ts";
 import type { EventsService } from "../../engine/events/events-service.ts";
 import type { Monitors } from "../../engine/monitor/monitors.ts";
+import type { Webhooks } from "../../engine/webhooks/webhooks.ts";
 
 export interface EventParts {
   readonly shard: Shard;
@@ -14,6 +15,7 @@ export interface EventParts {
   /** Those of this shard alone. */
   readonly events: EventsService;
   readonly monitors: Pick<Monitors, "own" | "spreadOver">;
+  readonly webhooks: Pick<Webhooks, "own" | "store" | "suspend" | "resume">;
   readonly metrics: EngineMetrics;
   readonly hasQuota: (namespaceId: number) => boolean;
 }

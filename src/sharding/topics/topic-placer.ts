@@ -3,12 +3,11 @@
  * a topic that only the meta shard can serve.
  */
 import { CronosError, toCronosError } from "../../base/errors.ts";
-import { keyU32 } from "../../base/key.ts";
 import { getOrCreate } from "../../base/maps.ts";
 import { META } from "../../cluster/slot-map.ts";
 import { nameOf, namespaceOf } from "../../models/events/messages/topic-ref.ts";
 import type { TopicRef } from "../../models/events/messages/topic-ref.ts";
-import { prefixEnd, webhookPrefix } from "../../models/events/topics/rows.ts";
+import { webhookKey } from "../../models/events/topics/rows.ts";
 import type { Topic } from "../../models/events/topics/topic.ts";
 import type { Timer } from "../../ports/clock.ts";
 import type { LoadBalancer, UnitKind } from "../placement/load-balancer.ts";
@@ -53,7 +52,9 @@ export class TopicPlacer implements UnitKind {
     this.#parts = parts;
     this.#timer = clock.after(LOOK_MS, () => this.#look());
     parts.loadBalancer.register(this);
-    model.consumers.claim = (topic) => this.claim(topic.ref);
+    model.consumers.claim = (topic, group = "") => {
+      return this.#hasWebhook(topic, group) ? undefined : this.claim(topic.ref);
+    };
     model.catalog.onAway = (topic) => void this.claim(topic.ref)?.catch(() => {});
   }
 
@@ -191,7 +192,7 @@ export class TopicPlacer implements UnitKind {
   }
 
   #whyStays(topicId: number): string | undefined {
-    const { model, shard, hasQuota } = this.#parts;
+    const { model, hasQuota } = this.#parts;
     const topic = model.catalog.byId(topicId);
     if (topic === undefined) return undefined;
     if (topic.awaited !== undefined) return "it has no events or settings yet";
@@ -201,13 +202,15 @@ export class TopicPlacer implements UnitKind {
     for (const { jobs } of model.catalog.topicsIn(topic.namespaceId)) {
       if (jobs.deadLetterTopic === topic.name) return "it is a dead-letter topic";
     }
-    const webhooks = webhookPrefix + keyU32(topicId);
-    for (const _ of shard.tip.range(webhooks, prefixEnd(webhooks))) return "it has a webhook";
-    const members = [...model.groups.of(topic).values()].flatMap((each) => [
-      ...each.members.values(),
-    ]);
-    if (members.some(({ subscriber }) => subscriber.moved === undefined)) return "it has a binding";
+    for (const { name, members } of model.groups.of(topic).values()) {
+      const isLocal = [...members.values()].some(({ subscriber }) => !subscriber.moved);
+      if (isLocal && !this.#hasWebhook(topic, name)) return "it has a binding";
+    }
     return this.#claimed.has(fullName(topic.ref)) ? "a transaction has needed it there" : undefined;
+  }
+
+  #hasWebhook({ id }: Topic, group: string): boolean {
+    return this.#parts.shard.tip.get(webhookKey(id, group)) !== undefined;
   }
 
   #look(): void {

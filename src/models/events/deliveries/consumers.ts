@@ -93,7 +93,7 @@ export class Consumers {
   /** For the consumers that the database runs itself. */
   onGroupEnded = (): void => {};
   /** For the same: keeps a topic on this shard, and resolves when it is here. */
-  claim = (topic: Topic): Promise<void> | undefined => {
+  claim = (topic: Topic, _group?: string): Promise<void> | undefined => {
     // Bindings start a moment before the shards are joined, which replaces this.
     return topic.isWhole ? undefined : this.#claimLater(topic);
   };
@@ -120,7 +120,7 @@ export class Consumers {
   async subscribe(request: SubscribeRequest, subscriber: Subscriber): Promise<Member> {
     const { shard, catalog, random } = this.#options;
     const topic = subscriber.moved === undefined ? catalog.find(request.topic) : undefined;
-    const coming = topic && this.claim(topic);
+    const coming = topic && this.claim(topic, request.group);
     if (coming !== undefined) await coming;
     const id = request.subscriptionId ?? newName(random, "subscription");
     const given = request.group ?? request.moved?.group ?? request.privateGroup?.name;

@@ -74,7 +74,7 @@ const listWebhooks = route({
   responses: { 200: json("Without their secrets", object({ webhooks: array(Webhook) })) },
   async handle(_request, backend) {
     const { webhooks, caller } = webhooksOf(backend);
-    return ok({ webhooks: webhooks.list(caller) });
+    return ok({ webhooks: await webhooks.list(caller) });
   },
 });
 

@@ -1,0 +1,41 @@
+/** A webhook is stored with its topic, and the process of that shard sends its requests. */
+import type { Service } from "../../cluster/links.ts";
+import { META } from "../../cluster/slot-map.ts";
+import type { WebhookPlace, WebhookStore } from "../../engine/webhooks/webhooks.ts";
+import type { RoutingParts } from "./routed-events.ts";
+import type { TopicParts } from "./topic-parts.ts";
+import { shardOf } from "./topic-place.ts";
+
+export function offerWebhooks({ links, webhooks: { own } }: TopicParts): Service<WebhookStore> {
+  return links.offer<WebhookStore>("webhooks", {
+    list: (_from, namespaceId) => own.list(namespaceId),
+    put: (_from, place, request) => own.put(place, request),
+    delete: (_from, place) => own.delete(place),
+  });
+}
+
+/** On the meta shard. */
+export function routedWebhooks(parts: RoutingParts, service: Service<WebhookStore>): WebhookStore {
+  const { routes, places, placer, links } = parts;
+  const finder = (place: WebhookPlace) => () => places.find(place.namespaceId, place.topic);
+  return {
+    list: (namespaceId) => {
+      return routes.run({ topics: () => undefined }, async () => {
+        const lists = [META, ...routes.others].map(async (shard) => {
+          await links.whenUp(shard);
+          return places.runsEarlierRelease(shard) ? [] : service.call(shard, "list", namespaceId);
+        });
+        const idOf = (topic: string): number => places.find(namespaceId, topic)?.id ?? 0;
+        return (await Promise.all(lists)).flat().sort((a, b) => idOf(a.topic) - idOf(b.topic));
+      });
+    },
+    put: async (place, request) => {
+      const topic = finder(place)();
+      if (topic !== undefined) await placer.gather(topic);
+      return routes.at(finder(place), (now) => service.call(shardOf(now), "put", place, request));
+    },
+    delete: (place) => {
+      return routes.at(finder(place), (topic) => service.call(shardOf(topic), "delete", place));
+    },
+  };
+}
