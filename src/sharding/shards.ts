@@ -23,6 +23,7 @@ import type { PubSub } from "../engine/keys/pubsub.ts";
 import type { ZMapApi } from "../engine/keys/zmap-api.ts";
 import type { StatsSource } from "../engine/common/metrics.ts";
 import type { OtherShards } from "../engine/parts/other-shards.ts";
+import type { ShardLocator } from "../engine/parts/shard-locations.ts";
 import type { PassedWrites } from "./points/passed-writes.ts";
 import { PointMover } from "./points/point-mover.ts";
 import { shareSeries } from "./points/share-series.ts";
@@ -54,6 +55,7 @@ import type { WithCoordinator } from "./keys/routed-keys.ts";
 import { routedZMap } from "./keys/routed-zmap.ts";
 import { SpreadWaits } from "./keys/spread-waits.ts";
 import { LoadBalancer } from "./placement/load-balancer.ts";
+import { shardLocator } from "./placement/locator.ts";
 import { Routes } from "./placement/routes.ts";
 import { mapKey, placementIn } from "../engine/layout/rows.ts";
 import { ShardHealth } from "./links/shard-health.ts";
@@ -84,6 +86,8 @@ export interface ShardEngine extends MetaParts, StatsSource {
 export interface ShardsOptions extends Omit<LinksParts, "clock" | "time"> {
   /** In a cluster, whose logs are not in the directories of the shards. */
   readonly isNode?: boolean;
+  /** In a cluster: where clients reach the gRPC port of this node. */
+  readonly grpcAddress?: string | undefined;
 }
 
 export interface ShardFigures {
@@ -131,6 +135,7 @@ export class Shards implements OtherShards {
   /** Of use on the meta shard. */
   readonly balancer: Balancer;
   readonly loadBalancer: LoadBalancer;
+  readonly locator: ShardLocator;
   readonly readBack: ReadBack;
   readonly #own: OwnShard;
   readonly #host: CoordinatorHost;
@@ -173,6 +178,8 @@ export class Shards implements OtherShards {
     const placers = { topics: topics.placer, buckets: this.documents.placer };
     this.balancer = new Balancer(own, { keys: mover, maps, points, ...placers });
     this.topics = topics;
+    const self = { token: run, address: options.grpcAddress };
+    this.locator = shardLocator({ ...own, self, topics, checkCurrent });
     const meta = (this.#meta = new MetaCopy(own, engine));
     this.#ends = options.isNode === true ? undefined : new LogEnds(own);
     this.changes = new SharedChanges(links, engine.keyspaceEvents.tracking, branches);

@@ -254,6 +254,7 @@ const server: readonly Operation[] = [
     http: ["GET /openapi.json"],
     grpc: [["grpc.reflection.v1.ServerReflection.ServerReflectionInfo", { list_services: "" }]],
   },
+  { does: "ask where data is", needs: "a login", grpc: ["DataService.Locate"] },
   {
     does: "look after the log",
     needs: "@admin",

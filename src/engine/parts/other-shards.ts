@@ -7,9 +7,12 @@ import type { KeysApi } from "../keys/keys-api.ts";
 import type { ZMapApi } from "../keys/zmap-api.ts";
 import type { SpreadSession } from "../library/conversation.ts";
 import type { Session } from "../sessions/session.ts";
+import type { ShardLocator } from "./shard-locations.ts";
 
 export interface OtherShards {
   readonly allKeys: AllKeysApi;
+  /** Absent on a follower. */
+  readonly locator?: ShardLocator;
   readonly topics: TopicsOnShards;
   /** The library's keys; each call runs on the shards that own its keys. */
   keysOf(namespace: string): KeysApi;

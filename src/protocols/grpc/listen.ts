@@ -10,6 +10,7 @@
 import { logVerbosity, ServerInterceptingCall, setLogVerbosity } from "@grpc/grpc-js";
 import type { Server, ServerInterceptor, ServerOptions, ServiceDefinition } from "@grpc/grpc-js";
 import type { UntypedServiceImplementation } from "@grpc/grpc-js";
+import { must } from "../../base/assert.ts";
 import { withoutUndefined } from "../../base/without-undefined.ts";
 import type { Clock } from "../../ports/clock.ts";
 import { isTracing } from "../../ports/tracing.ts";
@@ -23,6 +24,7 @@ import type { ClientSocket, OpenPort } from "../open-port.ts";
 import type { ListenerTls } from "../tls-port.ts";
 import { withSizes } from "./services/call-limits.ts";
 import { consumerGroupServiceHandlers } from "./services/consumer-group-service.ts";
+import { directCallPath } from "./messages/direct-calls.ts";
 import { refuseTooMany, withFieldLimit } from "./messages/field-limit.ts";
 import { eventServiceDefinition, eventServiceHandlers } from "./services/event-service.ts";
 import { dataServiceHandlers } from "./services/data-service.ts";
@@ -101,7 +103,7 @@ export async function listenGrpc(options: GrpcListenOptions): Promise<GrpcListen
   const keepalive = { "grpc.keepalive_time_ms": everyMs, "grpc.keepalive_timeout_ms": timeoutMs };
   const live = new LiveCalls();
   const settings = { ...serverOptions, ...keepalive, interceptors: interceptors(options) };
-  const server = new EnvelopeServer(settings, live);
+  const server = new EnvelopeServer(settings, live, engine.shards?.locator?.token);
   const relayed = options.front && new RelayedCalls(options.front, live);
   addServices(server, engine, { live, relayed });
   const services = serviceNames.map(fullServiceName);
@@ -182,16 +184,18 @@ function addServices(
     ...documentHandlers(parts, live),
     ...seriesHandlers(engine, live),
   };
-  serve(serviceDefinition("DataService"), handlers);
+  const service = serviceDefinition("DataService");
+  serve({ ...service, DirectCall: { ...must(service["Call"]), path: directCallPath } }, handlers);
 }
 
 /** What is checked with and worked on, taken from getters. */
 function engineParts(engine: GrpcEngine): GrpcEngine {
-  const { events, encoded, users } = engine;
+  const { events, encoded, users, shards } = engine;
   const converse = engine.converse?.bind(engine);
   return {
     events,
     encoded,
+    shards,
     ...(users === undefined ? {} : { users }),
     ...(converse === undefined ? {} : { converse }),
   };

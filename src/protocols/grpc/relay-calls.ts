@@ -12,6 +12,7 @@ import { toCronosError } from "../../base/errors.ts";
 import type { MetaRoute } from "../leader-route.ts";
 import type { ClientSocket } from "../open-port.ts";
 import { notRun, settings, unavailable } from "./forward-calls.ts";
+import { directCallPath } from "./messages/direct-calls.ts";
 import { failCall } from "./services/live-calls.ts";
 import type { LiveCalls } from "./services/live-calls.ts";
 
@@ -29,7 +30,7 @@ interface Peer {
 }
 
 export function isRelayed(path: string): boolean {
-  return !answeredHere.test(path);
+  return path !== directCallPath && !answeredHere.test(path);
 }
 
 export class RelayedCalls {

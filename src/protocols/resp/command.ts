@@ -13,7 +13,7 @@ import type { EventsScope } from "../../engine/events/events-scope-api.ts";
 import type { EncodedEventsApi } from "../../engine/events/encoded-events.ts";
 import type { EventTakes } from "../../engine/events/event-take.ts";
 import type { AnyEventInput, EventsApi } from "../../engine/events/events-api.ts";
-import type { SpreadTopics } from "../../sharding/topics/spread-topics.ts";
+import type { OtherShards } from "../../engine/parts/other-shards.ts";
 import type { KeyspaceEvents } from "../../engine/keys/keyspace-events.ts";
 import type { PubSub } from "../../engine/keys/pubsub.ts";
 import type { Limits } from "../../engine/limits/limits.ts";
@@ -233,7 +233,7 @@ export interface RespEngine extends ItemLimit {
   /** Whether the delivery is in progress on this shard, so that eventsIn() can settle it. */
   isOpenDelivery(deliveryId: string): boolean;
   /** Set while this is one of several shards. */
-  readonly shards?: { readonly topics: Pick<SpreadTopics, "claim" | "isAway"> } | undefined;
+  readonly shards?: Pick<OtherShards, "topics" | "locator"> | undefined;
   /** Buckets of documents, through a session. */
   readonly documents: Documents;
   /** Streaming queries, and the permissions for them. */

@@ -10,13 +10,14 @@ import type { InnerCall } from "./served-call.ts";
 export class EnvelopeServer extends Server {
   readonly #rpcs: Map<string, Rpc>;
 
-  constructor(options: ServerOptions, live: LiveCalls) {
+  constructor(options: ServerOptions, live: LiveCalls, token?: string) {
     const { interceptors = [] } = options;
     const rpcs = new Map<string, Rpc>();
     // The interceptors see the calls in an exchange, and not the exchange.
     const intercept: ServerInterceptor = (method, outer) => {
       if (method.path === exchangePath) {
-        return new TakenCall(outer, () => serveExchange(outer, { rpcs, interceptors, live }));
+        const parts = { rpcs, interceptors, live, token };
+        return new TakenCall(outer, () => serveExchange(outer, parts));
       }
       const call = interceptors.reduce<InnerCall>((inner, each) => each(method, inner), outer);
       return call instanceof ServerInterceptingCall ? call : new ServerInterceptingCall(call);

@@ -9,6 +9,7 @@
 import { Metadata, status } from "@grpc/grpc-js";
 import type { ServerInterceptor } from "@grpc/grpc-js";
 import { nextTurn } from "../../../ports/machine-time.ts";
+import { processMetadata } from "../messages/direct-calls.ts";
 import { statusOf } from "../messages/grpc-status.ts";
 import type { LiveCalls } from "../services/live-calls.ts";
 import { decodeMetadata, envelope, EnvelopeReader, kinds } from "./envelope.ts";
@@ -31,6 +32,8 @@ export interface ExchangeOptions {
   readonly rpcs: ReadonlyMap<string, Rpc>;
   readonly interceptors: readonly ServerInterceptor[];
   readonly live: LiveCalls;
+  /** See processMetadata. */
+  readonly token?: string | undefined;
 }
 
 /** `outer` is the call of Exchange, with messages as bytes. */
@@ -67,7 +70,9 @@ class Exchange implements Carrier {
   }
 
   onReceiveMetadata(): void {
-    this.outer.sendMetadata(new Metadata());
+    const [headers, { token }] = [new Metadata(), this.#options];
+    if (token !== undefined) headers.set(processMetadata, token);
+    this.outer.sendMetadata(headers);
     this.outer.startRead();
   }
 

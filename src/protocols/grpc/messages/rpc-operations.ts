@@ -55,6 +55,7 @@ export const rpcOperations: Readonly<Record<string, RpcFacts>> = {
   RunSchedule: events.runSchedule,
   DeleteSchedule: events.deleteSchedule,
   PreviewSchedule: events.previewSchedule,
+  Locate: { ...reading, isUnlimited: true },
   WatchMap: mapOperations.watch,
   QueryDocuments: documentOperations.find,
   AggregateDocuments: documentOperations.aggregate,

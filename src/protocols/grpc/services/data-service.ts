@@ -8,6 +8,7 @@ import type {
   sendUnaryData,
 } from "@grpc/grpc-js";
 import { CronosError } from "../../../base/errors.ts";
+import { invalidArgument } from "../../../base/invalid-argument.ts";
 import { gate } from "../../../engine/operations/gate.ts";
 import { mapOperations } from "../../../engine/operations/key-operations.ts";
 import { sameBytes } from "../../../shard/read-refresh.ts";
@@ -15,10 +16,12 @@ import type { DataValue } from "../messages/data-values.ts";
 import type { DataDatabase } from "./data-operations.ts";
 import { findOperation, namespaceOf } from "./data-operations.ts";
 import { decodeData, encodeData } from "../messages/data-values.ts";
+import { directOperations } from "../messages/direct-calls.ts";
 import type { DataRequest, DataValueMessage } from "../messages/messages.ts";
 import type { GrpcEngine } from "./grpc-engine.ts";
 import { statusOf } from "../messages/grpc-status.ts";
 import type { LiveCalls } from "./live-calls.ts";
+import { locateHandler } from "./locate.ts";
 import { callerOf } from "./namespace-handlers.ts";
 import { transactHandler } from "./transact.ts";
 import { unary } from "./unary.ts";
@@ -34,9 +37,10 @@ export function dataServiceHandlers(
   live: LiveCalls,
 ): UntypedServiceImplementation {
   const { data } = engine;
-  return {
-    Call: (call: DataCall, callback: sendUnaryData<DataValueMessage>) => {
+  const callHandler = (check?: (operation: string) => void) => {
+    return (call: DataCall, callback: sendUnaryData<DataValueMessage>) => {
       const serve = unary(async (request: DataRequest) => {
+        check?.(request.operation);
         const values = request.arguments.map((each) => decodeData(each));
         const operation = findOperation(request.operation);
         const account = callerOf(engine, call);
@@ -52,7 +56,16 @@ export function dataServiceHandlers(
         }
       });
       serve(call, callback);
-    },
+    };
+  };
+  return {
+    Call: callHandler(),
+    DirectCall: callHandler((operation) => {
+      engine.shards?.locator?.checkCurrent();
+      if (directOperations.test(operation)) return;
+      throw invalidArgument("Operation", operation, "one that any shard can run");
+    }),
+    Locate: locateHandler(engine),
     WatchMap: watchHandler(engine, live),
     Transact: transactHandler(engine, live),
   };

@@ -13,12 +13,14 @@ import type { SeriesStreams } from "../../../engine/series/standing/series-strea
 import type { SeriesWriteService } from "../../../engine/series/results/write-service.ts";
 import type { DataDatabase } from "./data-operations.ts";
 import type { ItemLimit } from "../../../engine/operations/item-limit.ts";
+import type { OtherShards } from "../../../engine/parts/other-shards.ts";
 
 export interface GrpcEngine extends ItemLimit {
   /** Keys, ordered maps, namespaces. Without it there is no DataService. */
   readonly data?: DataDatabase;
   /** Opens a session for transactions. Without it there are none over gRPC. */
   converse?(): Conversation;
+  readonly shards?: Pick<OtherShards, "locator"> | undefined;
   readonly events: EventsApi;
   /** The same events, as bytes. */
   readonly encoded: EncodedEventsApi;

@@ -1,0 +1,44 @@
+/** DataService.Locate. Data that the user may not use looks as if it did not exist. */
+import type { handleUnaryCall } from "@grpc/grpc-js";
+import { invalidArgument } from "../../../base/invalid-argument.ts";
+import { binary } from "../../../engine/auth/binary.ts";
+import type { Account } from "../../../engine/auth/users.ts";
+import { LOCATED_MAX, locatedKinds } from "../../../engine/parts/shard-locations.ts";
+import type { Located } from "../../../engine/parts/shard-locations.ts";
+import { DataArguments } from "../messages/data-arguments.ts";
+import { decodeData, encodeData } from "../messages/data-values.ts";
+import type { DataValue } from "../messages/data-values.ts";
+import type { DataRequest, DataValueMessage } from "../messages/messages.ts";
+import { namespaceOf } from "./data-operations.ts";
+import type { GrpcEngine } from "./grpc-engine.ts";
+import { callerOf } from "./namespace-handlers.ts";
+import { unary } from "./unary.ts";
+
+export function locateHandler(engine: GrpcEngine): handleUnaryCall<DataRequest, DataValueMessage> {
+  return (call, callback) => {
+    const serve = unary(async ({ arguments: args }: DataRequest) => {
+      const account = callerOf(engine, call);
+      if (args.length > LOCATED_MAX) {
+        throw invalidArgument("Number of Locate arguments", args.length, `at most ${LOCATED_MAX}`);
+      }
+      const wanted = args.map((each) => allowed(each, account));
+      // Further connections would count against limits on connections.
+      if (engine.limits?.isOn === true) return encodeData(undefined);
+      return encodeData(engine.shards?.locator?.locate(wanted) as DataValue);
+    });
+    serve(call, callback);
+  };
+}
+
+function allowed({ list }: DataValueMessage, account: Account | undefined): Located | undefined {
+  const given = new DataArguments("Locate", list?.values.map((each) => decodeData(each)) ?? []);
+  const [kind, name] = [given.word(0, locatedKinds), given.text(2)];
+  const namespace = namespaceOf({ namespace: given.text(1) }, account);
+  const access = account?.access;
+  if (access?.isUnrestricted === false) {
+    const use = { key: binary(name), reads: false, writes: false };
+    const mayUse = access.mayEnter(binary(namespace)) && (kind === "map" || access.mayUse(use));
+    if (!mayUse) return undefined;
+  }
+  return [kind, namespace, name];
+}

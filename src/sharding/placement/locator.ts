@@ -1,0 +1,44 @@
+/** Answers clients that ask where their data is. An outdated answer only costs a forwarded call. */
+import { orUndefined } from "../../base/or-undefined.ts";
+import { META } from "../../cluster/slot-map.ts";
+import { NO_OWNER } from "../../engine/parts/shard-locations.ts";
+import type { Located, ShardLocator, ShardProcess } from "../../engine/parts/shard-locations.ts";
+import type { OwnShard } from "../links/own-shard.ts";
+import { shardOf } from "../topics/topic-place.ts";
+import type { SpreadTopics } from "../topics/spread-topics.ts";
+
+export interface LocatorParts extends OwnShard, Pick<ShardLocator, "checkCurrent"> {
+  readonly self: ShardProcess;
+  readonly topics: SpreadTopics;
+}
+
+export function shardLocator(parts: LocatorParts): ShardLocator {
+  const { links, routes, self, checkCurrent } = parts;
+  const processes = new Map([[links.own, self]]);
+  const service = links.offer<{ process(): ShardProcess }>("locator", { process: () => self });
+  const ask = async (shard: number): Promise<void> => {
+    if (links.own === META) processes.set(shard, await service.call(shard, "process"));
+  };
+  // The earlier release lacks the call, and gets no direct clients.
+  links.onUp((shard) => void ask(shard).catch(() => {}));
+  links.onDown((shard) => processes.delete(shard));
+  return {
+    token: self.token,
+    checkCurrent,
+    locate: (wanted) => ({
+      processes: routes.map.shards.map((shard) => processes.get(shard)),
+      slots: routes.map.ranges,
+      owners: wanted.map((each) => (each === undefined ? NO_OWNER : ownerOf(parts, each))),
+    }),
+  };
+}
+
+function ownerOf(parts: LocatorParts, [kind, namespace, name]: Located): number {
+  const { namespaces, shard, routes, topics } = parts;
+  const id = orUndefined(() => namespaces.find(shard.tip, namespace).id);
+  if (id === undefined) return NO_OWNER;
+  if (kind === "map") return routes.map.ownerOfMap(id);
+  if (kind === "bucket") return META;
+  const topic = topics.places.find(id, name);
+  return topic === undefined || topic.homes !== undefined ? NO_OWNER : shardOf(topic);
+}
