@@ -5,7 +5,8 @@
 import type { AsyncTransact } from "../engine/library/async-transaction.ts";
 import { asyncTransact } from "../engine/library/async-transaction.ts";
 import { closeTimeoutMs } from "../engine/library/close-options.ts";
-import { checkShape, fields, number, object, optional, text } from "../engine/common/shape.ts";
+import { checkShape, fields, flag, number } from "../engine/common/shape.ts";
+import { object, optional, text } from "../engine/common/shape.ts";
 import { checkedMembers } from "../engine/library/checked-database.ts";
 import type { CloseOptions, CoreNamespace, Database } from "../engine/library/database-api.ts";
 import type { BucketApi } from "../engine/documents/library/bucket-api.ts";
@@ -18,7 +19,7 @@ import { withJobs } from "../jobs/with-jobs.ts";
 import { RealClock } from "../ports/real-clock.ts";
 import type { Clock } from "../ports/clock.ts";
 import { within } from "../ports/sleep.ts";
-import { RemoteAcks } from "./remote-acks.ts";
+import { AckStreams } from "./remote-acks.ts";
 import { ConnectionWarnings } from "./connection-warnings.ts";
 import type { Credentials } from "./credentials.ts";
 import { RemoteCalls } from "./remote-calls.ts";
@@ -54,6 +55,11 @@ export interface ConnectOptions extends Credentials {
    * after 10 s.
    */
   readonly retryMs?: number;
+  /**
+   * Whether a busy client opens further connections to a server with several shards, and sends
+   * calls straight to the shards that own their data. Default true.
+   */
+  readonly direct?: boolean;
   /** Whether to use TLS, and how. Default false. */
   readonly tls?: boolean | ConnectTls;
   /** The clock for timeouts and retries. Default: the system clock. */
@@ -63,6 +69,7 @@ export interface ConnectOptions extends Credentials {
 const connectOptions = fields<ConnectOptions>({
   timeoutMs: optional(number),
   retryMs: optional(number),
+  direct: optional(flag),
   clock: optional(object),
   tls: optional(tlsOption),
   username: optional(text),
@@ -99,7 +106,7 @@ const warn = (message: string): void => process.emitWarning(message, "CronosDB")
 
 /** The subscriptions and workers of a connection. */
 class Consumers {
-  readonly #acks: RemoteAcks;
+  readonly #acks: AckStreams;
   readonly #calls: RemoteCalls;
   readonly #clock: Clock;
   readonly #connection: ConnectionWarnings;
@@ -107,7 +114,7 @@ class Consumers {
   readonly #workers = new Set<Worker>();
 
   constructor(calls: RemoteCalls, clock: Clock) {
-    this.#acks = new RemoteAcks(calls);
+    this.#acks = new AckStreams(calls);
     this.#calls = calls;
     this.#connection = new ConnectionWarnings(calls, warn);
     this.#clock = clock;
@@ -119,7 +126,8 @@ class Consumers {
     const subscribe = (options: SubscribeOptions, handlers: number): RemoteSubscription => {
       const ended = (each: RemoteSubscription): void => void this.#subscriptions.delete(each);
       const connection = this.#connection;
-      const parts = { calls, acks: this.#acks, clock, handlers, ended, warn, connection };
+      const acks = this.#acks.of(calls, options.topic);
+      const parts = { calls, acks, clock, handlers, ended, warn, connection };
       const subscription = new RemoteSubscription(options, parts);
       this.#subscriptions.add(subscription);
       return subscription;

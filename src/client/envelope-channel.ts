@@ -2,9 +2,11 @@
  * A gRPC channel whose calls share one stream (exchange.ts). With a server of an older release each
  * call has its own stream.
  */
-import { Channel, connectivityState } from "@grpc/grpc-js";
-import type { ChannelCredentials, ChannelOptions } from "@grpc/grpc-js";
+import { Channel, connectivityState, Metadata, status } from "@grpc/grpc-js";
+import type { ChannelCredentials, ChannelOptions, Client } from "@grpc/grpc-js";
 import type { Clock } from "../ports/clock.ts";
+import { exchangePath } from "../protocols/grpc/envelopes/envelope.ts";
+import { processMetadata } from "../protocols/grpc/messages/direct-calls.ts";
 import type { Call } from "./enveloped-call.ts";
 import { Exchange } from "./exchange.ts";
 
@@ -20,6 +22,8 @@ export interface EnvelopeChannelOptions {
 }
 
 export class EnvelopeChannel extends Channel {
+  /** With several shards: names the process that served the last exchange. */
+  token: string | undefined;
   readonly #options: EnvelopeChannelOptions;
   #exchange: Exchange | undefined;
   /** Holds for this connection: the next one may reach an upgraded server. */
@@ -30,9 +34,41 @@ export class EnvelopeChannel extends Channel {
     this.#options = options;
   }
 
+  get isReady(): boolean {
+    return this.getConnectivityState(false) === connectivityState.READY;
+  }
+
+  /** It has calls, or had some a moment ago. */
+  get isInUse(): boolean {
+    return this.#exchange !== undefined && this.#options.exchanges.has(this.#exchange);
+  }
+
+  /** Connects and sets `token`, unless that fails. No password is sent. */
+  identify(signal: AbortSignal): Promise<void> {
+    const call = this.#plainCall(exchangePath);
+    const end = (): void => call.cancelWithStatus(status.CANCELLED, "Cancelled on client");
+    signal.addEventListener("abort", end);
+    return new Promise((resolve) => {
+      call.start(new Metadata(), {
+        onReceiveMetadata: (headers) => {
+          this.#accepted(headers);
+          end();
+        },
+        onReceiveMessage: () => {},
+        onReceiveStatus: () => resolve(),
+      });
+      call.startRead();
+    });
+  }
+
+  /** Ends its calls as if the connection were lost. */
+  abort(): void {
+    this.#exchange?.cancel(status.UNAVAILABLE);
+  }
+
   /** The client sets no deadlines, and its calls have no parents. */
   override createCall(path: string): Call {
-    if (this.getConnectivityState(false) !== connectivityState.READY) {
+    if (!this.isReady) {
       this.#isUnsupported = false;
       // The server has asked to make no more calls over the connection of this exchange.
       if (this.#exchange?.isAccepted === true) this.#exchange.retire();
@@ -42,6 +78,7 @@ export class EnvelopeChannel extends Channel {
       const { clock, exchanges } = this.#options;
       this.#exchange = new Exchange({
         clock,
+        onAccepted: (headers) => this.#accepted(headers),
         onEnded: (ended) => exchanges.delete(ended),
         plainCall: (each) => this.#plainCall(each),
         onUnsupported: () => (this.#isUnsupported = true),
@@ -49,6 +86,10 @@ export class EnvelopeChannel extends Channel {
       exchanges.add(this.#exchange);
     }
     return this.#exchange.createCall(path);
+  }
+
+  #accepted(headers: Metadata): void {
+    this.token = headers.get(processMetadata)[0]?.toString();
   }
 
   /** A call with an HTTP/2 stream of its own. */
@@ -60,4 +101,8 @@ export class EnvelopeChannel extends Channel {
     this.#exchange?.retire();
     super.close();
   }
+}
+
+export function channelOf(client: Client): EnvelopeChannel {
+  return client.getChannel() as EnvelopeChannel;
 }

@@ -24,6 +24,7 @@ export interface ExchangeOptions {
   plainCall(path: string): Call;
   /** The server is of a release without envelopes. */
   onUnsupported(): void;
+  onAccepted?(headers: Metadata): void;
   onEnded(exchange: Exchange): void;
 }
 
@@ -46,7 +47,7 @@ export class Exchange implements Carrier {
       onEmpty: () => this.#endIfDone(),
     });
     outer.start(new Metadata(), {
-      onReceiveMetadata: () => this.#accepted(),
+      onReceiveMetadata: (headers) => this.#accepted(headers),
       onReceiveMessage: (message: Buffer) => this.#received(message),
       onReceiveStatus: (received) => this.#ended(received),
     });
@@ -73,9 +74,9 @@ export class Exchange implements Carrier {
   }
 
   /** Ends it with its calls. */
-  cancel(): void {
+  cancel(code = status.CANCELLED): void {
     this.#state = "ended";
-    this.outer.cancelWithStatus(status.CANCELLED, "The connection was closed");
+    this.outer.cancelWithStatus(code, "The connection was closed");
   }
 
   plainCall(path: string): Call {
@@ -104,7 +105,8 @@ export class Exchange implements Carrier {
     if (this.#state === "retired" && this.#calls.size === 0) this.cancel();
   }
 
-  #accepted(): void {
+  #accepted(headers: Metadata): void {
+    this.#options.onAccepted?.(headers);
     this.isAccepted = true;
     for (const call of this.#calls.values()) call.accepted();
   }

@@ -26,6 +26,7 @@ interface Publish {
 }
 
 interface Batch {
+  readonly topic: unknown;
   readonly publishes: Publish[];
   bytes: number;
 }
@@ -47,7 +48,7 @@ export class PublishMerger {
   async publish(topic: unknown, request: Buffer): Promise<PublishResponse> {
     const isAlone = this.#inProgress++ === 0 || !this.#mayMerge(request);
     try {
-      if (isAlone) return await this.#call<PublishResponse>("Publish", request);
+      if (isAlone) return await this.#call<PublishResponse>("Publish", request, topic);
       return await new Promise((resolve, reject) => this.#add(topic, { request, resolve, reject }));
     } finally {
       this.#inProgress--;
@@ -68,7 +69,7 @@ export class PublishMerger {
   }
 
   #begin(topic: unknown): Batch {
-    const batch: Batch = { publishes: [], bytes: 0 };
+    const batch: Batch = { topic, publishes: [], bytes: 0 };
     this.#open.set(topic, batch);
     this.#calls.hold(() => {
       if (this.#open.get(topic) === batch) this.#open.delete(topic);
@@ -78,13 +79,13 @@ export class PublishMerger {
   }
 
   async #sendMerged(batch: Batch): Promise<void> {
-    const { publishes, bytes } = batch;
+    const { topic, publishes, bytes } = batch;
     const request = Buffer.concat(
       publishes.map((publish) => publish.request),
       bytes,
     );
     try {
-      const { results } = await this.#call<PublishEachResponse>("PublishEach", request);
+      const { results } = await this.#call<PublishEachResponse>("PublishEach", request, topic);
       for (const [at, { resolve }] of publishes.entries()) resolve(must(results[at]));
     } catch (error) {
       if (isUnimplemented(error)) this.#unsupportedUntil = this.#clock.monotonic() + UNSUPPORTED_MS;
@@ -94,15 +95,15 @@ export class PublishMerger {
     }
   }
 
-  async #sendEach({ publishes }: Batch): Promise<void> {
+  async #sendEach({ topic, publishes }: Batch): Promise<void> {
     const sent = publishes.map(({ request, resolve, reject }) => {
-      return this.#call<PublishResponse>("Publish", request).then(resolve, reject);
+      return this.#call<PublishResponse>("Publish", request, topic).then(resolve, reject);
     });
     await Promise.all(sent);
   }
 
-  #call<Answer>(rpc: string, request: Buffer): Promise<Answer> {
-    return this.#calls.call("EventService", rpc, request, { isRepeatable: true });
+  #call<Answer>(rpc: string, request: Buffer, topic: unknown): Promise<Answer> {
+    return this.#calls.call("EventService", rpc, request, { isRepeatable: true, topic });
   }
 }
 

@@ -4,12 +4,13 @@
  *
  *   closed ──settle()──▶ open ──(stream ends)──▶ closed; what was not answered is rejected
  */
-import type { ClientDuplexStream, ServiceError } from "@grpc/grpc-js";
+import type { Client, ClientDuplexStream, ServiceError } from "@grpc/grpc-js";
 import { CronosError } from "../base/errors.ts";
 import { bytesField, varintField } from "../base/protobuf.ts";
 import { errorOfStatus, isErrorCode } from "../protocols/grpc/messages/grpc-status.ts";
 import type { AckResponse } from "../protocols/grpc/messages/messages.ts";
 import { messageDefinition } from "../protocols/grpc/messages/proto-file.ts";
+import { channelOf } from "./envelope-channel.ts";
 import type { RemoteCalls } from "./remote-calls.ts";
 import { isNotLeading } from "./retries.ts";
 
@@ -37,14 +38,48 @@ interface Unanswered {
   reject(error: CronosError): void;
 }
 
+/** A stream for the usual connection, and one for each connection to the shard of a topic. */
+export class AckStreams {
+  readonly #calls: RemoteCalls;
+  readonly #streams = new Map<Client | undefined, RemoteAcks>();
+
+  constructor(calls: RemoteCalls) {
+    this.#calls = calls;
+  }
+
+  /** `calls` has the namespace of the topic. */
+  of(calls: RemoteCalls, topic: string): Pick<RemoteAcks, "send"> {
+    return { send: (id, message) => this.#to(calls.ownerOf(topic)).send(id, message) };
+  }
+
+  async close(): Promise<void> {
+    await Promise.all(Array.from(this.#streams.values(), (each) => each.close()));
+  }
+
+  #to(owner: Client | undefined): RemoteAcks {
+    const known = this.#streams.get(owner);
+    if (known !== undefined) return known;
+    for (const [client, acks] of this.#streams) {
+      if (client === undefined || channelOf(client).isReady) continue;
+      void acks.close();
+      this.#streams.delete(client);
+    }
+    const acks = new RemoteAcks(this.#calls, owner);
+    this.#streams.set(owner, acks);
+    return acks;
+  }
+}
+
 export class RemoteAcks {
   readonly #calls: RemoteCalls;
+  readonly #owner: Client | undefined;
   #stream: ClientDuplexStream<Buffer, Buffer> | undefined;
   /** In the order they were sent. */
   #unanswered = new Set<Unanswered>();
 
-  constructor(calls: RemoteCalls) {
+  constructor(calls: RemoteCalls, owner?: Client) {
     this.#calls = calls;
+    this.#owner = owner;
   }
 
   /** Resolves when the server has stored it. */
@@ -69,7 +104,7 @@ export class RemoteAcks {
   }
 
   #open(): ClientDuplexStream<Buffer, Buffer> {
-    const stream = this.#calls.stream("EventService", "Ack");
+    const stream = this.#calls.stream("EventService", "Ack", this.#owner);
     const unanswered = new Set<Unanswered>();
     this.#unanswered = unanswered;
     const ended = (error: CronosError): void => {

@@ -10,29 +10,36 @@ import type {
   ServiceError,
   StatusObject,
 } from "@grpc/grpc-js";
-import { must } from "../base/assert.ts";
 import { CronosError } from "../base/errors.ts";
+import type { Located, ShardLocations } from "../engine/parts/shard-locations.ts";
 import type { Clock } from "../ports/clock.ts";
 import { RealClock } from "../ports/real-clock.ts";
 import { RealRandom } from "../ports/real-random.ts";
+import { decodeData, encodeData } from "../protocols/grpc/messages/data-values.ts";
+import { directCallPath, directOperations } from "../protocols/grpc/messages/direct-calls.ts";
+import type { DataRequest } from "../protocols/grpc/messages/messages.ts";
 import { errorOfStatus, isServiceError } from "../protocols/grpc/messages/grpc-status.ts";
 import { serviceError } from "../protocols/grpc/messages/grpc-status.ts";
 import { namespaceMetadata } from "../protocols/grpc/services/namespace-handlers.ts";
 import { serviceDefinition } from "../protocols/grpc/messages/proto-file.ts";
 import type { Method, ServiceName } from "../protocols/grpc/messages/proto-file.ts";
+import { targetOfCall } from "./call-target.ts";
+import type { CallTarget } from "./call-target.ts";
 import { nameServer } from "./connection-failure.ts";
 import type { Credentials } from "./credentials.ts";
-import { EnvelopeChannel } from "./envelope-channel.ts";
+import { channelOf, EnvelopeChannel } from "./envelope-channel.ts";
 import type { Exchange } from "./exchange.ts";
+import { OwnerRoutes } from "./owner-routes.ts";
 import { PendingCalls } from "./pending-calls.ts";
 import { channelTls, tlsFault } from "./tls-credentials.ts";
 import type { ConnectTls } from "./connect-tls.ts";
-import { isReading, isRefusal, Retries } from "./retries.ts";
+import { isReading, isRefusal, isServerLost, Retries } from "./retries.ts";
 import { serverAddresses } from "./server-addresses.ts";
 import { ServerChannel } from "./server-channel.ts";
 import { inCallSpan, withTrace } from "./traced-calls.ts";
 import type { Rpc } from "./traced-calls.ts";
 import { callOnce } from "./unary-call.ts";
+import type { Outcome, UnaryRequest } from "./unary-call.ts";
 
 /** What a stream may have on its way to us before the server must wait. */
 const receiveWindowBytes = 8 * 1024 * 1024;
@@ -59,6 +66,7 @@ const clients = new WeakMap<object, Client>();
 interface CallsOptions extends Credentials {
   readonly tls?: boolean | ConnectTls;
   readonly retryMs?: number;
+  readonly direct?: boolean;
 }
 
 export interface CallOptions {
@@ -68,10 +76,14 @@ export interface CallOptions {
   readonly isRepeatable?: boolean;
   /** It may never be answered, so closing the connection does not wait for it. */
   readonly mayBlock?: boolean;
+  /** Of a publish: the topic whose shard should get it. */
+  readonly topic?: unknown;
 }
 
 interface Parts {
   readonly channel: ServerChannel;
+  /** Undefined: it is switched off. */
+  readonly routes: OwnerRoutes | undefined;
   readonly clock: Clock;
   readonly retryMs: number;
   readonly publishRetryMs: number;
@@ -101,7 +113,7 @@ export class RemoteCalls {
     const secured = new Map(addresses.map((address) => [address, channelTls(address, tls)]));
     const clock = new RealClock();
     const open = (address: string): Client => {
-      const { credentials, servername } = must(secured.get(address));
+      const { credentials, servername } = secured.get(address) ?? channelTls(address, tls);
       const settings = {
         "grpc.max_receive_message_length": -1,
         "grpc.max_send_message_length": -1,
@@ -125,7 +137,11 @@ export class RemoteCalls {
     const pending = new PendingCalls();
     const waits = new Set<AbortController>();
     const parts = { channel, clock, retryMs, publishRetryMs, exchanges, pending, waits };
-    return new RemoteCalls(parts, authorization(options));
+    const metadata = authorization(options);
+    const routing = { clock, addresses, open, home: () => channel.client };
+    const locate = locatorOver(channel, metadata);
+    const routes = options.direct === false ? undefined : new OwnerRoutes({ ...routing, locate });
+    return new RemoteCalls({ ...parts, routes }, metadata);
   }
 
   /** The namespace of its calls; "" is the user's home. */
@@ -236,8 +252,12 @@ export class RemoteCalls {
   async #call<Answer>(
     { service, name }: Rpc,
     request: object,
-    { signal, isRepeatable = isReading(name, request) }: CallOptions = {},
+    options: CallOptions,
   ): Promise<Answer> {
+    const { signal, isRepeatable = isReading(name, request) } = options;
+    const routes = this.#routes;
+    let target = routes && this.#targetOf(name, request, options);
+    if (target !== undefined && routes?.switching !== undefined) await routes.switching;
     const { channel, clock, retryMs, publishRetryMs } = this.#parts;
     const method = methodOf(service, name);
     const isPublish = name.startsWith("Publish");
@@ -248,9 +268,13 @@ export class RemoteCalls {
     for (;;) {
       signal?.throwIfAborted();
       if (mayHaveRun && channel.isClosed) throw closedWithoutAnswer(name, channel.address);
-      const { client, address } = channel;
+      const { client: home, address } = channel;
+      const owner = target === undefined ? undefined : routes?.clientFor(target);
+      const client = owner ?? home;
       const asked = { method, request, metadata: withTrace(this.#metadata), signal };
-      const outcome = await callOnce(client.getChannel() as EnvelopeChannel, asked);
+      const outcome = await (target === undefined
+        ? callOnce(channelOf(client), asked)
+        : this.#callCounted(client, owner ? direct(name, asked) : asked));
       channel.answered(client, "answer" in outcome ? status.OK : outcome.failure.code);
       if ("answer" in outcome) return outcome.answer as Answer;
       const { wasSent } = outcome;
@@ -266,9 +290,46 @@ export class RemoteCalls {
       const isUnanswered = (isLost || isDropped) && wasSent && error.details["wasRun"] !== false;
       mayHaveRun ||= isUnanswered && !isReading(name, request);
       if (isDropped && mayHaveRun) throw closedWithoutAnswer(name, address);
+      // A connection may have been made again, to a node of an earlier release.
+      const isUnknown = owner !== undefined && ended.code === status.UNIMPLEMENTED;
+      if (isUnknown || (client !== home && isServerLost(error))) {
+        routes?.failed(client);
+        target = undefined;
+        if (isSafe || isUnknown) continue;
+      }
       if (isSafe && (await retries.again(error, wasSent ? undefined : calledAt))) continue;
       throw isLost && (mayHaveRun || !isSafe) ? unknownOutcome(name, failure) : error;
     }
+  }
+
+  /** Undefined unless the server has several shards. */
+  get #routes(): OwnerRoutes | undefined {
+    const { channel, routes } = this.#parts;
+    // After a failover, the new connection names its process only with its first answer.
+    const isSharded = routes?.hasTable === true || channelOf(channel.current).token !== undefined;
+    return isSharded && !channel.isClosed ? routes : undefined;
+  }
+
+  #targetOf(rpc: string, request: object, options: CallOptions): CallTarget | undefined {
+    const { topic, mayBlock = false } = options;
+    if (typeof topic === "string") return ["topic", this.namespace, topic];
+    return rpc === "Call" && !mayBlock ? targetOfCall(request as DataRequest) : undefined;
+  }
+
+  async #callCounted(client: Client, asked: UnaryRequest): Promise<Outcome> {
+    const sent = this.#parts.routes?.sent;
+    sent?.begin();
+    try {
+      return await callOnce(channelOf(client), asked);
+    } finally {
+      sent?.end();
+    }
+  }
+
+  /** The connection to the shard of a topic, unless that is the usual one or there is none. */
+  ownerOf(topic: string): Client | undefined {
+    const owner = this.#routes?.clientFor(["topic", this.namespace, topic]);
+    return owner === this.#parts.channel.current ? undefined : owner;
   }
 
   /** One request, a stream of answers. */
@@ -302,11 +363,11 @@ export class RemoteCalls {
    * A stream in both directions, of messages that are encoded by the caller. It serves many
    * callers, so it is part of no trace.
    */
-  stream(service: ServiceName, name: string): ClientDuplexStream<Buffer, Buffer> {
+  stream(service: ServiceName, name: string, owner?: Client): ClientDuplexStream<Buffer, Buffer> {
     const method = methodOf(service, name);
     return this.#watched((client) => {
       return client.makeBidiStreamRequest(method.path, asIs, asIs, this.#metadata);
-    });
+    }, owner);
   }
 
   /**
@@ -357,12 +418,15 @@ export class RemoteCalls {
   /** The server of this stream says that it does not lead: further calls go to another one. */
   leave(stream: object): void {
     const client = clients.get(stream);
-    if (client !== undefined) this.#parts.channel.leave(client);
+    if (client === undefined) return;
+    this.#parts.routes?.failed(client);
+    this.#parts.channel.leave(client);
   }
 
   /** Calls in progress go on. */
   close(): void {
     for (const wait of this.#parts.waits) wait.abort(connectionClosed());
+    this.#parts.routes?.close();
     this.#parts.channel.close();
   }
 
@@ -373,10 +437,10 @@ export class RemoteCalls {
   }
 
   /** A stream whose status tells whether the server works. */
-  #watched<Stream extends EventEmitter>(open: (client: Client) => Stream): Stream {
-    const { channel, pending } = this.#parts;
+  #watched<Stream extends EventEmitter>(open: (client: Client) => Stream, owner?: Client): Stream {
+    const { channel, pending, routes } = this.#parts;
     pending.release();
-    const { client, address } = channel;
+    const [client, { address }] = [owner ?? channel.client, channel];
     const stream = open(client);
     clients.set(stream, client);
     // This listener runs before those of the caller.
@@ -384,9 +448,31 @@ export class RemoteCalls {
       if (isServiceError(failure)) nameServer(failure, address);
     });
     stream.once("metadata", () => channel.answered(client, status.OK));
-    stream.once("status", ({ code }: StatusObject) => channel.answered(client, code));
+    stream.once("status", ({ code }: StatusObject) => {
+      if (owner !== undefined && code === status.UNAVAILABLE) routes?.failed(owner);
+      channel.answered(client, code);
+    });
     return stream;
   }
+}
+
+function locatorOver(channel: ServerChannel, metadata: Metadata) {
+  return async (wanted: readonly Located[], signal: AbortSignal) => {
+    const [{ client }, method] = [channel, methodOf("DataService", "Locate")];
+    const request = { arguments: wanted.map(encodeData) };
+    const outcome = await callOnce(channelOf(client), { method, request, metadata, signal });
+    if ("answer" in outcome) return decodeData(outcome.answer) as ShardLocations | undefined;
+    // It may be the only call that still uses this connection.
+    channel.answered(client, outcome.failure.code);
+    throw errorOfStatus(serviceError(outcome.failure));
+  };
+}
+
+/** The same call for the owner of its data. */
+function direct(rpc: string, asked: UnaryRequest): UnaryRequest {
+  const { method, request } = asked;
+  if (rpc !== "Call" || !directOperations.test((request as DataRequest).operation)) return asked;
+  return { ...asked, method: { ...method, path: directCallPath } };
 }
 
 function authorization({ username = "default", password }: Credentials): Metadata {

@@ -26,7 +26,7 @@ const RESEND_BACKOFF = { firstMs: 200, maxMs: 1_000 };
 const RESEND_FOR_MS = 60_000;
 
 interface Parts {
-  readonly acks: RemoteAcks;
+  readonly acks: Pick<RemoteAcks, "send">;
   readonly clock: Clock;
   readonly onAnswered: () => void;
   /** The server has the acknowledgement, or will never get it. */

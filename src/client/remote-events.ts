@@ -24,7 +24,7 @@ import type {
 import { encodePublish, refusalOf } from "./encode-publish.ts";
 import { eventCalls, failureOf, throwFailure } from "./event-calls.ts";
 import { PublishMerger } from "./publish-merger.ts";
-import type { RemoteCalls } from "./remote-calls.ts";
+import type { CallOptions, RemoteCalls } from "./remote-calls.ts";
 import { replayRemote } from "./remote-replay.ts";
 import { remoteResult } from "./remote-result.ts";
 
@@ -53,12 +53,15 @@ export function remoteEvents(
   };
 }
 
+type Publishing = PublishOptions & Pick<CallOptions, "topic">;
+
 function publishing(
   calls: RemoteCalls,
   clock: Clock,
 ): Pick<EventsApi, "publish" | "publishBatch"> {
-  const call = <Answer>(rpc: string, request: object, how: PublishOptions): Promise<Answer> => {
-    return calls.call("EventService", rpc, request, { isRepeatable: isRepeatable(how) });
+  const call = <Answer>(rpc: string, request: object, how: Publishing): Promise<Answer> => {
+    const options = { isRepeatable: isRepeatable(how), topic: how.topic };
+    return calls.call("EventService", rpc, request, options);
   };
   const merger = new PublishMerger(calls, clock);
   return {
@@ -68,7 +71,7 @@ function publishing(
       const request = encodePublish([event], { ...options, now });
       const answer = await (isRepeatable(options)
         ? merger.publish(event?.topic, request)
-        : call<PublishResponse>("Publish", request, options));
+        : call<PublishResponse>("Publish", request, { ...options, topic: event?.topic }));
       const duplicate = answer.error_code === "ALREADY_EXISTS";
       if (!duplicate && !answer.success) throw refusalOf(event, now) ?? failureOf(answer);
       const { partition_id: partition, offset, schedule_ts: at } = answer;
@@ -80,7 +83,8 @@ function publishing(
       checkPublishOptions(options);
       const now = clock.now();
       const request = encodePublish(events, { ...options, now });
-      const answer = await call<PublishBatchResponse>("PublishBatch", request, options);
+      const how = { ...options, topic: events[0]?.topic };
+      const answer = await call<PublishBatchResponse>("PublishBatch", request, how);
       if (answer.errors.length === 0) throwFailure(answer);
       return {
         published: answer.published_count,

@@ -220,7 +220,7 @@ test("RemoteSubscription.close ends a waiting loop without an error", async (t) 
 
 test("RemoteSubscription keeps the order of arrival for an older server", async () => {
   const stream = Object.assign(new EventEmitter(), { write() {}, cancel() {} });
-  const calls = { stream: () => stream } as unknown as RemoteCalls;
+  const calls = { stream: () => stream, ownerOf() {} } as unknown as RemoteCalls;
   const parts = { calls, acks: new RemoteAcks(calls), clock: new SimulatedClock(), handlers: 1 };
   const options = { topic: "t", group: "g" };
   const subscription = new RemoteSubscription(options, { ...parts, warn() {}, ended() {} });

@@ -13,7 +13,7 @@
  * separately.
  */
 import { status } from "@grpc/grpc-js";
-import type { ClientDuplexStream, Metadata, ServiceError } from "@grpc/grpc-js";
+import type { Client, ClientDuplexStream, Metadata, ServiceError } from "@grpc/grpc-js";
 import { isError } from "../base/any-realm.ts";
 import { CronosError } from "../base/errors.ts";
 import type { EventSource, TakenEvent } from "../engine/events/event-source.ts";
@@ -52,7 +52,7 @@ const creditsMax = 1000;
 
 interface Parts {
   readonly calls: RemoteCalls;
-  readonly acks: RemoteAcks;
+  readonly acks: Pick<RemoteAcks, "send">;
   readonly clock: Clock;
   /** Handlers that take events, in their order. */
   readonly handlers: number;
@@ -69,6 +69,10 @@ export class RemoteSubscription implements EventSource {
   readonly #request: SubscribeRequest;
   readonly #isPrivate: boolean;
   #stream: Stream | undefined;
+  /** The connection of the stream, if that is one to the shard of the topic. */
+  #owner: Client | undefined;
+  /** Events that have left the buffer, and are not in work yet. */
+  #checking = 0;
   #retry: Timer | undefined;
   #retries = 0;
   /** The server accepted the subscription at least once. */
@@ -150,7 +154,11 @@ export class RemoteSubscription implements EventSource {
       const isOvertaking = this.#fetched.isNextOvertaking;
       const event = this.#fetched.shift();
       if (event !== undefined) {
-        if (event.isTakenAway || !(await event.isStillOurs())) continue;
+        if (event.isTakenAway) continue;
+        this.#checking++;
+        const isOurs = await event.isStillOurs();
+        this.#checking--;
+        if (!isOurs) continue;
         // It was closed meanwhile, and has given the event back.
         if (this.#end !== undefined) continue;
         this.#inWork.set(event.deliveryId, event);
@@ -228,9 +236,25 @@ export class RemoteSubscription implements EventSource {
     this.#stream?.write(messageDefinition("SubscribeRequest").serialize(request));
   }
 
-  #connect(): void {
+  /** A private subscription would end with its connection, so it does not follow its topic. */
+  #currentOwner(): Client | undefined {
+    return this.#isPrivate ? undefined : this.#parts.calls.ownerOf(this.#request.topic);
+  }
+
+  /**
+   * The old stream stays open until the new one has replaced it. Otherwise the server could give
+   * events that handlers have just begun to another consumer.
+   */
+  #followTopic(old: Stream): void {
+    this.#fetched.clear();
+    const cancel = (): void => old.cancel();
+    this.#connect().once("metadata", cancel).once("status", cancel);
+  }
+
+  #connect(): Stream {
+    this.#owner = this.#currentOwner();
     this.#retry = undefined;
-    const stream = this.#parts.calls.stream("EventService", "Subscribe");
+    const stream = this.#parts.calls.stream("EventService", "Subscribe", this.#owner);
     this.#stream = stream;
     this.#credits = 0;
     this.#isByPriority = false;
@@ -246,7 +270,11 @@ export class RemoteSubscription implements EventSource {
       // notified.
       for (const event of this.#inWork.values()) event.keep();
     });
-    stream.on("data", (message: Buffer) => this.#received(message));
+    stream.on("data", (message: Buffer) => {
+      if (this.#stream !== stream || this.#end !== undefined) return;
+      this.#received(message);
+      if (this.#checking === 0 && this.#currentOwner() !== this.#owner) this.#followTopic(stream);
+    });
     stream.on("error", (failure: ServiceError) => this.#lost(stream, errorOfStatus(failure)));
     stream.on("end", () => {
       this.#lost(stream, new CronosError("UNAVAILABLE", "Subscribe: the server ended the stream"));
@@ -257,11 +285,12 @@ export class RemoteSubscription implements EventSource {
       ...(this.#isPrivate && this.#retryMs > 0 ? { resume_id: this.#resumeId } : {}),
       held_delivery_ids: this.#heldIds,
     });
+    return stream;
   }
 
   #received(message: Buffer): void {
     const delivery = decodeSingleDelivery(message);
-    if (delivery === undefined || this.#end !== undefined) return;
+    if (delivery === undefined) return;
     const { deliveryId } = delivery;
     if (delivery.event === undefined) {
       if ("revoked" in delivery) this.#revoked(deliveryId, delivery.revoked);

@@ -67,6 +67,11 @@ export class ServerChannel {
     return this.#isClosed;
   }
 
+  /** As `client`, but not for a call. */
+  get current(): Client {
+    return this.#client;
+  }
+
   /** For the next call. Throws CLOSED after close(). */
   get client(): Client {
     if (this.#isClosed) throw new CronosError("CLOSED", `Connection to ${this.address} is closed`);

@@ -1,0 +1,60 @@
+/** connect() with a server of several processes, behind a proxy. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { must } from "../../src/base/assert.ts";
+import { connect } from "../../src/client/connect.ts";
+import { shardedServers } from "../support/sharded-server.ts";
+import { TcpRelay } from "../support/tcp-relay.ts";
+import { until } from "../support/until.ts";
+
+/** It has a slot of shard 1. */
+const key = "{a}count";
+
+test("calls and workers change to their shard's process, in order and once", async (t) => {
+  const server = await shardedServers(t).start(["--processes", "2", "--balancer", "off"]);
+  await server.logged("All keys are on their shards", "ever");
+  const proxy = await TcpRelay.to(t, must(server.ready.grpc));
+  const db = await connect(proxy.address);
+  t.after(() => db.close());
+  await db.events.configureTopic("jobs", { partitions: 1 });
+  const moved = server.logged("Topic has moved");
+  const body = JSON.stringify({ topic: "jobs", shard: 1 });
+  const headers = { "content-type": "application/json" };
+  await fetch(server.url("/api/v1/shards/move"), { method: "POST", headers, body });
+  await moved;
+
+  const seen = { subscriptions: 0 };
+  proxy.cutWhen((passing) => {
+    if (passing.includes("EventService/Subscribe")) seen.subscriptions++;
+    return false;
+  });
+  const handled: string[] = [];
+  db.events.work({ topic: "jobs" }, ({ id, attempt }) => void handled.push(`${id} ${attempt}`));
+  let count = 0;
+  const call = async (): Promise<void> => {
+    const id = count++;
+    const published = db.events.publish({ topic: "jobs", id: `${id}`, payload: "x" });
+    const [{ offset }, sum] = await Promise.all([published, db.keys.increment(key)]);
+    assert.deepEqual([offset, Number(sum)], [id, id + 1]);
+  };
+  const round = async (): Promise<void> => {
+    await Promise.all(Array.from({ length: 20 }, call));
+    await until(() => handled.length >= count);
+  };
+  await until(() => round().then(() => seen.subscriptions > 1));
+
+  // The first connection is with the meta shard, which now forwards nothing.
+  await round();
+  const [meta, owner] = server.shards.map(({ pid }) => pid);
+  process.kill(must(meta), "SIGSTOP");
+  await round().finally(() => process.kill(must(meta), "SIGCONT"));
+  assert.deepEqual(handled, Array.from({ length: count }, (_, id) => `${id} 1`));
+
+  // Without a way to the owner's next process, calls are forwarded.
+  proxy.refuse();
+  const ready = server.logged('"shard":1,"process"');
+  process.kill(must(owner), "SIGKILL");
+  await ready;
+  await round();
+  await until(() => handled.includes(`${count - 1} 1`));
+});
