@@ -483,7 +483,7 @@ export class Engine implements EmbeddedDatabase, StatsSource {
     const delivery = this.#model.dispatcher.open.find(deliveryId);
     if (delivery?.isOut !== true || delivery.isSettling) return false;
     const { topic } = delivery.group;
-    return topic.isWhole && !topic.isDivided;
+    return topic.isWhole && this.shards?.topics.isAway(topic.ref) !== true;
   }
 
   /** A database of time series. It need not be there yet. */

@@ -172,7 +172,7 @@ export class Shards implements OtherShards {
     };
     const loadBalancer = (this.loadBalancer = new LoadBalancer({ clock, links, owners }));
     const ofTopics = { ...engine.shardParts.topics, random, owners, checkCurrent, loadBalancer };
-    const topics = new SpreadTopics({ ...own, ...ofTopics });
+    const topics = new SpreadTopics({ ...own, ...ofTopics, branches, prepared });
     const points = new PointMover(shard, series.models);
     this.documents = new SpreadDocuments({ ...this.#host, documents, owners, loadBalancer });
     const placers = { topics: topics.placer, buckets: this.documents.placer };
@@ -272,7 +272,7 @@ export class Shards implements OtherShards {
       keysOf: (namespace) => routedKeys((work) => work(coordinator), namespace),
       zmapOf: (namespace) => this.zmapOf(namespace, (work) => work(coordinator)),
       useOwn: () => coordinator.use(META, false),
-      claim: (what) => this.topics.claim(what),
+      events: this.topics.changesOf(coordinator),
       close: () => coordinator.close(),
     };
   }

@@ -9,8 +9,6 @@
 import { must } from "../../base/assert.ts";
 import { CronosError } from "../../base/errors.ts";
 import type { Key } from "../../base/key.ts";
-import { topicRef } from "../../models/events/messages/topic-ref.ts";
-import type { TopicRef } from "../../models/events/messages/topic-ref.ts";
 import type { InteractiveTransaction } from "../../shard/interactive.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { Documents } from "../documents/documents.ts";
@@ -22,6 +20,8 @@ import { LocalDocuments } from "../documents/library/local-documents.ts";
 import { callWrites } from "../operations/document-operations.ts";
 import type { RemoteTransactionEvents } from "./async-transaction-api.ts";
 import { deferredEvents } from "./deferred-events.ts";
+import { applyChange } from "./event-change.ts";
+import type { EventChange } from "./event-change.ts";
 import { writeAtCommit } from "./deferred-series.ts";
 import type { SeriesWriteService, WriteLines } from "../series/results/write-service.ts";
 import { namespaceKeys } from "./namespace-keys.ts";
@@ -39,9 +39,19 @@ export interface SpreadSession {
   zmapOf(namespace: string): ZMapApi;
   /** To be called before the transaction uses other data. */
   useOwn(): void;
-  /** What to wait for before it changes events of a topic: see SpreadTopics.claim(). */
-  claim(what: { topic: TopicRef } | { deliveryId: string }): Promise<void> | undefined;
+  /** Absent on a follower. */
+  readonly events?: SpreadEvents;
   close(): void;
+}
+
+/** The changes of events in one transaction, whose topics may be on any shards. */
+export interface SpreadEvents {
+  add(namespaceId: number, change: EventChange): Promise<void> | undefined;
+  /** Sends the changes to their shards, where their topics stay until `commit` has ended. */
+  committing(commit: () => Promise<unknown>): Promise<void>;
+  /** During the commit: another shard applies it. */
+  wasSent(change: EventChange): boolean;
+  clear(): void;
 }
 
 export interface ConversationParts {
@@ -80,6 +90,7 @@ export class Conversation {
   async begin(isExclusive = false): Promise<void> {
     const { session } = this.#parts;
     if (session.transaction !== undefined) this.#transactions.rollback(session.transaction);
+    this.#parts.spread?.events?.clear();
     await this.#transactions.begin(isExclusive);
   }
 
@@ -88,9 +99,10 @@ export class Conversation {
    * CONFLICT if it was not done and never will be.
    */
   async commit(token?: Key): Promise<void> {
-    const { session } = this.#parts;
-    if (session.transaction !== undefined) {
-      await this.#transactions.commit(session.transaction, token);
+    const { transaction } = this;
+    if (transaction !== undefined) {
+      const commit = () => this.#transactions.commit(transaction, token);
+      await (this.#parts.spread?.events?.committing(commit) ?? commit());
       return;
     }
     const { stamp } = await this.#transactions.outcomeOf(must(token));
@@ -144,14 +156,13 @@ export class Conversation {
     const { checkEvent, eventsIn, spread } = this.#parts;
     return deferredEvents({
       checkEvent,
-      atCommit: (run, heldBytes) => {
+      atCommit: (change, heldBytes) => {
         const session = this.#sessionIn(name);
         const { id } = session.namespace;
-        session.blindly((tx) => run(eventsIn(tx, id)), heldBytes);
-      },
-      claim: (target) => {
-        if (!("topic" in target)) return spread?.claim(target);
-        return spread?.claim({ topic: topicRef(this.#sessionIn(name).namespace.id, target.topic) });
+        session.blindly((tx) => {
+          if (spread?.events?.wasSent(change) !== true) applyChange(eventsIn(tx, id), change);
+        }, heldBytes);
+        return spread?.events?.add(id, change);
       },
     });
   }

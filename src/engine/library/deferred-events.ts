@@ -4,34 +4,31 @@
  */
 import { isBytes } from "../../base/any-realm.ts";
 import { textOfNumber } from "../../base/number-text.ts";
+import type { Outcome } from "../../models/events/deliveries/settler.ts";
 import { checkCount } from "../events/batch-parts.ts";
 import type { AnyEventInput, EventSelector } from "../events/events-api.ts";
-import type { DeliveryRef, EventsScope } from "../events/events-scope-api.ts";
-import { ackOutcome } from "../events/nack-options.ts";
+import type { DeliveryRef } from "../events/events-scope-api.ts";
+import { ackOutcome, nackOutcome } from "../events/nack-options.ts";
 import type { RemoteTransactionEvents } from "./async-transaction-api.ts";
+import type { EventChange } from "./event-change.ts";
 
 /** About what is written for an event beside its own bytes. */
 const EVENT_ROWS_BYTES = 512;
-
-export type EventsTarget = { readonly topic: string } | { readonly deliveryId: string };
 
 export interface DeferredParts {
   /** Throws INVALID_ARGUMENT unless the event can be published. */
   checkEvent(event: AnyEventInput): void;
   /** `heldBytes` is about what it will write. */
-  atCommit(run: (events: EventsScope) => void, heldBytes: number): void;
-  /** Resolves when the topic is on the shard of the transaction. */
-  claim(target: EventsTarget): Promise<void> | undefined;
+  atCommit(change: EventChange, heldBytes: number): Promise<void> | undefined;
 }
 
 export function deferredEvents(parts: DeferredParts): RemoteTransactionEvents {
-  const defer = async (target: EventsTarget, run: (events: EventsScope) => void, bytes = 0) => {
-    parts.atCommit(run, EVENT_ROWS_BYTES + bytes);
-    await parts.claim(target);
+  const defer = async (change: EventChange, bytes = 0): Promise<void> => {
+    await parts.atCommit(change, EVENT_ROWS_BYTES + bytes);
   };
-  const settle = (delivery: DeliveryRef, run: (events: EventsScope) => void, bytes = 0) => {
+  const settle = (delivery: DeliveryRef, outcome: Outcome): Promise<void> => {
     const deliveryId = typeof delivery === "string" ? delivery : delivery.deliveryId;
-    return defer({ deliveryId }, run, bytes);
+    return defer({ kind: "settle", deliveryId, outcome }, outcome.ok ? outcome.result?.length : 0);
   };
   const checkedCopy = (event: AnyEventInput): AnyEventInput => {
     parts.checkEvent(event);
@@ -41,7 +38,7 @@ export function deferredEvents(parts: DeferredParts): RemoteTransactionEvents {
   return {
     publish: async (given, { ...options } = {}) => {
       const event = checkedCopy(given);
-      await defer(event, (events) => events.publish(event, options), payloadBytes(event));
+      await defer({ kind: "publish", event, options }, payloadBytes(event));
     },
     startBatch: async (given) => {
       checkCount(given.children.length);
@@ -49,25 +46,17 @@ export function deferredEvents(parts: DeferredParts): RemoteTransactionEvents {
       const children = given.children.map(checkedCopy);
       const batch = { ...given, join, children };
       const bytes = children.reduce((sum, child) => sum + payloadBytes(child), payloadBytes(join));
-      await defer(join, (events) => events.startBatch(batch), bytes);
-      for (const topic of new Set(children.map((each) => each.topic))) await parts.claim({ topic });
+      await defer({ kind: "batch", batch }, bytes);
     },
-    cancel: async (given) => {
-      const selector = copyOfSelector(given);
-      await defer(selector, (events) => events.cancel(selector));
-    },
+    cancel: async (given) => defer({ kind: "cancel", selector: copyOfSelector(given) }),
     reschedule: async (given, at) => {
-      const selector = copyOfSelector(given);
-      await defer(selector, (events) => events.reschedule(selector, at));
+      await defer({ kind: "reschedule", selector: copyOfSelector(given), at });
     },
-    ack: async (delivery, options) => {
-      const { result } = ackOutcome(options);
-      await settle(delivery, (events) => events.ack(delivery, { result }), result?.length);
+    ack: async (delivery, options) => settle(delivery, ackOutcome(options)),
+    nack: async (delivery, error, options) => settle(delivery, nackOutcome(error, options)),
+    postpone: (delivery, delayMs) => {
+      return settle(delivery, { ok: false, error: "", delayMs, isPostponed: true });
     },
-    nack: (delivery, error, { ...options } = {}) => {
-      return settle(delivery, (events) => events.nack(delivery, error, options));
-    },
-    postpone: (delivery, ms) => settle(delivery, (events) => events.postpone(delivery, ms)),
   };
 }
 

@@ -100,7 +100,7 @@ export class NodeCopies {
     const zmapOf = (namespace: string) => routedZMap({ run, apart, namespace });
     const { events, counts } = this.#topics.readAll();
     const nothing = (): undefined => undefined;
-    const unused = { useOwn: nothing, claim: nothing, close: nothing };
+    const unused = { useOwn: nothing, close: nothing };
     return {
       keysOf,
       zmapOf,

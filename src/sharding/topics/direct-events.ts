@@ -123,7 +123,7 @@ export class DirectEvents {
     args: ArgumentsOf<Name>,
   ): Promise<ResultOf<Name>> {
     const { links, calls } = this.#parts;
-    if (shard === links.own) return Reflect.apply(this.local[name], this.local, args);
+    if (shard === links.own) return calls.here(this.local, name, args) as ResultOf<Name>;
     return calls.call({ shard, namespaceId: this.scope.namespaceId() }, name, args);
   }
 

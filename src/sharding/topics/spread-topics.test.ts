@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { TopicShards } from "../../../test/support/spread-topics.ts";
 import { must } from "../../base/assert.ts";
 
-test("a transaction brings its topics to the meta shard, from whichever process", async (t) => {
+test("a RESP transaction brings its topics to the meta shard, from any process", async (t) => {
   const world = await TopicShards.start(t);
   const [own, , far] = world.all.keys();
   const ways = [
@@ -48,7 +48,7 @@ test("if a topic cannot come, nothing of a MULTI is done", async (t) => {
   assert.equal(await world.done(world.all.engine(0).keys.get(key)), undefined);
 });
 
-test("so does a transaction of the library; a command by itself does not", async (t) => {
+test("neither a single command nor a transaction of the library moves a topic", async (t) => {
   const world = await TopicShards.start(t);
   await world.create("t", 1);
   await world.publish("t", 3);
@@ -62,6 +62,7 @@ test("so does a transaction of the library; a command by itself does not", async
   await world.done(conversation.eventsIn("global").cancel({ topic: "t", prefix: "t" }));
   await world.done(conversation.commit("token"));
   assert.equal(await world.done(world.events.eventState("t", "t-2")), undefined);
+  assert.equal(world.shardOf("t"), 1);
 });
 
 test("the figures of a shard that is down are its last ones", async (t) => {

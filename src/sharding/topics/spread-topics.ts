@@ -3,14 +3,20 @@ import { META } from "../../cluster/slot-map.ts";
 import { claimedOrigin } from "../../models/events/groups/delivery-id.ts";
 import type { TopicRef } from "../../models/events/messages/topic-ref.ts";
 import type { ScopedEvents } from "../../engine/events/events-service.ts";
+import type { OwnShard } from "../links/own-shard.ts";
+import type { Coordinator } from "../transactions/coordinator.ts";
 import { CheckedPublishes } from "./checked-publishes.ts";
 import type { DirectParts } from "./direct-events.ts";
 import { DividedGroups } from "./divided-groups.ts";
 import { directEvents, routedEvents } from "./events-on-shards.ts";
+import { HeldTopics } from "./held-topics.ts";
 import { HostedStreams } from "./hosted-streams.ts";
 import { offerParts } from "./part-calls.ts";
+import { offerChanges } from "./prepared-events.ts";
+import type { PreparingParts } from "./prepared-events.ts";
 import { PublishRouter } from "./publish-router.ts";
 import type { RouterParts } from "./publish-router.ts";
+import { RoutedChanges } from "./routed-changes.ts";
 import type { RoutingParts } from "./routed-events.ts";
 import { offerWebhooks, routedWebhooks } from "./routed-webhooks.ts";
 import { SharedPlaces } from "./shared-places.ts";
@@ -26,7 +32,8 @@ import { TopicPlacer } from "./topic-placer.ts";
 import type { PlacerParts } from "./topic-placer.ts";
 import { TopicRoutes } from "./topic-routes.ts";
 
-type SpreadParts = TopicParts &
+type SpreadParts = PreparingParts &
+  Pick<OwnShard, "held"> &
   Pick<PlacerParts, "owners" | "loadBalancer"> &
   Pick<DirectParts, "checkCurrent">;
 
@@ -37,11 +44,14 @@ export class SpreadTopics {
   readonly placer: TopicPlacer | undefined;
   readonly places: SharedPlaces;
   readonly counts: TopicCounts["read"];
+  /** On the meta shard: for the transactions of one client of the library. */
+  readonly changesOf: (coordinator: Coordinator) => RoutedChanges;
   onMoved: TopicMover["onMoved"] = () => {};
   readonly #parts: TopicParts;
   readonly #routes: TopicRoutes;
 
-  constructor(parts: SpreadParts) {
+  constructor(given: SpreadParts) {
+    const parts = { ...given, heldTopics: new HeldTopics(given.held) };
     const [routes, calls] = [new TopicRoutes(parts), new TopicCalls(parts)];
     const [copies, streams] = [new TopicCopies(parts), new HostedStreams(parts)];
     const [loads, reads] = [new TopicLoads(parts), offerReads(parts)];
@@ -63,6 +73,8 @@ export class SpreadTopics {
     };
     const router = new PublishRouter({ ...shared, check });
     const routing = { ...shared, router, groups: new DividedGroups(shared) };
+    const changing = { model: parts.model, routes, placer, service: offerChanges(parts) };
+    this.changesOf = (coordinator) => new RoutedChanges({ ...changing, coordinator });
     const webhookCalls = offerWebhooks(parts);
     if (parts.links.own !== META) {
       this.events = directEvents(routing, parts.events);
@@ -85,9 +97,10 @@ export class SpreadTopics {
 
   /** Whether a write must go through `events`, instead of straight into this shard's model. */
   isAway(ref: TopicRef): boolean {
-    const { model, links } = this.#parts;
+    const { model, links, heldTopics } = this.#parts;
     const topic = model.catalog.find(ref);
     if (topic === undefined) return links.own !== META;
+    if (heldTopics?.isFree(topic.id) === false) return true;
     return !topic.isWhole || this.#routes.held(topic.id) !== undefined;
   }
 

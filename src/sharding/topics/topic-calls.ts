@@ -3,8 +3,10 @@ import { must } from "../../base/assert.ts";
 import { CronosError } from "../../base/errors.ts";
 import type { Service } from "../../cluster/links.ts";
 import { META } from "../../cluster/slot-map.ts";
+import { eventOperation } from "../../engine/operations/event-operations.ts";
 import { invoker } from "../../engine/operations/operation.ts";
-import { globalTopics } from "../../models/events/messages/topic-ref.ts";
+import { claimedOrigin } from "../../models/events/groups/delivery-id.ts";
+import { globalTopics, topicRef } from "../../models/events/messages/topic-ref.ts";
 import type { EventsService, ScopedEvents } from "../../engine/events/events-service.ts";
 import type { TopicParts } from "./topic-parts.ts";
 
@@ -36,8 +38,10 @@ export class TopicCalls {
   /** On the meta shard: the events of all shards. */
   routed: ScopedEvents | undefined;
   readonly #service: Service<Calls>;
+  readonly #parts: TopicParts;
 
-  constructor({ links, events }: TopicParts) {
+  constructor(parts: TopicParts) {
+    const { links, events } = (this.#parts = parts);
     // The caller may not have heard of its end yet, and a publish would make a topic there.
     const stillThere = (id: number): number => {
       if (id === globalTopics || events.scope.parts.options.namespaceName(id) !== undefined)
@@ -49,7 +53,7 @@ export class TopicCalls {
         const all = events.inNamespace(() => stillThere(namespaceId));
         const shown = new Set(topics);
         const own = topics === undefined ? all : all.withTopics((topic) => shown.has(topic));
-        return Reflect.apply(own[name], own, args);
+        return this.here(own, name, args);
       },
       route: (...[, namespaceId, name, args]) => {
         return invoker(name)(must(this.routed).inNamespace(() => stillThere(namespaceId)), args);
@@ -64,6 +68,18 @@ export class TopicCalls {
     args: ArgumentsOf<Name>,
   ): Promise<ResultOf<Name>> {
     return this.#service.call(place.shard, "call", place, name, args) as Promise<ResultOf<Name>>;
+  }
+
+  /** Runs a call on this shard, behind the prepared transactions of its topics. */
+  here(events: EventsService, name: CallName, args: readonly unknown[]): unknown {
+    const { heldTopics, model } = this.#parts;
+    const run = (): unknown => Reflect.apply(events[name], events, args);
+    if (heldTopics?.isCalm !== false) return run();
+    const namespaceId = events.scope.namespaceId();
+    const idOf = (topic: string) => model.catalog.find(topicRef(namespaceId, topic))?.id ?? [];
+    const answered = name === "settleEncoded" ? claimedOrigin(args[0] as string) : undefined;
+    const ids = answered ? [answered.topicId] : eventOperation(name).topics(args).flatMap(idOf);
+    return heldTopics.whenFree(ids, run);
   }
 
   /** Lets the meta shard find the topic. */

@@ -117,7 +117,10 @@ export class TopicCopies {
       addGroups: (_from, topicId, groups) => this.#addGroups(topicId, groups),
       suspendWebhooks: (_from, topicId) => parts.webhooks.suspend(this.#topic(topicId).id),
       quiet: (_from, topicId) => this.#quiet(topicId),
-      close: (_from, topicId) => this.#close(topicId),
+      close: (_from, topicId) => {
+        const [close, held] = [() => this.#close(topicId), parts.heldTopics];
+        return held?.isCalm === false ? held.whenFree([topicId], close) : close();
+      },
       receive: (...[, source, moving, topic]) => this.#receive(source, moving, topic),
       pull: (_from, source, isFinal) => {
         const copy = this.#rows.copyFrom(source);

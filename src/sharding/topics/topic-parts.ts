@@ -8,6 +8,7 @@ import type { EngineMetrics } from "../../engine/common/metrics.ts";
 import type { EventsService } from "../../engine/events/events-service.ts";
 import type { Monitors } from "../../engine/monitor/monitors.ts";
 import type { Webhooks } from "../../engine/webhooks/webhooks.ts";
+import type { HeldTopics } from "./held-topics.ts";
 
 export interface EventParts {
   readonly shard: Shard;
@@ -26,5 +27,7 @@ export interface TopicParts extends EventParts {
   readonly links: Links;
   /** The links are those between the copies of a node. */
   readonly isCopy?: boolean;
+  /** Absent on such copies. */
+  readonly heldTopics?: HeldTopics;
   readonly warn: (message: string) => void;
 }

@@ -275,9 +275,10 @@ export class Branch {
     void shard.turns.exclusive?.ended.then(() => open.isEnding || this.#unlock(open));
   }
 
-  /** Other transactions that use the same name wait while this one is prepared. */
-  hold(name: Key): void {
-    this.#open?.rows.writes.put(name);
+  /** Other transactions that use the same name, or range, wait while this one is prepared. */
+  hold(name: Key, end?: Key): void {
+    if (end === undefined) this.#open?.rows.writes.put(name);
+    else this.#open?.rows.writes.deleteRange(name, end);
   }
 
   /** The client is at work on another shard. */

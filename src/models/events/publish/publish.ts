@@ -216,6 +216,8 @@ export class Publisher {
     const { outcome } = this;
     let topic: Topic | undefined;
     let topicItem = -1;
+    // A transaction that is only being prepared must leave no entries in the index.
+    const isTrial = tx.atFinish !== undefined;
     for (let i = 0; i < list.count; i++) {
       outcome.duplicate[i] = 0;
       if (list.error[i] !== eventError.none) {
@@ -225,6 +227,10 @@ export class Publisher {
       if (topic === undefined || !sameTopic(list, topicItem, i)) {
         topic = this.#catalog.ensure(tx, topicRef(namespaceId, topicName(list, i)));
         topicItem = i;
+      }
+      if (isTrial) {
+        this.#give(tx, list, i, topic);
+        continue;
       }
       const hash1 = mixHash1(topic.id, list.hash1[i] as number);
       const hash2 = mixHash2(topic.id, list.hash2[i] as number);

@@ -21,7 +21,7 @@
 import { isCronosError } from "../../../base/errors.ts";
 import { withoutUndefined } from "../../../base/without-undefined.ts";
 import { checkDelay } from "../../../engine/events/check-delay.ts";
-import type { EventsScope } from "../../../engine/events/events-scope-api.ts";
+import { settleIn } from "../../../engine/library/event-change.ts";
 import type { EncodedOutcome } from "../../../engine/events/encoded-events.ts";
 import { globalNamespace } from "../../../engine/common/session-namespace.ts";
 import { ackOutcome } from "../../../engine/events/nack-options.ts";
@@ -225,13 +225,6 @@ function settleInside(
   });
   if (count === undefined) reply.queued();
   else reply.integer(count);
-}
-
-function settleIn(events: EventsScope, id: string, outcome: EncodedOutcome): void {
-  if (outcome.ok) return events.ack(id, outcome);
-  const { error, delayMs, isFinal: final, isPostponed = false } = outcome;
-  if (isPostponed) return events.postpone(id, delayMs ?? 0);
-  return events.nack(id, error, delayMs === undefined ? { final } : { final, delayMs });
 }
 
 /** Undefined when the delivery is not known; a fault of the server is one. */

@@ -1,0 +1,35 @@
+/** A change of events in an interactive transaction, as plain data until its commit. */
+import { withoutUndefined } from "../../base/without-undefined.ts";
+import type { AnyEventInput, EventSelector, PublishOptions } from "../events/events-api.ts";
+import type { EventsScope } from "../events/events-scope-api.ts";
+import type { BatchInput } from "../events/results-api.ts";
+import type { Outcome } from "../../models/events/deliveries/settler.ts";
+
+export type EventChange =
+  | { readonly kind: "publish"; readonly event: AnyEventInput; readonly options: PublishOptions }
+  | { readonly kind: "batch"; readonly batch: BatchInput }
+  | { readonly kind: "cancel"; readonly selector: EventSelector }
+  | { readonly kind: "reschedule"; readonly selector: EventSelector; readonly at: number }
+  | { readonly kind: "settle"; readonly deliveryId: string; readonly outcome: Outcome };
+
+export function applyChange(events: EventsScope, change: EventChange): unknown {
+  switch (change.kind) {
+    case "publish":
+      return events.publish(change.event, change.options);
+    case "batch":
+      return events.startBatch(change.batch);
+    case "cancel":
+      return events.cancel(change.selector);
+    case "reschedule":
+      return events.reschedule(change.selector, change.at);
+    case "settle":
+      return settleIn(events, change.deliveryId, change.outcome);
+  }
+}
+
+export function settleIn(events: EventsScope, id: string, outcome: Outcome): void {
+  if (outcome.ok) return events.ack(id, outcome);
+  const { error, delayMs, stack, isFinal: final, isPostponed = false } = outcome;
+  if (isPostponed) return events.postpone(id, delayMs ?? 0);
+  return events.nack(id, error, withoutUndefined({ final, stack, delayMs }));
+}

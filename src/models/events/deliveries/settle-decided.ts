@@ -1,0 +1,48 @@
+/**
+ * Settles a delivery for a transaction that another shard has committed, and so cannot refuse. The
+ * delivery was valid when the transaction was prepared, but may have timed out since, or been lost
+ * in a restart. It then counts like a late answer.
+ */
+import { CronosError } from "../../../base/errors.ts";
+import type { Transaction } from "../../../shard/transaction.ts";
+import { acknowledgeDeadLetter } from "../groups/dead-letters.ts";
+import type { Consumers, ConsumersOptions } from "./consumers.ts";
+import { RETURN_MS } from "./leases.ts";
+import { groupOf, recall } from "./recall.ts";
+import type { RecallParts } from "./recall.ts";
+import type { Outcome } from "./settler.ts";
+
+interface Model extends Pick<ConsumersOptions, "catalog" | "groups" | "dispatcher" | "results"> {
+  readonly consumers: Consumers;
+}
+
+/** Throws UNAVAILABLE if it must be repeated. */
+export function settleDecided(
+  tx: Transaction,
+  { model, views }: { readonly model: Model; readonly views: RecallParts["views"] },
+  { deliveryId, outcome }: { readonly deliveryId: string; readonly outcome: Outcome },
+): void {
+  const { catalog, groups, dispatcher, consumers, results } = model;
+  const { open } = dispatcher;
+  const place = open.placeOf(deliveryId);
+  const group = place && groupOf(model, place);
+  if (place === undefined || group === undefined) return;
+  const parts = { catalog, groups, open, views, unclaimed: dispatcher.unclaimed.bind(dispatcher) };
+  const own = open.find(deliveryId);
+  const delivery = own ?? recall(parts, group, place);
+  if (delivery === undefined) {
+    if (!outcome.ok || !acknowledgeDeadLetter(tx, group, place)) return;
+    const at = { partition: group.topic.partition(place.partition), offset: place.offset };
+    return results.acknowledgedLate(tx, group, { ...at, result: outcome.result });
+  }
+  if (delivery.isSettling) throw new CronosError("UNAVAILABLE", "Delivery is being settled");
+  if (delivery.member === undefined && delivery.startedAt === undefined) {
+    // It was taken out of the queue, and must return there if this operation is undone.
+    dispatcher.lease(delivery);
+    dispatcher.extend(delivery, RETURN_MS);
+  }
+  consumers.settleIn(tx, delivery.deliveryId, outcome);
+  if (own !== undefined) return;
+  const { member } = delivery;
+  tx.onDurable(() => member?.subscriber.revoked?.(delivery, "Another consumer settled the event"));
+}

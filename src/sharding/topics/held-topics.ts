@@ -1,0 +1,55 @@
+/**
+ * The names under which prepared transactions hold events (transactions/held-rows.ts). Transactions
+ * wait for each other only if they use the same event id. Other calls wait for all that are
+ * prepared on their topic: their clients may have seen such a transaction on another shard.
+ */
+import { keyText, keyU32 } from "../../base/key.ts";
+import type { Key } from "../../base/key.ts";
+import { eventsPrefix } from "../../models/events/topics/rows.ts";
+import type { HeldRows } from "../transactions/held-rows.ts";
+import { RowFootprint } from "../transactions/row-footprint.ts";
+
+export function namesOfTopic(topicId: number): readonly [start: Key, end: Key] {
+  return [eventsPrefix + keyU32(topicId), eventsPrefix + keyU32(topicId + 1)];
+}
+
+export function nameOfEvent(topicId: number, id: string): Key {
+  return eventsPrefix + keyU32(topicId) + keyText(id.toWellFormed());
+}
+
+export class HeldTopics {
+  readonly #held: HeldRows;
+  #waiting = 0;
+
+  constructor(held: HeldRows) {
+    this.#held = held;
+  }
+
+  /** No call has to wait, nor would it overtake one that waits. */
+  get isCalm(): boolean {
+    return this.#waiting === 0 && this.#held.isEmpty;
+  }
+
+  isFree(topicId: number): boolean {
+    return this.#held.isEmpty || this.#held.isFree(footprintOf([topicId]));
+  }
+
+  /** Calls on one topic begin in their order. */
+  async whenFree<T>(topicIds: readonly number[], begin: () => T): Promise<T> {
+    const { granted, release } = this.#held.claim(footprintOf(topicIds));
+    this.#waiting++;
+    try {
+      await granted;
+      return begin();
+    } finally {
+      this.#waiting--;
+      release();
+    }
+  }
+}
+
+function footprintOf(topicIds: readonly number[]): RowFootprint {
+  const footprint = new RowFootprint();
+  for (const id of new Set(topicIds)) footprint.reads.deleteRange(...namesOfTopic(id));
+  return footprint;
+}
