@@ -110,9 +110,7 @@ export class EventsModel implements DerivedState {
   readonly retention: RetentionRunner;
   readonly list = new EventList();
   /** Called when a topic is new; it must not change anything at once. */
-  readonly onTopicCreated = new Set<() => void>();
-  /** The same for the processes of other shards. */
-  onTopicAdded: (topic: Topic) => void = () => {};
+  readonly onTopicCreated = new Set<(topic: Topic) => void>();
   /** The same when it is removed, which is not durable yet. */
   onTopicRemoved: (topic: Topic) => void = () => {};
   /** Called with how many events a topic has got. */
@@ -510,8 +508,7 @@ export class EventsModel implements DerivedState {
 
   #created(topic: Topic): void {
     this.#adopt(topic);
-    for (const listener of this.onTopicCreated) listener();
-    this.onTopicAdded(topic);
+    for (const listener of this.onTopicCreated) listener(topic);
   }
 
   #adopt(topic: Topic): void {

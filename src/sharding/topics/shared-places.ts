@@ -70,7 +70,7 @@ export class SharedPlaces {
     if (links.own === META) {
       links.onUp((other) => this.#tellAll(other));
       shard.attach({ rebuild: () => links.others.forEach((other) => this.#tellAll(other)) });
-      model.onTopicAdded = (topic) => this.changed(topic.id);
+      model.onTopicCreated.add((topic) => this.changed(topic.id));
       return;
     }
     links.onDown((other) => {

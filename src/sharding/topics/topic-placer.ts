@@ -10,8 +10,9 @@ import type { TopicRef } from "../../models/events/messages/topic-ref.ts";
 import { webhookKey } from "../../models/events/topics/rows.ts";
 import type { Topic } from "../../models/events/topics/topic.ts";
 import type { Timer } from "../../ports/clock.ts";
-import type { LoadBalancer, UnitKind } from "../placement/load-balancer.ts";
+import type { LoadBalancer } from "../placement/load-balancer.ts";
 import type { Unit } from "../placement/next-move.ts";
+import { NewTopics } from "./new-topics.ts";
 import type { SharedPlaces } from "./shared-places.ts";
 import type { TopicLoads } from "./topic-loads.ts";
 import type { TopicMover } from "./topic-mover.ts";
@@ -34,7 +35,7 @@ export interface PlacerParts extends TopicParts {
   readonly owners: () => readonly number[];
 }
 
-export class TopicPlacer implements UnitKind {
+export class TopicPlacer {
   readonly #parts: PlacerParts;
   /** Topics that the balancer leaves on the meta shard, because they would be claimed again. */
   readonly #claimed = new Map<string, { readonly ref: TopicRef; readonly at: number }>();
@@ -42,6 +43,7 @@ export class TopicPlacer implements UnitKind {
   readonly #gathered = new Set<number>();
   /** Moves that calls wait for, by topic and target. */
   readonly #coming = new Map<string, Promise<void>>();
+  readonly #new: NewTopics;
   #timer: Timer;
   #asked = 0;
   /** Why the last move that an operator has asked for was not made. */
@@ -51,7 +53,11 @@ export class TopicPlacer implements UnitKind {
     const { model, clock } = parts;
     this.#parts = parts;
     this.#timer = clock.after(LOOK_MS, () => this.#look());
-    parts.loadBalancer.register(this);
+    this.#new = new NewTopics({ ...parts, check: (id, to) => this.#check(id, to) });
+    parts.loadBalancer.register({
+      measure: (seconds) => this.#measure(seconds),
+      countOn: (shard) => this.countOn(shard) - (shard === META ? this.#new.count : 0),
+    });
     model.consumers.claim = (topic, group = "") => {
       return this.#hasWebhook(topic, group) ? undefined : this.claim(topic.ref);
     };
@@ -96,6 +102,7 @@ export class TopicPlacer implements UnitKind {
     this.#claimed.delete(fullName(topic.ref));
     const check = (): void => this.#check(topicId, to);
     check();
+    this.#new.forget(topicId);
     this.problem = undefined;
     const isThere = (partitions ?? [...homes.keys()]).every((each) => homes[each] === to);
     if (isThere && this.#asked === 0 && !routes.held(topicId)) return;
@@ -133,7 +140,7 @@ export class TopicPlacer implements UnitKind {
     if (isLeft) throw new CronosError("UNAVAILABLE", "Topics are still moving");
   }
 
-  measure(seconds: number): Unit[] {
+  #measure(seconds: number): Unit[] {
     const { loads, model, mover } = this.#parts;
     return loads.take().flatMap(({ topicId, events, isDivisible }) => {
       const topic = model.catalog.byId(topicId);
@@ -215,6 +222,7 @@ export class TopicPlacer implements UnitKind {
 
   #look(): void {
     const { routes, clock, model, hasQuota } = this.#parts;
+    void this.#new.place();
     for (const [name, { ref, at }] of this.#claimed) {
       const isOld = at + UNUSED_CLAIM_MS < clock.monotonic();
       if (isOld && !model.catalog.find(ref)) this.#claimed.delete(name);
