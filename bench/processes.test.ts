@@ -12,7 +12,7 @@ test("benchProcesses() has every row, and no request fails while keys move", asy
   assert.ok((result.transactions ?? 0) > 0);
   assert.ok((result.moving?.requests ?? 0) > 0);
   assert.equal(result.moving?.failed, 0);
-  for (const load of ["sets", "publishing", "series", "documents"] as const) {
+  for (const load of ["sets", "publishing", "jobs", "series", "documents"] as const) {
     const figures = Object.entries(result[load]?.[2] ?? {});
     assert.ok(figures.length > 0, `${load} has no figures for two processes`);
     for (const [name, value] of figures) assert.ok(value > 0, `${load}: ${name} is ${value}`);

@@ -3,6 +3,7 @@
  *
  *   sets           SET of 64 bytes, 50 clients at depth 64, each process on a quarter of a core
  *   publishing     batches of 100 events to 12 topics over gRPC, on the same shares
+ *   jobs           added and handled through connect(), 12 topics, on the same shares
  *   series         TSBS cpu-only over HTTP: ingest and double-groupby-all, on the same shares
  *   documents      a divided bucket: inserts of 100, reads by _id and $group, on the same shares
  *   forwarding     processor time of both processes for a command that is passed on, at depth 16
@@ -37,6 +38,7 @@ import { formatProcesses, SHARE } from "./support/processes-table.ts";
 import type { ByProcesses, ProcessesFigures } from "./support/processes-table.ts";
 import { anyKey, anyValue, runRedisBenchmark } from "./support/redis-benchmark.ts";
 import { recordResult } from "./support/results.ts";
+import { jobsLoad } from "./support/spread-jobs.ts";
 import { publishLoad, spreadLoad } from "./support/spread-load.ts";
 import type { SpreadLoad } from "./support/spread-load.ts";
 
@@ -45,6 +47,7 @@ const MEASURED_MS = 10_000;
 const parts = [
   "sets",
   "publishing",
+  "jobs",
   "series",
   "documents",
   "forwarding",
@@ -80,6 +83,7 @@ export async function benchProcesses(options: ProcessesOptions): Promise<Process
   return {
     sets: await part("sets", () => onShares(options, setLoad)),
     publishing: await part("publishing", () => onShares(options, publishLoad)),
+    jobs: await part("jobs", () => onShares(options, jobsLoad)),
     series: await part("series", () => onShares(options, spreadLoad)),
     documents: await part("documents", () => onShares(options, dividedLoad)),
     forwarding: await part("forwarding", async () => {

@@ -26,6 +26,7 @@ export type ByProcesses = Readonly<Record<string, Figures>>;
 export interface ProcessesFigures {
   readonly sets?: ByProcesses | undefined;
   readonly publishing?: ByProcesses | undefined;
+  readonly jobs?: ByProcesses | undefined;
   readonly series?: ByProcesses | undefined;
   readonly documents?: ByProcesses | undefined;
   readonly forwarding?: ForwardingCost | undefined;
@@ -46,6 +47,7 @@ export function formatProcesses(result: ProcessesFigures): string {
     ["", "result", "target"],
     ...shareRows(result.sets, setTitles),
     ...shareRows(result.publishing, { events: "events/s published" }),
+    ...shareRows(result.jobs, { jobs: "jobs/s published and handled" }),
     ...shareRows(result.series, { values: "values/s written", queries: "double-groupby-all/s" }),
     ...shareRows(result.documents, documentTitles),
     ...costs,

@@ -1,0 +1,51 @@
+/** Jobs through connect() on a server of several processes: each is added, and then handled. */
+import { setTimeout as sleep } from "node:timers/promises";
+import { must } from "../../src/base/assert.ts";
+import { connect } from "../../src/client/connect.ts";
+import { defineJob } from "../../src/jobs/define-job.ts";
+import type { ServerProcess } from "../../test/support/server-process.ts";
+import type { Figures } from "./figures.ts";
+import { cpuMs } from "./process-usage.ts";
+import type { SpreadLoad } from "./spread-load.ts";
+
+const TOPICS = 12;
+/** Of each topic: jobs that are added and not handled yet. */
+const UNFINISHED = 200;
+const CONCURRENCY = 100;
+/** Meanwhile code is compiled, topics get their shards, and the client finds them. */
+const WARMING_MS = 15_000;
+const MEASURED_MS = 15_000;
+
+/** Jobs a second; with "Busiest", in a second of the process that has worked most. */
+export async function jobsLoad(server: ServerProcess, load: SpreadLoad): Promise<Figures> {
+  const db = await connect(must(server.ready.grpc));
+  const state = { handled: 0, isOver: false, failure: undefined as unknown };
+  for (let topic = 0; topic < TOPICS; topic++) {
+    const job = defineJob<{ readonly to: string }>(`mail-${topic}`);
+    await db.events.configureTopic(job.topic, {});
+    const add = (): void => {
+      db.jobs.add(job, { to: "ann@example.com" }).catch((error) => (state.failure ??= error));
+    };
+    db.jobs.work(job, { concurrency: CONCURRENCY }, () => {
+      state.handled++;
+      if (!state.isOver) add();
+    });
+    for (let n = 0; n < UNFINISHED; n++) add();
+  }
+  const mark = () => ({ jobs: state.handled, at: performance.now(), used: load.pids.map(cpuMs) });
+  try {
+    await sleep(WARMING_MS * load.scale);
+    if (!load.limit()) return {};
+    const first = mark();
+    do await sleep(MEASURED_MS * load.scale);
+    while (state.handled === first.jobs && state.failure === undefined);
+    if (state.failure !== undefined) throw state.failure;
+    const last = mark();
+    const busiest = Math.max(1, ...last.used.map((ms, at) => ms - (first.used[at] ?? 0)));
+    const jobs = (last.jobs - first.jobs) * 1_000;
+    return { jobs: jobs / (last.at - first.at), jobsBusiest: jobs / busiest };
+  } finally {
+    state.isOver = true;
+    await db.close();
+  }
+}
