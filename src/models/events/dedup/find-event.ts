@@ -43,6 +43,8 @@ export function findById(
     repeats++;
     const partition = topic.partitionAt(number);
     if (partition === undefined) return false;
+    // A publish that was undone and repeated has left two entries.
+    if (places.some((each) => each.partition === partition && each.offset === offset)) return false;
     const stored = findStored(views.view, partition, offset);
     if (stored === undefined) return false;
     if (id.compare(stored.bytes, stored.idStart, stored.idEnd) !== 0) return false;

@@ -38,3 +38,22 @@ test("a successor is released after a crash", async (t) => {
   await fixture.advance(60_000);
   assert.deepEqual(runs, ["two"]);
 });
+
+test("a successor whose first publish was undone does not replace itself", async (t) => {
+  const db = await openLibrary(t);
+  const runs: string[] = [];
+  db.events.work({ topic: "t" }, async ({ payload }) => {
+    runs.push(String(payload));
+    await busyFor(db, 1000);
+  });
+  await db.events.publish(edit("one"));
+  await db.clock.advance(100);
+  const undone = db.transact((tx) => {
+    tx.events.publish(edit("two"), safely);
+    throw new Error("No");
+  });
+  await assert.rejects(undone, /No/);
+  await db.events.publish(edit("two"), safely);
+  await db.clock.advance(dayMs);
+  assert.deepEqual(runs, ["one", "two"]);
+});
