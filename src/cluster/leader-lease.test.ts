@@ -5,6 +5,7 @@ import { NodeClock } from "../../test/support/node-clock.ts";
 import { noFaults, SimulatedStream, untilSettled } from "../../test/support/simulated-stream.ts";
 import { SeededRandom } from "../ports/seeded-random.ts";
 import { SimulatedClock } from "../ports/simulated-clock.ts";
+import { sleep } from "../ports/sleep.ts";
 import { defaultDeadlines } from "./deadlines.ts";
 import { LeaderLease } from "./leader-lease.ts";
 
@@ -151,4 +152,22 @@ test("no two nodes hold the lease, whatever network and processes do", async () 
     }
   }
   assert.ok(changes > 10, `the lease changed hands ${changes} times`);
+});
+
+test("LeaderLease is handed over although a renewal is still being stored", async () => {
+  const parts = { clock: new SimulatedClock(), random: new SeededRandom(1) };
+  const stream = new SimulatedStream().connect({ ...parts, faults: noFaults });
+  const lease = new LeaderLease({ ...parts, stream, node: "a" });
+  await untilSettled(parts.clock, lease.take(0));
+  const publish = stream.publish.bind(stream);
+  let isStoring = false;
+  stream.publish = async (sequence, fence, data) => {
+    // Rejected, as for a sequence that is taken.
+    if (isStoring) return publish(1, fence, data);
+    isStoring = true;
+    await sleep(parts.clock, 200);
+    return publish(sequence, fence, data).finally(() => (isStoring = false));
+  };
+  await untilSettled(parts.clock, Promise.all([lease.renew(), lease.giveBack("b")]));
+  assert.deepEqual([lease.claim.node, lease.isGiven, lease.isHeld], ["b", true, false]);
 });

@@ -72,6 +72,8 @@ export class LeaderLease implements Leadership {
   #answered: { readonly since: number; readonly last: number };
   /** Since when the stream seems to end before the newest known claim; monotonic. */
   #shortSince: number | undefined;
+  /** The last claim that was sent, until its answer or its timeout. */
+  #sending: Promise<unknown> | undefined;
 
   constructor(options: LeaderLeaseOptions) {
     this.#options = options;
@@ -191,6 +193,8 @@ export class LeaderLease implements Leadership {
    */
   async giveBack(to = ""): Promise<void> {
     this.end();
+    // While the servers store a renewal, they reject other claims and do not show it yet.
+    if (to !== "") await this.#sending;
     // A renewal that was on its way may come first.
     for (let tries = 0; this.isOurs && tries < GIVE_BACK_TRIES; tries++) {
       const { epoch: last, holdMs } = this.#seen;
@@ -245,7 +249,9 @@ export class LeaderLease implements Leadership {
       if (isStored && ends === this.#ends) this.#grant(sent);
       return isStored;
     });
-    const isStored = (await within(clock, this.#deadlines.timeoutMs, writing)) === true;
+    const sending = within(clock, this.#deadlines.timeoutMs, writing);
+    this.#sending = sending.catch(() => undefined);
+    const isStored = (await sending) === true;
     // Somebody's message is in its place, or ours, whose answer was lost.
     if (!isStored) await this.look().catch(() => undefined);
     return isStored;
