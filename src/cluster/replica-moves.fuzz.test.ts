@@ -62,3 +62,15 @@ test("parseReplicaCount() accepts only 2 to 5 and all", () => {
     assert.equal(parseReplicaCount(text), expected);
   }));
 });
+
+test("nextHolders() begins only repairs during a handover", () => {
+  const running = [[0, "a"], [0, "b"], [0, "c"], [1, "a"]] as const;
+  const state = { role: "leading", epoch: 1, index: 1, isCurrent: true } as const;
+  const replicas = running.map(([shard, node]) => ({ ...state, shard, node }));
+  const plan = { replicas: 2, holders: [[], ["a", "b"]], drained: ["a"], pinned: [] };
+  const next = (isHandingOver: boolean, lost?: string) => {
+    const isLost = (_: number, node: string): boolean => node === lost;
+    return nextHolders(replicas, { ...plan, count: 2, stored: 2, isHandingOver, isLost }).join("");
+  };
+  assert.deepEqual([next(false), next(true), next(true, "b")], ["a,b,c", "a,b", "a,b,c"]);
+});

@@ -20,6 +20,8 @@ export interface ReplicaWishes {
   readonly stored: number;
   readonly drained: readonly string[];
   readonly pinned: readonly (readonly [shard: number, node: string])[];
+  /** Clients wait for a handover, so no move begins that would compete with it. */
+  readonly isHandingOver?: boolean;
   /** Whether the replica has been down for so long that it is replaced. */
   readonly isLost: (shard: number, node: string) => boolean;
 }
@@ -55,6 +57,7 @@ class Step {
     const copyable = shards.filter((shard) => this.#canBeCopied(shard));
     for (const shard of shards) this.#shrink(shard);
     for (const shard of copyable) this.#repair(shard);
+    if (this.#wishes.isHandingOver === true) return this.#holders;
     const isMoving = copyable.some((shard) => this.#of(shard).length > replicas);
     if (isMoving || copyable.some((shard) => this.#moveOnRequest(shard))) return this.#holders;
     // The zone of a node that is down is not known, and its replicas may be replaced soon.

@@ -8,6 +8,7 @@ import type { ReplicaProcess } from "../cluster/replica-process.ts";
 import { peerName } from "../cluster/roster.ts";
 import type { Clock } from "../ports/clock.ts";
 import { sleep } from "../ports/sleep.ts";
+import type { LeaderKeeper } from "./leader-keeper.ts";
 import type { Plan } from "./placement/plan.ts";
 import type { Shards } from "./shards.ts";
 
@@ -16,6 +17,7 @@ const LOOK_MS = 250;
 export interface ReplicaKeeperParts {
   readonly shards: Shards;
   readonly process: ReplicaProcess;
+  readonly leaders: Pick<LeaderKeeper, "isMoving" | "problem">;
   readonly clock: Clock;
   readonly replaceAfterMs: number;
   readonly info: (message: string) => void;
@@ -96,7 +98,7 @@ export class ReplicaKeeper {
 
   /** Undefined: nothing changes. */
   #next(plan: Plan): Holders | undefined {
-    const { shards, clock, replaceAfterMs } = this.#parts;
+    const { shards, leaders, clock, replaceAfterMs } = this.#parts;
     const { replicas, holders = [], map, kept } = plan;
     if (replicas === undefined) return undefined;
     const stored = shards.routes.map.shards.length;
@@ -105,7 +107,8 @@ export class ReplicaKeeper {
       const since = this.#downSince.get(peerName({ shard, node })) ?? Infinity;
       return clock.monotonic() - since >= replaceAfterMs;
     };
-    const wishes = { ...plan, replicas, holders, count, stored, isLost };
+    const isHandingOver = leaders.isMoving && leaders.problem === undefined;
+    const wishes = { ...plan, replicas, holders, count, stored, isLost, isHandingOver };
     const next = nextHolders(this.#parts.process.roster.replicas, wishes);
     return isDeepStrictEqual(next, holders) ? undefined : next;
   }

@@ -208,7 +208,7 @@ export class Replica {
     const leaders = this.shard === META ? new LeaderKeeper(shards, process, clock) : undefined;
     if (leaders !== undefined) void shards.balancer.reached();
     const keeping = { shards, process, clock, replaceAfterMs: REPLACE_AFTER_MS, info: () => {} };
-    const replicas = leaders && new ReplicaKeeper(keeping);
+    const replicas = leaders && new ReplicaKeeper({ ...keeping, leaders });
     const openPort: OpenPort = async (address, acceptor) => {
       const control = leaders && new ShardControl({ shards, leaders, replicas });
       if (this.clock === clock) this.serving = { engine, acceptor, control };

@@ -24,8 +24,7 @@ export function startKeepers(
     warn: (message) => log.warn({}, message),
   });
   const info = (message: string): void => log.info({}, message);
-  return {
-    leaders: new LeaderKeeper(shards, process, clock),
-    replicas: new ReplicaKeeper({ shards, process, clock, replaceAfterMs, info }),
-  };
+  const leaders = new LeaderKeeper(shards, process, clock);
+  const replicas = new ReplicaKeeper({ shards, process, leaders, clock, replaceAfterMs, info });
+  return { leaders, replicas };
 }

@@ -35,6 +35,7 @@ import { Server } from "../server.ts";
 import type { JoinedShards, ListenContext, ReadyLine, ServerParts } from "../server.ts";
 import { startKeepers } from "./cluster-keepers.ts";
 import { startFront } from "./front.ts";
+import { loadProtocols } from "./load-protocols.ts";
 import { isShared, tell } from "./messages.ts";
 import type { Order, ShardPlace } from "./messages.ts";
 import { Planner } from "./planner.ts";
@@ -172,6 +173,7 @@ export class ShardProcess {
 
   async #startOtherOfNode(cluster: ClusterConfig): Promise<Stop> {
     const { openShardNode } = await import("./shard-node.ts");
+    await loadProtocols(this.#config);
     const [{ shard }, config] = [this.#place, this.#config];
     const serve = (engine: Engine, node: OpenNode) => this.#serveClients(engine, node);
     const serveCopy = this.#serveCopy;

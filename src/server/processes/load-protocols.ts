@@ -1,0 +1,16 @@
+/**
+ * Loads the code of a front (front.ts) while the process is still a follower. After a takeover,
+ * loading it would block the requests that have waited for the new leader.
+ */
+import type { ServerConfig } from "../config/server-config.ts";
+
+export async function loadProtocols({ grpc, http }: ServerConfig): Promise<void> {
+  await Promise.all([
+    grpc && import("../../protocols/grpc/listen.ts"),
+    http && import("../../protocols/http/http-server.ts"),
+    http && import("../../protocols/http/routes/publish-routes.ts"),
+    http && import("../../protocols/http/routes/subscribe-routes.ts"),
+    http && import("../../protocols/http/routes/operation-routes.ts"),
+    http && import("../../protocols/http/influx/write-routes.ts"),
+  ]);
+}
