@@ -27,6 +27,8 @@ async function run(...args: string[]): Promise<string> {
 
 async function fill(node: NodeProcess): Promise<void> {
   const redis = new Redis(node.ports.resp, "127.0.0.1");
+  await redis.call("BUCKET.INSERT", "b", "DOCS", ...keys.map((_id) => JSON.stringify({ _id })));
+  await redis.call("BUCKET.DIVIDE", "b");
   await redis.mset(keys.flatMap((key) => [key, key])).finally(() => redis.disconnect());
   await fetch(node.url("/query?q=CREATE+DATABASE+db"), { method: "POST" });
   const body = Array.from({ length: POINTS }, (_, n) => `m,host=h${n % 20} v=1 ${n}`).join("\n");
@@ -37,8 +39,9 @@ async function fill(node: NodeProcess): Promise<void> {
 async function checkData(node: NodeProcess): Promise<void> {
   const redis = new Redis(node.ports.resp, "127.0.0.1");
   await redis.readonly();
-  const values = Promise.all(keys.map((key) => redis.get(key)));
-  assert.deepEqual(await values.finally(() => redis.disconnect()), keys);
+  const reads = keys.map((key) => redis.get(key));
+  const values = Promise.all([...reads, redis.call("BUCKET.COUNT", "b")]);
+  assert.deepEqual(await values.finally(() => redis.disconnect()), [...keys, keys.length]);
   const answer = await fetch(node.url("/query?db=db&stale=true&q=SELECT+count(v)+FROM+m"));
   assert.match(await answer.text(), new RegExp(`,${POINTS}]]`));
   for (const path of ["/health/ready", "/metrics", "/api/v1/topics?stale=true"]) {

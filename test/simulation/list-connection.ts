@@ -7,15 +7,17 @@ import { mapNamespaces } from "../support/sharded-maps.ts";
 import { isError } from "./bank.ts";
 
 export const moreLists = mapNamespaces.map((name) => `list:${name}`);
+/** The ids of documents in the bucket "lists", which must exist. */
+export const documentLists = ["list:d1", "list:d2", "list:d3"];
 /** Errors that promise that nothing was done. */
 const notDone =
   /^-(?:NOT_COMMITTED |.*Run it again|TRYAGAIN .*(?:nothing was done|is not running))/i;
 
-/** Keeps the lists that are named after a namespace in its ordered map. */
+/** Keeps the lists that are named after a namespace in its ordered map, and some in documents. */
 export class ListConnection implements Connection {
   readonly #client: PipeClient;
-  /** Since MULTI: which of the replies of EXEC are asked for. */
-  #asked: boolean[] = [];
+  /** Since MULTI: the keys of the replies of EXEC; undefined for those that are not asked for. */
+  #asked: (string | undefined)[] = [];
 
   constructor(client: PipeClient) {
     this.#client = client;
@@ -27,17 +29,29 @@ export class ListConnection implements Connection {
     const isInMap = moreLists.includes(key);
     const asked = this.#asked;
     if (name === "MULTI") this.#asked = [];
-    else if (name !== "EXEC") asked.push(...(isInMap ? [false, true, false] : [true]));
+    else if (name !== "EXEC") asked.push(...(isInMap ? [undefined, key, undefined] : [key]));
     const commands = isInMap
       ? [`NAMESPACE USE ${key.slice("list:".length)}`, inMap, "NAMESPACE USE global"]
-      : [[name, ...args]];
+      : [documentLists.includes(key) ? documentCommand(key, value) : [name, ...args]];
     const answers = await this.#client.pipeline(...commands);
     const answer = answers[isInMap ? 1 : 0];
-    if (!Array.isArray(answer)) return checked(answer);
+    if (name !== "EXEC" || !Array.isArray(answer)) return valueIn(key, checked(answer));
     // EXEC must not do a part.
     if (answer.some(isError)) throw replyError(`EXEC answered ${String(answer)}`);
-    return answer.filter((_, at) => asked[at]);
+    return asked.flatMap((each, at) => (each === undefined ? [] : [valueIn(each, answer[at])]));
   }
+}
+
+function documentCommand(_id: string, value: string | undefined): string[] {
+  const target = ["lists", JSON.stringify({ _id })];
+  if (value === undefined) return ["BUCKET.QUERY", ...target];
+  return ["BUCKET.UPDATE", ...target, JSON.stringify({ $push: { items: `<<${value}>>` } }), "ALL"];
+}
+
+/** The items of a document are marked, so that they are found in its BSON. */
+function valueIn(key: string, answer: Answer): Answer {
+  if (!documentLists.includes(key)) return answer;
+  return Array.from(String(answer).matchAll(/<<([\d.]+,)>>/g), ([, item]) => item).join("");
 }
 
 function checked(answer: Answer): Answer {

@@ -1,7 +1,8 @@
 /**
  * Seven nodes in three zones store eight shards with three replicas each. Nodes are killed, paused,
- * cut off and drained, some for so long that they are replaced. The clients' histories must be
- * strictly serializable, and no replica may be removed before three others have the shard.
+ * cut off and drained, some for so long that they are replaced. The clients' histories on keys,
+ * ordered maps and a divided bucket must be strictly serializable, and no replica may be removed
+ * before three others have the shard.
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -12,7 +13,7 @@ import { RandomHistory } from "../isolation/random-history.ts";
 import { REPLACE_AFTER_MS, ShardedCluster } from "../support/sharded-cluster.ts";
 import { mapNamespaces } from "../support/sharded-maps.ts";
 import { replayable, rounds, seeds } from "../support/torture.ts";
-import { ListConnection, moreLists } from "./list-connection.ts";
+import { documentLists, ListConnection, moreLists } from "./list-connection.ts";
 
 const shape = { nodes: 7, shards: 8, replicas: 3, zones: ["a", "b", "c"] };
 const CLIENTS = 3;
@@ -58,7 +59,11 @@ for (const seed of seeds(1, 10)) {
       const first = all.connect(0);
       await all.until(first.pipeline(...mapNamespaces.map((name) => `NAMESPACE CREATE ${name}`)));
       for (const key of ballast.keys) await all.until(first.call(["SET", key, ballast.value]));
-      const history = new RandomHistory({ mayEnd: true, moreLists });
+      const documents = documentLists.map((_id) => JSON.stringify({ _id }));
+      await all.until(first.call(["BUCKET.INSERT", "lists", "DOCS", ...documents]));
+      assert.equal(await all.until(first.call("BUCKET.DIVIDE lists")), "OK");
+      const lists = [...moreLists, ...documentLists];
+      const history = new RandomHistory({ mayEnd: true, moreLists: lists });
       const run = { isOver: false, visits: 0 };
       const work = async (): Promise<void> => {
         for (; !run.isOver; await sleep(all.time, all.random.below(1_000))) {
@@ -84,6 +89,9 @@ for (const seed of seeds(1, 10)) {
       await all.until(history.readAll(new ListConnection(last)));
       t.diagnostic(`${history.committed} committed; ${JSON.stringify(all.counts)}`);
       assert.equal(history.anomaly(), undefined);
+      for (const id of documentLists) {
+        assert.match(String(await all.until(new ListConnection(last).call("GET", id))), /\d,/);
+      }
       const values = await all.until(last.call(["MGET", ...ballast.keys]));
       assert.deepEqual(values, ballast.keys.map(() => ballast.value));
       for (let shard = 1; shard < all.doors; shard++) {
