@@ -1,0 +1,195 @@
+/**
+ * A cluster with three replicas per shard. --shards 7 --keys 100000 --only storage
+ *
+ *   storage   bytes on each node's disk, on 6 nodes against 3
+ *   moves     requests at a fixed rate while a fourth node is added, and leaders are drained
+ *   costs     what an idle replica and an idle shard's streams use, and each announcement
+ *
+ * All nodes and three nats-servers are processes on this machine.
+ */
+import { randomBytes } from "node:crypto";
+import { readdirSync, readFileSync, statSync } from "node:fs";
+import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import { parseArgs } from "node:util";
+import { Redis } from "ioredis";
+import { must } from "../src/base/assert.ts";
+import { changeShards } from "../src/cli/cluster/remote-shards.ts";
+import { newsSubjectOf } from "../src/cluster/nats-peers.ts";
+import { connectNats } from "../src/log/jetstream/connect-nats.ts";
+import { steadyFlags } from "../test/support/cluster-deadlines.ts";
+import { NatsCluster } from "../test/support/nats-cluster.ts";
+import { NodeProcess } from "../test/support/node-process.ts";
+import { findServer, missingServer } from "../test/support/real-server.ts";
+import { ServerCluster } from "../test/support/server-cluster.ts";
+import { settledReplicas } from "../test/support/settled-shards.ts";
+import { formatFigure } from "./support/figures.ts";
+import type { Figures } from "./support/figures.ts";
+import { PacedLoad } from "./support/paced-load.ts";
+import { cpuMs, residentMb } from "./support/process-usage.ts";
+
+const VALUE_BYTES = 1_000;
+const BATCH_KEYS = 500;
+/** As many announcements a second as 400 processes make. */
+const NEWS = { senders: 400, burst: 10, everyMs: 10 };
+
+export interface ReplicaOptions {
+  readonly shards: number;
+  readonly keys: number;
+  /** The length of measurements in which the cluster does not change. */
+  readonly steadyMs: number;
+}
+
+export async function benchStorage(options: ReplicaOptions): Promise<Figures> {
+  const sizesOn = (count: number) => withCluster(count, options, async ({ nodes }) => {
+    // All rows are on disk then.
+    await Promise.all(nodes.map((node) => node.stop()));
+    return nodes.map(({ directory }) => storedMb(directory));
+  });
+  const [three, six] = [await sizesOn(3), await sizesOn(6)];
+  const [onThree, onSix] = [sum(three) / 3, sum(six) / 6];
+  return {
+    "MB per node, 3 nodes": onThree,
+    "MB per node, 6 nodes": onSix,
+    ratio: onSix / onThree,
+    "ratio of the largest nodes": Math.max(...six) / Math.max(...three),
+  };
+}
+
+export function benchMoves(options: ReplicaOptions): Promise<Figures> {
+  return withCluster(3, options, async (cluster) => {
+    const { nodes, nats, directory } = cluster;
+    const place = { name: "n4", directory: join(directory, "n4"), servers: nats.addresses };
+    const added = await NodeProcess.plan({ ...place, flags: flagsOf(options) });
+    const leader = await cluster.leader();
+    const load = await PacedLoad.start(nodes, options.keys);
+    const all = [...nodes, added];
+    const change = async (action: "add" | "drain", node: string): Promise<void> => {
+      await changeShards(added.url(""), action, { node });
+      await settledReplicas(all.filter(({ name }) => action === "add" || name !== node));
+    };
+    try {
+      await load.during("warm-up", () => sleep(options.steadyMs));
+      const steady = await load.during("steady", () => sleep(options.steadyMs));
+      const add = await load.during("add", () => added.start().then(() => settledReplicas(all)));
+      const { shards } = await settledReplicas(all);
+      const other = must(shards.find((shard) => shard.leader !== leader.name)?.leader);
+      const drain = await load.during("drain", () => change("drain", other));
+      await change("add", other);
+      const meta = await load.during("drain with shard 0", () => change("drain", leader.name));
+      return { ...steady, ...add, ...drain, ...meta };
+    } finally {
+      await Promise.all([load.close(), added.stop("SIGKILL")]);
+    }
+  });
+}
+
+export function benchCosts({ shards, steadyMs }: ReplicaOptions): Promise<Figures> {
+  return withCluster(3, { shards, steadyMs, keys: 0 }, async ({ nodes, nats }) => {
+    const replicas = nodes.flatMap(({ pid }) => {
+      const children = readFileSync(`/proc/${pid}/task/${pid}/children`, "utf8");
+      return children.trim().split(" ").map(Number);
+    });
+    const usedMs = async (work: () => Promise<unknown>) => {
+      const before = { own: sum(replicas.map(cpuMs)), nats: sum(nats.pids.map(cpuMs)) };
+      await work();
+      const own = sum(replicas.map(cpuMs)) - before.own;
+      return { own, nats: sum(nats.pids.map(cpuMs)) - before.nats };
+    };
+    const ownMb = (pids: readonly number[]): number => sum(pids.map((pid) => residentMb(pid).own));
+    await sleep(steadyMs);
+    const idle = await usedMs(() => sleep(steadyMs));
+    const [replicasMb, natsMb] = [ownMb(replicas), ownMb(nats.pids)];
+    let sent = 0;
+    await announce(nats, steadyMs);
+    const busy = await usedMs(async () => (sent = await announce(nats, steadyMs)));
+    const heard = sent * replicas.length;
+    return {
+      "MB per replica": replicasMb / replicas.length,
+      "% of a core per replica": (100 * idle.own) / steadyMs / replicas.length,
+      "MB of NATS per shard": natsMb / shards,
+      "% of a core of NATS per shard": (100 * idle.nats) / steadyMs / shards,
+      "µs per announcement received": (1_000 * (busy.own - idle.own)) / heard,
+      "µs of NATS per announcement received": (1_000 * (busy.nats - idle.nats)) / heard,
+    };
+  });
+}
+
+/** Sends the roster's announcements of stopped processes, and resolves with their number. */
+async function announce(nats: NatsCluster, ms: number): Promise<number> {
+  const connection = await connectNats(nats.addresses);
+  const subject = newsSubjectOf({ shard: "shards", node: "" });
+  let sent = 0;
+  for (const end = performance.now() + ms; performance.now() < end; await sleep(NEWS.everyMs)) {
+    for (let n = 0; n < NEWS.burst; n++) {
+      const news = { shard: 1, node: `x${sent++ % NEWS.senders}`, role: "stopped", epoch: 0 };
+      connection.publish(subject, JSON.stringify({ ...news, index: sent, isCurrent: false }));
+    }
+  }
+  await connection.drain();
+  return sent;
+}
+
+function flagsOf({ shards }: ReplicaOptions): string[] {
+  // A small memtable has the logs trimmed, so that new replicas copy rows, as with much data.
+  const own = [`--processes=${shards}`, "--replicas=3", "--memtable-size=4MB"];
+  return [...own, "--shard-ports=off", ...steadyFlags];
+}
+
+async function withCluster<T>(
+  count: number,
+  options: ReplicaOptions,
+  use: (cluster: ServerCluster) => Promise<T>,
+): Promise<T> {
+  const program = findServer("nats-server");
+  if (program === undefined) throw new Error(missingServer("nats-server"));
+  const flags = flagsOf(options);
+  const cluster = await ServerCluster.start(await NatsCluster.start(program), { flags, count });
+  try {
+    await settledReplicas(cluster.nodes);
+    await fill(await cluster.leader(), options.keys);
+    await settledReplicas(cluster.nodes);
+    return await use(cluster);
+  } finally {
+    await cluster.close();
+  }
+}
+
+async function fill(node: NodeProcess, keys: number): Promise<void> {
+  const redis = new Redis(node.ports.resp, "127.0.0.1");
+  try {
+    for (let first = 0; first < keys; first += BATCH_KEYS) {
+      const names = Array.from({ length: BATCH_KEYS }, (_, n) => `key:${first + n}`);
+      await Promise.all(names.map((name) => redis.set(name, randomBytes(VALUE_BYTES))));
+    }
+  } finally {
+    redis.disconnect();
+  }
+}
+
+function storedMb(directory: string): number {
+  const names = readdirSync(directory, { recursive: true, encoding: "utf8" });
+  return sum(names.map((name) => statSync(join(directory, name)).blocks * 512)) / 1e6;
+}
+
+function sum(values: readonly number[]): number {
+  return values.reduce((total, value) => total + value, 0);
+}
+
+if (process.argv[1] === import.meta.filename) {
+  const { values } = parseArgs({
+    options: {
+      shards: { type: "string", default: "7" },
+      keys: { type: "string", default: "100000" },
+      only: { type: "string", multiple: true },
+    },
+  });
+  const options = { shards: Number(values.shards), keys: Number(values.keys), steadyMs: 5_000 };
+  const parts = { storage: benchStorage, moves: benchMoves, costs: benchCosts };
+  for (const [part, measure] of Object.entries(parts)) {
+    if (values.only?.includes(part) === false) continue;
+    for (const [name, value] of Object.entries(await measure(options))) {
+      console.log(`${part.padEnd(8)} ${name.padEnd(40)} ${formatFigure(value)}`);
+    }
+  }
+}
