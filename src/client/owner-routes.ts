@@ -8,7 +8,7 @@
  */
 import type { Client } from "@grpc/grpc-js";
 import { SlotMap } from "../cluster/slot-map.ts";
-import { LOCATED_MAX } from "../engine/parts/shard-locations.ts";
+import { LOCATED_MAX, NO_OWNER } from "../engine/parts/shard-locations.ts";
 import type { Located, ShardLocations } from "../engine/parts/shard-locations.ts";
 import { backoffMs } from "../ports/backoff.ts";
 import type { Timer } from "../ports/clock.ts";
@@ -122,9 +122,12 @@ export class OwnerRoutes {
     const used = [...new Set([...owners, ...(this.#usesKeys ? slots.owners : [])])];
     const needed = used.flatMap((shard) => processes[shard] ?? []);
     await connections.search(needed.filter(({ token }) => token !== homeToken), processes.length);
+    // Any process can route calls on a divided bucket, which spares the meta shard.
+    const homeShard = processes.findIndex((each) => each !== undefined && each.token === homeToken);
+    const ownerAt = (at: number) => (owners[at] === NO_OWNER ? homeShard : owners[at]);
     await this.#switchTo({
       slots,
-      owners: new Map(wanted.map((each, at) => [nameOf(each), owners[at]])),
+      owners: new Map(wanted.map((each, at) => [nameOf(each), ownerAt(at)])),
       clients: processes.map((each) => {
         return each && (each.token === homeToken ? home : connections.to(each.token));
       }),

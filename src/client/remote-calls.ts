@@ -16,7 +16,7 @@ import type { Clock } from "../ports/clock.ts";
 import { RealClock } from "../ports/real-clock.ts";
 import { RealRandom } from "../ports/real-random.ts";
 import { decodeData, encodeData } from "../protocols/grpc/messages/data-values.ts";
-import { directCallPath, directOperations } from "../protocols/grpc/messages/direct-calls.ts";
+import { directCallPath } from "../protocols/grpc/messages/direct-calls.ts";
 import type { DataRequest } from "../protocols/grpc/messages/messages.ts";
 import { errorOfStatus, isServiceError } from "../protocols/grpc/messages/grpc-status.ts";
 import { serviceError } from "../protocols/grpc/messages/grpc-status.ts";
@@ -470,9 +470,7 @@ function locatorOver(channel: ServerChannel, metadata: Metadata) {
 
 /** The same call for the owner of its data. */
 function direct(rpc: string, asked: UnaryRequest): UnaryRequest {
-  const { method, request } = asked;
-  if (rpc !== "Call" || !directOperations.test((request as DataRequest).operation)) return asked;
-  return { ...asked, method: { ...method, path: directCallPath } };
+  return rpc === "Call" ? { ...asked, method: { ...asked.method, path: directCallPath } } : asked;
 }
 
 function authorization({ username = "default", password }: Credentials): Metadata {

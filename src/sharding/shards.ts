@@ -179,7 +179,7 @@ export class Shards implements OtherShards {
     this.balancer = new Balancer(own, { keys: mover, maps, points, ...placers });
     this.topics = topics;
     const self = { token: run, address: options.grpcAddress };
-    this.locator = shardLocator({ ...own, self, topics, checkCurrent });
+    this.locator = shardLocator({ ...own, self, topics, documents, checkCurrent });
     const meta = (this.#meta = new MetaCopy(own, engine));
     this.#ends = options.isNode === true ? undefined : new LogEnds(own);
     this.changes = new SharedChanges(links, engine.keyspaceEvents.tracking, branches);

@@ -9,18 +9,18 @@ import { until } from "../support/until.ts";
 
 /** It has a slot of shard 1. */
 const key = "{a}count";
+const flags = ["--processes", "2", "--balancer", "new", "--spread-buckets"];
 
 test("calls and workers change to their shard's process, in order and once", async (t) => {
-  const server = await shardedServers(t).start(["--processes", "2", "--balancer", "off"]);
+  const server = await shardedServers(t).start(flags);
   await server.logged("All keys are on their shards", "ever");
   const proxy = await TcpRelay.to(t, must(server.ready.grpc));
   const db = await connect(proxy.address);
   t.after(() => db.close());
-  await db.events.configureTopic("jobs", { partitions: 1 });
+  // They go to the shards in turn.
+  for (const name of ["first", "done", "third"]) await db.bucket(name).insert({});
   const moved = server.logged("Topic has moved");
-  const body = JSON.stringify({ topic: "jobs", shard: 1 });
-  const headers = { "content-type": "application/json" };
-  await fetch(server.url("/api/v1/shards/move"), { method: "POST", headers, body });
+  await db.events.configureTopic("jobs", { partitions: 1 });
   await moved;
 
   const seen = { subscriptions: 0 };
@@ -34,7 +34,8 @@ test("calls and workers change to their shard's process, in order and once", asy
   const call = async (): Promise<void> => {
     const id = count++;
     const published = db.events.publish({ topic: "jobs", id: `${id}`, payload: "x" });
-    const [{ offset }, sum] = await Promise.all([published, db.keys.increment(key)]);
+    const inserted = db.bucket("done").insert({ _id: id });
+    const [{ offset }, sum] = await Promise.all([published, db.keys.increment(key), inserted]);
     assert.deepEqual([offset, Number(sum)], [id, id + 1]);
   };
   const round = async (): Promise<void> => {
@@ -57,4 +58,5 @@ test("calls and workers change to their shard's process, in order and once", asy
   await ready;
   await round();
   await until(() => handled.includes(`${count - 1} 1`));
+  assert.equal(await db.bucket("done").count({}), count + 1);
 });

@@ -1,14 +1,17 @@
 /** Answers clients that ask where their data is. An outdated answer only costs a forwarded call. */
 import { orUndefined } from "../../base/or-undefined.ts";
 import { META } from "../../cluster/slot-map.ts";
+import type { Documents } from "../../engine/documents/documents.ts";
 import { NO_OWNER } from "../../engine/parts/shard-locations.ts";
 import type { Located, ShardLocator, ShardProcess } from "../../engine/parts/shard-locations.ts";
+import { placementOf } from "../../models/documents/placement.ts";
 import type { OwnShard } from "../links/own-shard.ts";
 import { shardOf } from "../topics/topic-place.ts";
 import type { SpreadTopics } from "../topics/spread-topics.ts";
 
 export interface LocatorParts extends OwnShard, Pick<ShardLocator, "checkCurrent"> {
   readonly self: ShardProcess;
+  readonly documents: Documents;
   readonly topics: SpreadTopics;
 }
 
@@ -38,7 +41,11 @@ function ownerOf(parts: LocatorParts, [kind, namespace, name]: Located): number 
   const id = orUndefined(() => namespaces.find(shard.tip, namespace).id);
   if (id === undefined) return NO_OWNER;
   if (kind === "map") return routes.map.ownerOfMap(id);
-  if (kind === "bucket") return META;
+  if (kind === "bucket") {
+    const { catalog } = parts.documents.shardParts.parts.buckets;
+    const [first = META, other] = placementOf(catalog.find(shard.tip, id, name) ?? {}).shards;
+    return other === undefined ? first : NO_OWNER;
+  }
   const topic = topics.places.find(id, name);
   return topic === undefined || topic.homes !== undefined ? NO_OWNER : shardOf(topic);
 }

@@ -7,4 +7,5 @@ export const processMetadata = "cronos-process";
 export const directCallPath = "/cronos_db.direct.DataService/Call";
 
 /** The operations that may use that path. */
-export const directOperations = /^(?:keys|zmap)\./;
+export const directOperations =
+  /^(?:keys\.|zmap\.|bucket\.(?:insert|findOne|count|distinct|update|replace|delete|search))/;
