@@ -9,11 +9,12 @@ test("KeptMetrics keeps those of events until they are taken, and lags in few cl
   const metrics = new KeptMetrics();
   metrics.count("eventsPublished", 2);
   metrics.count("eventsPublished");
+  metrics.count("scheduleRuns");
   metrics.count("memtableFlushes");
   metrics.observe("commit", 1);
   for (const lagMs of [0, 1_201, 1_249]) metrics.observe("fireLag", lagMs, 2);
   const { counts, lags } = metrics.take();
-  assert.deepEqual([...counts], [["eventsPublished", 3]]);
+  assert.deepEqual([...counts], [["eventsPublished", 3], ["scheduleRuns", 1]]);
   assert.deepEqual(
     [...lags],
     [

@@ -22,7 +22,7 @@ export class KeptMetrics implements EngineMetrics {
   #lags = new Map<number, number>();
 
   count(counter: EngineCounter, by = 1): void {
-    if (counter.startsWith("events")) add(this.#counts, counter, by);
+    if (counter.startsWith("events") || counter === "scheduleRuns") add(this.#counts, counter, by);
   }
 
   observe(timing: EngineTiming, durationMs: number, times = 1): void {
