@@ -6,6 +6,7 @@
 import { META } from "../../cluster/slot-map.ts";
 import { sleep } from "../../ports/sleep.ts";
 import type { LoadBalancer } from "../placement/load-balancer.ts";
+import type { SharedPlaces } from "./shared-places.ts";
 import type { TopicMover } from "./topic-mover.ts";
 import type { TopicParts } from "./topic-parts.ts";
 
@@ -13,6 +14,7 @@ import type { TopicParts } from "./topic-parts.ts";
 const PAUSE_MS_PER_TOPIC = 0.02;
 
 export interface NewTopicsParts extends Pick<TopicParts, "model" | "clock" | "links"> {
+  readonly places: SharedPlaces;
   readonly mover: TopicMover;
   readonly loadBalancer: LoadBalancer;
   /** Throws if the topic must not go there. */
@@ -65,7 +67,9 @@ export class NewTopics {
   }
 
   async #move(topicId: number): Promise<void> {
-    const { mover, loadBalancer } = this.#parts;
+    const { mover, loadBalancer, links, places } = this.#parts;
+    // Topics cannot move between releases, so it could not come back when it has to.
+    if (links.others.some((shard) => places.runsEarlierRelease(shard))) return;
     const to = loadBalancer.leastLoadedShard();
     const check = (): void => {
       if (!this.#waiting.has(topicId)) throw new Error("The topic was placed manually");
