@@ -96,13 +96,18 @@ export function viewForCount(view: CheckedView, bucketId: number): ReadView {
 const definitionQuery: Query = {
   guidesPlans: true,
   affects(key, { before, after }) {
-    return !sameBytes(withoutShape(before.get(key)), withoutShape(after.get(key)));
+    return !isSameDefinition(before.get(key), after.get(key));
   },
 };
 
 /** For the definitions of buckets. */
 export function viewForDefinitions(view: CheckedView): ReadView {
   return view.forQuery?.(definitionQuery) ?? view;
+}
+
+/** Whether two rows differ at most in the arrays and long keys that writers have noted. */
+export function isSameDefinition(a: Uint8Array | undefined, b: Uint8Array | undefined): boolean {
+  return sameBytes(withoutShape(a), withoutShape(b));
 }
 
 function withoutShape(row: Uint8Array | undefined): Buffer | undefined {

@@ -1,6 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { encoded } from "../../../test/support/documents-fixture.ts";
 import { BucketShards, numbered } from "../../../test/support/spread-buckets.ts";
+import { hashedKey, shardOfDocument } from "../../models/documents/placement.ts";
 
 test("a definition applies on all shards when it is acknowledged", async (t) => {
   const db = await BucketShards.divided(t, 30);
@@ -30,4 +32,15 @@ test("a TTL index deletes on all shards", async (t) => {
   await db.run({ createIndexes: "b", indexes });
   await db.all.time.advance(5_000);
   assert.deepEqual(db.stored(), [0, 0, 0]);
+});
+
+test("the first array in the part on shard 0 changes no definition elsewhere", async (t) => {
+  const db = await BucketShards.divided(t, 0);
+  await db.run({ createIndexes: "b", indexes: [{ key: { k: 1 }, name: "k" }] });
+  const layout = { shards: [0, 1, 2], key: hashedKey(["_id"]) };
+  const own = numbered(30).find((each) => shardOfDocument(layout, encoded(each)) === 0);
+  const { shard } = db.all.engine(1).shardParts;
+  const { written } = shard;
+  await db.run({ insert: "b", documents: [{ ...own, k: [1, 2] }] });
+  assert.equal(shard.written, written);
 });

@@ -16,6 +16,7 @@ import { dropEntries, dropUnused } from "../../models/documents/catalog.ts";
 import { watchedScopes } from "../../models/documents/change-log.ts";
 import type { WatchedScope } from "../../models/documents/change-scope.ts";
 import { isOnlyOn, placementOf } from "../../models/documents/placement.ts";
+import { isSameDefinition } from "../../models/documents/query-views.ts";
 import { bucketKey, bucketsOf, readBucketKey, watchedKey } from "../../models/documents/rows.ts";
 import type { Operation } from "../../shard/operation.ts";
 import type { Transaction } from "../../shard/transaction.ts";
@@ -92,9 +93,11 @@ export class CatalogCopy {
     const note = (key: Key): void => {
       if (key === watchedKey) rows ??= new Map();
       if (!key.startsWith(definitions.start)) return;
-      const row = operation.get(key);
+      const [old, row] = [this.#host.shard.tip.get(key), operation.get(key)];
       const placed = row !== undefined && isPlaced(row) ? Buffer.from(row) : undefined;
-      if (placed || isPlaced(this.#host.shard.tip.get(key))) (rows ??= new Map()).set(key, placed);
+      // The arrays in this shard's part are no reason to disturb the transactions of others.
+      if ((!placed && !isPlaced(old)) || isSameDefinition(old, row)) return;
+      (rows ??= new Map()).set(key, placed);
     };
     operation.peek({ put: note, delete: note, deleteRange: () => {} });
     if (rows === undefined) return undefined;
