@@ -78,7 +78,7 @@ export function queryContext(
 const collations = new WeakMap<BsonDocument, { readonly collation: Collation | undefined }>();
 
 /** Collators are slow to make: one is kept for as long as its document is. */
-function collationOf(spec: BsonDocument): Collation | undefined {
+export function collationOf(spec: BsonDocument): Collation | undefined {
   const known = getOrCreate(collations, spec, () => ({ collation: makeCollation(spec) }));
   return known.collation;
 }

@@ -43,3 +43,10 @@ test("text, geo and vector searches have the same results after a division", asy
   await db.divide("b");
   assert.deepEqual(await search(), whole);
 });
+
+test("a collation finds keys that are equal to it on all shards", async (t) => {
+  const db = await BucketShards.divided(t, 0, "k");
+  await db.run({ insert: "b", documents: ["ab", "Ab", "aB", "AB", "áb"].map((k) => ({ k })) });
+  const collation = { locale: "en", strength: 1 };
+  assert.equal((await db.find("b", { filter: { k: "ab" }, collation })).length, 5);
+});

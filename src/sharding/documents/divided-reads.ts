@@ -11,7 +11,7 @@ import type { DocumentCursor, ExplainRequest } from "../../engine/documents/docu
 import type { Explanation, FindRequest } from "../../engine/documents/documents-api.ts";
 import type { MaybePromise, VectorRequest } from "../../engine/documents/documents-api.ts";
 import { distinctIn } from "../../engine/documents/read-documents.ts";
-import { queryContext } from "../../engine/documents/selection.ts";
+import { collationOf, queryContext } from "../../engine/documents/selection.ts";
 import { StepReader } from "../../engine/documents/step-reader.ts";
 import type { BucketCheck } from "../../models/documents/check-bucket.ts";
 import { placementOf, shardKeyOf, shardOfSlot } from "../../models/documents/placement.ts";
@@ -20,7 +20,7 @@ import { mergeParts } from "../../mql/divided/merge-parts.ts";
 import { splitFind } from "../../mql/divided/split-find.ts";
 import type { SplitFind } from "../../mql/divided/split-find.ts";
 import { splitPipeline } from "../../mql/divided/split-pipeline.ts";
-import { compileFilter } from "../../mql/filter/compile-filter.ts";
+import { parseFilter } from "../../mql/filter/parse-filter.ts";
 import type { Steps } from "../../mql/steps.ts";
 import type { BucketRoutes, Target } from "./bucket-routes.ts";
 import type { CallName, RequestOf } from "./documents-host.ts";
@@ -37,9 +37,9 @@ export class DividedReads {
   shardsOf({ bucket }: Target, request: FindRequest & Partial<ScanRequest>): readonly number[] {
     const [layout, { filter }] = [placementOf(bucket), request];
     if (layout.shards.length === 1) return layout.shards;
-    const context = queryContext(this.#routes.host.parts, bucket, request);
-    const node = request.node ?? (filter && compileFilter(filter, context).node);
-    const slots = node && shardKeyOf(layout).slotsOf(node, context.collation);
+    const spec = request.collation ?? bucket.settings.collation;
+    const node = request.node ?? (filter && parseFilter(filter));
+    const slots = node && shardKeyOf(layout).slotsOf(node, spec && collationOf(spec));
     if (slots === undefined) return layout.shards;
     const shards = new Set(Array.from(slots, (slot) => shardOfSlot(layout, slot)));
     return shards.size === 0 ? layout.shards.slice(0, 1) : [...shards];
