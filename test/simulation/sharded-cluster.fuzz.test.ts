@@ -11,6 +11,7 @@ import { ShardedCluster } from "../support/sharded-cluster.ts";
 import { mapNamespaces } from "../support/sharded-maps.ts";
 import { replayable, rounds, seeds } from "../support/torture.ts";
 import { Bank, checkBooks } from "./bank.ts";
+import { BucketCounters } from "./bucket-counters.ts";
 import { checkMapBooks, MapBank } from "./map-bank.ts";
 
 const CLIENTS = 4;
@@ -72,5 +73,23 @@ for (const seed of seeds(1, 30)) {
       t.diagnostic(`${done} of ${bank.transfers.length} done; ${JSON.stringify(bank.counts)}`);
       assert.ok(Math.min(done, bank.counts.audits) > 0);
     });
+  });
+}
+
+for (const seed of seeds(1, 20)) {
+  test(`a divided bucket changes with a key on nodes that fail, seed ${seed}`, async (t) => {
+    const all = await ShardedCluster.start(t, { seed });
+    const counters = new BucketCounters(all);
+    await all.until(counters.create());
+    const working = Promise.all([counters.work(), counters.work(), counters.work()]);
+    working.catch(() => (counters.isOver = true));
+    for (let round = 0; round < 10 && !counters.isOver; round++) await disturb(all);
+    counters.isOver = true;
+    await all.until(working);
+    await all.time.advance(15_000);
+    await all.settled();
+    const raised = must(await all.until(counters.audit()));
+    t.diagnostic(`${raised} raised; ${JSON.stringify(counters.counts)}`);
+    assert.ok(raised <= counters.counts.done + counters.counts.unknown);
   });
 }

@@ -130,6 +130,21 @@ test("a transaction that has read held documents conflicts when they change", as
   await assert.rejects(all.until(committed), { code: "CONFLICT" });
 });
 
+test("a move cannot fence a bucket under a prepared write, also of a snapshot", async (t) => {
+  const all = await start(t);
+  const { at, commit } = await all.until(begin(all));
+  at(2).documents.useSnapshotIsolation(at(2).session);
+  for (const shard of [1, 2]) await at(shard).add(1, 5);
+  all.lives[1]?.clock.pause();
+  const committed = commit();
+  await all.settle();
+  const { shard, buckets: { catalog } } = all.engine(2).documents.shardParts.parts;
+  const definition = must(catalog.find(shard.tip, on(all, 2).session.namespace.id, bucket));
+  assert.throws(() => shard.run((tx) => catalog.save(tx, definition)), /locked by a cross-shard/);
+  all.lives[1]?.clock.resume();
+  await all.until(committed);
+});
+
 test("a write waits for an undecided transaction for a limited time", async (t) => {
   const all = await start(t);
   await inDoubt(all);
