@@ -14,8 +14,8 @@ import type { SpreadLoad } from "./spread-load.ts";
 const CONNECTIONS = 128;
 const BATCH = 100;
 const READ_DOCUMENTS = 100_000;
-/** Warming up is for each process. */
-const MS = { warming: 1_500, measured: 5_000 } as const;
+/** Warming up is for each process. A measurement must span several flushes of the memtable. */
+const MS = { warming: 1_500, measured: 15_000 } as const;
 /** Stands for an id in a prepared message. */
 const MARK = 0x7a7b7c7d;
 const BODY_AT = 21;
