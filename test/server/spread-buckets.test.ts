@@ -6,6 +6,27 @@ import { MongoClient } from "mongodb";
 import { open } from "../../src/index.ts";
 import { runCommand } from "../support/server-process.ts";
 import { shardedServers } from "../support/sharded-server.ts";
+import { until } from "../support/until.ts";
+
+/** Two at once have connections of their own. */
+async function killEndless(client: MongoClient): Promise<void> {
+  const [orders, admin] = [client.db().collection("orders"), client.db("admin")];
+  const numbers = { $range: ["$n", 100_000] };
+  const endless = { $sum: { $map: { input: numbers, in: { $sum: numbers } } } };
+  const failed = [
+    orders.aggregate([{ $group: { _id: endless } }]).toArray(),
+    orders.updateMany({}, [{ $set: { endless } }]),
+  ].map((run) => assert.rejects(run, { code: 11_601 }));
+  let running: { opid: number }[] = [];
+  await until(async () => {
+    running = (await admin.command({ currentOp: 1, ns: "global.orders" }))["inprog"];
+    return running.length === 2;
+  });
+  // Behind this read, both have begun on all shards.
+  await orders.countDocuments();
+  for (const { opid: op } of running) await admin.command({ killOp: 1, op });
+  await Promise.all(failed);
+}
 
 test("a divided bucket is served by all processes, backed up, and gathered", async (t) => {
   const servers = shardedServers(t);
@@ -28,6 +49,7 @@ test("a divided bucket is served by all processes, backed up, and gathered", asy
   await client.withSession((session) => {
     return session.withTransaction(() => orders.deleteMany({ n: { $lt: 100 } }, { session }));
   });
+  await killEndless(client);
   const [file, restored] = [join(servers.folder, "backup"), join(servers.folder, "restored")];
   await run("backup", server.url(""), file);
   await run("cluster", "move", "--bucket", "orders", "--shard", "1", server.url(""));

@@ -13,6 +13,7 @@ import { withPauses } from "../../mql/pauses.ts";
 import type { SharedMemory } from "../../mql/query-context.ts";
 import type { Steps } from "../../mql/steps.ts";
 import type { Clock } from "../../ports/clock.ts";
+import { within } from "../../ports/sleep.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { ReadView, Snapshot } from "../../store/base-tree.ts";
 import type { Session } from "../sessions/session.ts";
@@ -23,6 +24,9 @@ import { MovingView } from "./moving-view.ts";
 export const SLICE_MS = 4;
 /** Items between two looks at the clock. */
 const STEP_ITEMS = 32;
+
+/** A reader that waits for other shards looks so often at its time limit and for killOp. */
+const AWAITED_MS_MAX = 100;
 
 /** What to do next: read on, stop for now, or end. */
 export type Wish = "more" | "pause" | "end";
@@ -126,7 +130,8 @@ export class StepReader<T> {
 
   #turn(): Promise<void> {
     const { inputs, clock } = this.#parts;
-    return inputs?.awaited ?? new Promise((resolve) => clock.soon(resolve));
+    if (inputs?.awaited !== undefined) return within(clock, AWAITED_MS_MAX, inputs.awaited);
+    return new Promise((resolve) => clock.soon(resolve));
   }
 
   async #beginAgain(taker: Taker<T>): Promise<void> {

@@ -5,7 +5,7 @@ import { mqlError } from "../../mql/mql-error.ts";
 const claim: { by: Interruptions | undefined } = { by: undefined };
 
 export class Interruptions {
-  readonly #running = new Set<{ isInterrupted: boolean }>();
+  readonly #running = new Set<{ isInterrupted: boolean; readonly pass?: () => void }>();
 
   get hasOperations(): boolean {
     return this.#running.size > 0;
@@ -13,16 +13,29 @@ export class Interruptions {
 
   /** Each operation ends with Interrupted at its next check. */
   interrupt(): void {
-    for (const operation of this.#running) operation.isInterrupted = true;
+    for (const operation of this.#running) {
+      operation.isInterrupted = true;
+      operation.pass?.();
+    }
+  }
+
+  /** For an operation that runs in another process: `pass` interrupts it there. */
+  elsewhere<T>(result: Promise<T>, pass: () => void): Promise<T> {
+    const [operation, running] = [{ isInterrupted: false, pass }, (claim.by ?? this).#running];
+    const end = (): void => void running.delete(operation);
+    running.add(operation);
+    result.then(end, end);
+    return result;
   }
 
   /** Operations that `run` begins belong here: a cursor may be read by another session. */
   claiming<T>(run: () => T): T {
+    const outer = claim.by;
     claim.by = this;
     try {
       return run();
     } finally {
-      claim.by = undefined;
+      claim.by = outer;
     }
   }
 

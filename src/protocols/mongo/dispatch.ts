@@ -22,7 +22,7 @@ import type { MongoServer } from "./mongo-server.ts";
 import { Relay, relayOf } from "./relay.ts";
 import { encodeAnswer, withField } from "./request/answer.ts";
 import type { Answer } from "./request/answer.ts";
-import { CommandArguments } from "./request/arguments.ts";
+import { collectionOf, CommandArguments } from "./request/arguments.ts";
 import { checkConcerns, writeConcernError } from "./request/concerns.ts";
 import { failureAnswer, isUnexpected, labelsOf, ofChangeStream } from "./request/failure.ts";
 import type { FailurePlace } from "./request/failure.ts";
@@ -304,11 +304,6 @@ function perform(call: Call, command: MongoCommand): MaybePromise<Done> {
     const answer = unmet === undefined ? fields : withField(fields, ["writeConcernError", unmet]);
     return { document: encodeAnswer(answer, server.time.fields(begunAt)), session };
   });
-}
-
-function collectionOf(args: CommandArguments): string | undefined {
-  const named = args.value(args.name === "getMore" ? "collection" : args.name);
-  return typeof named === "string" ? named : undefined;
 }
 
 /** A database is a namespace. While there is none of this name it is empty. */

@@ -17,7 +17,10 @@ export interface RelayCalls {
   run(command: RelayedCommand): Buffer;
   /** Ends a wait for documents. */
   cancel(client: number): void;
+  interrupt(client: number): void;
   close(client: number): void;
+  /** For currentOp; without a user, those of all users. */
+  operations(withIdle: boolean, user: string | undefined): Buffer[];
 }
 
 export class RelayLink {
@@ -32,6 +35,8 @@ export class RelayLink {
     this.service = links.offer<RelayCalls>("mongo", {
       run: async (from, command) => (await served).run(from, command),
       cancel: async (from, client) => (await served).cancel(from, client),
+      interrupt: async (from, client) => (await served).interrupt(from, client),
+      operations: async (...args) => (await served).operations(...args),
       close: async (from, client) => (await served).close(from, client),
     });
   }

@@ -10,22 +10,26 @@ import { must } from "../../base/assert.ts";
 import { CronosError } from "../../base/errors.ts";
 import { getOrCreate, memoize } from "../../base/maps.ts";
 import { isDocument } from "../../bson/types.ts";
+import { encodeDocument } from "../../bson/write.ts";
 import { byProcess } from "../../cluster/links.ts";
 import { META, SHARDS_MAX } from "../../cluster/slot-map.ts";
 import type { Session } from "../../engine/sessions/session.ts";
 import { sessionIn } from "../../sharding/documents/documents-host.ts";
 import { MongoClient } from "./client.ts";
 import type { Call, MongoCommand } from "./command.ts";
+import { ownOperations } from "./commands/operations.ts";
 import { processOfCursor } from "./cursors/cursors.ts";
 import type { MongoServer } from "./mongo-server.ts";
 import type { RelayedCommand, RelayLink } from "./relay-link.ts";
 import type { CommandArguments } from "./request/arguments.ts";
+import { collectionOf } from "./request/arguments.ts";
 import { checkDatabaseName } from "./request/names.ts";
 import type { Message } from "./wire/message.ts";
 
 const onDocuments: ReadonlySet<string> = new Set(
   "insert find update delete findAndModify count distinct aggregate".split(" "),
 );
+const onlyReads: ReadonlySet<string> = new Set(["find", "count", "distinct", "getMore"]);
 const DATABASES_MAX = 1_000;
 const serverStage = /^\$(?:changeStream|\w+Stats|currentOp|list\w+)$/;
 
@@ -55,6 +59,10 @@ export class Relay {
     link.serve({
       run: (from, command) => dispatch(this.#guestFor(server, from, command), command.message),
       cancel: (from, client) => this.#guests[from]?.get(client)?.cancelWait?.("timeout"),
+      interrupt: (from, client) => this.#guests[from]?.get(client)?.interrupt?.(),
+      operations: (_from, withIdle, user) => {
+        return ownOperations(server, { withIdle, user }).map((each) => encodeDocument(each));
+      },
       close: (from, client) => this.#forget(from, client),
     });
     link.links.onDown((other) => {
@@ -94,7 +102,13 @@ export class Relay {
     client.hasWaited = args.name === "getMore";
     if (client.hasWaited) client.cancelWait = () => service.tell(process, "cancel", id);
     const answer = service.call(process, "run", { client: id, user: account.name, ends, message });
-    return answer.finally(() => (client.cancelWait = undefined));
+    const { name, database } = args;
+    const [collection, since] = [collectionOf(args), server.clock.monotonic()];
+    client.running = { name, database, collection, since, writes: !onlyReads.has(name) };
+    client.callSession = client.session;
+    return client.session.interruptions
+      .elsewhere(answer, () => service.tell(process, "interrupt", id))
+      .finally(() => (client.cancelWait = undefined));
   }
 
   #guestFor(server: MongoServer, from: number, command: RelayedCommand): MongoClient {

@@ -90,7 +90,7 @@ export class BucketRoutes {
 
   onMeta<Name extends CallName>(session: Session, call: PartCall<Name>): Promise<ResultOf<Name>> {
     if (session.transaction !== undefined) throw bucketAway(call.request.bucket);
-    return this.#server.call(META, { ...call, namespace: session.namespaceName });
+    return this.#server.call(META, { ...call, namespace: session.namespaceName }, session);
   }
 
   /** As send(), in the turn in which the target was found: an own part needs no promise then. */
@@ -121,7 +121,7 @@ export class BucketRoutes {
       const starting = links.whenUp(shard);
       if (starting !== undefined) await starting;
       try {
-        return await this.#server.call(shard, call);
+        return await this.#server.call(shard, call, session);
       } catch (error) {
         const isLostRead = isAnswerLost(error) && !isWriteCall(name) && mode === undefined;
         const isBehind = isBucketAway(error) && this.#isCurrent(bucket);
@@ -163,7 +163,7 @@ export class BucketRoutes {
     try {
       await branches.service.call(address.process, "enlist", address, shard, isWrite);
       const transaction = { ...address, isIsolated: parts.buckets.locks.isIsolated(own) };
-      const result = await this.#server.call(shard, { ...call, transaction });
+      const result = await this.#server.call(shard, { ...call, transaction }, session);
       if (isWrite) this.#writes.set(own, (this.#writes.get(own) ?? 0) + 1);
       return result;
     } catch (thrown) {

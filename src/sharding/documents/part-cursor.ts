@@ -1,16 +1,15 @@
 /** A cursor on the part of a bucket that another shard has. */
-import { must } from "../../base/assert.ts";
 import type { DocumentCursor, MaybePromise } from "../../engine/documents/documents-api.ts";
 
 export interface PartBatch {
   readonly documents: readonly Buffer[];
-  /** Absent: nothing is left, and the cursor is closed. */
-  readonly cursor?: number | undefined;
+  /** False: nothing is left, and the cursor is closed. */
+  readonly isOpen: boolean;
 }
 
 interface Source {
-  more(cursor: number): Promise<PartBatch>;
-  close(cursor: number): void;
+  more(): Promise<PartBatch>;
+  close(): void;
 }
 
 export class PartCursor implements DocumentCursor {
@@ -24,8 +23,8 @@ export class PartCursor implements DocumentCursor {
   }
 
   get isExhausted(): boolean {
-    const { cursor, documents } = this.#batch;
-    return this.#isClosed || (cursor === undefined && this.#at === documents.length);
+    const { isOpen, documents } = this.#batch;
+    return this.#isClosed || (!isOpen && this.#at === documents.length);
   }
 
   next(count: number, bytesMax: number): MaybePromise<readonly Buffer[]> {
@@ -33,7 +32,7 @@ export class PartCursor implements DocumentCursor {
   }
 
   close(): void {
-    if (!this.#isClosed && this.#batch.cursor !== undefined) this.#source.close(this.#batch.cursor);
+    if (!this.#isClosed && this.#batch.isOpen) this.#source.close();
     this.#isClosed = true;
   }
 
@@ -41,7 +40,7 @@ export class PartCursor implements DocumentCursor {
     for (let left = bytesMax; taken.length < count && !this.isExhausted; this.#at++) {
       const document = this.#batch.documents[this.#at];
       if (document === undefined) {
-        return this.#source.more(must(this.#batch.cursor)).then((batch) => {
+        return this.#source.more().then((batch) => {
           [this.#batch, this.#at] = [batch, 0];
           return this.#fill(taken, count, left);
         });

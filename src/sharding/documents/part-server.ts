@@ -11,6 +11,7 @@ import type { DocumentCalls } from "../../engine/documents/document-calls.ts";
 import type { AggregateRequest, DeleteRequest } from "../../engine/documents/documents-api.ts";
 import type { DocumentCursor, MaybePromise } from "../../engine/documents/documents-api.ts";
 import { atOnce } from "../../engine/documents/soon.ts";
+import { Interruptions } from "../../engine/sessions/interruptions.ts";
 import type { Session } from "../../engine/sessions/session.ts";
 import type { Bucket } from "../../models/documents/bucket.ts";
 import { bucketAway } from "../../models/documents/placement.ts";
@@ -50,9 +51,11 @@ export interface AddressedCall<Name extends CallName = CallName> extends PartCal
   readonly transaction?: (BranchAddress & { readonly isIsolated: boolean }) | undefined;
 }
 
+/** The caller numbers its calls, and a cursor has the number of the call that has opened it. */
 interface Calls {
-  run(call: unknown): unknown;
+  run(id: number, call: unknown): unknown;
   more(cursor: number): unknown;
+  interrupt(id: number): void;
   close(cursor: number): void;
 }
 
@@ -70,14 +73,17 @@ export class PartServer {
   readonly #cursors = byProcess(() => new Map<number, DocumentCursor>());
   /** By namespace: a new session would wait for all writes in flight when it looks that up. */
   readonly #readerIn: (namespace: string) => Session;
-  #lastCursor = 0;
+  /** The calls in progress, by process. */
+  readonly #running = byProcess(() => new Map<number, Interruptions>());
+  #lastId = 0;
 
   constructor(host: PartsHost) {
     this.#host = host;
     this.#readerIn = memoize(READERS_MAX, (namespace) => sessionIn(host, namespace));
     this.#service = host.links.offer<Calls>("documents", {
-      run: (from, call) => wireAnswer(this.#serve(from, fromWire(call) as AddressedCall)),
+      run: (from, id, call) => wireAnswer(this.#serve(from, id, fromWire(call) as AddressedCall)),
       more: (from, cursor) => wireAnswer(this.#read(from, cursor, BATCH_DOCUMENTS)),
+      interrupt: (from, id) => this.#running[from]?.get(id)?.interrupt(),
       close: (from, cursor) => this.#close(from, cursor),
     });
     host.links.onDown((other) => {
@@ -89,42 +95,56 @@ export class PartServer {
   async call<Name extends CallName>(
     shard: number,
     call: AddressedCall<Name>,
+    { interruptions }: Session,
   ): Promise<ResultOf<Name>> {
     const [{ links }, service] = [this.#host, this.#service];
-    const link = links.to(shard);
-    const result = shard === links.own
-      ? await this.#serve(shard, call)
-      : readAnswer(await service.call(shard, "run", toWire(call)));
+    const [link, id, isOwn] = [links.to(shard), ++this.#lastId, shard === links.own];
+    const interrupt = (): void => service.tell(shard, "interrupt", id);
+    const sent = isOwn
+      ? this.#serve(shard, id, call)
+      : service.call(shard, "run", id, toWire(call));
+    const answer = await interruptions.elsewhere(sent, interrupt);
+    const result = isOwn ? answer : readAnswer(answer);
     if (!hasCursor(call)) return result as ResultOf<Name>;
-    // After a restart, the number may be that of another cursor.
     const cursor: DocumentCursor = new PartCursor(result as PartBatch, {
-      more: async (id) => {
+      more: async () => {
         if (links.to(shard) !== link) throw cursorLost(shard);
-        return readAnswer(await service.call(shard, "more", id));
+        const batch = service.call(shard, "more", id);
+        return readAnswer(await interruptions.elsewhere(batch, interrupt));
       },
-      close: (id) => void (links.to(shard) === link && service.tell(shard, "close", id)),
+      close: () => service.tell(shard, "close", id),
     });
     return cursor as ResultOf<Name>;
   }
 
-  async #serve(from: number, call: AddressedCall): Promise<unknown> {
+  async #serve(from: number, id: number, call: AddressedCall): Promise<unknown> {
     const { links, traffic } = this.#host;
     const isWrite = isWriteCall(call.name) || call.mode === "merge";
     const [link, session] = [links.to(from), this.#sessionOf(call, isWrite)];
     const room = isWrite ? session.room() : undefined;
     if (room !== undefined) await room;
     try {
-      const running = this.#run(session, call);
+      const running = this.#interruptible(from, id, () => this.#run(session, call));
       if (isWrite && call.bucketId !== undefined) traffic.writing(call.request.bucket, running);
       const result = running instanceof Promise ? await running : running;
       if (!hasCursor(call)) return result;
-      const id = ++this.#lastCursor;
+      if (links.to(from) !== link) {
+        (result as DocumentCursor).close();
+        throw cursorLost(links.own);
+      }
       this.#cursors[from]?.set(id, result as DocumentCursor);
-      if (links.to(from) !== link) this.#close(from, id);
       return await this.#read(from, id, FIRST_DOCUMENTS);
     } finally {
       if (call.transaction === undefined && session.pending) await session.settled();
     }
+  }
+
+  #interruptible<T>(from: number, id: number, run: () => MaybePromise<T>): MaybePromise<T> {
+    const interruptions = new Interruptions();
+    const result = interruptions.claiming(run);
+    if (!(result instanceof Promise)) return result;
+    this.#running[from]?.set(id, interruptions);
+    return result.finally(() => this.#running[from]?.delete(id));
   }
 
   #sessionOf({ name, namespace, transaction }: AddressedCall, isWrite: boolean): Session {
@@ -163,11 +183,12 @@ export class PartServer {
     if (cursor === undefined) throw cursorLost(this.#host.links.own);
     let isOpen = false;
     try {
-      const documents = await cursor.next(count, BATCH_BYTES);
+      const documents = await this.#interruptible(from, id, () => cursor.next(count, BATCH_BYTES));
       isOpen = !cursor.isExhausted;
-      return { documents, cursor: isOpen ? id : undefined };
+      return { documents, isOpen };
     } finally {
-      if (!isOpen) this.#close(from, id);
+      // A caller that has restarted uses the same numbers again.
+      if (!isOpen && this.#cursors[from]?.get(id) === cursor) this.#close(from, id);
     }
   }
 

@@ -1,13 +1,16 @@
 /** currentOp and killOp. An operation is a connection of any protocol, with its command. */
+import { readDocument } from "../../../bson/read.ts";
 import { documentOf } from "../../../bson/types.ts";
 import type { BsonDocument } from "../../../bson/types.ts";
 import { encodeDocument } from "../../../bson/write.ts";
 import { compileFilter } from "../../../mql/filter/compile-filter.ts";
 import { isTrue } from "../../../mql/filter/parse-conditions.ts";
+import { within } from "../../../ports/sleep.ts";
 import type { Client } from "../../clients.ts";
 import { onServer } from "../access.ts";
 import { MongoClient } from "../client.ts";
 import type { Call, CommandRows } from "../command.ts";
+import type { MongoServer } from "../mongo-server.ts";
 import { wholeNumber } from "../request/answer.ts";
 
 /** What `op` says for a command; "command" for all others. */
@@ -25,15 +28,33 @@ export interface OperationOptions {
   readonly withOtherUsers: boolean;
 }
 
-export function operationsInProgress(
-  { client, args }: Call,
+/** A process that does not answer in this time is left out. */
+const ANSWER_MS_MAX = 1_000;
+
+/** Those of all processes that serve the port. */
+export async function operationsInProgress(
+  call: Call,
   { withIdle, withOtherUsers }: OperationOptions,
+): Promise<readonly BsonDocument[]> {
+  const { server, userName } = call.client;
+  const [{ relayLink, clock }, user] = [server, withOtherUsers ? undefined : userName];
+  const own = ownOperations(server, { withIdle, user }, call);
+  const asked = relayLink?.links.others.map(async (other) => {
+    const answer = relayLink.service.call(other, "operations", withIdle, user).catch(() => []);
+    return (await within(clock, ANSWER_MS_MAX, answer)) ?? [];
+  });
+  return [...own, ...(await Promise.all(asked ?? [])).flat().map((each) => readDocument(each))];
+}
+
+export function ownOperations(
+  { clients, clock }: MongoServer,
+  { withIdle, user }: { readonly withIdle: boolean; readonly user: string | undefined },
+  call?: Call,
 ): readonly BsonDocument[] {
-  const { clients, clock } = client.server;
   return clients.all.flatMap((each) => {
-    if (!withOtherUsers && each.userName !== client.userName) return [];
+    if (user !== undefined && each.userName !== user) return [];
     const own = describe(each, { isHeld: clients.isHeld, now: clock.monotonic() });
-    if (each === client) return [new Map([...own, ["command", args.all]])];
+    if (each === call?.client) return [new Map([...own, ["command", call.args.all]])];
     return withIdle || own.get("active") === true || own.has("transaction") ? [own] : [];
   });
 }
@@ -67,13 +88,13 @@ function describe(client: Client, at: { isHeld: boolean; now: number }): BsonDoc
 }
 
 /** Its arguments are a filter on the operations. */
-function currentOp(call: Call): BsonDocument {
+async function currentOp(call: Call): Promise<BsonDocument> {
   const given = new Map(call.args.own);
   const withIdle = isTrue(given.get("$all"));
   const withOtherUsers = !isTrue(given.get("$ownOps"));
   for (const name of ["$all", "$ownOps", "$truncateOps"]) given.delete(name);
   const { matches } = compileFilter(given, { now: call.client.server.clock.now() });
-  const all = operationsInProgress(call, { withIdle, withOtherUsers });
+  const all = await operationsInProgress(call, { withIdle, withOtherUsers });
   return documentOf({ inprog: all.filter((each) => matches(encodeDocument(each))) });
 }
 

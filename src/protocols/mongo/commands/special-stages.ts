@@ -71,7 +71,7 @@ function localSessions(call: Call, _bucket: string, argument: BsonValue): readon
   );
 }
 
-function currentOp(call: Call, _bucket: string, argument: BsonValue): readonly BsonDocument[] {
+function currentOp(call: Call, _bucket: string, argument: BsonValue): ReturnType<Stage> {
   const withIdle = isDocument(argument) && argument.get("idleConnections") === true;
   return operationsInProgress(call, { withIdle, withOtherUsers: true });
 }

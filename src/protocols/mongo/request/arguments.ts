@@ -133,3 +133,9 @@ export class CommandArguments extends Fields {
     return mqlError("TypeMismatch", text);
   }
 }
+
+/** Undefined: the command names none. */
+export function collectionOf(args: CommandArguments): string | undefined {
+  const named = args.value(args.name === "getMore" ? "collection" : args.name);
+  return typeof named === "string" ? named : undefined;
+}
