@@ -1,0 +1,32 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { TopicShards } from "../../../../test/support/spread-topics.ts";
+import { RemoteCalls } from "../../../client/remote-calls.ts";
+import { fieldOf } from "../../../engine/operations/operation.ts";
+import { RealClock } from "../../../ports/real-clock.ts";
+import { listenGrpc } from "../listen.ts";
+import { decodeData, encodeData } from "../messages/data-values.ts";
+import type { DataValue } from "../messages/data-values.ts";
+
+test("Locate names the owners of what its user may use, unless there are limits", async (t) => {
+  const world = await TopicShards.start(t);
+  const engine = world.all.engine(0);
+  for (const topic of ["own", "secret"]) await world.create(topic, 2);
+  await world.divide("own-divided", [1, 2]);
+  await world.done(world.all.connect(0).call("ACL SETUSER ann on nopass +@all %W~own*"));
+  const listener = await listenGrpc({ engine, clock: new RealClock(), address: "127.0.0.1:0" });
+  const calls = RemoteCalls.to(listener.address, { username: "ann", password: "any" });
+  t.after(() => listener.close().finally(() => calls.close()));
+  const locate = async (args: readonly DataValue[]): Promise<unknown> => {
+    const request = { arguments: args.map(encodeData) };
+    return decodeData(await calls.call("DataService", "Locate", request));
+  };
+  const topics = ["own", "secret", "own-missing", "own-divided"].map((name) => ["topic", "", name]);
+  const located = await locate([...topics, ["map", "", ""], ["bucket", "missing", "own"]]);
+  assert.deepEqual(fieldOf(located, "owners"), [2, -1, -1, -1, 0, -1]);
+  for (const wrong of [["topic"], [["table", "", "own"]], Array(1_001).fill(topics[0])]) {
+    await assert.rejects(locate(wrong), { code: "INVALID_ARGUMENT" });
+  }
+  await world.done(engine.limits.set({ kind: "users", name: "ann" }, { connections: 1 }));
+  assert.equal(await locate(topics), undefined);
+});
