@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { TopicShards } from "../../../../test/support/spread-topics.ts";
-import { RemoteCalls } from "../../../client/remote-calls.ts";
-import { fieldOf } from "../../../engine/operations/operation.ts";
-import { RealClock } from "../../../ports/real-clock.ts";
-import { listenGrpc } from "../listen.ts";
-import { decodeData, encodeData } from "../messages/data-values.ts";
-import type { DataValue } from "../messages/data-values.ts";
+import { TopicShards } from "../support/spread-topics.ts";
+import { RemoteCalls } from "../../src/client/remote-calls.ts";
+import { fieldOf } from "../../src/engine/operations/operation.ts";
+import { RealClock } from "../../src/ports/real-clock.ts";
+import { listenGrpc } from "../../src/protocols/grpc/listen.ts";
+import { decodeData, encodeData } from "../../src/protocols/grpc/messages/data-values.ts";
+import type { DataValue } from "../../src/protocols/grpc/messages/data-values.ts";
 
 test("Locate names the owners of what its user may use, unless there are limits", async (t) => {
   const world = await TopicShards.start(t);
