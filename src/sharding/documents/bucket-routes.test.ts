@@ -44,3 +44,15 @@ test("the library's transactions and bindings write on other shards", async (t) 
   await db.all.time.advance(1_000);
   assert.deepEqual(await db.find("b"), numbered(12));
 });
+
+test("EXEC does nothing if only the meta shard has no link to a bucket's shard", async (t) => {
+  const db = await BucketShards.divided(t, 12);
+  await db.move("b", 2);
+  const [client, key] = [db.all.connect(1), db.all.keyOn(1)];
+  const dial = t.mock.method(db.all.shards(2).links, "dial", () => {});
+  db.all.shards(0).links.drop(2);
+  const answers = await db.all.until(client.pipeline("MULTI", `INCR ${key}`, add, "EXEC"));
+  dial.mock.restore();
+  assert.match(String(answers.at(-1)), /^-/);
+  assert.equal(await db.all.until(client.call(`GET ${key}`)), undefined);
+});

@@ -167,7 +167,9 @@ export class BucketRoutes {
       if (isWrite) this.#writes.set(own, (this.#writes.get(own) ?? 0) + 1);
       return result;
     } catch (thrown) {
-      const error = notDone(thrown);
+      // The coordinator may still reach the shard, and would commit the rest of the transaction.
+      const isDown = this.host.links.to(shard) === undefined;
+      const error = isDown ? voided(`shard ${shard} was not running`) : notDone(thrown);
       if (isCronosError(error, "CONFLICT")) own.end(error);
       throw error;
     }
