@@ -61,11 +61,17 @@ export function dispatch(
     const args = new CommandArguments(message);
     const command = commandFor(client, { message, args, commands });
     place = placeOf(args);
-    if (client.isRefused) throw refusal(args, place);
+    if (client.isRefused) {
+      const error = new CronosError("UNAVAILABLE", "This node is changing its role: try again");
+      throw resumable(error, args);
+    }
     const asked = { client, args, commands };
     const relayed = relayOf(client.server)?.pass(asked, command, message);
     if (relayed !== undefined) {
-      return relayed.then((document) => ({ document, settled: undefined, instead: failed }), fail);
+      return relayed.then(
+        (document) => ({ document, settled: undefined, instead: failed }),
+        (error: unknown) => fail(resumable(error, args)),
+      );
     }
     const done = begin(asked, command);
     const reply = afterwards(done, ({ document, session, isCut }) => {
@@ -86,10 +92,9 @@ export function startRelay(server: MongoServer, commands: CommandLookup): void {
   });
 }
 
-function refusal({ name }: CommandArguments, { isInTransaction }: FailurePlace): CronosError {
-  const error = new CronosError("UNAVAILABLE", "This node is changing its role: try again");
-  // The cursor may be a change stream.
-  return name === "getMore" && isInTransaction !== true ? ofChangeStream(error) : error;
+/** A cursor that a command could not reach may be a change stream. */
+function resumable(error: unknown, args: CommandArguments): unknown {
+  return args.name === "getMore" && !args.has("autocommit") ? ofChangeStream(error) : error;
 }
 
 interface Done {

@@ -30,3 +30,12 @@ test("a relayed command has the permissions of its user", async (t) => {
     assert.match(String((await db.ask(command, 1))["errmsg"]), /^not authorized/);
   }
 });
+
+test("a change stream is resumable when its process is killed during a getMore", async (t) => {
+  const db = await BucketShards.divided(t, 0);
+  const opened = await db.run({ aggregate: "b", pipeline: [{ $changeStream: {} }], cursor: {} }, 1);
+  const more = db.send({ getMore: cursorIdOf(opened), collection: "b", maxTimeMS: 60_000 }, 1);
+  assert.ok(await db.all.waits(more));
+  db.all.kill(0);
+  assert.deepEqual((await db.all.until(more))["errorLabels"], ["ResumableChangeStreamError"]);
+});
