@@ -136,3 +136,13 @@ for (const [retryMs, queryMs] of [[0, 30_000], [60_000, 60_000]] as const) {
     assert.equal(failure.details["outcome"], "unknown");
   });
 }
+
+test("runTransaction() begins again if a shard's process exits while it begins", async () => {
+  const { lane, done } = serverWith([]);
+  const failures = [new CronosError("CONFLICT", "It has ended"), new Error("NOT_COMMITTED x")];
+  (await lane.connected()).begin = async () => {
+    if (failures.length > 0) throw failures.shift();
+  };
+  await runTransaction(lane, async (tx) => tx.push("a"), { tries: 1 });
+  assert.deepEqual(done, [["a"]]);
+});

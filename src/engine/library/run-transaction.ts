@@ -157,7 +157,9 @@ async function beginOn<Tx>(
       await connection.begin(isExclusive);
       return connection;
     } catch (error) {
-      const isPassing = connection === undefined || connection.isLost || isOverloaded(error);
+      // Beginning fails with a conflict if the process of a shard exits meanwhile.
+      const isRefused = isOverloaded(error) || isNotCommitted(error);
+      const isPassing = connection === undefined || connection.isLost || isRefused;
       const isLate = clock.monotonic() - start >= retryMs;
       if (!isPassing || isLate || isFinal(error)) throw error;
     }
@@ -226,7 +228,7 @@ function isNotCommitted(error: unknown): boolean {
 
 /** Waiting does not help. */
 function isFinal(error: unknown): boolean {
-  if (isCronosError(error)) return error.kind !== "retry";
+  if (isCronosError(error)) return error.kind !== "retry" && !isNotCommitted(error);
   return isError(error) && /^(WRONGPASS|NOAUTH|NOPERM) /.test(error.message);
 }
 
