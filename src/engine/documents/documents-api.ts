@@ -178,7 +178,7 @@ export interface ModifyRequest extends Omit<UpdateRequest, "update"> {
   readonly update?: UpdateRequest["update"] | undefined;
 }
 
-export interface FindAndModifyRequest extends Omit<ModifyRequest, "isMulti" | "ids"> {
+export interface FindAndModifyRequest extends Omit<ModifyRequest, "isMulti"> {
   readonly projection?: BsonDocument | undefined;
   /** The document as it is afterwards, not before. */
   readonly returnsNew?: boolean | undefined;

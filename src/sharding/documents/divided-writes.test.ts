@@ -27,3 +27,10 @@ test("equal upserts without the key insert one document", async (t) => {
   await db.all.until(Promise.all([0, 1, 2].map((at) => db.send({ update: "b", updates }, at))));
   assert.deepEqual(await db.find("b", { projection: { _id: 0 } }), [{ k: 1, n: 3 }]);
 });
+
+test("competing sorted writes take the first documents of all shards", async (t) => {
+  const db = await BucketShards.divided(t, 90);
+  const take = { findAndModify: "b", query: {}, sort: { _id: -1 }, remove: true };
+  await db.all.until(Promise.all(Array.from({ length: 60 }, (_, at) => db.send(take, at % 3))));
+  assert.deepEqual(await db.find("b"), numbered(30));
+});

@@ -4,6 +4,7 @@ import { CronosError, isCronosError } from "../../base/errors.ts";
 import type { BsonDocument } from "../../bson/types.ts";
 import { encodeDocument } from "../../bson/write.ts";
 import { allEnded } from "../../engine/common/all-ended.ts";
+import { idOf } from "../../engine/documents/buckets.ts";
 import { firstDocument } from "../../engine/documents/document-cursor.ts";
 import type { DeleteRequest, DeleteResult } from "../../engine/documents/documents-api.ts";
 import type { ModifyRequest, UpdateRequest } from "../../engine/documents/documents-api.ts";
@@ -18,6 +19,8 @@ import type { PartCall } from "./part-server.ts";
 
 /** How often a single document is looked for again that others have changed meanwhile. */
 const TRIES_MAX = 100;
+/** After so many, a sorted write takes a shard's first match rather than starve. */
+const SORTED_TRIES_MAX = 50;
 
 type SingleName = "update" | "delete" | "findAndModify";
 type Single = Omit<ModifyRequest, "isMulti">;
@@ -25,6 +28,8 @@ type Single = Omit<ModifyRequest, "isMulti">;
 export class DividedWrites {
   readonly #routes: BucketRoutes;
   readonly #reads: DividedReads;
+  /** The last of the sorted writes that wait to try again, by bucket id. */
+  readonly #lastTurns = new Map<number, Promise<unknown>>();
 
   constructor(routes: BucketRoutes, reads: DividedReads) {
     [this.#routes, this.#reads] = [routes, reads];
@@ -64,16 +69,33 @@ export class DividedWrites {
     }
     const { bucket, sort, collation, hint, maxTimeMs } = request;
     const options = { bucket, sort, collation, hint, maxTimeMs, let: request.let, limit: 1 };
-    for (let tries = 0; tries < TRIES_MAX; tries++) {
+    const isSorted = sort !== undefined && sort.size > 0;
+    const attempt = async (tries: number): Promise<ResultOf<Name>> => {
       const cursor = this.#reads.find(target, { ...options, ...selected(request) });
       const found = await firstDocument(cursor);
       if (found === undefined) return this.#upsert(target, shards, call);
       const owner = shardOfDocument(placementOf(target.bucket), found);
-      const result = await routes.send(target, owner, withoutUpsert(call));
+      // If another client takes this document, the next in the order may be on another shard.
+      const ids = isSorted && tries <= SORTED_TRIES_MAX ? [idOf(found)] : request.ids;
+      const narrowed = { ...call, request: { ...call.request, ids } };
+      const result = await routes.send(target, owner, withoutUpsert(narrowed));
       if (hasMatched(result)) return result;
-    }
-    const text = `Other clients changed the matching document of '${bucket}' ${TRIES_MAX} times`;
-    throw new CronosError("CONFLICT", `${text}: add the shard key to the filter`);
+      if (isSorted && tries === 1) return this.#inTurn(target, () => attempt(2));
+      if (tries < TRIES_MAX) return attempt(tries + 1);
+      const text = `Other clients changed the matching document of '${bucket}' ${TRIES_MAX} times`;
+      throw new CronosError("CONFLICT", `${text}: add the shard key to the filter`);
+    };
+    const isContended = isSorted && this.#lastTurns.has(target.bucket.id);
+    return isContended ? this.#inTurn(target, () => attempt(2)) : attempt(1);
+  }
+
+  /** Writes that compete for the first document would take quadratic work if they ran together. */
+  #inTurn<T>({ bucket: { id }, session }: Target, write: () => Promise<T>): Promise<T> {
+    // An earlier write may be waiting for this transaction's locks.
+    if (session.transaction !== undefined) return write();
+    const turn = this.#lastTurns.get(id)?.then(write, write) ?? write();
+    this.#lastTurns.set(id, turn);
+    return turn.finally(() => this.#lastTurns.get(id) === turn && this.#lastTurns.delete(id));
   }
 
   /** Equal filters choose the same shard, so two such upserts cannot both insert. */
