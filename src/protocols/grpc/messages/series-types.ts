@@ -1,7 +1,7 @@
 /**
  * The messages of time series; see messages.ts. Written by tools/generate-proto.ts.
  */
-import type { DataValueMessage } from "./messages.js";
+import type { DataValueMessage } from "./messages.ts";
 
 export interface WriteSeriesRequest {
   readonly database: string;
