@@ -18,7 +18,8 @@ export const libraryServer: Plugin = {
     onResolve({ filter: /\/console-folder\.ts$/ }, () => {
       return { path: "./console-folder.cjs", external: true };
     });
-    onLoad({ filter: /src[\\/]server[\\/](listeners|server-backups)\.ts$/ }, async ({ path }) => {
+    const filter = /src[\\/]server[\\/](listeners|listen-mongo|server-backups)\.ts$/;
+    onLoad({ filter }, async ({ path }) => {
       const source = withEmptySpreads(await readFile(path, "utf8"));
       return { contents: withStaticImports(source), loader: "ts" };
     });
