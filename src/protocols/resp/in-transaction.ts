@@ -38,7 +38,7 @@ const names: Readonly<Record<TransactionRole, string>> = {
     event.progress event.result`,
   refused: `
     bucket.watch acl|deluser acl|setuser event.subscribe event.unsubscribe monitor namespace|purge
-    series.stream series.unstream zwatch`,
+    bucket.divide series.stream series.unstream zwatch`,
 };
 
 const roles: ReadonlyMap<string, TransactionRole> = new Map(
