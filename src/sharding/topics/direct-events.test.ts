@@ -43,3 +43,18 @@ test("deliveries and acknowledgements do not pass the meta shard", async (t) => 
   assert.deepEqual(inbox.ids, ["1"]);
   await world.done(subscription.ack(inbox.deliveries[0]?.deliveryId ?? ""));
 });
+
+test("an acknowledgement waits for a restart of the meta shard", async (t) => {
+  const world = await TopicShards.start(t);
+  await world.create("t", 1);
+  await world.publish("t", 1);
+  const other = world.eventsAt(2);
+  const take = other.takeEncoded({ topic: "t", group: "g", count: 1, waitMs: 1_000 });
+  const id = (await world.done(take.taken))[0]?.deliveryId ?? "";
+  world.all.kill(0);
+  await world.pass(20);
+  assert.deepEqual(other.topicOfDelivery(id), { topic: "t", namespace: "global" });
+  const acknowledged = other.settleEncoded(id, { ok: true });
+  await world.done(Promise.all([acknowledged, world.all.open(0)]));
+  assert.equal(await world.done(world.events.eventState("t", "t-0")), "acknowledged");
+});

@@ -99,7 +99,7 @@ export class DirectEvents {
 
   topicOfDelivery(deliveryId: string): DeliveryTopic | undefined {
     if (this.#parts.links.own === META) return this.local.topicOfDelivery(deliveryId);
-    const topic = this.#parts.places.byId(claimedOrigin(deliveryId)?.topicId ?? 0);
+    const topic = this.#parts.places.lastKnown(claimedOrigin(deliveryId)?.topicId ?? 0);
     if (topic === undefined) return this.local.topicOfDelivery(deliveryId);
     const namespace = this.scope.parts.options.namespaceName(topic.namespaceId) ?? "";
     return { topic: topic.name, namespace };
@@ -141,20 +141,22 @@ export class DirectEvents {
     const { routes, places, links, checkCurrent } = this.#parts;
     checkCurrent();
     const { topicId = 0, partition } = claimedOrigin(args[0]) ?? {};
-    if (links.own !== META && places.byId(topicId) === undefined) return this.#unknown(topicId);
+    if (links.own !== META && places.byId(topicId) === undefined) await this.#awaitTopic(topicId);
     return routes.at(
       () => places.byId(topicId),
       (topic) => this.on(shardOf(topic, partition), name, args),
     );
   }
 
-  /** It is not passed on: the user's rights for its topic could not be checked. */
-  async #unknown(topicId: number): Promise<never> {
+  /** Rejects unless it is the topic for which the user's permissions were checked. */
+  async #awaitTopic(topicId: number): Promise<void> {
     const { places, links } = this.#parts;
+    const checked = places.lastKnown(topicId);
     await links.whenUp(META);
     await places.catchUp();
     const topic = places.byId(topicId);
-    if (topic !== undefined) throw movedAway(topic.name);
-    throw notFound();
+    if (topic === undefined) throw notFound();
+    const isChecked = topic.name === checked?.name && topic.namespaceId === checked.namespaceId;
+    if (!isChecked) throw movedAway(topic.name);
   }
 }

@@ -40,6 +40,8 @@ export class SharedPlaces {
   /** The copies; the meta shard has its catalog instead. */
   readonly #byId = new Map<number, TopicPlace>();
   readonly #byName = new Map<string, TopicPlace>();
+  /** The copies from before the meta shard went down, until it sends new ones. */
+  readonly #former = new Map<number, TopicPlace>();
   readonly #upgraded = new Set<number>();
   #hold: Hold;
 
@@ -48,6 +50,7 @@ export class SharedPlaces {
     [this.#parts, this.#routes] = [parts, routes];
     this.#service = links.offer<Calls>("topic places", {
       all: (from, places, key) => {
+        this.#former.clear();
         this.#takeAll(places);
         if (key === undefined) return;
         model.dispatcher.open.key = Buffer.from(key);
@@ -75,6 +78,7 @@ export class SharedPlaces {
     }
     links.onDown((other) => {
       if (other !== META) return;
+      for (const [id, place] of this.#byId) this.#former.set(id, place);
       this.#takeAll([]);
       routes.release();
     });
@@ -90,6 +94,11 @@ export class SharedPlaces {
   byId(topicId: number): TopicPlace | undefined {
     const { links, model } = this.#parts;
     return links.own === META ? model.catalog.byId(topicId) : this.#byId.get(topicId);
+  }
+
+  /** For checking permissions, also while the meta shard restarts. */
+  lastKnown(topicId: number): Pick<TopicPlace, "name" | "namespaceId"> | undefined {
+    return this.byId(topicId) ?? this.#former.get(topicId);
   }
 
   /** During a rolling upgrade. Known only between the meta shard and another shard. */
