@@ -56,7 +56,7 @@ export class LoopbackNetwork {
       hasEnded = true;
       cut();
     };
-    const calls = { stream, leave: () => {} } as unknown as RemoteCalls;
+    const calls = { stream, leave: () => {}, ownerOf: () => undefined } as unknown as RemoteCalls;
     return { calls, cut, end };
   }
 }
