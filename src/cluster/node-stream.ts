@@ -112,7 +112,10 @@ export class NodeStream extends Duplex implements ConnectionEnds {
       case "open":
       case "reset":
         this.#isReset = true;
-        this.destroy(this.#hasEnded && this.writableFinished ? undefined : lost(this.node));
+        // A server that has ended in order: its last answers must still be read.
+        if (this.isOurs && this.#hasEnded && !this.readableEnded) {
+          this.once("end", () => this.destroy());
+        } else this.destroy(this.#hasEnded && this.writableFinished ? undefined : lost(this.node));
     }
   }
 

@@ -5,6 +5,7 @@ import { connect } from "node:net";
 import type { AddressInfo } from "node:net";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
+import { NodeStream } from "../../cluster/node-stream.ts";
 import { frontRequests } from "./front-requests.ts";
 
 /** It answers with its name and what it has got; /gone ends the connection. */
@@ -45,4 +46,31 @@ test("a front answers what programs send all the time, and passes on the rest", 
   }
   const unknown = /The process of shard 0 is unavailable: the request may or may not/;
   assert.match(await post("/gone"), unknown);
+});
+
+test("the last response of a leader that closes the connection arrives whole", async (t) => {
+  const front = await named(t, "front");
+  const connectTo = async (parts: readonly string[]): Promise<NodeStream> => {
+    const head = `HTTP/1.1 200 OK\r\ncontent-length: ${parts.join("").length}\r\n\r\n`;
+    // NATS delivers these frames together.
+    const answer = (): void => {
+      let place = 0;
+      for (const text of [head, ...parts]) {
+        stream.receive({ kind: "data", place: place++, payload: Buffer.from(text) });
+      }
+      stream.receive({ kind: "end", place, payload: Buffer.alloc(0) });
+      stream.receive({ kind: "reset", place, payload: Buffer.alloc(0) });
+    };
+    const send = ({ place }: { place: number }) => void (place === 0 && setImmediate(answer));
+    const stream = new NodeStream({ node: "a", ends: {}, isOurs: true, send, onClose: () => {} });
+    return stream;
+  };
+  let parts: string[] = [];
+  const route = { takesPoints: () => true, isAwake: async () => true };
+  frontRequests(front.server, { ...route, connect: () => connectTo(parts) }, undefined);
+  for (const bytes of [5, 60_000]) {
+    parts = ["a", "b", "c"].map((letter) => letter.repeat(bytes));
+    const response = await fetch(`http://127.0.0.1:${front.port}/query`);
+    assert.equal(await response.text(), parts.join(""));
+  }
 });

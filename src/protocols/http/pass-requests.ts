@@ -99,7 +99,9 @@ function forward(exchange: Exchange, isAgain = false): void {
   });
   response.once("close", () => forwarded.destroy());
   forwarded.once("continue", () => response.writeContinue());
+  let received: IncomingMessage | undefined;
   forwarded.once("response", (answer) => {
+    received = answer;
     response.writeHead(
       answer.statusCode ?? 502,
       answer.statusMessage ?? "",
@@ -111,6 +113,8 @@ function forward(exchange: Exchange, isAgain = false): void {
     answer.once("error", () => response.destroy());
   });
   forwarded.on("error", (error) => {
+    // The connection broke after the answer, which is still being passed on.
+    if (received?.complete === true) return;
     if (response.headersSent || response.destroyed) return void response.destroy();
     // The other server has closed an idle connection just then.
     const isUnread = forwarded.reusedSocket && !hasBody && !isAgain;
