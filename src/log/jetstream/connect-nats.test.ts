@@ -2,7 +2,10 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { patient } from "../../../test/support/cluster-deadlines.ts";
 import { NatsCluster } from "../../../test/support/nats-cluster.ts";
+import { NetworkLink } from "../../../test/support/network-link.ts";
+import { startBroker } from "../../../test/support/one-broker.ts";
 import { requireServer } from "../../../test/support/real-server.ts";
+import { until } from "../../../test/support/until.ts";
 import { connectNats } from "./connect-nats.ts";
 import { isNatsAddress, shownAddress } from "./nats-address.ts";
 
@@ -43,4 +46,25 @@ test("connectNats() gives name and password to servers that ask for them", async
   const connection = await connectNats([...others, `nats://me:s%40cret@${first}`], patient);
   await connection.flush();
   await connection.close();
+});
+
+test("connectNats() can later use the servers that were down at its start", async (t) => {
+  const program = requireServer(t, "nats-server");
+  if (program === undefined) return;
+  const { address } = await startBroker(t, { program });
+  const port = Number(address.split(":").at(-1));
+  // The client tries them in random order, so most runs meet one of these first.
+  const links = await Promise.all(Array.from({ length: 20 }, () => NetworkLink.to(port)));
+  t.after(() => links.forEach((link) => link.close()));
+  for (const link of links) link.state = "refused";
+  const servers = [address, ...links.map((link) => link.address)];
+  const preference = { next: undefined as string | undefined };
+  const connection = await connectNats(servers, patient, preference);
+  t.after(() => connection.close());
+  assert.deepEqual(connection.getServers().map(({ listen }) => listen).sort(), servers.toSorted());
+
+  for (const link of links) link.state = "open";
+  preference.next = servers[1];
+  await connection.reconnect();
+  await until(() => connection.getServer() === servers[1]);
 });

@@ -8,7 +8,7 @@ import type { ConnectionOptions, NatsConnection } from "@nats-io/transport-node"
 import { isError } from "../../base/any-realm.ts";
 import { inboxPrefixOf, prefixOf } from "./cluster-name.ts";
 import type { InCluster } from "./cluster-name.ts";
-import { readNatsAddress, shownAddress } from "./nats-address.ts";
+import { hostAndPort, readNatsAddress, shownAddress } from "./nats-address.ts";
 import { REQUEST_MS } from "./shard-stream.ts";
 
 /** A handshake has so many times the timeout: a server that hangs must not delay the next one. */
@@ -62,8 +62,9 @@ export async function connectNats(
   preference?: ServerPreference,
 ): Promise<NatsConnection> {
   await reachOne(servers, options);
-  return connect({
-    ...accessOf(servers, options, preference),
+  const access = accessOf(servers, options, preference);
+  const connection = await connect({
+    ...access,
     maxReconnectAttempts: -1,
     // By default the client gives up when its login is refused twice, as during a change of users.
     ignoreAuthErrorAbort: true,
@@ -72,6 +73,15 @@ export async function connectNats(
     pingInterval: 3_000,
     maxPingOut: 2,
   });
+  restoreServers(connection, access.servers);
+  return connection;
+}
+
+/** The client forgets each server that it fails to reach before its first connection. */
+function restoreServers(connection: NatsConnection, servers: readonly string[]): void {
+  const known = connection.getServers().map(({ listen }) => listen);
+  const forgotten = servers.filter((server) => !known.includes(hostAndPort(server)));
+  if (forgotten.length > 0) connection.setServers([...known, ...forgotten]);
 }
 
 /**
