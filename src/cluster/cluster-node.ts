@@ -180,6 +180,10 @@ export class ClusterNode {
     return { isWhole: this.#rows.isWhole && this.#rows.isChecked, isFull: this.#disk.isFull };
   }
 
+  get olderNode(): string | undefined {
+    return this.#members.older;
+  }
+
   keepLogFor(holders: readonly string[]): void {
     this.#members.forgetSilent(holders);
   }

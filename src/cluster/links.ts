@@ -29,6 +29,7 @@ export interface LinksParts {
   readonly clock: Clock;
   readonly time: SharedTime;
   readonly onFault: (error: unknown) => void;
+  readonly olderNode?: () => string | undefined;
   /** Some shards may have no process for good. */
   readonly mayBeAbsent?: boolean;
   /** Why this process must not make a call, if so. A notice is dropped then. */
@@ -106,6 +107,22 @@ export class Links {
   /** The other processes that there is a link to. */
   get others(): readonly number[] {
     return this.#links.flatMap((link, shard) => (link === undefined ? [] : [shard]));
+  }
+
+  /**
+   * During a rolling upgrade: a node that runs an earlier release. It may become the leader of any
+   * shard, so nothing may be stored that it would misread.
+   */
+  get olderNode(): string | undefined {
+    return this.#parts.olderNode?.();
+  }
+
+  /** Throws during a rolling upgrade. `action` completes "Cannot …". */
+  requireUpgraded(action: string): void {
+    const node = this.olderNode;
+    if (node === undefined) return;
+    const text = `Cannot ${action}: node ${node} runs an earlier release. Upgrade all nodes first`;
+    throw new CronosError("INVALID_ARGUMENT", text);
   }
 
   /** To be called for all services before there are links. */

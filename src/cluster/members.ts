@@ -1,7 +1,7 @@
 /**
  * What a node knows of the others: each tells again and again how far it is. Nothing is stored,
- * and no safety rests on it: it decides who tries first to lead, how long the log is kept, and whom
- * a node that joins can ask.
+ * and the order of writes does not depend on it. It decides who tries first to lead, how long the
+ * log is kept, whom a node that joins can ask, and when a rolling upgrade is over.
  */
 import { logIndex } from "../base/ids.ts";
 import type { LogIndex } from "../base/ids.ts";
@@ -13,6 +13,12 @@ import { defaultDeadlines } from "./deadlines.ts";
 const SILENT_MS = 2_500;
 /** ... and after so long the log is not kept for it any more. */
 const KEPT_MS = 3_600_000;
+
+/**
+ * Raise this with a release that writes rows or makes calls that the previous one must not get.
+ * Such features wait until no node has a lower level: see Links.olderNode.
+ */
+const FEATURE_LEVEL = 1;
 
 /** What a node tells. */
 export interface News {
@@ -33,6 +39,8 @@ export interface News {
   readonly isFull?: boolean;
   /** The nodes whose rows it knows to differ: see replica-check.ts. */
   readonly differing?: readonly string[];
+  /** Absent in release 0.1.0. */
+  readonly featureLevel?: number | undefined;
 }
 
 interface Member extends News {
@@ -81,6 +89,12 @@ export class Members {
     });
   }
 
+  /** A node of an earlier release. One that is down counts for an hour, because it may return. */
+  get older(): string | undefined {
+    const all = this.#heardWithin(KEPT_MS);
+    return all.find(({ featureLevel = 0 }) => featureLevel < FEATURE_LEVEL)?.node;
+  }
+
   /** Whether the node told in the last `ms` that it leads. */
   isLeading(node: string, ms: number): boolean {
     return this.#heardWithin(ms).some((member) => member.node === node && member.leads);
@@ -123,7 +137,7 @@ export class Members {
 }
 
 export function encodeNews(news: News): Buffer {
-  return Buffer.from(JSON.stringify(news));
+  return Buffer.from(JSON.stringify({ featureLevel: FEATURE_LEVEL, ...news }));
 }
 
 function newsOf(bytes: Buffer): News | undefined {

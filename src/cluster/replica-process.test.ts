@@ -19,6 +19,7 @@ function twoShards() {
     epoch: 1,
     index: logIndex(9),
     holdsLease: false,
+    olderNode: undefined,
     storage: { isWhole: true, isFull: false },
     keepLogFor: () => {},
     check: { differing: [], compare: () => assert.fail("Nothing is compared") },

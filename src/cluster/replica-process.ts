@@ -19,6 +19,7 @@ import type { Assignment } from "./assignment.ts";
 import type { ClusterNode } from "./cluster-node.ts";
 import { lacksRows } from "./cluster-view.ts";
 import { LeaderNetwork } from "./leader-network.ts";
+import type { LinksParts } from "./links.ts";
 import type { AppliedRange, HeldLog, StorePieces } from "./log-holds.ts";
 import type { Peers } from "./peers.ts";
 import type { RangeComparison, ReplicaCheck } from "./replica-check.ts";
@@ -61,7 +62,8 @@ export interface ReplicaParts {
   readonly name: string;
   readonly node: Pick<
     ClusterNode,
-    "role" | "epoch" | "index" | "holdsLease" | "transfer" | "holdLog" | "storage" | "keepLogFor"
+    | ("role" | "epoch" | "index" | "holdsLease" | "storage" | "olderNode")
+    | ("transfer" | "holdLog" | "keepLogFor")
   > & { readonly check: Pick<ReplicaCheck, "differing" | "compare"> };
   /** Those of all shards. */
   readonly peers: Peers;
@@ -100,6 +102,12 @@ export class ReplicaProcess {
       const text = JSON.stringify(answer);
       return bytes ? Buffer.concat([Buffer.from(`${text}\n`), bytes]) : Buffer.from(text);
     });
+  }
+
+  /** For the links of this shard, while it leads. */
+  get linkParts(): Pick<LinksParts, "network" | "addressOf" | "olderNode"> {
+    const olderNode = (): string | undefined => this.#parts.node.olderNode;
+    return { network: this.network, addressOf: String, olderNode };
   }
 
   /** Undefined until a leader of the meta shard has announced it. */

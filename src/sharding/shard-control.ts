@@ -151,11 +151,10 @@ export class ShardControl {
   }
 
   #setReplicas(plan: Plan, count: ReplicaCount): Plan {
-    const { leaders } = this.#parts;
+    const { leaders, shards } = this.#parts;
     if (leaders === undefined) throw refused("The server is not part of a cluster");
-    const old = leaders.replicas.find(({ isCurrent }) => isCurrent === undefined);
-    if (old === undefined || count === "all") return withReplicas(plan, count);
-    throw refused(`Cannot set ${count} replicas: upgrade node ${old.node} first`);
+    if (count !== "all") shards.links.requireUpgraded(`set ${count} replicas`);
+    return withReplicas(plan, count);
   }
 
   #drainNode(plan: Plan, node: string): Plan {

@@ -198,7 +198,7 @@ export class Replica {
     const { limits, users } = engine;
     const about = { nodeName: this.name, memoryBytes: () => 1024, onFault };
     const resp = { ...about, engine, clock, limits, clients: new Clients(clock, users, limits) };
-    const links = { own: this.shard, network: process.network, addressOf: String, onFault };
+    const links = { own: this.shard, ...process.linkParts, onFault };
     const served = await serveShard(engine, {
       links: { ...links, isNode: true },
       resp,

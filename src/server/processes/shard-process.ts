@@ -257,10 +257,8 @@ export class ShardProcess {
     const { shard: own, linksDir } = this.#place;
     const { cluster } = this.#config;
     const onFault = (err: unknown): void => this.#parts.log.error({ err }, "A link failed");
-    const way =
-      node?.process === undefined
-        ? { network: new RealNetwork(), addressOf: (shard: number) => `${linksDir}/${shard}` }
-        : { network: node.process.network, addressOf: String };
+    const addressOf = (shard: number): string => `${linksDir}/${shard}`;
+    const way = node?.process?.linkParts ?? { network: new RealNetwork(), addressOf };
     const address = this.#shardAddress;
     const host = cluster && address && reachableHost(address.host, cluster.advertise);
     const { grpc } = this.#place.ports;

@@ -91,6 +91,7 @@ export class BucketPlacer {
     if (bucket === undefined) throw new CronosError("NOT_FOUND", `No bucket '${name.name}'`);
     this.problem = undefined;
     if (!this.isMoving && isSame(placementOf(bucket), layout)) return Promise.resolve();
+    this.#host.links.requireUpgraded(`${layout.key ? "divide" : "move"} bucket '${name.name}'`);
     checkLayout(bucket, layout);
     return this.#move(name, choose);
   }

@@ -154,7 +154,8 @@ export class SpreadDocuments implements DocumentRouter {
   /** A bucket that a transaction creates stays here: no other shard knows it before the commit. */
   #placesNew(session: Session, name: string): boolean {
     if (!this.isSpreading || session.isAtomic || session.transaction !== undefined) return false;
-    return currentBucket(this.#host, session, name) === undefined;
+    const isNew = currentBucket(this.#host, session, name) === undefined;
+    return isNew && this.#host.links.olderNode === undefined;
   }
 
   #isSpread(scope: WatchedScope): boolean {

@@ -6,7 +6,8 @@ import { LoadBalancer, ROUND_MS } from "./load-balancer.ts";
 /** Each unit is of a kind of its own, and begins on shard 0. Shard 3 is down. */
 function balanced(loads: readonly number[], failing?: number) {
   const clock = new SimulatedClock();
-  const links = { isClosed: false, to: (shard: number) => (shard === 3 ? undefined : {}) };
+  const linkTo = (shard: number) => (shard === 3 ? undefined : {});
+  const links = { isClosed: false, olderNode: undefined, to: linkTo };
   const balancer = new LoadBalancer({ clock, links, owners: () => [0, 1, 2, 3] });
   const shards = loads.map(() => 0);
   for (const [at, load] of loads.entries()) {

@@ -24,7 +24,7 @@ export interface UnitKind {
 
 export interface LoadBalancerParts {
   readonly clock: Clock;
-  readonly links: Pick<Links, "to" | "isClosed">;
+  readonly links: Pick<Links, "to" | "isClosed" | "olderNode">;
   /** The shards that have slots, and are to keep some. */
   readonly owners: () => readonly number[];
 }
@@ -53,7 +53,7 @@ export class LoadBalancer {
 
   /** The shard for a new unit. */
   leastLoadedShard(): number {
-    return this.mode() === "off" ? META : this.leastLoadedOf(this.#targets);
+    return this.#modeInForce === "off" ? META : this.leastLoadedOf(this.#targets);
   }
 
   /** Among shards with about the lowest load, the first one with the fewest units. */
@@ -71,6 +71,10 @@ export class LoadBalancer {
     this.#timer?.cancel();
   }
 
+  get #modeInForce(): BalancerMode {
+    return this.#parts.links.olderNode === undefined ? this.mode() : "off";
+  }
+
   get #targets(): readonly number[] {
     const { owners, links } = this.#parts;
     return owners().filter((shard) => links.to(shard) !== undefined);
@@ -86,7 +90,7 @@ export class LoadBalancer {
     const units = await this.#measure().catch(() => undefined);
     if (units !== undefined && !links.isClosed) {
       this.#loads = loadsOf(units);
-      if (this.mode() === "on") await this.#moveOne(units);
+      if (this.#modeInForce === "on") await this.#moveOne(units);
     }
     if (!links.isClosed) this.#timer = this.#nextRound();
   }

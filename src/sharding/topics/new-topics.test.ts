@@ -31,11 +31,3 @@ test("a new topic stays for a RESP transaction that has named it", async (t) => 
   await world.all.until(sleep(world.all.time, 300));
   assert.equal(await world.done(client.call("COMMIT")), "OK");
 });
-
-test("new topics stay on shard 0 during a rolling upgrade", async (t) => {
-  const world = await TopicShards.start(t, { balancer: "new" });
-  world.all.shards(0).topics.places.runsEarlierRelease = (shard) => shard === 2;
-  for (const topic of ["a", "b"]) await world.publish(topic, 1);
-  await world.all.until(sleep(world.all.time, 300));
-  assert.equal(world.shardOf("b"), 0);
-});

@@ -6,7 +6,6 @@
 import { META } from "../../cluster/slot-map.ts";
 import { sleep } from "../../ports/sleep.ts";
 import type { LoadBalancer } from "../placement/load-balancer.ts";
-import type { SharedPlaces } from "./shared-places.ts";
 import type { TopicMover } from "./topic-mover.ts";
 import type { TopicParts } from "./topic-parts.ts";
 
@@ -14,7 +13,6 @@ import type { TopicParts } from "./topic-parts.ts";
 const PAUSE_MS_PER_TOPIC = 0.02;
 
 export interface NewTopicsParts extends Pick<TopicParts, "model" | "clock" | "links"> {
-  readonly places: SharedPlaces;
   readonly mover: TopicMover;
   readonly loadBalancer: LoadBalancer;
   /** Throws if the topic must not go there. */
@@ -67,9 +65,7 @@ export class NewTopics {
   }
 
   async #move(topicId: number): Promise<void> {
-    const { mover, loadBalancer, links, places } = this.#parts;
-    // Topics cannot move between releases, so it could not come back when it has to.
-    if (links.others.some((shard) => places.runsEarlierRelease(shard))) return;
+    const { mover, loadBalancer } = this.#parts;
     const to = loadBalancer.leastLoadedShard();
     const check = (): void => {
       if (!this.#waiting.has(topicId)) throw new Error("The topic was placed manually");

@@ -17,7 +17,7 @@ import type { SharedPlaces } from "./shared-places.ts";
 import type { TopicLoads } from "./topic-loads.ts";
 import type { TopicMover } from "./topic-mover.ts";
 import type { TopicParts } from "./topic-parts.ts";
-import { homesOf, partitionsOn, shardOf, shardsOf } from "./topic-place.ts";
+import { homesOf, partitionsOn, shardsOf } from "./topic-place.ts";
 import type { TopicRoutes } from "./topic-routes.ts";
 import { topicUnits } from "./topic-units.ts";
 
@@ -80,11 +80,12 @@ export class TopicPlacer {
 
   /** Keeps a topic on one shard, whichever. What is returned resolves when it is there. */
   gather({ id }: Pick<Topic, "id">): Promise<void> | undefined {
-    const { model, places, routes } = this.#parts;
+    const { model, links, routes } = this.#parts;
     const [topic, held] = [model.catalog.byId(id), routes.held(id)];
     this.#gathered.add(id);
     if (held !== undefined) return held.then(() => this.gather({ id }));
-    if (places.runsEarlierRelease(shardOf(topic))) return this.#bring(id, META);
+    // An earlier release has schedules, webhooks and transactions only on the meta shard.
+    if (topic?.isWhole === false && links.olderNode !== undefined) return this.#bring(id, META);
     if (topic?.homes === undefined) return undefined;
     const owners = this.#parts.owners();
     return this.#bring(id, topic.homes.find((shard) => owners.includes(shard)) ?? META);
@@ -99,6 +100,7 @@ export class TopicPlacer {
       const text = `Partitions of ${topic.name} must be from 0 to ${homes.length - 1}`;
       throw new CronosError("INVALID_ARGUMENT", `${text}: got ${wrong}`);
     }
+    if (to !== META) this.#parts.links.requireUpgraded(`move topic ${topic.name}`);
     this.#claimed.delete(fullName(topic.ref));
     const check = (): void => this.#check(topicId, to);
     check();

@@ -1,0 +1,43 @@
+/** What a cluster holds back while one of its nodes runs an earlier release. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { must } from "../../src/base/assert.ts";
+import { encodeNews } from "../../src/cluster/members.ts";
+import { META } from "../../src/cluster/slot-map.ts";
+import type { Shards } from "../../src/sharding/shards.ts";
+import { ShardedCluster } from "../support/sharded-cluster.ts";
+
+test("buckets and topics stay on shard 0 until the last node is upgraded", async (t) => {
+  const all = await ShardedCluster.start(t, { nodes: 2, shards: 2 });
+  const [control, client] = [await all.control(), all.connect(META)];
+  const { documents, topics } = must(all.leaderOf(META)?.serving).engine.shards as Shards;
+  documents.isSpreading = true;
+  const create = async (name: string): Promise<void> => {
+    await all.until(client.call(`BUCKET.INSERT ${name} DOCS {}`));
+    await all.until(client.call(`EVENT.PUBLISH ${name} e1 IN 0 x`));
+    await all.time.advance(3_000);
+  };
+  const follower = must(all.parts[META]).peers.connect("n9", all.time);
+  const news = { node: "n9", index: 0, applied: 0, isJoining: true };
+  follower.tell(encodeNews({ ...news, featureLevel: undefined }));
+  await all.time.advance(100);
+
+  for (const name of ["a", "b"]) await create(name);
+  assert.deepEqual(documents.placer?.buckets.map((each) => each.placement), [undefined, undefined]);
+  assert.deepEqual([topics.countOn(META), topics.countOn(1)], [2, 0]);
+  const refusal = /Cannot .*: node n9 runs an earlier release/;
+  assert.match(String(await all.until(client.call("BUCKET.DIVIDE a"))), refusal);
+  const changes = [
+    { kind: "move bucket", namespace: "global", bucket: "a", shard: 1 },
+    { kind: "move topic", namespace: "global", topic: "a", shard: 1 },
+    { kind: "set replicas", count: 2 },
+  ] as const;
+  for (const change of changes) await assert.rejects(all.until(control.change(change)), refusal);
+
+  follower.tell(encodeNews(news));
+  await all.time.advance(100);
+  await create("c");
+  assert.deepEqual([documents.countOn(1), topics.countOn(1)], [1, 1]);
+  for (const change of changes) await all.change(change);
+  assert.deepEqual([documents.countOn(1), topics.countOn(1)], [2, 2]);
+});
