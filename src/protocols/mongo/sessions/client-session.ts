@@ -85,10 +85,12 @@ export class ClientSession {
     this.#next(number);
     this.#state = "open";
     this.#transactions = documents?.transactionsOf(this.session) ?? this.session;
-    return this.#transactions.begin()?.catch((error: unknown) => {
+    const begun = this.#transactions.begin()?.catch((error: unknown) => {
       if (number === this.#number) this.abort();
       throw error;
     });
+    // Programs send further commands without waiting for the first one.
+    return begun && this.#block(begun);
   }
 
   /** Throws unless the transaction of this number is open. */
@@ -110,12 +112,16 @@ export class ClientSession {
   run<T>(command: () => T | Promise<T>): T | Promise<T> {
     if (this.#running !== undefined) return this.#running.then(() => this.run(command));
     const result = command();
-    if (!(result instanceof Promise)) return result;
+    return result instanceof Promise ? this.#block(result) : result;
+  }
+
+  #block<T>(work: Promise<T>): Promise<T> {
     const ended = (): void => {
-      this.#running = undefined;
+      if (this.#running === running) this.#running = undefined;
     };
-    this.#running = result.then(ended, ended);
-    return result;
+    const running = work.then(ended, ended);
+    this.#running = running;
+    return work;
   }
 
   /** Throws WriteConflict and others; the transaction has ended then. */
