@@ -39,7 +39,7 @@ export class Batch implements Pending {
   /** Undefined: no sampled span waits for it. */
   spans: BatchSpans | undefined;
   /** See Spread.copying(). They do not reject. */
-  copies: (() => Promise<void>)[] | undefined;
+  copies: Set<() => Promise<void>> | undefined;
   readonly #hooks: (() => void)[] = [];
   #resolve!: () => void;
   #reject!: (error: unknown) => void;

@@ -198,7 +198,7 @@ export class GroupCommit {
     const appended = this.#log.append({ index, time, epoch, chunks: batch.arena.chunks() });
     clock.write(appended);
     const { copies } = batch;
-    const copied = copies && appended.then(() => Promise.all(copies.map((copy) => copy())));
+    const copied = copies && appended.then(() => Promise.all(Array.from(copies, (copy) => copy())));
     (copied ?? appended).then(
       () => {
         onCommit?.(clock.monotonic() - start, batch.operations);

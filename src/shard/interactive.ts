@@ -141,6 +141,10 @@ export class InteractiveTransaction implements Transaction {
     return this.#reads.seen.pending;
   }
 
+  get snapshot(): Pick<TransactionReads, "renew" | "extend" | "stay"> {
+    return this.#reads;
+  }
+
   /** Why it has ended; undefined while it is open. */
   get endedBy(): CronosError | undefined {
     return this.#ended;

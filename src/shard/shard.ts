@@ -296,7 +296,7 @@ export class Shard {
     if (history.active) tx.peek(history.noting(this.written + 1));
     if (this.watched.active) tx.peek(this.watched);
     const copy = this.spread?.copying(tx);
-    if (copy !== undefined) (this.#commits.open.copies ??= []).push(copy);
+    if (copy !== undefined) (this.#commits.open.copies ??= new Set()).add(copy);
     const wrote = tx.finish(this.#store);
     const applied = tx.takeAppliedHooks();
     const durable = tx.takeDurableHooks();

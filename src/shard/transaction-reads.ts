@@ -19,7 +19,7 @@ import type { QueryRows } from "./query-reads.ts";
 import { ReadComparison } from "./read-refresh.ts";
 import type { Assumption, Transaction } from "./transaction.ts";
 import { Area } from "./turns.ts";
-import type { WriteSink } from "./write-overlay.ts";
+import type { WriteOverlay, WriteSink } from "./write-overlay.ts";
 
 /** How often a read set is compared anew before a commit gives up: each time takes less long. */
 const REFRESHES_MAX = 3;
@@ -28,7 +28,7 @@ const REFRESHES_MAX = 3;
 export interface SeenState {
   /** The newest record that is in it as a whole. */
   readonly version: LogIndex;
-  readonly view: ReadView;
+  view: ReadView;
   /** What of it was not durable when it was taken. */
   readonly pending: Pending | undefined;
   /** When it was taken: monotonic time. */
@@ -82,6 +82,7 @@ export class TransactionReads implements ReadSet {
   readonly #assumptions: (readonly [Key, Assumption])[] = [];
   /** What was read is not the same in newer states, or that cannot be told. */
   #mustStay = false;
+  #isReleased = false;
   /** moveOn() is at work. */
   #comparison: ReadComparison | undefined;
 
@@ -110,6 +111,26 @@ export class TransactionReads implements ReadSet {
   stay(): void {
     this.#mustStay = true;
     this.#comparison = undefined;
+  }
+
+  get #isUnused(): boolean {
+    if (this.#isReleased || this.#allRanges.length > 0) return false;
+    return this.#shownKeys().next().done === true;
+  }
+
+  /** Takes the newest state, and never moves on from it. False: it was read or released already. */
+  renew(): boolean {
+    if (!this.#isUnused) return false;
+    const before = this.#seen;
+    this.stay();
+    this.#seen = this.#see();
+    before.release();
+    return true;
+  }
+
+  /** Adds committed writes of others to a renewed state, unless it was read or released already. */
+  extend(writes: WriteOverlay): void {
+    if (this.#isUnused) this.#seen.view = writes.over(this.#seen.view);
   }
 
   /** Adds one. The result is for when its write is taken back: only `holds` is left of it. */
@@ -179,6 +200,7 @@ export class TransactionReads implements ReadSet {
 
   /** To be called once, at the end. */
   release(): void {
+    this.#isReleased = true;
     this.stay();
     this.keys.clear();
     this.ranges.length = 0;

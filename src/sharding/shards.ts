@@ -33,11 +33,9 @@ import type { Session } from "../engine/sessions/session.ts";
 import { AllKeys } from "./keys/all-keys.ts";
 import { ArrivingFields } from "./moves/arriving-fields.ts";
 import { Balancer } from "./balancer.ts";
-import type { Branch } from "./transactions/branch.ts";
-import { Branches } from "./transactions/branches.ts";
+import type { Branches } from "./transactions/branches.ts";
 import { Coordinator } from "./transactions/coordinator.ts";
 import type { CoordinatorHost } from "./transactions/coordinator.ts";
-import { Decisions } from "./transactions/decisions.ts";
 import { HeldRows } from "./transactions/held-rows.ts";
 import { KeyLocks } from "./transactions/key-locks.ts";
 import { LogEnds } from "./links/log-ends.ts";
@@ -48,7 +46,7 @@ import { Mover } from "./moves/mover.ts";
 import type { OwnShard, ShardParts } from "./links/own-shard.ts";
 import { retryUntilDone } from "./links/own-shard.ts";
 import { processesNeeded, spreadOver } from "./placement/plan.ts";
-import { Prepared } from "./transactions/prepared.ts";
+import { transactionsHost } from "./transactions/transactions-host.ts";
 import { ReadBack } from "./links/read-back.ts";
 import { routedKeys } from "./keys/routed-keys.ts";
 import type { WithCoordinator } from "./keys/routed-keys.ts";
@@ -150,19 +148,16 @@ export class Shards implements OtherShards {
     const routes = new Routes(placementIn(shard.tip.get(mapKey)), clock);
     const [locks, held] = [new KeyLocks(), new HeldRows(clock)];
     const own: OwnShard = { ...engine.shardParts, links, routes, locks, held };
-    const open = new Map<string, Branch>();
-    const abort = (id: string): void => open.get(id)?.rollback();
-    const decisions = new Decisions(own, { abort, prepared: () => prepared.ids });
-    const { documents } = engine;
-    const models = { finishers: documents.finishers, onRecovered: () => documents.rowsChanged() };
-    const prepared: Prepared = new Prepared(own, decisions, models);
-    const fetch: Mover["fetch"] = (namespaceId, keys) => mover.fetch(namespaceId, keys);
-    const maps = new MapMover(own);
-    const branches = new Branches({ ...own, open, decisions, prepared, fetch, maps });
+    const [{ documents }, maps] = [engine, new MapMover(own)];
     const run = Buffer.from(random.bytes(9)).toString("base64");
-    let [lastId, lastClient] = [0, 0];
-    const newId = (): string => run + (++lastId).toString(36);
-    this.#host = { ...own, branches, newId, newClient: () => ++lastClient };
+    const { prepared, branches, snapshots } = (this.#host = transactionsHost(own, {
+      run,
+      maps,
+      fetch: (namespaceId, keys) => mover.fetch(namespaceId, keys),
+      finishers: documents.finishers,
+      onRecovered: () => documents.rowsChanged(),
+      hasSpreadDocuments: () => this.documents.hasAway,
+    }));
     const mover: Mover = new Mover(this.#host, new ArrivingFields(own));
     [this.#own, this.links, this.routes, this.branches] = [own, links, routes, branches];
     this.writes = shareSeries({ ...own, ...series });
@@ -209,7 +204,10 @@ export class Shards implements OtherShards {
         held.check(operation);
       },
       requireDocuments: () => held.require(everything),
-      copying: (operation) => both(meta.copying(operation), this.documents.copying(operation)),
+      copying: (operation) => {
+        const copies = both(meta.copying(operation), this.documents.copying(operation));
+        return both(copies, snapshots.delay);
+      },
     };
     engine.shards = this;
   }

@@ -1,7 +1,7 @@
 /**
  * Transfers between documents and retried writes, while buckets move and divide, shards are added
  * and drained, and processes are killed, paused and cut off. Each acknowledged write is there once,
- * in its bucket and in a change stream, and no committed transaction sees half of another.
+ * in its bucket and in a change stream, and no transaction sees half of another.
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -45,8 +45,9 @@ class Clients {
 
   async audit(session: Plain): Promise<void> {
     const pipeline = [{ $group: { _id: 0, sum: { $sum: "$n" }, count: { $sum: 1 } } }];
-    const seen = await this.#transact({ aggregate: "accounts", pipeline, cursor: {} }, session);
-    if (seen !== undefined) assert.deepEqual(batchOf(seen), [{ _id: 0, sum: 0, count: ACCOUNTS }]);
+    await this.#transact({ aggregate: "accounts", pipeline, cursor: {} }, session, (seen) => {
+      assert.deepEqual(batchOf(seen), [{ _id: 0, sum: 0, count: ACCOUNTS }]);
+    });
   }
 
   async log(number: number): Promise<void> {
@@ -71,11 +72,12 @@ class Clients {
   }
 
   /** The answer of the command, if its transaction is committed. */
-  async #transact(command: Plain, session: Plain): Promise<Plain | undefined> {
+  async #transact(command: Plain, session: Plain, beforeCommit?: (answer: Plain) => void) {
     const inside = { ...session, autocommit: false };
     const answer = await this.#send({ ...command, ...inside, startTransaction: true });
     if (answer["code"] !== undefined) return undefined;
     assert.equal(answer["writeErrors"], undefined);
+    beforeCommit?.(answer);
     const end = await this.#retried({ commitTransaction: 1, ...inside, $db: "admin" });
     return end["code"] === undefined ? answer : undefined;
   }

@@ -3,7 +3,7 @@ import { isCronosError } from "../../base/errors.ts";
 import { META } from "../../cluster/slot-map.ts";
 import type { AtomicWork } from "../../engine/documents/document-calls.ts";
 import type { Session, Transactions } from "../../engine/sessions/session.ts";
-import { notRun } from "../links/own-shard.ts";
+import { notRun, processGone, voided } from "../links/own-shard.ts";
 import { Coordinator } from "../transactions/coordinator.ts";
 import { sessionIn } from "./documents-host.ts";
 import type { DocumentsHost } from "./documents-host.ts";
@@ -17,7 +17,9 @@ export function coordinatedTransaction(host: DocumentsHost, session: Session): T
   return {
     async begin(isExclusive) {
       try {
-        await coordinator.begin(isExclusive);
+        await coordinator.begin(isExclusive, true);
+        // Snapshot isolation would not notice that it reads half of another transaction.
+        if (isExclusive !== true && !coordinator.isAligned) throw voided(processGone);
         coordinator.use(META, false);
       } catch (error) {
         coordinator.close();
@@ -42,7 +44,7 @@ export async function transact<T>(
   try {
     for (let tries = 1; ; tries++) {
       try {
-        await coordinator.begin();
+        await coordinator.begin(false, false);
         const result = await work(session);
         await coordinator.end();
         return result;

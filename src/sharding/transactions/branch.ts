@@ -54,6 +54,8 @@ export interface CommitRequest {
   readonly token?: Key | undefined;
   /** Other shards have prepared it, or it only reads on several; absent: it is only here. */
   readonly among?: "writers" | "readers" | undefined;
+  /** It only reads, and has one snapshot of all shards. */
+  readonly isAligned?: boolean;
   /** The best that those shards have. */
   readonly stamp?: ClaimedStamp | undefined;
 }
@@ -275,6 +277,14 @@ export class Branch {
     void shard.turns.exclusive?.ended.then(() => open.isEnding || this.#unlock(open));
   }
 
+  /** See consistent-snapshots.ts. Undefined: the coordinator no longer waits for this. */
+  renewSnapshot(): InteractiveTransaction | undefined {
+    const [open, { transaction }] = [this.#open, this.session];
+    if (open === undefined || transaction?.snapshot.renew() !== true) return undefined;
+    open.doubts = new Doubts(this.#host, this.#host.prepared);
+    return transaction;
+  }
+
   /** Other transactions that use the same name, or range, wait while this one is prepared. */
   hold(name: Key, end?: Key): void {
     if (end === undefined) this.#open?.rows.writes.put(name);
@@ -324,7 +334,7 @@ export class Branch {
     const { results } = this;
     const isAlone = among === undefined && open.lock === undefined;
     const isInDoubt = (): boolean => open.doubts?.concern(transaction, open.rows) === true;
-    if (isAlone && (transaction.hasWrites || !isInDoubt())) {
+    if (isAlone && (transaction.hasWrites || request.isAligned === true || !isInDoubt())) {
       // What it has read must not be prepared, which nothing ever is on the meta shard.
       if (transaction.hasWrites && links.own !== META) {
         const needed = footprintOf(transaction);

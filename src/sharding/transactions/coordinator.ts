@@ -11,7 +11,7 @@
  * and namespaces are never prepared: they are written on the meta shard, which is the lowest.
  *
  * A transaction that has used one shard commits there as if there were no others. One that only
- * reads is checked on each.
+ * reads is checked on each, unless it has one snapshot of all (consistent-snapshots.ts).
  */
 import { assert } from "../../base/assert.ts";
 import { keySlot } from "../../base/crc16.ts";
@@ -33,6 +33,7 @@ import type { AssumedNamespace } from "../../engine/keys/assumed-namespace.ts";
 import type { Session, Transactions } from "../../engine/sessions/session.ts";
 import type { BeginRequest, Branch, ClaimedStamp, Committed } from "./branch.ts";
 import type { BranchCalls, Branches } from "./branches.ts";
+import type { ConsistentSnapshots } from "./consistent-snapshots.ts";
 import type { LockRequest } from "./key-locks.ts";
 import type { ArgumentsOf, KeyOperation, ResultOf } from "./key-operations.ts";
 import type { Entries } from "./lock-names.ts";
@@ -47,6 +48,9 @@ const trials = new Trials();
 
 export interface CoordinatorHost extends OwnShard {
   readonly branches: Branches;
+  readonly snapshots: ConsistentSnapshots;
+  /** Whether any documents are outside of the meta shard. */
+  hasSpreadDocuments(): boolean;
   /** Not used before by any process. */
   newId(): string;
   newClient(): number;
@@ -79,6 +83,7 @@ interface Open {
   /** The shards on which it has begun, each with its link of then. */
   readonly links: Map<number, object | undefined>;
   readonly used: Set<number>;
+  isAligned: boolean;
   hasWrites: boolean;
   hasWriteLocks: boolean;
   failure: unknown;
@@ -124,6 +129,11 @@ export class Coordinator implements Transactions {
   /** It has held its locks from the beginning. */
   get isLocked(): boolean {
     return this.#open?.isLocked === true;
+  }
+
+  /** Its snapshots show all shards at the same moment. */
+  get isAligned(): boolean {
+    return this.#open?.isAligned === true;
   }
 
   /** Why the transaction cannot go on, if so. */
@@ -195,9 +205,12 @@ export class Coordinator implements Transactions {
     return (await this.#service.call(shard, "operate", this.client, request)) as ResultOf<Name>;
   }
 
-  /** Begins on all shards, so that its reads show the time of now on each. */
-  begin(wantsExclusive = false): Promise<void> {
-    const { links, routes } = this.#host;
+  /**
+   * Begins on all shards, so that its reads show the time of now on each. Aligning the snapshots
+   * costs a round trip. Queries need it: they read too much to pass a check beside busy writers.
+   */
+  begin(wantsExclusive = false, aligns = this.#host.hasSpreadDocuments()): Promise<void> {
+    const { links, routes, snapshots } = this.#host;
     return routes.pass(async () => {
       for (const shard of routes.map.shards) await links.whenUp(shard);
       const open = this.#start(routes.map, false);
@@ -211,6 +224,7 @@ export class Coordinator implements Transactions {
         for (const shard of first) await this.#beginOn(open, shard, { isExclusive });
         const others = shards.filter((shard) => !first.includes(shard));
         await Promise.all(others.map((shard) => this.#beginOn(open, shard, {})));
+        if (aligns && !isExclusive) open.isAligned = await snapshots.align(open.id, shards);
       });
     });
   }
@@ -339,6 +353,7 @@ export class Coordinator implements Transactions {
       const request = { token: shard === META ? token : undefined, among, stamp };
       return this.#ending(open, shard, this.#service.call(shard, "commit", this.client, request));
     };
+    if (!open.hasWrites && open.isAligned) return this.#endReading(open, shards);
     const decider = shards.pop();
     if (decider === undefined) return { place: undefined, results: [] };
     if (shards.length === 0) return commit(decider);
@@ -359,6 +374,16 @@ export class Coordinator implements Transactions {
     });
     await finish(true);
     return committed;
+  }
+
+  /** Only waits until what it has read is durable. */
+  async #endReading(open: Open, shards: readonly number[]): Promise<Committed> {
+    const ends = shards.map((shard) => {
+      const call = this.#service.call(shard, "commit", this.client, { isAligned: true });
+      return this.#ending(open, shard, call);
+    });
+    await Promise.all(ends).catch((error: unknown) => Promise.reject(notDone(error)));
+    return { place: undefined, results: [] };
   }
 
   /** A shard that does not get the outcome asks for it, so only a failed assertion is an error. */
@@ -425,7 +450,7 @@ export class Coordinator implements Transactions {
     const { clock } = this.#host;
     const about = { id: this.#host.newId(), map, isLocked, keptAliveAt: clock.monotonic() };
     const state = { hasWrites: false, hasWriteLocks: false, failure: undefined, hooks: [] };
-    this.#open = { ...about, ...state, links: new Map(), used: new Set() };
+    this.#open = { ...about, ...state, isAligned: false, links: new Map(), used: new Set() };
     return this.#open;
   }
 

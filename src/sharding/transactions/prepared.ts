@@ -85,6 +85,10 @@ export class Prepared {
     return [...this.#entries.keys()];
   }
 
+  get deciders(): readonly (readonly [id: string, decider: number])[] {
+    return Array.from(this.#entries.values(), ({ id, decider }) => [id, decider]);
+  }
+
   get writeLocks(): readonly KeyLock[] {
     return [...this.#entries.values()].flatMap(({ lock }) => (lock.isWrite ? lock : []));
   }

@@ -1,0 +1,199 @@
+/**
+ * Gives transactions one snapshot of all shards, so that they never see half of another, and need
+ * no validation if they only read. The meta shard runs one round at a time, for all who wait:
+ *
+ *   1. Each shard takes a snapshot, and delays the acknowledgement of later writes.
+ *   2. When all have done so, the delay ends. So no snapshot has an effect of a write that another
+ *      lacks. The delay overlaps with the writes' sync to disk.
+ *   3. A transaction that is prepared in one snapshot, and committed in that of its decider, is
+ *      added to the former. It holds its rows until it finishes, so its writes are valid there.
+ */
+import { must } from "../../base/assert.ts";
+import { pushTo } from "../../base/maps.ts";
+import type { Service } from "../../cluster/links.ts";
+import { META } from "../../cluster/slot-map.ts";
+import { allEnded } from "../../engine/common/all-ended.ts";
+import { decisionKind, preparedKind } from "../../engine/layout/rows.ts";
+import type { InteractiveTransaction } from "../../shard/interactive.ts";
+import { isBug } from "../../shard/operation.ts";
+import { WriteOverlay } from "../../shard/write-overlay.ts";
+import { processGone, voided } from "../links/own-shard.ts";
+import type { BranchHost } from "./branch.ts";
+import { applyPrepared, Trials } from "./prepared-writes.ts";
+
+/** How long a slow process can delay the writes of the others, in each try. */
+const DELAYS_MS = [100, 400, 1_600];
+/** The part of the delay that a round may use: clocks run at slightly different rates. */
+const USABLE_PART = 0.9;
+
+type InDoubt = readonly [id: string, decider: number];
+/** By shard: the transactions that are prepared in its snapshot. */
+type Taken = ReadonlyMap<number, readonly InDoubt[]>;
+
+interface Calls {
+  /** To the meta shard. The shards on which the transaction has the common snapshot now. */
+  join(id: string): readonly number[];
+  take(round: number, ids: readonly string[], delayMs: number): readonly InDoubt[];
+  resume(): void;
+  /** Those of the transactions that are committed in the snapshot. */
+  committed(round: number, ids: readonly string[]): readonly string[];
+  add(round: number, ids: readonly string[]): void;
+  end(round: number): void;
+}
+
+/** One shard's part of a round. */
+interface Part {
+  /** Stays readable when members end. */
+  readonly state: InteractiveTransaction;
+  readonly members: readonly InteractiveTransaction[];
+}
+
+type Host = Pick<BranchHost, "shard" | "links" | "clock" | "keys" | "open" | "prepared">;
+
+export class ConsistentSnapshots {
+  /** See Spread.copying(). */
+  delay: (() => Promise<void>) | undefined;
+  readonly #host: Host;
+  readonly #service: Service<Calls>;
+  readonly #parts = new Map<number, Part>();
+  readonly #trials = new Trials();
+  #resume = (): void => {};
+  #lastRound = 0;
+  #next: { readonly ids: string[]; readonly shards: Promise<readonly number[]> } | undefined;
+  #taking: Promise<unknown> = Promise.resolve();
+
+  constructor(host: Host) {
+    this.#host = host;
+    this.#service = host.links.offer<Calls>("snapshots", {
+      join: (_from, id) => this.#join(id),
+      take: (...[, round, ids, delayMs]) => this.#take(round, ids, delayMs),
+      resume: () => this.#resume(),
+      committed: (_from, round, ids) => this.#committed(round, ids),
+      add: (_from, round, ids) => this.#add(round, ids),
+      end: (_from, round) => this.#end(round),
+    });
+    host.links.onDown((shard) => {
+      // The delay runs out by itself: the meta shard may not have noticed yet.
+      if (shard === META) for (const round of this.#parts.keys()) this.#end(round);
+    });
+  }
+
+  /**
+   * For a transaction that has begun on these shards, and has not read yet. False: a shard is down
+   * or too slow, so its snapshots may differ in time.
+   */
+  async align(id: string, shards: readonly number[]): Promise<boolean> {
+    const aligned = await this.#service.call(META, "join", id).catch(noShards);
+    return shards.every((shard) => aligned.includes(shard));
+  }
+
+  #join(id: string): Promise<readonly number[]> {
+    if (this.#next === undefined) {
+      const [ids, round] = [[] as string[], ++this.#lastRound];
+      const taken = this.#taking.then(() => {
+        this.#next = undefined;
+        return this.#takeAll(round, ids);
+      });
+      this.#taking = taken.catch(() => {});
+      const shards = taken.then((each) => this.#complete(round, each)).finally(() => {
+        for (const shard of this.#linked) this.#service.tell(shard, "end", round);
+      });
+      this.#next = { ids, shards };
+    }
+    this.#next.ids.push(id);
+    return this.#next.shards;
+  }
+
+  get #linked(): readonly number[] {
+    return [META, ...this.#host.links.others];
+  }
+
+  async #takeAll(round: number, ids: readonly string[]): Promise<Taken> {
+    const { clock } = this.#host;
+    for (const delayMs of DELAYS_MS) {
+      const [shards, start] = [this.#linked, clock.monotonic()];
+      const taken = new Map<number, readonly InDoubt[]>();
+      const take = async (shard: number): Promise<void> => {
+        taken.set(shard, await this.#service.call(shard, "take", round, ids, delayMs));
+      };
+      await allEnded(shards.map((shard) => take(shard).catch(noShards)));
+      for (const shard of shards) this.#service.tell(shard, "resume");
+      if (clock.monotonic() - start < USABLE_PART * delayMs) return taken;
+    }
+    return new Map();
+  }
+
+  async #complete(round: number, taken: Taken): Promise<readonly number[]> {
+    const byDecider = new Map<number, string[]>();
+    for (const [id, decider] of [...taken.values()].flat()) pushTo(byDecider, decider, id);
+    if ([...byDecider.keys()].some((decider) => !taken.has(decider))) return [];
+    const asked = Array.from(byDecider, ([decider, ids]) => {
+      return this.#service.call(decider, "committed", round, ids);
+    });
+    const committed = new Set((await allEnded(asked)).flat());
+    const added = Array.from(taken, async ([shard, inDoubt]) => {
+      const ids = inDoubt.flatMap(([id]) => (committed.has(id) ? id : []));
+      if (ids.length > 0) await this.#service.call(shard, "add", round, ids);
+    });
+    await allEnded(added);
+    return [...taken.keys()];
+  }
+
+  #take(round: number, ids: readonly string[], delayMs: number): readonly InDoubt[] {
+    const { shard, open, prepared } = this.#host;
+    this.#end(round);
+    const members = ids.flatMap((id) => open.get(id)?.renewSnapshot() ?? []);
+    const state = shard.begin();
+    state.snapshot.stay();
+    this.#parts.set(round, { state, members });
+    this.#beginDelay(delayMs);
+    return prepared.deciders.filter(([id]) => !state.lacks(preparedKind + id));
+  }
+
+  #beginDelay(ms: number): void {
+    this.#resume();
+    const timer = this.#host.clock.after(ms, () => this.#resume());
+    const over = new Promise<void>((resolve) => {
+      this.#resume = () => {
+        timer.cancel();
+        this.delay = undefined;
+        resolve();
+      };
+    });
+    this.delay = () => over;
+  }
+
+  async #committed(round: number, ids: readonly string[]): Promise<readonly string[]> {
+    const [{ state }, { current }] = [this.#partOf(round), this.#host.shard];
+    const found = ids.filter((id) => !state.lacks(decisionKind + id));
+    // Readers on other shards would not learn that a decision was lost.
+    const isDurable = found.every((id) => current.get(decisionKind + id) !== undefined);
+    if (!isDurable) await state.pending?.settled;
+    return found;
+  }
+
+  #add(round: number, ids: readonly string[]): void {
+    const [{ state, members }, writes] = [this.#partOf(round), new WriteOverlay()];
+    const { operation } = this.#trials.run(state.now, state, (tx) => {
+      for (const id of ids) applyPrepared(tx, must(state.get(preparedKind + id)), this.#host.keys);
+    });
+    operation.peek(writes);
+    for (const member of members) member.snapshot.extend(writes);
+  }
+
+  #partOf(round: number): Part {
+    const part = this.#parts.get(round);
+    if (part === undefined) throw voided(processGone);
+    return part;
+  }
+
+  #end(round: number): void {
+    this.#parts.get(round)?.state.rollback();
+    this.#parts.delete(round);
+  }
+}
+
+function noShards(error: unknown): readonly number[] {
+  if (isBug(error)) throw error;
+  return [];
+}

@@ -1,0 +1,35 @@
+/** Connects the parts that one process needs for transactions over several shards. */
+import type { OwnShard } from "../links/own-shard.ts";
+import type { Branch, BranchHost } from "./branch.ts";
+import { Branches } from "./branches.ts";
+import { ConsistentSnapshots } from "./consistent-snapshots.ts";
+import type { CoordinatorHost } from "./coordinator.ts";
+import { Decisions } from "./decisions.ts";
+import { Prepared } from "./prepared.ts";
+import type { PreparedModels } from "./prepared.ts";
+
+interface Parts extends PreparedModels, Pick<BranchHost, "fetch" | "maps"> {
+  /** Unique to this run of the process. */
+  readonly run: string;
+  readonly hasSpreadDocuments: () => boolean;
+}
+
+export function transactionsHost(
+  own: OwnShard,
+  { run, hasSpreadDocuments, ...models }: Parts,
+): CoordinatorHost & Pick<BranchHost, "prepared"> {
+  const open = new Map<string, Branch>();
+  const abort = (id: string): void => open.get(id)?.rollback();
+  const decisions = new Decisions(own, { abort, prepared: () => prepared.ids });
+  const prepared: Prepared = new Prepared(own, decisions, models);
+  let [lastId, lastClient] = [0, 0];
+  return {
+    ...own,
+    prepared,
+    hasSpreadDocuments,
+    branches: new Branches({ ...own, ...models, open, decisions, prepared }),
+    snapshots: new ConsistentSnapshots({ ...own, open, prepared }),
+    newId: () => run + (++lastId).toString(36),
+    newClient: () => ++lastClient,
+  };
+}
