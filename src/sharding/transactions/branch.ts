@@ -130,6 +130,8 @@ export class Branch {
   readonly session: Session;
   /** Replies of what runs at commit; they go to the coordinator then. */
   results: Buffer[] = [];
+  /** Resolves when the last prepare() only waits for the disk; with false if it failed before. */
+  holdsLocks: Promise<boolean> | undefined;
   /** Called when the client is gone. */
   onClose: (() => void) | undefined;
   /** Called when the transaction with this id has ended here because slots move. */
@@ -313,7 +315,13 @@ export class Branch {
   }
 
   /** Promises to commit if `decider` does. Rejects with CONFLICT as a commit does. */
-  async prepare(decider: number): Promise<ClaimedStamp | undefined> {
+  prepare(decider: number): Promise<ClaimedStamp | undefined> {
+    let report!: (holdsLocks: boolean) => void;
+    this.holdsLocks = new Promise((resolve) => (report = resolve));
+    return this.#prepare(decider, () => report(true)).finally(() => report(false));
+  }
+
+  async #prepare(decider: number, onLocked: () => void): Promise<ClaimedStamp | undefined> {
     this.#noteRows();
     const { place, claim } = await this.#end({}, (operation, open, lock) => {
       const { id, rows: footprint } = open;
@@ -321,6 +329,7 @@ export class Branch {
       const durable = this.#host.prepared.add(promised, operation);
       open.lock = undefined;
       this.#unlock(open);
+      onLocked();
       return durable;
     });
     return place && claim > stampClaims.none ? { bytes: place.stamp, claim } : undefined;

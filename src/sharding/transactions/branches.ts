@@ -41,6 +41,8 @@ export interface BranchCalls {
   /** Lets the commit fail unless that is true behind what runs at commit so far. */
   assume(client: number, namespaces: readonly AssumedNamespace[]): void;
   prepare(client: number, decider: number): ClaimedStamp | undefined;
+  /** After prepare(): see Branch.holdsLocks. */
+  holdsLocks(client: number): boolean;
   commit(client: number, request: CommitRequest): Committed;
   rollback(client: number): void;
   close(client: number): void;
@@ -76,6 +78,7 @@ export class Branches {
       watch: (from, client, request) => watch(host, this.of(from, client), request),
       assume: (from, client, namespaces) => assume(this.of(from, client), namespaces),
       prepare: (from, client, decider) => this.of(from, client).prepare(decider),
+      holdsLocks: (from, client) => this.find(from, client)?.holdsLocks ?? false,
       commit: (from, client, request) => this.of(from, client).commit(request),
       rollback: (from, client) => this.find(from, client)?.rollback(),
       close: (from, client) => this.#close(from, client),

@@ -405,13 +405,26 @@ export class Coordinator implements Transactions {
       stamps[shard] = await this.#ending(open, shard, call);
       preparedCount++;
     };
-    if (!open.isLocked) for (const shard of shards) await prepare(shard);
-    const outcomes = await Promise.allSettled(open.isLocked ? shards.map(prepare) : []);
-    for (const outcome of outcomes) if (outcome.status === "rejected") throw outcome.reason;
+    const prepares: Promise<void>[] = [];
+    for (const shard of shards) {
+      const prepared = prepare(shard);
+      prepares.push(prepared);
+      const isNextFree = open.isLocked || shard === shards.at(-1);
+      if (!isNextFree && !(await this.#holdsLocks(shard, prepared))) break;
+    }
+    await allEnded(prepares);
     if (this.#open !== open) throw voided("its client has disconnected");
     if (!this.#isIntact(open, decider)) throw voided(`shard ${decider} was not running`);
     assert(preparedCount === shards.length, "All shards must be prepared before the decision");
     return stamps.flatMap((each) => each ?? []).sort((a, b) => b.claim - a.claim)[0];
+  }
+
+  /** The next shard need not wait for this one's disk. False: it has failed to prepare. */
+  async #holdsLocks(shard: number, prepared: Promise<void>): Promise<boolean> {
+    const isPrepared = prepared.then(() => true, () => false);
+    if (this.#host.links.olderNode !== undefined) return isPrepared;
+    const asked = this.#service.call(shard, "holdsLocks", this.client);
+    return (await asked.catch(() => false)) || isPrepared;
   }
 
   /** A call after which the branch has no transaction, whatever the answer. */
