@@ -71,6 +71,11 @@ export class Area implements WriteSink {
     this.#ranges.push({ start, end });
   }
 
+  /** Ranges stay. A written row conflicts with everything, so it need not be among the reads. */
+  removeKeysOf(other: Area): void {
+    for (const key of other.#keys) this.#keys.delete(key);
+  }
+
   overlaps(other: Area): boolean {
     const [few, many] = this.#keys.size < other.#keys.size ? [this, other] : [other, this];
     for (const key of few.#keys) if (many.#keys.has(key)) return true;

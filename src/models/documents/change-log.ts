@@ -13,14 +13,15 @@ import { encodeDocument } from "../../bson/write.ts";
 import type { Finishers } from "../../shard/spread.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
-import type { WrittenDocument } from "./bucket-writer.ts";
 import { concerns, containsScope, scopeOf, scopesAround } from "./change-scope.ts";
 import type { BucketPlace, WatchedScope } from "./change-scope.ts";
 import { appendChanges, bytesOfChange, nextNumber, numberAt, placesOf } from "./changes.ts";
 import { decodeChange, encodeChange, lastStoredAt, timeOf, withinRoom } from "./changes.ts";
 import type { ChangedPlace, StoredChange } from "./changes.ts";
 import { ChangeTimes, untrackedUntil } from "./change-times.ts";
-import { RecentChanges, UnwatchedWrites } from "./recent-changes.ts";
+import { decodeWrites, encodeWrites } from "./prepared-changes.ts";
+import { RecentChanges } from "./recent-changes.ts";
+import type { UnwatchedWrites } from "./recent-changes.ts";
 import { changeKey, changes, readChangeKey, watchedKey } from "./rows.ts";
 
 /** How long changes are kept, as long as nobody has more of them. */
@@ -125,7 +126,7 @@ export class ChangeLog {
   addUnwatched(tx: Transaction, place: ChangedPlace, writes: UnwatchedWrites): void {
     if (writes.count === 0) return;
     tx.atCommit((own) => {
-      if (own.atFinish !== undefined) return postponeWrites(own, place, writes);
+      if (own.atFinish) return own.atFinish("unwatched writes", encodeWrites(place, writes));
       const { now } = own;
       this.#timesIn(own).note(own, scopeOf(place.namespace, place.bucket));
       this.#pending.add(own);
@@ -144,13 +145,7 @@ export class ChangeLog {
   readonly finishers: Finishers = {
     change: (tx, bytes) => this.add(tx, [decodeChange(0, bytes)]),
     "unwatched change": (tx, bytes) => this.#noteUnwatched(tx, decodeChange(0, bytes)),
-    "unwatched write": (tx, bytes) => {
-      const { kind, before, after, namespace, bucket, uuid } = decodeChange(0, bytes);
-      const writes = new UnwatchedWrites();
-      if (kind === "watch") writes.count = Infinity;
-      else writes.add({ kind: kind as WrittenDocument["kind"], before, after });
-      this.addUnwatched(tx, { namespace, bucket, uuid: uuid && Buffer.from(uuid) }, writes);
-    },
+    "unwatched writes": (tx, bytes) => this.addUnwatched(tx, ...decodeWrites(bytes)),
   };
 
   #noteUnwatched(tx: Transaction, change: StoredChange): void {
@@ -280,14 +275,6 @@ class PendingTimes {
 
 function postpone(tx: Transaction, kind: string, changed: readonly StoredChange[]): void {
   for (const change of changed) tx.atFinish?.(kind, encodeChange(change, 0));
-}
-
-/** A change of the kind "watch" stands for more writes than memory keeps. */
-function postponeWrites(tx: Transaction, place: ChangedPlace, writes: UnwatchedWrites): void {
-  const written = writes.written.map(({ kind, before, after }) => {
-    return { ...place, kind, before, after };
-  });
-  postpone(tx, "unwatched write", writes.fits ? written : [{ ...place, kind: "watch" }]);
 }
 
 function bucketsOfChange(change: StoredChange): readonly BucketPlace[] {

@@ -131,7 +131,12 @@ export function preparedHead(row: Uint8Array): PreparedHead {
   return readJson<PreparedHead>(row.subarray(LENGTH_BYTES, headEnd(row)));
 }
 
-export function applyPrepared(tx: Transaction, row: Uint8Array, watcher: KeyWatcher): void {
+/** Applies the mutations. Returns the calls of Transaction.atFinish(), in their order. */
+export function applyPrepared(
+  tx: Transaction,
+  row: Uint8Array,
+  watcher: KeyWatcher,
+): (readonly [kind: string, argument: Buffer])[] {
   const { counts, figures = [], calls = [] } = preparedHead(row);
   const mutationsAt = calls.reduce((at, [, bytes]) => at + bytes, headEnd(row));
   decodeMutations(row.subarray(mutationsAt), {
@@ -147,11 +152,6 @@ export function applyPrepared(tx: Transaction, row: Uint8Array, watcher: KeyWatc
   });
   for (const [id, keys, timed] of counts ?? []) addToCount(tx, new Keyspace(id), { keys, timed });
   for (const [id, documents, bytes] of figures) addFigures(tx, id, { documents, bytes });
-}
-
-/** The calls of Transaction.atFinish(), in their order. */
-export function preparedCalls(row: Uint8Array): (readonly [kind: string, argument: Buffer])[] {
-  const { calls = [] } = preparedHead(row);
   let at = headEnd(row);
   return calls.map(([kind, bytes]) => [kind, Buffer.from(row.subarray(at, (at += bytes)))]);
 }

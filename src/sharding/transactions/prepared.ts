@@ -18,7 +18,6 @@ import type { KeyLock } from "./key-locks.ts";
 import { retryUntilDone, withoutQuotas } from "../links/own-shard.ts";
 import type { OwnShard } from "../links/own-shard.ts";
 import { applyPrepared, encodePrepared, preparedHead, Trials } from "./prepared-writes.ts";
-import { preparedCalls } from "./prepared-writes.ts";
 import { RowFootprint } from "./row-footprint.ts";
 import { preparedKind, rowsOf } from "../../engine/layout/rows.ts";
 
@@ -102,6 +101,7 @@ export class Prepared {
     assert(!this.#entries.has(promised.id), "A transaction must be prepared only once");
     const trial = this.#trials.run(shard.now, shard.tip, operation);
     trial.operation.peek(promised.footprint.writing);
+    promised.footprint.reads.removeKeysOf(promised.footprint.writes);
     this.#own.held.require(promised.footprint);
     shard.guard?.(trial.operation);
     const row = encodePrepared(promised, trial, shard.tip);
@@ -168,8 +168,8 @@ export class Prepared {
       const row = isCommitted ? must(tx.get(key)) : undefined;
       tx.delete(key);
       if (row === undefined) return;
-      applyPrepared(tx, row, keys);
-      for (const [kind, argument] of preparedCalls(row)) must(this.finishers[kind])(tx, argument);
+      const calls = applyPrepared(tx, row, keys);
+      for (const [kind, argument] of calls) must(this.finishers[kind])(tx, argument);
       for (const hook of entry.hooks) tx.onDurable(hook);
     };
     withoutQuotas(shard, () => {

@@ -1,0 +1,17 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { encoded } from "../../../test/support/documents-fixture.ts";
+import { decodeWrites, encodeWrites } from "./prepared-changes.ts";
+import { UnwatchedWrites } from "./recent-changes.ts";
+
+test("prepared writes come back in their order, or as too many", () => {
+  const place = { namespace: "shop", bucket: "orders", uuid: Buffer.alloc(16, 7) };
+  const [first, second] = [encoded({ _id: 1 }), encoded({ _id: 1, n: 2 })];
+  const writes = new UnwatchedWrites();
+  writes.add({ kind: "insert", before: undefined, after: first });
+  writes.add({ kind: "update", before: first, after: second });
+  writes.add({ kind: "delete", before: second, after: undefined });
+  assert.deepEqual(decodeWrites(encodeWrites(place, writes)), [place, writes]);
+  while (writes.fits) writes.add({ kind: "insert", before: undefined, after: first });
+  assert.equal(decodeWrites(encodeWrites(place, writes))[1].fits, false);
+});

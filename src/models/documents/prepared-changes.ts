@@ -1,0 +1,42 @@
+/** The unwatched writes of a statement in a prepared transaction, as the argument of one call. */
+import { readDocument } from "../../bson/read.ts";
+import { documentOf } from "../../bson/types.ts";
+import { encodeDocument } from "../../bson/write.ts";
+import type { WrittenDocument } from "./bucket-writer.ts";
+import type { ChangedPlace } from "./changes.ts";
+import { UnwatchedWrites } from "./recent-changes.ts";
+
+interface Head extends Omit<ChangedPlace, "uuid"> {
+  readonly uuid?: string;
+  /** Absent: there were more writes than memory keeps. */
+  readonly kinds?: string;
+}
+
+/** A stored document has an _id, so the empty one can stand for none. */
+const none = encodeDocument(new Map());
+
+export function encodeWrites(place: ChangedPlace, { fits, written }: UnwatchedWrites): Buffer {
+  const { namespace, bucket } = place;
+  const kinds = fits ? written.map(({ kind }) => kind).join() : undefined;
+  const head = documentOf({ namespace, bucket, uuid: place.uuid?.toString("hex"), kinds });
+  const parts = [encodeDocument(head)];
+  for (const { before = none, after = none } of written) parts.push(before, after);
+  return Buffer.concat(parts);
+}
+
+export function decodeWrites(bytes: Buffer): [ChangedPlace, UnwatchedWrites] {
+  let at = bytes.readInt32LE();
+  const head = Object.fromEntries(readDocument(bytes.subarray(0, at))) as unknown as Head;
+  const next = (): Buffer | undefined => {
+    const length = bytes.readInt32LE(at);
+    at += length;
+    return length === none.length ? undefined : bytes.subarray(at - length, at);
+  };
+  const [{ namespace, bucket, kinds }, writes] = [head, new UnwatchedWrites()];
+  if (kinds === undefined) writes.count = Infinity;
+  for (const kind of kinds?.split(",") ?? []) {
+    writes.add({ kind: kind as WrittenDocument["kind"], before: next(), after: next() });
+  }
+  const uuid = head.uuid === undefined ? undefined : Buffer.from(head.uuid, "hex");
+  return [{ namespace, bucket, uuid }, writes];
+}
