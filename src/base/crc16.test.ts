@@ -1,12 +1,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { crc16, keySlot } from "./crc16.ts";
+import { crc16, crc16OfLatin1, keySlot } from "./crc16.ts";
 
 const slot = (key: string): number => keySlot(Buffer.from(key));
 
 test("crc16 gives the check value of CRC16/XMODEM", () => {
   assert.equal(crc16(Buffer.from("123456789")), 0x31c3);
   assert.equal(crc16(Buffer.alloc(0)), 0);
+  assert.equal(crc16OfLatin1("1\0\xff"), crc16(Buffer.from([0x31, 0, 0xff])));
 });
 
 test("keySlot hashes what is between the first braces, if there is something", () => {

@@ -27,6 +27,15 @@ export function crc16(bytes: Uint8Array, start = 0, end = bytes.length): number 
   return crc;
 }
 
+/** The same for a string with a byte in each character. */
+export function crc16OfLatin1(bytes: string): number {
+  let crc = 0;
+  for (let at = 0; at < bytes.length; at++) {
+    crc = ((crc << 8) & 0xffff) ^ (table[(crc >> 8) ^ bytes.charCodeAt(at)] as number);
+  }
+  return crc;
+}
+
 /**
  * The slot of a key. Of a key with braces only what is between the first { and the next } counts,
  * unless that is nothing: so keys can be kept together.

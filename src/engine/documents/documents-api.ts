@@ -127,6 +127,8 @@ export interface InsertRequest {
   readonly bypassValidation?: boolean | undefined;
   /** How long it may wait for a transaction that has locked an _id or a unique key. */
   readonly maxTimeMs?: number | undefined;
+  /** The result has no ids, which saves decoding them and sending them between shards. */
+  readonly omitsIds?: boolean | undefined;
 }
 
 export interface InsertResult {

@@ -91,7 +91,8 @@ class Insert {
 
   get result(): InsertResult {
     const repeated = this.#repeated.length === 0 ? undefined : this.#repeated;
-    return { ids: this.#ids, inserted: this.#inserted, failed: this.#failed, repeated };
+    const ids = this.#request.omitsIds === true ? [] : this.#ids;
+    return { ids, inserted: this.#inserted, failed: this.#failed, repeated };
   }
 
   /** Evaluates the validator with pauses. Its errors are thrown when a document is written. */
@@ -230,7 +231,7 @@ class Insert {
           }
           const document = withId(given, buckets.newId);
           writer.insert(document);
-          written.push(idOf(document));
+          if (this.#request.omitsIds !== true) written.push(idOf(document));
         }
         return written;
       });

@@ -1,6 +1,5 @@
 /** The fields by whose hash the documents of a divided collection are assigned to slots. */
-import { crc16, SLOTS } from "../../base/crc16.ts";
-import { keyToBytes } from "../../base/key.ts";
+import { crc16OfLatin1, SLOTS } from "../../base/crc16.ts";
 import type { Key } from "../../base/key.ts";
 import { areEqual } from "../../bson/compare.ts";
 import { missingKey, orderedKey, orderedKeyOf, typeClasses } from "../../bson/ordered-key.ts";
@@ -52,7 +51,9 @@ export class ShardKey {
       const parts = values.map(orderedKey);
       const isCollated = (part: Key): boolean => collatedClasses.includes(part.charCodeAt(0));
       if (collation !== undefined && parts.some(isCollated)) return undefined;
-      keys = keys.flatMap((key) => parts.map((part) => key + part));
+      const longer: Key[] = [];
+      for (const key of keys) for (const part of parts) longer.push(key + part);
+      keys = longer;
     }
     return new Set(keys.map(slotOfKey));
   }
@@ -69,13 +70,13 @@ export class ShardKey {
 
 /** Stored documents depend on this function: it must never change. */
 function slotOfKey(key: Key): number {
-  return crc16(keyToBytes(key)) % SLOTS;
+  return crc16OfLatin1(key) % SLOTS;
 }
 
 function keyAt(document: Buffer, names: readonly Buffer[]): Key {
   let at = 0;
-  for (const [depth, name] of names.entries()) {
-    const found = findElement(document, at, name);
+  for (let depth = 0; depth < names.length; depth++) {
+    const found = findElement(document, at, names[depth] as Buffer);
     if (found === undefined || found.type === bsonTypes.undefined) break;
     if (found.type === bsonTypes.array) {
       const path = names.slice(0, depth + 1).join(".");

@@ -161,9 +161,11 @@ function joined(outcomes: readonly Outcome[]): InsertResult {
   const ids: (BsonValue | undefined)[] = [];
   const [failed, repeated]: [FailedStatement[], number[]] = [[], []];
   for (const [positions, result] of outcomes) {
-    const skipped = new Set(result.failed.map(({ index }) => index));
-    const done = positions.filter((_, at) => !skipped.has(at));
-    for (let at = 0; at < done.length; at++) ids[done[at] as number] = result.ids[at];
+    if (result.ids.length > 0) {
+      const skipped = new Set(result.failed.map(({ index }) => index));
+      const done = positions.filter((_, at) => !skipped.has(at));
+      for (let at = 0; at < done.length; at++) ids[done[at] as number] = result.ids[at];
+    }
     for (const each of result.failed) failed.push({ ...each, index: must(positions[each.index]) });
     for (const at of result.repeated ?? []) repeated.push(must(positions[at]));
   }

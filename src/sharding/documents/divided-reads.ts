@@ -41,7 +41,8 @@ export class DividedReads {
     const node = request.node ?? (filter && parseFilter(filter));
     const slots = node && shardKeyOf(layout).slotsOf(node, spec && collationOf(spec));
     if (slots === undefined) return layout.shards;
-    const shards = new Set(Array.from(slots, (slot) => shardOfSlot(layout, slot)));
+    const shards = new Set<number>();
+    for (const slot of slots) shards.add(shardOfSlot(layout, slot));
     return shards.size === 0 ? layout.shards.slice(0, 1) : [...shards];
   }
 

@@ -35,6 +35,7 @@ const insert: CommandRow = {
     const result = client.server.documents.insert(session, {
       bucket,
       documents,
+      omitsIds: true,
       isOrdered: args.flag("ordered"),
       bypassValidation: args.flag("bypassDocumentValidation"),
       maxTimeMs: maxTimeIn(args),
