@@ -60,7 +60,7 @@ export function benchMoves(options: ReplicaOptions): Promise<Figures> {
   return withCluster(3, options, async (cluster) => {
     const { nodes, nats, directory } = cluster;
     const place = { name: "n4", directory: join(directory, "n4"), servers: nats.addresses };
-    const added = await NodeProcess.plan({ ...place, flags: flagsOf(options) });
+    const added = await NodeProcess.plan({ ...place, flags: flagsOf(options), hasMongo: true });
     const leader = await cluster.leader();
     const load = await PacedLoad.start(nodes, options.keys);
     const all = [...nodes, added];
@@ -143,8 +143,8 @@ async function withCluster<T>(
 ): Promise<T> {
   const program = findServer("nats-server");
   if (program === undefined) throw new Error(missingServer("nats-server"));
-  const flags = flagsOf(options);
-  const cluster = await ServerCluster.start(await NatsCluster.start(program), { flags, count });
+  const shape = { flags: flagsOf(options), count, hasMongo: true };
+  const cluster = await ServerCluster.start(await NatsCluster.start(program), shape);
   try {
     await settledReplicas(cluster.nodes);
     await fill(await cluster.leader(), options.keys);

@@ -1,18 +1,23 @@
 /**
- * Reads and writes of keys through all nodes, with ioredis and connect() in their default settings.
+ * Keys through all nodes with ioredis and connect(), a divided bucket with MongoDB's driver, and
+ * jobs, which count until their handlers run. All clients have their default settings.
  * Requests are sent by the clock, not after replies, so a pause counts for all requests in it.
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { Redis } from "ioredis";
+import { MongoClient } from "mongodb";
 import { must } from "../../src/base/assert.ts";
 import { connect } from "../../src/client/connect.ts";
+import { defineJob } from "../../src/jobs/define-job.ts";
 import type { NodeProcess } from "../../test/support/node-process.ts";
 import type { Figures } from "./figures.ts";
 
 const EVERY_MS = 10;
 
+type Request = (key: string) => Promise<unknown>;
+
 export class PacedLoad {
-  readonly #requests: ((key: string) => Promise<unknown>)[] = [];
+  readonly #requests: (readonly [client: string, Request])[] = [];
   readonly #closers: (() => unknown)[] = [];
   readonly #keys: number;
   #reconnects = 0;
@@ -27,16 +32,47 @@ export class PacedLoad {
       const redis = new Redis(ports.resp, "127.0.0.1").on("error", () => {});
       redis.on("reconnecting", () => load.#reconnects++);
       const db = await connect([...new Set([ready.grpc, ...nodes.map((it) => it.ready.grpc)])]);
-      load.#requests.push((key) => redis.set(key, key), (key) => redis.exists(key));
-      load.#requests.push((key) => db.keys.set(key, key), (key) => db.keys.exists(key));
+      load.#add("RESP", (key) => redis.set(key, key), (key) => redis.exists(key));
+      load.#add("gRPC", (key) => db.keys.set(key, key), (key) => db.keys.exists(key));
       load.#closers.push(() => redis.disconnect(), () => db.close());
     }
+    await load.#addDocuments(nodes);
+    await load.#addJobs(nodes);
     return load;
+  }
+
+  #add(client: string, ...requests: Request[]): void {
+    for (const request of requests) this.#requests.push([client, request]);
+  }
+
+  async #addDocuments(nodes: readonly NodeProcess[]): Promise<void> {
+    const mongo = new MongoClient(`mongodb://${nodes.map((node) => node.mongoAddress).join()}`);
+    this.#closers.push(() => mongo.close());
+    const items = await mongo.db("shop").createCollection<{ _id: string; n: number }>("items");
+    await mongo.db("admin").command({ shardCollection: "shop.items", key: { _id: "hashed" } });
+    const write: Request = (_id) => items.updateOne({ _id }, { $inc: { n: 1 } }, { upsert: true });
+    const read: Request = (_id) => items.findOne({ _id });
+    this.#add("MongoDB", write, read, write, read);
+  }
+
+  async #addJobs(nodes: readonly NodeProcess[]): Promise<void> {
+    const db = await connect(nodes.map(({ ready }) => ready.grpc));
+    this.#closers.push(() => db.close());
+    const handled: (() => void)[] = [];
+    for (const { name } of nodes) {
+      const job = defineJob<number>(`mail-${name}`);
+      await db.events.configureTopic(job.topic, {});
+      db.jobs.work(job, { concurrency: 10 }, (number) => handled[number]?.());
+      this.#add("jobs", () => {
+        const done = new Promise<void>((resolve) => handled.push(resolve));
+        return Promise.all([db.jobs.add(job, handled.length - 1), done]);
+      });
+    }
   }
 
   async during(name: string, work: () => Promise<unknown>): Promise<Figures> {
     const [began, state] = [performance.now(), { isOver: false, failed: 0 }];
-    const answers: Promise<number>[] = [];
+    const answers: Promise<{ readonly client: string; readonly ms: number }>[] = [];
     const fail = (error: unknown): void => {
       if (state.failed++ === 0) console.error(`${name}: ${String(error)}`);
     };
@@ -44,20 +80,21 @@ export class PacedLoad {
       for (let n = 0; !state.isOver; n++) {
         const due = began + n * EVERY_MS;
         await sleep(Math.max(0, due - performance.now()));
-        const request = must(this.#requests[n % this.#requests.length]);
+        const [client, request] = must(this.#requests[n % this.#requests.length]);
         const answer = request(`key:${(n * 7_919) % this.#keys}`).catch(fail);
-        answers.push(answer.then(() => performance.now() - due));
+        answers.push(answer.then(() => ({ client, ms: performance.now() - due })));
       }
     };
     this.#reconnects = 0;
     await Promise.all([send(), work().finally(() => (state.isOver = true))]);
-    const times = (await Promise.all(answers)).sort((a, b) => a - b);
+    const times = (await Promise.all(answers)).sort((a, b) => a.ms - b.ms);
+    const slowest = new Map(times.map(({ client, ms }) => [`${name}: slowest ms, ${client}`, ms]));
     return {
       [`${name}: requests`]: times.length,
       [`${name}: failed`]: state.failed,
       [`${name}: RESP reconnects`]: this.#reconnects,
-      [`${name}: p99 ms`]: times[Math.floor(times.length * 0.99)] ?? 0,
-      [`${name}: slowest ms`]: times.at(-1) ?? 0,
+      [`${name}: p99 ms`]: times[Math.floor(times.length * 0.99)]?.ms ?? 0,
+      ...Object.fromEntries(slowest),
     };
   }
 

@@ -1,6 +1,7 @@
 /** A node of a cluster as a process that tests end and start again: it keeps its ports. */
 import { rm } from "node:fs/promises";
 import { createInterface } from "node:readline";
+import { must } from "../../src/base/assert.ts";
 import { ownPort } from "../../src/cli/cluster/own-port.ts";
 import type { ClusterView } from "../../src/cluster/cluster-view.ts";
 import { patient } from "./cluster-deadlines.ts";
@@ -20,6 +21,7 @@ export interface NodeOptions {
   /** Addresses of the servers of the log. */
   readonly servers: readonly string[];
   readonly flags?: readonly string[];
+  readonly hasMongo?: boolean;
   readonly environment?: Readonly<Record<string, string>>;
 }
 
@@ -30,7 +32,8 @@ export const anyPorts = ["--grpc-addr=:0", "--http-addr=:0", "--resp-addr=:0"];
 const noEnd: ProcessEnd = { code: null, signal: null, stdout: "", stderr: "" };
 
 type Child = ReturnType<typeof startCommand>;
-type Ports = Readonly<Record<"grpc" | "http" | "resp", number>>;
+type PortName = "grpc" | "http" | "resp";
+type Ports = Readonly<Record<PortName, number> & { mongo?: number }>;
 
 export class NodeProcess {
   readonly name: string;
@@ -53,7 +56,8 @@ export class NodeProcess {
   /** A node whose process is not started yet. */
   static async plan(options: NodeOptions): Promise<NodeProcess> {
     const [grpc, http, resp] = [await ownPort(), await ownPort(), await ownPort()];
-    return new NodeProcess(options, { grpc, http, resp });
+    const mongo = options.hasMongo === true ? { mongo: await ownPort() } : {};
+    return new NodeProcess(options, { grpc, http, resp, ...mongo });
   }
 
   get directory(): string {
@@ -76,8 +80,13 @@ export class NodeProcess {
     return this.#process?.child.pid ?? 0;
   }
 
+  /** With `hasMongo`. */
+  get mongoAddress(): string {
+    return `127.0.0.1:${must(this.ports.mongo)}`;
+  }
+
   /** Where it serves, as a server tells that is ready. */
-  get ready(): Readonly<Record<keyof Ports, string>> {
+  get ready(): Readonly<Record<PortName, string>> {
     const { grpc, http, resp } = this.ports;
     return { grpc: `127.0.0.1:${grpc}`, http: `127.0.0.1:${http}`, resp: `127.0.0.1:${resp}` };
   }

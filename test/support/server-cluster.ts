@@ -15,6 +15,7 @@ export interface ClusterOptions {
   readonly count?: number;
   /** For all nodes. */
   readonly flags?: readonly string[];
+  readonly hasMongo?: boolean;
   /** What is different for one of them. Its flags come after those for all. */
   readonly optionsOf?: (name: string) => Promise<Partial<NodeOptions>>;
 }
@@ -35,7 +36,7 @@ export class ServerCluster<Nats extends NatsAccount = NatsCluster> {
     nats: Nats,
     options: ClusterOptions = {},
   ): Promise<ServerCluster<Nats>> {
-    const { flags = [], optionsOf, count = 3 } = options;
+    const { flags = [], optionsOf, count = 3, hasMongo = false } = options;
     const names = Array.from({ length: count }, (_, at) => `n${at + 1}`);
     const directory = await mkdtemp(join(tmpdir(), "cronosdb-cluster-"));
     const nodes: NodeProcess[] = [];
@@ -43,7 +44,7 @@ export class ServerCluster<Nats extends NatsAccount = NatsCluster> {
       const own = await optionsOf?.(name);
       const place = { name, directory: join(directory, name), servers: nats.addresses };
       const allFlags = [...flags, ...(own?.flags ?? [])];
-      nodes.push(await NodeProcess.plan({ ...place, ...own, flags: allFlags }));
+      nodes.push(await NodeProcess.plan({ ...place, hasMongo, ...own, flags: allFlags }));
     }
     const cluster = new ServerCluster(nats, directory, nodes);
     try {
