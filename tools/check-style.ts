@@ -70,6 +70,7 @@ const untested: Readonly<Record<string, string>> = {
   "src/engine/scripts/script.ts": "scripts.test.ts",
   "src/engine/scripts/redis-library.ts": "protocols/resp/commands/scripts.test.ts",
   "src/protocols/resp/scripts/": "commands/scripts.test.ts",
+  "src/server/processes/messages.ts": "test/server/handovers.test.ts, real processes",
   "src/shard/write-index.ts": "write-overlay.fuzz.test.ts",
   "src/store/lmdb/slice-writer.ts": "lmdb-tree.test.ts",
   "src/store/memtable/": "memtable.fuzz.test.ts",

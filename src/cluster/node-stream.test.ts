@@ -50,3 +50,18 @@ test("NodeStream breaks at both ends when a frame is missing", async () => {
   near.tellAlive();
   await closed;
 });
+
+test("NodeStream returns a client with the requests that were still on their way", async () => {
+  const [near, far] = pair(() => true);
+  const [unread, state] = [Buffer.alloc(3_000_000, "request\n"), { user: "ann" }];
+  near.allowReturn();
+  await until(() => far.isReturnable);
+  far.write(Buffer.alloc(2_000_000));
+  near.write(unread);
+  const given = Object.assign(far, { clientState: state }).giveBack();
+  let replies = 0;
+  near.on("data", (bytes: Buffer) => (replies += bytes.length));
+  await Promise.all([given, until(() => near.closed)]);
+  assert.deepEqual([replies, near.returned?.state], [2_000_000, state]);
+  assert.ok(near.returned?.unread.equals(unread));
+});

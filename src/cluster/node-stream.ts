@@ -14,7 +14,17 @@ const WINDOW_BYTES = 1024 * 1024;
 const CREDIT_BYTES = WINDOW_BYTES / 4;
 const FRAME_BYTES = 64 * 1024;
 
-export const frameKinds = ["open", "taken", "data", "end", "credit", "reset", "alive"] as const;
+export const frameKinds = [
+  "open",
+  "taken",
+  "data",
+  "end",
+  "credit",
+  "reset",
+  "alive",
+  "returnable",
+  "return",
+] as const;
 export type FrameKind = (typeof frameKinds)[number];
 
 export interface Frame {
@@ -30,6 +40,21 @@ export interface ConnectionEnds {
   readonly remotePort?: number | undefined;
   readonly localAddress?: string | undefined;
   readonly localPort?: number | undefined;
+  /** If an earlier listener has suspended the connection: its user and settings, as JSON. */
+  readonly clientState?: object | undefined;
+}
+
+/** See protocols/served-socket.ts. */
+export interface SuspendedClient {
+  readonly state: object;
+  /** Requests that have not run. */
+  readonly unread: Buffer;
+}
+
+/** Of a socket, to be sent as JSON. */
+export function plainEnds(ends: ConnectionEnds): ConnectionEnds {
+  const { remoteAddress, remotePort, localAddress, localPort, clientState } = ends;
+  return { remoteAddress, remotePort, localAddress, localPort, clientState };
 }
 
 export interface NodeStreamOptions {
@@ -49,6 +74,13 @@ export class NodeStream extends Duplex implements ConnectionEnds {
   readonly remotePort: number | undefined;
   readonly localAddress: string | undefined;
   readonly localPort: number | undefined;
+  readonly clientState: object | undefined;
+  /** The other end has called allowReturn(). */
+  isReturnable = false;
+  /** Set before the end, if the other end has called giveBack(). */
+  returned: SuspendedClient | undefined;
+  /** What has arrived of that. */
+  #returning: Buffer[] | undefined;
   readonly #options: NodeStreamOptions;
   /** Frames sent and received: one that is missing makes the stream useless. */
   #sent = 0;
@@ -77,6 +109,7 @@ export class NodeStream extends Duplex implements ConnectionEnds {
     this.remotePort = remotePort;
     this.localAddress = localAddress;
     this.localPort = localPort;
+    this.clientState = options.ends.clientState;
     this.on("pipe", (source: Readable) => {
       this.#source = source;
     });
@@ -93,12 +126,21 @@ export class NodeStream extends Duplex implements ConnectionEnds {
     switch (kind) {
       case "data":
         this.#unreported += payload.length;
-        this.#isReading = this.push(payload);
+        this.#returning?.push(payload);
+        this.#isReading = this.#returning !== undefined || this.push(payload);
         this.#reportRead();
         break;
       case "end":
         this.#hasEnded = true;
+        this.returned = this.#returning && readReturned(Buffer.concat(this.#returning));
         this.push(null);
+        break;
+      case "returnable":
+        this.isReturnable = true;
+        break;
+      case "return":
+        this.#returning = [];
+        this.finish();
         break;
       case "credit":
         this.#room += payload.readUInt32LE();
@@ -133,6 +175,20 @@ export class NodeStream extends Duplex implements ConnectionEnds {
   finish(): void {
     this.#source?.unpipe(this);
     this.end();
+  }
+
+  allowReturn(): void {
+    this.#send("returnable", nothing);
+  }
+
+  /** Returns the client to the other end, with all that is unread or still on its way here. */
+  giveBack(): Promise<void> {
+    this.write(nothing, () => {
+      this.#send("return", nothing);
+      this.write(`${JSON.stringify(this.clientState)}\n`);
+      this.pipe(this);
+    });
+    return new Promise((resolve) => this.once("close", resolve));
   }
 
   /** What sockets have, for those who take one. */
@@ -223,7 +279,18 @@ const nothing = Buffer.alloc(0);
 
 /** Whether the stream is useless without this frame. */
 function isCounted(kind: FrameKind): boolean {
-  return kind === "data" || kind === "end" || kind === "credit";
+  return kind === "data" || kind === "end" || kind === "credit" || kind === "return";
+}
+
+/** What cannot be read just ends the connection. */
+function readReturned(bytes: Buffer): SuspendedClient | undefined {
+  const end = bytes.indexOf("\n");
+  try {
+    const state = JSON.parse(bytes.toString("utf8", 0, end)) as object;
+    return { state, unread: bytes.subarray(end + 1) };
+  } catch {
+    return undefined;
+  }
 }
 
 function u32(value: number): Buffer {

@@ -12,14 +12,16 @@
  *   credit  u32: so many bytes were read, and may be sent again
  *   reset   the stream is useless
  *   alive   nothing: sent every few seconds
+ *   returnable   nothing: the node that opened it can take the client back
+ *   return  nothing: the data that follows is a line with the client's state, and its unread bytes
  *
  * `end` is that of the receiver, 0 for who opened the stream: a node may open one to itself.
- * `place` counts the frames of data, end and credit before this one. A message may be lost when a
- * node reconnects: a stream that misses one breaks at both ends, as a connection would.
+ * `place` counts the frames of data, end, credit and return before this one. A message may be lost
+ * when a node reconnects: a stream that misses one breaks at both ends, as a connection would.
  */
 import type { Clock, Timer } from "../ports/clock.ts";
 import type { Random } from "../ports/random.ts";
-import { frameKinds, NodeStream } from "./node-stream.ts";
+import { frameKinds, NodeStream, plainEnds } from "./node-stream.ts";
 import type { ConnectionEnds, Frame, NodeStreamOptions } from "./node-stream.ts";
 import type { Peers } from "./peers.ts";
 
@@ -74,9 +76,7 @@ export class NodeStreams {
   open(node: string, { port, ends }: StreamRequest): NodeStream {
     const id = Buffer.from(this.#options.random.bytes(ID_BYTES)).toString("latin1");
     const stream = this.#add(id, { node, ends, isOurs: true });
-    const { remoteAddress, remotePort, localAddress, localPort } = ends;
-    const request = { remoteAddress, remotePort, localAddress, localPort };
-    const payload = JSON.stringify({ node: this.#options.node, port, ends: request });
+    const payload = JSON.stringify({ node: this.#options.node, port, ends: plainEnds(ends) });
     this.#send(node, keyOf(false, id), { kind: "open", place: 0, payload: Buffer.from(payload) });
     return stream;
   }

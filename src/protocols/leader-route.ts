@@ -9,7 +9,7 @@ import type { RelayedConnection } from "./open-port.ts";
 /** The ends of a client's connection. */
 export type ConnectionEnds = Pick<
   RelayedConnection,
-  "remoteAddress" | "remotePort" | "localAddress" | "localPort"
+  "remoteAddress" | "remotePort" | "localAddress" | "localPort" | "clientState"
 >;
 
 /** In a process of a shard other than the meta shard: the way to the one that answers the rest. */

@@ -6,18 +6,21 @@
 import { createServer } from "node:net";
 import type { AddressInfo, Socket } from "node:net";
 import type { Duplex } from "node:stream";
-import type { ConnectionEnds } from "../cluster/node-stream.ts";
+import type { ConnectionEnds, SuspendedClient } from "../cluster/node-stream.ts";
 
 /** A connection through another node, with the ends of the client's one. */
 export interface RelayedConnection extends Duplex, ConnectionEnds {
   /** To be called when a server has taken it. */
   taken?(): void;
+  /** See NodeStream. */
+  allowReturn?(): void;
+  readonly returned?: SuspendedClient | undefined;
   setKeepAlive(isOn?: boolean, afterMs?: number): unknown;
   destroySoon(): void;
 }
 
 /** A socket, or a connection that takes its place. */
-export type ClientSocket = Socket | RelayedConnection;
+export type ClientSocket = (Socket & Pick<ConnectionEnds, "clientState">) | RelayedConnection;
 
 export interface Acceptor {
   /** Takes a connection that a client has made to the port. */
@@ -39,7 +42,19 @@ export interface PortAddress {
   readonly port: number;
 }
 
-export type OpenPort = (address: PortAddress, acceptor: Acceptor) => Promise<OpenedPort>;
+/** Brings suspended connections to the next listener of a port: see served-socket.ts. */
+export interface ClientKeeper {
+  /** Asked when a listener closes. */
+  keeps(socket: ClientSocket): boolean;
+  /** Resolves when the handover may go on. */
+  keep(socket: ClientSocket): Promise<void>;
+}
+
+export interface OpenPort {
+  (address: PortAddress, acceptor: Acceptor): Promise<OpenedPort>;
+  /** On a node of a cluster. */
+  readonly keeper?: ClientKeeper | undefined;
+}
 
 /** A port of the machine. Rejects with the system's error, e.g. EADDRINUSE. */
 export const openPort: OpenPort = async ({ host, port }, acceptor) => {

@@ -79,6 +79,7 @@ export class ClusterServer {
     this.#node.then(
       (node) => {
         this.#opened = node;
+        ports.handover = () => ({ isOn: node.mayResumeClients, isStaying: !this.#isStopping });
       },
       () => undefined,
     );

@@ -1,6 +1,6 @@
 /**
  * The ways from a node that follows to the one that leads: a client's connection is continued at
- * the port of the same name there. When another node leads, what was continued breaks, as if the
+ * the port of the same name there. After a failover, what was continued breaks, as if the
  * server had been restarted: its clients connect again, and come to the new one.
  */
 import { CronosError } from "../base/errors.ts";

@@ -9,10 +9,11 @@
  * a node that is cut off they are closed instead, so that the client tries another node.
  */
 import { leaderWaitMs } from "../cluster/deadlines.ts";
+import { NodeStream } from "../cluster/node-stream.ts";
 import type { Clock } from "../ports/clock.ts";
 import { openPort } from "../protocols/open-port.ts";
 import type { Acceptor, OpenedPort, OpenPort, RelayedConnection } from "../protocols/open-port.ts";
-import type { ClientSocket } from "../protocols/open-port.ts";
+import type { ClientKeeper, ClientSocket } from "../protocols/open-port.ts";
 import type { ListenAddress, ListenerName } from "./config/listen-address.ts";
 import type { ServerConfig } from "./config/server-config.ts";
 import { listenError } from "./listen-error.ts";
@@ -37,6 +38,8 @@ interface Waiting {
 
 export class NodePorts {
   readonly #ports: ReadonlyMap<string, NodePort>;
+  /** Whether listeners that close now do so in a handover, and whether this node stays. */
+  handover = () => ({ isOn: false, isStaying: false });
 
   private constructor(ports: ReadonlyMap<string, NodePort>) {
     this.#ports = ports;
@@ -72,7 +75,16 @@ export class NodePorts {
   /** For a server that is to serve the port from now on. */
   opener(name: ListenerName, leads: boolean): OpenPort | undefined {
     const port = this.#ports.get(name);
-    return port && (async (_address, acceptor) => port.serve(acceptor, leads));
+    if (port === undefined) return undefined;
+    const keeper: ClientKeeper = {
+      keeps: (socket) => {
+        const { isOn, isStaying } = this.handover();
+        return isOn && (socket instanceof NodeStream ? socket.isReturnable : isStaying);
+      },
+      keep: async (each) => (each instanceof NodeStream ? each.giveBack() : port.take(each)),
+    };
+    const open: OpenPort = async (_address, acceptor) => port.serve(acceptor, leads);
+    return Object.assign(open, { keeper });
   }
 
   /** Takes a connection that another node has accepted; false: there is no such port. */
@@ -120,9 +132,13 @@ class NodePort {
   async open(address: ListenAddress, open: OpenPort): Promise<void> {
     this.#opened = await open(address, {
       accept: (socket) => this.#accept(socket, (acceptor) => acceptor.accept(socket)),
-      // From another process of this node.
-      acceptRelayed: (each) => this.#accept(each, (acceptor) => acceptor.acceptRelayed(each)),
+      acceptRelayed: (each) => this.take(each),
     });
+  }
+
+  /** From another process of this node, or from an earlier listener. */
+  take(socket: ClientSocket): void {
+    this.#accept(socket, (acceptor) => acceptor.acceptRelayed(socket));
   }
 
   /** Gives the port to a server, in the place of the one before it. */
@@ -176,8 +192,8 @@ class NodePort {
   }
 
   #accept(socket: ClientSocket, take: Waiting["take"]): void {
+    if (!this.#sockets.has(socket)) socket.once("close", () => this.#sockets.delete(socket));
     this.#sockets.add(socket);
-    socket.once("close", () => this.#sockets.delete(socket));
     if (this.#serving !== undefined) {
       take(this.#serving.acceptor);
       return;

@@ -86,6 +86,8 @@ export interface OpenNode {
   readonly leader: string | undefined;
   /** The cluster as this node sees it. */
   readonly view: ClusterView;
+  /** Its role changes in order, if it does now, and all nodes can resume connections. */
+  readonly mayResumeClients: boolean;
   /** See ClusterNode.transfer(). */
   transfer(to?: string, isAwaited?: boolean): Promise<string>;
   /** See verifyReplicas(). */
@@ -235,6 +237,9 @@ function opened(
     },
     get leader() {
       return node.leader;
+    },
+    get mayResumeClients() {
+      return node.holdsLease && node.olderNode === undefined;
     },
     get view() {
       const { view } = node;

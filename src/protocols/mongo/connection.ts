@@ -3,7 +3,8 @@
  * An answer goes out when all that it tells is durable; the next command is done meanwhile.
  *
  *   idle <── message ──> working ── a command that takes its time, or a client that does not read
- *   any ── the node changes its role ──> refusing (commands fail) ──> closed
+ *   any ── a handover ──> closing ──> suspended (served-socket.ts)
+ *   any ── the node stops, or loses its lease ──> refusing (commands fail) ──> closed
  *   any ── protocol error, shutdown ──> closing (answers are sent) ──> closed
  *
  * On a node that follows, hello is answered here. With the first other command the connection goes
@@ -16,9 +17,12 @@
  */
 import type { Timer } from "../../ports/clock.ts";
 import { isTracing } from "../../ports/tracing.ts";
-import type { ClientSocket, RelayedConnection } from "../open-port.ts";
+import type { ClientKeeper, ClientSocket } from "../open-port.ts";
 import { OutputQueue } from "../resp/output-queue.ts";
 import type { WriteTurn } from "../resp/output-queue.ts";
+import { ServedSocket } from "../served-socket.ts";
+import { restoreState, stateOf } from "./client-state.ts";
+import type { ClientState } from "./client-state.ts";
 import { MongoClient } from "./client.ts";
 import type { ClientConnection } from "./client.ts";
 import { dispatchInSpan } from "./command-spans.ts";
@@ -50,6 +54,7 @@ const REFUSING_MS = 1_000;
 export interface SharedParts {
   readonly turn: WriteTurn;
   readonly commands: CommandLookup;
+  readonly keeper?: ClientKeeper | undefined;
 }
 
 export class MongoConnection implements ClientConnection {
@@ -60,6 +65,8 @@ export class MongoConnection implements ClientConnection {
   readonly #server: MongoServer;
   readonly #commands: CommandLookup;
   readonly #socket: ClientSocket;
+  readonly #served: ServedSocket;
+  readonly #resumed: ClientState | undefined;
   readonly #reader = new MessageReader();
   readonly #output: OutputQueue;
   /** A command is being done that takes its time. */
@@ -75,8 +82,10 @@ export class MongoConnection implements ClientConnection {
   #linger: Timer | undefined;
   /** A hello whose last answer has announced another one. */
   #repeated: Message | undefined;
+  /** The last request that allowed that, for the next listener. */
+  #repeatable: Buffer = Buffer.alloc(0);
 
-  constructor(server: MongoServer, socket: ClientSocket, { turn, commands }: SharedParts) {
+  constructor(server: MongoServer, socket: ClientSocket, { turn, commands, keeper }: SharedParts) {
     this.#server = server;
     this.#commands = commands;
     this.#socket = socket;
@@ -86,17 +95,13 @@ export class MongoConnection implements ClientConnection {
     });
     this.client = new MongoClient(server, this);
     server.clients.add(this.client);
-    socket.on("data", this.#onData);
-    socket.on("end", this.#onEnd);
-    // The reason does not matter: "close" follows.
-    socket.on("error", () => {});
     this.closed = new Promise((resolve) => {
       this.#isOver = resolve;
     });
-    socket.on("close", () => {
-      this.#closed();
-      this.#isOver();
-    });
+    const events = { data: this.#onData, end: this.#onEnd, close: () => this.#closed() };
+    this.#served = new ServedSocket(socket, events, keeper);
+    this.#resumed = socket.clientState as ClientState | undefined;
+    if (this.#resumed !== undefined) restoreState(this.client, this.#resumed);
   }
 
   readonly #onData = (chunk: Buffer): void => {
@@ -140,6 +145,7 @@ export class MongoConnection implements ClientConnection {
   }
 
   get reachedAt(): string {
+    if (this.#resumed !== undefined) return this.#resumed.reachedAt;
     const { localAddress = "127.0.0.1", localPort } = this.#socket;
     // The certificate is for the name that the client has used.
     const name = "servername" in this.#socket ? this.#socket.servername : undefined;
@@ -159,11 +165,13 @@ export class MongoConnection implements ClientConnection {
   }
 
   /**
-   * As closeSoon(), but commands that are on their way get an error. Node's driver repeats only the
-   * first write that loses its connection, but all that fail with a retryable error.
+   * The listener of a node closes. Unless another one takes the connection, commands that are on
+   * their way get an error: Node's driver repeats only the first write that loses its connection,
+   * but all that fail with a retryable error.
    */
-  refuseSoon(): void {
+  leaveSoon(): void {
     if (this.#isClosing || this.#isPassedOn) return;
+    if (this.#served.beginLeaving()) return this.closeSoon();
     this.client.isRefused = true;
     this.client.cancelWait?.("timeout");
     if (!this.#isWorking) this.#settle();
@@ -172,6 +180,10 @@ export class MongoConnection implements ClientConnection {
   destroy(): void {
     this.#isClosing = true;
     this.#socket.destroy();
+  }
+
+  get #passesOn(): boolean {
+    return this.#server.leader !== undefined && !this.client.isRefused;
   }
 
   get #mayGoOn(): boolean {
@@ -196,8 +208,8 @@ export class MongoConnection implements ClientConnection {
         }
         this.#leaveRoom?.();
         this.#leaveRoom = undefined;
-        if (opcodeOf(message) === compressedOpcode) this.#wait(this.#doCompressed(message));
-        else this.#do(message, false);
+        if (opcodeOf(message) !== compressedOpcode) this.#do(message, false);
+        else this.#wait(this.#passesOn ? this.#passOn(message) : this.#doCompressed(message));
       }
     } catch (error) {
       this.#breakOff(error);
@@ -238,7 +250,8 @@ export class MongoConnection implements ClientConnection {
 
   #do(bytes: Buffer, isCompressed: boolean): void {
     const message = readMessage(bytes);
-    if (this.#server.leader !== undefined && !this.client.isRefused && !isHello(message)) {
+    if (message.allowsMore === true) this.#repeatable = bytes;
+    if (this.#passesOn && !isHello(message)) {
       this.#wait(this.#passOn(bytes));
       return;
     }
@@ -328,7 +341,7 @@ export class MongoConnection implements ClientConnection {
         return;
       }
       connection.write(Buffer.concat([bytes, this.#reader.takeRest()]));
-      this.#join(connection);
+      this.#served.pipeTo(connection, this.#server.clock);
     } catch (error) {
       this.#isPassedOn = false;
       const answer = encodeAnswer(failureAnswer(error), this.#server.time.fields());
@@ -338,21 +351,6 @@ export class MongoConnection implements ClientConnection {
     }
     // Nothing is done here any more.
     await new Promise(() => {});
-  }
-
-  #join(connection: RelayedConnection): void {
-    const socket = this.#socket;
-    socket.off("data", this.#onData).off("end", this.#onEnd);
-    socket.pipe(connection).pipe(socket);
-    socket.once("close", () => connection.destroy());
-    connection.once("close", () => {
-      if (!connection.readableEnded) socket.destroy();
-      // A client that keeps its end open has had all answers.
-      else this.#linger = this.#server.clock.after(LINGER_MS, () => socket.destroy());
-    });
-    // The input has ended already: the pipe would wait for that for ever.
-    if (this.#inputEnded) connection.end();
-    this.#leaveServer();
   }
 
   /** What comes is no message: nothing behind it can be understood. */
@@ -380,9 +378,15 @@ export class MongoConnection implements ClientConnection {
   #endIfDone(): void {
     if (!this.#isClosing || this.#isBusy || !this.#output.empty) return;
     if (this.#linger !== undefined) return;
+    this.#linger = this.#server.clock.after(LINGER_MS, () => this.destroy());
+    if (this.#served.isLeaving && this.client.login === undefined) {
+      const hello = this.#repeated === undefined ? [] : [this.#repeatable];
+      const unread = Buffer.concat([...hello, this.#reader.takeRest()]);
+      this.#served.suspend({ state: stateOf(this.client), unread });
+      return;
+    }
     this.#socket.end();
     this.#socket.resume();
-    this.#linger = this.#server.clock.after(LINGER_MS, () => this.destroy());
   }
 
   #closed(): void {
@@ -392,8 +396,7 @@ export class MongoConnection implements ClientConnection {
     this.#linger?.cancel();
     this.#leaveRoom?.();
     this.#output.ended();
-    this.#server.clients.remove(this.client);
-    this.client.reset();
+    this.#leaveServer();
   }
 }
 

@@ -22,10 +22,11 @@ export async function listenMongo(options: MongoListenOptions): Promise<MongoLis
   const { clock, commands } = options;
   startRelay(server, commands);
   const turn = new WriteTurn((run) => clock.soon(run));
+  const keeper = options.openPort?.keeper;
   const listener = await acceptConnections(options, {
     server,
-    connect: (socket) => new MongoConnection(server, socket, { turn, commands }),
-    drain: (each) => (server.cluster === undefined ? each.closeSoon() : each.refuseSoon()),
+    connect: (socket) => new MongoConnection(server, socket, { turn, commands, keeper }),
+    drain: (each) => (server.cluster === undefined ? each.closeSoon() : each.leaveSoon()),
     refuseOverLimit: (socket) => socket.destroy(),
     // MongoDB also closes a connection without TLS silently.
     refusePlain: (socket) => socket.destroy(),

@@ -55,6 +55,7 @@ export class ConnectedClient implements RespClient {
   noEvict = false;
   noTouch = false;
   readsOld = false;
+  hasFeeds = false;
   version: RespVersion = 2;
   replyMode: ReplyMode = "on";
   authenticated: boolean;
@@ -225,6 +226,7 @@ export class ConnectedClient implements RespClient {
     this.noEvict = false;
     this.noTouch = false;
     this.readsOld = false;
+    this.hasFeeds = false;
     this.account = this.server.engine.users.default;
     this.authenticated = isOpen(this.account);
     this.#goHome();

@@ -402,6 +402,8 @@ export interface RespClient extends Client {
   become(account: Account): void;
   /** Runs on RESET, SESSION.CLOSE and when the client is gone, once. */
   onReset(run: () => void): void;
+  /** It has subscribed to events or a query, which cannot continue after a handover. */
+  hasFeeds?: boolean;
   /** As if newly connected: no transaction, namespace, name, subscription or authentication. */
   reset(): void;
 }

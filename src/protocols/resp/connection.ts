@@ -7,7 +7,7 @@
  *
  *   idle <── bytes, nothing left ──> working <── done ── waiting, for one of:
  *            a handler, room in the log, a client that takes its replies
- *   any ── QUIT, protocol error, shutdown ──> closing (replies are sent) ──> closed
+ *   any ── QUIT, protocol error, shutdown ──> closing (replies are sent) ──> closed, or suspended
  *
  * For others a client is gone as soon as it is closing and no command of it is running.
  *
@@ -17,8 +17,10 @@
  */
 import type { Timer } from "../../ports/clock.ts";
 import { isTracing } from "../../ports/tracing.ts";
-import type { ClientSocket, RelayedConnection } from "../open-port.ts";
+import type { ClientKeeper, ClientSocket } from "../open-port.ts";
+import { ServedSocket } from "../served-socket.ts";
 import { useSharedReadBuffer } from "../shared-read-buffer.ts";
+import { restoreState, stateOf } from "./client-state.ts";
 import { ConnectedClient } from "./client.ts";
 import { CommandSpans } from "./command-spans.ts";
 import { admission as admissionOf } from "./command-writes.ts";
@@ -57,6 +59,7 @@ const LINGER_MS = 5_000;
 export interface SharedOutput {
   readonly slab: ReplySlab;
   readonly turn: WriteTurn;
+  readonly keeper?: ClientKeeper | undefined;
 }
 
 export class Connection implements ClientConnection {
@@ -66,6 +69,9 @@ export class Connection implements ClientConnection {
   #isOver: () => void = () => {};
   readonly #server: ListeningServer;
   readonly #socket: ClientSocket;
+  readonly #served: ServedSocket;
+  /** For the next listener, after a handover. */
+  #state: object | undefined;
   readonly #parser = new RequestParser();
   readonly #reply: ReplyWriter;
   readonly #output: OutputQueue;
@@ -111,7 +117,7 @@ export class Connection implements ClientConnection {
   /** Pushes that came while a command was done: they follow its reply. */
   #pushes: Buffer[] = [];
 
-  constructor(server: ListeningServer, socket: ClientSocket, { slab, turn }: SharedOutput) {
+  constructor(server: ListeningServer, socket: ClientSocket, { slab, turn, keeper }: SharedOutput) {
     this.#server = server;
     this.#socket = socket;
     // Through another node the last reply may still be on its way when the stream is closed.
@@ -138,21 +144,19 @@ export class Connection implements ClientConnection {
     server.add(this.client);
     this.#relay = server.leader && new Relay(server.leader);
     useSharedReadBuffer(socket);
-    socket.on("data", this.#onData);
-    socket.on("end", this.#onEnd);
-    // The reason does not matter: "close" follows.
-    socket.on("error", () => this.client.cancelWait?.("gone"));
     this.closed = new Promise((resolve) => {
       this.#isOver = resolve;
     });
-    socket.on("close", () => {
-      this.#closed();
-      this.#isOver();
-    });
+    const events = {
+      data: (chunk: Buffer) => this.#arrived(chunk),
+      end: () => this.#ended(),
+      error: () => this.client.cancelWait?.("gone"),
+      close: () => this.#closed(),
+    };
+    this.#served = new ServedSocket(socket, events, keeper);
+    if (socket.clientState !== undefined) restoreState(this.client, socket.clientState);
+    this.#reply.version = this.client.version;
   }
-
-  readonly #onData = (chunk: Buffer): void => this.#arrived(chunk);
-  readonly #onEnd = (): void => this.#ended();
 
   get waitingBytes(): { readonly input: number; readonly output: number } {
     // As in Redis, requests count until the commands that arrived together are done.
@@ -192,6 +196,12 @@ export class Connection implements ClientConnection {
 
   get socketBytes(): number {
     return this.#output.socketBytes;
+  }
+
+  /** The listener closes. */
+  drain(): void {
+    if (!this.isEnding && !this.#isPassedOn) this.#served.beginLeaving();
+    this.closeSoon();
   }
 
   closeSoon(): void {
@@ -352,7 +362,7 @@ export class Connection implements ClientConnection {
         return;
       }
       connection.write(Buffer.concat([request, this.#parser.takeRest()]));
-      this.#join(connection);
+      this.#served.pipeTo(connection, this.#server.clock);
     } catch (error) {
       this.#isPassedOn = false;
       this.#refuse(error);
@@ -361,22 +371,6 @@ export class Connection implements ClientConnection {
     }
     // Nothing is done here any more.
     await new Promise(() => {});
-  }
-
-  #join(connection: RelayedConnection): void {
-    const socket = this.#socket;
-    socket.off("data", this.#onData).off("end", this.#onEnd);
-    socket.pipe(connection).pipe(socket);
-    socket.once("close", () => connection.destroy());
-    connection.once("close", () => {
-      if (!connection.readableEnded) socket.destroy();
-      // A client that keeps its end open has had all replies.
-      else this.#linger = this.#server.clock.after(LINGER_MS, () => socket.destroy());
-    });
-    // The input has ended already: the pipe would wait for that for ever.
-    if (this.#inputEnded) connection.end();
-    this.#server.remove(this.client);
-    this.#isOver();
   }
 
   #run(request: Request): void {
@@ -553,10 +547,15 @@ export class Connection implements ClientConnection {
     if (!this.#closing || this.#waiting) return;
     if (!this.#hasLeft) {
       this.#hasLeft = true;
+      if (this.#served.isLeaving) this.#state = stateOf(this.client);
       this.#server.remove(this.client);
     }
     if (!this.#output.empty || this.#linger !== undefined) return;
     this.#linger = this.#server.clock.after(LINGER_MS, () => this.destroy());
+    if (this.#state !== undefined) {
+      this.#served.suspend({ state: this.#state, unread: this.#parser.takeRest() });
+      return;
+    }
     this.#socket.once("finish", () => this.#closeWhenQuiet());
     this.#socket.end();
     this.#socket.resume();
@@ -578,6 +577,7 @@ export class Connection implements ClientConnection {
     this.#quiet?.cancel();
     this.#output.ended();
     this.#server.remove(this.client);
+    this.#isOver();
   }
 }
 

@@ -36,6 +36,7 @@ export class EventFeeds {
 
   private constructor(client: RespClient) {
     this.#client = client;
+    client.hasFeeds = true;
     client.onReset(() => {
       feeds.delete(client);
       for (const subscription of this.#open.values()) {

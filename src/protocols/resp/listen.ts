@@ -26,11 +26,12 @@ export interface RespListener extends SocketListener {
 export async function listenResp(options: RespListenOptions): Promise<RespListener> {
   const server = new ListeningServer(options);
   const { clock } = options;
-  const output = { slab: new ReplySlab(), turn: new WriteTurn((run) => clock.soon(run)) };
+  const turn = new WriteTurn((run) => clock.soon(run));
+  const output = { slab: new ReplySlab(), turn, keeper: options.openPort?.keeper };
   const listener = await acceptConnections(options, {
     server,
     connect: (socket) => new Connection(server, socket, output),
-    drain: (connection) => connection.closeSoon(),
+    drain: (connection) => connection.drain(),
     refuseOverLimit(socket) {
       server.clients.counts.rejectedConnections++;
       socket.end("-ERR max number of clients reached\r\n");

@@ -136,6 +136,7 @@ export class OutputQueue {
 
   /** The socket is closed: what is still here will not be sent. */
   ended(): void {
+    this.#socket.off("drain", this.#listener.onRoom);
     for (const tell of this.#curious.splice(0)) tell(false);
   }
 

@@ -103,11 +103,16 @@ export class RequestParser {
     return this.#end;
   }
 
-  /** Takes out what arrived behind the last command. */
+  /** Takes out what arrived behind the last whole command, for another parser. */
   takeRest(): Buffer {
     const rest = this.#buffer.subarray(this.#at, this.#end);
     this.#at = this.#end;
-    return rest;
+    if (this.#argumentsLeft < 0) return rest;
+    const words = this.#name === undefined ? [] : [this.#name, ...this.#args];
+    const read = words.map((word) => `$${word.length}\r\n${word.toString("latin1")}\r\n`).join("");
+    const header = this.#bulkLength < 0 ? "" : `$${this.#bulkLength}\r\n`;
+    const begun = `*${words.length + this.#argumentsLeft}\r\n${read}${header}`;
+    return Buffer.concat([Buffer.from(begun, "latin1"), rest]);
   }
 
   /** Takes the next bytes; they must not change any more. Throws ProtocolError if too many wait. */

@@ -7,6 +7,7 @@
  * Redis Cluster, which are sent to the right node with MOVED.
  */
 import { keySlot } from "../../base/crc16.ts";
+import { plainEnds } from "../../cluster/node-stream.ts";
 import type { ConnectionEnds, LeaderRoute } from "../leader-route.ts";
 import type { RelayedConnection } from "../open-port.ts";
 import { keysOf } from "./command-keys.ts";
@@ -35,6 +36,8 @@ export class Relay {
   /** The same up to the last SELECT, which needs its login even if another one follows. */
   readonly #selection = new Map<string, Buffer>();
   #knowsCluster = false;
+  /** The state with which the connection was resumed no longer applies. */
+  #wasReset = false;
 
   constructor(leader: LeaderRoute) {
     this.#leader = leader;
@@ -91,7 +94,10 @@ export class Relay {
     const name = spec?.name ?? "";
     const second = String(args[0]).toLowerCase();
     if (name === "cluster") this.#knowsCluster ||= clusterMaps.has(second);
-    if (name === "reset") for (const each of [this.#selection, this.#repeat]) each.clear();
+    if (name === "reset") {
+      for (const each of [this.#selection, this.#repeat]) each.clear();
+      this.#wasReset = true;
+    }
     if (!repeated.has(name)) return;
     const key = name === "client" ? `${name} ${second} ${args.length > 2 ? args[1] : ""}` : name;
     this.#repeat.delete(key);
@@ -106,7 +112,8 @@ export class Relay {
 
   /** Continues the connection where the database is led. Rejects with UNAVAILABLE. */
   async connect(ends: ConnectionEnds): Promise<RelayedConnection> {
-    const connection = await this.#leader.connect(ends);
+    const clientState = this.#wasReset ? undefined : ends.clientState;
+    const connection = await this.#leader.connect({ ...plainEnds(ends), clientState });
     const requests = [...this.#selection.values(), ...this.#repeat.values()];
     if (requests.length === 0) return connection;
     connection.write(Buffer.concat(requests));

@@ -27,6 +27,7 @@ export class SeriesFeeds {
 
   private constructor(client: RespClient) {
     this.#client = client;
+    client.hasFeeds = true;
     client.onReset(() => {
       feeds.delete(client);
       for (const name of this.#open.keys()) this.end(name);

@@ -21,17 +21,17 @@ export class Child {
   #hasEnded = false;
 
   /** Starts this program again, with the same arguments. */
-  constructor(start: Start, onMessage: (message: ShardMessage) => void) {
+  constructor(start: Start, onMessage: (message: ShardMessage, socket?: Socket) => void) {
     const [, program = "", ...args] = process.argv;
     const env = { ...process.env, [shardVariable]: String(start.place.shard) };
     const stdio: StdioOptions = ["ignore", "ignore", "inherit", "ipc"];
     const child = fork(program, args, { env, stdio, serialization: "advanced" });
     child.send(start, () => {});
     this.#process = child;
-    child.on("message", (message: ShardMessage) => {
+    child.on("message", (message: ShardMessage, socket?: Socket) => {
       this.#heard.set(message.kind, message);
       this.unanswered = 0;
-      onMessage(message);
+      onMessage(message, socket);
     });
     this.ended = new Promise((resolve) => {
       const end = (how: string): void => {

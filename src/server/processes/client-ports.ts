@@ -12,13 +12,14 @@ import { listenError } from "../listen-error.ts";
 import type { ProbePort } from "../probe-port.ts";
 import type { Child } from "./child.ts";
 import { sharedPortNames } from "./messages.ts";
-import type { ShardPlace, SharedPortName } from "./messages.ts";
+import type { ShardPlace, SharedPortName, Suspended } from "./messages.ts";
+import { stopReading } from "./stop-reading.ts";
 
 /** Clients that wait while no process is ready. */
 const WAITING_MAX = 511;
 
 type Taker = Pick<Child, "order">;
-type Client = readonly [port: SharedPortName, socket: Socket];
+type Client = readonly [order: SharedPortName | Suspended, socket: Socket];
 
 export class ClientPorts {
   readonly addresses: ShardPlace["ports"] = {};
@@ -61,7 +62,8 @@ export class ClientPorts {
       if (!takers.includes(taker)) this.#waiting.push(...clients.splice(1));
     }
     for (const client of takers.length === 0 ? [] : this.#waiting.splice(0)) {
-      const taker = takers[this.#turns[client[0]]++ % takers.length] as Taker;
+      const port = typeof client[0] === "string" ? client[0] : client[0].port;
+      const taker = takers[this.#turns[port]++ % takers.length] as Taker;
       const clients = this.#assigned.get(taker) ?? [];
       this.#assigned.set(taker, clients);
       if (clients.push(client) === 1) taker.order(...client);
@@ -76,6 +78,13 @@ export class ClientPorts {
     if (clients[0] !== undefined) taker.order(...clients[0]);
     if (isTaken) client?.[1].destroy();
     else if (client !== undefined) this.#take(client);
+  }
+
+  /** From a process that hands its shard over. */
+  takeBack(client: Suspended, socket: Socket | undefined): void {
+    if (socket === undefined) return;
+    stopReading(socket.on("error", () => {}));
+    this.#take([client, socket]);
   }
 
   ended(taker: Taker): void {

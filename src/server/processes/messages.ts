@@ -1,4 +1,6 @@
 /** What the supervisor and the processes of the shards tell each other. */
+import type { Socket } from "node:net";
+import type { SuspendedClient } from "../../cluster/node-stream.ts";
 import type { ListenAddress } from "../config/listen-address.ts";
 import type { ServerConfig } from "../config/server-config.ts";
 import type { ReadyLine } from "../server.ts";
@@ -58,7 +60,14 @@ export interface Planned {
   readonly isEmpty: boolean;
 }
 
+/** Comes with a socket, to the supervisor and from there to another process. */
+export interface Suspended extends SuspendedClient {
+  readonly kind: "suspended";
+  readonly port: SharedPortName;
+}
+
 export type ShardMessage =
+  | Suspended
   | Planned
   | Ready
   | { readonly kind: "failed"; readonly code: string; readonly message: string }
@@ -82,10 +91,13 @@ export type ShardMessage =
  */
 export type Order =
   | SharedPortName
+  | Suspended
   | ("ping" | "reload" | "followed" | "retire" | "drain" | "close")
   | SettingValues;
 
 /** Resolves when it is on its way, or the supervisor is gone. */
-export function tell(message: ShardMessage): Promise<void> {
-  return new Promise((resolve) => void process.send?.(message, undefined, () => resolve()));
+export function tell(message: ShardMessage, socket?: Socket): Promise<void> {
+  return new Promise((resolve) => {
+    process.send?.(message, socket, { keepOpen: true }, () => resolve());
+  });
 }

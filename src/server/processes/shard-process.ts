@@ -96,8 +96,10 @@ export class ShardProcess {
       process.exit(exitCodes.fault);
     });
     process.on("message", (order: Order, socket?: Socket) => {
-      if (typeof order === "object") reload(order);
-      else if (order === "reload") reload();
+      if (typeof order === "object") {
+        if ("kind" in order) this.#ports.accept(order.port, socket, order);
+        else reload(order);
+      } else if (order === "reload") reload();
       else if (order === "ping") void tell({ kind: "pong" });
       else if (isShared(order)) this.#ports.accept(order, socket);
       else if (order === "followed") this.#planner.followed();
@@ -178,7 +180,11 @@ export class ShardProcess {
     const serve = (engine: Engine, node: OpenNode) => this.#serveClients(engine, node);
     const serveCopy = this.#serveCopy;
     const node = await openShardNode({ ...this.#parts, shard, config, cluster, serve, serveCopy });
-    this.#retire = async () => (await node.retire()) && node.leader !== undefined;
+    this.#ports.keepsClients = () => node.mayResumeClients;
+    this.#retire = async () => {
+      this.#ports.keepsClients = () => false;
+      return (await node.retire()) && node.leader !== undefined;
+    };
     await this.#ready();
     return () => node.close();
   }

@@ -9,15 +9,20 @@
 import { once } from "node:events";
 import { connect, createServer } from "node:net";
 import type { Socket } from "node:net";
+import { must } from "../../base/assert.ts";
 import { CronosError } from "../../base/errors.ts";
 import { RESTART_MS_MAX } from "../../cluster/links.ts";
+import { plainEnds } from "../../cluster/node-stream.ts";
+import type { SuspendedClient } from "../../cluster/node-stream.ts";
 import type { Clock } from "../../ports/clock.ts";
 import { removeSocket, socketAddress } from "../../ports/local-socket.ts";
 import { sleep, within } from "../../ports/sleep.ts";
 import type { ConnectionEnds, MetaRoute } from "../../protocols/leader-route.ts";
-import type { Acceptor, OpenPort } from "../../protocols/open-port.ts";
+import type { Acceptor, ClientSocket, OpenPort } from "../../protocols/open-port.ts";
+import { restoreClient } from "../../protocols/served-socket.ts";
 import { isShared, tell } from "./messages.ts";
 import type { ShardPlace, SharedPortName } from "./messages.ts";
+import { stopReading } from "./stop-reading.ts";
 
 const AGAIN_MS = 50;
 const AWAKE_MS_MAX = 2_000;
@@ -28,6 +33,8 @@ interface Request {
 }
 
 export class SharedPorts {
+  /** Whether listeners that close now do so in a handover, after which this node stays. */
+  keepsClients = (): boolean => false;
   readonly #place: Pick<ShardPlace, "linksDir" | "ports">;
   readonly #clock: Clock;
   readonly #acceptors = new Map<SharedPortName, Acceptor>();
@@ -40,21 +47,24 @@ export class SharedPorts {
   /** Undefined: the listener is to have a port of its own. */
   readonly opener = (name: string): OpenPort | undefined => {
     if (!isShared(name) || (name === "mongo" && !this.#place.ports.mongo)) return undefined;
-    return async (address, acceptor) => {
+    const open: OpenPort = async (address, acceptor) => {
       this.#acceptors.set(name, acceptor);
       const close = async (): Promise<void> => {
         if (this.#acceptors.get(name) === acceptor) this.#acceptors.delete(name);
       };
       return { ...(this.#place.ports[name] ?? address), close };
     };
+    const keep = (socket: ClientSocket): Promise<void> => this.#giveAway(name, socket);
+    return Object.assign(open, { keeper: { keeps: () => this.keepsClients(), keep } });
   };
 
   /** From the supervisor, which has the socket, too, until it hears whether that was taken. */
-  accept(port: SharedPortName, socket: Socket | undefined): void {
+  accept(port: SharedPortName, socket: Socket | undefined, client?: SuspendedClient): void {
     const acceptor = this.#acceptors.get(port);
     void tell({ kind: "offered", isTaken: acceptor !== undefined || socket === undefined });
     if (socket === undefined || acceptor === undefined) return void socket?.destroy();
     socket.allowHalfOpen = true;
+    if (client !== undefined) restoreClient(socket, client);
     return acceptor.accept(socket.setNoDelay());
   }
 
@@ -88,13 +98,32 @@ export class SharedPorts {
     return `${this.#place.linksDir}/clients`;
   }
 
+  async #giveAway(port: SharedPortName, socket: ClientSocket): Promise<void> {
+    if (!stopReading(socket)) return void this.#proxy(port, socket).catch(() => socket.destroy());
+    const state = must((socket as ClientSocket).clientState);
+    const unread = (socket.read() as Buffer | null) ?? Buffer.alloc(0);
+    // The last replies must be in the kernel before another process writes.
+    await new Promise((resolve) => socket.write("", resolve));
+    if (!socket.destroyed) await tell({ kind: "suspended", port, state, unread }, socket);
+    return void socket.destroy();
+  }
+
+  /** The process of the meta shard takes clients in any role. */
+  async #proxy(port: SharedPortName, socket: ClientSocket): Promise<void> {
+    const meta = await this.#connect(port, socket);
+    if (socket.destroyed) meta.destroy();
+    socket.once("close", () => meta.destroy());
+    meta.once("close", () => socket.destroySoon());
+    socket.pipe(meta).pipe(socket);
+  }
+
   async #take(socket: Socket): Promise<void> {
     const line = await firstBytes(socket);
     const { port, ends } = line?.endsWith("\n") === true ? (JSON.parse(line) as Request) : {};
     const acceptor = port && this.#acceptors.get(port);
     if (acceptor === undefined) return void socket.destroy();
     for (const [name, value] of Object.entries(ends ?? {})) {
-      Object.defineProperty(socket, name, { value });
+      Object.defineProperty(socket, name, { value, writable: true });
     }
     // Nothing is being written when the listener takes the socket over.
     return void socket.write("\n", () => socket.destroyed || acceptor.acceptRelayed(socket));
@@ -107,8 +136,7 @@ export class SharedPorts {
   }
 
   async #connect(port: SharedPortName, client: ConnectionEnds): Promise<Socket> {
-    const { remoteAddress, remotePort, localAddress, localPort } = client;
-    const request: Request = { port, ends: { remoteAddress, remotePort, localAddress, localPort } };
+    const request: Request = { port, ends: plainEnds(client) };
     const until = this.#clock.monotonic() + RESTART_MS_MAX;
     for (; this.#clock.monotonic() < until; await sleep(this.#clock, AGAIN_MS)) {
       const socket = this.#open(request);

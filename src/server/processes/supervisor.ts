@@ -176,8 +176,9 @@ export class Supervisor {
     const known = { ports: this.#ports.addresses, before: this.#addresses.get(shard) };
     const place = { shard, linksDir: this.#linksDir, ...known };
     const start = { place, values: this.#values, tls: this.#parts.certificate?.checked };
-    const child: Child = new Child(start, (message) => {
+    const child: Child = new Child(start, (message, socket) => {
       if (message.kind === "offered") this.#ports.offered(child, message.isTaken);
+      else if (message.kind === "suspended") this.#ports.takeBack(message, socket);
       else this.#hear(shard, message);
     });
     this.#children.set(shard, child);

@@ -210,7 +210,9 @@ export class Router implements CommandRouter {
     }
     if (shard === links.own) return this.#local(command, reply);
     client.tracking?.ran(spec, args);
-    if (spec.name === "SERIES.STREAM") forwarder.guestOn(shard).isSubscribed = true;
+    if (spec.name === "SERIES.STREAM") {
+      client.hasFeeds = forwarder.guestOn(shard).isSubscribed = true;
+    }
     const mayFollow = client.replyMode === "on" && client.connection.expect !== undefined;
     if (mayFollow && !spec.flags.includes("blocking")) {
       return forwarder.forward(shard, command, !spec.flags.includes("readonly"));

@@ -1,0 +1,86 @@
+/**
+ * A client's socket while one listener serves it. On a node of a cluster the socket can outlive the
+ * listener: a follower pipes it to the leader, and at a handover it is *suspended* between two
+ * commands. The port's next listener then resumes it from `clientState` and its unread bytes.
+ */
+import type { SuspendedClient } from "../cluster/node-stream.ts";
+import type { Clock } from "../ports/clock.ts";
+import type { ClientKeeper, ClientSocket, RelayedConnection } from "./open-port.ts";
+
+/** How long a client may keep its end open after the leader has closed the other. */
+const LINGER_MS = 5_000;
+
+export interface SocketEvents {
+  readonly data: (chunk: Buffer) => void;
+  readonly end: () => void;
+  readonly close: () => void;
+  /** "close" follows. */
+  readonly error?: () => void;
+}
+
+export class ServedSocket {
+  /** Nothing is read any more, and suspend() is to follow the last reply. */
+  isLeaving = false;
+  readonly #socket: ClientSocket;
+  readonly #events: SocketEvents;
+  readonly #keeper: ClientKeeper | undefined;
+
+  constructor(socket: ClientSocket, events: SocketEvents, keeper: ClientKeeper | undefined) {
+    [this.#socket, this.#events, this.#keeper] = [socket, events, keeper];
+    socket.off("error", ignore).on("error", ignore);
+    for (const [name, listener] of Object.entries(events)) socket.on(name, listener);
+    if (socket.clientState === undefined) return;
+    // The end may have arrived between two listeners.
+    if (socket.readableEnded) socket.destroySoon();
+    else socket.resume();
+  }
+
+  /** When the listener closes. False: no other listener follows. */
+  beginLeaving(): boolean {
+    this.isLeaving = this.#keeper?.keeps(this.#socket) === true;
+    if (this.isLeaving) this.#socket.pause();
+    return this.isLeaving;
+  }
+
+  /** For the listener, the socket closes when the keeper has it. */
+  suspend(client: SuspendedClient): void {
+    this.#release();
+    void this.#giveToKeeper(client).then(this.#events.close);
+  }
+
+  /** Continues the connection on the leader. For the listener, the socket is closed. */
+  pipeTo(leader: RelayedConnection, clock: Clock): void {
+    const socket = this.#socket;
+    const closeLeader = (): void => void leader.destroy();
+    this.#release();
+    if (this.#keeper !== undefined) leader.allowReturn?.();
+    socket.once("close", closeLeader).pipe(leader).pipe(socket, { end: false });
+    leader.once("end", () => leader.returned ?? socket.end());
+    leader.once("close", () => {
+      socket.off("close", closeLeader);
+      if (!leader.readableEnded) return void socket.destroy();
+      if (leader.returned !== undefined) return void this.#giveToKeeper(leader.returned);
+      const linger = clock.after(LINGER_MS, () => socket.destroy());
+      return void socket.once("close", () => linger.cancel());
+    });
+    this.#events.close();
+  }
+
+  async #giveToKeeper(client: SuspendedClient): Promise<void> {
+    const socket = this.#socket;
+    if (socket.destroyed || socket.readableEnded) return socket.destroySoon();
+    return this.#keeper?.keep(restoreClient(socket.pause(), client));
+  }
+
+  #release(): void {
+    for (const [name, listener] of Object.entries(this.#events)) this.#socket.off(name, listener);
+  }
+}
+
+/** Prepares a socket that is not being read for its next listener. */
+export function restoreClient(socket: ClientSocket, client: SuspendedClient): ClientSocket {
+  if (client.unread.length > 0) socket.unshift(client.unread);
+  return Object.assign(socket, { clientState: client.state });
+}
+
+function ignore(): void {}
