@@ -18,6 +18,7 @@ import { holdersOf, isHolder } from "./assignment.ts";
 import type { Assignment } from "./assignment.ts";
 import type { ClusterNode } from "./cluster-node.ts";
 import { lacksRows } from "./cluster-view.ts";
+import type { ClusterView } from "./cluster-view.ts";
 import { LeaderNetwork } from "./leader-network.ts";
 import type { LinksParts } from "./links.ts";
 import type { AppliedRange, HeldLog, StorePieces } from "./log-holds.ts";
@@ -70,6 +71,7 @@ export interface ReplicaParts {
   readonly clock: Clock;
   readonly random: Random;
   readonly zone?: string | undefined;
+  readonly mongo?: string | undefined;
   readonly readStore?: () => StorePieces;
   /** Called once, when other nodes have replaced this replica: it is to be closed and removed. */
   readonly onSurplus?: (() => void) | undefined;
@@ -108,6 +110,17 @@ export class ReplicaProcess {
   get linkParts(): Pick<LinksParts, "network" | "addressOf" | "olderNode"> {
     const olderNode = (): string | undefined => this.#parts.node.olderNode;
     return { network: this.network, addressOf: String, olderNode };
+  }
+
+  /** The roles of the nodes, by the roster, for processes of other shards than the meta shard. */
+  get metaView(): ClusterView {
+    const replicas = this.roster.replicas.filter(({ shard }) => shard === META);
+    const nodes = replicas.map(({ node: name, role, index, mongo, isFull = false }) => {
+      const addresses = mongo === undefined ? {} : { mongo };
+      return { name, role, index, addresses, isFull, recordsBehind: 0, lagMs: 0 };
+    });
+    const { node: leader, epoch = 0 } = leaderAmong(replicas, META) ?? {};
+    return { node: this.#parts.name, leader, epoch, leaseAgeMs: 0, nodes };
   }
 
   /** Undefined until a leader of the meta shard has announced it. */
@@ -189,13 +202,14 @@ export class ReplicaProcess {
   }
 
   #own(): ShardReplica {
-    const { shard, name, node, zone } = this.#parts;
+    const { shard, name, node, zone, mongo } = this.#parts;
     const { epoch, index, check: { differing } } = node;
     const role = this.#isStopping && node.role !== "leading" ? "stopped" : node.role;
     const announces = shard === META && role === "leading" && this.#announced.epoch === epoch;
     const replica = { shard, node: name, role, epoch, index, zone, isCurrent: this.#isCurrent };
     return {
       ...replica,
+      ...(mongo !== undefined && { mongo }),
       ...(node.storage.isFull && { isFull: true }),
       ...(differing.length > 0 && { differing }),
       ...(announces && { assignment: this.assignment }),

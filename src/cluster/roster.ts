@@ -28,6 +28,8 @@ export interface ShardReplica {
   /** Its disk is full. */
   readonly isFull?: boolean;
   readonly zone?: string | undefined;
+  /** From the meta shard: where clients reach MongoDB's port of the node. */
+  readonly mongo?: string | undefined;
   /** From the leader of the meta shard. */
   readonly assignment?: Assignment | undefined;
 }

@@ -113,6 +113,10 @@ export class ClusterServer {
     return server;
   }
 
+  get isUpgrading(): boolean {
+    return this.#opened?.process?.linkParts.olderNode?.() !== undefined;
+  }
+
   async stop(): Promise<void> {
     this.#isStopping = true;
     const node = await this.#node;

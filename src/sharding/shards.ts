@@ -135,6 +135,8 @@ export class Shards implements OtherShards {
   readonly loadBalancer: LoadBalancer;
   readonly locator: ShardLocator;
   readonly readBack: ReadBack;
+  /** Another shard is handed over: finishes the calls that protocols have sent to it. */
+  onLeaving = async (_shard: number): Promise<void> => {};
   readonly #own: OwnShard;
   readonly #host: CoordinatorHost;
   readonly #meta: MetaCopy;
@@ -189,7 +191,8 @@ export class Shards implements OtherShards {
       leaving: async (from) => {
         await routes.between(() => links.awaitNext(from));
         const writes = [series.models.spread.directWritesDone(), this.writes.done()];
-        await Promise.all([...writes, topics.callsDone(), this.documents.writesDone()]);
+        const calls = [topics.callsDone(), this.documents.writesDone(), this.onLeaving(from)];
+        await Promise.all([...writes, ...calls]);
       },
       figures: async () => {
         const { logBytes, storeBytesOnDisk } = await engine.stats();

@@ -42,6 +42,7 @@ export const longParts: ByPath<readonly string[]> = {
   ],
   "test/server/emergencies.test.ts": ["src/cli/cluster/", "src/cluster/"],
   "test/server/full-brokers.test.ts": ["src/cluster/", "src/log/jetstream/"],
+  "test/server/handovers.test.ts": ["src/protocols/served-socket.ts", "src/server/node-ports.ts"],
   "test/server/into-cluster.test.ts": [
     "src/cluster/",
     "src/engine/open/enter-cluster.ts",

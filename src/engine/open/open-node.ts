@@ -276,13 +276,14 @@ function stopOf(
 function processOf(
   node: ClusterNode,
   { connection, path }: { readonly connection: NodeConnection; readonly path: string },
-  { place, clock, onSurplus, isShard = false }: OpenNodeOptions,
+  { place, clock, onSurplus, addresses, isShard = false }: OpenNodeOptions,
 ) {
   if (!isShard) return undefined;
   const [shard, name] = [Number(place.shard), place.node];
   const peers = connection.allPeers(peerName({ shard, node: name }));
   const own = { shard, name, zone: place.zone, readStore: () => storeBlocks(path, new RealDisk()) };
-  return new ReplicaProcess({ ...own, onSurplus, node, peers, clock, random: new RealRandom() });
+  const [mongo, random] = [addresses?.mongo, new RealRandom()];
+  return new ReplicaProcess({ ...own, mongo, onSurplus, node, peers, clock, random });
 }
 
 /** What is opened while the node leads, and while it follows. */

@@ -1,5 +1,6 @@
 /** What all connections of the listener share: commands, cursors, sessions, the clients. */
 import type { ClusterView } from "../../cluster/cluster-view.ts";
+import { META } from "../../cluster/slot-map.ts";
 import type { Users } from "../../engine/auth/users.ts";
 import type { StatsSource } from "../../engine/common/metrics.ts";
 import type { Documents } from "../../engine/documents/documents.ts";
@@ -116,7 +117,8 @@ export class MongoServer {
     this.startedAt = clock.now();
     const { cluster } = options;
     const own = { isFollower: options.leader !== undefined, isClosing: () => this.isClosing };
-    this.topology = cluster && new Topology({ clock, random, cluster, ...own });
+    const isFront = (options.relayLink?.links.own ?? META) !== META;
+    this.topology = cluster && new Topology({ clock, random, cluster, isFront, ...own });
   }
 
   get documents(): Documents {

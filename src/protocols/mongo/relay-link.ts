@@ -28,6 +28,7 @@ export class RelayLink {
   readonly service: Service<RelayCalls>;
   /** Commands wait until the listener has called this. */
   serve: (handlers: Handlers<RelayCalls>) => void = () => {};
+  readonly #running = new Map<Promise<Buffer>, readonly [process: number, client: number]>();
 
   constructor(links: Links) {
     const served = new Promise<Handlers<RelayCalls>>((resolve) => (this.serve = resolve));
@@ -41,7 +42,21 @@ export class RelayLink {
     });
   }
 
+  run(process: number, command: RelayedCommand): Promise<Buffer> {
+    const answer = this.service.call(process, "run", command);
+    this.#running.set(answer, [process, command.client]);
+    return answer.finally(() => this.#running.delete(answer));
+  }
+
+  /** Before a handover: ends the waits in that process, and resolves when it has answered. */
+  async finish(process: number): Promise<void> {
+    const running = [...this.#running].filter(([, [to]]) => to === process);
+    for (const [, [, client]] of running) this.service.tell(process, "cancel", client);
+    await Promise.allSettled(running.map(([answer]) => answer));
+  }
+
   closed(client: number): void {
+    if (this.links.olderNode !== undefined) return;
     for (const other of this.links.others) this.service.tell(other, "close", client);
   }
 }

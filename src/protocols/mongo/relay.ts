@@ -67,6 +67,8 @@ export class Relay {
     });
     link.links.onDown((other) => {
       for (const client of this.#guests[other]?.keys() ?? []) this.#forget(other, client);
+      // Guests have been served since the listener closed.
+      if (link.links.isClosed) server.close();
     });
   }
 
@@ -101,7 +103,7 @@ export class Relay {
     const ends = { remoteAddress, localAddress, reachedAt };
     client.hasWaited = args.name === "getMore";
     if (client.hasWaited) client.cancelWait = () => service.tell(process, "cancel", id);
-    const answer = service.call(process, "run", { client: id, user: account.name, ends, message });
+    const answer = this.#link.run(process, { client: id, user: account.name, ends, message });
     const { name, database } = args;
     const [collection, since] = [collectionOf(args), server.clock.monotonic()];
     client.running = { name, database, collection, since, writes: !onlyReads.has(name) };

@@ -27,6 +27,8 @@ export interface TopologyParts {
   readonly random: Random;
   readonly cluster: () => ClusterView;
   readonly isFollower: boolean;
+  /** In a process of another shard than the meta shard, which reports the role of its node. */
+  readonly isFront?: boolean;
   readonly isClosing: () => boolean;
 }
 
@@ -48,10 +50,11 @@ export class Topology {
 
   /** "other": it can serve no command now. Drivers select no such member. */
   get state(): "primary" | "secondary" | "other" {
-    const { cluster, isFollower, isClosing } = this.#parts;
+    const { cluster, isFollower, isFront = false, isClosing } = this.#parts;
     const { node, nodes, leader } = cluster();
     if (isClosing()) return "other";
-    if (isFollower) return leader === undefined ? "other" : "secondary";
+    const isSecondary = isFront ? leader !== node : isFollower;
+    if (isSecondary) return leader === undefined ? "other" : "secondary";
     const isPaused = nodes.some(({ name, role }) => name === node && role === "paused");
     return isPaused ? "other" : "primary";
   }

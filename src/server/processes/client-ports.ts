@@ -7,6 +7,7 @@
 import { once } from "node:events";
 import { createServer } from "node:net";
 import type { AddressInfo, Server, Socket } from "node:net";
+import { getOrCreate } from "../../base/maps.ts";
 import type { ServerConfig } from "../config/server-config.ts";
 import { listenError } from "../listen-error.ts";
 import type { ProbePort } from "../probe-port.ts";
@@ -23,7 +24,7 @@ type Client = readonly [order: SharedPortName | Suspended, socket: Socket];
 
 export class ClientPorts {
   readonly addresses: ShardPlace["ports"] = {};
-  readonly #takers: () => readonly Taker[];
+  readonly #takers: (port: SharedPortName) => readonly Taker[];
   readonly #listeners: Server[] = [];
   readonly #waiting: Client[] = [];
   /** Those whose turn a process has. It is offered the first one. */
@@ -33,7 +34,7 @@ export class ClientPorts {
   #isClosed = false;
 
   /** `takers`: the processes that serve clients now. */
-  constructor(takers: () => readonly Taker[]) {
+  constructor(takers: (port: SharedPortName) => readonly Taker[]) {
     this.#takers = takers;
   }
 
@@ -57,12 +58,19 @@ export class ClientPorts {
 
   /** To be called whenever the takers may have changed. */
   handOut(): void {
-    const takers = this.#takers();
+    const known = new Map<SharedPortName, readonly Taker[]>();
+    const takersOf = (port: SharedPortName) => getOrCreate(known, port, () => this.#takers(port));
     for (const [taker, clients] of this.#assigned) {
-      if (!takers.includes(taker)) this.#waiting.push(...clients.splice(1));
+      const isGone = clients[1] !== undefined && !takersOf(portOf(clients[1])).includes(taker);
+      if (isGone) this.#waiting.push(...clients.splice(1));
     }
-    for (const client of takers.length === 0 ? [] : this.#waiting.splice(0)) {
-      const port = typeof client[0] === "string" ? client[0] : client[0].port;
+    for (const client of this.#waiting.splice(0)) {
+      const port = portOf(client);
+      const takers = takersOf(port);
+      if (takers.length === 0) {
+        this.#waiting.push(client);
+        continue;
+      }
       const taker = takers[this.#turns[port]++ % takers.length] as Taker;
       const clients = this.#assigned.get(taker) ?? [];
       this.#assigned.set(taker, clients);
@@ -105,4 +113,8 @@ export class ClientPorts {
     this.#waiting.push(client);
     return this.handOut();
   }
+}
+
+function portOf([order]: Client): SharedPortName {
+  return typeof order === "string" ? order : order.port;
 }

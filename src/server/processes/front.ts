@@ -17,7 +17,7 @@ import type { SharedPorts } from "./shared-ports.ts";
 
 export interface FrontParts
   extends
-    Pick<ListenContext, "clock" | "log" | "clients" | "config" | "configNow" | "tls">,
+    Pick<ListenContext, "clock" | "log" | "clients" | "config" | "configNow" | "tls" | "cluster">,
     Pick<ServedShard, "shards" | "reports" | "relayLink"> {
   readonly engine: Engine;
   readonly ports: SharedPorts;

@@ -4,7 +4,7 @@
  */
 import type { ServerConfig } from "../config/server-config.ts";
 
-export async function loadProtocols({ grpc, http }: ServerConfig): Promise<void> {
+export async function loadProtocols({ grpc, http, mongo }: ServerConfig): Promise<void> {
   await Promise.all([
     grpc && import("../../protocols/grpc/listen.ts"),
     http && import("../../protocols/http/http-server.ts"),
@@ -12,5 +12,7 @@ export async function loadProtocols({ grpc, http }: ServerConfig): Promise<void>
     http && import("../../protocols/http/routes/subscribe-routes.ts"),
     http && import("../../protocols/http/routes/operation-routes.ts"),
     http && import("../../protocols/http/influx/write-routes.ts"),
+    mongo && import("../../protocols/mongo/listen.ts"),
+    mongo && import("../../protocols/mongo/commands.ts"),
   ]);
 }

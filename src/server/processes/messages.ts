@@ -18,9 +18,9 @@ export function isShared(name: string): name is SharedPortName {
   return sharedPortNames.some((each) => each === name);
 }
 
-/** In a cluster, drivers connect to the leader of shard 0. Fail points are in one process. */
+/** Fail points are in one process. */
 export function sharesMongo(config: ServerConfig): boolean {
-  return config.spreadsBuckets && config.cluster === undefined && !config.hasMongoFailPoints;
+  return config.spreadsBuckets && !config.hasMongoFailPoints;
 }
 
 export interface ShardPlace {
@@ -73,6 +73,8 @@ export type ShardMessage =
   | { readonly kind: "failed"; readonly code: string; readonly message: string }
   /** Whether its shard is open for clients: in a cluster, while it leads. */
   | { readonly kind: "serving"; readonly isOn: boolean }
+  /** From the meta shard of a node: whether some node runs an earlier release. */
+  | { readonly kind: "upgrading"; readonly isOn: boolean }
   /** Answers the order with a socket, before anything is read from that. */
   | { readonly kind: "offered"; readonly isTaken: boolean }
   | { readonly kind: "reloaded"; readonly values: SettingValues }

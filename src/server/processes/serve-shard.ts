@@ -42,6 +42,7 @@ export async function serveShard(engine: ShardEngine, serving: ShardServing): Pr
   const routing = new Routing(shards, resp);
   const reports = new FrontReports(shards.links, resp.clock);
   const relayLink = new RelayLink(shards.links);
+  shards.onLeaving = (shard) => relayLink.finish(shard);
   await shards.start();
   const listener =
     address &&

@@ -45,6 +45,8 @@ import { copyServer } from "./served-copy.ts";
 import type { ServeCopy } from "./served-copy.ts";
 import { SharedPorts } from "./shared-ports.ts";
 
+const UPGRADE_LOOK_MS = 200;
+
 type Stop = () => Promise<void>;
 
 interface ShardParts extends ServerParts {
@@ -170,7 +172,14 @@ export class ShardProcess {
       },
     });
     this.#retire = () => server.retire();
+    this.#watchUpgrade(server, false);
     return () => server.stop();
+  }
+
+  #watchUpgrade(server: { readonly isUpgrading: boolean }, wasOn: boolean): void {
+    const isOn = server.isUpgrading;
+    if (isOn !== wasOn) void tell({ kind: "upgrading", isOn });
+    this.#parts.clock.after(UPGRADE_LOOK_MS, () => this.#watchUpgrade(server, isOn));
   }
 
   async #startOtherOfNode(cluster: ClusterConfig): Promise<Stop> {
@@ -237,7 +246,8 @@ export class ShardProcess {
       openPort,
     };
     const listener = address && (await listenResp({ ...resp, ...shared, ...address }));
-    const closeFront = await startFront({ ...context, ...served, ports: this.#ports });
+    const cluster = node && (() => must(node.process).metaView);
+    const closeFront = await startFront({ ...context, ...served, cluster, ports: this.#ports });
     const keepHosts = this.#startWebhooks(engine);
     await tell({ kind: "serving", isOn: true });
     return () => {

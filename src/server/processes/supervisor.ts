@@ -27,7 +27,7 @@ import { sleep } from "../../ports/sleep.ts";
 import type { ServerConfig } from "../config/server-config.ts";
 import type { ReadyLine, ServerParts } from "../server.ts";
 import { Child } from "./child.ts";
-import type { Planned, Ready, ShardMessage } from "./messages.ts";
+import type { Planned, Ready, ShardMessage, SharedPortName } from "./messages.ts";
 import type { Certificate } from "../certificate.ts";
 import type { SettingValues } from "../config/declaration.ts";
 import { serverConfig } from "../config/server-config.ts";
@@ -51,7 +51,7 @@ export class Supervisor {
   readonly #children = new Map<number, Child>();
   readonly #addresses = new Map<number, Ready>();
   readonly #restarts = new Map<number, Timer>();
-  readonly #ports = new ClientPorts(() => this.#takers());
+  readonly #ports = new ClientPorts((port) => this.#takers(port));
   #plan: Planned | undefined;
   /** Those in force. */
   #values: SettingValues;
@@ -158,12 +158,15 @@ export class Supervisor {
   }
 
   /** On a node that leads no shard, the process of the meta shard passes clients on. */
-  #takers(): Child[] {
+  #takers(port: SharedPortName): Child[] {
     const awake = [...this.#children].filter(([shard, { isReady, unanswered }]) => {
       return isReady && unanswered < SLOW_PINGS && shard < (this.#plan?.wanted ?? 0);
     });
     const serving = awake.filter(([, child]) => child.heard("serving")?.isOn === true);
-    const ready = serving.length > 0 ? serving : awake.filter(([shard]) => shard === META);
+    // An earlier release takes no relayed commands.
+    const isOfMeta = port === "mongo" && this.#children.get(META)?.heard("upgrading")?.isOn;
+    const meta = awake.filter(([shard]) => shard === META);
+    const ready = serving.length === 0 || isOfMeta === true ? meta : serving;
     const isOpen = this.#state === "ready" || this.#state === "handing over";
     return isOpen ? ready.map(([, child]) => child) : [];
   }
