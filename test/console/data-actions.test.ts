@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { after, before, describe, test } from "node:test";
 import type { Browser } from "playwright-core";
+import type { ShardsStatus } from "../../src/sharding/shard-control.ts";
 import { untilEqual } from "../support/until.ts";
 import { consoleServer } from "./console-server.ts";
 import type { ConsoleServer } from "./console-server.ts";
@@ -235,6 +236,25 @@ describe("the console and data", { skip }, () => {
     await visitor.press("Revoke sensor");
     await visitor.complete("Revoke the key");
     assert.deepEqual(await keys(), []);
+  });
+
+  test("nodes show their zones and shards, and shards the replicas that are behind", async () => {
+    const { page } = own.visitor;
+    const about = { index: 1, role: "following", addresses: {}, recordsBehind: 0, lagMs: 0 };
+    const nodes = ["n1", "n2", "n3"].map((name) => ({ ...about, name }));
+    const shard = { shard: 0, isUp: true, slots: 1, plannedSlots: 1, topics: 0, followers: [] };
+    const shards = [shard, { ...shard, shard: 1, holders: ["n1", "n3"], behind: ["n3"] }];
+    const placed = { replicas: 2, zones: [{ node: "n3", zone: "rack3" }], shards };
+    const status: ShardsStatus = { ...placed, isMoving: false, drainedNodes: [] };
+    const view = { node: "n1", leader: "n1", epoch: 1, leaseAgeMs: 0, nodes };
+    await page.route(/\/api\/v1\/cluster$/, (route) => route.fulfill({ json: view }));
+    await page.route(/\/api\/v1\/shards$/, (route) => route.fulfill({ json: status }));
+    await own.visitor.open("nodes");
+    await own.visitor.sees("all nodes");
+    await page.locator(".bad", { hasText: "n1, n3 (behind)" }).waitFor();
+    await page.getByRole("row", { name: /n3.* rack3 0, 1/ }).waitFor();
+    assert.equal(await page.getByRole("cell", { name: "0, 1", exact: true }).count(), 2);
+    await page.unrouteAll();
   });
 
   test("settings are reloaded", async () => {
