@@ -13,6 +13,7 @@ import { mongoCommands } from "../../src/protocols/mongo/commands.ts";
 import { dispatch, startRelay } from "../../src/protocols/mongo/dispatch.ts";
 import { MongoServer } from "../../src/protocols/mongo/mongo-server.ts";
 import { documentOf, encoded, plain } from "./documents-fixture.ts";
+import { latch } from "./library-database.ts";
 import type { Life, ShardsPlan } from "./simulated-shards.ts";
 import { SimulatedShards } from "./simulated-shards.ts";
 
@@ -101,6 +102,25 @@ export class BucketShards {
     return this.all.storages.map((_, shard) => {
       return [...this.all.engine(shard).shardParts.shard.tip.range(start, end)].length;
     });
+  }
+
+  /** How many records each shard appends to its log during the work. */
+  async recordsOf(work: () => Promise<unknown>): Promise<number[]> {
+    const shards = this.all.storages.map((_, shard) => this.all.engine(shard).shardParts.shard);
+    const before = shards.map(({ lastIndex }) => lastIndex);
+    await this.all.until(work(), 1);
+    return shards.map(({ lastIndex }, at) => lastIndex - must(before[at]));
+  }
+
+  /** Nothing that a shard writes becomes durable until the result is called. */
+  holdSyncs(shard: number): () => void {
+    const spread = must(this.all.engine(shard).shardParts.shard.spread);
+    const [{ copying }, { opened, open }] = [spread, latch()];
+    spread.copying = (operation) => {
+      const copy = copying(operation);
+      return () => opened.then(copy);
+    };
+    return open;
   }
 
   #serverOf(life: Life): MongoServer {

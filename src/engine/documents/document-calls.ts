@@ -38,10 +38,17 @@ export interface DocumentCalls {
 /** Calls through the given session, which may be repeated. */
 export type AtomicWork<T> = (session: Session) => MaybePromise<T>;
 
+export interface BatchWork<T> {
+  readonly run: () => MaybePromise<T>;
+  /** False: the client does not wait for the result. */
+  readonly isAcknowledged: boolean;
+}
+
 /** What the engine uses of the other shards. sharding/documents/ implements it. */
 export interface DocumentRouter {
   readonly calls: DocumentCalls;
-  /** These four are described in documents.ts. */
+  /** Methods without a comment are described in documents.ts. */
+  batching<T>(session: Session, work: BatchWork<T>): MaybePromise<T>;
   atomically<T>(session: Session, bucket: string, work: AtomicWork<T>): MaybePromise<T>;
   transactionsOf(session: Session): Transactions;
   creating<T>(session: Session, bucket: string, create: () => T): T;

@@ -30,7 +30,7 @@ import type { EngineSettings } from "../common/settings.ts";
 import { BucketDefinitions } from "./bucket-definitions.ts";
 import { Buckets } from "./buckets.ts";
 import { BucketFeed, ChangeSignal } from "./change-feeds.ts";
-import type { AtomicWork, DocumentCalls, DocumentRouter } from "./document-calls.ts";
+import type { AtomicWork, BatchWork, DocumentCalls, DocumentRouter } from "./document-calls.ts";
 import type { DocumentUseParts } from "./document-use.ts";
 import type { AggregateRequest, BucketOptions, BucketStats } from "./documents-api.ts";
 import type { ChangeFeed, DeleteRequest, DeleteResult } from "./documents-api.ts";
@@ -195,6 +195,13 @@ export class Documents extends BucketDefinitions {
     const { router } = this.#parts.buckets;
     if (router !== undefined) return router.atomically(session, bucket, work);
     return session.atomically(() => atOnce(work(session)));
+  }
+
+  /** Runs writes, one after the other, that need not wait for each other's syncs on any shard. */
+  batching<T>(session: Session, work: BatchWork<T>): MaybePromise<T> {
+    const { router } = this.#parts.buckets;
+    if (router === undefined || session.transaction !== undefined) return work.run();
+    return router.batching(session, work);
   }
 
   /** Begins and ends one transaction of a session that uses no keys of other shards. */

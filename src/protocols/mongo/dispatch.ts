@@ -88,7 +88,8 @@ export function startRelay(server: MongoServer, commands: CommandLookup): void {
   if (server.relayLink === undefined) return;
   void new Relay(server, server.relayLink, async (client, message) => {
     const { document, settled, instead } = await dispatch(client, message, commands);
-    return settled === undefined ? document : settled.then(() => document, instead);
+    const answer = settled?.then(() => document, instead) ?? document;
+    return message.wantsAnswer ? answer : document;
   });
 }
 

@@ -75,7 +75,8 @@ export class BucketRoutes {
   /** Repeats an attempt while it throws bucketAway(). */
   retrying<T>(session: Session, name: string, attempt: () => MaybePromise<T>): MaybePromise<T> {
     if (session.isAtomic) return attempt();
-    const { transaction } = session;
+    const [{ transaction }, unsynced] = [session, this.host.batches.unsynced(session)];
+    if (unsynced !== undefined) return unsynced.then(() => this.retrying(session, name, attempt));
     const again = (error: unknown): Promise<T> => {
       if (!isBucketAway(error)) throw error;
       return transaction ? this.#conflict(session, name) : this.#repeat(session, attempt);
@@ -102,6 +103,7 @@ export class BucketRoutes {
     const [{ links, held, calls, traffic }, { session, bucket }] = [this.host, target];
     const isDirect = session.transaction === undefined ? held.isEmpty : isOnlyOn(bucket, META);
     if (shard !== links.own || !isDirect || call.mode) return this.send(target, shard, call);
+    if (this.host.batches.of(session)?.links.size) return this.send(target, shard, call);
     traffic.count(bucket.id);
     return callOn(calls, session, call);
   }
@@ -112,14 +114,17 @@ export class BucketRoutes {
     shard: number,
     { name, request, mode }: PartCall<Name>,
   ): Promise<ResultOf<Name>> {
-    const [{ links, clock }, { session, namespace, bucket }] = [this.host, target];
-    const call = { name, request, mode, namespace, bucketId: bucket.id };
+    const [{ links, clock, batches }, { session, namespace, bucket }] = [this.host, target];
+    const batch = batches.of(session);
+    const call = { name, request, mode, namespace, bucketId: bucket.id, batch: batch?.id };
     if (session.transaction !== undefined) return this.#inTransaction(session, shard, call);
     // The part must see the session's earlier writes, and the definition that the session saw.
     if (session.pending) await session.settled();
+    if (batch !== undefined) await batches.turnTo(batch, shard);
     for (const since = clock.monotonic(); ; await sleep(clock, AGAIN_MS)) {
       const starting = links.whenUp(shard);
       if (starting !== undefined) await starting;
+      if (batch !== undefined) batches.use(batch, shard);
       try {
         return await this.#server.call(shard, call, session);
       } catch (error) {

@@ -27,6 +27,7 @@ import type { CallName, DocumentsHost, RequestOf, ResultOf } from "./documents-h
 import { PartCursor } from "./part-cursor.ts";
 import type { PartBatch } from "./part-cursor.ts";
 import { fromWire, readAnswer, toWire, wireAnswer } from "./wire.ts";
+import type { WriteBatches } from "./write-batches.ts";
 
 /** One more than MongoDB's first batch, so that a result of that size is known to have ended. */
 const FIRST_DOCUMENTS = 102;
@@ -48,6 +49,8 @@ export interface AddressedCall<Name extends CallName = CallName> extends PartCal
   readonly namespace: string;
   /** Absent: the meta shard is to route it. */
   readonly bucketId?: number | undefined;
+  /** See write-batches.ts. */
+  readonly batch?: number | undefined;
   readonly transaction?: (BranchAddress & { readonly isIsolated: boolean }) | undefined;
 }
 
@@ -62,6 +65,7 @@ interface Calls {
 export interface PartsHost extends DocumentsHost {
   readonly catalog: CatalogCopy;
   readonly traffic: BucketTraffic;
+  readonly batches: WriteBatches;
 }
 
 const undo = new CronosError("CONFLICT", "It was only a trial");
@@ -91,7 +95,7 @@ export class PartServer {
     });
   }
 
-  /** Outside of a transaction, it resolves when all that it has seen and written is durable. */
+  /** Outside of transactions and batches, it resolves when all that it saw or wrote is durable. */
   async call<Name extends CallName>(
     shard: number,
     call: AddressedCall<Name>,
@@ -120,7 +124,7 @@ export class PartServer {
   async #serve(from: number, id: number, call: AddressedCall): Promise<unknown> {
     const { links, traffic } = this.#host;
     const isWrite = isWriteCall(call.name) || call.mode === "merge";
-    const [link, session] = [links.to(from), this.#sessionOf(call, isWrite)];
+    const [link, session] = [links.to(from), this.#sessionOf(from, call, isWrite)];
     const room = isWrite ? session.room() : undefined;
     if (room !== undefined) await room;
     try {
@@ -135,7 +139,7 @@ export class PartServer {
       this.#cursors[from]?.set(id, result as DocumentCursor);
       return await this.#read(from, id, FIRST_DOCUMENTS);
     } finally {
-      if (call.transaction === undefined && session.pending) await session.settled();
+      if (!call.transaction && !call.batch && session.pending) await session.settled();
     }
   }
 
@@ -147,7 +151,9 @@ export class PartServer {
     return result.finally(() => this.#running[from]?.delete(id));
   }
 
-  #sessionOf({ name, namespace, transaction }: AddressedCall, isWrite: boolean): Session {
+  #sessionOf(from: number, call: AddressedCall, isWrite: boolean): Session {
+    const { name, namespace, transaction, batch } = call;
+    if (batch !== undefined) return this.#host.batches.sessionOf(from, batch, namespace);
     const isRead = !isWrite && name !== "aggregate";
     if (transaction === undefined && isRead) return this.#readerIn(namespace);
     // The branch's own session must stay in the namespace of the client's other commands.

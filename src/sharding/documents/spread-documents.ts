@@ -5,7 +5,7 @@ import { shardDown } from "../../cluster/links.ts";
 import type { Service } from "../../cluster/links.ts";
 import { META } from "../../cluster/slot-map.ts";
 import type { AtomicWork, DocumentCalls } from "../../engine/documents/document-calls.ts";
-import type { DocumentRouter } from "../../engine/documents/document-calls.ts";
+import type { BatchWork, DocumentRouter } from "../../engine/documents/document-calls.ts";
 import type { MaybePromise } from "../../engine/documents/documents-api.ts";
 import { atOnce } from "../../engine/documents/soon.ts";
 import type { Session, Transactions } from "../../engine/sessions/session.ts";
@@ -29,6 +29,7 @@ import { currentBucket } from "./part-server.ts";
 import type { PartsHost } from "./part-server.ts";
 import { routedCalls } from "./routed-calls.ts";
 import { readAnswer, wireAnswer } from "./wire.ts";
+import { WriteBatches } from "./write-batches.ts";
 
 /** With a key the bucket is divided among all shards, otherwise it becomes whole on the shard. */
 export type BucketChange = {
@@ -54,8 +55,8 @@ export class SpreadDocuments implements DocumentRouter {
   readonly #service: Service<Calls>;
 
   constructor(given: Omit<DocumentsHost, "parts" | "calls"> & PlacerParts) {
-    const own = { ...given, ...given.documents.shardParts };
-    const host = { ...own, catalog: new CatalogCopy(own), traffic: new BucketTraffic() };
+    const own = { ...given, ...given.documents.shardParts, traffic: new BucketTraffic() };
+    const host = { ...own, catalog: new CatalogCopy(own), batches: new WriteBatches(own) };
     const { links, parts, documents } = (this.#host = host);
     parts.buckets.shard = links.own;
     this.#routes = new BucketRoutes(host);
@@ -116,6 +117,10 @@ export class SpreadDocuments implements DocumentRouter {
       if (session.transaction === undefined) return transact(this.#host, session, work);
       return this.#routes.orEnd(session, () => work(session));
     });
+  }
+
+  batching<T>(session: Session, work: BatchWork<T>): MaybePromise<T> {
+    return this.#host.batches.run(session, work);
   }
 
   transactionsOf(session: Session): Transactions {

@@ -17,7 +17,8 @@ import { splitNamespace } from "../request/names.ts";
 import { statementOnce } from "../request/once.ts";
 import { maxTimeIn } from "../request/query-options.ts";
 import { RawFields } from "../request/raw-fields.ts";
-import { checkCount, runStatements } from "../request/statements.ts";
+import { runBatch } from "../request/batches.ts";
+import { checkCount } from "../request/statements.ts";
 import { listed, updateIn, withConstants } from "./writes.ts";
 
 const kinds = ["insert", "update", "delete"] as const;
@@ -181,7 +182,7 @@ function bulkWrite(call: Call): MaybePromise<Answer> {
   const repeated: number[] = [];
   const counts: Counts = { nInserted: 0, nMatched: 0, nModified: 0, nUpserted: 0, nDeleted: 0 };
   const outcomes = new Map<number, BsonDocument>();
-  const errors = runStatements({
+  const errors = runBatch(call, {
     count: statements.length,
     isOrdered: args.flag("ordered") !== false,
     run: (idx) => {

@@ -15,7 +15,8 @@ import { collectionIn } from "../request/names.ts";
 import { statementOnce } from "../request/once.ts";
 import { maxTimeIn } from "../request/query-options.ts";
 import { RawFields } from "../request/raw-fields.ts";
-import { checkCount, runStatements, statementError } from "../request/statements.ts";
+import { batched, runBatch } from "../request/batches.ts";
+import { checkCount, statementError } from "../request/statements.ts";
 
 const writeArguments = ["ordered", "bypassDocumentValidation", "stmtId", "stmtIds"] as const;
 /** mongorestore sends it; timestamps are stored as they came. */
@@ -32,7 +33,7 @@ const insert: CommandRow = {
     const documents = args.documents("documents");
     checkCount(documents.length);
     client.server.traffic.operations.insert += documents.length;
-    const result = client.server.documents.insert(session, {
+    const request = {
       bucket,
       documents,
       omitsIds: true,
@@ -40,7 +41,8 @@ const insert: CommandRow = {
       bypassValidation: args.flag("bypassDocumentValidation"),
       maxTimeMs: maxTimeIn(args),
       once: statementOnce(call, 0),
-    });
+    };
+    const result = batched(call, 1, () => client.server.documents.insert(session, request));
     const answer = ({ inserted, failed, repeated }: InsertResult): Answer => {
       const errors = failed.map(({ index, error }) => statementError(index, error));
       return writeAnswer({ n: inserted, retriedStmtIds: repeated }, errors);
@@ -128,7 +130,7 @@ const update: CommandRow = {
     const upserted: BsonDocument[] = [];
     const repeated: number[] = [];
     let [n, nModified] = [0, 0];
-    const errors = runStatements({
+    const errors = runBatch(call, {
       count: requests.length,
       isOrdered: args.flag("ordered") !== false,
       run: (index) => {
@@ -184,7 +186,7 @@ const remove: CommandRow = {
     const { documents } = client.server;
     const repeated: number[] = [];
     let n = 0;
-    const errors = runStatements({
+    const errors = runBatch(call, {
       count: requests.length,
       isOrdered: args.flag("ordered") !== false,
       run: (index) => {

@@ -1,0 +1,38 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { BucketShards, numbered } from "../../../test/support/spread-buckets.ts";
+import { lostAnswer } from "../../cluster/link.ts";
+import { sleep } from "../../ports/sleep.ts";
+
+const deletes = numbered(12).map(({ k }) => ({ q: { k }, limit: 1 }));
+
+for (const layout of [1, "_id"]) {
+  test(`the statements of a command wait for the disk together (layout ${layout})`, async (t) => {
+    const db = await BucketShards.divided(t, 12);
+    await db.move("b", layout);
+    const release = db.holdSyncs(1);
+    const answer = db.send({ delete: "b", deletes }, 2);
+    await db.all.until(sleep(db.all.time, 100), 1);
+    assert.deepEqual(db.stored(), [0, 0, 0]);
+    assert.ok(await db.all.waits(answer));
+    release();
+    assert.equal((await db.all.until(answer))["n"], 12);
+  });
+}
+
+test("a batch fails if one of its shards ends before the sync", async (t) => {
+  const db = await BucketShards.divided(t, 12);
+  db.holdSyncs(1);
+  const answer = db.send({ delete: "b", deletes }, 2);
+  await db.all.until(sleep(db.all.time, 100), 1);
+  await db.all.restart(1);
+  assert.equal((await db.all.until(answer))["errmsg"], lostAnswer().message);
+});
+
+test("an unacknowledged write does not wait for the disk", async (t) => {
+  const db = await BucketShards.divided(t, 0);
+  await db.move("b", 1);
+  db.holdSyncs(1);
+  await db.run({ insert: "b", documents: numbered(3), writeConcern: { w: 0 } }, 2);
+  assert.deepEqual(db.stored(), [0, 3, 0]);
+});
