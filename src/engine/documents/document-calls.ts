@@ -48,6 +48,7 @@ export interface BatchWork<T> {
 export interface DocumentRouter {
   readonly calls: DocumentCalls;
   /** Methods without a comment are described in documents.ts. */
+  whenDefined(): Promise<void> | undefined;
   batching<T>(session: Session, work: BatchWork<T>): MaybePromise<T>;
   atomically<T>(session: Session, bucket: string, work: AtomicWork<T>): MaybePromise<T>;
   transactionsOf(session: Session): Transactions;

@@ -103,6 +103,15 @@ export class Documents extends BucketDefinitions {
     return { parts: this.#parts, calls: this.#ownCalls };
   }
 
+  get shardNumber(): number {
+    return this.#parts.buckets.shard;
+  }
+
+  /** What to wait for until this shard has the current definitions of its buckets. */
+  whenDefined(): Promise<void> | undefined {
+    return this.#parts.buckets.router?.whenDefined();
+  }
+
   routeThrough(router: DocumentRouter): void {
     this.#parts.buckets.router = router;
     this.#calls = router.calls;

@@ -56,6 +56,7 @@ export class ConnectedClient implements RespClient {
   noTouch = false;
   readsOld = false;
   hasFeeds = false;
+  cursorHome: number | undefined;
   version: RespVersion = 2;
   replyMode: ReplyMode = "on";
   authenticated: boolean;

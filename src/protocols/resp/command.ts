@@ -385,6 +385,8 @@ export interface RespClient extends Client {
   authenticated: boolean;
   /** On a follower: it allows stale reads (READONLY). */
   readsOld: boolean;
+  /** The shard on which the ids of its cursors count from 1: the first that may have one. */
+  cursorHome: number | undefined;
   /** The client's user; before it has authenticated, the default user. */
   readonly account: Account;
   readonly slot: ConnectionSlot;

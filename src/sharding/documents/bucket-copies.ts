@@ -6,7 +6,6 @@
 import { asBuffer } from "../../base/as-buffer.ts";
 import { must } from "../../base/assert.ts";
 import { CronosError } from "../../base/errors.ts";
-import { RESTART_MS_MAX } from "../../cluster/links.ts";
 import type { Service } from "../../cluster/links.ts";
 import { META } from "../../cluster/slot-map.ts";
 import { idOf } from "../../engine/documents/buckets.ts";
@@ -18,7 +17,6 @@ import { placementOf, shardOfDocument } from "../../models/documents/placement.t
 import type { MovePhase } from "../../models/documents/placement.ts";
 import { documentsHead, HEAD_BYTES, rangeOf, receiptKind } from "../../models/documents/rows.ts";
 import { showValue } from "../../mql/show-value.ts";
-import { sleep } from "../../ports/sleep.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import { RowMover } from "../moves/row-mover.ts";
 import type { Copy } from "../moves/row-mover.ts";
@@ -28,7 +26,6 @@ import type { PartsHost } from "./part-server.ts";
 
 /** A target indexes a piece in one operation, while its other clients wait. */
 const PIECE_ROWS = 1_000;
-const AGAIN_MS = 5;
 
 export interface MoveName extends Pick<Bucket, "namespaceId" | "name"> {
   /** Of the copy. */
@@ -84,10 +81,8 @@ export class BucketCopies {
   }
 
   async #reach(move: MoveName, phase: MovePhase): Promise<void> {
-    const { catalog, clock, shard, traffic } = this.#host;
-    for (let ms = 0; !catalog.isCurrent && ms < RESTART_MS_MAX; ms += AGAIN_MS) {
-      await sleep(clock, AGAIN_MS);
-    }
+    const { catalog, shard, traffic } = this.#host;
+    await catalog.whenCurrent();
     if (this.#find(move).placement?.move?.phase !== phase) throw moveInterrupted();
     await (phase === "held" ? traffic.writesDone(move.name) : shard.tipDurable());
   }

@@ -8,6 +8,7 @@
 import { asBuffer } from "../../base/as-buffer.ts";
 import type { Key } from "../../base/key.ts";
 import { readField } from "../../bson/read.ts";
+import { RESTART_MS_MAX, shardDown } from "../../cluster/links.ts";
 import type { Service } from "../../cluster/links.ts";
 import { META } from "../../cluster/slot-map.ts";
 import { decodeBucket, withShapeOf } from "../../models/documents/bucket.ts";
@@ -18,6 +19,7 @@ import type { WatchedScope } from "../../models/documents/change-scope.ts";
 import { isOnlyOn, placementOf } from "../../models/documents/placement.ts";
 import { isSameDefinition } from "../../models/documents/query-views.ts";
 import { bucketKey, bucketsOf, readBucketKey, watchedKey } from "../../models/documents/rows.ts";
+import { sleep } from "../../ports/sleep.ts";
 import type { Operation } from "../../shard/operation.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import { executeWithoutQuotas, retryUntilDone, withoutQuotas } from "../links/own-shard.ts";
@@ -25,6 +27,7 @@ import type { DocumentsHost } from "./documents-host.ts";
 
 /** How long the meta shard waits for a process, and with it all its writes. */
 const COPY_MS_MAX = 10_000;
+const AGAIN_MS = 5;
 
 type Rows = Map<Key, Uint8Array | undefined>;
 
@@ -80,6 +83,15 @@ export class CatalogCopy {
   /** Whether the definitions on this shard are those that the meta shard has acknowledged. */
   get isCurrent(): boolean {
     return this.#host.links.own === META || (this.#hasAll && !this.#isStoring);
+  }
+
+  /** Rejects with UNAVAILABLE if that takes too long. */
+  async whenCurrent(): Promise<void> {
+    const { clock, links } = this.#host;
+    for (let ms = 0; !this.isCurrent; ms += AGAIN_MS) {
+      if (ms >= RESTART_MS_MAX || links.isClosed) throw shardDown(META);
+      await sleep(clock, AGAIN_MS);
+    }
   }
 
   /** Whether some bucket has documents outside of the meta shard, or is about to. */

@@ -1,7 +1,6 @@
 /** The documents of all shards, as one process uses them. See docs/design/buckets.md. */
 import { must } from "../../base/assert.ts";
 import type { BsonDocument } from "../../bson/types.ts";
-import { shardDown } from "../../cluster/links.ts";
 import type { Service } from "../../cluster/links.ts";
 import { META } from "../../cluster/slot-map.ts";
 import type { AtomicWork, DocumentCalls } from "../../engine/documents/document-calls.ts";
@@ -112,11 +111,18 @@ export class SpreadDocuments implements DocumentRouter {
   atomically<T>(session: Session, name: string, work: AtomicWork<T>): MaybePromise<T> {
     return this.#routes.retrying(session, name, () => {
       const { bucket = {} } = this.#routes.find(session, name) ?? {};
-      const isHere = this.#host.links.own === META && isOnlyOn(bucket, META);
+      const { links, held } = this.#host;
+      const isFree = links.own === META || (session.transaction === undefined && held.isEmpty);
+      const isHere = isFree && isOnlyOn(bucket, links.own);
       if (isHere) return session.atomically(() => atOnce(work(session)));
       if (session.transaction === undefined) return transact(this.#host, session, work);
       return this.#routes.orEnd(session, () => work(session));
     });
+  }
+
+  whenDefined(): Promise<void> | undefined {
+    const { catalog } = this.#host;
+    return catalog.isCurrent ? undefined : catalog.whenCurrent();
   }
 
   batching<T>(session: Session, work: BatchWork<T>): MaybePromise<T> {
@@ -151,8 +157,8 @@ export class SpreadDocuments implements DocumentRouter {
   }
 
   async #buildHere(indexId: number): Promise<void> {
-    const { catalog, parts, links } = this.#host;
-    if (!catalog.isCurrent) throw shardDown(links.own);
+    const { catalog, parts } = this.#host;
+    await catalog.whenCurrent();
     await parts.builder.build(indexId);
   }
 

@@ -1,5 +1,6 @@
 /**
- * The cursors of a connection, which BUCKET.ADVANCE continues. Their ids count from 1.
+ * The cursors of a connection, which BUCKET.ADVANCE continues. Their ids count from 1 on each
+ * shard. The higher bits name the shard, and are 0 for the first one that the connection has used.
  *
  *   open ── nothing is left ──> exhausted     answers empty batches, and holds nothing
  *   any ── BUCKET.CLOSE, RESET, 10 minutes without use, 100 newer ones ──> gone
@@ -16,6 +17,13 @@ import { ReplyError } from "../reply-error.ts";
 const CURSORS_MAX = 100;
 /** As in MongoDB. */
 const IDLE_MS_MAX = 10 * 60 * 1000;
+
+/** Ids stay below 2^31. */
+const IDS_PER_SHARD = 2 ** 24;
+
+export function shardOfCursor({ cursorHome = 0 }: RespClient, id: number): number {
+  return Math.floor(id / IDS_PER_SHARD) ^ cursorHome;
+}
 
 export const cursorKinds = ["QUERY", "UPDATE", "DELETE"] as const;
 export type CursorKind = (typeof cursorKinds)[number];
@@ -79,7 +87,7 @@ export class BucketCursors {
 
   /** Adds a cursor; returns its number. */
   add(kind: CursorKind, cursor: BucketCursor): number {
-    const id = ++this.#last;
+    const id = this.#nextId();
     if (known.get(this.#client) !== this) {
       // The client has gone while the command waited.
       cursor.close();
@@ -91,6 +99,14 @@ export class BucketCursors {
     const transaction = session.isAtomic ? {} : session.transaction;
     this.#cursors.add(id, { kind, cursor, namespace, transaction });
     return id;
+  }
+
+  #nextId(): number {
+    const { server, cursorHome = 0 } = this.#client;
+    const first = (server.engine.documents.shardNumber ^ cursorHome) * IDS_PER_SHARD;
+    do this.#last = (this.#last % (IDS_PER_SHARD - 1)) + 1;
+    while (this.#cursors.get(first + this.#last) !== undefined);
+    return first + this.#last;
   }
 
   /** The cursor with this number. Throws if the connection has none. */

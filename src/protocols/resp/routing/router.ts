@@ -3,8 +3,8 @@
  *
  * Commands on keys follow each other without waiting, as with Redis Cluster: each shard keeps their
  * order, and so do the replies. Those on the ordered map do the same among themselves, as do those
- * on topics and those on other data. Any other change of places waits until all before it is
- * answered. So does a change of shards before or after a script that may use undeclared keys.
+ * on topics, on single buckets and on other data. Any other change of places waits until all before
+ * it is answered. So does a change of shards before or after a script that may use undeclared keys.
  */
 import { CronosError, isCronosError } from "../../../base/errors.ts";
 import { META } from "../../../cluster/slot-map.ts";
@@ -21,6 +21,7 @@ import { MultiQueue } from "../multi-queue.ts";
 import { ReplyError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
 import { runCommand } from "../run-command.ts";
+import { BucketPlaces, chooseCursorHome } from "./bucket-places.ts";
 import { mayUseOtherKeys } from "./confined-scripts.ts";
 import { inAllProcesses, onKeyspace } from "./fan-out.ts";
 import { processEnded } from "./forwarder.ts";
@@ -41,6 +42,7 @@ import { slotAskedFor } from "../commands/cluster.ts";
 
 export type RouterHost = PartsHost;
 
+type DataPlace = Place | "topic" | "bucket" | "cursor";
 type Done = void | Promise<void>;
 type Spread = (parts: Parts, command: CountedCommand, reply: ReplyWriter) => Promise<void>;
 
@@ -56,7 +58,8 @@ export class Router implements CommandRouter {
   readonly #host: RouterHost;
   /** Made when they are needed, and again after a reset. */
   #made: { readonly parts: Parts; readonly watches: Watches } | undefined;
-  #lastData: Place | "topic" = "keys";
+  #lastData: DataPlace = "keys";
+  #buckets: BucketPlaces | undefined;
   /** Of the places of topics, for the commands that have no reply yet. */
   #topicsVersion = 0;
   /** A script without a reply may use undeclared keys. */
@@ -96,6 +99,7 @@ export class Router implements CommandRouter {
     const { behind, routes } = this.#host.shards;
     if (behind !== undefined) throw behind;
     if (command.spec.group === "event") return this.#onEvents(command, reply);
+    if (command.spec.group === "document") return this.#onDocuments(command, reply);
     const place = placeOf(command);
     const isOfData = place === "keys" || place === "map" || place === "meta";
     const ready = this.#ready(place) ?? (isOfData ? routes.held : undefined);
@@ -132,7 +136,7 @@ export class Router implements CommandRouter {
   }
 
   /** What a command of this place must wait for. */
-  #ready(place: Place | "topic"): Promise<void> | undefined {
+  #ready(place: DataPlace): Promise<void> | undefined {
     const forwarder = this.#made?.parts.forwarder;
     if (place === this.#lastData) return forwarder?.isFull === true ? forwarder.idle() : undefined;
     const idle = forwarder?.idle();
@@ -162,10 +166,28 @@ export class Router implements CommandRouter {
     return this.#onShard(isHere ? parts.links.own : (owner ?? META), command, reply);
   }
 
+  #onDocuments(command: CountedCommand, reply: ReplyWriter): Done {
+    const [{ parts }, buckets] = [this.#state, (this.#buckets ??= new BucketPlaces())];
+    const place = buckets.placeOf(parts, command);
+    const { shard, isNarrow } = place;
+    const isList = command.spec.name === "BUCKET.CURSORS" && buckets.isSpread;
+    const isOfMeta = shard === META && (!isNarrow || this.#lastData !== "bucket");
+    const ready =
+      (isList || buckets.hasChanged(place) ? this.#ready("all") : undefined) ??
+      this.#ready(isOfMeta ? "meta" : isNarrow ? "bucket" : "cursor") ??
+      this.#host.shards.routes.held;
+    if (ready !== undefined) return this.#unlessGone(ready).then(() => this.run(command, reply));
+    if (isList) return this.#spread(command, reply, buckets.listCursors);
+    buckets.sent(place);
+    chooseCursorHome(parts, command, shard);
+    return this.#onShard(shard, command, reply);
+  }
+
   #onKeys(command: CountedCommand, reply: ReplyWriter): Done {
     const client = this.#client;
     const { parts } = this.#state;
     if (client.server.redirects && routesItself(client)) checkSlots(client, [command]);
+    if (command.spec.group === "scripting") client.cursorHome ??= META;
     const shard = parts.ownerOf(command);
     const idle = this.#inOrder(shard, command);
     if (idle !== undefined) return this.#unlessGone(idle).then(() => this.run(command, reply));
@@ -308,6 +330,7 @@ export class Router implements CommandRouter {
       if (queue !== undefined) watches.clear();
       return runCommand(client, command, reply);
     }
+    client.cursorHome ??= META;
     const spread = new SpreadExec(parts, queue.commands);
     watches.addTo(spread.plan);
     const [shard = parts.links.own, other] = spread.plan.shards;

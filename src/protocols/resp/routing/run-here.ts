@@ -24,12 +24,14 @@ export interface ClientContext {
   readonly assumed: AssumedNamespace | undefined;
   readonly version: RespVersion;
   readonly attributes: SessionAttributes;
+  readonly cursorHome?: number | undefined;
 }
 
 export function contextOf(client: RespClient): ClientContext {
-  const { account, name, session, version, attributes } = client;
+  const { account, name, session, version, cursorHome } = client;
+  const attributes = { ...client.attributes };
   const { namespaceName: namespace, assumed } = session;
-  return { user: account.name, name, namespace, assumed, version, attributes: { ...attributes } };
+  return { user: account.name, name, namespace, assumed, version, attributes, cursorHome };
 }
 
 export function enterContext(client: RespClient, context: ClientContext): void {
@@ -38,6 +40,7 @@ export function enterContext(client: RespClient, context: ClientContext): void {
   client.authenticated = account !== undefined;
   if (account !== undefined) client.become(account);
   client.name = context.name;
+  client.cursorHome = context.cursorHome;
   client.version = context.version;
   Object.assign(client.attributes, context.attributes);
   const { session } = client;
@@ -54,6 +57,7 @@ export interface Here {
 
 /** Whether a command needs no admitted(). */
 export function isCalm({ branch, version }: Here, { spec }: SentCommand): boolean {
+  if (spec.group === "document") return false;
   return branch.isCalm(version) && spec.group !== "event" && spec.name !== "exec";
 }
 
@@ -80,6 +84,9 @@ export function admitted(
     const willFail = need.keys !== undefined && !hasNamespace(client);
     return isOfOtherData || willFail ? run() : branch.admit(need, run);
   };
+  const { documents } = client.server.engine;
+  const defined = command.spec.group === "document" ? documents.whenDefined() : undefined;
+  if (defined !== undefined) return defined.then(admit);
   const isInside = isExec || client.session.transaction !== undefined;
   const coming = isInside ? claimTopics(client, commands) : undefined;
   return coming === undefined ? admit() : coming.then(admit);

@@ -20,6 +20,7 @@ import { otherDatabases, selectedNamespace } from "../database-arguments.ts";
 import { ReplyError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
 import { runCommand } from "../run-command.ts";
+import { cursorShard } from "./bucket-places.ts";
 import { inAllProcesses, onKeyspace } from "./fan-out.ts";
 import { changesTree, foreseeNamespaces, isUse } from "./foresee-namespaces.ts";
 import type { Foreseen } from "./foresee-namespaces.ts";
@@ -199,6 +200,7 @@ export class SpreadExec {
     if (place === "keys") return this.#parts.ownerOf(command);
     if (place === "map") return this.#parts.ownerOfMap;
     if (place === "keyspace") return routesItself(client) ? links.own : SEVERAL;
+    if (this.#isOnBuckets(command)) return cursorShard(this.#parts, command);
     return place === "meta" ? META : undefined;
   }
 

@@ -1,0 +1,100 @@
+/**
+ * Where commands on documents run outside of transactions: on the shard of a whole bucket, so that
+ * those of a pipeline share its syncs. The meta shard routes all others.
+ */
+import { orUndefined } from "../../../base/or-undefined.ts";
+import { META } from "../../../cluster/slot-map.ts";
+import type { SentCommand } from "../command.ts";
+import { shardOfCursor } from "../documents/bucket-cursors.ts";
+import type { ReplyWriter } from "../reply-writer.ts";
+import type { Parts } from "./parts.ts";
+import { firstError, itemsIn } from "./read-reply.ts";
+
+const onOneBucket = /^BUCKET\.(?:INSERT|QUERY|UPDATE|DELETE|COUNT|DISTINCT|FINDANDMODIFY|VECTOR)$/;
+const withCursor = /^BUCKET\.(?:QUERY|UPDATE|DELETE|AGGREGATE)$/;
+const REMEMBERED_MAX = 1_000;
+/** In place of a shard, after a write that may create the bucket anywhere. */
+const UNKNOWN = -1;
+
+export interface BucketPlace {
+  readonly shard: number;
+  /** It uses no other bucket, so it can overtake commands on other shards. */
+  readonly isNarrow: boolean;
+  /** Set if it must not overtake commands that went elsewhere for this bucket. */
+  readonly bucket?: string;
+  /** For the next command on the bucket. */
+  readonly last?: number;
+}
+
+/** Of one client. */
+export class BucketPlaces {
+  /** Where the last command on each bucket went. */
+  readonly #last = new Map<string, number>();
+  readonly #used = new Set([META]);
+
+  placeOf(parts: Parts, command: SentCommand): BucketPlace {
+    const [{ session, server }, { spec, args }] = [parts.client, command];
+    if (parts.coordinator.isOpen || !onOneBucket.test(spec.name)) {
+      return { shard: cursorShard(parts, command), isNarrow: spec.name === "BUCKET.CLOSE" };
+    }
+    const bucket = String(args[0]);
+    const found = orUndefined(() => server.engine.documents.findBucket(session, bucket));
+    const [first = META, other] = found?.layout.shards ?? [];
+    const shard = other === undefined ? first : META;
+    const isWrite = spec.flags.includes("write");
+    const mayCreate = found === undefined && isWrite && (this.#last.get(bucket) ?? 1) > META;
+    // A read on the meta shard may be of a view.
+    const isNarrow = shard !== META || isWrite;
+    return { shard, isNarrow, bucket, last: mayCreate ? UNKNOWN : shard };
+  }
+
+  /** Whether all earlier commands must be answered first. */
+  hasChanged({ shard, bucket }: BucketPlace): boolean {
+    if (bucket === undefined) return false;
+    return this.#last.size >= REMEMBERED_MAX || (this.#last.get(bucket) ?? shard) !== shard;
+  }
+
+  sent({ shard, bucket, last = shard }: BucketPlace): void {
+    if (bucket === undefined) return;
+    if (this.#last.size >= REMEMBERED_MAX) this.#last.clear();
+    this.#last.set(bucket, last);
+    this.#used.add(shard);
+  }
+
+  /** Whether other shards than the meta shard may have cursors of the client. */
+  get isSpread(): boolean {
+    return this.#used.size > 1;
+  }
+
+  /** BUCKET.CURSORS, of all shards. */
+  readonly listCursors = async (parts: Parts, command: SentCommand, reply: ReplyWriter) => {
+    const shards = [...this.#used].filter((shard) => shard === META || parts.links.to(shard));
+    const replies = await Promise.all(shards.map((shard) => parts.part(shard, command)));
+    const error = firstError(replies);
+    if (error !== undefined) return reply.raw(error);
+    const maps = replies.map(itemsIn);
+    const kinds = (maps[0] ?? []).filter((_, at) => at % 2 === 0);
+    reply.map(kinds.length);
+    for (const [at, kind] of kinds.entries()) {
+      const items = maps.flatMap((each) => itemsIn(each[2 * at + 1] as Buffer));
+      reply.raw(kind);
+      reply.map(items.length / 2);
+      for (const item of items) reply.raw(item);
+    }
+    return undefined;
+  };
+}
+
+/** Before a command on documents is sent to a shard. */
+export function chooseCursorHome(parts: Parts, { spec }: SentCommand, shard: number): void {
+  if (parts.client.cursorHome !== undefined || !withCursor.test(spec.name)) return;
+  parts.client.cursorHome = shard;
+  parts.forwarder.context++;
+}
+
+/** The shard of the cursor that a command names. The meta shard reports one that is gone. */
+export function cursorShard({ links, client }: Parts, { spec, args }: SentCommand): number {
+  if (spec.name !== "BUCKET.ADVANCE" && spec.name !== "BUCKET.CLOSE") return META;
+  const shard = shardOfCursor(client, Number(String(args[1])));
+  return links.to(shard) === undefined ? META : shard;
+}
