@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { BucketShards, numbered } from "../../../test/support/spread-buckets.ts";
+import { sleep } from "../../ports/sleep.ts";
 
 const add = 'BUCKET.UPDATE b {} {"$inc":{"n":1}} ALL';
 
@@ -55,4 +56,18 @@ test("EXEC does nothing if only the meta shard has no link to a bucket's shard",
   dial.mock.restore();
   assert.match(String(answers.at(-1)), /^-/);
   assert.equal(await db.all.until(client.call(`GET ${key}`)), undefined);
+});
+
+test("a binding writes many events in one transaction, and skips those that fail", async (t) => {
+  const db = await BucketShards.divided(t, 0);
+  await db.move("b", 1);
+  const [engine, at] = [db.all.engine(0), db.all.time.now() + 100];
+  engine.documentBindings.put(engine.openSession(), { name: "in", topic: "t", bucket: "b" });
+  const published = [...numbered(300), { _id: 0 }, ...numbered(100, 300)].map((each, n) => {
+    return engine.events.publish({ topic: "t", id: `e${n}`, at, payload: JSON.stringify(each) });
+  });
+  await db.all.until(Promise.all(published));
+  const [, records = 0] = await db.recordsOf(() => sleep(db.all.time, 500));
+  assert.equal((await db.find("b")).length, 400);
+  assert.ok(records > 0 && records < 50, `${records} records`);
 });

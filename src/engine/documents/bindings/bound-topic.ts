@@ -3,6 +3,7 @@
  *
  *   delivered ──> waiting ── its turn ──> written and acknowledged, as one operation
  *                                ├──────> the same in a transaction, if it has to look for long
+ *                                ├──────> with the next ones in a transaction, on other shards
  *                                └──────> failed: nothing of it is there
  */
 import { CronosError, isCronosError, toCronosError } from "../../../base/errors.ts";
@@ -10,7 +11,6 @@ import { Fifo } from "../../../base/fifo.ts";
 import { isBucketAway } from "../../../models/documents/placement.ts";
 import type { Delivery } from "../../../models/events/groups/group.ts";
 import { decodeEvent } from "../../../models/events/messages/stored-event.ts";
-import type { DecodedEvent } from "../../../models/events/messages/stored-event.ts";
 import { mongoCodeOf, mongoCodes } from "../../../mql/mql-error.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import { sleep } from "../../../ports/sleep.ts";
@@ -30,6 +30,9 @@ const CREDITS = 1000;
 const SLICE_MS = 4;
 /** Tries of a transaction that conflicts with others. */
 const TRIES_MAX = 20;
+/** Events in one transaction on other shards, and the time after which it takes no more. */
+const TOGETHER_MAX = 200;
+const TOGETHER_MS_MAX = 100;
 /** For all tries of an event. */
 const TRANSACTION_MS_MAX = 60_000;
 /** Until an event is tried again after a failure that is not its own, such as a full disk. */
@@ -55,6 +58,10 @@ export class BoundTopic {
   #running: Promise<void> | undefined;
   #isRunning = false;
   #isStopped = false;
+  /** Halved when a transaction of several events fails, and doubled after a success. */
+  #together = TOGETHER_MAX;
+  /** Those at the front of the queue that were written together with an earlier one. */
+  readonly #written = new Set<Delivery>();
   readonly #warnings: RareWarnings;
 
   constructor(options: BoundTopicOptions) {
@@ -118,7 +125,7 @@ export class BoundTopic {
     while (!this.#isStopped && clock.monotonic() - began < SLICE_MS) {
       const delivery = this.#waiting.peek();
       if (delivery === undefined) return;
-      const slow = this.#write(delivery);
+      const slow = this.#written.delete(delivery) ? undefined : this.#write(delivery);
       if (slow !== undefined) await slow;
       if (!this.#isStopped) this.#waiting.shift();
     }
@@ -137,8 +144,10 @@ export class BoundTopic {
         session.write((tx) => this.#acknowledge(tx, delivery));
       });
     } catch (error) {
-      if (mongoCodeOf(error) === mongoCodes.MaxTimeMSExpired || isBucketAway(error)) {
-        return this.#writeSlowly(delivery, event).catch((late) => this.#fail(delivery, late));
+      const isAway = isBucketAway(error);
+      if (isAway || mongoCodeOf(error) === mongoCodes.MaxTimeMSExpired) {
+        const slow = isAway ? this.#writeAway(delivery) : this.#writeSlowly(delivery, 1);
+        return slow.catch((late) => this.#fail(delivery, late));
       }
       return this.#fail(delivery, error);
     }
@@ -149,25 +158,57 @@ export class BoundTopic {
     this.#options.model.consumers.settleIn(tx, deliveryId, { ok: true });
   }
 
+  /** Each commit waits for the disk, so it takes the following events along. */
+  async #writeAway(first: Delivery): Promise<void> {
+    for (;;) {
+      const count = Math.min(this.#together, this.#waiting.size);
+      try {
+        await this.#writeSlowly(first, count);
+        this.#together = Math.min(2 * this.#together, TOGETHER_MAX);
+        return;
+      } catch (error) {
+        if (count === 1 || this.#isStopped) throw error;
+        this.#together = Math.floor(count / 2);
+      }
+    }
+  }
+
   /** The write needs many documents or other shards: others have their turns meanwhile. */
-  async #writeSlowly(delivery: Delivery, event: DecodedEvent): Promise<void> {
-    const { session, write, model } = this.#options;
-    model.consumers.extend(delivery, TRANSACTION_MS_MAX);
+  async #writeSlowly(first: Delivery, count: number): Promise<void> {
+    const { session, model } = this.#options;
+    model.consumers.extend(first, TRANSACTION_MS_MAX);
     for (let tries = 1; ; tries++) {
       const transactions = this.#options.documents.transactionsOf(session);
       await transactions.begin();
       const { transaction } = session;
       if (transaction === undefined) throw new CronosError("CLOSED", "Transaction has ended");
       try {
-        await write(session, event);
-        session.blindly((tx) => this.#acknowledge(tx, delivery));
+        const written = await this.#writeFirst(count);
         await transactions.commit(transaction);
+        for (const each of written) if (each !== first) this.#written.add(each);
         return;
       } catch (error) {
         transactions.rollback(transaction);
-        if (!isCronosError(error, "CONFLICT") || tries === TRIES_MAX) throw error;
+        if (!isCronosError(error, "CONFLICT") || count > 1 || tries === TRIES_MAX) throw error;
       }
     }
+  }
+
+  /** In the session's transaction. */
+  async #writeFirst(count: number): Promise<Delivery[]> {
+    const { session, write, clock } = this.#options;
+    const [written, began]: [Delivery[], number] = [[], clock.monotonic()];
+    for (const delivery of this.#waiting) {
+      const [source] = delivery.events;
+      if (source === undefined || !delivery.isOut) break;
+      await write(session, decodeEvent(source));
+      // Without its transaction, the session would acknowledge the event at once.
+      if (this.#isStopped) throw new CronosError("CLOSED", "Transaction has ended");
+      session.blindly((tx) => this.#acknowledge(tx, delivery));
+      written.push(delivery);
+      if (written.length === count || clock.monotonic() - began > TOGETHER_MS_MAX) break;
+    }
+    return written;
   }
 
   /** Returns what to wait for before the next event. */
