@@ -80,6 +80,10 @@ function numberOf(token: string): number {
   return Number.parseInt(token.slice(0, 12), 16);
 }
 
+export function watchedScopeOf(session: Session, request: WatchRequest): WatchedScope {
+  return request.isEverywhere === true ? scopeOf() : scopeOf(session.namespaceName, request.bucket);
+}
+
 export class BucketFeed implements ChangeFeed {
   readonly #parts: FeedParts & { readonly signal: ChangeSignal };
   readonly #session: Session;
@@ -101,16 +105,15 @@ export class BucketFeed implements ChangeFeed {
   constructor(
     parts: FeedParts & { readonly signal: ChangeSignal },
     session: Session,
-    request: WatchRequest,
+    request: WatchRequest & { readonly first?: number | undefined },
   ) {
     this.#parts = parts;
     this.#session = session;
     this.#request = request;
     this.#namespace = session.namespaceName;
-    const { bucket, isEverywhere = false } = request;
-    this.#scope = isEverywhere ? scopeOf() : scopeOf(this.#namespace, bucket);
-    const { after } = request;
-    const pending = request.includesPending === true ? parts.changes.pendingSince : undefined;
+    this.#scope = watchedScopeOf(session, request);
+    const { after, first, includesPending = false } = request;
+    const pending = includesPending && first === undefined ? parts.changes.pendingSince : undefined;
     const resumed = after === undefined ? undefined : numberOf(after) + 1;
     this.#renewedAt = parts.clock.monotonic();
     // Also for a start that is refused: the client's next attempt will find its changes.
@@ -121,7 +124,7 @@ export class BucketFeed implements ChangeFeed {
     const from = request.from ?? (isPendingKept ? pending : undefined);
     const newest = nextNumber(tip);
     this.#since = kept.since;
-    this.#next = resumed ?? (from === undefined ? newest : numberAt(tip, from));
+    this.#next = resumed ?? (from === undefined ? (first ?? newest) : numberAt(tip, from));
     // A token ahead of the newest change is from another database, or from before a restore.
     const isLost =
       resumed === undefined

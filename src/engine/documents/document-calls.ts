@@ -1,6 +1,7 @@
 /** The calls that need the documents of a bucket, and so run on the shards that have them. */
 import type { BsonArray, BsonDocument } from "../../bson/types.ts";
 import type { Bucket } from "../../models/documents/bucket.ts";
+import type { WatchedScope } from "../../models/documents/change-scope.ts";
 import type { BucketCheck } from "../../models/documents/check-bucket.ts";
 import type { VectorMatch } from "../../models/documents/vector/search-vectors.ts";
 import type { FilterNode } from "../../mql/filter/filter-node.ts";
@@ -54,6 +55,11 @@ export interface DocumentRouter {
   transactionsOf(session: Session): Transactions;
   creating<T>(session: Session, bucket: string, create: () => T): T;
   divide(bucket: Bucket, key: BsonDocument): Promise<void>;
+  /**
+   * Watches a new scope, with the recent changes of all shards. Resolves with the number of the
+   * first change that was not durable at the call. Undefined: other shards have nothing to add.
+   */
+  beginWatch(scope: WatchedScope): Promise<number> | undefined;
   /** Resolves when the other shards have built their parts of an index. */
   build(bucket: Bucket, indexId: number): Promise<void>;
 }

@@ -29,7 +29,7 @@ import type { Session, Transactions } from "../sessions/session.ts";
 import type { EngineSettings } from "../common/settings.ts";
 import { BucketDefinitions } from "./bucket-definitions.ts";
 import { Buckets } from "./buckets.ts";
-import { BucketFeed, ChangeSignal } from "./change-feeds.ts";
+import { BucketFeed, ChangeSignal, watchedScopeOf } from "./change-feeds.ts";
 import type { AtomicWork, BatchWork, DocumentCalls, DocumentRouter } from "./document-calls.ts";
 import type { DocumentUseParts } from "./document-use.ts";
 import type { AggregateRequest, BucketOptions, BucketStats } from "./documents-api.ts";
@@ -352,7 +352,6 @@ export class Documents extends BucketDefinitions {
     return this.#calls.searchVectors(session, request);
   }
 
-  /** Changes from now on, or from where the request says. */
   /**
    * A feed from this time, Unix ms, has all changes that are made from now on; for a `"read"`, also
    * those that a read does not see because they are not durable yet.
@@ -362,6 +361,14 @@ export class Documents extends BucketDefinitions {
     return (operation === "read" ? changes.pendingSince : undefined) ?? shard.now;
   }
 
+  /** As watch(), for a feed that may start before its scope was first watched. */
+  watchWithRecent(session: Session, request: WatchRequest): MaybePromise<ChangeFeed> {
+    const begun = this.#parts.buckets.router?.beginWatch(watchedScopeOf(session, request));
+    const open = (first?: number) => new BucketFeed(this.#parts, session, { ...request, first });
+    return begun === undefined ? open() : begun.then(open);
+  }
+
+  /** Changes from now on, or from where the request says. */
   watch(session: Session, request: WatchRequest): ChangeFeed {
     return new BucketFeed(this.#parts, session, request);
   }

@@ -13,7 +13,7 @@ import { encodeDocument } from "../../bson/write.ts";
 import type { Finishers } from "../../shard/spread.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
-import { concerns, containsScope, scopeOf, scopesAround } from "./change-scope.ts";
+import { concerns, containsScope, overlaps, scopeOf, scopesAround } from "./change-scope.ts";
 import type { BucketPlace, WatchedScope } from "./change-scope.ts";
 import { appendChanges, bytesOfChange, nextNumber, numberAt, placesOf } from "./changes.ts";
 import { decodeChange, encodeChange, lastStoredAt, timeOf, withinRoom } from "./changes.ts";
@@ -22,6 +22,8 @@ import { ChangeTimes, untrackedUntil } from "./change-times.ts";
 import { decodeWrites, encodeWrites } from "./prepared-changes.ts";
 import { RecentChanges } from "./recent-changes.ts";
 import type { UnwatchedWrites } from "./recent-changes.ts";
+import { decodeParts, encodePart, happenedAt, merged } from "./recent-parts.ts";
+import type { RecentPart } from "./recent-parts.ts";
 import { changeKey, changes, readChangeKey, watchedKey } from "./rows.ts";
 
 /** How long changes are kept, as long as nobody has more of them. */
@@ -31,6 +33,16 @@ export const KEPT_MAX = 1_000_000;
 const PRUNED_MAX = 10_000;
 /** For watching on a full disk: a few rows. */
 const RESERVE_BYTES = 64 * 1024;
+
+/** On other shards: `until` of the scopes that shard 0 watches, and how long it has to confirm. */
+const FOLLOWED = Number.MAX_SAFE_INTEGER;
+const CONFIRM_MS = 60_000;
+
+interface WatchOptions {
+  readonly storesRecent?: boolean;
+  /** Those of all other shards. */
+  readonly others?: readonly RecentPart[];
+}
 
 /** Where the complete history of a scope begins. */
 export interface KeptHistory {
@@ -90,18 +102,52 @@ export class ChangeLog {
   }
 
   /** Keeps changes of the scope from now on, or for longer. */
-  watch(tx: Transaction, scope: WatchedScope, { storesRecent = true } = {}): void {
+  watch(tx: Transaction, scope: WatchedScope, options: WatchOptions = {}): void {
     const watched = new Map(readWatched(tx));
-    const kept = keptOf(watched, scope) ?? this.#begin(tx, scope, storesRecent);
+    const kept = keptOf(watched, scope) ?? this.#begin(tx, scope, options);
     watched.set(scope, { ...kept, until: tx.now + KEPT_MS });
     this.#save(tx, watched);
   }
 
-  /** On other shards than shard 0: keeps the changes of exactly these scopes. */
+  /** On other shards than shard 0: keeps the changes of these scopes, and of those handed over. */
   follow(tx: Transaction, scopes: readonly WatchedScope[]): void {
-    if (JSON.stringify(watchedScopes(tx)) === JSON.stringify(scopes)) return;
-    const kept = { since: 0, from: 0, until: Number.MAX_SAFE_INTEGER };
-    this.#save(tx, new Map(scopes.map((scope) => [scope, kept])));
+    const before = [...readWatched(tx)];
+    const watched = new Map(before.filter(([, { until }]) => until > tx.now && until < FOLLOWED));
+    for (const scope of scopes) watched.set(scope, { since: 0, until: FOLLOWED, from: 0 });
+    const isSame = before.every(([scope, { until }]) => watched.get(scope)?.until === until);
+    if (!isSame || watched.size !== before.length) this.#save(tx, watched);
+  }
+
+  /**
+   * On other shards than shard 0, which is about to watch the scope: returns its recent changes.
+   * Those that are not durable yet go into the log instead, as do all later ones.
+   */
+  handOver(tx: Transaction, scope: WatchedScope, bytesMax: number): RecentPart {
+    this.#timesIn(tx);
+    const [watched, recent, { now }] = [new Map(readWatched(tx)), this.#recent, tx];
+    // Shard 0 has discarded the changes of a scope that it did not watch.
+    const hasGap = [...watched].some(([each, { until }]) => {
+      return containsScope(each, scope) || (until < FOLLOWED && overlaps(each, scope));
+    });
+    const since = this.pendingSince ?? Number.POSITIVE_INFINITY;
+    const durable = [...recent.from(scope, 0)].filter((change) => happenedAt(change) < since);
+    const part = encodePart(durable, hasGap ? now : recent.lostAt(scope), bytesMax);
+    appendChanges(tx, recent.from(scope, since));
+    this.#save(tx, watched.set(scope, { since: 0, from: 0, until: now + CONFIRM_MS }));
+    const newestAt = recent.newestAt(scope);
+    tx.onApplied(() => {
+      recent.remove(scope);
+      if (scope === "") recent.loseAll(newestAt);
+      else recent.lose(changedIn(scope), newestAt);
+    });
+    return part;
+  }
+
+  /** Feeds that concern the scope cannot start before now. */
+  forgetPast(tx: Transaction, scope: WatchedScope): void {
+    const watched = new Map(readWatched(tx));
+    shorten(watched, changedIn(scope), tx.now);
+    this.#save(tx, watched);
   }
 
   /** Undefined: the scope is not watched. */
@@ -202,19 +248,27 @@ export class ChangeLog {
   }
 
   /** Stores what memory has of a scope that was not watched. */
-  #begin(tx: Transaction, scope: WatchedScope, storesRecent: boolean): KeptHistory {
+  #begin(tx: Transaction, scope: WatchedScope, options: WatchOptions): KeptHistory {
+    const { storesRecent = true, others } = options;
     this.#timesIn(tx);
     const recent = this.#recent;
     const parts = [...readWatched(tx)].filter(([part]) => containsScope(scope, part));
-    const newestAt = recent.newestAt(scope);
+    const handed = decodeParts(others ?? []);
+    const newestUntil = (time: number): number => {
+      const last = handed.findLast((change) => happenedAt(change) <= time);
+      return Math.max(recent.newestAt(scope, time), last?.happenedAt ?? -1);
+    };
+    const newestAt = newestUntil(Number.POSITIVE_INFINITY);
     // Behind the stored changes of a part of the scope, older ones would be out of order.
-    const tooOldAt = parts.length === 0 ? -1 : recent.newestAt(scope, lastStoredAt(tx));
+    const tooOldAt = parts.length === 0 ? -1 : newestUntil(lastStoredAt(tx));
     let from = Math.max(recent.lostAt(scope), storesRecent ? tooOldAt : newestAt) + 1;
-    if (this.isSpread(scope)) from = tx.now + 1;
+    if (others === undefined && this.isSpread(scope)) from = tx.now + 1;
+    for (const { lostAt } of others ?? []) from = Math.max(from, lostAt + 1);
     for (const [, part] of parts) from = Math.max(from, part.from);
     // No token that was given out until now is valid, unless it is newer than all lost changes.
     const since = Math.min(numberAt(tx, from), nextNumber(tx)) + 1;
-    appendChanges(tx, [{ kind: "watch", namespace: "", bucket: "" }, ...recent.from(scope, from)]);
+    const all = merged(recent.from(scope, from), handed.filter((each) => happenedAt(each) >= from));
+    appendChanges(tx, [{ kind: "watch", namespace: "", bucket: "" }, ...all]);
     tx.onDurable(this.#onDurable);
     tx.onApplied(() => {
       recent.remove(scope);
@@ -228,7 +282,7 @@ export class ChangeLog {
   /** The stored changes of the scope may be pruned without a trace from now on. */
   #expire(tx: Transaction, scope: WatchedScope): void {
     const { now } = tx;
-    const changed = scope === "" || scope.includes("\0") ? scope : scopeOf(scope, "");
+    const changed = changedIn(scope);
     this.#timesIn(tx).note(tx, changed);
     tx.onApplied(() => {
       if (scope === "") this.#recent.loseAll(now);
@@ -271,6 +325,11 @@ class PendingTimes {
     tx.onApplied(() => this.#times.push(now));
     tx.onDurable(this.#remove);
   }
+}
+
+/** The place of a change that concerns everything in the scope. */
+function changedIn(scope: WatchedScope): WatchedScope {
+  return scope === "" || scope.includes("\0") ? scope : scopeOf(scope, "");
 }
 
 function postpone(tx: Transaction, kind: string, changed: readonly StoredChange[]): void {

@@ -30,3 +30,7 @@ export function containsScope(outer: WatchedScope, inner: WatchedScope): boolean
 export function concerns(scope: WatchedScope, changed: WatchedScope): boolean {
   return containsScope(scope, changed) || (changed.endsWith("\0") && scope.startsWith(changed));
 }
+
+export function overlaps(a: WatchedScope, b: WatchedScope): boolean {
+  return containsScope(a, b) || containsScope(b, a);
+}

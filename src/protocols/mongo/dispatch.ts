@@ -13,6 +13,7 @@ import { changesFollowed } from "../../engine/operations/pipeline-needs.ts";
 import type { Session } from "../../engine/sessions/session.ts";
 import { mqlError } from "../../mql/mql-error.ts";
 import { afterwards } from "../../engine/documents/soon.ts";
+import { takeUnseen } from "../../engine/documents/unseen-changes.ts";
 import { checkAccess, operationsOf, writesAny } from "./access.ts";
 import { admitCall } from "./admit-call.ts";
 import type { MongoClient } from "./client.ts";
@@ -308,7 +309,9 @@ function perform(call: Call, command: MongoCommand): MaybePromise<Done> {
     const hasConcern = isWrite && args.has("writeConcern");
     const unmet = hasConcern ? writeConcernError(args, server.nodeCount) : undefined;
     const answer = unmet === undefined ? fields : withField(fields, ["writeConcernError", unmet]);
-    return { document: encodeAnswer(answer, server.time.fields(begunAt)), session };
+    const unseenSince = takeUnseen(session);
+    const at = isWrite ? begunAt : begunAt && Math.min(begunAt, unseenSince);
+    return { document: encodeAnswer(answer, server.time.fields(at)), session };
   });
 }
 

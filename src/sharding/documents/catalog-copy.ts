@@ -46,6 +46,8 @@ interface Calls {
 const definitions = bucketsOf();
 
 export class CatalogCopy {
+  /** On the meta shard: whether a bucket has had a placement since this process began. */
+  wasSent = false;
   readonly #host: DocumentsHost;
   readonly #service: Service<Calls>;
   /** On the meta shard: what the others have. On those: what they have not stored yet. */
@@ -68,6 +70,7 @@ export class CatalogCopy {
       for (const [key, row] of shard.tip.range(definitions.start, definitions.end)) {
         if (isPlaced(row)) this.#rows.set(key, Buffer.from(row));
       }
+      this.wasSent = this.#rows.size > 0;
       this.#scopes = watchedScopes(shard.tip);
       links.onUp((other) => void (this.#rows.size > 0 && this.#sendAll(other)));
       return;
@@ -113,7 +116,7 @@ export class CatalogCopy {
     };
     operation.peek({ put: note, delete: note, deleteRange: () => {} });
     if (rows === undefined) return undefined;
-    if (rows.size > 0) this.#hasAway = undefined;
+    if (rows.size > 0) [this.#hasAway, this.wasSent] = [undefined, true];
     const update = { rows, scopes: watchedScopes(operation), isAll: false };
     return () => this.#send(update);
   }
@@ -127,7 +130,7 @@ export class CatalogCopy {
     const { links, clock } = this.#host;
     const hasSameScopes = JSON.stringify(update.scopes) === JSON.stringify(this.#scopes);
     this.#scopes = update.scopes;
-    if (update.rows.size === 0 && (hasSameScopes || this.#rows.size === 0)) return;
+    if (update.rows.size === 0 && (hasSameScopes || !this.wasSent)) return;
     for (const [key, row] of update.rows) {
       if (row === undefined) this.#rows.delete(key);
       else this.#rows.set(key, row);

@@ -21,11 +21,3 @@ test("a change stream has one order and one token over moves and restarts", asyn
   assert.deepEqual(shown, [...numbered(20), "drop"]);
   assert.deepEqual(db.stored(changeKey(0)).slice(1), [0, 0]);
 });
-
-test("a stream cannot start before its spread bucket was first watched", async (t) => {
-  const db = await BucketShards.divided(t, 0);
-  const { operationTime } = await db.run({ insert: "b", documents: numbered(9) });
-  const pipeline = [{ $changeStream: { startAtOperationTime: operationTime } }];
-  const { codeName } = await db.ask({ aggregate: "b", pipeline, cursor: {} });
-  assert.equal(codeName, "ChangeStreamHistoryLost");
-});

@@ -29,6 +29,8 @@ interface Calls {
 }
 
 export class ChangeOutbox {
+  /** Set during an operation that may store changes although nothing is watched yet. */
+  isBeginning = false;
   readonly #host: DocumentsHost;
   readonly #service: Service<Calls>;
   /** The changes before these numbers are in this shard's log, and on the meta shard. */
@@ -36,6 +38,8 @@ export class ChangeOutbox {
   #sent = 0;
   #sending: Promise<void> | undefined;
   #isRetrying = false;
+  /** On the meta shard: what arriving changes wait for. */
+  readonly #earlier = new Set<Promise<unknown>>();
 
   constructor(host: DocumentsHost) {
     this.#host = host;
@@ -49,7 +53,7 @@ export class ChangeOutbox {
   /** On the other shards: see Spread.copying(). */
   copying(operation: Operation): (() => Promise<void>) | undefined {
     const { parts, shard, clock } = this.#host;
-    if (!parts.changes.isKeeping) return undefined;
+    if (!parts.changes.isKeeping && !this.isBeginning) return undefined;
     const next = nextNumber(operation);
     if (next === nextNumber(shard.tip)) return undefined;
     return () => {
@@ -66,6 +70,12 @@ export class ChangeOutbox {
     for (const end = this.#logged; this.#sent < end; ) {
       await (this.#sending ??= this.#sendBatch().finally(() => (this.#sending = undefined)));
     }
+  }
+
+  /** On the meta shard: changes that arrive from now on are stored after this work. */
+  after<T>(work: Promise<T>): Promise<T> {
+    this.#earlier.add(work);
+    return work.finally(() => this.#earlier.delete(work));
   }
 
   #sendOrRetry(): Promise<void> {
@@ -99,7 +109,8 @@ export class ChangeOutbox {
   }
 
   /** It does not wait for room: an exclusive transaction here may be waiting for the sender. */
-  #collect(from: number, batch: readonly Change[]): Promise<void> {
+  async #collect(from: number, batch: readonly Change[]): Promise<void> {
+    if (this.#earlier.size > 0) await Promise.allSettled(this.#earlier);
     const { shard, parts } = this.#host;
     shard.run((tx) => {
       const last = keyFromBytes(tx.get(collectedKey(from)) ?? Buffer.alloc(0));

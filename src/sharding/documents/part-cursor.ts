@@ -5,6 +5,8 @@ export interface PartBatch {
   readonly documents: readonly Buffer[];
   /** False: nothing is left, and the cursor is closed. */
   readonly isOpen: boolean;
+  /** In the first batch: see unseen-changes.ts. */
+  readonly unseenSince?: number | undefined;
 }
 
 interface Source {

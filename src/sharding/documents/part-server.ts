@@ -11,6 +11,7 @@ import type { DocumentCalls } from "../../engine/documents/document-calls.ts";
 import type { AggregateRequest, DeleteRequest } from "../../engine/documents/documents-api.ts";
 import type { DocumentCursor, MaybePromise } from "../../engine/documents/documents-api.ts";
 import { atOnce } from "../../engine/documents/soon.ts";
+import { noteUnseen } from "../../engine/documents/unseen-changes.ts";
 import { Interruptions } from "../../engine/sessions/interruptions.ts";
 import type { Session } from "../../engine/sessions/session.ts";
 import type { Bucket } from "../../models/documents/bucket.ts";
@@ -99,9 +100,9 @@ export class PartServer {
   async call<Name extends CallName>(
     shard: number,
     call: AddressedCall<Name>,
-    { interruptions }: Session,
+    session: Session,
   ): Promise<ResultOf<Name>> {
-    const [{ links }, service] = [this.#host, this.#service];
+    const [{ links }, service, { interruptions }] = [this.#host, this.#service, session];
     const [link, id, isOwn] = [links.to(shard), ++this.#lastId, shard === links.own];
     const interrupt = (): void => service.tell(shard, "interrupt", id);
     const sent = isOwn
@@ -110,6 +111,8 @@ export class PartServer {
     const answer = await interruptions.elsewhere(sent, interrupt);
     const result = isOwn ? answer : readAnswer(answer);
     if (!hasCursor(call)) return result as ResultOf<Name>;
+    const { unseenSince } = result as PartBatch;
+    if (unseenSince !== undefined) noteUnseen(session, unseenSince);
     const cursor: DocumentCursor = new PartCursor(result as PartBatch, {
       more: async () => {
         if (links.to(shard) !== link) throw cursorLost(shard);
@@ -127,6 +130,7 @@ export class PartServer {
     const [link, session] = [links.to(from), this.#sessionOf(from, call, isWrite)];
     const room = isWrite ? session.room() : undefined;
     if (room !== undefined) await room;
+    const unseenSince = this.#host.parts.changes.pendingSince;
     try {
       const running = this.#interruptible(from, id, () => this.#run(session, call));
       if (isWrite && call.bucketId !== undefined) traffic.writing(call.request.bucket, running);
@@ -137,7 +141,8 @@ export class PartServer {
         throw cursorLost(links.own);
       }
       this.#cursors[from]?.set(id, result as DocumentCursor);
-      return await this.#read(from, id, FIRST_DOCUMENTS);
+      const first = await this.#read(from, id, FIRST_DOCUMENTS);
+      return unseenSince === undefined ? first : { ...first, unseenSince };
     } finally {
       if (!call.transaction && !call.batch && session.pending) await session.settled();
     }

@@ -24,6 +24,7 @@ import { CatalogCopy } from "./catalog-copy.ts";
 import { ChangeOutbox } from "./change-outbox.ts";
 import { coordinatedTransaction, transact } from "./document-transactions.ts";
 import type { DocumentsHost } from "./documents-host.ts";
+import { FirstWatch } from "./first-watch.ts";
 import { currentBucket } from "./part-server.ts";
 import type { PartsHost } from "./part-server.ts";
 import { routedCalls } from "./routed-calls.ts";
@@ -51,6 +52,7 @@ export class SpreadDocuments implements DocumentRouter {
   readonly #host: PartsHost & PlacerParts;
   readonly #routes: BucketRoutes;
   readonly #outbox: ChangeOutbox;
+  readonly #firstWatch: FirstWatch;
   readonly #service: Service<Calls>;
 
   constructor(given: Omit<DocumentsHost, "parts" | "calls"> & PlacerParts) {
@@ -60,6 +62,7 @@ export class SpreadDocuments implements DocumentRouter {
     parts.buckets.shard = links.own;
     this.#routes = new BucketRoutes(host);
     this.#outbox = new ChangeOutbox(host);
+    this.#firstWatch = new FirstWatch(host, this.#outbox);
     this.calls = routedCalls(this.#routes, (session, name) => {
       if (this.#placesNew(session, name)) documents.createBucket(session, name);
     });
@@ -118,6 +121,10 @@ export class SpreadDocuments implements DocumentRouter {
       if (session.transaction === undefined) return transact(this.#host, session, work);
       return this.#routes.orEnd(session, () => work(session));
     });
+  }
+
+  beginWatch(scope: WatchedScope): Promise<number> | undefined {
+    return this.#firstWatch.begin(scope);
   }
 
   whenDefined(): Promise<void> | undefined {

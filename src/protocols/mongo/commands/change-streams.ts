@@ -2,6 +2,7 @@
 import { isDocument, Timestamp } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import type { AggregateRequest, MaybePromise } from "../../../engine/documents/documents-api.ts";
+import { afterwards } from "../../../engine/documents/soon.ts";
 import { isView } from "../../../engine/documents/view-definition.ts";
 import { fieldOf } from "../../../mql/mql-document.ts";
 import { invalidChoice, mqlError } from "../../../mql/mql-error.ts";
@@ -49,7 +50,7 @@ export function openChangeStream(
   const info = request.bucket === "" ? undefined : documents.findBucket(session, request.bucket);
   if (info !== undefined && isViewInfo(info)) throw isView(`${args.database}.${request.bucket}`);
   const shown = { ...shownDocuments(fields), hasImages: imagesOf(call) };
-  const feed = documents.watch(session, {
+  const opened = documents.watchWithRecent(session, {
     bucket: request.bucket === "" ? undefined : request.bucket,
     isEverywhere,
     after: resumeToken(fields),
@@ -58,12 +59,8 @@ export function openChangeStream(
     includesPending: true,
     showsDefinitions: shown.isExpanded,
   });
-  return new ChangeStream({
-    feed,
-    clock,
-    shown,
-    transform: (events) => transformed(call, events, request),
-  });
+  const transform = (events: readonly BsonDocument[]) => transformed(call, events, request);
+  return afterwards(opened, (feed) => new ChangeStream({ feed, clock, shown, transform }));
 }
 
 /** The events after the other stages of the pipeline. */

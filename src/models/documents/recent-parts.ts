@@ -1,0 +1,49 @@
+/** The recent changes that other shards hand to shard 0 when a scope becomes watched. */
+import { decodeChange, encodeChange } from "./changes.ts";
+import type { StoredChange } from "./changes.ts";
+
+export interface RecentPart {
+  /** Encoded, oldest first. */
+  readonly rows: readonly Buffer[];
+  /** The time of the newest change that is missing, or -1. */
+  readonly lostAt: number;
+}
+
+const removals: ReadonlySet<string> = new Set(["drop", "rename", "dropDatabase"]);
+
+export function happenedAt(change: StoredChange): number {
+  return change.happenedAt ?? 0;
+}
+
+/** The newest changes that fit into `bytesMax`. */
+export function encodePart(all: StoredChange[], lostAt: number, bytesMax: number): RecentPart {
+  const rows: Buffer[] = [];
+  let bytes = 0;
+  const missing = all.findLast((change) => {
+    const row = encodeChange(change, 0);
+    if ((bytes += row.length) <= bytesMax) rows.push(row);
+    return bytes > bytesMax;
+  });
+  return { rows: rows.toReversed(), lostAt: Math.max(lostAt, missing?.happenedAt ?? -1) };
+}
+
+/** The changes of all parts, oldest first. */
+export function decodeParts(parts: readonly RecentPart[]): StoredChange[] {
+  const all = parts.flatMap(({ rows }) => rows.map((row) => decodeChange(0, row)));
+  all.sort((a, b) => a.time - b.time);
+  return all.map((change) => ({ ...change, happenedAt: change.time }));
+}
+
+/** By time. Within a millisecond, documents are written after a creation and before a removal. */
+export function* merged(
+  own: Iterable<StoredChange>,
+  others: readonly StoredChange[],
+): Iterable<StoredChange> {
+  let at = 0;
+  for (const change of own) {
+    const end = happenedAt(change) + (removals.has(change.kind) ? 1 : 0);
+    for (let next = others[at]; next && happenedAt(next) < end; next = others[++at]) yield next;
+    yield change;
+  }
+  yield* others.slice(at);
+}

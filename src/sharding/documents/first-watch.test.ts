@@ -1,0 +1,62 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { batchOf, BucketShards, cursorIdOf } from "../../../test/support/spread-buckets.ts";
+import { numbered } from "../../../test/support/spread-buckets.ts";
+import type { Plain } from "../../../test/support/spread-buckets.ts";
+
+function stream(startAtOperationTime?: unknown): Plain {
+  const $changeStream = startAtOperationTime === undefined ? {} : { startAtOperationTime };
+  return { aggregate: "b", pipeline: [{ $changeStream }], cursor: {} };
+}
+
+async function eventsOf(db: BucketShards, opened: Plain): Promise<unknown[]> {
+  const more = await db.run({ getMore: cursorIdOf(opened), collection: "b", maxTimeMS: 10 });
+  return [opened, more].flatMap(batchOf).map((each) => each["fullDocument"]);
+}
+
+test("a stream can start before the first watch, with the changes of all shards", async (t) => {
+  const db = await BucketShards.start(t, { delayMsMax: 3 });
+  await db.divide("b");
+  const insert = (each: Plain) => db.send({ insert: "b", documents: [each] }, 1);
+  const times: unknown[] = [];
+  for (const each of numbered(9)) times.push((await db.all.until(insert(each)))["operationTime"]);
+  const opened = db.send(stream(times[2]), 2);
+  for (const each of numbered(9, 9)) await db.all.until(insert(each), 1);
+  assert.deepEqual(await eventsOf(db, await db.all.until(opened)), numbered(16, 2));
+});
+
+test("a new stream has the writes in progress, as has one from the time of a read", async (t) => {
+  const db = await BucketShards.divided(t, 1);
+  await db.move("b", 1);
+  const release = db.holdSyncs(1);
+  void db.send({ insert: "b", documents: numbered(1, 1) });
+  await db.all.time.advance(10);
+  const read = await db.run({ find: "b" }, 2);
+  assert.deepEqual(batchOf(read), numbered(1));
+  const opened = db.send(stream());
+  await db.all.time.advance(10);
+  release();
+  assert.deepEqual(await eventsOf(db, await db.all.until(opened)), numbered(1, 1));
+  assert.deepEqual(await eventsOf(db, await db.run(stream(read["operationTime"]))), numbered(1, 1));
+});
+
+test("a read's time is before the changes that were not durable on its shard", async (t) => {
+  const db = await BucketShards.divided(t, 0);
+  await db.move("b", 1);
+  const release = db.holdSyncs(1);
+  const inserted = db.send({ insert: "b", documents: numbered(1) });
+  await db.all.time.advance(10);
+  const { operationTime } = await db.run({ find: "b" }, 2);
+  release();
+  await db.all.until(inserted);
+  assert.deepEqual(await eventsOf(db, await db.run(stream(operationTime))), numbered(1));
+});
+
+for (const fault of ["kill", "restart"] as const) {
+  test(`the history before the first watch is lost with a shard's ${fault}`, async (t) => {
+    const db = await BucketShards.divided(t, 0);
+    const { operationTime } = await db.run({ insert: "b", documents: numbered(9) });
+    await db.all[fault](1);
+    assert.equal((await db.ask(stream(operationTime)))["codeName"], "ChangeStreamHistoryLost");
+  });
+}

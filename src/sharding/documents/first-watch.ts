@@ -1,0 +1,123 @@
+/**
+ * Begins to watch a scope with the recent changes of all shards, which only their memories have.
+ *
+ *   1. Each other shard hands them over, and sends later changes through its outbox.
+ *   2. The meta shard stores them in the order of their times. Outboxes wait until then.
+ *   3. Each shard confirms that step 1 is durable. Otherwise the history begins only now.
+ */
+import { shardDown } from "../../cluster/links.ts";
+import type { Service } from "../../cluster/links.ts";
+import { META } from "../../cluster/slot-map.ts";
+import { overlaps } from "../../models/documents/change-scope.ts";
+import type { WatchedScope } from "../../models/documents/change-scope.ts";
+import { changesFrom, nextNumber } from "../../models/documents/changes.ts";
+import type { RecentPart } from "../../models/documents/recent-parts.ts";
+import { within } from "../../ports/sleep.ts";
+import { RowsLocked } from "../../shard/spread.ts";
+import type { Transaction } from "../../shard/transaction.ts";
+import { withoutQuotas } from "../links/own-shard.ts";
+import type { ChangeOutbox } from "./change-outbox.ts";
+import type { PartsHost } from "./part-server.ts";
+
+/** Of all shards together, because one operation stores them. */
+const BYTES_MAX = 16 * 1024 * 1024;
+const ANSWER_MS_MAX = 10_000;
+
+interface Calls {
+  handOver(scope: WatchedScope, bytesMax: number): RecentPart;
+  confirm(scope: WatchedScope): void;
+}
+
+export class FirstWatch {
+  readonly #host: PartsHost;
+  readonly #outbox: ChangeOutbox;
+  readonly #service: Service<Calls>;
+  /** On the meta shard, until the end of step 3. */
+  readonly #begun = new Map<WatchedScope, Promise<number>>();
+  /** On the others: the sync of step 1. */
+  readonly #handed = new Map<WatchedScope, Promise<void>>();
+
+  constructor(host: PartsHost, outbox: ChangeOutbox) {
+    [this.#host, this.#outbox] = [host, outbox];
+    this.#service = host.links.offer<Calls>("first watch", {
+      handOver: (_from, scope, bytesMax) => this.#handOver(scope, bytesMax),
+      confirm: (_from, scope) => {
+        const durable = this.#handed.get(scope);
+        this.#handed.delete(scope);
+        return durable ?? Promise.reject(shardDown(host.links.own));
+      },
+    });
+  }
+
+  /** On the meta shard: see DocumentRouter.beginWatch(). */
+  begin(scope: WatchedScope): Promise<number> | undefined {
+    const { parts, catalog, shard } = this.#host;
+    const [other, earlier] = [...this.#begun].find(([each]) => overlaps(scope, each)) ?? [];
+    if (other === scope) return earlier;
+    if (earlier !== undefined) {
+      return earlier.then(() => this.begin(scope) ?? nextNumber(shard.tip));
+    }
+    if (parts.changes.kept(scope) !== undefined || !catalog.wasSent) return undefined;
+    const begun = this.#begin(scope).finally(() => this.#begun.delete(scope));
+    this.#begun.set(scope, begun);
+    return begun;
+  }
+
+  async #begin(scope: WatchedScope): Promise<number> {
+    const { links, routes, shard, parts } = this.#host;
+    const all = new Set([...routes.map.shards, ...links.others]);
+    const shards = [...all].filter((each) => each !== META);
+    const first = await this.#outbox.after(this.#store(scope, shards));
+    const confirmed = shards.map((each) => this.#service.call(each, "confirm", scope));
+    if ((await this.#answers(confirmed)) === undefined) {
+      this.#write((tx) => parts.changes.forgetPast(tx, scope));
+    }
+    await shard.tipDurable();
+    return first;
+  }
+
+  async #store(scope: WatchedScope, shards: readonly number[]): Promise<number> {
+    const [{ shard, parts }, bytesMax] = [this.#host, BYTES_MAX / shards.length];
+    // Writes that are in progress, or that follow while the shards answer, count as new.
+    const { pendingSince = shard.now + 1 } = parts.changes;
+    shard.notBefore(pendingSince);
+    const handed = shards.map((each) => this.#service.call(each, "handOver", scope, bytesMax));
+    const others = (await this.#answers(handed)) ?? [{ rows: [], lostAt: shard.now }];
+    const before = nextNumber(shard.tip);
+    const options = { others, storesRecent: !parts.isDiskFull() };
+    this.#write((tx) => parts.changes.watch(tx, scope, options));
+    for (const { number, time } of changesFrom(shard.tip, before + 1)) {
+      if (time >= pendingSince) return number;
+    }
+    return nextNumber(shard.tip);
+  }
+
+  async #handOver(scope: WatchedScope, bytesMax: number): Promise<RecentPart> {
+    const { shard, parts } = this.#host;
+    try {
+      const part = this.#write((tx) => parts.changes.handOver(tx, scope, bytesMax));
+      const durable = shard.tipDurable();
+      durable.catch(() => {});
+      this.#handed.set(scope, durable);
+      return part;
+    } catch (error) {
+      if (!(error instanceof RowsLocked)) throw error;
+      return error.rerun(() => this.#handOver(scope, bytesMax));
+    }
+  }
+
+  /** Undefined: a shard has failed, or does not answer. */
+  #answers<T>(calls: readonly Promise<T>[]): Promise<T[] | undefined> {
+    return within(this.#host.clock, ANSWER_MS_MAX, Promise.all(calls).catch(() => undefined));
+  }
+
+  #write<T>(operation: (tx: Transaction) => T): T {
+    const { shard } = this.#host;
+    this.#outbox.isBeginning = true;
+    try {
+      return withoutQuotas(shard, () => shard.run(operation));
+    } finally {
+      this.#outbox.isBeginning = false;
+    }
+  }
+}
