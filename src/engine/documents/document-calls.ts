@@ -15,6 +15,7 @@ import type { UpdateResult, VectorRequest } from "./documents-api.ts";
 
 export type DistinctRequest = FindRequest & { readonly path: string };
 export type ScanRequest = BucketRequest & { readonly node: FilterNode };
+export type FillRequest = BucketRequest & { readonly definition: Buffer };
 
 type Call<Request, Result> = (session: Session, request: Request) => MaybePromise<Result>;
 
@@ -34,6 +35,8 @@ export interface DocumentCalls {
   readonly explain: Call<ExplainRequest, Explanation>;
   readonly searchVectors: Call<VectorRequest, readonly VectorMatch[]>;
   readonly changeIndex: Call<BucketRequest & IndexChange, void>;
+  /** In a transaction: builds the indexes that this encoded definition has. */
+  readonly fillIndexes: Call<FillRequest, void>;
 }
 
 /** Calls through the given session, which may be repeated. */

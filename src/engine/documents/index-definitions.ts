@@ -1,12 +1,14 @@
 /** Creates, lists and drops indexes. */
 import { asBuffer } from "../../base/as-buffer.ts";
+import { must } from "../../base/assert.ts";
 import { isCronosError } from "../../base/errors.ts";
 import { areEqual } from "../../bson/compare.ts";
 import { isDocument } from "../../bson/types.ts";
 import type { BsonDocument } from "../../bson/types.ts";
 import { isOnlyOn } from "../../models/documents/placement.ts";
-import { mqlError } from "../../mql/mql-error.ts";
+import { mongoCodeOf, mongoCodes, mqlError } from "../../mql/mql-error.ts";
 import { SMALL_BYTES, SMALL_DOCUMENTS } from "../../models/documents/bucket-writer.ts";
+import { built, decodeBucket, encodeBucket } from "../../models/documents/bucket.ts";
 import { hasEntries, withIndex } from "../../models/documents/bucket.ts";
 import type { Bucket, Index } from "../../models/documents/bucket.ts";
 import { dropEntries, takeId } from "../../models/documents/catalog.ts";
@@ -24,6 +26,7 @@ import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import type { SessionNamespace } from "../common/session-namespace.ts";
 import type { Session } from "../sessions/session.ts";
+import type { FillRequest } from "./document-calls.ts";
 import type { IndexInfo, IndexRequest, MaybePromise } from "./documents-api.ts";
 import { finishBuild, withoutIndex } from "./index-builder.ts";
 import { checked } from "./buckets.ts";
@@ -49,7 +52,8 @@ export function createIndexes(
 ): MaybePromise<CreatedIndexes> {
   const { ids, added, ...created } = addIndexes(parts, session, { bucket, indexes });
   if (ids.length === 0) return created;
-  return build(parts, session, { bucket, ids, added, maxTimeMs }).then(() => created);
+  const run = session.transaction === undefined ? build : buildInside;
+  return run(parts, session, { bucket, ids, added, maxTimeMs }).then(() => created);
 }
 
 /**
@@ -61,7 +65,10 @@ export function beginIndexes(
   session: Session,
   { bucket, indexes }: AddedIndexes,
 ): MaybePromise<void> {
-  const { ids } = addIndexes(parts, session, { bucket, indexes, keepsFailed: true });
+  const { ids, added } = addIndexes(parts, session, { bucket, indexes, keepsFailed: true });
+  if (ids.length > 0 && session.transaction !== undefined) {
+    return buildInside(parts, session, { bucket, ids, added, keepsFailed: true });
+  }
   const builds = ids.map((id) => parts.builder.build(id));
   if (builds.length === 0) return undefined;
   if (isOnlyOn(parts.buckets.get(session.view(), session, bucket), 0)) return undefined;
@@ -71,7 +78,7 @@ export function beginIndexes(
 /** The index of a small bucket is ready with the answer, also if other shards build it. */
 const SMALL_BUILD_MS = 500;
 
-interface Builds extends Pick<AddedIndexes, "bucket" | "maxTimeMs"> {
+interface Builds extends Pick<AddedIndexes, "bucket" | "maxTimeMs" | "keepsFailed"> {
   /** What is waited for, and what the request has defined. */
   readonly ids: readonly number[];
   readonly added: readonly number[];
@@ -101,6 +108,52 @@ async function build(parts: IndexParts, session: Session, builds: Builds): Promi
   }
 }
 
+/** The session's transaction builds the indexes of a small bucket on its shards. */
+async function buildInside(parts: IndexParts, session: Session, builds: Builds): Promise<void> {
+  const [{ buckets }, { bucket: name, ids, keepsFailed = false }] = [parts, builds];
+  const [namespace, transaction] = [session.namespace, must(session.transaction)];
+  const bucket = buckets.get(transaction, session, name);
+  const added = bucket.indexes.filter(({ id }) => ids.includes(id));
+  try {
+    const request = { bucket: name, definition: encodeBucket({ ...bucket, indexes: added }) };
+    await must(buckets.router).calls.fillIndexes(session, request);
+  } catch (error) {
+    if (session.transaction !== transaction || transaction.endedBy !== undefined) throw error;
+    const isTooLarge = mongoCodeOf(error) === mongoCodes.OperationNotSupportedInTransaction;
+    const isKept = keepsFailed && isOfDocument(error) && !isTooLarge;
+    const left = added.reduce((now, index) => {
+      if (!isKept) return withoutIndex(now, index.id);
+      return withIndex(now, built(index, "failed", error.message));
+    }, bucket);
+    session.write((tx) => buckets.catalog.save(tx, left));
+    if (isKept) return;
+    throw error;
+  }
+  transaction.savepoint(() => {
+    for (const index of added) finishBuild(parts, transaction, { namespace, bucket, index });
+  });
+}
+
+/** One shard's part of buildInside(). */
+export function fillIndexes(parts: WriteParts, session: Session, request: FillRequest): void {
+  const [{ buckets }, { bucket: name, definition }, { namespace }] = [parts, request, session];
+  writeChecked(session, (tx) => {
+    for (const index of decodeBucket(definition, namespace.id, name).indexes) {
+      const bucket = buckets.get(tx, session, name);
+      if (!hasFewDocuments(tx, bucket)) throw tooLargeInside(name);
+      buckets.catalog.save(tx, withIndex(bucket, index));
+      addAllEntries(parts, tx, { namespace, name, index });
+      // Shard 0 does this when all parts have succeeded.
+      if (buckets.shard !== 0) finishBuild(parts, tx, { namespace, bucket, index });
+    }
+  });
+}
+
+function hasFewDocuments(view: ReadView, { id }: Bucket): boolean {
+  const { documents, bytes } = figuresOf(view, id);
+  return documents <= SMALL_DOCUMENTS && bytes <= SMALL_BYTES;
+}
+
 export interface AddedIndexes {
   readonly bucket: string;
   readonly indexes: readonly IndexRequest[];
@@ -119,9 +172,8 @@ function addIndexes(
   return writeChecked(session, (tx) => {
     const before = buckets.findIn(tx, namespace, name);
     const bucket = before ?? buckets.create(tx, namespace, { name });
-    const figures = figuresOf(tx, bucket.id);
     const isHere = isOnlyOn(bucket, buckets.shard);
-    const isSmall = isHere && figures.documents <= SMALL_DOCUMENTS && figures.bytes <= SMALL_BYTES;
+    const isSmall = isHere && hasFewDocuments(tx, bucket);
     const isInside = session.isAtomic || session.transaction !== undefined;
     const ids: number[] = [];
     const added: number[] = [];
@@ -137,7 +189,7 @@ function addIndexes(
         if (there?.state === "building" && !isInside && !isUsable) ids.push(there.id);
         continue;
       }
-      if (!isSmall && isInside) throw tooLargeInside(name);
+      if (!isSmall && (session.isAtomic || (isInside && isHere))) throw tooLargeInside(name);
       buckets.catalog.save(tx, withIndex(now, index));
       if (searchIndexOf(index) === undefined) added.push(index.id);
       const place = { namespace, name, index };
@@ -213,20 +265,21 @@ function buildOrFail(parts: IndexParts, tx: Transaction, place: NewIndex): void 
 }
 
 function buildAtOnce(parts: IndexParts, tx: Transaction, place: NewIndex): void {
-  const { buckets } = parts;
+  const { namespace, name, index } = place;
+  const bucket = parts.buckets.findIn(tx, namespace, name) as Bucket;
+  if (readsDocuments(index)) addAllEntries(parts, tx, place);
+  finishBuild(parts, tx, { namespace, bucket, index });
+}
+
+function addAllEntries({ buckets }: WriteParts, tx: Transaction, place: NewIndex): void {
   const { namespace, name, index } = place;
   const bucket = buckets.findIn(tx, namespace, name) as Bucket;
-  if (!readsDocuments(index)) {
-    finishBuild(parts, tx, { namespace, bucket, index });
-    return;
-  }
   buckets.write(tx, { namespace, bucket }, (writer) => {
     const { start, end } = rangeOf(documentsHead(bucket.id));
     const documents = Array.from(tx.range(start, end), ([, value]) => asBuffer(value));
     for (const document of documents) writer.addEntries(document, index.id);
     writer.checkEntries(index.id);
   });
-  finishBuild(parts, tx, { namespace, bucket, index });
 }
 
 export function listIndexes(

@@ -11,6 +11,7 @@ import { explain } from "./explain.ts";
 import { findVectors } from "./find-vectors.ts";
 import type { VectorParts } from "./find-vectors.ts";
 import { IndexChanges } from "./index-changes.ts";
+import { fillIndexes } from "./index-definitions.ts";
 import type { IndexRebuilds } from "./index-rebuilds.ts";
 import { insertDocuments } from "./insert-documents.ts";
 import { checkDocuments, countDocuments, distinctValues, findDocuments } from "./read-documents.ts";
@@ -55,6 +56,7 @@ export function ownCalls(parts: Parts, rebuilds: IndexRebuilds): DocumentCalls {
     },
     explain: (session, request) => explain(parts, session, request),
     searchVectors: (session, request) => findVectors(parts, session, request),
+    fillIndexes: (session, request) => fillIndexes(parts, session, request),
     changeIndex: (session, request) => indexChanges.change(session, request.bucket, request),
   };
 }

@@ -25,6 +25,7 @@ export function callOn<Name extends CallName>(
 }
 
 export function isWriteCall(name: CallName): boolean {
+  if (name === "fillIndexes") return true;
   return name === "insert" || name === "update" || name === "delete" || name === "findAndModify";
 }
 

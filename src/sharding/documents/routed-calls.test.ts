@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { BucketShards } from "../../../test/support/spread-buckets.ts";
+import { BucketShards, numbered, retryable } from "../../../test/support/spread-buckets.ts";
+import { entriesHead } from "../../models/documents/rows.ts";
 
 test("an index becomes unique only if no shard has duplicates", async (t) => {
   const db = await BucketShards.divided(t, 11, "k");
@@ -12,3 +13,22 @@ test("an index becomes unique only if no shard has duplicates", async (t) => {
   await db.run({ delete: "b", deletes: [{ q: { _id: 10 }, limit: 1 }] });
   await db.run(convert);
 });
+
+for (const layout of [2, "k"]) {
+  test(`a transaction can index a small bucket (layout ${layout})`, async (t) => {
+    const db = await BucketShards.divided(t, 9, "k");
+    await db.move("b", layout);
+    const indexes = [{ key: { k: 1 }, name: "k", unique: true }];
+    const createAndInsert = async (number: number, k: number) => {
+      const inside = { ...retryable(1, number), autocommit: false };
+      await db.run({ createIndexes: "b", indexes, ...inside, startTransaction: true });
+      await db.run({ insert: "b", documents: [{ _id: 9, k }], ...inside });
+      await db.run({ commitTransaction: 1, ...inside, $db: "admin" });
+    };
+    await assert.rejects(createAndInsert(1, 3), /E11000/);
+    assert.deepEqual(db.stored(entriesHead(0)), [0, 0, 0]);
+    await createAndInsert(2, 9);
+    assert.deepEqual(await db.find("b", { hint: "k", sort: { k: 1 } }, 1), numbered(10));
+    assert.deepEqual(db.stored(entriesHead(0)), db.stored());
+  });
+}

@@ -49,6 +49,9 @@ export function routedCalls(
     findAndModify: routed("findAndModify", (target, request) => {
       return writes.one(target, { name: "findAndModify", request });
     }),
+    fillIndexes: routed("fillIndexes", async (target, request) => {
+      await routes.together(target, () => reads.scatter(target, "fillIndexes", request));
+    }),
     aggregate: (session, request) => routePipeline({ routes, reads, calls }, session, request),
     distinctResults: (session, request) => {
       const [{ host }, { path, maxTimeMs }] = [routes, request];
