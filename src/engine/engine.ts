@@ -556,7 +556,7 @@ export class Engine implements EmbeddedDatabase, StatsSource {
   async stats(): Promise<EngineStats> {
     const own = await shardFigures(this.#shard, this.#parts);
     const events = (await this.shards?.topics.counts()) ?? this.#events.counts();
-    const models = { ...events, ...this.documents.counts() };
+    const models = { ...events, ...(await this.documents.countsOfAll()) };
     return { ...models, ...own, ...this.seriesWork.figures() };
   }
 

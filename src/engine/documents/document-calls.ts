@@ -65,4 +65,7 @@ export interface DocumentRouter {
   beginWatch(scope: WatchedScope): Promise<number> | undefined;
   /** Resolves when the other shards have built their parts of an index. */
   build(bucket: Bucket, indexId: number): Promise<void>;
+  /** Meanwhile: the sum of their shares that are done, each from 0 to 1. */
+  progressOf(indexId: number): number;
+  cursorsElsewhere(): Promise<number>;
 }

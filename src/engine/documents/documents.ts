@@ -156,6 +156,13 @@ export class Documents extends BucketDefinitions {
     return { documentCursors, documentWatches: watches.size, indexBuilds: builder.count };
   }
 
+  /** The same with the cursors of the other shards. */
+  async countsOfAll(): Promise<ReturnType<Documents["counts"]>> {
+    const elsewhere = (await this.#parts.buckets.router?.cursorsElsewhere()) ?? 0;
+    const own = this.counts();
+    return { ...own, documentCursors: own.documentCursors + elsewhere };
+  }
+
   /** Namespaces that have buckets, in the order of their names. */
   listNamespaces(session: Session): readonly string[] {
     const view = session.view();

@@ -5,7 +5,7 @@ import { isCronosError } from "../../base/errors.ts";
 import { areEqual } from "../../bson/compare.ts";
 import { isDocument } from "../../bson/types.ts";
 import type { BsonDocument } from "../../bson/types.ts";
-import { isOnlyOn } from "../../models/documents/placement.ts";
+import { isOnlyOn, placementOf } from "../../models/documents/placement.ts";
 import { mongoCodeOf, mongoCodes, mqlError } from "../../mql/mql-error.ts";
 import { SMALL_BYTES, SMALL_DOCUMENTS } from "../../models/documents/bucket-writer.ts";
 import { built, decodeBucket, encodeBucket } from "../../models/documents/bucket.ts";
@@ -291,10 +291,15 @@ export function listIndexes(
   const bucket = parts.buckets.get(view, session, name);
   const known = listed.get(bucket);
   if (known !== undefined) return known;
+  const ofAllParts = (index: Index): number => {
+    const elsewhere = parts.buckets.router?.progressOf(index.id) ?? 0;
+    const { shards } = placementOf(bucket);
+    return Math.min(1, (progressOf(view, bucket, index) + elsewhere) / shards.length);
+  };
   const indexes = bucket.indexes.map((index) => ({
     ...index,
     isMultikey: index.fields.some(({ isMultikey }) => isMultikey),
-    progress: index.state === "ready" ? 1 : progressOf(view, bucket, index),
+    progress: index.state === "ready" ? 1 : ofAllParts(index),
   }));
   if (indexes.every(({ state }) => state === "ready")) listed.set(bucket, indexes);
   return indexes;
@@ -304,7 +309,7 @@ export function listIndexes(
 const listed = new WeakMap<Bucket, readonly IndexInfo[]>();
 
 /** How far a build is, judged by the ids that it has read and written; exact enough to watch it. */
-function progressOf(view: ReadView, bucket: Bucket, index: Index): number {
+export function progressOf(view: ReadView, bucket: Bucket, index: Index): number {
   const written = reachedBy(view, index);
   if (written?.startsWith(CHECKING) === true) return 1;
   const { start, end } = rangeOf(documentsHead(bucket.id));

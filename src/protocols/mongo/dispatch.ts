@@ -138,7 +138,7 @@ function commandFor(client: MongoClient, { message, args, commands }: Wanted): M
   checkStableApi(args, command.name);
   client.lastCommand = command.name;
   client.commands++;
-  client.server.traffic.countCommand(command.name);
+  if (!client.isGuest) client.server.traffic.countCommand(command.name);
   return command;
 }
 

@@ -21,6 +21,7 @@ import type { MongoIsolation } from "./sessions/isolation.ts";
 import { Snapshots } from "./sessions/snapshots.ts";
 import { Topology } from "./topology.ts";
 import { Traffic } from "./traffic.ts";
+import type { ProcessStatus } from "./traffic.ts";
 import { InputRoom } from "./wire/input-room.ts";
 
 /** Connections at a time; further ones are closed. */
@@ -127,7 +128,13 @@ export class MongoServer {
     throw mqlError("CommandNotSupported", "This database has no documents");
   }
 
-  /** Those among the collections that are. */
+  get status(): ProcessStatus {
+    const [{ operations, network }, connections] = [this.traffic, this.clients.countOf("mongo")];
+    const [available, memoryBytes] = [this.clientsMax - connections, this.memoryBytes()];
+    const open = { connections, available, cursors: this.cursors.size, memoryBytes };
+    return { operations, network, open };
+  }
+
   /** How many nodes have the data. */
   get nodeCount(): number {
     return this.cluster?.().nodes.length ?? 1;

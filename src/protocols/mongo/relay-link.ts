@@ -3,6 +3,7 @@
  * listener does, because a service must be offered before there are links.
  */
 import type { Handlers, Links, Service } from "../../cluster/links.ts";
+import type { ProcessStatus } from "./traffic.ts";
 import type { Message } from "./wire/message.ts";
 
 export interface RelayedCommand {
@@ -19,6 +20,7 @@ export interface RelayCalls {
   cancel(client: number): void;
   interrupt(client: number): void;
   close(client: number): void;
+  status(): ProcessStatus;
   /** For currentOp; without a user, those of all users. */
   operations(withIdle: boolean, user: string | undefined): Buffer[];
 }
@@ -38,6 +40,7 @@ export class RelayLink {
       cancel: async (from, client) => (await served).cancel(from, client),
       interrupt: async (from, client) => (await served).interrupt(from, client),
       operations: async (...args) => (await served).operations(...args),
+      status: async (from) => (await served).status(from),
       close: async (from, client) => (await served).close(from, client),
     });
   }

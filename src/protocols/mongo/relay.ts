@@ -63,6 +63,7 @@ export class Relay {
       operations: (_from, withIdle, user) => {
         return ownOperations(server, { withIdle, user }).map((each) => encodeDocument(each));
       },
+      status: () => server.status,
       close: (from, client) => this.#forget(from, client),
     });
     link.links.onDown((other) => {

@@ -16,6 +16,11 @@ export class Traffic {
   }
 }
 
+/** What serverStatus adds up over the processes of a server. */
+export type ProcessStatus = Pick<Traffic, "operations" | "network"> & {
+  readonly open: Readonly<Record<"connections" | "available" | "cursors" | "memoryBytes", number>>;
+};
+
 export function countsDocument(counts: Readonly<Record<string, number>>): BsonDocument {
   return new Map(Object.entries(counts).map(([name, count]) => [name, BigInt(count)]));
 }

@@ -128,7 +128,7 @@ export function sumOf<T>(items: readonly T[], numberOf: (item: T) => number): nu
 }
 
 /** The figures of two parts: numbers are summed at any depth, other values are the first's. */
-function added<T>(a: T, b: T): T {
+export function added<T>(a: T, b: T): T {
   if (typeof a === "number" && typeof b === "number") return (a + b) as T;
   if (typeof a !== "object" || a === null || !b) return a;
   const fields = Object.entries(a).map(([name, own]) => [name, added(own, b[name as keyof T])]);

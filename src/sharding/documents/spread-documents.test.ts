@@ -36,3 +36,14 @@ test("a quota counts the documents of all shards", async (t) => {
   const { codeName } = await db.ask({ insert: "b", documents: numbered(1, 60) }, 2);
   assert.equal(codeName, "QuotaExceeded");
 });
+
+test("serverStatus and the number of open cursors cover all processes", async (t) => {
+  const db = await BucketShards.divided(t, 300);
+  await db.move("b", 1);
+  for (const process of [1, 2]) await db.run({ find: "b", batchSize: 1 }, process);
+  await db.find("missing", {}, 1);
+  const { opcounters, metrics } = await db.run({ serverStatus: 1 }, 2);
+  assert.equal((opcounters as Plain)["query"], 3n);
+  assert.deepEqual(metrics, { cursor: { open: { total: 2n } } });
+  assert.equal((await db.all.until(db.all.engine(0).stats())).documentCursors, 2);
+});

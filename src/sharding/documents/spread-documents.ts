@@ -13,6 +13,7 @@ import { containsScope, scopeOf } from "../../models/documents/change-scope.ts";
 import type { WatchedScope } from "../../models/documents/change-scope.ts";
 import { isMovable } from "../../models/documents/placement-rules.ts";
 import { isOnlyOn, placementOf } from "../../models/documents/placement.ts";
+import { within } from "../../ports/sleep.ts";
 import type { Operation } from "../../shard/operation.ts";
 import type { Unit } from "../placement/next-move.ts";
 import { BucketCopies } from "./bucket-copies.ts";
@@ -22,14 +23,18 @@ import { BucketRoutes } from "./bucket-routes.ts";
 import { BucketTraffic } from "./bucket-traffic.ts";
 import { CatalogCopy } from "./catalog-copy.ts";
 import { ChangeOutbox } from "./change-outbox.ts";
+import { sumOf } from "./divided-reads.ts";
 import { coordinatedTransaction, transact } from "./document-transactions.ts";
 import type { DocumentsHost } from "./documents-host.ts";
 import { FirstWatch } from "./first-watch.ts";
+import { PartBuilds } from "./part-builds.ts";
 import { currentBucket } from "./part-server.ts";
 import type { PartsHost } from "./part-server.ts";
 import { routedCalls } from "./routed-calls.ts";
-import { readAnswer, wireAnswer } from "./wire.ts";
 import { WriteBatches } from "./write-batches.ts";
+
+/** A process that does not answer in this time is left out of the metrics. */
+const ANSWER_MS_MAX = 1_000;
 
 /** With a key the bucket is divided among all shards, otherwise it becomes whole on the shard. */
 export type BucketChange = {
@@ -39,7 +44,7 @@ export type BucketChange = {
 } & ({ readonly shard: number } | { readonly key: BsonDocument });
 
 interface Calls {
-  build(indexId: number): unknown;
+  cursors(): number;
   counts(): Map<number, number>;
 }
 
@@ -53,6 +58,7 @@ export class SpreadDocuments implements DocumentRouter {
   readonly #routes: BucketRoutes;
   readonly #outbox: ChangeOutbox;
   readonly #firstWatch: FirstWatch;
+  readonly #builds: PartBuilds;
   readonly #service: Service<Calls>;
 
   constructor(given: Omit<DocumentsHost, "parts" | "calls"> & PlacerParts) {
@@ -63,11 +69,12 @@ export class SpreadDocuments implements DocumentRouter {
     this.#routes = new BucketRoutes(host);
     this.#outbox = new ChangeOutbox(host);
     this.#firstWatch = new FirstWatch(host, this.#outbox);
+    this.#builds = new PartBuilds(host);
     this.calls = routedCalls(this.#routes, (session, name) => {
       if (this.#placesNew(session, name)) documents.createBucket(session, name);
     });
     this.#service = links.offer<Calls>("bucket work", {
-      build: (_from, indexId) => wireAnswer(this.#buildHere(indexId)),
+      cursors: () => documents.counts().documentCursors,
       counts: () => host.traffic.takeCounts(),
     });
     const copies = new BucketCopies(host, this.#outbox).service;
@@ -155,18 +162,20 @@ export class SpreadDocuments implements DocumentRouter {
     return must(this.placer).divide(bucket, key);
   }
 
-  async build(bucket: Bucket, indexId: number): Promise<void> {
-    // Then the other shards have the definition.
-    await this.#host.shard.tipDurable();
-    const others = placementOf(bucket).shards.filter((shard) => shard !== META);
-    const builds = others.map((shard) => this.#service.call(shard, "build", indexId));
-    await Promise.all(builds.map((built) => built.then(readAnswer)));
+  build(bucket: Bucket, indexId: number): Promise<void> {
+    return this.#builds.build(bucket, indexId);
   }
 
-  async #buildHere(indexId: number): Promise<void> {
-    const { catalog, parts } = this.#host;
-    await catalog.whenCurrent();
-    await parts.builder.build(indexId);
+  progressOf(indexId: number): number {
+    return this.#builds.progress.get(indexId) ?? 0;
+  }
+
+  async cursorsElsewhere(): Promise<number> {
+    const { links, catalog, clock } = this.#host;
+    const asked = (catalog.wasSent ? links.others : []).map((other) => {
+      return within(clock, ANSWER_MS_MAX, this.#service.call(other, "cursors").catch(() => 0));
+    });
+    return sumOf(await Promise.all(asked), (count) => count ?? 0);
   }
 
   /** A bucket that a transaction creates stays here: no other shard knows it before the commit. */

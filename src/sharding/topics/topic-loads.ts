@@ -9,6 +9,7 @@ import type { TopicParts } from "./topic-parts.ts";
 
 const REPORT_MS = 1_000;
 const ANSWER_MS_MAX = 1_000;
+const keptCounters = /^(?:events|scheduleRuns|documents|indexKeys)/;
 
 interface Kept {
   readonly counts: ReadonlyMap<EngineCounter, number>;
@@ -16,13 +17,13 @@ interface Kept {
   readonly lags: ReadonlyMap<number, number>;
 }
 
-/** For a shard whose process nobody asks for metrics: keeps those of events for the meta shard. */
+/** For a shard whose process nobody asks for metrics: keeps some of them for the meta shard. */
 export class KeptMetrics implements EngineMetrics {
   #counts = new Map<EngineCounter, number>();
   #lags = new Map<number, number>();
 
   count(counter: EngineCounter, by = 1): void {
-    if (counter.startsWith("events") || counter === "scheduleRuns") add(this.#counts, counter, by);
+    if (keptCounters.test(counter)) add(this.#counts, counter, by);
   }
 
   observe(timing: EngineTiming, durationMs: number, times = 1): void {

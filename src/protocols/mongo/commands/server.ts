@@ -3,6 +3,8 @@ import { arch, cpus, hostname, platform, release, totalmem } from "node:os";
 import { BsonDate, documentOf, Double, isDocument } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
+import { within } from "../../../ports/sleep.ts";
+import { added } from "../../../sharding/documents/divided-reads.ts";
 import { onServer } from "../access.ts";
 import type { Call, CommandRows } from "../command.ts";
 import { describeRole, rolesOf } from "../login/roles.ts";
@@ -13,6 +15,8 @@ import { replicaSetStatus } from "./replica-set.ts";
 import { compatibilityVersion, serverVersion, versionNumbers } from "./server-version.ts";
 
 const MEGABYTE = 2 ** 20;
+/** A process that does not answer in this time is left out. */
+const ANSWER_MS_MAX = 1_000;
 
 function buildInfo(): BsonDocument {
   return documentOf({
@@ -29,11 +33,15 @@ function buildInfo(): BsonDocument {
   });
 }
 
-function serverStatus({ client }: Call): BsonDocument {
+async function serverStatus({ client }: Call): Promise<BsonDocument> {
   const { server } = client;
-  const { clients, clock, cursors, sessions, startedAt } = server;
+  const { clock, sessions, startedAt, relayLink } = server;
   const uptime = Math.max(0, clock.now() - startedAt);
-  const current = clients.countOf("mongo");
+  const asked = relayLink?.links.others.map((other) => {
+    return within(clock, ANSWER_MS_MAX, relayLink.service.call(other, "status").catch(() => {}));
+  });
+  const others = (await Promise.all(asked ?? [])).flatMap((status) => status ?? []);
+  const { operations, network, open } = others.reduce(added, server.status);
   const { setName } = server;
   const isLeading = server.leader === undefined;
   return documentOf({
@@ -43,17 +51,17 @@ function serverStatus({ client }: Call): BsonDocument {
     uptime: new Double(Math.floor(uptime / 1000)),
     uptimeMillis: BigInt(uptime),
     localTime: new BsonDate(clock.now()),
-    connections: documentOf({ current, available: server.clientsMax - current }),
+    connections: documentOf({ current: open.connections, available: open.available }),
     mem: documentOf({
       bits: 64,
-      resident: Math.floor(server.memoryBytes() / MEGABYTE),
+      resident: Math.floor(open.memoryBytes / MEGABYTE),
       supported: true,
     }),
     metrics: documentOf({
-      cursor: documentOf({ open: documentOf({ total: BigInt(cursors.size) }) }),
+      cursor: documentOf({ open: documentOf({ total: BigInt(open.cursors) }) }),
     }),
-    network: countsDocument(server.traffic.network),
-    opcounters: countsDocument(server.traffic.operations),
+    network: countsDocument(network),
+    opcounters: countsDocument(operations),
     repl: documentOf({ setName, isWritablePrimary: isLeading, ismaster: isLeading }),
     storageEngine: documentOf({ name: "cronosdb", persistent: true }),
     transactions: documentOf({ currentOpen: BigInt(sessions.openTransactions) }),
@@ -61,9 +69,10 @@ function serverStatus({ client }: Call): BsonDocument {
 }
 
 /** What exporters read instead of the single commands. */
-function diagnosticData(call: Call): BsonDocument {
+async function diagnosticData(call: Call): Promise<BsonDocument> {
+  const status = await serverStatus(call);
   const now = new BsonDate(call.client.server.clock.now());
-  const parts = { replSetGetStatus: replicaSetStatus(call), serverStatus: serverStatus(call) };
+  const parts = { replSetGetStatus: replicaSetStatus(call), serverStatus: status };
   return documentOf({ data: documentOf({ start: now, ...parts, end: now }) });
 }
 

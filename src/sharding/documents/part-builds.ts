@@ -1,0 +1,56 @@
+/** Builds an index on the other shards of its bucket, and follows their progress. */
+import type { Service } from "../../cluster/links.ts";
+import { META } from "../../cluster/slot-map.ts";
+import { progressOf } from "../../engine/documents/index-definitions.ts";
+import type { Bucket } from "../../models/documents/bucket.ts";
+import { placementOf } from "../../models/documents/placement.ts";
+import { within } from "../../ports/sleep.ts";
+import type { PartsHost } from "./part-server.ts";
+import { readAnswer, wireAnswer } from "./wire.ts";
+
+const PROGRESS_MS = 250;
+
+type BucketName = Pick<Bucket, "namespaceId" | "name">;
+
+interface Calls {
+  build(indexId: number): unknown;
+  progress(bucket: BucketName, indexId: number): number;
+}
+
+export class PartBuilds {
+  /** By index: see DocumentRouter.progressOf(). */
+  readonly progress = new Map<number, number>();
+  readonly #host: PartsHost;
+  readonly #service: Service<Calls>;
+
+  constructor(host: PartsHost) {
+    const { links, parts, catalog, shard } = (this.#host = host);
+    this.#service = links.offer<Calls>("index builds", {
+      build: (_from, id) => wireAnswer(catalog.whenCurrent().then(() => parts.builder.build(id))),
+      progress: (_from, { namespaceId, name }, indexId) => {
+        const bucket = parts.buckets.catalog.find(shard.tip, namespaceId, name);
+        const index = bucket?.indexes.find(({ id }) => id === indexId);
+        if (bucket === undefined || index === undefined) return 0;
+        return index.state === "ready" ? 1 : progressOf(shard.tip, bucket, index);
+      },
+    });
+  }
+
+  /** For the builder of the meta shard. */
+  async build(bucket: Bucket, indexId: number): Promise<void> {
+    const [{ shard, clock, parts }, service] = [this.#host, this.#service];
+    // Then the other shards have the definition.
+    await shard.tipDurable();
+    const forget = (): void => void this.progress.delete(indexId);
+    if (!this.progress.has(indexId)) parts.builder.build(indexId).then(forget, forget);
+    this.progress.set(indexId, 0);
+    const others = placementOf(bucket).shards.filter((each) => each !== META);
+    const builds = others.map((each) => service.call(each, "build", indexId).then(readAnswer));
+    const name = { namespaceId: bucket.namespaceId, name: bucket.name };
+    while ((await within(clock, PROGRESS_MS, Promise.all(builds))) === undefined) {
+      const asked = others.map((each) => service.call(each, "progress", name, indexId));
+      this.progress.set(indexId, (await Promise.all(asked)).reduce((sum, each) => sum + each));
+    }
+    this.progress.set(indexId, others.length);
+  }
+}
