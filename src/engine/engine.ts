@@ -529,7 +529,7 @@ export class Engine implements EmbeddedDatabase, StatsSource {
 
   /** What sharding/ needs to make this database one shard of several. */
   get shardParts() {
-    const { random, warn, log, metrics } = this.#parts;
+    const { random, warn, log, metrics, clock, queryClock = clock } = this.#parts;
     const own = { zmapWatches: this.#zmapWatches, openSession: () => this.openSession() };
     const { seriesModels: models, seriesWrites: writes, seriesWork, monitors } = this;
     const rights = { users: this.users, access: this.seriesAccess };
@@ -538,7 +538,8 @@ export class Engine implements EmbeddedDatabase, StatsSource {
     const hasQuota = (id: number): boolean => this.limits.countsEventsOf(id);
     const [model, events, { webhooks }] = [this.#model, this.#events, this];
     const topics = { shard, model, events, monitors, webhooks, metrics, hasQuota };
-    return { ...this.#keyParts, ...own, shard: this.#keysShard, random, warn, log, series, topics };
+    const more = { random, warn, log, queryClock, series, topics };
+    return { ...this.#keyParts, ...own, shard: this.#keysShard, ...more };
   }
 
   get #keyParts(): NamespaceKeysOptions {

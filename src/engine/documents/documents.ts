@@ -117,6 +117,11 @@ export class Documents extends BucketDefinitions {
     this.#calls = router.calls;
   }
 
+  /** On a follower, which only reads. */
+  readThrough(calls: DocumentCalls): void {
+    this.#calls = calls;
+  }
+
   /** Starts the background work. */
   start(): void {
     this.#parts.images.start();

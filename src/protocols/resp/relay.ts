@@ -122,9 +122,7 @@ export class Relay {
   }
 }
 
-/** Documents are on the shard of this process. */
 function isInCopies(client: RespClient, command: Omit<SentCommand, "name">): boolean {
-  if (command.spec.group === "document") return true;
   return client.server.oldReads?.takes(client, command) === true;
 }
 

@@ -13,7 +13,7 @@ import { META } from "../../cluster/slot-map.ts";
 import { within } from "../../ports/sleep.ts";
 import { followsError } from "../../shard/following-shard.ts";
 import type { Engine } from "../../engine/engine.ts";
-import { isAway } from "../documents/catalog-copy.ts";
+import { CopiedDocuments, isReadOfDocuments } from "../documents/copied-documents.ts";
 import { CopiedTopics, isReadOfTopics } from "../topics/copied-topics.ts";
 import type { TopicShare } from "../topics/copied-topics.ts";
 import { servePoints } from "../points/serve-points.ts";
@@ -37,6 +37,7 @@ interface Calls {
 export class NodeCopies {
   readonly links: Links;
   readonly keys: CopiedKeys;
+  readonly documents: CopiedDocuments;
   readonly #engine: Engine;
   readonly #topics: CopiedTopics;
   readonly #service: Service<Calls>;
@@ -45,13 +46,17 @@ export class NodeCopies {
   constructor(engine: Engine, options: CopiesOptions) {
     const { series, topics, ...own } = engine.shardParts;
     const refusal: LinksParts["refusal"] = (name, args) => {
-      return reads.test(name) || isReadOfTopics(name, args) ? undefined : followsError();
+      const isRead = isReadOfTopics(name, args) || isReadOfDocuments(name, args);
+      return isRead || reads.test(name) ? undefined : followsError();
     };
     // Nothing is written because of what they hear.
     const time = { now: 0, notBefore: () => {} };
-    const links = new Links({ ...options, clock: own.clock, time, refusal, mayBeAbsent: true });
+    // The timers of a follower's other clock never fire.
+    const clock = own.queryClock;
+    const links = new Links({ ...options, clock, time, refusal, mayBeAbsent: true });
     [this.#engine, this.links] = [engine, links];
     this.keys = new CopiedKeys({ ...own, links });
+    this.documents = new CopiedDocuments(engine, links);
     this.#topics = new CopiedTopics({ ...own, ...topics, links, isCopy: true });
     const points = servePoints({ ...own, ...series, links, isCopy: true });
     this.#service = links.offer<Calls>("copy", {
@@ -78,14 +83,11 @@ export class NodeCopies {
    */
   async show(timeoutMs = defaultDeadlines.timeoutMs): Promise<boolean> {
     this.#engine.refresh();
-    // Documents are routed only between leaders.
-    const { buckets, shard: own } = this.#engine.documents.shardParts.parts;
-    if ([...buckets.catalog.list(own.tip)].some(isAway)) return false;
     const [{ version, shards }, shares] = [this.keys.map, this.#topics.shares];
     const shown = shards.map((shard) => {
       return this.#service.call(shard, "show", version, shares.get(shard) ?? []);
     });
-    const all = within(this.#engine.shardParts.clock, 2 * timeoutMs, Promise.all(shown));
+    const all = within(this.#engine.shardParts.queryClock, 2 * timeoutMs, Promise.all(shown));
     return (await all.catch(() => undefined))?.every(Boolean) === true;
   }
 

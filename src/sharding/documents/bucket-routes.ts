@@ -66,8 +66,9 @@ export class BucketRoutes {
 
   /** Undefined: there is none, or only the meta shard knows it. Throws bucketAway(). */
   find(session: Session, name: string): Target | undefined {
+    if (!this.host.catalog.isCurrent) throw bucketAway(name);
     const bucket = currentBucket(this.host, session, name);
-    if (!this.host.catalog.isCurrent || (bucket && isHeld(bucket))) throw bucketAway(name);
+    if (bucket !== undefined && isHeld(bucket)) throw bucketAway(name);
     if (session.isAtomic && !isOnlyOn(bucket ?? {}, this.host.links.own)) throw bucketAway(name);
     return bucket && { session, namespace: session.namespaceName, bucket };
   }
@@ -206,6 +207,7 @@ export class BucketRoutes {
   }
 
   #isCurrent({ id, namespaceId, name, placement }: Bucket): boolean {
+    if (!this.host.catalog.isCurrent) return true;
     const now = this.host.parts.buckets.catalog.find(this.host.shard.tip, namespaceId, name);
     return now?.id === id && String(now.placement?.shards) === String(placement?.shards);
   }

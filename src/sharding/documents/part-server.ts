@@ -174,11 +174,10 @@ export class PartServer {
     if (call.bucketId === undefined) {
       return documents[call.name as "find"](session, call.request);
     }
+    if (!catalog.isCurrent) throw bucketAway(call.request.bucket);
     const bucket = currentBucket(this.#host, session, call.request.bucket);
     const isFenced = bucket?.placement?.move?.phase === "fenced";
-    if (!catalog.isCurrent || bucket?.id !== call.bucketId || isFenced) {
-      throw bucketAway(call.request.bucket);
-    }
+    if (bucket?.id !== call.bucketId || isFenced) throw bucketAway(call.request.bucket);
     // An insert waits by itself, and only for the rows that it writes.
     if (!held.isEmpty && session.transaction === undefined && call.name !== "insert") {
       const [rows, { start, end }] = [new RowFootprint(), rangeOf(documentsHead(bucket.id))];

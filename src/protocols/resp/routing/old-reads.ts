@@ -75,7 +75,12 @@ export class CopyReads implements OldReads {
   }
 
   takes(client: RespClient, command: Omit<SentCommand, "name">): boolean {
-    return this.#shardOf(client, command) !== undefined;
+    const { spec, args } = command;
+    if (spec.group !== "document") return this.#shardOf(client, command) !== undefined;
+    if (spec.keys === undefined) return true;
+    this.#refresh();
+    const bucket = spec.name === "BUCKET.AGGREGATE" ? undefined : String(args[0]);
+    return this.#copies.documents.has(client.session, bucket);
   }
 
   run(client: RespClient, command: CountedCommand, reply: ReplyWriter): void | Promise<void> {

@@ -1,0 +1,31 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { CopiedNode } from "../../../test/support/copied-node.ts";
+import { BucketShards, numbered } from "../../../test/support/spread-buckets.ts";
+import { CronosError } from "../../base/errors.ts";
+
+test("a follower reads documents from the copies of its node, and writes none", async (t) => {
+  const db = await BucketShards.divided(t, 12);
+  const node = await CopiedNode.start(t, db.all, 1);
+  const bucket = node.engine.bucket("b");
+  assert.ok(await node.show());
+  assert.deepEqual(await db.all.until(bucket.find({}).toArray()), numbered(12));
+  await assert.rejects(db.all.until(bucket.deleteMany({})));
+  assert.deepEqual(await db.find("b"), numbered(12));
+
+  await db.move("b", 2);
+  await node.catchUp(2);
+  const counted = bucket.count({});
+  assert.ok(await db.all.waits(counted), "the copies disagree");
+  await node.catchUp(0);
+  assert.equal(await db.all.until(counted), 12);
+
+  await db.run({ insert: "b", documents: numbered(1, 12) });
+  const connect = () => Promise.reject(new CronosError("UNAVAILABLE", "It was passed on"));
+  const route = { connect, address: undefined, hasRows: true, isPartial: true, refresh: () => {} };
+  const leader = { ...route, catchUp: async () => true, showAll: async () => true };
+  const client = await node.connect(0, { leader });
+  assert.deepEqual(await db.all.until(client.pipeline("READONLY", "BUCKET.COUNT b")), ["OK", "12"]);
+  await node.catchUp();
+  assert.equal(await db.all.until(client.call("BUCKET.COUNT b")), "13");
+});
