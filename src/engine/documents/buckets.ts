@@ -50,6 +50,8 @@ export class Buckets {
   router: DocumentRouter | undefined;
   readonly catalog: BucketCatalog;
   readonly locks: DocumentLocks;
+  /** The transactions whose running update may change a shard key, and its new document. */
+  readonly rekeying = new WeakMap<Transaction, { document?: Buffer | undefined }>();
   readonly #parts: BucketsParts;
   readonly #ids: ObjectIds;
 
@@ -186,7 +188,7 @@ export class Buckets {
 
   #write<T>(
     tx: Transaction,
-    { namespace, bucket, skipsValidator }: WriteTarget,
+    { namespace, bucket, skipsValidator, isMove = false }: WriteTarget,
     work: (writer: BucketWriter) => T,
   ): T {
     const { changes } = this.#parts;
@@ -195,8 +197,9 @@ export class Buckets {
     const place = placeOf({ namespace, bucket });
     const unwatched = changes.keeps(tx, place) ? undefined : new UnwatchedWrites();
     const note = (written: WrittenDocument): void => {
-      if (bucket.placement !== undefined) checkOwner(bucket, this.shard, written);
+      if (bucket.placement !== undefined) this.#checkOwner(tx, bucket, written);
       this.locks.onWritten(tx, bucket, written);
+      if (isMove) return;
       if (unwatched !== undefined) return unwatched.add(written);
       const change = { ...place, ...changeOf(written) };
       // Kept as it was, a deleted document would take as much space as before.
@@ -219,11 +222,17 @@ export class Buckets {
     if (unwatched === undefined) changes.add(tx, noted);
     else changes.addUnwatched(tx, place, unwatched);
     tx.onDurable(() => {
-      this.#count(writer.counts);
+      if (!isMove) this.#count(writer.counts);
       this.#parts.onWritten?.();
     });
     if (vectors.length > 0) tx.onDurable(() => this.#parts.images.changed(vectors));
     return result;
+  }
+
+  #checkOwner(tx: Transaction, bucket: Bucket, written: WrittenDocument): void {
+    const rekeyed = written.before && this.rekeying.get(tx);
+    if (rekeyed !== undefined) rekeyed.document = written.after;
+    checkOwner(bucket, this.shard, rekeyed ? { ...written, after: undefined } : written);
   }
 
   #count({ inserted, updated, deleted }: BucketWriter["counts"]): void {
@@ -253,6 +262,8 @@ export interface WriteTarget {
   readonly namespace: SessionNamespace;
   readonly bucket: Bucket;
   readonly skipsValidator?: boolean | undefined;
+  /** A document only changes its shard, which is no change for clients. */
+  readonly isMove?: boolean;
 }
 
 interface DefinitionChange {

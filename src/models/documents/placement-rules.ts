@@ -37,8 +37,9 @@ export function checkOwner(bucket: Bucket, shard: number, written: Written): voi
   const key = shardKeyOf(placement);
   const slot = key.slotOf(after);
   if (before !== undefined && key.slotOf(before) !== slot) {
-    const text = `An update must not change the shard key (${key.paths.join(", ")})`;
-    throw mqlError("ImmutableField", `${text}: delete the document and insert it again`);
+    const text = "An update of many documents must not change the shard key";
+    const advice = `(${key.paths.join(", ")}): update one document at a time`;
+    throw mqlError("ImmutableField", `${text} ${advice}`, { details: { changesKey: true } });
   }
   const owner = shardOfSlot(placement, slot);
   if (owner === shard) return;

@@ -165,7 +165,7 @@ export class BucketRoutes {
     const address = branches.addressOf(session);
     // It began when all buckets were on the meta shard.
     if (address === undefined) throw bucketAway(call.request.bucket);
-    const isWrite = isWriteCall(call.name) && call.mode === undefined;
+    const isWrite = isWriteCall(call.name) && call.mode !== "trial" && call.mode !== "receipt";
     try {
       await branches.service.call(address.process, "enlist", address, shard, isWrite);
       const transaction = { ...address, isIsolated: parts.buckets.locks.isIsolated(own) };

@@ -2,10 +2,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { BucketShards, numbered, retryable } from "../../../test/support/spread-buckets.ts";
 
-test("an update must not change the shard key, but an upsert may set it", async (t) => {
+test("an upsert may set the shard key", async (t) => {
   const db = await BucketShards.divided(t, 1, "k");
-  const changed = await db.ask({ findAndModify: "b", query: {}, update: { $set: { k: 7 } } });
-  assert.match(String(changed["errmsg"]), /must not change the shard key \(k\)/);
   for (const { _id, k } of numbered(9, 1)) {
     await db.run({ update: "b", updates: [{ q: { _id }, u: { $set: { k } }, upsert: true }] }, 1);
     assert.deepEqual(await db.find("b", { filter: { k } }), [{ _id, k }]);

@@ -10,11 +10,14 @@ import type { DeleteRequest, DeleteResult } from "../../engine/documents/documen
 import type { ModifyRequest, UpdateRequest } from "../../engine/documents/documents-api.ts";
 import type { UpdateResult } from "../../engine/documents/documents-api.ts";
 import { withIds } from "../../engine/documents/update-documents.ts";
+import type { Session } from "../../engine/sessions/session.ts";
 import { placementOf, shardOfDocument, shardOfSlot } from "../../models/documents/placement.ts";
 import type { BucketRoutes, Target } from "./bucket-routes.ts";
 import { sumOf } from "./divided-reads.ts";
 import type { DividedReads } from "./divided-reads.ts";
+import { transact } from "./document-transactions.ts";
 import type { ResultOf } from "./documents-host.ts";
+import type { Left } from "./key-change.ts";
 import type { PartCall } from "./part-server.ts";
 
 /** How often a single document is looked for again that others have changed meanwhile. */
@@ -78,7 +81,7 @@ export class DividedWrites {
       // If another client takes this document, the next in the order may be on another shard.
       const ids = isSorted && tries <= SORTED_TRIES_MAX ? [idOf(found)] : request.ids;
       const narrowed = { ...call, request: { ...call.request, ids } };
-      const result = await routes.send(target, owner, withoutUpsert(narrowed));
+      const result = await this.#send(target, owner, withoutUpsert(narrowed));
       if (hasMatched(result)) return result;
       if (isSorted && tries === 1) return this.#inTurn(target, () => attempt(2));
       if (tries < TRIES_MAX) return attempt(tries + 1);
@@ -106,13 +109,36 @@ export class DividedWrites {
   ): Promise<ResultOf<Name>> {
     const hash = shards.length === 1 ? 0 : crc16(encodeDocument(call.request.filter));
     try {
-      return await this.#routes.send(target, shardOfSlot({ shards }, hash), call);
+      return await this.#send(target, shardOfSlot({ shards }, hash), call);
     } catch (error) {
       // The update has set the shard key of the new document.
       const owner = isCronosError(error) ? error.details["owner"] : undefined;
       if (typeof owner !== "number") throw error;
-      return this.#routes.send(target, owner, call);
+      return await this.#send(target, owner, call);
     }
+  }
+
+  /** An update of one document that changes its shard key is repeated as a transaction. */
+  async #send<Name extends SingleName>(target: Target, shard: number, call: PartCall<Name>) {
+    const [routes, { session, bucket }] = [this.#routes, target];
+    try {
+      return await routes.send(target, shard, call);
+    } catch (error) {
+      const isMulti = "isMulti" in call.request && call.request.isMulti;
+      if (isMulti || !isCronosError(error) || error.details["changesKey"] !== true) throw error;
+    }
+    const move = async (own: Session): Promise<ResultOf<Name>> => {
+      const inside = { ...target, session: own };
+      const left: unknown = await routes.send(inside, shard, { ...call, mode: "leave" });
+      const { result, document } = left as Left<ResultOf<Name>>;
+      if (document === undefined) return result;
+      const request = { bucket: bucket.name, documents: [document] };
+      const owner = shardOfDocument(placementOf(bucket), document);
+      await routes.send(inside, owner, { name: "insert", request, mode: "arrive" });
+      return result;
+    };
+    if (session.transaction === undefined) return transact(routes.host, session, move);
+    return routes.orEnd(session, () => move(session));
   }
 
   #onAll<Name extends SingleName>(target: Target, shards: readonly number[], call: PartCall<Name>) {

@@ -7,7 +7,6 @@ import { CronosError } from "../../base/errors.ts";
 import { memoize } from "../../base/maps.ts";
 import { byProcess } from "../../cluster/links.ts";
 import type { Service } from "../../cluster/links.ts";
-import type { DocumentCalls } from "../../engine/documents/document-calls.ts";
 import type { AggregateRequest, DeleteRequest } from "../../engine/documents/documents-api.ts";
 import type { DocumentCursor, MaybePromise } from "../../engine/documents/documents-api.ts";
 import { atOnce } from "../../engine/documents/soon.ts";
@@ -25,6 +24,7 @@ import type { BucketTraffic } from "./bucket-traffic.ts";
 import type { CatalogCopy } from "./catalog-copy.ts";
 import { callOn, isWriteCall, sessionIn } from "./documents-host.ts";
 import type { CallName, DocumentsHost, RequestOf, ResultOf } from "./documents-host.ts";
+import { arrive, leave } from "./key-change.ts";
 import { PartCursor } from "./part-cursor.ts";
 import type { PartBatch } from "./part-cursor.ts";
 import { fromWire, readAnswer, toWire, wireAnswer } from "./wire.ts";
@@ -42,8 +42,9 @@ export interface PartCall<Name extends CallName = CallName> {
   /**
    * "trial": the write is undone. "receipt": the result is only whether the write was done before.
    * "merge": a pipeline that writes to `bucket` and reads nothing.
+   * "leave" and "arrive": see key-change.ts.
    */
-  readonly mode?: "trial" | "receipt" | "merge" | undefined;
+  readonly mode?: "trial" | "receipt" | "merge" | "leave" | "arrive" | undefined;
 }
 
 export interface AddressedCall<Name extends CallName = CallName> extends PartCall<Name> {
@@ -185,7 +186,7 @@ export class PartServer {
       if (!held.isFree(rows)) return held.whenFree(rows, () => this.#run(session, call));
     }
     this.#host.traffic.count(bucket.id);
-    return runInMode(this.#host.calls, session, call);
+    return runInMode(this.#host, session, call);
   }
 
   async #read(from: number, id: number, count: number): Promise<PartBatch> {
@@ -223,9 +224,12 @@ export function currentBucket(
   return newest;
 }
 
-function runInMode(calls: DocumentCalls, session: Session, call: PartCall): MaybePromise<unknown> {
-  const { mode, request } = call;
+function runInMode(host: DocumentsHost, session: Session, call: PartCall): MaybePromise<unknown> {
+  const [{ calls, parts }, { mode, request }] = [host, call];
   if (mode === undefined) return callOn(calls, session, call);
+  const place = { buckets: parts.buckets, session, bucket: request.bucket };
+  if (mode === "leave") return leave(place, () => callOn(calls, session, call));
+  if (mode === "arrive") return arrive(place, request as RequestOf<"insert">);
   if (mode === "merge") {
     return calls.aggregate(session, { ...(request as AggregateRequest), bucket: "" });
   }
