@@ -32,3 +32,11 @@ test("competing sorted writes take the first documents of all shards", async (t)
   await db.all.until(Promise.all(Array.from({ length: 60 }, (_, at) => db.send(take, at % 3))));
   assert.deepEqual(await db.find("b"), numbered(30));
 });
+
+test("a sorted write does not take a document that another has moved in the order", async (t) => {
+  const db = await BucketShards.divided(t, 9);
+  const take = { findAndModify: "b", query: {}, sort: { k: 1, none: 1 } };
+  const takes = numbered(9).map((_, n) => db.send({ ...take, update: { $inc: { k: 10 } } }, n % 3));
+  await db.all.until(Promise.all(takes));
+  assert.deepEqual(await db.find("b", { filter: { k: { $lt: 10 } } }), []);
+});

@@ -1,6 +1,8 @@
 /** Updates and deletes in a divided bucket. */
 import { crc16 } from "../../base/crc16.ts";
 import { CronosError, isCronosError } from "../../base/errors.ts";
+import { readField } from "../../bson/read.ts";
+import { documentOf } from "../../bson/types.ts";
 import type { BsonDocument } from "../../bson/types.ts";
 import { encodeDocument } from "../../bson/write.ts";
 import { allEnded } from "../../engine/common/all-ended.ts";
@@ -21,9 +23,7 @@ import type { Left } from "./key-change.ts";
 import type { PartCall } from "./part-server.ts";
 
 /** How often a single document is looked for again that others have changed meanwhile. */
-const TRIES_MAX = 100;
-/** After so many, a sorted write takes a shard's first match rather than starve. */
-const SORTED_TRIES_MAX = 50;
+const TRIES_MAX = 1_000;
 
 type SingleName = "update" | "delete" | "findAndModify";
 type Single = Omit<ModifyRequest, "isMulti">;
@@ -79,8 +79,8 @@ export class DividedWrites {
       if (found === undefined) return this.#upsert(target, shards, call);
       const owner = shardOfDocument(placementOf(target.bucket), found);
       // If another client takes this document, the next in the order may be on another shard.
-      const ids = isSorted && tries <= SORTED_TRIES_MAX ? [idOf(found)] : request.ids;
-      const narrowed = { ...call, request: { ...call.request, ids } };
+      const only = isSorted && { ids: [idOf(found)], filter: stillSorted(request, found) };
+      const narrowed = { ...call, request: { ...call.request, ...only } };
       const result = await this.#send(target, owner, withoutUpsert(narrowed));
       if (hasMatched(result)) return result;
       if (isSorted && tries === 1) return this.#inTurn(target, () => attempt(2));
@@ -153,6 +153,15 @@ export class DividedWrites {
 
 function selected({ filter, ids }: Single): { readonly filter: BsonDocument } {
   return { filter: ids === undefined ? filter : withIds(filter, ids) };
+}
+
+/** The filter, for as long as the document keeps the values that it was sorted by. */
+function stillSorted({ filter, sort }: Single, document: Buffer): BsonDocument {
+  const paths = [...(sort?.keys() ?? [])].filter((path) => !path.startsWith("$"));
+  const fields = paths.flatMap((path) => path.split(".", 1));
+  const $literal = fields.map((field) => readField(document, field) ?? null);
+  const $expr = documentOf({ $eq: [fields.map((field) => `$${field}`), documentOf({ $literal })] });
+  return documentOf({ $and: [filter, documentOf({ $expr })] });
 }
 
 function withoutUpsert<Name extends SingleName>(call: PartCall<Name>): PartCall<Name> {
