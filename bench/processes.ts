@@ -154,7 +154,7 @@ function ofPair<T>(use: (server: Addresses) => Promise<T>): Promise<T> {
 }
 
 function served<T>(processes: number, use: (server: ServerProcess) => Promise<T>): Promise<T> {
-  const forDocuments = ["--mongo-addr", "127.0.0.1:0", "--spread-buckets"];
+  const forDocuments = ["--mongo-addr", "127.0.0.1:0"];
   return withServer(use, thisCheckout, ["--processes", String(processes), ...forDocuments]);
 }
 

@@ -9,7 +9,7 @@ import { until } from "../support/until.ts";
 
 /** It has a slot of shard 1. */
 const key = "{a}count";
-const flags = ["--processes", "2", "--balancer", "new", "--spread-buckets"];
+const flags = ["--processes", "2", "--balancer", "new"];
 
 test("calls and workers change to their shard's process, in order and once", async (t) => {
   const server = await shardedServers(t).start(flags);

@@ -26,7 +26,7 @@ async function startCluster(t: TestContext, program: string, hasTls: boolean) {
   const authority = new Authority();
   const { cert, key } = writeFiles(t, authority.issue());
   const secure = hasTls ? [`--tls-cert=${cert}`, `--tls-key=${key}`] : [];
-  const flags = [...twoShards, ...failoverFlags, ...secure, "--spread-buckets"];
+  const flags = [...twoShards, ...failoverFlags, ...secure];
   const nats = await openNatsAccount(program);
   const cluster = await ServerCluster.start(nats, { flags, hasMongo: true });
   const closers: (() => unknown)[] = [];

@@ -30,7 +30,7 @@ async function killEndless(client: MongoClient): Promise<void> {
 
 test("a divided bucket is served by all processes, backed up, and gathered", async (t) => {
   const servers = shardedServers(t);
-  const flags = ["--processes", "2", "--spread-buckets", "--mongo-addr", "127.0.0.1:0"];
+  const flags = ["--processes", "2", "--mongo-addr", "127.0.0.1:0"];
   const server = await servers.start(flags);
   const run = async (...args: string[]): Promise<void> => {
     const { code, stderr } = await runCommand(args);

@@ -11,7 +11,6 @@ test("buckets and topics stay on shard 0 until the last node is upgraded", async
   const all = await ShardedCluster.start(t, { nodes: 2, shards: 2 });
   const [control, client] = [await all.control(), all.connect(META)];
   const { documents, topics } = must(all.leaderOf(META)?.serving).engine.shards as Shards;
-  documents.isSpreading = true;
   const create = async (name: string): Promise<void> => {
     await all.until(client.call(`BUCKET.INSERT ${name} DOCS {}`));
     await all.until(client.call(`EVENT.PUBLISH ${name} e1 IN 0 x`));

@@ -45,6 +45,11 @@ export class RelayLink {
     });
   }
 
+  /** The processes that take its calls, which those of an earlier release do not. */
+  get others(): readonly number[] {
+    return this.links.olderNode === undefined ? this.links.others : [];
+  }
+
   run(process: number, command: RelayedCommand): Promise<Buffer> {
     const answer = this.service.call(process, "run", command);
     this.#running.set(answer, [process, command.client]);
@@ -59,7 +64,6 @@ export class RelayLink {
   }
 
   closed(client: number): void {
-    if (this.links.olderNode !== undefined) return;
-    for (const other of this.links.others) this.service.tell(other, "close", client);
+    for (const other of this.others) this.service.tell(other, "close", client);
   }
 }

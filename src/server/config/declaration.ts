@@ -155,12 +155,6 @@ export const declaration = {
       "conflict and other writers wait, as in MongoDB",
     check: oneOf(mongoIsolations),
   },
-  "spread-buckets": {
-    form: "",
-    default: "false",
-    help: "With several shards: spread new buckets, and serve MongoDB's port in all processes",
-    check: flag,
-  },
   "mongo-fail-points": {
     form: "",
     default: "false",

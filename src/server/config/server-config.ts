@@ -31,7 +31,6 @@ export interface ServerConfig extends Readonly<Partial<Record<ListenerName, List
   readonly mongoIsolation: MongoIsolation;
   /** Allows configureFailPoint. */
   readonly hasMongoFailPoints: boolean;
-  readonly spreadsBuckets: boolean;
   /** Origins of web pages that may use the HTTP listener from other sites; "*": all. */
   readonly httpCorsOrigins: readonly string[];
   /** Names besides those of this machine under which HTTP is served without a password. */
@@ -155,7 +154,6 @@ export function serverConfig(values: SettingValues): ServerConfig {
     ...publicAddress(values["mongo-public-address"]),
     mongoReplicaSet: values["mongo-replica-set"],
     mongoIsolation: values["mongo-isolation"],
-    spreadsBuckets: values["spread-buckets"],
     hasMongoFailPoints: values["mongo-fail-points"],
     httpCorsOrigins: values["http-cors-origin"],
     httpHosts: values["http-hosts"],

@@ -20,7 +20,7 @@ export function isShared(name: string): name is SharedPortName {
 
 /** Fail points are in one process. */
 export function sharesMongo(config: ServerConfig): boolean {
-  return config.spreadsBuckets && !config.hasMongoFailPoints;
+  return !config.hasMongoFailPoints;
 }
 
 export interface ShardPlace {

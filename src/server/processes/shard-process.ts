@@ -209,7 +209,6 @@ export class ShardProcess {
     const served = await this.#serve(engine, { ...commandParts(context), tls, clients }, node);
     const { shards, reports } = served;
     reports.sendTo(context);
-    shards.documents.isSpreading = context.config.spreadsBuckets;
     context.metrics.observeShards(() => shards.report());
     shards.loadBalancer.mode = () => context.configNow().balancer;
     shards.topics.onMoved = (moved) => context.log.info(moved, "Topic has moved");

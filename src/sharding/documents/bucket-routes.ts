@@ -70,6 +70,7 @@ export class BucketRoutes {
     const bucket = currentBucket(this.host, session, name);
     if (bucket !== undefined && isHeld(bucket)) throw bucketAway(name);
     if (session.isAtomic && !isOnlyOn(bucket ?? {}, this.host.links.own)) throw bucketAway(name);
+    if (bucket && session.transaction !== undefined) this.host.traffic.transacted(bucket.id);
     return bucket && { session, namespace: session.namespaceName, bucket };
   }
 

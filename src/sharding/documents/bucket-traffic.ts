@@ -8,6 +8,7 @@ export class BucketTraffic {
   /** By the name alone: a move may wait for a bucket of another namespace, which is harmless. */
   readonly #writes = new Map<Promise<unknown>, string>();
   #counts = new Map<number, number>();
+  #transacted = new Set<number>();
 
   writing<T>(bucket: string, write: MaybePromise<T>): MaybePromise<T> {
     if (write instanceof Promise) {
@@ -26,6 +27,17 @@ export class BucketTraffic {
   count(bucketId: number): void {
     if (this.#counts.size >= COUNTED_MAX) this.#counts.clear();
     this.#counts.set(bucketId, (this.#counts.get(bucketId) ?? 0) + 1);
+  }
+
+  transacted(bucketId: number): void {
+    if (this.#transacted.size < COUNTED_MAX) this.#transacted.add(bucketId);
+  }
+
+  /** The buckets that transactions have used since the last time. */
+  takeTransacted(): Set<number> {
+    const ids = this.#transacted;
+    this.#transacted = new Set();
+    return ids;
   }
 
   /** Calls by bucket id since the last time. */

@@ -99,7 +99,13 @@ export class CatalogCopy {
 
   /** Whether some bucket has documents outside of the meta shard, or is about to. */
   get hasAway(): boolean {
-    return this.#isStoring || (this.#hasAway ??= this.#stored().some(isAway));
+    return this.#isStoring || (this.#hasAway ??= this.#findsAway());
+  }
+
+  #findsAway(): boolean {
+    const { parts, shard } = this.#host;
+    for (const bucket of parts.buckets.catalog.list(shard.tip)) if (isAway(bucket)) return true;
+    return false;
   }
 
   /** On the meta shard: see Spread.copying(). */

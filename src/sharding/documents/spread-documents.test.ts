@@ -6,7 +6,6 @@ import { entriesHead } from "../../models/documents/rows.ts";
 
 test("new buckets go to the least loaded shard, except capped ones", async (t) => {
   const db = await BucketShards.start(t);
-  db.all.shards(0).documents.isSpreading = true;
   for (const insert of "abcd") await db.run({ insert, documents: numbered(1) }, 1);
   await db.run({ create: "log", capped: true, size: 4_096 });
   await db.run({ insert: "log", documents: numbered(10) });

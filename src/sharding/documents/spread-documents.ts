@@ -13,10 +13,11 @@ import { containsScope, scopeOf } from "../../models/documents/change-scope.ts";
 import type { WatchedScope } from "../../models/documents/change-scope.ts";
 import { isMovable } from "../../models/documents/placement-rules.ts";
 import { isOnlyOn, placementOf } from "../../models/documents/placement.ts";
+import type { Layout } from "../../models/documents/placement.ts";
 import { within } from "../../ports/sleep.ts";
 import type { Operation } from "../../shard/operation.ts";
-import type { Unit } from "../placement/next-move.ts";
 import { BucketCopies } from "./bucket-copies.ts";
+import { BucketLoads } from "./bucket-loads.ts";
 import { BucketPlacer } from "./bucket-placer.ts";
 import type { PlacerParts } from "./bucket-placer.ts";
 import { BucketRoutes } from "./bucket-routes.ts";
@@ -45,12 +46,9 @@ export type BucketChange = {
 
 interface Calls {
   cursors(): number;
-  counts(): Map<number, number>;
 }
 
 export class SpreadDocuments implements DocumentRouter {
-  /** Whether the balancer places and moves buckets. */
-  isSpreading = false;
   readonly calls: DocumentCalls;
   /** On the meta shard. */
   readonly placer: BucketPlacer | undefined;
@@ -59,6 +57,7 @@ export class SpreadDocuments implements DocumentRouter {
   readonly #outbox: ChangeOutbox;
   readonly #firstWatch: FirstWatch;
   readonly #builds: PartBuilds;
+  readonly #loads: BucketLoads;
   readonly #service: Service<Calls>;
 
   constructor(given: Omit<DocumentsHost, "parts" | "calls"> & PlacerParts) {
@@ -70,22 +69,19 @@ export class SpreadDocuments implements DocumentRouter {
     this.#outbox = new ChangeOutbox(host);
     this.#firstWatch = new FirstWatch(host, this.#outbox);
     this.#builds = new PartBuilds(host);
+    this.#loads = new BucketLoads(host, () => must(this.placer));
     this.calls = routedCalls(this.#routes, (session, name) => {
       if (this.#placesNew(session, name)) documents.createBucket(session, name);
     });
     this.#service = links.offer<Calls>("bucket work", {
       cursors: () => documents.counts().documentCursors,
-      counts: () => host.traffic.takeCounts(),
     });
     const copies = new BucketCopies(host, this.#outbox).service;
     documents.routeThrough(this);
     if (links.own !== META) return;
     this.placer = new BucketPlacer({ ...host, copies });
     parts.changes.isSpread = (scope) => this.#isSpread(scope);
-    host.loadBalancer.register({
-      measure: (seconds) => (this.isSpreading ? this.#measure(seconds) : []),
-      countOn: (shard) => (this.isSpreading ? this.countOn(shard) : 0),
-    });
+    host.loadBalancer.register(this.#loads);
   }
 
   /** Whether commands on documents may need other shards than the meta shard. */
@@ -149,13 +145,20 @@ export class SpreadDocuments implements DocumentRouter {
 
   creating<T>(session: Session, name: string, create: () => T): T {
     if (!this.#placesNew(session, name)) return create();
-    const placement = { shards: [this.#host.loadBalancer.leastLoadedShard()] };
+    const placement = this.newLayout();
     const result = create();
     const bucket = currentBucket(this.#host, session, name);
-    if (bucket !== undefined && isMovable(bucket)) {
+    if (placement !== undefined && bucket !== undefined && isMovable(bucket)) {
       session.write((tx) => this.#host.parts.buckets.catalog.save(tx, { ...bucket, placement }));
     }
     return result;
+  }
+
+  /** For a bucket that is created now. Undefined: the meta shard, which needs no placement. */
+  newLayout(): Layout | undefined {
+    const shard = this.#host.loadBalancer.leastLoadedShard();
+    this.#loads.created(shard);
+    return shard === META ? undefined : { shards: [shard] };
   }
 
   divide(bucket: Bucket, key: BsonDocument): Promise<void> {
@@ -180,32 +183,14 @@ export class SpreadDocuments implements DocumentRouter {
 
   /** A bucket that a transaction creates stays here: no other shard knows it before the commit. */
   #placesNew(session: Session, name: string): boolean {
-    if (!this.isSpreading || session.isAtomic || session.transaction !== undefined) return false;
-    const isNew = currentBucket(this.#host, session, name) === undefined;
-    return isNew && this.#host.links.olderNode === undefined;
+    if (!this.placer || session.isAtomic || session.transaction !== undefined) return false;
+    return currentBucket(this.#host, session, name) === undefined && !this.#host.loadBalancer.isOff;
   }
 
   #isSpread(scope: WatchedScope): boolean {
     return must(this.placer).buckets.some(({ placement, namespaceId, name }) => {
       const namespace = placement && this.#host.namespaces.pathOf(namespaceId);
       return namespace !== undefined && containsScope(scope, scopeOf(namespace, name));
-    });
-  }
-
-  async #measure(seconds: number): Promise<Unit[]> {
-    const placer = must(this.placer);
-    const counts = await Promise.all(
-      this.#host.routes.map.shards.map((shard) => this.#service.call(shard, "counts")),
-    );
-    return placer.buckets.flatMap((bucket) => {
-      const { shards, key } = placementOf(bucket);
-      return shards.map((shard) => ({
-        id: `bucket ${bucket.uuid.toString("hex")}${key === undefined ? "" : ` ${shard}`}`,
-        shard,
-        load: (counts[shard]?.get(bucket.id) ?? 0) / seconds,
-        mayMove: () => key === undefined && isMovable(bucket) && !placer.isMoving,
-        move: async (to: number) => placer.place(bucket, to),
-      }));
     });
   }
 }

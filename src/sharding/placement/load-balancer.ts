@@ -51,9 +51,13 @@ export class LoadBalancer {
     this.#timer ??= this.#nextRound();
   }
 
+  get isOff(): boolean {
+    return this.#modeInForce === "off";
+  }
+
   /** The shard for a new unit. */
   leastLoadedShard(): number {
-    return this.#modeInForce === "off" ? META : this.leastLoadedOf(this.#targets);
+    return this.isOff ? META : this.leastLoadedOf(this.#targets);
   }
 
   /** Among shards with about the lowest load, the first one with the fewest units. */

@@ -39,7 +39,7 @@ export async function operationsInProgress(
   const { server, userName } = call.client;
   const [{ relayLink, clock }, user] = [server, withOtherUsers ? undefined : userName];
   const own = ownOperations(server, { withIdle, user }, call);
-  const asked = relayLink?.links.others.map(async (other) => {
+  const asked = relayLink?.others.map(async (other) => {
     const answer = relayLink.service.call(other, "operations", withIdle, user).catch(() => []);
     return (await within(clock, ANSWER_MS_MAX, answer)) ?? [];
   });

@@ -37,7 +37,7 @@ async function serverStatus({ client }: Call): Promise<BsonDocument> {
   const { server } = client;
   const { clock, sessions, startedAt, relayLink } = server;
   const uptime = Math.max(0, clock.now() - startedAt);
-  const asked = relayLink?.links.others.map((other) => {
+  const asked = relayLink?.others.map((other) => {
     return within(clock, ANSWER_MS_MAX, relayLink.service.call(other, "status").catch(() => {}));
   });
   const others = (await Promise.all(asked ?? [])).flatMap((status) => status ?? []);

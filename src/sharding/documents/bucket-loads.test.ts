@@ -1,0 +1,53 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import type { TestContext } from "node:test";
+import { BucketShards, numbered } from "../../../test/support/spread-buckets.ts";
+import { ROUND_MS } from "../placement/load-balancer.ts";
+
+/** Shard 1 has the buckets a and b, with 700 and 500 calls per second, before a round ends. */
+async function overloaded(t: TestContext) {
+  const db = await BucketShards.start(t, { delayMsMax: 2 });
+  const engine = db.all.engine(1);
+  const session = engine.openSession();
+  for (const [bucket, calls] of [["a", 7_000], ["b", 5_000]] as const) {
+    await db.run({ insert: bucket, documents: numbered(5) });
+    await db.move(bucket, 1);
+    for (let left = calls; left > 0; left--) await engine.documents.stats(session, bucket);
+  }
+  await db.all.time.advance(ROUND_MS - 200 - db.all.time.monotonic());
+  const shards = () => engine.documents.listBuckets(session).flatMap(({ layout }) => layout.shards);
+  return { db, shards };
+}
+
+test("the balancer moves a busy bucket, and no call fails", async (t) => {
+  const { db, shards } = await overloaded(t);
+  const update = { q: { _id: 0 }, u: { $inc: { k: 1 } } };
+  let added = 0;
+  const work = async (process: number): Promise<void> => {
+    const client = db.all.connect(process);
+    for (; db.all.time.monotonic() < ROUND_MS + 300; added += 3) {
+      assert.equal((await db.send({ update: "a", updates: [update, update] }, process))["n"], 2);
+      const reply = await client.call('BUCKET.UPDATE a {"_id":0} {"$inc":{"k":1}}');
+      assert.ok(Array.isArray(reply), String(reply));
+      assert.equal((await db.send({ count: "a" }, (process + 1) % 3))["n"], 5);
+    }
+  };
+  await db.all.until(Promise.all([0, 1, 2].map(work)), 1);
+  assert.deepEqual(shards(), [0, 1]);
+  assert.deepEqual(await db.find("a", { limit: 1 }), [{ _id: 0, k: added }]);
+});
+
+test("the balancer leaves a bucket that transactions use, and takes the next one", async (t) => {
+  const { db, shards } = await overloaded(t);
+  const client = db.all.connect(2);
+  await db.all.until(client.pipeline("BEGIN", "BUCKET.INSERT a DOCS {}"));
+  await db.all.time.advance(1_000);
+  assert.deepEqual(shards(), [1, 0]);
+  assert.equal(await db.all.until(client.call("COMMIT")), "OK");
+});
+
+test("with the balancer off, new buckets stay on shard 0", async (t) => {
+  const db = await BucketShards.start(t, { balancer: "off" });
+  for (const insert of "abc") await db.run({ insert, documents: numbered(1) }, 1);
+  assert.deepEqual(db.stored(), [3, 0, 0]);
+});

@@ -1,0 +1,93 @@
+/** Buckets as units of the balancer: their loads, and which of them it may move. */
+import type { Service } from "../../cluster/links.ts";
+import type { Bucket } from "../../models/documents/bucket.ts";
+import { figuresOf } from "../../models/documents/figures.ts";
+import { isMovable } from "../../models/documents/placement-rules.ts";
+import { placementOf } from "../../models/documents/placement.ts";
+import type { UnitKind } from "../placement/load-balancer.ts";
+import type { Unit } from "../placement/next-move.ts";
+import type { BucketPlacer } from "./bucket-placer.ts";
+import type { PartsHost } from "./part-server.ts";
+
+/** A move needs disk space for a second copy, and the balancer waits for its end. */
+const MOVED_BYTES_MAX = 1024 ** 3;
+/** A move makes open transactions fail, so a bucket stays for so long after one has used it. */
+const TRANSACTION_MS = 10 * 60_000;
+/** With more buckets, they are counted once in a round, and not for each new one. */
+const RECOUNTED_MAX = 500;
+
+interface Calls {
+  /** Of the buckets that were used since the last call, by id. */
+  take(): Map<number, { readonly calls: number; readonly bytes: number }>;
+}
+
+export class BucketLoads implements UnitKind {
+  readonly #host: PartsHost;
+  readonly #placer: () => BucketPlacer;
+  readonly #service: Service<Calls>;
+  /** When transactions have last used each bucket, by id. Monotonic ms. */
+  readonly #transacted = new Map<number, number>();
+  /** By shard. */
+  #counts: number[] | undefined;
+
+  /** Only the meta shard has a placer, and calls the methods. */
+  constructor(host: PartsHost, placer: () => BucketPlacer) {
+    [this.#host, this.#placer] = [host, placer];
+    this.#service = host.links.offer<Calls>("bucket loads", {
+      take: () => {
+        return new Map(Array.from(host.traffic.takeCounts(), ([id, calls]) => {
+          return [id, { calls, bytes: figuresOf(host.shard.tip, id).bytes }];
+        }));
+      },
+    });
+  }
+
+  countOn(shard: number): number {
+    if (this.#counts !== undefined) return this.#counts[shard] ?? 0;
+    const [{ buckets }, counts]: [BucketPlacer, number[]] = [this.#placer(), []];
+    for (const bucket of buckets) {
+      for (const each of placementOf(bucket).shards) counts[each] = (counts[each] ?? 0) + 1;
+    }
+    if (buckets.length > RECOUNTED_MAX) this.#counts = counts;
+    return counts[shard] ?? 0;
+  }
+
+  created(shard: number): void {
+    if (this.#counts !== undefined) this.#counts[shard] = this.countOn(shard) + 1;
+  }
+
+  async measure(seconds: number): Promise<Unit[]> {
+    const [{ routes, links }, placer] = [this.#host, this.#placer()];
+    this.#counts = undefined;
+    if (links.olderNode !== undefined) return [];
+    const asked = routes.map.shards.map(async (shard) => {
+      return [shard, await this.#service.call(shard, "take")] as const;
+    });
+    const used = new Map(await Promise.all(asked));
+    this.#noteTransactions();
+    return placer.buckets.flatMap((bucket) => {
+      const { shards, key } = placementOf(bucket);
+      return shards.map((shard) => {
+        const { calls = 0, bytes = 0 } = used.get(shard)?.get(bucket.id) ?? {};
+        return {
+          id: `bucket ${bucket.uuid.toString("hex")}${key === undefined ? "" : ` ${shard}`}`,
+          shard,
+          load: calls / seconds,
+          mayMove: () => key === undefined && bytes <= MOVED_BYTES_MAX && this.#isFree(bucket),
+          move: async (to: number) => placer.place(bucket, to),
+        };
+      });
+    });
+  }
+
+  #noteTransactions(): void {
+    const [all, now] = [this.#transacted, this.#host.clock.monotonic()];
+    for (const id of this.#host.traffic.takeTransacted()) all.set(id, now);
+    for (const [id, at] of all) if (now - at > TRANSACTION_MS) all.delete(id);
+  }
+
+  #isFree(bucket: Bucket): boolean {
+    if (bucket.indexes.some(({ state }) => state === "building")) return false;
+    return isMovable(bucket) && !this.#transacted.has(bucket.id) && !this.#placer().isMoving;
+  }
+}
