@@ -9,6 +9,7 @@ import { MongoClient } from "mongodb";
 import type { Collection } from "mongodb";
 import { ServerProcess } from "../support/server-process.ts";
 import { TcpRelay } from "../support/tcp-relay.ts";
+import { withLayout } from "../support/test-layout.ts";
 
 interface Item {
   _id: number;
@@ -31,7 +32,7 @@ interface Fixture {
 async function fixture(t: TestContext): Promise<Fixture> {
   const directory = await mkdtemp(join(tmpdir(), "cronosdb-retries-"));
   const start = (): Promise<ServerProcess> => {
-    return ServerProcess.start(directory, ["--mongo-addr", "127.0.0.1:0"]);
+    return ServerProcess.start(directory, ...withLayout(["--mongo-addr", "127.0.0.1:0"]));
   };
   let server = await start();
   const relay = await TcpRelay.to(t, server.ready.mongo ?? "");

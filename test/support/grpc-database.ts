@@ -7,15 +7,24 @@ import { connect } from "../../src/client/connect.ts";
 import type { RemoteDatabase } from "../../src/client/connect.ts";
 import { open } from "../../src/engine/open/open.ts";
 import { RealClock } from "../../src/ports/real-clock.ts";
+import { SimulatedClock } from "../../src/ports/simulated-clock.ts";
 import { listenGrpc } from "../../src/protocols/grpc/listen.ts";
 import type { GrpcListenOptions } from "../../src/protocols/grpc/listen.ts";
 import { GrpcCaller } from "./grpc-caller.ts";
+import { layoutEngine } from "./layout-engine.ts";
+import { testLayout } from "./test-layout.ts";
+
+async function openMemory() {
+  if (testLayout === undefined) return open(":memory:");
+  const clock = new SimulatedClock();
+  return Object.assign((await layoutEngine(clock)).engine, { clock });
+}
 
 export async function serveDatabase(
   t: TestContext,
   options: Pick<GrpcListenOptions, "keepalive"> = {},
 ) {
-  const database = await open(":memory:");
+  const database = await openMemory();
   const listener = await listenGrpc({
     engine: database,
     address: "127.0.0.1:0",

@@ -1,6 +1,6 @@
 /** A server with documents in memory, asked over a real connection. */
 import assert from "node:assert/strict";
-import { memoryEngine } from "./memory-engine.ts";
+import { layoutEngine } from "./layout-engine.ts";
 import { RealClock } from "../../src/ports/real-clock.ts";
 import { RealRandom } from "../../src/ports/real-random.ts";
 import { HttpDocuments } from "../../src/protocols/http/documents/http-documents.ts";
@@ -17,7 +17,7 @@ export interface AskOptions {
 
 export async function httpDocuments() {
   const clock = new RealClock();
-  const { engine } = await memoryEngine(clock);
+  const { engine } = await layoutEngine(clock);
   const documents = new HttpDocuments({ engine, clock, random: new RealRandom() });
   const listener = await listenHttp({
     host: "127.0.0.1",

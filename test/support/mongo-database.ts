@@ -7,6 +7,7 @@ import type { TestContext } from "node:test";
 import { MongoClient } from "mongodb";
 import type { Db, MongoClientOptions } from "mongodb";
 import { ServerProcess } from "./server-process.ts";
+import { withLayout } from "./test-layout.ts";
 
 export class MongoDatabase {
   readonly server: ServerProcess;
@@ -21,7 +22,8 @@ export class MongoDatabase {
   /** Starts one that ends after the test `t`, or without one after the tests of the file. */
   static async start(flags: readonly string[] = [], t?: TestContext): Promise<MongoDatabase> {
     const directory = await mkdtemp(join(tmpdir(), "cronosdb-mongo-"));
-    const server = await ServerProcess.start(directory, ["--mongo-addr", "127.0.0.1:0", ...flags]);
+    const given = withLayout(["--mongo-addr", "127.0.0.1:0", ...flags]);
+    const server = await ServerProcess.start(directory, ...given);
     const database = new MongoDatabase(server, directory);
     (t ?? { after }).after(() => database.#stop());
     return database;

@@ -13,7 +13,7 @@ import { mongoCommands } from "../../src/protocols/mongo/commands.ts";
 import { listenMongo } from "../../src/protocols/mongo/listen.ts";
 import type { MongoListenOptions } from "../../src/protocols/mongo/listen.ts";
 import { documentOf, plain } from "./documents-fixture.ts";
-import { memoryEngine } from "./memory-engine.ts";
+import { layoutEngine } from "./layout-engine.ts";
 
 const HEADER_BYTES = 16;
 
@@ -90,7 +90,7 @@ export class MongoSocket {
 
 export async function mongoFixture(options: Partial<MongoListenOptions> = {}) {
   const clock = new RealClock();
-  const { engine, log } = await memoryEngine(clock);
+  const { engine, log } = await layoutEngine(clock);
   const faults: unknown[] = [];
   const listener = await listenMongo({
     host: "127.0.0.1",

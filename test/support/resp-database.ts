@@ -5,24 +5,26 @@ import { connect } from "node:net";
 import type { Engine } from "../../src/engine/engine.ts";
 import type { Clock } from "../../src/ports/clock.ts";
 import { RealClock } from "../../src/ports/real-clock.ts";
+import type { RespRouting } from "../../src/protocols/resp/command.ts";
 import { commandTable } from "../../src/protocols/resp/commands.ts";
 import { listenResp } from "../../src/protocols/resp/listen.ts";
-import { memoryEngine } from "./memory-engine.ts";
+import { layoutEngine } from "./layout-engine.ts";
 import { PipeClient } from "./pipe-client.ts";
 import { RespConnection } from "./resp-connection.ts";
 
 export async function respDatabase(clock: Clock = new RealClock()) {
-  const { engine, log } = await memoryEngine(clock);
-  return { log, ...(await serveResp(engine, clock)) };
+  const { engine, log, routing } = await layoutEngine(clock);
+  return { log, ...(await serveResp(engine, clock, routing)) };
 }
 
 /** The same for any engine, which close() closes. */
-export async function serveResp(engine: Engine, clock: Clock) {
+export async function serveResp(engine: Engine, clock: Clock, routing?: RespRouting) {
   const listener = await listenResp({
     host: "127.0.0.1",
     port: 0,
     clock,
     engine,
+    routing,
     table: commandTable,
     nodeName: "node-1",
     clientsMax: 1000,

@@ -2,7 +2,6 @@ import assert from "node:assert/strict";
 import { Readable } from "node:stream";
 import { test } from "node:test";
 import { httpDocuments } from "../../../../test/support/http-documents.ts";
-import { atOnce } from "../../../engine/documents/soon.ts";
 import { insertLines } from "./insert-documents.ts";
 
 test("lines are inserted one by one, what is wrong with some of them is told", async () => {
@@ -31,10 +30,10 @@ test("insertLines() reads no further than it has inserted", async () => {
   let aheadMax = 0;
   const bucket = "b";
   const lines = Readable.from(
-    (function* () {
+    (async function* () {
       for (; made < count; made++) {
         if (made % 1000 === 0) {
-          const { documents: there } = atOnce(place.documents.stats(place.session, bucket));
+          const { documents: there } = await place.documents.stats(place.session, bucket);
           aheadMax = Math.max(aheadMax, made - there);
         }
         yield Buffer.from(`{"_id":${made},"text":"${"x".repeat(100)}"}\n`);

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { bucketScenario } from "../../../../test/support/bucket-client.ts";
+import { testLayout } from "../../../../test/support/test-layout.ts";
 
 bucketScenario("BUCKET.CREATE checks its arguments", async (client) => {
   const create = (...options: readonly unknown[]) => client.ask("BUCKET.CREATE", "b", ...options);
@@ -67,7 +68,7 @@ bucketScenario("an _id of any type can be inserted and addressed", async (client
 bucketScenario("BUCKET.LOCATE and LIST are about the namespace", async (client) => {
   await client.ask("BUCKET.CREATE", "b");
   const [shard, address] = (await client.ask("BUCKET.LOCATE", "b")) as readonly unknown[];
-  assert.equal(shard, 0);
+  assert.ok((testLayout === "away" ? [1, 2] : [0]).includes(shard as number));
   assert.match(String(address), /^127\.0\.0\.1:\d+$/);
   await client.ask("NAMESPACE", "CREATE", "team");
   await client.ask("NAMESPACE", "USE", "team");

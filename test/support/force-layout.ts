@@ -1,0 +1,57 @@
+/** Makes the databases of this process place their buckets as test-layout.ts says. */
+import { must } from "../../src/base/assert.ts";
+import { Documents } from "../../src/engine/documents/documents.ts";
+import { afterwards } from "../../src/engine/documents/soon.ts";
+import { bucketsInPipeline } from "../../src/engine/operations/pipeline-needs.ts";
+import type { Session } from "../../src/engine/sessions/session.ts";
+import { BucketCatalog } from "../../src/models/documents/catalog.ts";
+import { hashedKey } from "../../src/models/documents/placement.ts";
+import { SpreadDocuments } from "../../src/sharding/documents/spread-documents.ts";
+import { LAYOUT_SHARDS, testLayout } from "./test-layout.ts";
+
+const divided = { shards: [...Array(LAYOUT_SHARDS).keys()], key: hashedKey(["_id"]) };
+const { createIndexesWithin, beginIndexes, changeIndex, aggregate } = Documents.prototype;
+const { save } = BucketCatalog.prototype;
+let created = 0;
+
+export function forceLayout(): void {
+  SpreadDocuments.prototype.newLayout = () => {
+    return testLayout === "divided" ? divided : { shards: [1 + (created++ % 2)] };
+  };
+  if (testLayout === "divided") keepUniqueWhole();
+}
+
+/** Unique indexes and $out need a whole bucket. */
+function keepUniqueWhole(): void {
+  BucketCatalog.prototype.save = function (tx, bucket) {
+    const isWhole = bucket.placement === divided && hasUnique(bucket.indexes);
+    save.call(this, tx, isWhole ? { ...bucket, placement: { shards: [1] } } : bucket);
+  };
+  Documents.prototype.createIndexesWithin = function (session, request) {
+    const moved = gather(this, session, hasUnique(request.indexes) ? request.bucket : "");
+    return afterwards(moved, () => createIndexesWithin.call(this, session, request));
+  };
+  Documents.prototype.beginIndexes = function (session, bucket, indexes) {
+    const moved = gather(this, session, hasUnique(indexes) ? bucket : "");
+    return afterwards(moved, () => beginIndexes.call(this, session, bucket, indexes));
+  };
+  Documents.prototype.changeIndex = function (session, bucket, change) {
+    const moved = gather(this, session, change.preparesUnique === true ? bucket : "");
+    return afterwards(moved, () => changeIndex.call(this, session, bucket, change));
+  };
+  Documents.prototype.aggregate = function (session, request) {
+    const last = request.pipeline.filter((stage) => stage instanceof Map && stage.has("$out"));
+    const moved = gather(this, session, bucketsInPipeline(last)[0]?.bucket ?? "");
+    return afterwards(moved, () => aggregate.call(this, session, request));
+  };
+}
+
+function hasUnique(indexes: readonly { readonly isUnique?: boolean | undefined }[]): boolean {
+  return indexes.some(({ isUnique }) => isUnique);
+}
+
+function gather(documents: Documents, session: Session, name: string): Promise<void> | undefined {
+  if (name === "" || !documents.findBucket(session, name)?.layout.key) return undefined;
+  const { placer } = must(documents.shardParts.parts.buckets.router) as SpreadDocuments;
+  return placer?.place({ namespaceId: session.namespace.id, name }, 1);
+}
