@@ -28,10 +28,12 @@ function connectTo(node: NodeProcess): Redis {
   return new Redis(node.ports.resp, "127.0.0.1", options).on("error", () => {});
 }
 
-/** Transfers through one node, until they are ended. Each counts itself. */
+/** Transfers through one node, until they are ended. Each counts itself, also in documents. */
 async function transfers(node: NodeProcess) {
   const clients = Array.from({ length: 4 }, () => connectTo(node));
   await must(clients[0]).mset(accounts.flatMap((account) => [account, BALANCE]));
+  await must(clients[0]).call("BUCKET.CREATE", "journal");
+  await must(clients[0]).call("BUCKET.DIVIDE", "journal");
   const state = { isOver: false };
   let [done, next] = [0, 0];
   const run = async (at: number): Promise<void> => {
@@ -39,9 +41,10 @@ async function transfers(node: NodeProcess) {
       if (clients[at]?.status === "end") clients[at] = connectTo(node);
       const [from = "", to = ""] = [++next, 7 * next + 1].map((n) => accounts[n % accounts.length]);
       const transfer = must(clients[at]).multi().decrby(from, next).incrby(to, next);
+      transfer.call("BUCKET.INSERT", "journal", "DOCS", "{}", "{}");
       const replies = await transfer.incr(`count:{${to}}`).exec().catch(unlessUnexpected);
       if (replies === undefined) continue;
-      assert.deepEqual(replies?.map(([error]) => error), [null, null, null]);
+      assert.deepEqual(replies?.map(([error]) => error), [null, null, null, null]);
       done++;
     }
   };
@@ -85,7 +88,9 @@ test("a node with shards is detached and backed up with whole transactions", asy
       return values.reduce((all, value) => all + Number(value), 0);
     };
     assert.equal(await sum(accounts), accounts.length * BALANCE);
-    assert.ok((await sum(accounts.map((key) => `count:{${key}}`))) >= acknowledged);
+    const count = await sum(accounts.map((key) => `count:{${key}}`));
+    assert.ok(count >= acknowledged);
+    assert.equal(await ask("BUCKET.COUNT", "journal"), String(2 * count));
     assert.equal(await ask("MSET", ...accounts.flatMap((key) => [key, "0"])), "OK");
     const { code, stderr } = await server.stop();
     assert.equal(code, 0, stderr);

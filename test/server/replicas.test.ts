@@ -11,6 +11,7 @@ import { NodeProcess } from "../support/node-process.ts";
 import { requireServer } from "../support/real-server.ts";
 import { ServerCluster } from "../support/server-cluster.ts";
 import { runCommand } from "../support/server-process.ts";
+import type { ServerProcess } from "../support/server-process.ts";
 import { settledReplicas, settledShards, twoShards } from "../support/settled-shards.ts";
 import { shardedServers } from "../support/sharded-server.ts";
 import { untilEqual } from "../support/until.ts";
@@ -29,6 +30,8 @@ async function fill(node: NodeProcess): Promise<void> {
   const redis = new Redis(node.ports.resp, "127.0.0.1");
   await redis.call("BUCKET.INSERT", "b", "DOCS", ...keys.map((_id) => JSON.stringify({ _id })));
   await redis.call("BUCKET.DIVIDE", "b");
+  await redis.call("BUCKET.INSERT", "whole", "DOCS", "{}", "{}");
+  await run("cluster", "move", "--shard", "1", "--bucket", "whole", node.url(""));
   await redis.mset(keys.flatMap((key) => [key, key])).finally(() => redis.disconnect());
   await fetch(node.url("/query?q=CREATE+DATABASE+db"), { method: "POST" });
   const body = Array.from({ length: POINTS }, (_, n) => `m,host=h${n % 20} v=1 ${n}`).join("\n");
@@ -40,8 +43,9 @@ async function checkData(node: NodeProcess): Promise<void> {
   const redis = new Redis(node.ports.resp, "127.0.0.1");
   await redis.readonly();
   const reads = keys.map((key) => redis.get(key));
-  const values = Promise.all([...reads, redis.call("BUCKET.COUNT", "b")]);
-  assert.deepEqual(await values.finally(() => redis.disconnect()), [...keys, keys.length]);
+  const counts = ["b", "whole"].map((bucket) => redis.call("BUCKET.COUNT", bucket));
+  const values = Promise.all([...reads, ...counts]);
+  assert.deepEqual(await values.finally(() => redis.disconnect()), [...keys, keys.length, 2]);
   const answer = await fetch(node.url("/query?db=db&stale=true&q=SELECT+count(v)+FROM+m"));
   assert.match(await answer.text(), new RegExp(`,${POINTS}]]`));
   for (const path of ["/health/ready", "/metrics", "/api/v1/topics?stale=true"]) {
@@ -66,6 +70,13 @@ test("a node without a shard serves, verifies and backs up all data", async (t) 
   const cluster = await ServerCluster.start(await NatsCluster.start(program), { flags, optionsOf });
   t.after(() => cluster.close());
   const { folder, start, connect } = shardedServers(t);
+  const checkAlone = async (server: ServerProcess, shards = 2): Promise<void> => {
+    const ask = await connect(server);
+    await untilEqual(async () => (await ask("BUCKET.LOCATE", "b")).match(/:\d+/g)?.length, shards);
+    const counts = [await ask("BUCKET.COUNT", "b"), await ask("BUCKET.COUNT", "whole")];
+    assert.deepEqual([await ask("MGET", ...keys), ...counts], [String(keys), "100", "2"]);
+    await server.stop();
+  };
   const [n1, n2, n3] = [must(cluster.nodes[0]), must(cluster.nodes[1]), must(cluster.nodes[2])];
   await settledShards(n1, 2);
   await fill(n1);
@@ -87,8 +98,11 @@ test("a node without a shard serves, verifies and backs up all data", async (t) 
   cpSync(join(n1.directory, "shards/1"), join(n3.directory, "shards/1"), { recursive: true });
   const servers = cluster.nats.addresses;
   const alone = await start(["--detach", `--cluster=${servers.join(",")}`], n3.directory);
-  assert.equal(await (await connect(alone))("MGET", ...keys), String(keys));
-  await alone.stop();
+  await checkAlone(alone);
+  for (const count of ["1", "3"]) {
+    await run("restore", ...backups, join(folder, count));
+    await checkAlone(await start(["--processes", count], join(folder, count)), Number(count));
+  }
 
   await run("restore", ...backups, join(cluster.directory, "m1"));
   const restored: NodeProcess[] = [];

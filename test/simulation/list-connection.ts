@@ -1,4 +1,5 @@
 /** A simulated client as a connection for the histories of test/isolation. */
+import { must } from "../../src/base/assert.ts";
 import { NotDone } from "../isolation/random-history.ts";
 import type { Connection } from "../isolation/random-history.ts";
 import { closed } from "../support/pipe-client.ts";
@@ -7,8 +8,15 @@ import { mapNamespaces } from "../support/sharded-maps.ts";
 import { isError } from "./bank.ts";
 
 export const moreLists = mapNamespaces.map((name) => `list:${name}`);
-/** The ids of documents in the bucket "lists", which must exist. */
-export const documentLists = ["list:d1", "list:d2", "list:d3"];
+/** The ids of documents, which must exist, with their buckets. */
+export const documentLists: ReadonlyMap<string, string> = new Map([
+  ["list:d1", "divided"],
+  ["list:d2", "divided"],
+  ["list:d3", "divided"],
+  ["list:d4", "whole"],
+  ["list:d5", "moving"],
+  ["list:d6", "moving"],
+]);
 /** Errors that promise that nothing was done. */
 const notDone =
   /^-(?:NOT_COMMITTED |.*Run it again|TRYAGAIN .*(?:nothing was done|is not running))/i;
@@ -32,7 +40,7 @@ export class ListConnection implements Connection {
     else if (name !== "EXEC") asked.push(...(isInMap ? [undefined, key, undefined] : [key]));
     const commands = isInMap
       ? [`NAMESPACE USE ${key.slice("list:".length)}`, inMap, "NAMESPACE USE global"]
-      : [documentLists.includes(key) ? documentCommand(key, value) : [name, ...args]];
+      : [documentLists.has(key) ? documentCommand(key, value) : [name, ...args]];
     const answers = await this.#client.pipeline(...commands);
     const answer = answers[isInMap ? 1 : 0];
     if (name !== "EXEC" || !Array.isArray(answer)) return valueIn(key, checked(answer));
@@ -43,14 +51,14 @@ export class ListConnection implements Connection {
 }
 
 function documentCommand(_id: string, value: string | undefined): string[] {
-  const target = ["lists", JSON.stringify({ _id })];
+  const target = [must(documentLists.get(_id)), JSON.stringify({ _id })];
   if (value === undefined) return ["BUCKET.QUERY", ...target];
   return ["BUCKET.UPDATE", ...target, JSON.stringify({ $push: { items: `<<${value}>>` } }), "ALL"];
 }
 
 /** The items of a document are marked, so that they are found in its BSON. */
 function valueIn(key: string, answer: Answer): Answer {
-  if (!documentLists.includes(key)) return answer;
+  if (!documentLists.has(key)) return answer;
   return Array.from(String(answer).matchAll(/<<([\d.]+,)>>/g), ([, item]) => item).join("");
 }
 

@@ -1,13 +1,14 @@
 /**
  * Seven nodes in three zones store eight shards with three replicas each. Nodes are killed, paused,
  * cut off and drained, some for so long that they are replaced. The clients' histories on keys,
- * ordered maps and a divided bucket must be strictly serializable, and no replica may be removed
- * before three others have the shard.
+ * ordered maps and buckets (whole, divided and moving) must be strictly serializable, and no
+ * replica may be removed before three others have the shard.
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { must } from "../../src/base/assert.ts";
 import { sleep } from "../../src/ports/sleep.ts";
+import type { BucketChange } from "../../src/sharding/documents/spread-documents.ts";
 import type { ShardChange } from "../../src/sharding/shard-control.ts";
 import { RandomHistory } from "../isolation/random-history.ts";
 import { REPLACE_AFTER_MS, ShardedCluster } from "../support/sharded-cluster.ts";
@@ -16,6 +17,7 @@ import { replayable, rounds, seeds } from "../support/torture.ts";
 import { documentLists, ListConnection, moreLists } from "./list-connection.ts";
 
 const shape = { nodes: 7, shards: 8, replicas: 3, zones: ["a", "b", "c"] };
+const bucketMove = { kind: "move bucket", namespace: "global" } as const;
 const CLIENTS = 3;
 const faults = ["kill", "cut off", "pause"] as const;
 /** Enough for the logs to be trimmed, so that new replicas copy rows. */
@@ -31,11 +33,14 @@ async function disturb(all: ShardedCluster, fault: (typeof faults)[number], isLo
     { kind: "move shard", shard, node },
   ];
   // The leader may not know the node yet, or lose its lease.
-  const ask = async (change: ShardChange) => {
+  const ask = async (change: ShardChange | BucketChange) => {
     (await all.control()).change(change).catch(() => {});
   };
   await ask(must(changes[random.below(changes.length)]));
   await time.advance(random.below(2_500));
+  const layout = random.below(2) === 0 ? { shard } : { key: new Map([["_id", 1]]) };
+  await ask({ ...bucketMove, bucket: "moving", ...layout });
+  await time.advance(random.below(300));
   const hit = all.storedOn(all.leaderOf(shard)?.name ?? anyNode());
   for (const each of hit) {
     if (fault === "kill") each.kill();
@@ -59,10 +64,12 @@ for (const seed of seeds(1, 10)) {
       const first = all.connect(0);
       await all.until(first.pipeline(...mapNamespaces.map((name) => `NAMESPACE CREATE ${name}`)));
       for (const key of ballast.keys) await all.until(first.call(["SET", key, ballast.value]));
-      const documents = documentLists.map((_id) => JSON.stringify({ _id }));
-      await all.until(first.call(["BUCKET.INSERT", "lists", "DOCS", ...documents]));
-      assert.equal(await all.until(first.call("BUCKET.DIVIDE lists")), "OK");
-      const lists = [...moreLists, ...documentLists];
+      for (const [_id, bucket] of documentLists) {
+        await all.until(first.call(["BUCKET.INSERT", bucket, "DOCS", JSON.stringify({ _id })]));
+      }
+      assert.equal(await all.until(first.call("BUCKET.DIVIDE divided")), "OK");
+      await all.change({ ...bucketMove, bucket: "whole", shard: 5 });
+      const lists = [...moreLists, ...documentLists.keys()];
       const history = new RandomHistory({ mayEnd: true, moreLists: lists });
       const run = { isOver: false, visits: 0 };
       const work = async (): Promise<void> => {
@@ -89,9 +96,11 @@ for (const seed of seeds(1, 10)) {
       await all.until(history.readAll(new ListConnection(last)));
       t.diagnostic(`${history.committed} committed; ${JSON.stringify(all.counts)}`);
       assert.equal(history.anomaly(), undefined);
-      for (const id of documentLists) {
-        assert.match(String(await all.until(new ListConnection(last).call("GET", id))), /\d,/);
+      const written = new Set<string>();
+      for (const [id, bucket] of documentLists) {
+        if (await all.until(new ListConnection(last).call("GET", id))) written.add(bucket);
       }
+      assert.deepEqual(written, new Set(documentLists.values()));
       const values = await all.until(last.call(["MGET", ...ballast.keys]));
       assert.deepEqual(values, ballast.keys.map(() => ballast.value));
       for (let shard = 1; shard < all.doors; shard++) {

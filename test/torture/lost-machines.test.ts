@@ -9,6 +9,7 @@ import { must } from "../../src/base/assert.ts";
 import { verifyCluster } from "../../src/cli/cluster/remote-cluster.ts";
 import { brokerReport } from "../../src/cluster/broker-report.ts";
 import { connectNats } from "../../src/log/jetstream/connect-nats.ts";
+import { DocumentBank } from "../support/document-bank.ts";
 import { NatsCluster } from "../support/nats-cluster.ts";
 import type { NodeProcess } from "../support/node-process.ts";
 import { requireServer } from "../support/real-server.ts";
@@ -59,8 +60,9 @@ test("two of five machines are lost one after the other, and no acknowledged wri
   const program = requireServer(t, "nats-server");
   if (program === undefined) return;
   const nats = await NatsCluster.start(program, { serverCount: 5 });
-  const cluster = await ServerCluster.start(nats, { flags, count: 5 });
-  t.after(() => cluster.close());
+  const cluster = await ServerCluster.start(nats, { flags, count: 5, hasMongo: true });
+  const bank = new DocumentBank(cluster.nodes);
+  t.after(() => bank.close().finally(() => cluster.close()));
   const streams = await healed(cluster);
   const first = await cluster.leader();
   const shared = streams.find((servers) => servers.includes(first.name)) ?? must(streams[0]);
@@ -80,24 +82,33 @@ test("two of five machines are lost one after the other, and no acknowledged wri
       await scenarioPause(50);
     }
   })();
-  await cluster.until(() => acknowledged.length > 400);
+  await bank.create(survivor, SHARDS - 1);
+  const transferring = (async () => {
+    for (; !run.isOver; await scenarioPause(10)) await bank.transfer();
+  })();
+  const progress = (count: number) => {
+    const [keys, transfers] = [acknowledged.length + count, bank.acknowledged.length + 10];
+    const isMade = () => acknowledged.length > keys && bank.acknowledged.length > transfers;
+    return Promise.race([cluster.until(isMade), transferring]);
+  };
+  await progress(400);
   for (const node of [first, second]) {
     const lostAt = performance.now();
     await Promise.all([node.stop("SIGKILL"), nats.kill(node.name)]);
     await healed(cluster);
     t.diagnostic(`${node.name} was replaced after ${Math.round(performance.now() - lostAt)} ms`);
-    const before = acknowledged.length;
-    await cluster.until(() => acknowledged.length > before + 40);
+    await progress(40);
   }
   run.isOver = true;
-  await writing;
+  await Promise.all([writing, transferring]);
   // Its directory must still belong to the streams, which have moved.
   await survivor.stop();
   await survivor.start();
   await healed(cluster);
   for (const key of acknowledged) assert.ok((await redis.get(key)) === valueOf(key), key);
+  await bank.audit();
   const { text, isEqual } = await verifyCluster(survivor.url(""));
   assert.ok(isEqual, text);
   assert.match(cluster.nodes.map(({ log }) => log).join(""), /Shard \d is joining here/);
-  t.diagnostic(`${acknowledged.length} acknowledged keys`);
+  t.diagnostic(`${acknowledged.length} keys, ${bank.acknowledged.length} transfers`);
 });
