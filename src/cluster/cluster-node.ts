@@ -76,8 +76,6 @@ export class ClusterNode {
   #epochSeen = 0;
   #isPaused = false;
   #leavesNotBefore = 0;
-  /** Monotonic ms: when others were first known to have more. */
-  #behindSince: number | undefined;
   #timer: Timer | undefined;
   #asking = 0;
   #isTaking = false;
@@ -136,7 +134,12 @@ export class ClusterNode {
       },
       onEpoch: (epoch) => (this.#epochSeen = Math.max(this.#epochSeen, epoch)),
     });
-    peers.onNews((news) => this.#members.hear(news));
+    peers.onNews((bytes) => {
+      const news = this.#members.hear(bytes);
+      // Forwarded clients would otherwise wait for the next tick.
+      const isNewLeader = news?.role === "taking over" && news.node !== this.lastLeader;
+      if (isNewLeader && !this.#leads) void this.#guard(() => this.#keepLease());
+    });
     peers.onQuestion(async (question) => {
       const request = requestOf(question);
       if (request) return answerRequest(() => this.check.answer(request) ?? this.#answer(request));
@@ -203,12 +206,8 @@ export class ClusterNode {
     return this.#lease.claim.node || undefined;
   }
 
-  /** How long this node has not had all records that others have. */
   get lagMs(): number {
-    const now = this.#options.clock.monotonic();
-    if (this.recordsBehind === 0) this.#behindSince = undefined;
-    else this.#behindSince ??= now;
-    return Math.round(now - (this.#behindSince ?? now));
+    return this.#members.lagMs(this.index);
   }
 
   /** The cluster as this node sees it. */
@@ -418,6 +417,7 @@ export class ClusterNode {
 
   async #lead(): Promise<void> {
     this.#become("taking over");
+    this.#tellOthers();
     this.#isElected = false;
     const ended = new Promise<void>((resolve) => {
       this.#interrupt = resolve;

@@ -15,8 +15,10 @@ import type { SharedTime } from "./link.ts";
 import { SHARDS_MAX } from "./slot-map.ts";
 
 const REDIAL_MS = 50;
+/** At first, because requests wait for the link during a handover. */
+const FAST_REDIAL = { failures: 40, ms: 10 };
 /** With `mayBeAbsent`, after so many failures in a row. */
-const SLOW_REDIAL = { failures: 100, ms: 1_000 };
+const SLOW_REDIAL = { failures: 130, ms: 1_000 };
 const HEARD_MS_MAX = 2_000;
 /** How long after a process has ended requests wait for the next one. */
 export const RESTART_MS_MAX = 10_000;
@@ -263,7 +265,9 @@ export class Links {
   #dialLater(shard: number, failures = 0): void {
     if (this.#isClosed) return;
     const { clock, mayBeAbsent = false } = this.#parts;
-    const ms = mayBeAbsent && failures >= SLOW_REDIAL.failures ? SLOW_REDIAL.ms : REDIAL_MS;
+    const isFast = failures > 0 && failures < FAST_REDIAL.failures;
+    const usualMs = isFast ? FAST_REDIAL.ms : REDIAL_MS;
+    const ms = mayBeAbsent && failures >= SLOW_REDIAL.failures ? SLOW_REDIAL.ms : usualMs;
     this.#redials[shard] = clock.after(ms, () => this.dial(shard, failures));
   }
 

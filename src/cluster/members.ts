@@ -52,6 +52,8 @@ export class Members {
   readonly #node: string;
   readonly #liveMs: number;
   readonly #members = new Map<string, Member>();
+  /** Monotonic ms: when others were first known to have more. */
+  #behindSince: number | undefined;
   /** The disk of this node is: another one should lead. */
   isFull = false;
 
@@ -62,10 +64,18 @@ export class Members {
   }
 
   /** Takes what another node told; what cannot be read is nobody's. */
-  hear(bytes: Buffer): void {
+  hear(bytes: Buffer): News | undefined {
     const news = newsOf(bytes);
-    if (news === undefined || news.node === this.#node) return;
+    if (news === undefined || news.node === this.#node) return undefined;
     this.#members.set(news.node, { ...news, heardAt: this.#clock.monotonic() });
+    return news;
+  }
+
+  /** How long this node, which is at `index`, has not had all records that others have. */
+  lagMs(index: number): number {
+    const now = this.#clock.monotonic();
+    this.#behindSince = this.newestIndex > index ? (this.#behindSince ?? now) : undefined;
+    return Math.round(now - (this.#behindSince ?? now));
   }
 
   /** The log is no longer kept for silent nodes, except for these. */

@@ -207,6 +207,7 @@ export class ClusterServer {
       join: shards && (async (context) => shards.join(must(engine), context, await this.#node)),
       node: {
         openPort: (name) => this.#ports.opener(name, true),
+        isRoleChange: this.#isReady,
         cluster: this.#cluster,
         transfer: async (to) => (await this.#node).transfer(to, false),
         brokers: async () => (await this.#node).report(),
@@ -242,6 +243,7 @@ export class ClusterServer {
       ...parts,
       node: {
         openPort: (name) => this.#ports.opener(name, false),
+        isRoleChange: this.#isReady,
         cluster: this.#cluster,
         transfer: async (to) => (await this.#node).transfer(to),
         brokers: async () => (await this.#node).report(),

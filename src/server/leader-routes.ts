@@ -68,6 +68,7 @@ export class LeaderRoutes {
         this.#watch(node);
         const stream = node.streams.open(node.leader, { port, ends });
         if (await stream.isTaken) return stream;
+        if (node.leader !== undefined && node.leader !== stream.node) continue;
       }
       const refusal = node.leader === undefined ? this.#refusal() : undefined;
       if (refusal !== undefined) throw new CronosError("UNAVAILABLE", refusal);

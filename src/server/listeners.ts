@@ -8,6 +8,7 @@ import type { HttpBackend } from "../protocols/http/route.ts";
 import type { RespListener } from "../protocols/resp/listen.ts";
 import { formatListenAddress, parseListenAddress } from "./config/listen-address.ts";
 import type { ListenAddress, ListenerName } from "./config/listen-address.ts";
+import { listenLazily } from "./listen-lazily.ts";
 import { listenForMongo } from "./listen-mongo.ts";
 import type { ListenContext, Listener, StartListener } from "./server.ts";
 import type { LoneCommands } from "../protocols/resp/lone-commands.ts";
@@ -17,7 +18,7 @@ import { droppedSamplesReporter } from "./dropped-samples.ts";
 
 export const listeners: Readonly<Record<ListenerName, StartListener>> = {
   grpc: startGrpc,
-  http: startHttp,
+  http: startHttpOfRole,
   resp: startResp,
   udp: startUdp,
   admin: startAdmin,
@@ -58,6 +59,12 @@ async function startGrpc(
       await listener.close();
     },
   };
+}
+
+function startHttpOfRole(address: ListenAddress, context: ListenContext): Promise<Listener> {
+  const { openPort: port, isRoleChange = false } = context;
+  if (port === undefined || !isRoleChange) return startHttp(address, context);
+  return listenLazily(address, port, (openPort) => startHttp(address, { ...context, openPort }));
 }
 
 async function startHttp(address: ListenAddress, context: ListenContext): Promise<Listener> {

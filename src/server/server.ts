@@ -121,6 +121,7 @@ export interface ListenContext {
   readonly leader?: LeaderRoute | undefined;
   /** On a node of a cluster. */
   readonly cluster?: (() => ClusterView) | undefined;
+  readonly isRoleChange?: boolean | undefined;
   readonly transfer?: ((to?: string) => Promise<string>) | undefined;
   readonly verify?: ((after?: string) => Promise<Verification>) | undefined;
   readonly brokers?: (() => Promise<BrokerReport>) | undefined;
@@ -186,6 +187,8 @@ export interface JoinedShards {
 
 /** On a node of a cluster: what its listeners get instead of ports of their own. */
 export interface ServedNode {
+  /** The node has served before, so clients are waiting. */
+  readonly isRoleChange?: boolean;
   /** While it follows: why it could not take over, if so. */
   notReady?(): string | undefined;
   openPort(name: ListenerName): OpenPort | undefined;
@@ -334,6 +337,7 @@ export class Server {
         others: shards?.others,
         leader: node?.leader?.(name),
         cluster: node?.cluster,
+        isRoleChange: node?.isRoleChange,
         transfer: node?.transfer,
         verify: node?.verify,
         brokers: node?.brokers,

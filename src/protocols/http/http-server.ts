@@ -80,6 +80,14 @@ const keepaliveMs = 4_000;
 /** How long close() waits for clients that read their responses slowly. */
 const drainMsMax = 5_000;
 
+/** Checking our own schemas against the meta-schema would block the first request for 60 ms. */
+const customOptions = {
+  coerceTypes: false,
+  removeAdditional: false,
+  verbose: true,
+  validateSchema: false,
+};
+
 /** A request and its outcome, for metrics. */
 export interface HttpObservation {
   readonly method: string;
@@ -204,7 +212,7 @@ export function createServer(options: HttpOptions): FastifyInstance {
     rewriteUrl: ({ url = "/" }) => withoutStale(withoutPrefix(url, options.web?.prefix ?? "")),
     clientErrorHandler: refuseUnreadable,
     routerOptions: { maxParamLength: paramCharsMax },
-    ajv: { customOptions: { coerceTypes: false, removeAdditional: false, verbose: true } },
+    ajv: { customOptions },
   });
   const endless = new OpenStreams();
   const { users, clock } = options.backend;

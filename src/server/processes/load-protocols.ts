@@ -15,4 +15,7 @@ export async function loadProtocols({ grpc, http, mongo }: ServerConfig): Promis
     mongo && import("../../protocols/mongo/listen.ts"),
     mongo && import("../../protocols/mongo/commands.ts"),
   ]);
+  if (grpc === undefined) return;
+  const proto = await import("../../protocols/grpc/messages/proto-file.ts");
+  for (const name of proto.serviceNames) proto.serviceDefinition(name);
 }
