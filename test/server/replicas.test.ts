@@ -94,6 +94,7 @@ test("a node without a shard serves, verifies and backs up all data", async (t) 
 
   for (const node of [n3, n2, n1]) assert.equal((await node.stop()).code, 0, node.log);
   assert.doesNotMatch(n3.log, /different points in time|Restarting it/);
+  assert.equal(n3.log.match(/has moved to other nodes/g)?.length, 1, "It was started again");
   await checkRefusals(n3, folder);
   cpSync(join(n1.directory, "shards/1"), join(n3.directory, "shards/1"), { recursive: true });
   const servers = cluster.nats.addresses;

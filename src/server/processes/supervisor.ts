@@ -37,6 +37,8 @@ import { SLOW_PINGS, watchChildren } from "./watch-children.ts";
 
 /** Between starts of a process that fail; doubled each time. */
 const RESTART_BACKOFF = { firstMs: 100, maxMs: 30_000 };
+/** A replica can hear of its removal before the process of the meta shard reports the new plan. */
+const PLAN_DELAY_MS = 2_000;
 
 export interface SupervisorParts extends Pick<ServerParts, "clock" | "log" | "probes"> {
   readonly values: SettingValues;
@@ -253,8 +255,14 @@ export class Supervisor {
       this.#parts.log.info({ shard }, `Shard ${shard} has moved to other nodes: removing it here`);
       await this.#removeReplicas([shard]);
       // It may have been assigned to this node again meanwhile.
-      if (this.#state === "ready") this.#forkMissing(this.#plan?.held ?? []);
+      this.#parts.clock.after(PLAN_DELAY_MS, () => {
+        this.#following = this.#following.then(() => this.#forkHeld());
+      });
     });
+  }
+
+  #forkHeld(): void {
+    if (this.#state === "ready") this.#forkMissing(this.#plan?.held ?? []);
   }
 
   async #removeReplicas(shards: readonly number[]): Promise<void> {
