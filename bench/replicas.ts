@@ -1,5 +1,5 @@
 /**
- * A cluster with three replicas per shard. --shards 7 --keys 100000 --only storage
+ * A cluster with three replicas per shard. --shards 7 --keys 100000 --rate 100 --only storage
  *
  *   storage   bytes on each node's disk, on 6 nodes against 3
  *   moves     requests at a fixed rate while a fourth node is added, and leaders are drained
@@ -36,6 +36,8 @@ const NEWS = { senders: 400, burst: 10, everyMs: 10 };
 export interface ReplicaOptions {
   readonly shards: number;
   readonly keys: number;
+  /** Requests per second during the moves. */
+  readonly rate?: number;
   /** The length of measurements in which the cluster does not change. */
   readonly steadyMs: number;
 }
@@ -70,6 +72,7 @@ export function benchMoves(options: ReplicaOptions): Promise<Figures> {
     };
     try {
       await load.during("warm-up", () => sleep(options.steadyMs));
+      load.rate = options.rate ?? load.rate;
       const steady = await load.during("steady", () => sleep(options.steadyMs));
       const add = await load.during("add", () => added.start().then(() => settledReplicas(all)));
       const { shards } = await settledReplicas(all);
@@ -79,7 +82,7 @@ export function benchMoves(options: ReplicaOptions): Promise<Figures> {
       const meta = await load.during("drain with shard 0", () => change("drain", leader.name));
       return { ...steady, ...add, ...drain, ...meta };
     } finally {
-      await Promise.all([load.close(), added.stop("SIGKILL")]);
+      await load.close().finally(() => added.stop("SIGKILL"));
     }
   });
 }
@@ -181,10 +184,12 @@ if (process.argv[1] === import.meta.filename) {
     options: {
       shards: { type: "string", default: "7" },
       keys: { type: "string", default: "100000" },
+      rate: { type: "string", default: "100" },
       only: { type: "string", multiple: true },
     },
   });
-  const options = { shards: Number(values.shards), keys: Number(values.keys), steadyMs: 5_000 };
+  const [shards, keys, rate] = [Number(values.shards), Number(values.keys), Number(values.rate)];
+  const options = { shards, keys, rate, steadyMs: 5_000 };
   const parts = { storage: benchStorage, moves: benchMoves, costs: benchCosts };
   for (const [part, measure] of Object.entries(parts)) {
     if (values.only?.includes(part) === false) continue;

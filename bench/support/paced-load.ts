@@ -12,11 +12,11 @@ import { defineJob } from "../../src/jobs/define-job.ts";
 import type { NodeProcess } from "../../test/support/node-process.ts";
 import type { Figures } from "./figures.ts";
 
-const EVERY_MS = 10;
-
 type Request = (key: string) => Promise<unknown>;
 
 export class PacedLoad {
+  /** Requests per second. */
+  rate = 100;
   readonly #requests: (readonly [client: string, Request])[] = [];
   readonly #closers: (() => unknown)[] = [];
   readonly #keys: number;
@@ -78,7 +78,7 @@ export class PacedLoad {
     };
     const send = async (): Promise<void> => {
       for (let n = 0; !state.isOver; n++) {
-        const due = began + n * EVERY_MS;
+        const due = began + (n * 1_000) / this.rate;
         await sleep(Math.max(0, due - performance.now()));
         const [client, request] = must(this.#requests[n % this.#requests.length]);
         const answer = request(`key:${(n * 7_919) % this.#keys}`).catch(fail);

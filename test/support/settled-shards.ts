@@ -3,7 +3,11 @@ import { isCronosError } from "../../src/base/errors.ts";
 import { readShards } from "../../src/cli/cluster/remote-shards.ts";
 import type { ShardsStatus } from "../../src/sharding/shard-control.ts";
 import type { NodeProcess } from "./node-process.ts";
+import { scenarioPause } from "./scenario-pause.ts";
 import { until } from "./until.ts";
+
+/** A status costs work on every shard, which would compete with a measured load. */
+const STATUS_PAUSE_MS = 400;
 
 export const twoShards: readonly string[] = ["--processes", "2", "--shard-ports", "0"];
 
@@ -34,6 +38,7 @@ export function settledReplicas(nodes: readonly NodeProcess[]): Promise<ShardsSt
   const names = nodes.map(({ name }) => name).sort();
   let last: ShardsStatus | undefined;
   const probe = async (): Promise<ShardsStatus | false> => {
+    await scenarioPause(STATUS_PAUSE_MS);
     last = await readShards(nodes[0]?.url("") ?? "").catch(() => undefined);
     if (last === undefined || last.isMoving || last.shards.some(({ isUp }) => !isUp)) return false;
     const { shards, replicas } = last;
