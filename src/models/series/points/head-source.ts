@@ -6,6 +6,7 @@ import type { Head, HeadRange, HeadWindow } from "./head.ts";
 import type { PointSource } from "./point-source.ts";
 import { MutableColumn } from "../columns/mutable-column.ts";
 import type { Shape } from "../lines/shape.ts";
+import { sortByTime } from "./sort-by-time.ts";
 
 export class HeadSource implements PointSource {
   readonly sequence: number;
@@ -27,11 +28,7 @@ export class HeadSource implements PointSource {
     this.#shape = head.commonShapeOf(rows);
     let order = orderOf(this.#offsets);
     if (order === "unordered") {
-      // Equal times stay in the order in which they came.
-      if (!sortByInsertion(rows, this.#offsets)) {
-        rows.sort((a, b) => head.offsetOf(a) - head.offsetOf(b) || a - b);
-        this.#offsets = head.offsetsOf(rows);
-      }
+      sortByTime(rows, this.#offsets);
       order = orderOf(this.#offsets);
     }
     this.hasRepeats = order !== "ascending";
@@ -126,31 +123,6 @@ export class HeadSource implements PointSource {
     }
     return type;
   }
-}
-
-/** Average moves per row above which a general sort is faster. */
-const MOVES_MAX = 32;
-
-/**
- * A stable sort for points that are nearly in order, as concurrent writers leave them. False: they
- * are not, and are only partly sorted.
- */
-function sortByInsertion(rows: Int32Array, offsets: Float64Array): boolean {
-  let moves = rows.length * MOVES_MAX;
-  for (let i = 1; i < rows.length; i++) {
-    const row = rows[i] as number;
-    const offset = offsets[i] as number;
-    let at = i;
-    for (; at > 0 && (offsets[at - 1] as number) > offset; at--) {
-      rows[at] = rows[at - 1] as number;
-      offsets[at] = offsets[at - 1] as number;
-    }
-    rows[at] = row;
-    offsets[at] = offset;
-    moves -= i - at;
-    if (moves < 0) return false;
-  }
-  return true;
 }
 
 function putValue(

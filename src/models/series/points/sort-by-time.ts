@@ -1,0 +1,28 @@
+/** Concurrent writers leave the points of a series in long ascending runs, which are merged. */
+
+/** Sorts both arrays by `offsets`. Equal times keep their order. */
+export function sortByTime(rows: Int32Array, offsets: Float64Array): void {
+  const starts = [0];
+  for (let at = 1; at < rows.length; at++) {
+    if ((offsets[at] as number) < (offsets[at - 1] as number)) starts.push(at);
+  }
+  const [leftRows, leftOffsets] = [new Int32Array(rows.length), new Float64Array(rows.length)];
+  for (let width = 1; width < starts.length; width *= 2) {
+    for (let run = 0; run + width < starts.length; run += 2 * width) {
+      const start = starts[run] as number;
+      const middle = starts[run + width] as number;
+      const end = starts[run + 2 * width] ?? rows.length;
+      // Only the part of the left run that overlaps the right one has to move.
+      let left = middle;
+      while (left > start && (offsets[left - 1] as number) > (offsets[middle] as number)) {
+        leftRows[--left] = rows[left] as number;
+        leftOffsets[left] = offsets[left] as number;
+      }
+      for (let to = left, right = middle; left < middle; to++) {
+        const isRight = right < end && (offsets[right] as number) < (leftOffsets[left] as number);
+        rows[to] = (isRight ? rows[right] : leftRows[left]) as number;
+        offsets[to] = (isRight ? offsets[right++] : leftOffsets[left++]) as number;
+      }
+    }
+  }
+}
