@@ -13,7 +13,8 @@ import { queryTypes } from "./tsbs-queries.ts";
 const HOSTS = 100;
 const HOURS = 12;
 const BODY_LINES = 5_000;
-const CONNECTIONS = 8;
+/** Each body waits for all shards, so fewer would leave throttled processes idle. */
+const CONNECTIONS = 32;
 /** So many of the bodies for each process have its code compiled, in another database. */
 const WARMING = 0.25;
 /** Of the bodies: they make the series, and are not measured. */
@@ -65,14 +66,14 @@ export async function spreadLoad(server: ServerProcess, load: SpreadLoad): Promi
     const text = await answer.text();
     if (!answer.ok || text.includes('"error"')) throw new Error(`${path}: ${text.slice(0, 300)}`);
   };
-  const write = async (some: readonly Buffer[], database = "benchmark"): Promise<void> => {
-    const left = some.values();
+  const write = async (some: readonly Buffer[], ...databases: string[]): Promise<void> => {
+    const left = databases.flatMap((name) => some.map((body) => ({ name, body }))).values();
     const connection = async (): Promise<void> => {
-      for (const body of left) await post(`/write?db=${database}`, body);
+      for (const { name, body } of left) await post(`/write?db=${name}`, body);
     };
     await Promise.all(Array.from({ length: CONNECTIONS }, connection));
     // It deletes nothing, but seals. Several shards would leave more of that work for later.
-    await post(`/query?db=${database}&q=DELETE FROM cpu WHERE time < 0`);
+    await post(`/query?db=${databases[0]}&q=DELETE FROM cpu WHERE time < 0`);
   };
   const text = must(queryTypes["double-groupby-all"])(shape, new SeededRandom(1));
   const ask = async (count: number, database = "benchmark"): Promise<void> => {
@@ -91,15 +92,17 @@ export async function spreadLoad(server: ServerProcess, load: SpreadLoad): Promi
     return { [name]: (amount * 1_000) / ms, [`${name}Busiest`]: (amount * 1_000) / busiest };
   };
   const bodies = [...lineBodies(shape, BODY_LINES)];
-  await post("/query?q=CREATE DATABASE warming; CREATE DATABASE benchmark");
+  // Each process gets the same amount, so that the start and the end weigh the same in all runs.
+  const databases = load.pids.map((_, at) => (at === 0 ? "benchmark" : `copy${at}`));
+  for (const name of ["warming", ...databases]) await post(`/query?q=CREATE DATABASE ${name}`);
   await write(bodies.slice(0, Math.ceil(bodies.length * WARMING * load.pids.length)), "warming");
   const queries = Math.ceil(QUERIES * load.pids.length * load.scale);
   await ask(queries, "warming");
   await post("/query?q=DROP DATABASE warming");
-  await write(bodies.splice(0, Math.ceil(bodies.length * FIRST)));
+  await write(bodies.splice(0, Math.ceil(bodies.length * FIRST)), ...databases);
   if (!load.limit()) return {};
-  const values = bodies.length * BODY_LINES * cpuFields.length;
-  const written = await rates("values", values, () => write(bodies));
+  const values = databases.length * bodies.length * BODY_LINES * cpuFields.length;
+  const written = await rates("values", values, () => write(bodies, ...databases));
   // Background work ends meanwhile.
   await ask(queries);
   return { ...written, ...(await rates("queries", queries, () => ask(queries))) };
