@@ -1,7 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { itemsOf, openLibrary } from "../../test/support/library-database.ts";
+import { CronosError } from "../base/errors.ts";
+import type { EventDelivery } from "../engine/events/events-api.ts";
 import { defineJob } from "./define-job.ts";
+import { JobRun } from "./job-run.ts";
+import type { JobStore } from "./job-store.ts";
 
 test("children() yields all pages, and nothing for a job that is no join", async (t) => {
   const db = await openLibrary(t);
@@ -16,4 +20,13 @@ test("children() yields all pages, and nothing for a job that is no join", async
   const join = await db.jobs.batch("b", numbers.map((n) => part.call(n)), { then: total.call() });
   assert.deepEqual(await join.result(), numbers);
   assert.deepEqual(await (await db.jobs.add(total, undefined)).result(), []);
+});
+
+test("children() reads a page again after a lost connection", async () => {
+  const failures = [new CronosError("UNAVAILABLE", "Connection was lost")];
+  const items = [{ topic: "t", id: "1", state: "done" }];
+  const listBatchChildren = async () => (failures[0] ? Promise.reject(failures.pop()) : { items });
+  const store = { data: () => ({ events: { listBatchChildren } }) } as unknown as JobStore;
+  const event = { meta: { "cronos.batch": "b" } } as unknown as EventDelivery;
+  assert.deepEqual(await itemsOf(new JobRun(store, event, {}).children()), items);
 });

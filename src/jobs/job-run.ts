@@ -10,6 +10,7 @@ import type { FailurePolicy } from "../models/events/topics/topic.ts";
 import { BATCH_TAG } from "./add-job.ts";
 import type { JobStore } from "./job-store.ts";
 import { fromJson, toJson } from "./json-values.ts";
+import { untilAvailable } from "./until-available.ts";
 
 const CHILDREN_PER_PAGE = 1000;
 
@@ -63,7 +64,8 @@ export class JobRun implements Run {
     let after: string | undefined;
     do {
       const query = { id, after, limit: CHILDREN_PER_PAGE };
-      const page: Page<BatchChild> = await this.#store.data().events.listBatchChildren(query);
+      const read = () => this.#store.data().events.listBatchChildren(query);
+      const page: Page<BatchChild> = await untilAvailable(read, this.signal);
       for (const child of page.items) {
         if (child.state === "cancelled") yield { ...child, error: "Job was cancelled" };
         else if (child.result === undefined) yield child;
