@@ -1,9 +1,11 @@
 /** From the parts of a database to its shard and its events, and the end of these parts. */
 import { epoch } from "../../base/ids.ts";
+import { META } from "../../cluster/slot-map.ts";
 import { EventsModel } from "../../models/events/events-model.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { ShardOptions } from "../../shard/shard-options.ts";
 import { allEnded } from "../common/all-ended.ts";
+import { readIdentity } from "../layout/rows.ts";
 import type { EngineParts } from "./engine-parts.ts";
 import type { FireLag } from "../events/fire-lag.ts";
 import { modelListener } from "../events/model-listener.ts";
@@ -69,5 +71,6 @@ export function openEvents(shard: Shard, parts: EngineParts, fireLag: FireLag): 
     creditsMax: settings.maxCredits,
     marks,
     unreachedBytesMax: leading && UNREACHED_BYTES_MAX,
+    isMeta: () => (readIdentity(shard.tip)?.shard ?? META) === META,
   });
 }

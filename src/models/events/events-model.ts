@@ -80,6 +80,8 @@ export interface EventsModelOptions {
   readonly marks?: FileWriter | undefined;
   /** Bytes of events that the next start may have to read; absent: some more. */
   readonly unreachedBytesMax?: number | undefined;
+  /** Absent: it is the only shard. */
+  readonly isMeta?: () => boolean;
 }
 
 /** What a publish has added to a namespace. */
@@ -113,6 +115,8 @@ export class EventsModel implements DerivedState {
   readonly onTopicCreated = new Set<(topic: Topic) => void>();
   /** The same when it is removed, which is not durable yet. */
   onTopicRemoved: (topic: Topic) => void = () => {};
+  /** Called before a topic gets events; may throw to undo the operation. */
+  onPublishing: ((topic: Topic) => void) | undefined;
   /** Called with how many events a topic has got. */
   onPublished: ((topicId: number, events: number) => void) | undefined;
   /** Called in the operation that publishes or moves events; may throw to undo it. */
@@ -148,6 +152,7 @@ export class EventsModel implements DerivedState {
     this.dedup = new DedupKeeper(shard, clock, this.catalog);
     this.#publisher = new Publisher(this.catalog, this.dedup.index, {
       wallNow: () => clock.now(),
+      onPublishing: (topic) => this.onPublishing?.(topic),
       onPublished: (partition, { bytes, events }) => {
         this.dedup.published(partition, bytes);
         this.onPublished?.(partition.topic.id, events);
@@ -213,13 +218,14 @@ export class EventsModel implements DerivedState {
     });
   }
 
-  #openResults({ shard, clock, listener }: EventsModelOptions): EventResults {
+  #openResults({ shard, clock, listener, isMeta = () => true }: EventsModelOptions): EventResults {
     return new EventResults({
       ...this.#replacement,
       shard,
       clock,
       alarm: this.#alarm,
       groups: this.groups,
+      isMeta,
       republish: (tx, topic, events) => this.#publishAgain(tx, { topic }, events),
       warn: (message) => listener.warn(message),
     });

@@ -7,6 +7,7 @@ import { NO_SEQUENCE, decodeDeliveryId, encodeDeliveryId } from "../groups/deliv
 import type { DeliveryPlace } from "../groups/delivery-id.ts";
 import { DRAWN_BYTES, encodeBatchId } from "../groups/delivery-id.ts";
 import type { Delivery } from "../groups/group.ts";
+import type { Partition } from "../topics/partition.ts";
 
 export class OpenDeliveries {
   /** Key of the ids; set when the model starts. */
@@ -54,6 +55,20 @@ export class OpenDeliveries {
     const id = this.#newId(delivery);
     if (delivery.isOut) this.#byId.set(id, delivery);
     return id;
+  }
+
+  /** An id for each event of a delivery. Unlike the id of a batch, these outlast the process. */
+  singleIds({ group, spans, retries, attempt }: Delivery): string[] {
+    const same = { topicId: group.topic.id, groupId: group.id, moves: group.moves, attempt };
+    const idOf = ({ number }: Partition, sequence: number, offset: number): string => {
+      const place = { partition: number, sequence, offset, serial: this.#serial };
+      return encodeDeliveryId(this.key, { ...same, ...place });
+    };
+    const fired = spans.flatMap(({ at, span: { count, sequence, offset } }) => {
+      return Array.from({ length: count }, (_, n) => idOf(at.partition, sequence + n, offset + n));
+    });
+    const retried = retries.map(({ at, retry }) => idOf(at.partition, NO_SEQUENCE, retry.offset));
+    return [...fired, ...retried];
   }
 
   #newId(delivery: Delivery): string {

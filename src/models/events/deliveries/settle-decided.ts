@@ -8,7 +8,7 @@ import type { Transaction } from "../../../shard/transaction.ts";
 import { acknowledgeDeadLetter } from "../groups/dead-letters.ts";
 import type { Consumers, ConsumersOptions } from "./consumers.ts";
 import { RETURN_MS } from "./leases.ts";
-import { groupOf, recall } from "./recall.ts";
+import { groupOf, holderOf, recall } from "./recall.ts";
 import type { RecallParts } from "./recall.ts";
 import type { Outcome } from "./settler.ts";
 
@@ -29,13 +29,20 @@ export function settleDecided(
   if (place === undefined || group === undefined) return;
   const parts = { catalog, groups, open, views, unclaimed: dispatcher.unclaimed.bind(dispatcher) };
   const own = open.find(deliveryId);
+  const holder = own === undefined ? holderOf(open, group, place) : undefined;
+  if (holder !== undefined && holder.events.length > 1) {
+    // A delivery of several events can only be settled as a whole.
+    if (holder.isSettling) throw beingSettled();
+    dispatcher.giveBack(holder);
+    holder.member?.subscriber.revoked?.(holder, "Another consumer settled one of its events");
+  }
   const delivery = own ?? recall(parts, group, place);
   if (delivery === undefined) {
     if (!outcome.ok || !acknowledgeDeadLetter(tx, group, place)) return;
     const at = { partition: group.topic.partition(place.partition), offset: place.offset };
     return results.acknowledgedLate(tx, group, { ...at, result: outcome.result });
   }
-  if (delivery.isSettling) throw new CronosError("UNAVAILABLE", "Delivery is being settled");
+  if (delivery.isSettling) throw beingSettled();
   if (delivery.member === undefined && delivery.startedAt === undefined) {
     // It was taken out of the queue, and must return there if this operation is undone.
     dispatcher.lease(delivery);
@@ -45,4 +52,8 @@ export function settleDecided(
   if (own !== undefined) return;
   const { member } = delivery;
   tx.onDurable(() => member?.subscriber.revoked?.(delivery, "Another consumer settled the event"));
+}
+
+function beingSettled(): CronosError {
+  return new CronosError("UNAVAILABLE", "Delivery is being settled");
 }

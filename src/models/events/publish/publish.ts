@@ -30,6 +30,8 @@ import type { Topic } from "../topics/topic.ts";
 export interface PublishHooks {
   /** Wall clock, Unix ms. */
   wallNow(): number;
+  /** The topic is about to get events. May throw to undo the operation. */
+  onPublishing?(topic: Topic): void;
   /** The partition got events, stored in so many bytes; they are the tip now. */
   onPublished(partition: Partition, got: { events: number; bytes: number }): void;
   /** Events were put into the due index, the earliest due at `dueMin`. */
@@ -227,10 +229,7 @@ export class Publisher {
       if (topic === undefined || !sameTopic(list, topicItem, i)) {
         topic = this.#catalog.ensure(tx, topicRef(namespaceId, topicName(list, i)));
         topicItem = i;
-      }
-      if (isTrial) {
-        this.#give(tx, list, i, topic);
-        continue;
+        this.#hooks.onPublishing?.(topic);
       }
       const hash1 = mixHash1(topic.id, list.hash1[i] as number);
       const hash2 = mixHash2(topic.id, list.hash2[i] as number);
@@ -246,11 +245,18 @@ export class Publisher {
           const partition = outcome.partition[i] as number;
           const offset = outcome.offset[i] as number;
           this.#dedup.addRepeat([hash1, hash2], tx, { partition, offset });
+          if (isTrial) this.#unindexLater(tx, i, [hash1, hash2]);
           continue;
         }
       } else this.#give(tx, list, i, topic);
       this.#dedup.add(hash1, hash2, outcome.partition[i] as number, outcome.offset[i] as number);
+      if (isTrial) this.#unindexLater(tx, i, [hash1, hash2]);
     }
+  }
+
+  #unindexLater(tx: Transaction, i: number, hashes: readonly [number, number]): void {
+    const place = [this.outcome.partition[i] as number, this.outcome.offset[i] as number] as const;
+    tx.onUndone(() => this.#dedup.remove(...hashes, ...place));
   }
 
   // oxlint-disable-next-line max-params -- called for every event: an object would be garbage

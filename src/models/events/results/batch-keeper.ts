@@ -6,9 +6,9 @@
  *   expiry   deletes a finished batch once its join is forgotten, which may read the children until
  *            then.
  */
-import { must } from "../../../base/assert.ts";
 import type { Key } from "../../../base/key.ts";
 import { readKeyU48 } from "../../../base/key.ts";
+import { pushTo } from "../../../base/maps.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
@@ -30,6 +30,7 @@ import {
   isJoined,
   readJsonRow,
 } from "./batch-rows.ts";
+import type { Outbox, Sweep } from "./outbox.ts";
 
 /** The time in the key of a sweep. */
 const SWEEP_AT = 0;
@@ -42,21 +43,18 @@ export interface BatchKeeperParts {
   readonly alarm: Alarm;
   readonly catalog: Catalog;
   readonly changes: EventChanges;
+  readonly outbox: Outbox;
   /** Undefined: the event is unknown. */
   stateOf(tip: ReadView, topic: Topic, id: string): EventState | undefined;
 }
 
-type CountLost = (tx: Transaction, link: ChildLink) => void;
-
 export class BatchKeeper implements Sleeper {
   readonly #parts: BatchKeeperParts;
-  readonly #countLost: CountLost;
   #nextAt = Number.POSITIVE_INFINITY;
   #isRunning = false;
 
-  constructor(parts: BatchKeeperParts, countLost: CountLost) {
+  constructor(parts: BatchKeeperParts) {
     this.#parts = parts;
-    this.#countLost = countLost;
   }
 
   /** Sets the alarm from the rows. */
@@ -100,9 +98,12 @@ export class BatchKeeper implements Sleeper {
     if (task === undefined || task.at > this.#parts.clock.now()) return false;
     tx.useReserve();
     tx.delete(task.key);
-    const batch = must(readJsonRow<BatchRow>(tx, batchKeys.batch(readLastOffset(task.key))));
-    if (task.at !== SWEEP_AT) this.#expire(tx, batch);
-    else if (!isJoined(batch) && this.#sweep(tx, batch, task.chunk)) {
+    const batch = readJsonRow<BatchRow>(tx, batchKeys.batch(readLastOffset(task.key)));
+    if (batch === undefined) return true;
+    if (task.at !== SWEEP_AT) {
+      const { namespaceId, number, join: { topic, id } } = batch;
+      this.#parts.outbox.send(tx, { kind: "probe", namespaceId, topic, id, number });
+    } else if (!isJoined(batch) && this.#sweep(tx, batch, task.chunk)) {
       tx.put(task.key, jsonValue(task.chunk + 1));
     }
     return true;
@@ -110,34 +111,50 @@ export class BatchKeeper implements Sleeper {
 
   /** Returns false after the last chunk. */
   #sweep(tx: Transaction, batch: BatchRow, chunk: number): boolean {
-    const { changes, stateOf } = this.#parts;
-    const names = readJsonRow<ChildName[]>(tx, batchKeys.chunk(batch.number, chunk)) ?? [];
-    const cancelled: Place[] = [];
-    for (const [at, [name, id]] of names.entries()) {
+    const { namespaceId, number, lastTopicId } = batch;
+    const names = readJsonRow<ChildName[]>(tx, batchKeys.chunk(number, chunk)) ?? [];
+    const byTopic = new Map<string, Sweep["children"][number][]>();
+    for (const [at, [topic, id]] of names.entries()) {
       const index = chunk * CHUNK_CHILDREN + at;
-      if (tx.get(batchKeys.end(batch.number, index)) !== undefined) continue;
-      const topic = this.#topicOf(batch, name);
-      const key = batchKeys.link(topic?.id ?? 0, id);
-      const isLinked = readJsonRow<ChildLink>(tx, key)?.[0] === batch.number;
-      const state = topic && isLinked ? stateOf(tx, topic, id) : undefined;
-      if (topic === undefined || state === undefined || !isUnfinished(state)) {
-        if (isLinked) tx.delete(key);
-        this.#countLost(tx, [batch.number, index]);
-      } else if (batch.cancelsRest && batch.dead > 0) {
-        cancelled.push(...changes.placesOf(topic, id));
-      }
+      if (tx.get(batchKeys.end(number, index)) === undefined) pushTo(byTopic, topic, [index, id]);
     }
-    changes.cancel(tx, cancelled);
+    const sweep = { number, lastTopicId, cancels: batch.cancelsRest && batch.dead > 0 };
+    for (const [topic, children] of byTopic) {
+      this.#parts.outbox.send(tx, { kind: "sweep", namespaceId, topic, children, ...sweep });
+    }
     return (chunk + 1) * CHUNK_CHILDREN < batch.total;
   }
 
-  #expire(tx: Transaction, batch: BatchRow): void {
-    const { changes, stateOf } = this.#parts;
-    const { id } = batch.join;
-    const topic = this.#topicOf(batch, batch.join.topic);
-    if (topic && (stateOf(tx, topic, id) || changes.isKnown(topic.ref, Buffer.from(id)))) {
-      return this.planExpiry(tx, batch);
+  /** On the shard of the topic. */
+  sweepTopic(tx: Transaction, topic: Topic | undefined, sweep: Sweep): void {
+    const { changes, stateOf, outbox } = this.#parts;
+    const { number, lastTopicId = 0 } = sweep;
+    const cancelled: Place[] = [];
+    for (const [index, id] of sweep.children) {
+      const key = batchKeys.link(topic?.id ?? 0, id);
+      const isLinked = readJsonRow<ChildLink>(tx, key)?.[0] === number;
+      // It has ended, and its message is on the way.
+      if (!isLinked && topic !== undefined && topic.id <= lastTopicId) continue;
+      const state = topic && isLinked ? stateOf(tx, topic, id) : undefined;
+      if (topic === undefined || state === undefined || !isUnfinished(state)) {
+        if (isLinked) tx.delete(key);
+        outbox.send(tx, { kind: "ended", number, index, end: { state: "cancelled" } });
+      } else if (sweep.cancels) {
+        cancelled.push(...changes.placesOf(topic, id, tx));
+      }
     }
+    changes.cancel(tx, cancelled);
+  }
+
+  /** On the shard of the join's topic. */
+  probe(tx: Transaction, topic: Topic | undefined, join: { id: string; number: number }): void {
+    const [{ changes, stateOf, outbox }, { id, number }] = [this.#parts, join];
+    const found = topic && (stateOf(tx, topic, id) ?? changes.isKnown(topic.ref, Buffer.from(id)));
+    outbox.send(tx, { kind: "probed", number, isKnown: Boolean(found) });
+  }
+
+  probed(tx: Transaction, batch: BatchRow, isJoinKnown: boolean): void {
+    if (isJoinKnown) return this.planExpiry(tx, batch);
     const start = batchKeys.batch(batch.number);
     tx.deleteRange(start, prefixEnd(start));
     tx.delete(batchKeys.name(batch.namespaceId, batch.id));

@@ -39,6 +39,8 @@ export interface BatchRow extends BatchState {
   readonly namespaceId: number;
   readonly id: string;
   readonly cancelsRest: boolean;
+  /** Topics with a higher id were created later, and have none of its children. */
+  readonly lastTopicId?: number | undefined;
   /** `at` is the earliest time at which the join may be delivered. */
   readonly join: { readonly topic: string; readonly id: string; readonly at: number };
 }

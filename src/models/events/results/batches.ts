@@ -3,10 +3,14 @@
  *
  * The join is published together with the children, but held (HELD_AT). So permissions, quotas and
  * its id are checked at the start, and nothing can reject it when the last child ends.
+ *
+ * With several shards, a batch's rows are on the meta shard, and the links of its children are
+ * with their topics. The two sides exchange the messages of outbox.ts.
  */
 import { must } from "../../../base/assert.ts";
 import { CronosError } from "../../../base/errors.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
+import type { ReadView } from "../../../store/base-tree.ts";
 import type { DelayedFields, EventFields } from "../messages/event-encoder.ts";
 import { timedEvent } from "../messages/event-encoder.ts";
 import { eventError } from "../messages/event-error.ts";
@@ -19,8 +23,9 @@ import { jsonValue, prefixEnd, readJson } from "../topics/rows.ts";
 import type { Topic } from "../topics/topic.ts";
 import { BatchKeeper } from "./batch-keeper.ts";
 import type { BatchKeeperParts } from "./batch-keeper.ts";
-import type { BatchRow, ChildEnd, ChildLink, ChildName } from "./batch-rows.ts";
+import type { BatchRow, BatchState, ChildEnd, ChildLink, ChildName } from "./batch-rows.ts";
 import { batchKeys, CHUNK_CHILDREN, isJoined, readJsonRow } from "./batch-rows.ts";
+import type { OutboxMessage } from "./outbox.ts";
 
 type NewEvent = EventFields | DelayedFields;
 
@@ -32,6 +37,30 @@ export interface NewBatch {
   readonly cancelsRest: boolean;
 }
 
+interface Publishing {
+  readonly namespaceId: number;
+  /** Another shard has committed the batch, so known ids must not refuse its events. */
+  readonly isDecided?: boolean;
+}
+
+export interface NewChildren extends Publishing {
+  /** Of the batch. */
+  readonly number: number;
+  readonly events: readonly NewEvent[];
+  /** Their positions in the batch. */
+  readonly indexes: readonly number[];
+}
+
+export interface BatchRecord extends Omit<BatchRow, keyof BatchState> {
+  readonly children: readonly ChildName[];
+}
+
+export function batchRecord(batch: NewBatch, number: number, now: number): BatchRecord {
+  const { topic, id, at } = timedEvent(batch.join, now);
+  const children = batch.children.map((child): ChildName => [child.topic, child.id]);
+  return { ...batch, number, children, join: { topic, id, at } };
+}
+
 export interface BatchesParts extends BatchKeeperParts {
   publish(tx: Transaction, list: EventList, how: PublishHow): PublishOutcome;
 }
@@ -40,38 +69,59 @@ export class Batches {
   readonly keeper: BatchKeeper;
   readonly #parts: BatchesParts;
   readonly #list = new EventList();
+  #lastNumber = 0;
 
   constructor(parts: BatchesParts) {
     this.#parts = parts;
-    this.keeper = new BatchKeeper(parts, (tx, link) => {
-      this.#count(tx, link, { state: "cancelled" });
-    });
+    this.keeper = new BatchKeeper(parts);
   }
 
   /** Returns false if the batch exists. Throws ALREADY_EXISTS if the id of an event is known. */
-  start(tx: Transaction, { children, join, ...facts }: NewBatch): boolean {
-    const { namespaceId, id } = facts;
+  start(tx: Transaction, batch: NewBatch): boolean {
+    const { namespaceId, id, children, join } = batch;
     if (tx.get(batchKeys.name(namespaceId, id)) !== undefined) return false;
-    const number = (readJsonRow<number>(tx, batchKeys.counter) ?? 0) + 1;
-    tx.put(batchKeys.counter, jsonValue(number));
-    tx.put(batchKeys.name(namespaceId, id), jsonValue(number));
-    for (let from = 0; from < children.length; from += CHUNK_CHILDREN) {
-      const chunk = children.slice(from, from + CHUNK_CHILDREN);
-      const topics = this.#publish(tx, namespaceId, chunk);
-      const names = chunk.map((child): ChildName => [child.topic, child.id]);
-      tx.put(batchKeys.chunk(number, from / CHUNK_CHILDREN), jsonValue(names));
+    const number = this.newNumber(tx);
+    this.addChildren(tx, { namespaceId, number, events: children, indexes: [...children.keys()] });
+    this.addJoin(tx, { namespaceId, event: join });
+    this.record(tx, batchRecord(batch, number, tx.now));
+    return true;
+  }
+
+  /** This and the next three are the steps of start(), which may run on different shards. */
+  newNumber(view: ReadView): number {
+    return (this.#lastNumber = Math.max(this.#lastNumber, storedNumber(view)) + 1);
+  }
+
+  addChildren(tx: Transaction, { number, events, indexes, ...how }: NewChildren): void {
+    for (let from = 0; from < events.length; from += CHUNK_CHILDREN) {
+      const chunk = events.slice(from, from + CHUNK_CHILDREN);
+      const topics = this.#publish(tx, chunk, how);
       for (const [at, child] of chunk.entries()) {
         const key = batchKeys.link(must(topics.get(child.topic)).id, child.id);
         // A topic without deduplication accepts an id twice.
         if (tx.get(key) !== undefined) throw idInUse(child);
-        tx.put(key, jsonValue([number, from + at] satisfies ChildLink));
+        tx.put(key, jsonValue([number, must(indexes[from + at])] satisfies ChildLink));
       }
     }
-    const { topic, id: joinId, at, payload, meta = {}, priority = 0 } = timedEvent(join, tx.now);
-    this.#publish(tx, namespaceId, [{ topic, id: joinId, at: HELD_AT, payload, meta, priority }]);
+  }
+
+  addJoin(tx: Transaction, { event, ...how }: Publishing & { readonly event: NewEvent }): void {
+    const { topic, id, payload, meta = {}, priority = 0 } = event;
+    this.#publish(tx, [{ topic, id, at: HELD_AT, payload, meta, priority }], how);
+  }
+
+  record(tx: Transaction, { children, ...batch }: BatchRecord): void {
+    const { namespaceId, id, number } = batch;
+    const name = batchKeys.name(namespaceId, id);
+    if (tx.get(name) !== undefined) throw new CronosError("ALREADY_EXISTS", `Batch ${id} exists`);
+    tx.put(batchKeys.counter, jsonValue(Math.max(number, storedNumber(tx))));
+    tx.put(name, jsonValue(number));
+    for (let from = 0; from < children.length; from += CHUNK_CHILDREN) {
+      const names = children.slice(from, from + CHUNK_CHILDREN);
+      tx.put(batchKeys.chunk(number, from / CHUNK_CHILDREN), jsonValue(names));
+    }
     const counts = { total: children.length, done: 0, dead: 0, cancelled: 0 };
-    this.#store(tx, { ...facts, ...counts, number, join: { topic, id: joinId, at } });
-    return true;
+    this.#store(tx, { ...batch, ...counts, lastTopicId: this.#parts.catalog.lastTopicId(tx) });
   }
 
   /** Counts the event if it is an unfinished child. */
@@ -80,7 +130,9 @@ export class Batches {
     const link = readJsonRow<ChildLink>(tx, key);
     if (link === undefined) return;
     tx.delete(key);
-    this.#count(tx, link, end);
+    // A full disk accepts acknowledgements and cancellations, which free space.
+    if (end.state !== "dead" && end.result === undefined) tx.useReserve();
+    this.#parts.outbox.send(tx, { kind: "ended", number: link[0], index: link[1], end });
   }
 
   /**
@@ -94,14 +146,31 @@ export class Batches {
     for (const row of tx.range(prefix, prefixEnd(prefix))) {
       numbers.add(readJson<ChildLink>(row[1])[0]);
     }
-    for (const number of numbers) this.keeper.planSweep(tx, number);
+    if (numbers.size > 0) tx.useReserve();
+    for (const number of numbers) this.#parts.outbox.send(tx, { kind: "recheck", number });
   }
 
-  #count(tx: Transaction, [number, index]: ChildLink, end: ChildEnd): void {
-    const batch = must(readJsonRow<BatchRow>(tx, batchKeys.batch(number)));
+  receive(tx: Transaction, message: Exclude<OutboxMessage, { kind: "copy" }>): void {
+    const { keeper } = this;
+    if ("topic" in message) {
+      const topic = this.#parts.catalog.find(topicRef(message.namespaceId, message.topic));
+      if (message.kind === "sweep") keeper.sweepTopic(tx, topic, message);
+      else if (message.kind === "probe") keeper.probe(tx, topic, message);
+      else if (topic !== undefined) this.#release(tx, topic, message);
+      return;
+    }
+    const batch = readJsonRow<BatchRow>(tx, batchKeys.batch(message.number));
+    if (batch === undefined) return;
+    if (message.kind === "ended") this.#count(tx, batch, message);
+    else if (message.kind === "probed") keeper.probed(tx, batch, message.isKnown);
+    else if (!isJoined(batch)) keeper.planSweep(tx, batch.number);
+  }
+
+  #count(tx: Transaction, batch: BatchRow, { index, end }: { index: number; end: ChildEnd }): void {
+    const { number } = batch;
+    // Its topic was deleted while its end was on the way.
+    if (tx.get(batchKeys.end(number, index)) !== undefined) return;
     tx.put(batchKeys.end(number, index), jsonValue(end));
-    // A full disk accepts acknowledgements and cancellations, which free space.
-    if (end.state !== "dead" && end.result === undefined) tx.useReserve();
     this.#store(tx, { ...batch, [end.state]: batch[end.state] + 1 });
     const isFirstFailure = end.state === "dead" && batch.dead === 0;
     if (isFirstFailure && batch.cancelsRest) this.keeper.planSweep(tx, number);
@@ -110,20 +179,24 @@ export class Batches {
   #store(tx: Transaction, batch: BatchRow): void {
     tx.put(batchKeys.batch(batch.number), jsonValue(batch));
     if (!isJoined(batch)) return;
-    const { catalog, changes, clock } = this.#parts;
-    const topic = catalog.find(topicRef(batch.namespaceId, batch.join.topic));
-    const places = topic === undefined ? [] : changes.placesOf(topic, batch.join.id, tx);
+    this.#parts.outbox.send(tx, { kind: "release", namespaceId: batch.namespaceId, ...batch.join });
+    this.keeper.planExpiry(tx, batch);
+  }
+
+  #release(tx: Transaction, topic: Topic, join: { id: string; at: number }): void {
+    const { changes, clock } = this.#parts;
+    const places = changes.placesOf(topic, join.id, tx);
     // An operator may have cancelled the join, or run it early.
     const held = places.filter(({ partition, offset }) => {
       return findStored(tx, partition, offset)?.due === HELD_AT;
     });
-    const at = Math.max(batch.join.at, Math.min(clock.now(), tx.now));
+    const at = Math.max(join.at, Math.min(clock.now(), tx.now));
     changes.changeAt(tx, held, { kind: "reschedule", at });
-    this.keeper.planExpiry(tx, batch);
   }
 
   /** Returns the topics of the events by name. */
-  #publish(tx: Transaction, namespaceId: number, events: readonly NewEvent[]): Map<string, Topic> {
+  #publish(tx: Transaction, events: readonly NewEvent[], how: Publishing): Map<string, Topic> {
+    const { namespaceId, isDecided = false } = how;
     const { catalog, publish, clock } = this.#parts;
     const list = this.#list;
     const topics = new Map<string, Topic>();
@@ -135,10 +208,15 @@ export class Batches {
       catalog.changeJobs(tx, topic, { hasBatches: true });
       topics.set(event.topic, topic);
     }
-    const { duplicates, duplicate } = publish(tx, list, { namespaceId });
+    const knownIds = isDecided ? "replace" : "refuse";
+    const { duplicates, duplicate } = publish(tx, list, { namespaceId, knownIds });
     if (duplicates > 0) throw idInUse(must(events[duplicate.indexOf(1)]));
     return topics;
   }
+}
+
+function storedNumber(view: ReadView): number {
+  return readJsonRow<number>(view, batchKeys.counter) ?? 0;
 }
 
 function idInUse({ topic, id }: NewEvent): CronosError {

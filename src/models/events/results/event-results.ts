@@ -4,6 +4,7 @@
  * If a topic has the group "workers", that group alone decides whether an event has ended. So a
  * group that only observes the topic neither completes a job nor delays its result.
  */
+import { asBuffer } from "../../../base/as-buffer.ts";
 import { isCronosError } from "../../../base/errors.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
@@ -26,6 +27,8 @@ import type { Topic } from "../topics/topic.ts";
 import { Batches } from "./batches.ts";
 import type { BatchesParts } from "./batches.ts";
 import { deadLetterEvent } from "./dead-letter-event.ts";
+import { Outbox } from "./outbox.ts";
+import type { OutboxMessage, OutboxParts } from "./outbox.ts";
 import { deleteResultRow, readResultRow, updateResultRow } from "./result-row.ts";
 import { ResultWaiters } from "./result-waiters.ts";
 
@@ -48,7 +51,8 @@ export interface EventResult {
   readonly stack?: string;
 }
 
-export interface ResultsParts extends Omit<BatchesParts, "stateOf"> {
+export interface ResultsParts extends Omit<BatchesParts, "stateOf" | "outbox"> {
+  readonly isMeta: OutboxParts["isMeta"];
   readonly groups: Groups;
   readonly open: Iterable<Delivery>;
   /** Publishes Event messages, regardless of known ids and quotas. */
@@ -64,11 +68,27 @@ interface Acknowledged extends Place {
 export class EventResults {
   readonly waiters = new ResultWaiters();
   readonly batches: Batches;
+  readonly outbox: Outbox;
   readonly #parts: ResultsParts;
 
   constructor(parts: ResultsParts) {
     this.#parts = parts;
-    this.batches = new Batches({ ...parts, stateOf: (...args) => this.find(...args)?.value.state });
+    const outbox = (this.outbox = new Outbox({ ...parts, receive: this.receive.bind(this) }));
+    const stateOf: BatchesParts["stateOf"] = (...args) => this.find(...args)?.value.state;
+    this.batches = new Batches({ ...parts, outbox, stateOf });
+  }
+
+  receive(tx: Transaction, message: OutboxMessage): void {
+    if (message.kind !== "copy") return this.batches.receive(tx, message);
+    const ref = topicRef(message.namespaceId, message.topic);
+    const events = [Buffer.from(message.event, "base64")];
+    try {
+      return void tx.savepoint(() => this.#parts.republish(tx, ref, events));
+    } catch (error) {
+      // It can be published later, or by a smaller operation.
+      if (isCronosError(error) && (error.kind === "retry" || "bytes" in error.details)) throw error;
+      return this.#notCopied(message, error);
+    }
   }
 
   /** This is on the path of every acknowledgement, and does nothing for most. */
@@ -204,17 +224,21 @@ export class EventResults {
   }
 
   /** Other deliveries are settled by the same operation, so a failure here must not undo it. */
-  #forward(tx: Transaction, topic: Topic, failed: FailedEvent): void {
-    const target = topic.jobs.deadLetterTopic;
-    if (target === undefined) return;
+  #forward(tx: Transaction, { jobs, name, namespaceId }: Topic, failed: FailedEvent): void {
+    const topic = jobs.deadLetterTopic;
+    if (topic === undefined) return;
+    const id = idOf(failed.event);
+    const copy = { kind: "copy", namespaceId, topic, source: name, id } as const;
     try {
-      const event = deadLetterEvent(failed, { topic: target, at: failed.due });
-      const ref = topicRef(topic.namespaceId, target);
-      if (event !== undefined) tx.savepoint(() => this.#parts.republish(tx, ref, [event]));
+      const event = deadLetterEvent(failed, { topic, at: failed.due });
+      if (event) this.outbox.send(tx, { ...copy, event: asBuffer(event).toString("base64") });
     } catch (error) {
-      if (!isCronosError(error)) throw error;
-      const what = `Dead letter ${topic.name}/${idOf(failed.event)}`;
-      this.#parts.warn(`${what} was not published to ${target}: ${error.message}`);
+      this.#notCopied(copy, error);
     }
+  }
+
+  #notCopied({ source, id, topic }: Record<"source" | "id" | "topic", string>, error: unknown) {
+    if (!isCronosError(error)) throw error;
+    this.#parts.warn(`Dead letter ${source}/${id} was not published to ${topic}: ${error.message}`);
   }
 }

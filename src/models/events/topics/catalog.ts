@@ -106,6 +106,12 @@ export class Catalog {
     throw new CronosError("NOT_FOUND", `Topic ${nameOf(ref)} does not exist`);
   }
 
+  /** Whether the topic is open on this shard, or would be created here. */
+  isHere(ref: TopicRef): boolean {
+    const topic = this.find(ref);
+    return topic === undefined ? this.firstGroupId === undefined : topic.away === undefined;
+  }
+
   /** As find(), but throws UNAVAILABLE if another shard has the topic, or may have it. */
   findOpen(ref: TopicRef): Topic | undefined {
     const topic = this.find(ref);
@@ -242,6 +248,10 @@ export class Catalog {
   /** Removes the topics of a namespace with all their rows. */
   removeNamespace(tx: Transaction, namespaceId: number): void {
     for (const { ref } of this.topicsIn(namespaceId)) this.remove(tx, ref);
+  }
+
+  lastTopicId(view: ReadView): number {
+    return readCounters(view).nextTopicId - 1;
   }
 
   /** A new number for a group; never given twice. */

@@ -38,6 +38,9 @@
  *   31 batch child     topic id, id text                                    JSON (batch-rows.ts)
  *   32 blocker         topic id, group id, partition, offset u48            — (blockers.ts)
  *   33 postponed key   topic id, group id, key text                         postponed-keys.ts
+ *   34 outbox          number u48                                           JSON (outbox.ts)
+ *   35 decided step    transaction id text, index u32                       decided-changes.ts
+ *   36 job progress    topic id, job id u32                                 JSON (job-progress.ts)
  *
  * Topics of the namespace "global" are rows of kind 1, those of others of kind 14.
  *
@@ -103,6 +106,9 @@ export const batchPrefix: Key = kind(30);
 export const batchChildPrefix: Key = kind(31);
 const blockerKind = kind(32);
 const postponedKeyKind = kind(33);
+export const outboxPrefix: Key = kind(34);
+export const decidedStepPrefix: Key = kind(35);
+export const jobProgressPrefix: Key = kind(36);
 
 /** Kinds whose keys continue with the topic id: what deleting a topic removes. */
 export const perTopicPrefixes: readonly Key[] = [
@@ -131,6 +137,7 @@ export const perTopicPrefixes: readonly Key[] = [
   batchChildPrefix,
   blockerKind,
   postponedKeyKind,
+  jobProgressPrefix,
 ];
 
 /** Of these, the kinds that belong to a partition: with where its number is in their keys. */

@@ -61,7 +61,7 @@ export function checkTopicSettings(settings: Partial<TopicSettings>): void {
 export interface FailurePolicy {
   /** Overrides the topic's maxAttempts and retryBackoffMs. An event's own policy overrides both. */
   readonly retry?: Retry | undefined;
-  /** Gets a copy of each dead letter, in the record that stores the dead letter. */
+  /** Gets exactly one copy of each dead letter. */
   readonly deadLetterTopic?: string | undefined;
 }
 
