@@ -8,6 +8,8 @@ import type {
   EncodedSubscriber,
 } from "../../src/engine/events/encoded-events.ts";
 import type { ScopedEvents } from "../../src/engine/events/events-service.ts";
+import type { RemoteTransactionEvents } from "../../src/engine/library/async-transaction-api.ts";
+import { sleep } from "../../src/ports/sleep.ts";
 import { homesOf, partitionsOn } from "../../src/sharding/topics/topic-place.ts";
 import { decodeEvent } from "../../src/models/events/messages/stored-event.ts";
 import { SimulatedShards } from "./simulated-shards.ts";
@@ -123,6 +125,22 @@ export class TopicShards {
     const subscription = await this.done(this.eventsAt(at).subscribeEncoded(options, inbox));
     await this.pass(20);
     return { inbox, subscription };
+  }
+
+  /** A transaction of the library on events. It does not let time pass. */
+  async transact(run: (events: RemoteTransactionEvents) => Promise<unknown>): Promise<void> {
+    const conversation = this.all.engine(0).converse();
+    try {
+      await conversation.begin();
+      await run(conversation.eventsIn("global"));
+      await conversation.commit();
+    } finally {
+      conversation.close();
+    }
+  }
+
+  rest(ms: number): Promise<void> {
+    return this.all.until(sleep(this.all.time, ms));
   }
 
   /** How many rows of the events of topics each shard has. */

@@ -20,6 +20,7 @@ import type { Transaction } from "../../shard/transaction.ts";
 import { binary } from "../auth/binary.ts";
 import type { MonitorParts } from "./budget.ts";
 import { deadScan, eventScan, groupsOf, requireIndexed } from "./filter.ts";
+import { withProgress } from "./job-progress.ts";
 import { isOfDeadLetters, unfinishedStates } from "./job.ts";
 import type { JobRow } from "./job.ts";
 import type { AllKeysApi } from "../keys/all-keys-api.ts";
@@ -47,7 +48,8 @@ export interface JobStep {
 }
 
 /** Throws NOT_FOUND if the namespace, the topic or the group is gone. */
-export function nextStep(parts: StepParts, job: JobRow): JobStep {
+export function nextStep(parts: StepParts, known: JobRow): JobStep {
+  const job = withProgress(parts.shard.tip, known);
   const taken = new Taken(job);
   return stepTo(parts, { job, taken }, stepOf(parts, { job, taken }));
 }

@@ -182,9 +182,11 @@ export class Jobs {
     const all = job.topicId === undefined ? parts.allKeys?.() : undefined;
     const away = all === undefined ? parts.awayStep?.(job) : spreadStep(parts, job, all);
     const step = away === undefined ? nextStep(parts, job) : { change() {}, ...(await away) };
-    const { row, count, change } = step;
-    // It was cancelled meanwhile.
-    if (away !== undefined && this.#rows.get(job.id) !== job) return count;
+    const [{ count, change }, now] = [step, this.#rows.get(job.id)];
+    if (now === undefined) return count;
+    // It may have been paused or stopped meanwhile.
+    const { state, endedAt } = now.state === "running" ? step.row : now;
+    const row = now === job ? step.row : { ...step.row, state, endedAt };
     // What has only been looked at may be looked at again after a restart.
     if (count === 0 && !isOver(row)) this.#rows.set(row.id, row);
     else await this.#save(row, change);

@@ -15,6 +15,7 @@ import type { Schedule } from "../events/events-api.ts";
 import { Budget, TallyReader } from "./budget.ts";
 import { groupsOf } from "./filter.ts";
 import type { EventFilter } from "./filter.ts";
+import { storeProgress } from "./job-progress.ts";
 import { nextStep } from "./job-step.ts";
 import type { JobStep, StepParts } from "./job-step.ts";
 import type { JobRow } from "./job.ts";
@@ -186,7 +187,12 @@ export class OwnReads implements TopicReads {
     const { shard } = this.#parts;
     await shard.room();
     const { row, count, change } = nextStep(this.#parts, job);
-    if (count > 0 && job.dryRun !== true) await shard.execute(change);
+    if (count === 0 || job.dryRun === true) return { row, count };
+    shard.run((tx) => {
+      change(tx);
+      storeProgress(tx, row);
+    });
+    await shard.tipDurable();
     return { row, count };
   }
 

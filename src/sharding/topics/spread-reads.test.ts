@@ -86,3 +86,18 @@ test("jobs work on the topics of other shards, and their rates are recorded", as
     .query("SELECT sum(published) FROM topics WHERE topic = 'a'");
   assert.match(JSON.stringify(await world.done(sum)), /\b7\b/);
 });
+
+test("a job counts the events of a step whose answer was lost", async (t) => {
+  const world = await TopicShards.start(t);
+  await world.create("t", 1);
+  await world.publish("t", 700, { in: 1e7 });
+  const { own } = world.all.engine(1).monitors;
+  const step = own.step.bind(own);
+  own.step = (job) => step(job).finally(() => world.all.kill(1));
+  const monitor = world.all.engine(0).monitors.of("global");
+  const { id } = await world.done(monitor.startJob({ action: "cancel", filter: { topic: "t" } }));
+  await world.all.restart(1);
+  await world.rest(2_000);
+  const { state, matched } = await monitor.job(id);
+  assert.deepEqual([state, matched], ["done", 700]);
+});
