@@ -6,13 +6,18 @@
  *
  * Nothing of this happens with a server that has one shard, or is of an earlier release.
  */
+import { isDeepStrictEqual } from "node:util";
 import type { Client } from "@grpc/grpc-js";
+import { asBuffer } from "../base/as-buffer.ts";
 import { SlotMap } from "../cluster/slot-map.ts";
 import { LOCATED_MAX, NO_OWNER } from "../engine/parts/shard-locations.ts";
 import type { Located, ShardLocations } from "../engine/parts/shard-locations.ts";
 import { backoffMs } from "../ports/backoff.ts";
+import { hashedKey } from "../models/documents/placement.ts";
+import type { Layout } from "../models/documents/placement.ts";
 import type { Timer } from "../ports/clock.ts";
 import { within } from "../ports/sleep.ts";
+import { shardOfCall } from "./call-target.ts";
 import type { CallTarget } from "./call-target.ts";
 import { channelOf } from "./envelope-channel.ts";
 import { OwnerConnections } from "./owner-connections.ts";
@@ -21,7 +26,7 @@ import { PendingCalls } from "./pending-calls.ts";
 
 /** Fewer calls are not worth further connections. */
 export const CALLS_MIN = 50;
-/** Short at first, because new topics move to their shards. */
+/** Short at first, because topics and buckets may not exist yet. */
 const REFRESH = { firstMs: 250, maxMs: 3_000 };
 const SWITCH_MS_MAX = 1_000;
 
@@ -35,6 +40,8 @@ interface Table {
   readonly slots: SlotMap;
   /** By nameOf(). */
   readonly owners: ReadonlyMap<string, number | undefined>;
+  /** Of divided buckets, by the same names. */
+  readonly layouts: ReadonlyMap<string, Layout | undefined>;
   /** By shard. */
   readonly clients: readonly (Client | undefined)[];
 }
@@ -92,9 +99,11 @@ export class OwnerRoutes {
       this.#usesKeys = true;
       return this.#table?.slots.ownerOf(target);
     }
-    const name = nameOf(target);
-    if (this.#wanted.size < LOCATED_MAX) this.#wanted.set(name, target);
-    return this.#table?.owners.get(name);
+    const located: Located = [target[0], target[1], target[2]];
+    const [name, args] = [nameOf(located), target[3]];
+    if (this.#wanted.size < LOCATED_MAX) this.#wanted.set(name, located);
+    const layout = this.#table?.layouts.get(name);
+    return (layout && args && shardOfCall(layout, asBuffer(args))) ?? this.#table?.owners.get(name);
   }
 
   #refreshAfter(ms: number): Timer {
@@ -119,15 +128,20 @@ export class OwnerRoutes {
     const { token: homeToken } = channelOf(home);
     connections.keepOnly(new Set(processes.flatMap((each) => each?.token ?? [])));
     const slots = new SlotMap({ version: 0, ranges });
-    const used = [...new Set([...owners, ...(this.#usesKeys ? slots.owners : [])])];
+    const layouts = (located?.layouts ?? []).map((each) => {
+      return each && { shards: each.shards, key: hashedKey(each.paths) };
+    });
+    const ofParts = layouts.flatMap((each) => each?.shards ?? []);
+    const used = [...new Set([...owners, ...ofParts, ...(this.#usesKeys ? slots.owners : [])])];
     const needed = used.flatMap((shard) => processes[shard] ?? []);
     await connections.search(needed.filter(({ token }) => token !== homeToken), processes.length);
-    // Any process can route calls on a divided bucket, which spares the meta shard.
+    // Any process can route the other calls on divided data, which spares the meta shard.
     const homeShard = processes.findIndex((each) => each !== undefined && each.token === homeToken);
     const ownerAt = (at: number) => (owners[at] === NO_OWNER ? homeShard : owners[at]);
     await this.#switchTo({
       slots,
       owners: new Map(wanted.map((each, at) => [nameOf(each), ownerAt(at)])),
+      layouts: new Map(wanted.map((each, at) => [nameOf(each), layouts[at]])),
       clients: processes.map((each) => {
         return each && (each.token === homeToken ? home : connections.to(each.token));
       }),
@@ -153,5 +167,8 @@ function nameOf([kind, namespace, name]: Located): string {
 function hasSameRoutes(old: Table, next: Table): boolean {
   if (String(old.slots.ranges) !== String(next.slots.ranges)) return false;
   if (next.clients.some((client, shard) => client !== old.clients[shard])) return false;
-  return [...next.owners].every(([name, shard]) => old.owners.get(name) === shard);
+  return [...next.owners].every(([name, shard]) => {
+    const isSame = old.owners.get(name) === shard;
+    return isSame && isDeepStrictEqual(old.layouts.get(name), next.layouts.get(name));
+  });
 }

@@ -1,8 +1,13 @@
 /** connect() with a server of several processes, behind a proxy. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { Redis } from "ioredis";
 import { must } from "../../src/base/assert.ts";
 import { connect } from "../../src/client/connect.ts";
+import { RealClock } from "../../src/ports/real-clock.ts";
+import { within } from "../../src/ports/sleep.ts";
+import { Authority, writeFiles } from "../support/certificates.ts";
+import { ownerCalls } from "../support/owner-calls.ts";
 import { shardedServers } from "../support/sharded-server.ts";
 import { TcpRelay } from "../support/tcp-relay.ts";
 import { until } from "../support/until.ts";
@@ -19,9 +24,7 @@ test("calls and workers change to their shard's process, in order and once", asy
   t.after(() => db.close());
   // They go to the shards in turn.
   for (const name of ["first", "done", "third"]) await db.bucket(name).insert({});
-  const moved = server.logged("Topic has moved");
   await db.events.configureTopic("jobs", { partitions: 1 });
-  await moved;
 
   const seen = { subscriptions: 0 };
   proxy.cutWhen((passing) => {
@@ -59,4 +62,30 @@ test("calls and workers change to their shard's process, in order and once", asy
   await round();
   await until(() => handled.includes(`${count - 1} 1`));
   assert.equal(await db.bucket("done").count({}), count + 1);
+});
+
+test("with TLS and a password, calls on all kinds of data reach their owner", async (t) => {
+  const [authority, password] = [new Authority(), "a-long-test-password"];
+  const [files, ca] = [writeFiles(t, { ...authority.issue(), ca: authority.cert }), authority.cert];
+  const secured = ["--tls-cert", files.cert, "--tls-key", files.key, "--requirepass", password];
+  const server = await shardedServers(t).start([...flags, ...secured]);
+  await server.logged("All keys are on their shards", "ever");
+  const local = (address: string | null): string => `localhost:${address?.split(":").at(-1)}`;
+  const db = await connect(local(server.ready.grpc), { tls: { ca }, password });
+  t.after(() => db.close());
+  const redis = new Redis(`rediss://${local(server.ready.resp)}`, { tls: { ca }, password });
+  const args = [`https://default:${password}@${local(server.ready.http)}`];
+  const env = { NODE_EXTRA_CA_CERTS: files.ca };
+  const call = await ownerCalls(db, { redis, args, env }).finally(() => redis.disconnect());
+
+  // A forwarded call would need the first connection, which is with the meta shard.
+  const meta = must(server.shards[0]?.pid);
+  await until(async () => {
+    for (let n = 0; n < 10; n++) await call();
+    process.kill(meta, "SIGSTOP");
+    const done = call().then(() => true);
+    const answered = within(new RealClock(), 1_000, done);
+    await answered.finally(() => process.kill(meta, "SIGCONT"));
+    return (await done) && answered;
+  });
 });

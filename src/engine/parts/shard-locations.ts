@@ -21,12 +21,21 @@ export interface ShardProcess {
   readonly address?: string | undefined;
 }
 
+/** See models/documents/placement.ts. */
+export interface BucketLayout {
+  readonly shards: readonly number[];
+  /** The fields of the shard key. */
+  readonly paths: readonly string[];
+}
+
 export interface ShardLocations {
   /** By shard. */
   readonly processes: readonly (ShardProcess | undefined)[];
   readonly slots: readonly SlotRange[];
   /** In the order of the request. */
   readonly owners: readonly number[];
+  /** In the same order, for divided buckets. */
+  readonly layouts?: readonly (BucketLayout | undefined)[];
 }
 
 export interface ShardLocator {

@@ -3,7 +3,12 @@ import { orUndefined } from "../../base/or-undefined.ts";
 import { META } from "../../cluster/slot-map.ts";
 import type { Documents } from "../../engine/documents/documents.ts";
 import { NO_OWNER } from "../../engine/parts/shard-locations.ts";
-import type { Located, ShardLocator, ShardProcess } from "../../engine/parts/shard-locations.ts";
+import type {
+  BucketLayout,
+  Located,
+  ShardLocator,
+  ShardProcess,
+} from "../../engine/parts/shard-locations.ts";
 import { placementOf } from "../../models/documents/placement.ts";
 import type { OwnShard } from "../links/own-shard.ts";
 import { shardOf } from "../topics/topic-place.ts";
@@ -32,6 +37,7 @@ export function shardLocator(parts: LocatorParts): ShardLocator {
       processes: routes.map.shards.map((shard) => processes.get(shard)),
       slots: routes.map.ranges,
       owners: wanted.map((each) => (each === undefined ? NO_OWNER : ownerOf(parts, each))),
+      layouts: wanted.map((each) => each && layoutOf(parts, each)),
     }),
   };
 }
@@ -48,4 +54,13 @@ function ownerOf(parts: LocatorParts, [kind, namespace, name]: Located): number 
   }
   const topic = topics.places.find(id, name);
   return topic === undefined || topic.homes !== undefined ? NO_OWNER : shardOf(topic);
+}
+
+function layoutOf(parts: LocatorParts, [kind, namespace, name]: Located): BucketLayout | undefined {
+  const { namespaces, shard: { tip }, documents } = parts;
+  const id = kind === "bucket" ? orUndefined(() => namespaces.find(tip, namespace).id) : undefined;
+  if (id === undefined) return undefined;
+  const { catalog } = documents.shardParts.parts.buckets;
+  const { shards, key } = placementOf(catalog.find(tip, id, name) ?? {});
+  return key && shards.length > 1 ? { shards, paths: [...key.keys()] } : undefined;
 }

@@ -1,0 +1,44 @@
+/** connect() with a cluster whose nodes do not store all shards. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { Redis } from "ioredis";
+import { must } from "../../src/base/assert.ts";
+import { readShards } from "../../src/cli/cluster/remote-shards.ts";
+import { connect } from "../../src/client/connect.ts";
+import { steadyFlags } from "../support/cluster-deadlines.ts";
+import { NatsCluster } from "../support/nats-cluster.ts";
+import { MARK, ownerCalls } from "../support/owner-calls.ts";
+import { requireServer } from "../support/real-server.ts";
+import { ServerCluster } from "../support/server-cluster.ts";
+import { twoShards } from "../support/settled-shards.ts";
+import { TcpRelay } from "../support/tcp-relay.ts";
+import { until } from "../support/until.ts";
+
+test("calls bypass the node that connect() was given if it lacks their shard", async (t) => {
+  const program = requireServer(t, "nats-server");
+  if (program === undefined) return;
+  const flags = [...twoShards, ...steadyFlags, "--replicas", "2"];
+  const cluster = await ServerCluster.start(await NatsCluster.start(program), { flags });
+  t.after(() => cluster.close());
+  const holders = await until(async () => {
+    const status = await readShards(must(cluster.nodes[0]).url("")).catch(() => undefined);
+    const shard = status?.isMoving === false ? status.shards[1] : undefined;
+    return shard?.isUp === true && shard.holders?.length === 2 && shard.holders;
+  });
+  const node = must(cluster.nodes.find(({ name }) => !holders.includes(name)));
+  const proxy = await TcpRelay.to(t, `127.0.0.1:${node.ports.grpc}`);
+  const [db, redis] = [await connect(proxy.address), new Redis(node.ports.resp, "127.0.0.1")];
+  t.after(() => db.close());
+  const call = await ownerCalls(db, { redis, args: [node.url("")] }).finally(() => redis.quit());
+  let forwarded = 0;
+  proxy.cutWhen((passing) => {
+    if (passing.includes(MARK)) forwarded++;
+    return false;
+  });
+  await until(async () => {
+    const before = forwarded;
+    for (let n = 0; n < 10; n++) await call();
+    return forwarded === before;
+  });
+  assert.ok(forwarded > 0);
+});

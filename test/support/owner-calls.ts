@@ -1,0 +1,49 @@
+/** Calls of connect() on each kind of data of shard 1, in a database with two shards. */
+import assert from "node:assert/strict";
+import type { Redis } from "ioredis";
+import { encodeDocument } from "../../src/bson/write.ts";
+import type { connect } from "../../src/client/connect.ts";
+import { hashedKey, shardOfDocument } from "../../src/models/documents/placement.ts";
+import { runCommand } from "./server-process.ts";
+
+/** It is in each request of these calls. */
+export const MARK = "for-the-owner";
+
+type Database = Awaited<ReturnType<typeof connect>>;
+
+/** Creates the data. `args` are the last arguments of `cluster move`. */
+export async function ownerCalls(
+  db: Database,
+  { redis, args, env = {} }: { redis: Redis; args: string[]; env?: Record<string, string> },
+): Promise<() => Promise<void>> {
+  const move = async (...flags: string[]): Promise<void> => {
+    const command = ["cluster", "move", "--shard", "1", ...flags, ...args];
+    const { code, stdout, stderr } = await runCommand(command, env);
+    assert.equal(code, 0, stdout + stderr);
+  };
+  const [whole, divided] = [db.bucket("whole"), db.bucket("divided")];
+  for (const bucket of [whole, divided]) await bucket.insert({});
+  await redis.call("BUCKET.DIVIDE", "divided");
+  await db.events.configureTopic("jobs", { partitions: 1 });
+  await move("--topic", "jobs");
+  await move("--bucket", "whole");
+  await move("--slots", "0-0");
+  const layout = { shards: [0, 1], key: hashedKey(["_id"]) };
+  let count = 0;
+  const nextId = (): string => {
+    const id = `${MARK}${count++}`;
+    return shardOfDocument(layout, encodeDocument(new Map([["_id", id]]))) === 1 ? id : nextId();
+  };
+  return async () => {
+    const _id = nextId();
+    await Promise.all([
+      db.keys.set("{a}", _id),
+      db.zmap().set("entry", _id),
+      db.events.publish({ topic: "jobs", id: _id, payload: "x" }),
+      whole.insert({ _id }),
+      divided.insert({ _id }),
+    ]);
+    await divided.updateOne({ _id }, { $set: { n: 1 } });
+    assert.deepEqual(await divided.findOne({ _id }), { _id, n: 1 });
+  };
+}
