@@ -535,9 +535,8 @@ export class Engine implements EmbeddedDatabase, StatsSource {
     const rights = { users: this.users, access: this.seriesAccess };
     const [shard, memory] = [this.#shard, this.#queryMemory];
     const series = { shard, models, writes, rights, bypass: seriesWork.bypass, memory };
-    const hasQuota = (id: number): boolean => this.limits.countsEventsOf(id);
     const [model, events, { webhooks }] = [this.#model, this.#events, this];
-    const topics = { shard, model, events, monitors, webhooks, metrics, hasQuota };
+    const topics = { shard, model, events, monitors, webhooks, metrics };
     const more = { random, warn, log, queryClock, series, topics };
     return { ...this.#keyParts, ...own, shard: this.#keysShard, ...more };
   }

@@ -169,12 +169,12 @@ export class Shards implements OtherShards {
     };
     const loadBalancer = (this.loadBalancer = new LoadBalancer({ clock, links, owners }));
     const ofTopics = { ...engine.shardParts.topics, random, owners, checkCurrent, loadBalancer };
-    const topics = new SpreadTopics({ ...own, ...ofTopics, branches, prepared });
+    const ofChanges = { host: this.#host, prepared, audit: engine.users.changes };
+    const topics = (this.topics = new SpreadTopics({ ...own, ...ofTopics, ...ofChanges }));
     const points = new PointMover(shard, series.models);
     this.documents = new SpreadDocuments({ ...this.#host, documents, owners, loadBalancer });
     const placers = { topics: topics.placer, buckets: this.documents.placer };
     this.balancer = new Balancer(own, { keys: mover, maps, points, ...placers });
-    this.topics = topics;
     const self = { token: run, address: options.grpcAddress };
     this.locator = shardLocator({ ...own, self, topics, documents, checkCurrent });
     const meta = (this.#meta = new MetaCopy(own, engine));
@@ -273,7 +273,11 @@ export class Shards implements OtherShards {
       keysOf: (namespace) => routedKeys((work) => work(coordinator), namespace),
       zmapOf: (namespace) => this.zmapOf(namespace, (work) => work(coordinator)),
       useOwn: () => coordinator.use(META, false),
-      events: this.topics.changesOf(coordinator),
+      changeEvents: (namespaceId, change) => {
+        const changes = this.topics.changesOf(coordinator);
+        if (change.kind === "batch") changes.addBatch(namespaceId, change.batch);
+        else changes.add({ ...change, namespaceId });
+      },
       close: () => coordinator.close(),
     };
   }

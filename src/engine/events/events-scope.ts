@@ -5,7 +5,7 @@ import { eventError } from "../../models/events/messages/event-error.ts";
 import type { EventsModel } from "../../models/events/events-model.ts";
 import type { Outcome } from "../../models/events/deliveries/settler.ts";
 import { topicRef } from "../../models/events/messages/topic-ref.ts";
-import type { InNamespace } from "../../models/events/messages/topic-ref.ts";
+import type { InNamespace, TopicRef } from "../../models/events/messages/topic-ref.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import { checkCount } from "./batch-parts.ts";
 import { checkId } from "./batch-queries.ts";
@@ -22,15 +22,28 @@ export function eventsScope(
   tx: Transaction,
   namespaceId: number,
 ): EventsScope {
+  return scopeOf(model, tx, { namespaceId, check: (ref) => model.catalog.findWhole(ref) });
+}
+
+/** The same for changes that were routed to this shard's partitions of their topics. */
+export function routedScope(model: EventsModel, tx: Transaction, namespaceId: number): EventsScope {
+  return scopeOf(model, tx, { namespaceId, check: (ref) => model.catalog.findOpen(ref) });
+}
+
+function scopeOf(
+  model: EventsModel,
+  tx: Transaction,
+  { namespaceId, check }: { readonly namespaceId: number; readonly check: (ref: TopicRef) => void },
+): EventsScope {
   const settle = (delivery: DeliveryRef, outcome: Outcome): void => {
     const id = typeof delivery === "string" ? delivery : delivery.deliveryId;
     const topic = model.consumers.topicOf(id);
-    if (topic !== undefined) model.catalog.findWhole(topic.ref);
+    if (topic !== undefined) check(topic.ref);
     model.consumers.settleIn(tx, id, outcome);
   };
   const within = (selector: EventSelector): InNamespace<EventSelector> => {
     const topic = topicRef(namespaceId, selector.topic);
-    model.catalog.findWhole(topic);
+    check(topic);
     return { ...selector, topic };
   };
   const cancelEvents = (selector: EventSelector): ChangedEvents => {
@@ -44,7 +57,7 @@ export function eventsScope(
   return {
     publish: (event, options = {}) => {
       checkEvent(model, event, tx.now);
-      model.catalog.findWhole(topicRef(namespaceId, event.topic));
+      check(topicRef(namespaceId, event.topic));
       return tx.savepoint(() => publishIn(tx, model, { options, namespaceId }));
     },
     startBatch: ({ id, children, join, onFailure }) => {

@@ -7,6 +7,7 @@ import { retryError } from "../../models/events/messages/retry-policy.ts";
 import type { TopicRef } from "../../models/events/messages/topic-ref.ts";
 import { nameOf, topicRef } from "../../models/events/messages/topic-ref.ts";
 import { checkTextSize, PROGRESS_BYTES_MAX } from "../../models/events/results/result-row.ts";
+import { checkTopicName } from "../../models/events/topics/catalog.ts";
 import type { FailurePolicy } from "../../models/events/topics/topic.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Shard } from "../../shard/shard.ts";
@@ -57,11 +58,12 @@ export class ResultsService {
     const invalid = retry && retryError(retry, "retry");
     if (invalid !== undefined) throw invalid;
     return this.#shard.execute((tx) => {
-      if (deadLetterTopic !== undefined) catalog.findWhole(ref);
       const topic = catalog.ensure(tx, ref);
       catalog.changeJobs(tx, topic, { retry, deadLetterTopic });
       if (deadLetterTopic === undefined) return;
-      catalog.ensureWhole(tx, topicRef(topic.namespaceId, deadLetterTopic));
+      checkTopicName(deadLetterTopic);
+      const target = topicRef(topic.namespaceId, deadLetterTopic);
+      if (catalog.isHere(target)) catalog.ensure(tx, target);
     });
   }
 

@@ -39,19 +39,9 @@ export interface SpreadSession {
   zmapOf(namespace: string): ZMapApi;
   /** To be called before the transaction uses other data. */
   useOwn(): void;
-  /** Absent on a follower. */
-  readonly events?: SpreadEvents;
+  /** The change is made at commit, on the shard of its topic. Absent on a follower. */
+  readonly changeEvents?: (namespaceId: number, change: EventChange) => void;
   close(): void;
-}
-
-/** The changes of events in one transaction, whose topics may be on any shards. */
-export interface SpreadEvents {
-  add(namespaceId: number, change: EventChange): Promise<void> | undefined;
-  /** Sends the changes to their shards, where their topics stay until `commit` has ended. */
-  committing(commit: () => Promise<unknown>): Promise<void>;
-  /** During the commit: another shard applies it. */
-  wasSent(change: EventChange): boolean;
-  clear(): void;
 }
 
 export interface ConversationParts {
@@ -90,7 +80,6 @@ export class Conversation {
   async begin(isExclusive = false): Promise<void> {
     const { session } = this.#parts;
     if (session.transaction !== undefined) this.#transactions.rollback(session.transaction);
-    this.#parts.spread?.events?.clear();
     await this.#transactions.begin(isExclusive);
   }
 
@@ -101,8 +90,7 @@ export class Conversation {
   async commit(token?: Key): Promise<void> {
     const { transaction } = this;
     if (transaction !== undefined) {
-      const commit = () => this.#transactions.commit(transaction, token);
-      await (this.#parts.spread?.events?.committing(commit) ?? commit());
+      await this.#transactions.commit(transaction, token);
       return;
     }
     const { stamp } = await this.#transactions.outcomeOf(must(token));
@@ -160,9 +148,9 @@ export class Conversation {
         const session = this.#sessionIn(name);
         const { id } = session.namespace;
         session.blindly((tx) => {
-          if (spread?.events?.wasSent(change) !== true) applyChange(eventsIn(tx, id), change);
+          if (spread?.changeEvents === undefined) applyChange(eventsIn(tx, id), change);
         }, heldBytes);
-        return spread?.events?.add(id, change);
+        spread?.changeEvents?.(id, change);
       },
     });
   }

@@ -19,12 +19,12 @@ export interface DeferredParts {
   /** Throws INVALID_ARGUMENT unless the event can be published. */
   checkEvent(event: AnyEventInput): void;
   /** `heldBytes` is about what it will write. */
-  atCommit(change: EventChange, heldBytes: number): Promise<void> | undefined;
+  atCommit(change: EventChange, heldBytes: number): void;
 }
 
 export function deferredEvents(parts: DeferredParts): RemoteTransactionEvents {
   const defer = async (change: EventChange, bytes = 0): Promise<void> => {
-    await parts.atCommit(change, EVENT_ROWS_BYTES + bytes);
+    parts.atCommit(change, EVENT_ROWS_BYTES + bytes);
   };
   const settle = (delivery: DeliveryRef, outcome: Outcome): Promise<void> => {
     const deliveryId = typeof delivery === "string" ? delivery : delivery.deliveryId;

@@ -113,9 +113,9 @@ export class Limits {
     return kindNames.flatMap((kind) => [...this.#subjects.of(kind).values()]);
   }
 
-  /** See Quotas. */
-  countsEventsOf(namespaceId: number): boolean {
-    return this.#quotas.countsEventsOf(namespaceId);
+  /** Pending events that count for a subject's quota on this shard. */
+  pendingHere(subject: Subject): number {
+    return this.#quotas.pendingHere(subject);
   }
 
   /** Bytes that count for a subject's quota on this shard. */

@@ -130,7 +130,7 @@ export class Quotas {
     if (use === undefined) return 0;
     this.#followNamespaces();
     use.topics.count();
-    if (limit === "pendingEvents") return use.topics.pending;
+    if (limit === "pendingEvents") return use.topics.pending + subject.elsewhere.pendingEvents;
     use.rows?.begin();
     return storageOf(use);
   }
@@ -143,6 +143,14 @@ export class Quotas {
     use.rows.begin();
     if (use.topics.isOld) use.topics.count();
     return use.rows.bytes + use.topics.bytes;
+  }
+
+  /** The same for a quota of pending events. */
+  pendingHere(subject: Subject): number {
+    const use = this.#uses.get(subject);
+    if (use === undefined || subject.max.pendingEvents === undefined) return 0;
+    use.topics.count();
+    return use.topics.pending;
   }
 
   measureAgain(): void {
@@ -190,12 +198,6 @@ export class Quotas {
     for (const [{ rows }, change] of changes) rows?.add(change);
   }
 
-  /** Whether a quota counts the events of the namespace. */
-  countsEventsOf(namespaceId: number): boolean {
-    if (this.#owners !== undefined) this.#followNamespaces();
-    return (this.#owners?.ofNamespace(namespaceId).length ?? 0) > 0;
-  }
-
   #checkEvents({ view, namespaceId, pending, bytes, isMoved = false }: StoredEvents): void {
     this.#followNamespaces();
     // The operation may have made or moved the namespace itself.
@@ -206,7 +208,7 @@ export class Quotas {
     for (const { topics } of uses) topics.add(pending, bytes);
     for (const use of uses) {
       const { subject, topics } = use;
-      const max = subject.max.pendingEvents ?? Infinity;
+      const max = (subject.max.pendingEvents ?? Infinity) - subject.elsewhere.pendingEvents;
       if (pending > 0 && (topics.pending > max || topics.isOld || tree)) topics.count(tree);
       if (pending > 0 && topics.pending > max) throw subject.refuse("pendingEvents");
       if (!isMoved) this.#checkStorage(use, 0, tree);

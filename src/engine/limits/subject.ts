@@ -37,7 +37,7 @@ export class Subject implements SubjectName {
   readonly connections = new Map<unknown, number>();
   readonly refused = new Map<LimitName, number>();
   /** What it uses in the processes of other shards. */
-  elsewhere = { connections: 0, storageBytes: 0 };
+  elsewhere = { connections: 0, storageBytes: 0, pendingEvents: 0 };
   readonly #onRefused: (limit: LimitName, count: number) => void;
 
   constructor({ kind, name }: SubjectName, onRefused: (limit: LimitName, count: number) => void) {

@@ -127,9 +127,9 @@ const results = {
     takes: takes({ topic: text, policy: shapes.failurePolicy }),
     includes: (args) => (policyTopics(args).length > 1 ? [publish] : []),
   }),
-  getBatch: row(look("getbatch"), none, { ...meta, takes: takes({ id: text }) }),
+  getBatch: row(look("getbatch"), none, { ...custom, takes: takes({ id: text }) }),
   listBatchChildren: row(look("listbatchchildren"), none, {
-    ...meta,
+    ...custom,
     takes: takes({ query: shapes.batchChildrenQuery }),
   }),
 };
@@ -205,7 +205,7 @@ const schedules = {
 const topics = {
   configureTopic: row(manage("configuretopic"), named(0), {
     takes: takes({ topic: text, settings: shapes.topicSettings }),
-    at: "topic",
+    at: "custom",
     merge: "topic",
     audit: audited<"configureTopic">(([topic, settings]) => {
       return { operation: "configured the topic", topic, detail: fieldsText(settings) };

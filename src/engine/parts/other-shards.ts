@@ -26,7 +26,5 @@ export interface TopicsOnShards {
   /** Each call runs on the shards that own its topic. */
   readonly events: ScopedEvents;
   counts(): Promise<EventCounts>;
-  /** Moves the topic to the meta shard. Undefined: it is there already. */
-  claim(what: { topic: TopicRef } | { deliveryId: string }): Promise<void> | undefined;
   isAway(topic: TopicRef): boolean;
 }

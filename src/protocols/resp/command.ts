@@ -152,13 +152,21 @@ export interface CountedCommand extends SentCommand {
   readonly run?: () => void | Promise<void>;
 }
 
+/** The command of a script that may be able to run as one operation on another shard. */
+export interface WholeScript {
+  readonly shard: number;
+  readonly args: readonly Buffer[];
+}
+
 /** Runs the commands of a client where their data is: see routing/. */
 export interface CommandRouter {
   /** As a handler; it may also leave the reply to ClientConnection.expect(). */
   run(command: CountedCommand, reply: ReplyWriter): void | Promise<void>;
   /** Runs a script that turned out to need other shards. Resolves with its reply. */
-  spreadScript(call: ScriptCall): Promise<Buffer>;
+  spreadScript(call: ScriptCall, whole?: WholeScript): Promise<Buffer>;
   readonly waits: Shards["waits"];
+  /** Absent where only stale reads are served. */
+  readonly shards?: Shards;
   /** Throws if MULTI must not queue it. */
   checkQueued?(command: SentCommand): void;
   readonly transactions?: Transactions;

@@ -111,7 +111,6 @@ export class NodeCopies {
       topics: {
         events,
         counts: () => this.show().then(counts),
-        claim: nothing,
         isAway: () => false,
       },
       close: () => this.close(),

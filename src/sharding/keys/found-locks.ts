@@ -8,9 +8,9 @@
 import { isCronosError } from "../../base/errors.ts";
 import type { Key } from "../../base/key.ts";
 import { META } from "../../cluster/slot-map.ts";
-import { bucketMoved, locksNeeded } from "../links/own-shard.ts";
+import { bucketMoved, locksNeeded, topicsBusy } from "../links/own-shard.ts";
 import { readName } from "../transactions/key-rows.ts";
-import type { KeyPlan } from "./several-keys.ts";
+import type { KeyPlan, TopicNeeds } from "./several-keys.ts";
 
 const NARROW_TRIES = 4;
 /** Even with all locks, each key that has not arrived from its former shard can cause a restart. */
@@ -22,10 +22,12 @@ export class FoundLocks {
   /** The namespaces whose ordered maps are used. */
   readonly maps = new Set<number>();
   usesAllKeys = false;
-  /** Events and documents have no locks, and can conflict at commit. */
+  /** Documents have no locks, and can conflict at commit. */
   usesMeta = false;
   /** Its documents may be on other shards than the meta shard. */
   usesBuckets = false;
+  /** Set if it changes events. */
+  topics: TopicNeeds | undefined;
   #tries = 1;
 
   addTo(plan: KeyPlan): KeyPlan {
@@ -34,6 +36,7 @@ export class FoundLocks {
     for (const id of this.maps) plan.addEntries(id, "all");
     if (this.usesMeta) plan.addShard(META);
     if (this.usesBuckets) plan.addBuckets();
+    if (this.topics !== undefined) plan.addTopics(this.topics);
     if (isStarving && this.usesMeta) plan.holdMeta();
     return this.usesAllKeys || isStarving ? plan.addAll() : plan;
   }
@@ -42,7 +45,9 @@ export class FoundLocks {
   restartsAfter(error: unknown): boolean {
     if (!isCronosError(error)) return false;
     const isConflict = error.code === "CONFLICT" && (this.keys.size > 0 || this.usesMeta);
-    const { why } = error.details;
+    const { why, isMoving } = error.details;
+    const isOfTopics = error.code === "CONFLICT" || why === topicsBusy || isMoving === true;
+    if (isOfTopics && this.topics !== undefined) return ++this.#tries <= TRIES_MAX;
     return (isConflict || why === locksNeeded || why === bucketMoved) && ++this.#tries <= TRIES_MAX;
   }
 }

@@ -6,6 +6,7 @@ import { allEnded } from "../../engine/common/all-ended.ts";
 import { Keyspace, shortened } from "../../models/keys/rows.ts";
 import type { SessionNamespace } from "../../engine/common/session-namespace.ts";
 import { databaseId } from "../../models/namespaces/databases.ts";
+import type { StoredArea } from "../../shard/turns.ts";
 import { Coordinator, notDone } from "../transactions/coordinator.ts";
 import type { KeysUse } from "../transactions/coordinator.ts";
 import type { LockRequest } from "../transactions/key-locks.ts";
@@ -14,6 +15,14 @@ import { stripesOf } from "../transactions/lock-names.ts";
 import type { Entries } from "../transactions/lock-names.ts";
 import { notRun } from "../links/own-shard.ts";
 import type { Placement } from "../../engine/layout/placement.ts";
+
+/** What a transaction that changes events waits for at its beginning, when it runs again. */
+export interface TopicNeeds {
+  /** By shard: see BeginRequest.names. */
+  readonly names: Map<number, StoredArea>;
+  /** Resolves when its topics have stopped moving. */
+  readonly ready: () => Promise<void>;
+}
 
 /** The keys and entries of a transaction, collected before it begins. */
 export class KeyPlan {
@@ -27,6 +36,7 @@ export class KeyPlan {
   readonly #stripes = new Map<number, Set<Key>>();
   #holdsMeta = false;
   #usesBuckets = false;
+  #topics: TopicNeeds | undefined;
 
   constructor(coordinator: Coordinator) {
     this.#coordinator = coordinator;
@@ -72,6 +82,11 @@ export class KeyPlan {
     this.#usesBuckets = true;
   }
 
+  addTopics(needs: TopicNeeds): void {
+    this.#topics = needs;
+    for (const shard of this.#map.shards) if (needs.names.has(shard)) this.addShard(shard);
+  }
+
   /** Makes all other writes wait: on the meta shard, and where it uses documents. */
   holdMeta(): void {
     this.addShard(META);
@@ -80,6 +95,7 @@ export class KeyPlan {
 
   /** Begins the transaction: see Coordinator.lock(). */
   async lock(purpose?: "exec"): Promise<boolean> {
+    if (this.#topics !== undefined) await this.#topics.ready();
     const locks = new Map<number, LockRequest>();
     for (const [shard, namespaces] of this.#keys) {
       const names: Key[] = [];
@@ -100,7 +116,8 @@ export class KeyPlan {
     }
     const [map, holdsMeta] = [this.#map, this.#holdsMeta];
     const claimed = this.#usesBuckets ? map.shards : [];
-    return this.#coordinator.lock(locks, { map, purpose, holdsMeta, claimed });
+    const names = this.#topics && { names: this.#topics.names };
+    return this.#coordinator.lock(locks, { map, purpose, holdsMeta, claimed, ...names });
   }
 
   /** Runs work on these keys as one transaction, or as a part of the one that is open. */

@@ -170,7 +170,8 @@ export class SpreadWork {
     const sent = this.#onShards(byShard, (shard, writes) => {
       return coordinator.operate({ ...this.#use(shard), isWrite: true }, "writeRows", writes);
     });
-    const knowsWriters = isLast && !found.usesMeta && !found.usesAllKeys && found.maps.size === 0;
+    const usesOtherData = found.usesMeta || found.topics !== undefined || found.maps.size > 0;
+    const knowsWriters = isLast && !usesOtherData && !found.usesAllKeys;
     const left = knowsWriters && byShard.size === 1 ? [coordinator.keepOnly(byShard)] : [];
     await allEnded([sent, ...left]);
   }

@@ -93,3 +93,4 @@ export const slotsMoved = "slots were reassigned to other shards";
 export const namespacesChanged = "namespaces were changed meanwhile";
 export const locksNeeded = "it needs keys that it has not locked";
 export const bucketMoved = "one of its buckets has moved";
+export const topicsBusy = "its topics were changed or moved meanwhile";

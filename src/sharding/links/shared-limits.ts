@@ -2,6 +2,7 @@
  * Limits over all processes. Each admits requests by itself, and tells the others ten times a
  * second what was used. So a limit can be overdrawn for that long; a rate makes up for it later.
  */
+import { isDeepStrictEqual } from "node:util";
 import type { Service } from "../../cluster/links.ts";
 import { byProcess } from "../../cluster/links.ts";
 import type { LimitName } from "../../engine/limits/limit-names.ts";
@@ -73,7 +74,8 @@ export class SharedLimits {
     const uses: Use[] = [];
     for (const subject of this.#limits.subjects) {
       const storageBytes = this.#limits.storedHere(subject);
-      const held = { connections: subject.connections.size, storageBytes };
+      const pendingEvents = this.#limits.pendingHere(subject);
+      const held = { connections: subject.connections.size, storageBytes, pendingEvents };
       const taken = subject.rates.map(({ limit, rate }) => {
         const before = this.#taken.get(rate) ?? 0;
         this.#taken.set(rate, rate.total);
@@ -83,8 +85,7 @@ export class SharedLimits {
       const refused = [...subject.refused].map(([limit, count]) => {
         return [limit, count - (before?.get(limit) ?? 0)] as const;
       });
-      const told = this.#told.get(subject);
-      const isSame = told?.connections === held.connections && told.storageBytes === storageBytes;
+      const isSame = isDeepStrictEqual(this.#told.get(subject), held);
       if (isSame && [...taken, ...refused].every(([, count]) => count === 0)) continue;
       this.#refused.set(subject, new Map(subject.refused));
       this.#told.set(subject, held);
@@ -103,7 +104,11 @@ export class SharedLimits {
       const sum = (what: keyof Held): number => {
         return this.#held.reduce((total, held) => total + (held.get(name)?.[what] ?? 0), 0);
       };
-      subject.elsewhere = { connections: sum("connections"), storageBytes: sum("storageBytes") };
+      subject.elsewhere = {
+        connections: sum("connections"),
+        storageBytes: sum("storageBytes"),
+        pendingEvents: sum("pendingEvents"),
+      };
       const { taken = [], refused = [] } = byName.get(name) ?? {};
       for (const [limit, amount] of taken) {
         const rate = subject.rates.find((each) => each.limit === limit)?.rate;

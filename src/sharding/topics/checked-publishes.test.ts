@@ -37,7 +37,7 @@ test("a priority, a replacement by key, a limit and a transaction gather the top
       events
         .schedule({ topic: "t", name: "s", cron: "@every 1h", payload: "x" })
         .then(() => events.deleteSchedule("t", "s")),
-    async () => world.all.shards(0).topics.claim({ topic: "t" }),
+    () => world.transact((tx) => tx.publish(keyed("in transaction", 3))),
     () => world.eventsAt(1).publish({ ...keyed("urgent", 1), priority: 5 }),
   ];
   await world.divide("t", [0, 1, 2]);
@@ -45,10 +45,10 @@ test("a priority, a replacement by key, a limit and a transaction gather the top
   for (const need of needs) {
     await world.divide("t", [0, 1, 2]);
     await world.done<unknown>(need());
-    assert.deepEqual(world.homesOf("t"), [0, 0, 0], String(need));
+    assert.deepEqual(world.homesOf("t"), [1, 1, 1], String(need));
     assert.equal((await world.publish("t", 9)).duplicates, 9);
   }
-  world.all.shards(0).moveTopic({ namespace: "global", topic: "t", shard: 1, partitions: [1] });
+  world.all.shards(0).moveTopic({ namespace: "global", topic: "t", shard: 2, partitions: [1] });
   assert.match((await world.moved()) ?? "", /must stay together: its events have priorities/);
 });
 

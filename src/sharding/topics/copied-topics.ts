@@ -67,10 +67,12 @@ export class CopiedTopics {
       throw followsError();
     };
     const others = { places: new SharedPlaces(parts, routes), topicParts: offerParts(parts) };
-    const placer = { claim: refuse, gather: refuse };
+    const nothing = async (): Promise<void> => {};
+    const placer = { gather: refuse, create: nothing, settled: nothing };
     const shared = { ...parts, ...others, routes, placer, checkCurrent: refuse };
-    const router = new PublishRouter({ ...shared, check: refuse });
-    const routing = { ...shared, router, groups: new DividedGroups(shared) };
+    const router = new PublishRouter({ ...shared, check: refuse, create: nothing });
+    const outboxes = { catchUp: nothing };
+    const routing = { ...shared, router, outboxes, groups: new DividedGroups(shared) };
     parts.webhooks.store = routedWebhooks(routing, parts.webhookCalls);
     parts.monitors.spreadOver(new SpreadReads(routing));
     parts.shard.attach({ rebuild: () => this.#findPlaces(routes) });

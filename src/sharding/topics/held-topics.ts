@@ -17,6 +17,11 @@ export function nameOfEvent(topicId: number, id: string): Key {
   return eventsPrefix + keyU32(topicId) + keyText(id.toWellFormed());
 }
 
+/** Outside of namesOfTopic(), because it also stops schedules and calls that have begun. */
+export function nameOfOffsets(topicId: number): Key {
+  return `${eventsPrefix}\xff${keyU32(topicId)}`;
+}
+
 export class HeldTopics {
   readonly #held: HeldRows;
   #waiting = 0;
@@ -27,11 +32,21 @@ export class HeldTopics {
 
   /** No call has to wait, nor would it overtake one that waits. */
   get isCalm(): boolean {
-    return this.#waiting === 0 && this.#held.isEmpty;
+    return this.#waiting === 0 && this.#held.isIdle;
   }
 
   isFree(topicId: number): boolean {
-    return this.#held.isEmpty || this.#held.isFree(footprintOf([topicId]));
+    if (this.#held.isIdle) return true;
+    const footprint = footprintOf([topicId]);
+    return this.#held.isFree(footprint) && !this.#held.isClaimed(footprint);
+  }
+
+  /** In an operation that publishes: throws RowsLocked if the topic's next offsets are promised. */
+  requireOffsets(topicId: number): void {
+    if (this.#held.isEmpty) return;
+    const footprint = new RowFootprint();
+    footprint.reads.put(nameOfOffsets(topicId));
+    this.#held.require(footprint);
   }
 
   /** Calls on one topic begin in their order. */

@@ -1,76 +1,166 @@
 /**
- * On the meta shard: moves each new topic to the least loaded shard. Any operation can create a
- * topic, also inside a transaction, so it is created here and moved while it is still small. No
- * call waits for that. A topic that cannot move at that time stays.
+ * On the meta shard: gives each new topic to the least loaded shard.
+ *
+ * A publish or configureTopic() creates its topic there. Any other topic begins here: it may be
+ * undone with its transaction, or have only consumers so far. It moves as soon as it has events or
+ * settings, and the call that caused this waits for the move.
  */
+import { isCronosError } from "../../base/errors.ts";
+import { getOrCreate } from "../../base/maps.ts";
+import { orUndefined } from "../../base/or-undefined.ts";
 import { META } from "../../cluster/slot-map.ts";
-import { sleep } from "../../ports/sleep.ts";
+import { namespaceOf } from "../../models/events/messages/topic-ref.ts";
+import type { TopicRef } from "../../models/events/messages/topic-ref.ts";
+import type { Topic, TopicSettings } from "../../models/events/topics/topic.ts";
+import { sleep, within } from "../../ports/sleep.ts";
+import type { OwnShard } from "../links/own-shard.ts";
 import type { LoadBalancer } from "../placement/load-balancer.ts";
+import type { SharedPlaces } from "./shared-places.ts";
 import type { TopicMover } from "./topic-mover.ts";
 import type { TopicParts } from "./topic-parts.ts";
+import { isNewTopic } from "./topic-place.ts";
+import type { TopicRoutes } from "./topic-routes.ts";
 
-/** A move costs time for each topic of the database, so the pause between two grows with them. */
+/** How long a call waits for the move, which may be queued behind that of a large topic. */
+const WAIT_MS_MAX = 2_000;
+/** Each try pauses the topic, so after these it is left to the balancer. */
+const TRIES_MAX = 5;
+/** More topics are counted once a second, not for each new one. */
+const COUNTED_TOPICS_MAX = 500;
+/** A move costs time for each topic of the database, so a long queue of moves has pauses. */
+const UNPAUSED_MOVES_MAX = 8;
 const PAUSE_MS_PER_TOPIC = 0.02;
 
-export interface NewTopicsParts extends Pick<TopicParts, "model" | "clock" | "links"> {
+export interface NewTopicsParts extends Pick<TopicParts, "model" | "clock" | "links" | "shard"> {
+  readonly host: Pick<OwnShard, "namespaces">;
+  readonly routes: TopicRoutes;
+  readonly places: SharedPlaces;
   readonly mover: TopicMover;
   readonly loadBalancer: LoadBalancer;
-  /** Throws if the topic must not go there. */
+  /** Throws INVALID_ARGUMENT if the topic must not go there. */
   readonly check: (topicId: number, to: number) => void;
+  readonly countOn: (shard: number) => number;
 }
 
 export class NewTopics {
   readonly #parts: NewTopicsParts;
-  /** Ids, oldest first. */
-  readonly #waiting = new Set<number>();
-  #isPlacing = false;
+  /** By id, those that have begun here and have no shard yet: how many moves have failed. */
+  readonly #waiting = new Map<number, number>();
+  /** Of these, the moves that have been queued. They do not reject. */
+  readonly #moves = new Map<number, { readonly to: number; readonly over: Promise<void> }>();
+  readonly #counts = new Map<number, number>();
+  #last: Promise<unknown> = Promise.resolve();
 
   constructor(parts: NewTopicsParts) {
-    this.#parts = parts;
-    parts.model.onTopicCreated.add(({ id }) => {
-      if (parts.loadBalancer.mode() === "off") return;
-      this.#waiting.add(id);
-      parts.clock.soon(() => void this.place());
+    const { model, clock } = (this.#parts = parts);
+    for (const { id, awaited } of model.catalog.topics()) if (awaited) this.#waiting.set(id, 0);
+    model.onTopicCreated.add(({ id }) => {
+      this.#waiting.set(id, 0);
+      clock.soon(() => void this.#place(id));
     });
   }
 
-  /** Those that the meta shard has only for the moment. */
-  get count(): number {
-    return [...this.#waiting].filter((id) => this.#isReady(id)).length;
+  /** Topics cannot move between releases, so they stay here during an upgrade. */
+  get isOn(): boolean {
+    return this.#parts.loadBalancer.mode() !== "off" && !this.#parts.places.isUpgrading;
+  }
+
+  /** The topics of a shard, with new ones counted where they will be. */
+  countOn(shard: number): number {
+    const { model: { catalog }, countOn } = this.#parts;
+    if (catalog.size <= COUNTED_TOPICS_MAX) this.#counts.clear();
+    return getOrCreate(this.#counts, shard, () => {
+      const leaving = [...this.#waiting.keys()].filter((id) => isPlaceable(catalog.byId(id)));
+      const coming = leaving.filter((id) => this.#moves.get(id)?.to === shard);
+      return countOn(shard) + coming.length - (shard === META ? leaving.length : 0);
+    });
+  }
+
+  /** Creates those that do not exist, with these settings. Resolves as settled() does. */
+  async create(refs: readonly TopicRef[], settings: Partial<TopicSettings> = {}): Promise<void> {
+    const { shard, model, host } = this.#parts;
+    await shard.room();
+    for (const ref of this.isOn ? refs : []) {
+      const isRemoved = host.namespaces.pathOf(namespaceOf(ref)) === undefined;
+      if (isRemoved || !isNewTopic(model.catalog.find(ref))) continue;
+      // The call that follows fails in the same way, and reports it.
+      orUndefined(() => this.#create(ref, settings));
+    }
+    await this.settled(refs);
+  }
+
+  /** Resolves when those that exist are on their shards, and the caller's process knows that. */
+  async settled(refs: readonly TopicRef[]): Promise<void> {
+    const { model, routes, clock } = this.#parts;
+    const ids = refs.flatMap((ref) => model.catalog.find(ref)?.id ?? []);
+    const moves = ids.flatMap((id) => this.#place(id) ?? []);
+    await Promise.all(ids.flatMap((id) => routes.creating.get(id) ?? []));
+    if (moves.length > 0) await within(clock, WAIT_MS_MAX, Promise.all(moves));
   }
 
   /** An operator has chosen its shard. */
   forget(topicId: number): void {
-    this.#waiting.delete(topicId);
+    if (this.#waiting.delete(topicId)) this.#parts.places.changed(topicId);
   }
 
-  /** Also to be called now and then, for topics that had only consumers until now. */
-  async place(): Promise<void> {
-    if (this.#isPlacing) return;
-    const { model, clock, links } = this.#parts;
-    this.#isPlacing = true;
-    for (const id of this.#waiting) {
-      if (links.isClosed) return;
-      if (model.catalog.byId(id)?.awaited !== undefined) continue;
-      if (this.#isReady(id)) await this.#move(id).catch(() => {});
-      this.#waiting.delete(id);
-      await sleep(clock, model.catalog.size * PAUSE_MS_PER_TOPIC);
-    }
-    this.#isPlacing = false;
+  /** To be called now and then: repeats the moves that have failed. */
+  look(): void {
+    this.#counts.clear();
+    for (const id of this.#waiting.keys()) void this.#place(id);
   }
 
-  #isReady(topicId: number): boolean {
-    const topic = this.#parts.model.catalog.byId(topicId);
-    return topic?.isWhole === true && topic.awaited === undefined;
+  #create(ref: TopicRef, settings: Partial<TopicSettings>): void {
+    const { shard, model, mover } = this.#parts;
+    const to = model.catalog.find(ref) === undefined ? this.#chooseShard() : undefined;
+    const { id } = shard.run((tx) => {
+      const topic = model.catalog.configure(tx, ref, settings);
+      model.onStored?.({ view: tx, namespaceId: topic.namespaceId, pending: 0, bytes: 0 });
+      if (to === undefined || to === META) return topic;
+      return model.catalog.replace(tx, ref, { ...topic.row, away: to });
+    });
+    if (to !== undefined) this.#waiting.delete(id);
+    if (to !== undefined && to !== META) mover.createOn(to, id);
   }
 
-  async #move(topicId: number): Promise<void> {
-    const { mover, loadBalancer } = this.#parts;
-    const to = loadBalancer.leastLoadedShard();
+  #chooseShard(): number {
+    const shard = this.isOn ? this.#parts.loadBalancer.leastLoadedShard() : META;
+    const count = this.#counts.get(shard);
+    if (count !== undefined) this.#counts.set(shard, count + 1);
+    return shard;
+  }
+
+  #place(id: number): Promise<void> | undefined {
+    const { model: { catalog }, clock, links } = this.#parts;
+    if (!this.#waiting.has(id) || this.#moves.has(id)) return this.#moves.get(id)?.over;
+    if (links.isClosed || catalog.byId(id)?.awaited !== undefined) return undefined;
+    const to = isPlaceable(catalog.byId(id)) ? this.#chooseShard() : META;
+    if (to === META) return void this.forget(id);
+    const over = this.#last.then(() => this.#move(id, to));
+    const pause = () => sleep(clock, catalog.size * PAUSE_MS_PER_TOPIC);
+    this.#last = this.#moves.size < UNPAUSED_MOVES_MAX ? over : over.then(pause);
+    this.#moves.set(id, { to, over });
+    return over;
+  }
+
+  async #move(topicId: number, to: number): Promise<void> {
+    const { mover, links } = this.#parts;
     const check = (): void => {
       if (!this.#waiting.has(topicId)) throw new Error("The topic was placed manually");
       this.#parts.check(topicId, to);
     };
-    if (to !== META) await mover.move({ topicId, to, isNeeded: false, check });
+    try {
+      if (!links.isClosed) await mover.move({ topicId, to, isNeeded: false, check });
+      this.#waiting.delete(topicId);
+    } catch (error) {
+      const failures = (this.#waiting.get(topicId) ?? TRIES_MAX) + 1;
+      if (failures >= TRIES_MAX || isCronosError(error, "INVALID_ARGUMENT")) this.forget(topicId);
+      else this.#waiting.set(topicId, failures);
+    } finally {
+      this.#moves.delete(topicId);
+    }
   }
+}
+
+function isPlaceable(topic: Topic | undefined): boolean {
+  return topic?.isWhole === true && topic.awaited === undefined;
 }

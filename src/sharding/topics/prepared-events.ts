@@ -1,122 +1,215 @@
 /**
  * A transaction's changes of events, on the shard of their topics. The model changes its memory
  * along with its rows, so they cannot be prepared as mutations. Preparing runs and undoes them,
- * to find errors. They are stored as JSON, and run again when the transaction is finished.
+ * to find errors. They are stored, and run again when the transaction is finished.
  */
-import { isBytes } from "../../base/any-realm.ts";
-import { isCronosError } from "../../base/errors.ts";
-import { textOfNumber } from "../../base/number-text.ts";
+import { must } from "../../base/assert.ts";
+import { isCronosError, toCronosError } from "../../base/errors.ts";
 import type { Service } from "../../cluster/links.ts";
-import { eventsScope } from "../../engine/events/events-scope.ts";
-import { applyChange } from "../../engine/library/event-change.ts";
-import type { EventChange } from "../../engine/library/event-change.ts";
-import { settleDecided } from "../../models/events/deliveries/settle-decided.ts";
-import { idOf } from "../../models/events/messages/stored-event.ts";
-import { readJson } from "../../models/events/topics/rows.ts";
+import { META } from "../../cluster/slot-map.ts";
+import type { Actor, AuditEntry, ChangeLog } from "../../engine/auth/change-log.ts";
+import { checkExpected } from "../../engine/events/expected-ids.ts";
+import { eventsEntry } from "../../engine/operations/audit-texts.ts";
+import { claimedOrigin } from "../../models/events/groups/delivery-id.ts";
+import { topicRef } from "../../models/events/messages/topic-ref.ts";
+import type { TopicRef } from "../../models/events/messages/topic-ref.ts";
+import type { Topic } from "../../models/events/topics/topic.ts";
 import type { Transaction } from "../../shard/transaction.ts";
-import { processGone, voided } from "../links/own-shard.ts";
-import type { Branches } from "../transactions/branches.ts";
+import type { StoredArea } from "../../shard/turns.ts";
+import { processGone, topicsBusy, voided } from "../links/own-shard.ts";
+import type { Branch } from "../transactions/branch.ts";
+import type { CoordinatorHost } from "../transactions/coordinator.ts";
+import { Trials } from "../transactions/prepared-writes.ts";
 import type { Prepared } from "../transactions/prepared.ts";
-import { nameOfEvent, namesOfTopic } from "./held-topics.ts";
+import { DecidedChanges } from "./decided-changes.ts";
+import { nameOfEvent, nameOfOffsets, namesOfTopic } from "./held-topics.ts";
+import { decodeChanges, encodeChanges } from "./stored-changes.ts";
+import type { StoredChange, StoredChanges } from "./stored-changes.ts";
+import { applyTopicChange, eventIdsOf, topicNameOf } from "./topic-change.ts";
+import type { ChangeResult, ShardChange } from "./topic-change.ts";
 import type { TopicParts } from "./topic-parts.ts";
 
 const FINISHER = "events";
 const endOfTrial = new Error("The changes were only tried");
 
-export type TopicChange = EventChange & { readonly topicId: number };
+export interface ChangeRequest {
+  /** The number of the coordinator in the process of the caller. */
+  readonly client: number;
+  readonly changes: readonly ShardChange[];
+  /** See Branch.tryClaim(). */
+  readonly isLocked: boolean;
+  /** The caller gets applied(). */
+  readonly wantsResults?: boolean;
+}
+
+export interface ChangeAnswer {
+  /** Of the transaction. */
+  readonly id: string;
+  /** The names that were not free. Nothing was done then. */
+  readonly busy: StoredArea | undefined;
+  readonly result?: ChangeResult | undefined;
+}
 
 export interface ChangeCalls {
-  /** Adds all changes to the branch of this client of the caller. */
-  atCommit(client: number, changes: readonly TopicChange[]): void;
+  /** Adds all changes to the branch. If that fails, the branch cannot commit. */
+  atCommit(request: ChangeRequest): ChangeAnswer;
+  /** Returns the result that the last change will have, and holds its topic. */
+  foresee(request: ChangeRequest): ChangeAnswer;
+  isKnown(topic: TopicRef, id: string): boolean;
+  /** To the coordinator, when the changes are durable. */
+  applied(id: string, results: readonly ChangeResult[]): void;
+  /** To the meta shard. */
+  audit(actor: Actor, entry: AuditEntry): void;
 }
 
 export interface PreparingParts extends TopicParts {
-  readonly branches: Branches;
+  readonly host: CoordinatorHost;
   readonly prepared: Pick<Prepared, "finishers">;
+  readonly audit: Pick<ChangeLog, "note">;
 }
 
-export function offerChanges(parts: PreparingParts): Service<ChangeCalls> {
-  const { links, branches, prepared } = parts;
-  prepared.finishers[FINISHER] = (tx, bytes) => finish(tx, parts, decode(bytes));
-  return links.offer<ChangeCalls>("event changes", {
-    atCommit: (from, client, changes) => {
-      const branch = branches.find(from, client);
-      const transaction = branch?.session.transaction;
-      if (branch === undefined || transaction === undefined) throw voided(processGone);
-      for (const change of changes) {
-        const ids = idsOf(parts, change);
-        if (ids === undefined) branch.hold(...namesOfTopic(change.topicId));
-        for (const id of ids ?? []) branch.hold(nameOfEvent(change.topicId, String(id)));
-      }
-      transaction.atCommit((tx) => commit(tx, parts, changes));
-    },
-  });
-}
+export class PreparedEvents {
+  readonly service: Service<ChangeCalls>;
+  /** By shard and transaction: who waits for results in this process. */
+  readonly listeners = new Map<string, (results: readonly ChangeResult[]) => void>();
+  readonly #parts: PreparingParts;
+  readonly #trials = new Trials();
 
-/** Undefined: it may concern any event of its topic. */
-function idsOf({ model }: TopicParts, change: EventChange): readonly unknown[] | undefined {
-  if (change.kind === "publish") return [change.event.id];
-  if (change.kind !== "settle") return "selector" in change ? change.selector.ids : undefined;
-  const events = model.dispatcher.open.find(change.deliveryId)?.events;
-  return events?.map(({ bytes }) => idOf(bytes));
-}
-
-function commit(tx: Transaction, { model }: TopicParts, changes: readonly TopicChange[]): void {
-  try {
-    tx.savepoint(() => {
-      for (const change of changes) {
-        const topic = model.catalog.byId(change.topicId);
-        if (topic?.isWhole !== true) throw voided("its topic was moved or deleted");
-        applyChange(eventsScope(model, tx, topic.namespaceId), change);
-      }
-      if (tx.atFinish !== undefined) throw endOfTrial;
+  constructor(parts: PreparingParts) {
+    const { links, model, prepared, audit } = (this.#parts = parts);
+    const finisher = new DecidedChanges(parts);
+    prepared.finishers[FINISHER] = (tx, bytes) => {
+      const stored = decodeChanges(bytes);
+      this.#report(tx, stored, finisher.finish(tx, stored));
+    };
+    this.service = links.offer<ChangeCalls>("event changes", {
+      atCommit: (from, request) => this.#atCommit(from, request),
+      foresee: (from, request) => this.#foresee(from, request),
+      isKnown: (_from, topic, id) => model.changes.isKnown(topic, Buffer.from(id)),
+      applied: (from, id, results) => this.listeners.get(`${from} ${id}`)?.(results),
+      audit: (_from, actor, entry) => audit.note(actor, entry),
     });
-  } catch (error) {
-    if (error !== endOfTrial) throw error;
-    tx.atFinish?.(FINISHER, encode(changes));
   }
-}
 
-function finish(tx: Transaction, parts: TopicParts, changes: readonly TopicChange[]): void {
-  const { model, shard, warn } = parts;
-  const { onStored } = model;
-  for (const change of changes) {
-    const topic = model.catalog.byId(change.topicId);
-    if (topic === undefined) continue;
-    // A quota that was set meanwhile must not refuse it.
-    model.onStored = undefined;
+  #atCommit(from: number, request: ChangeRequest): ChangeAnswer {
+    const { branch, transaction, id } = this.#branchOf(from, request);
+    const replyTo = request.wantsResults === true ? from : undefined;
     try {
-      if (change.kind === "settle") settleDecided(tx, { model, views: shard }, change);
-      else applyChange(eventsScope(model, tx, topic.namespaceId), change);
+      // Nothing is ever prepared on the meta shard.
+      const isMeta = this.#parts.links.own === META;
+      if (!isMeta) for (const change of request.changes) this.#hold(branch, change);
+      transaction.atCommit((tx) => this.#commit(tx, { id, replyTo, changes: request.changes }));
+      return { id, busy: request.isLocked ? branch.tryClaim() : undefined };
     } catch (error) {
-      // Such as a selection that a schedule has made too large. Retrying would never end.
-      const isFinal = isCronosError(error, "TOO_LARGE") || isCronosError(error, "INVALID_ARGUMENT");
-      if (!isFinal) throw error;
-      warn(`A committed transaction could not ${change.kind} in ${topic.name}: ${error.message}`);
-    } finally {
-      model.onStored = onStored;
+      transaction.end(toCronosError(error));
+      throw error;
     }
   }
+
+  #foresee(from: number, request: ChangeRequest): ChangeAnswer {
+    const [{ branch, id }, { shard }] = [this.#branchOf(from, request), this.#parts];
+    this.#hold(branch, { ...must(request.changes.at(-1)), foreseen: {} });
+    const busy = branch.tryClaim();
+    if (busy !== undefined) return { id, busy };
+    let result: ChangeResult | undefined;
+    this.#trials.run(shard.now, shard.tip, (tx) => (result = this.#try(tx, request).at(-1)));
+    return { id, busy, result };
+  }
+
+  #branchOf(from: number, { client }: ChangeRequest) {
+    const branch = this.#parts.host.branches.find(from, client);
+    const [transaction, id] = [branch?.session.transaction, branch?.transactionId];
+    if (!branch || !transaction || id === undefined) throw voided(processGone);
+    return { branch, transaction, id };
+  }
+
+  #hold(branch: Branch, change: ShardChange): void {
+    const topic = this.#topicOf(change);
+    if (topic === undefined) return;
+    const hasOffset = change.foreseen !== undefined && change.kind === "publish";
+    const ids = hasOffset ? undefined : eventIdsOf(this.#parts.model, change);
+    if (hasOffset) branch.hold(nameOfOffsets(topic.id));
+    if (ids === undefined) branch.hold(...namesOfTopic(topic.id));
+    for (const id of ids ?? []) branch.hold(nameOfEvent(topic.id, String(id)));
+  }
+
+  /** Throws CONFLICT unless the change belongs on this shard. */
+  #topicOf(change: ShardChange): Topic | undefined {
+    const [{ model: { catalog }, links }, name] = [this.#parts, topicNameOf(change)];
+    const named = name === undefined ? undefined : catalog.find(topicRef(change.namespaceId, name));
+    const origin = change.kind === "settle" ? claimedOrigin(change.deliveryId) : undefined;
+    const topic = origin === undefined ? named : catalog.byId(origin.topicId);
+    const isOpen = topic === undefined ? links.own === META : topic.away === undefined;
+    if (isOpen && String(topic?.held) === String(change.partitions)) return topic;
+    throw voided(topicsBusy);
+  }
+
+  #commit(tx: Transaction, all: StoredChanges): void {
+    if (tx.atFinish === undefined) {
+      return this.#report(tx, all, all.changes.map((change) => this.#apply(tx, change)));
+    }
+    const { open } = this.#parts.model.dispatcher;
+    const results = this.#try(tx, all);
+    const changes = all.changes.map((change, at): StoredChange => {
+      const isOfMany = change.kind === "settle" && open.placeOf(change.deliveryId) === undefined;
+      const singleIds = isOfMany ? open.singleIds(must(open.find(change.deliveryId))) : undefined;
+      const tried = change.mayFail === true ? results[at] : undefined;
+      return { ...change, topicId: this.#topicOf(change)?.id, singleIds, tried };
+    });
+    return tx.atFinish(FINISHER, encodeChanges({ ...all, changes }));
+  }
+
+  #try(tx: Transaction, { changes }: Pick<ChangeRequest, "changes">): ChangeResult[] {
+    const results: ChangeResult[] = [];
+    try {
+      tx.savepoint(() => {
+        for (const change of changes) results.push(this.#apply(tx, change));
+        throw endOfTrial;
+      });
+    } catch (error) {
+      if (error !== endOfTrial) throw error;
+    }
+    return results;
+  }
+
+  /** Throws unless the result is what the client was told. */
+  #apply(tx: Transaction, change: ShardChange): ChangeResult {
+    const { namespaceId: id, namespace: name, expected, foreseen } = change;
+    if (name !== undefined) this.#parts.host.namespaces.check(tx, { id, name });
+    this.#topicOf(change);
+    const result = this.#resultOf(tx, change);
+    if (foreseen !== undefined && gist(foreseen) !== gist(result)) throw voided(topicsBusy);
+    if (expected !== undefined && change.kind === "publish") {
+      checkExpected(expected, must(result.receipt).duplicate, change.event);
+    }
+    return result;
+  }
+
+  #resultOf(tx: Transaction, change: ShardChange): ChangeResult {
+    try {
+      return applyTopicChange(tx, this.#parts.model, change);
+    } catch (error) {
+      if (change.mayFail !== true || !isCronosError(error, "INVALID_ARGUMENT")) throw error;
+      return { error: { code: error.code, message: error.message } };
+    }
+  }
+
+  #report(tx: Transaction, all: StoredChanges, results: readonly ChangeResult[]): void {
+    const { id, replyTo, changes } = all;
+    tx.onDurable(() => {
+      if (replyTo !== undefined) this.service.tell(replyTo, "applied", id, results);
+      for (const [at, change] of changes.entries()) {
+        if (change.actor === undefined || !("selector" in change)) continue;
+        const entry = eventsEntry({ ...change, count: results[at]?.count ?? 0 }, change.actor);
+        if (entry === false) continue;
+        const namespace = this.#parts.host.namespaces.pathOf(change.namespaceId);
+        this.service.tell(META, "audit", change.actor, { ...entry, namespace });
+      }
+    });
+  }
 }
 
-function encode(changes: readonly TopicChange[]): Buffer {
-  const plain = withPayloads(changes, (payload) => {
-    const bytes = isBytes(payload) ? Buffer.from(payload) : Buffer.from(textOfNumber(payload));
-    return bytes.toString("base64");
-  });
-  const withBigints = (_: string, each: unknown) => (typeof each === "bigint" ? `${each}` : each);
-  return Buffer.from(JSON.stringify(plain, withBigints));
-}
-
-function decode(bytes: Buffer): TopicChange[] {
-  return withPayloads(readJson(bytes), (payload) => Buffer.from(String(payload), "base64"));
-}
-
-type Payload = Extract<EventChange, { kind: "publish" }>["event"]["payload"];
-
-function withPayloads(changes: readonly TopicChange[], convert: (payload: Payload) => Payload) {
-  return changes.map((change): TopicChange => {
-    if (change.kind !== "publish") return change;
-    return { ...change, event: { ...change.event, payload: convert(change.event.payload) } };
-  });
+/** Without what changes as time passes, such as the state of a replaced event. */
+function gist({ receipt, count, error }: ChangeResult): string {
+  return String([receipt?.partition, receipt?.offset, receipt?.duplicate, count, error?.code]);
 }

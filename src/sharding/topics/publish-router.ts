@@ -5,11 +5,13 @@
 import { META } from "../../cluster/slot-map.ts";
 import { eventError } from "../../models/events/messages/event-error.ts";
 import type { EventList } from "../../models/events/messages/event-list.ts";
+import { topicRef } from "../../models/events/messages/topic-ref.ts";
+import type { TopicRef } from "../../models/events/messages/topic-ref.ts";
 import type { Clock } from "../../ports/clock.ts";
 import { eventsOf, joinShares, sharesOf, topicsOf } from "./publish-call.ts";
 import type { PublishCall, Receipt, Share } from "./publish-call.ts";
 import type { SharedPlaces } from "./shared-places.ts";
-import { shardOf } from "./topic-place.ts";
+import { isNewTopic, shardOf } from "./topic-place.ts";
 import type { TopicPlace } from "./topic-place.ts";
 import type { TopicRoutes } from "./topic-routes.ts";
 
@@ -20,6 +22,8 @@ export interface RouterParts {
   readonly clock: Clock;
   readonly routes: TopicRoutes;
   readonly places: SharedPlaces;
+  /** See NewTopics.create(). */
+  readonly create: (refs: readonly TopicRef[]) => Promise<void>;
   readonly check: (topic: TopicPlace, request: PublishCall) => Promise<Receipt>;
 }
 
@@ -32,17 +36,44 @@ export class PublishRouter {
   readonly #parts: RouterParts;
   /** By topic: requests that are being checked. Later ones must not overtake them. */
   readonly #checking = new Map<number, number>();
+  /** By namespace and name: the last request that waits for new topics, for the same reason. */
+  readonly #waiting = new Map<string, Promise<unknown>>();
 
   constructor(parts: RouterParts) {
     this.#parts = parts;
   }
 
-  async publish(request: PublishCall, { namespaceId, send }: Sender): Promise<Receipt> {
-    const { routes, places } = this.#parts;
-    if (routes.isCalm && this.#checking.size === 0 && routes.isReady) {
-      return routes.run({ topics: () => undefined }, () => send(META, request));
+  async publish(request: PublishCall, sender: Sender): Promise<Receipt> {
+    const [{ places }, { namespaceId }, names] = [this.#parts, sender, topicsOf(request)];
+    const hasNew = names.some((name) => isNewTopic(places.find(namespaceId, name)));
+    const send = () => this.#send(request, sender, names);
+    if (!hasNew && this.#waiting.size === 0) return send();
+    const keys = names.map((name) => `${namespaceId} ${String(name)}`);
+    const earlier = keys.flatMap((key) => this.#waiting.get(key) ?? []);
+    if (!hasNew && earlier.length === 0) return send();
+    const created = hasNew ? this.#create(request, namespaceId) : undefined;
+    const sent = Promise.allSettled([created, ...earlier]).then(() => {
+      for (const key of keys) if (this.#waiting.get(key) === sent) this.#waiting.delete(key);
+      return { receipt: send() };
+    });
+    for (const key of keys) this.#waiting.set(key, sent);
+    return (await sent).receipt;
+  }
+
+  /** Only a valid event creates its topic. */
+  async #create(request: PublishCall, namespaceId: number): Promise<void> {
+    const { clock, create } = this.#parts;
+    const { bytes, count, error, topicStart, topicEnd } = eventsOf(request, clock.now());
+    const names = new Set<string>();
+    for (let at = 0; at < count; at++) {
+      if (error[at] !== eventError.none) continue;
+      names.add(bytes.toString("utf8", topicStart[at], topicEnd[at]));
     }
-    const names = topicsOf(request);
+    await create(Array.from(names, (name) => topicRef(namespaceId, name)));
+  }
+
+  async #send(request: PublishCall, sender: Sender, names: readonly unknown[]): Promise<Receipt> {
+    const [{ routes, places }, { namespaceId, send }] = [this.#parts, sender];
     const topics = () => names.map((name) => places.find(namespaceId, name));
     let receipt: Promise<Receipt> | undefined;
     await routes.run({ topics, isPublish: true }, () => {

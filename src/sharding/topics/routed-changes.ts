@@ -1,99 +1,280 @@
 /**
- * On the meta shard: the changes of events in a transaction of the library. They are routed only at
- * commit, which a move waits for, so a move causes no conflict.
+ * The changes of events in one transaction, in the process of its coordinator. They are routed only
+ * at commit, which a move waits for, so a move causes no conflict.
+ *
+ * A transaction that holds locks must not wait for a move or for held events: their end may depend
+ * on its keys. It begins again instead, and waits before it takes its locks (found-locks.ts).
  */
+import { must } from "../../base/assert.ts";
+import { CronosError, isCronosError } from "../../base/errors.ts";
+import type { Key } from "../../base/key.ts";
 import { pushTo } from "../../base/maps.ts";
+import { RESTART_MS_MAX } from "../../cluster/links.ts";
 import type { Service } from "../../cluster/links.ts";
 import { META } from "../../cluster/slot-map.ts";
-import type { SpreadEvents } from "../../engine/library/conversation.ts";
-import type { EventChange } from "../../engine/library/event-change.ts";
+import { allEnded } from "../../engine/common/all-ended.ts";
+import { checkId } from "../../engine/events/batch-queries.ts";
+import type { AnyEventInput } from "../../engine/events/publish-api.ts";
+import type { BatchInput } from "../../engine/events/results-api.ts";
+import { claimedOrigin } from "../../models/events/groups/delivery-id.ts";
 import { topicRef } from "../../models/events/messages/topic-ref.ts";
-import type { Topic } from "../../models/events/topics/topic.ts";
+import type { TopicRef } from "../../models/events/messages/topic-ref.ts";
+import { batchKeys } from "../../models/events/results/batch-rows.ts";
+import { within } from "../../ports/sleep.ts";
 import { activeTrace } from "../../ports/trace-context.ts";
-import { voided } from "../links/own-shard.ts";
+import { badWrite } from "../../shard/operation.ts";
+import type { FoundLocks } from "../keys/found-locks.ts";
+import type { TopicNeeds } from "../keys/several-keys.ts";
+import { notRun, topicsBusy, voided } from "../links/own-shard.ts";
+import type { Committed } from "../transactions/branch.ts";
 import { notDone } from "../transactions/coordinator.ts";
-import type { Coordinator } from "../transactions/coordinator.ts";
-import type { ChangeCalls, TopicChange } from "./prepared-events.ts";
-import type { RoutingParts } from "./routed-events.ts";
-import { shardOf } from "./topic-place.ts";
+import type { Coordinator, Deferred } from "../transactions/coordinator.ts";
+import type { PreparedEvents } from "./prepared-events.ts";
+import type { SharedPlaces } from "./shared-places.ts";
+import { batchChanges, changeByShard, topicNameOf } from "./topic-change.ts";
+import type { ChangeResult, ShardChange, TopicChange } from "./topic-change.ts";
+import type { TopicParts } from "./topic-parts.ts";
+import { isNewTopic, shardOf, shardsOf } from "./topic-place.ts";
+import type { TopicPlace } from "./topic-place.ts";
+import type { PlacementCalls } from "./topic-placer.ts";
+import type { TopicRoutes } from "./topic-routes.ts";
 
-export interface ChangesParts extends Pick<RoutingParts, "model" | "routes" | "placer"> {
-  readonly service: Service<ChangeCalls>;
-  readonly coordinator: Coordinator;
+/** As for the writes of any interactive transaction. */
+const BYTES_MAX = 64 * 1024 * 1024;
+
+export interface ChangesParts extends TopicParts {
+  readonly routes: TopicRoutes;
+  readonly places: SharedPlaces;
+  readonly preparedEvents: PreparedEvents;
+  readonly placement: Service<PlacementCalls>;
 }
 
-export class RoutedChanges implements SpreadEvents {
+export interface AddedChange {
+  readonly change: TopicChange;
+  /** The commit waits for its results. */
+  wantsResult?: boolean;
+  isForeseen?: boolean;
+  /** By shard. */
+  readonly results: Map<number, ChangeResult>;
+}
+
+type Shares = Map<number, (readonly [AddedChange, ShardChange])[]>;
+
+export class RoutedChanges implements Deferred {
   readonly #parts: ChangesParts;
-  /** In their order, with their namespaces. */
-  readonly #changes = new Map<EventChange, number>();
-  readonly #sent = new Set<EventChange>();
+  readonly #coordinator: Coordinator;
+  readonly #isLocked: boolean;
+  readonly #names: TopicNeeds["names"];
+  readonly #added: AddedChange[] = [];
+  /** Changes that the transaction makes by other means, on topics of the meta shard. */
+  readonly #mentioned: TopicChange[] = [];
+  /** The rows that name its new batches. */
+  readonly #batches = new Set<Key>();
+  readonly #awaited: { shard: number; link: unknown; name: string; heard: Promise<true> }[] = [];
+  #bytes = 0;
 
-  constructor(parts: ChangesParts) {
-    this.#parts = parts;
+  constructor(parts: ChangesParts, coordinator: Coordinator, found?: FoundLocks) {
+    [this.#parts, this.#coordinator, this.#isLocked] = [parts, coordinator, coordinator.isLocked];
+    this.#names = found?.topics?.names ?? new Map();
+    if (found !== undefined) found.topics = { names: this.#names, ready: () => this.#ready() };
+    coordinator.defer(this);
   }
 
-  async add(namespaceId: number, change: EventChange): Promise<void> {
-    const { placer, model } = this.#parts;
-    if (change.kind === "batch") {
-      const { join, children } = change.batch;
-      const names = new Set([join, ...children].map(({ topic }) => topic));
-      await Promise.all(Array.from(names, (name) => placer.claim(topicRef(namespaceId, name))));
-      return;
-    }
-    this.#changes.set(change, namespaceId);
-    const topic = this.#topicOf(change, namespaceId);
-    if (topic === undefined) return;
-    // A delivery of several events cannot be found after a restart, so it cannot be prepared.
-    const isOfMany = change.kind === "settle" && !model.dispatcher.open.placeOf(change.deliveryId);
-    await (isOfMany ? placer.claim(topic.ref) : placer.gather(topic));
+  add(given: TopicChange, bytes = 0): AddedChange {
+    if ((this.#bytes += bytes) > BYTES_MAX) this.#fail(badWrite(this.#bytes, BYTES_MAX));
+    const trace = given.kind === "publish" && activeTrace();
+    const change = trace ? { ...given, options: { ...given.options, trace } } : given;
+    const added = { change, results: new Map() };
+    this.#added.push(added);
+    return added;
   }
 
-  async committing(commit: () => Promise<unknown>): Promise<void> {
-    if (this.#changes.size === 0) return void (await commit());
-    const { routes, coordinator } = this.#parts;
-    const topics = () => [...new Set(Array.from(this.#changes, (each) => this.#topicOf(...each)))];
-    const work = async (): Promise<void> => {
-      await this.#send().catch((error: unknown) => {
-        coordinator.rollback();
-        throw notDone(error);
-      });
-      await commit();
+  /** On the meta shard. Does nothing if the batch exists. */
+  addBatch(namespaceId: number, batch: BatchInput): void {
+    const { shard: { tip, now }, model } = this.#parts;
+    checkId("Batch id", batch.id);
+    const name = batchKeys.name(namespaceId, batch.id);
+    if (this.#batches.has(name) || tip.get(name) !== undefined) return;
+    this.#batches.add(name);
+    const number = model.results.batches.newNumber(tip);
+    for (const change of batchChanges(batch, { namespaceId, number, now })) this.add(change);
+  }
+
+  mention(change: TopicChange): void {
+    this.#mentioned.push(change);
+  }
+
+  /** Whether an event with this id would be a duplicate now. */
+  async isKnown(namespaceId: number, { topic, id }: AnyEventInput): Promise<boolean> {
+    const { places, routes, preparedEvents: { service } } = this.#parts;
+    const [find, ref] = [() => places.find(namespaceId, topic), topicRef(namespaceId, topic)];
+    const ask = (place: TopicPlace | undefined) => {
+      return Promise.all(shardsOf(place).map((shard) => service.call(shard, "isKnown", ref, id)));
     };
-    await routes.run({ topics }, work).finally(() => this.clear());
+    const asked = this.#isLocked ? ask(find()) : routes.at(find, ask);
+    return (await asked.catch((error: unknown) => this.#fail(error))).includes(true);
   }
 
-  wasSent(change: EventChange): boolean {
-    return this.#sent.has(change);
-  }
-
-  clear(): void {
-    this.#changes.clear();
-    this.#sent.clear();
-  }
-
-  async #send(): Promise<void> {
-    const { service, coordinator } = this.#parts;
-    const [byShard, trace] = [new Map<number, TopicChange[]>(), activeTrace()];
-    for (const [change, namespaceId] of this.#changes) {
-      const topic = this.#topicOf(change, namespaceId);
-      if (topic?.homes !== undefined) throw voided("its topic was divided among shards");
-      if (topic === undefined || shardOf(topic) === META) continue;
-      const traced = change.kind === "publish" ? { options: { ...change.options, trace } } : {};
-      pushTo(byShard, shardOf(topic), { ...change, ...traced, topicId: topic.id });
-      this.#sent.add(change);
-    }
-    const sent = Array.from(byShard, async ([shard, changes]) => {
-      coordinator.use(shard, true);
-      await service.call(shard, "atCommit", coordinator.client, changes);
+  /** Finds the results of the newest change now. The commit fails unless they stay true. */
+  async foresee(added: AddedChange): Promise<void> {
+    const name = topicNameOf(added.change);
+    const related = this.#added.filter(({ change }) => (topicNameOf(change) ?? name) === name);
+    const asked = Array.from(this.#shares(related) ?? this.#fail(), async ([shard, own]) => {
+      if (own.at(-1)?.[0] !== added) return;
+      await this.#coordinator.join(shard);
+      added.results.set(shard, must((await this.#call(shard, "foresee", own)).result));
     });
-    await Promise.all(sent);
+    await allEnded(asked).catch((error: unknown) => this.#fail(error));
+    added.isForeseen = true;
   }
 
-  #topicOf(change: EventChange, namespaceId: number): Topic | undefined {
-    const { catalog, consumers } = this.#parts.model;
-    if (change.kind === "batch") return undefined;
-    if (change.kind === "settle") return consumers.topicOf(change.deliveryId);
-    const { topic } = change.kind === "publish" ? change.event : change.selector;
-    return catalog.find(topicRef(namespaceId, topic));
+  async committing(commit: () => Promise<Committed>): Promise<Committed> {
+    const { preparedEvents, placement, shard } = this.#parts;
+    const created = this.#newTopics();
+    try {
+      const committed = await this.#route(commit);
+      if (this.#awaited.length > 0) await this.#results();
+      if (created.length > 0) await placement.call(META, "settled", created).catch(() => {});
+      return committed;
+    } catch (error) {
+      if (this.#coordinator.deferred === this) this.#coordinator.rollback();
+      const isStarted = [...this.#batches].some((name) => shard.tip.get(name) !== undefined);
+      if (isStarted && isCronosError(error, "ALREADY_EXISTS")) throw voided(topicsBusy);
+      throw this.#isLocked ? notRun(error) : error;
+    } finally {
+      for (const { name } of this.#awaited) preparedEvents.listeners.delete(name);
+    }
+  }
+
+  async #route(commit: () => Promise<Committed>): Promise<Committed> {
+    const [{ routes }, place] = [this.#parts, { topics: this.#topics }];
+    const work = async (): Promise<Committed | undefined> => {
+      const shares = this.#shares(this.#added);
+      if (shares === undefined) return undefined;
+      await this.#send(shares).catch((error: unknown) => Promise.reject(notDone(error)));
+      this.#checkOpen();
+      return commit();
+    };
+    if (this.#isLocked && routes.mustWait(place)) this.#fail();
+    const committed = await routes.run(place, work);
+    if (committed !== undefined || this.#isLocked) return committed ?? this.#fail();
+    await this.#ready();
+    return (await routes.run(place, work)) ?? this.#fail();
+  }
+
+  async #send(shares: Shares): Promise<void> {
+    const { links, preparedEvents } = this.#parts;
+    const sent = Array.from(shares, async ([shard, own]) => {
+      if (this.#isLocked) await this.#coordinator.join(shard);
+      const answer = this.#call(shard, "atCommit", own);
+      // The request to prepare can follow at once, unless the shard may not know this call.
+      if (links.olderNode === undefined && !this.#isLocked) return void answer.catch(() => {});
+      const name = `${shard} ${(await answer).id}`;
+      if (!own.some(([{ wantsResult }]) => wantsResult)) return undefined;
+      const heard = new Promise<true>((resolve) => {
+        preparedEvents.listeners.set(name, (results) => {
+          for (const [at, [added]] of own.entries()) added.results.set(shard, must(results[at]));
+          resolve(true);
+        });
+      });
+      return void this.#awaited.push({ shard, link: links.to(shard), name, heard });
+    });
+    await allEnded(sent);
+  }
+
+  #call(shard: number, name: "atCommit" | "foresee", own: NonNullable<ReturnType<Shares["get"]>>) {
+    this.#checkOpen();
+    this.#coordinator.use(shard, true);
+    const request = {
+      client: this.#coordinator.client,
+      changes: own.map(([, change]) => change),
+      isLocked: this.#isLocked,
+      wantsResults: own.some(([{ wantsResult }]) => wantsResult),
+    };
+    return this.#parts.preparedEvents.service.call(shard, name, request).then(
+      (answer) => {
+        if (answer.busy === undefined) return answer;
+        this.#names.set(shard, answer.busy);
+        throw voided(topicsBusy);
+      },
+      (error: unknown) => this.#fail(error),
+    );
+  }
+
+  /** Offsets are assigned only when a shard finishes, so they can be lost with its process. */
+  async #results(): Promise<void> {
+    const { clock, links } = this.#parts;
+    for (const { shard, link, heard } of this.#awaited) {
+      if (await within(clock, links.to(shard) === link ? RESTART_MS_MAX : 0, heard)) continue;
+      const text = `Transaction was committed, but shard ${shard} did not send its results`;
+      throw new CronosError("UNAVAILABLE", text, { details: { isAnswerLost: true } });
+    }
+  }
+
+  /** Undefined: a topic must first come to one shard. */
+  #shares(some: readonly AddedChange[]): Shares | undefined {
+    const shares: Shares = new Map();
+    for (const added of some) {
+      const parts = this.#partsOf(added.change);
+      const { isForeseen = false, results } = added;
+      if (parts === undefined || (isForeseen && parts.length !== results.size)) return undefined;
+      for (const [shard, change] of parts) {
+        const own = isForeseen ? { ...change, foreseen: results.get(shard) ?? {} } : change;
+        pushTo(shares, shard, [added, own]);
+      }
+    }
+    return shares;
+  }
+
+  #partsOf(change: TopicChange) {
+    const [{ clock, links, places }, topic] = [this.#parts, this.#topicOf(change)];
+    if (links.own === META && places.runsEarlierRelease(shardOf(topic))) return undefined;
+    return changeByShard(change, topic, clock.now());
+  }
+
+  async #ready(): Promise<void> {
+    const { routes, placement, links } = this.#parts;
+    const divided = this.#all.filter((change) => this.#partsOf(change) === undefined);
+    const ids = new Set(divided.flatMap((change) => this.#topicOf(change)?.id ?? []));
+    const created = this.#newTopics();
+    try {
+      await links.whenUp(META);
+      for (const id of ids) await placement.call(META, "gather", id);
+      if (created.length > 0) await placement.call(META, "settled", created);
+    } catch (error) {
+      throw notDone(error);
+    }
+    await routes.run({ topics: this.#topics }, async () => {});
+  }
+
+  #newTopics(): TopicRef[] {
+    const refs = new Map<string, TopicRef>();
+    for (const change of this.#all) {
+      const [name, { namespaceId }] = [topicNameOf(change), change];
+      if (name === undefined || !isNewTopic(this.#topicOf(change))) continue;
+      refs.set(`${namespaceId} ${name}`, topicRef(namespaceId, name));
+    }
+    return [...refs.values()];
+  }
+
+  get #all(): TopicChange[] {
+    return [...this.#added.map(({ change }) => change), ...this.#mentioned];
+  }
+
+  readonly #topics = () => [...new Set(this.#all.map((change) => this.#topicOf(change)))];
+
+  #topicOf(change: TopicChange): TopicPlace | undefined {
+    const { places } = this.#parts;
+    if (change.kind !== "settle") return places.find(change.namespaceId, topicNameOf(change));
+    return places.byId(claimedOrigin(change.deliveryId)?.topicId ?? 0);
+  }
+
+  #checkOpen(): void {
+    if (this.#coordinator.deferred !== this) throw voided("its client has disconnected");
+  }
+
+  #fail(error: unknown = voided(topicsBusy)): never {
+    this.#checkOpen();
+    return this.#coordinator.fail(notDone(error));
   }
 }

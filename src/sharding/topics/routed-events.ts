@@ -4,6 +4,7 @@ import { awaitResult, endsWait } from "../../engine/events/await-result.ts";
 import type { EventsService } from "../../engine/events/events-service.ts";
 import { decodeEvent } from "../../models/events/messages/stored-event.ts";
 import { topicRef } from "../../models/events/messages/topic-ref.ts";
+import { isJoined } from "../../models/events/results/batch-rows.ts";
 import type { Topic } from "../../models/events/topics/topic.ts";
 import type { EncodedEvent, EncodedSubscribeOptions } from "../../engine/events/encoded-events.ts";
 import type { EncodedSubscriber } from "../../engine/events/encoded-events.ts";
@@ -14,14 +15,17 @@ import type { DirectParts } from "./direct-events.ts";
 import { DividedTopic } from "./divided-topic.ts";
 import type { DividedParts } from "./divided-topic.ts";
 import { addedUp, joinedBy, joinGroups, joinTopics } from "./join-parts.ts";
+import type { NewTopics } from "./new-topics.ts";
+import type { OutboxSender } from "./outbox-sender.ts";
 import { RoutedReplay } from "./routed-replay.ts";
 import { RoutedSubscription } from "./routed-subscription.ts";
 import type { ArgumentsOf, CallName, ResultOf } from "./topic-calls.ts";
-import { byShard, shardOf, shardsOf } from "./topic-place.ts";
+import { byShard, isNewTopic, shardOf, shardsOf } from "./topic-place.ts";
 import type { TopicPlacer } from "./topic-placer.ts";
 
 export interface RoutingParts extends DirectParts, Pick<DividedParts, "topicParts"> {
-  readonly placer: Pick<TopicPlacer, "claim" | "gather">;
+  readonly placer: Pick<TopicPlacer, "gather"> & Pick<NewTopics, "create" | "settled">;
+  readonly outboxes: Pick<OutboxSender, "catchUp">;
 }
 
 /** A signal cannot reach another process, so a wait there ends by itself. */
@@ -47,7 +51,9 @@ export class RoutedEvents extends DirectEvents {
   }
 
   async deleteTopic(name: string) {
-    const isElsewhere = this.#parts.routes.placed.has(this.#find(name)?.id ?? 0);
+    const isElsewhere = this.#find(name)?.isWhole === false;
+    // Children of batches that have ended must not count as deleted.
+    if (isElsewhere) await this.#parts.outboxes.catchUp();
     const wasThere = await this.local.deleteTopic(name);
     // No process may send the events of its successor to its shards.
     if (isElsewhere) await this.#parts.links.heard();
@@ -76,11 +82,29 @@ export class RoutedEvents extends DirectEvents {
   }
 
   async setFailurePolicy(...[name, policy]: ArgumentsOf<"setFailurePolicy">) {
-    // A dead letter and its copy are stored in one record.
-    for (const each of policy.deadLetterTopic === undefined ? [] : [name, policy.deadLetterTopic]) {
-      await this.#parts.placer.claim(topicRef(this.#namespaceId, each));
-    }
-    return this.at(name, "setFailurePolicy", [name, policy]);
+    await this.at(name, "setFailurePolicy", [name, policy]);
+    const target = policy.deadLetterTopic;
+    if (target === undefined) return;
+    if (isNewTopic(this.#find(target))) await this.configureTopic(target, {});
+    else await this.#parts.placer.settled([topicRef(this.#namespaceId, target)]);
+  }
+
+  async configureTopic(...[name, settings]: ArgumentsOf<"configureTopic">) {
+    const ref = topicRef(this.#namespaceId, name);
+    if (isNewTopic(this.#find(name))) await this.#parts.placer.create([ref], settings);
+    return this.at(name, "configureTopic", [name, settings]);
+  }
+
+  /** A client that has seen the end of a child must find it counted. */
+  async getBatch(...args: ArgumentsOf<"getBatch">) {
+    await this.#parts.outboxes.catchUp();
+    return this.local.getBatch(...args);
+  }
+
+  async listBatchChildren(...args: ArgumentsOf<"listBatchChildren">) {
+    const batch = await this.local.getBatch(args[0].id);
+    if (batch !== undefined && !isJoined(batch)) await this.#parts.outboxes.catchUp();
+    return this.local.listBatchChildren(...args);
   }
 
   /** Only the read is a routed call: a move waits for those, but ends the wait. */
@@ -167,7 +191,11 @@ export class RoutedEvents extends DirectEvents {
       const divided = new DividedTopic(found, { ...this.#parts, on: this.on.bind(this) });
       return divided.run(name, args) as Promise<ResultOf<Name>>;
     };
-    return this.#parts.routes.at(() => this.#find(topic), work);
+    const isNew = typeof topic === "string" && isNewTopic(this.#find(topic));
+    const done = this.#parts.routes.at(() => this.#find(topic), work);
+    if (!isNew) return done;
+    const ref = topicRef(this.#namespaceId, topic);
+    return done.finally(() => this.#parts.placer.settled([ref]));
   }
 
   /** `own` has checked the options, and says so if the topic does not exist. */

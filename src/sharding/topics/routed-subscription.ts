@@ -16,6 +16,7 @@ import type {
   EncodedSubscribeOptions,
 } from "../../engine/events/encoded-events.ts";
 import type { EncodedSubscriber, EncodedSubscription } from "../../engine/events/encoded-events.ts";
+import { topicRef } from "../../models/events/messages/topic-ref.ts";
 import { DeliveryQueue } from "./delivery-queue.ts";
 import type { Leg } from "./delivery-queue.ts";
 import type { DividedGroups } from "./divided-groups.ts";
@@ -126,7 +127,17 @@ export class RoutedSubscription implements EncodedSubscription {
     return this.#isDirect ? places.find(namespaceId, this.#wanted.options.topic) : undefined;
   };
 
-  #join(options: EncodedSubscribeOptions): Promise<void> {
+  async #join(options: EncodedSubscribeOptions): Promise<void> {
+    const [{ places, namespaceId }, isUnknown] = [this.#parts, this.#topic() === undefined];
+    await this.#joinOnce(options).catch(async (error: unknown) => {
+      const ref = topicRef(namespaceId, options.topic);
+      if (!isUnknown || !(await places.wasCreated(ref, error))) throw error;
+      this.#dropLegs();
+      await this.#joinOnce(options);
+    });
+  }
+
+  #joinOnce(options: EncodedSubscribeOptions): Promise<void> {
     const { routes, groups, namespaceId } = this.#parts;
     return routes.run({ topics: () => [this.#topic()], isWait: !this.#isDirect }, async () => {
       const topic = this.#topic();

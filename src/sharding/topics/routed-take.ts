@@ -3,6 +3,7 @@ import { isCronosError } from "../../base/errors.ts";
 import type { EncodedDelivery } from "../../engine/events/encoded-events.ts";
 import { TAKE_BYTES } from "../../engine/events/event-take.ts";
 import type { EncodedTake, TakeOptions } from "../../engine/events/event-take.ts";
+import { topicRef } from "../../models/events/messages/topic-ref.ts";
 import { bytesOf } from "./hosted-streams.ts";
 import type { StreamParts } from "./routed-subscription.ts";
 import { shardOf, shardsOf } from "./topic-place.ts";
@@ -109,6 +110,9 @@ class RoutedTake implements EncodedTake {
       const isHeld = routes.held(places.find(namespaceId, options.topic)?.id ?? 0) !== undefined;
       const isRefused = isCronosError(error) && error.details["isMoving"] === true;
       if (isRefused && (isHeld || places.version !== version)) return undefined;
+      const isUnknown = places.find(namespaceId, options.topic) === undefined;
+      const ref = topicRef(namespaceId, options.topic);
+      if (isUnknown && (await places.wasCreated(ref, error))) return undefined;
       throw error;
     } finally {
       this.#shards.delete(shard);

@@ -2,9 +2,11 @@
 import type { Service } from "../../cluster/links.ts";
 import { META } from "../../cluster/slot-map.ts";
 import type { WebhookPlace, WebhookStore } from "../../engine/webhooks/webhooks.ts";
+import { topicRef } from "../../models/events/messages/topic-ref.ts";
 import type { RoutingParts } from "./routed-events.ts";
 import type { TopicParts } from "./topic-parts.ts";
 import { shardOf } from "./topic-place.ts";
+import type { TopicPlace } from "./topic-place.ts";
 
 export function offerWebhooks({ links, webhooks: { own } }: TopicParts): Service<WebhookStore> {
   return links.offer<WebhookStore>("webhooks", {
@@ -32,7 +34,9 @@ export function routedWebhooks(parts: RoutingParts, service: Service<WebhookStor
     put: async (place, request) => {
       const topic = finder(place)();
       if (topic !== undefined) await placer.gather(topic);
-      return routes.at(finder(place), (now) => service.call(shardOf(now), "put", place, request));
+      const put = (now?: TopicPlace) => service.call(shardOf(now), "put", place, request);
+      const settled = () => placer.settled([topicRef(place.namespaceId, place.topic)]);
+      return routes.at(finder(place), put).finally(settled);
     },
     delete: (place) => {
       return routes.at(finder(place), (topic) => service.call(shardOf(topic), "delete", place));

@@ -4,9 +4,11 @@
  *
  * A process that has missed something is refused by the shard that it asks: see movedAway().
  */
+import { isCronosError } from "../../base/errors.ts";
 import type { Service } from "../../cluster/links.ts";
 import { META } from "../../cluster/slot-map.ts";
-import { topicRef } from "../../models/events/messages/topic-ref.ts";
+import { nameOf, namespaceOf, topicRef } from "../../models/events/messages/topic-ref.ts";
+import type { TopicRef } from "../../models/events/messages/topic-ref.ts";
 import { within } from "../../ports/sleep.ts";
 import type { TopicParts } from "./topic-parts.ts";
 import { placeOf, shardsOf } from "./topic-place.ts";
@@ -29,6 +31,8 @@ interface Calls {
   /** These shards had closed the topic that is held, and have opened it again. */
   rejoin(shards: readonly number[]): void;
   ping(): void;
+  /** Resolves when the caller knows the topic, if it exists. */
+  announced(ref: TopicRef): void;
 }
 
 export class SharedPlaces {
@@ -68,12 +72,16 @@ export class SharedPlaces {
         await routes.runAhead();
       },
       ping: () => {},
+      announced: (_from, ref) => routes.creating.get(model.catalog.find(ref)?.id ?? 0),
     });
     links.onDown((other) => this.#upgraded.delete(other));
     if (links.own === META) {
       links.onUp((other) => this.#tellAll(other));
       shard.attach({ rebuild: () => links.others.forEach((other) => this.#tellAll(other)) });
-      model.onTopicCreated.add((topic) => this.changed(topic.id));
+      model.onTopicCreated.add(({ id }) => {
+        // A topic that is created on another shard is announced when it is there.
+        if (this.byId(id)?.away === undefined) this.changed(id);
+      });
       return;
     }
     links.onDown((other) => {
@@ -108,9 +116,23 @@ export class SharedPlaces {
     return links.to(shard) !== undefined && !this.#upgraded.has(shard);
   }
 
+  /** On the meta shard: whether any process runs it. On others: whether the meta shard does. */
+  get isUpgrading(): boolean {
+    const { own, others } = this.#parts.links;
+    return (own === META ? others : [META]).some((shard) => this.runsEarlierRelease(shard));
+  }
+
   /** Resolves when this process has heard all that the meta shard has told until now. */
   async catchUp(): Promise<void> {
     await this.#service.call(META, "ping");
+  }
+
+  /** Whether a call on an unknown topic was refused because that was created on another shard. */
+  async wasCreated(ref: TopicRef, error: unknown): Promise<boolean> {
+    const isRefused = isCronosError(error) && error.details["isMoving"] === true;
+    if (!isRefused || this.isUpgrading) return false;
+    await this.#service.call(META, "announced", ref);
+    return this.find(namespaceOf(ref), nameOf(ref)) !== undefined;
   }
 
   /** This and the rest are for the meta shard. */

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { TopicShards } from "../../../test/support/spread-topics.ts";
 import { must } from "../../base/assert.ts";
 
-test("a RESP transaction brings its topics to the meta shard, from any process", async (t) => {
+test("a RESP transaction changes topics on their shards, from any process", async (t) => {
   const world = await TopicShards.start(t);
   const [own, , far] = world.all.keys();
   const ways = [
@@ -32,11 +32,11 @@ test("a RESP transaction brings its topics to the meta shard, from any process",
       world.events.eventState(to, "next"),
     ];
     assert.deepEqual(await world.done(Promise.all(states)), ["acknowledged", "ready"], `Case ${n}`);
-    assert.deepEqual([world.shardOf(from), world.shardOf(to), inbox.told], [0, 0, []]);
+    assert.deepEqual([world.shardOf(from), world.shardOf(to), inbox.told], [1, 2, []]);
   }
 });
 
-test("if a topic cannot come, nothing of a MULTI is done", async (t) => {
+test("if a topic's shard is down, nothing of a MULTI is done", async (t) => {
   const world = await TopicShards.start(t);
   await world.create("t", 1);
   world.all.kill(1);
@@ -44,7 +44,7 @@ test("if a topic cannot come, nothing of a MULTI is done", async (t) => {
   for (const words of [["MULTI"], ["SET", key, "1"], ["EVENT.CANCEL", "t", "1"]]) {
     await world.done(client.call(words));
   }
-  assert.match(String(await world.all.until(client.call("EXEC"), 500)), /Topic t is moving/);
+  assert.match(String(await world.all.until(client.call("EXEC"), 500)), /Shard 1 is not running/);
   assert.equal(await world.done(world.all.engine(0).keys.get(key)), undefined);
 });
 

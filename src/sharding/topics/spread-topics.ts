@@ -1,8 +1,10 @@
 /** Lets topics be on any shard. docs/design/shards.md says how. */
 import { META } from "../../cluster/slot-map.ts";
 import { claimedOrigin } from "../../models/events/groups/delivery-id.ts";
+import { topicRef } from "../../models/events/messages/topic-ref.ts";
 import type { TopicRef } from "../../models/events/messages/topic-ref.ts";
 import type { ScopedEvents } from "../../engine/events/events-service.ts";
+import type { FoundLocks } from "../keys/found-locks.ts";
 import type { OwnShard } from "../links/own-shard.ts";
 import type { Coordinator } from "../transactions/coordinator.ts";
 import { CheckedPublishes } from "./checked-publishes.ts";
@@ -11,12 +13,14 @@ import { DividedGroups } from "./divided-groups.ts";
 import { directEvents, routedEvents } from "./events-on-shards.ts";
 import { HeldTopics } from "./held-topics.ts";
 import { HostedStreams } from "./hosted-streams.ts";
+import { OutboxSender } from "./outbox-sender.ts";
 import { offerParts } from "./part-calls.ts";
-import { offerChanges } from "./prepared-events.ts";
+import { PreparedEvents } from "./prepared-events.ts";
 import type { PreparingParts } from "./prepared-events.ts";
 import { PublishRouter } from "./publish-router.ts";
 import type { RouterParts } from "./publish-router.ts";
 import { RoutedChanges } from "./routed-changes.ts";
+import type { ChangesParts } from "./routed-changes.ts";
 import type { RoutingParts } from "./routed-events.ts";
 import { offerWebhooks, routedWebhooks } from "./routed-webhooks.ts";
 import { SharedPlaces } from "./shared-places.ts";
@@ -27,9 +31,9 @@ import { TopicCounts } from "./topic-counts.ts";
 import { TopicLoads } from "./topic-loads.ts";
 import { TopicMover } from "./topic-mover.ts";
 import type { TopicParts } from "./topic-parts.ts";
-import { placeOf, shardOf } from "./topic-place.ts";
+import { isNewTopic, placeOf, shardOf } from "./topic-place.ts";
 import { TopicPlacer } from "./topic-placer.ts";
-import type { PlacerParts } from "./topic-placer.ts";
+import type { PlacementCalls, PlacerParts } from "./topic-placer.ts";
 import { TopicRoutes } from "./topic-routes.ts";
 
 type SpreadParts = PreparingParts &
@@ -44,11 +48,10 @@ export class SpreadTopics {
   readonly placer: TopicPlacer | undefined;
   readonly places: SharedPlaces;
   readonly counts: TopicCounts["read"];
-  /** On the meta shard: for the transactions of one client of the library. */
-  readonly changesOf: (coordinator: Coordinator) => RoutedChanges;
   onMoved: TopicMover["onMoved"] = () => {};
   readonly #parts: TopicParts;
   readonly #routes: TopicRoutes;
+  readonly #changing: ChangesParts;
 
   constructor(given: SpreadParts) {
     const parts = { ...given, heldTopics: new HeldTopics(given.held) };
@@ -60,10 +63,22 @@ export class SpreadTopics {
     const [places, topicParts] = [new SharedPlaces(parts, routes), offerParts(parts)];
     this.places = places;
     const placer: RoutingParts["placer"] = {
-      claim: (ref) => this.placer?.claim(ref),
       gather: (topic) => this.placer?.gather(topic),
+      create: async (refs, settings) => this.placer?.newTopics.create(refs, settings),
+      settled: async (refs) => this.placer?.newTopics.settled(refs),
     };
-    const shared = { ...parts, routes, places, calls, streams, topicParts, placer };
+    const placement = parts.links.offer<PlacementCalls>("topic placement", {
+      gather: (_from, id) => placer.gather({ id }),
+      create: (_from, refs) => placer.create(refs),
+      settled: (_from, refs) => placer.settled(refs),
+    });
+    const create = async (refs: readonly TopicRef[]): Promise<void> => {
+      await parts.links.whenUp(META);
+      if (!places.isUpgrading) await placement.call(META, "create", refs);
+    };
+    const outboxes = new OutboxSender({ ...parts, places, changesOf: this.changesOf });
+    const shared = { ...parts, routes, places, calls, streams, topicParts, placer, outboxes };
+    this.#changing = { ...shared, placement, preparedEvents: new PreparedEvents(parts) };
     const checked = new CheckedPublishes(shared);
     const checks = parts.links.offer<Pick<CheckedPublishes, "publish">>("checked publishes", {
       publish: (_from, topic, request) => checked.publish(topic, request),
@@ -71,10 +86,8 @@ export class SpreadTopics {
     const check: RouterParts["check"] = (topic, request) => {
       return checks.call(META, "publish", placeOf(topic), request);
     };
-    const router = new PublishRouter({ ...shared, check });
+    const router = new PublishRouter({ ...shared, check, create });
     const routing = { ...shared, router, groups: new DividedGroups(shared) };
-    const changing = { model: parts.model, routes, placer, service: offerChanges(parts) };
-    this.changesOf = (coordinator) => new RoutedChanges({ ...changing, coordinator });
     const webhookCalls = offerWebhooks(parts);
     if (parts.links.own !== META) {
       this.events = directEvents(routing, parts.events);
@@ -82,26 +95,34 @@ export class SpreadTopics {
     }
     const mover = new TopicMover({ ...shared, copies });
     mover.onMoved = (moved) => this.onMoved(moved);
-    this.placer = new TopicPlacer({ ...parts, routes, places, mover, loads });
+    this.placer = new TopicPlacer({ ...shared, mover, loads });
     this.events = streams.routed = calls.routed = routedEvents(routing, parts.events);
     parts.webhooks.store = routedWebhooks(routing, webhookCalls);
     parts.monitors.spreadOver(new SpreadReads({ ...routing, reads }));
   }
 
-  /** On the meta shard: see TopicPlacer.claim(). A delivery id stands for its topic. */
-  claim(what: { topic: TopicRef } | { deliveryId: string }): Promise<void> | undefined {
-    const { consumers } = this.#parts.model;
-    const ref = "topic" in what ? what.topic : consumers.topicOf(what.deliveryId)?.ref;
-    return ref === undefined ? undefined : this.placer?.claim(ref);
-  }
+  /** The changes of events in the coordinator's transaction. */
+  readonly changesOf = (coordinator: Coordinator, found?: FoundLocks): RoutedChanges => {
+    const { deferred } = coordinator;
+    if (deferred instanceof RoutedChanges) return deferred;
+    return new RoutedChanges(this.#changing, coordinator, found);
+  };
 
   /** Whether a write must go through `events`, instead of straight into this shard's model. */
   isAway(ref: TopicRef): boolean {
     const { model, links, heldTopics } = this.#parts;
     const topic = model.catalog.find(ref);
+    if (isNewTopic(topic) && this.placer?.newTopics.isOn === true) return true;
     if (topic === undefined) return links.own !== META;
     if (heldTopics?.isFree(topic.id) === false) return true;
     return !topic.isWhole || this.#routes.held(topic.id) !== undefined;
+  }
+
+  /** The same for the topic of a delivery. */
+  isDeliveryAway(deliveryId: string): boolean {
+    const topic = this.places.byId(claimedOrigin(deliveryId)?.topicId ?? 0);
+    if (topic === undefined) return this.#parts.links.own !== META;
+    return this.isAway(topicRef(topic.namespaceId, topic.name));
   }
 
   /** The shard that has all of a topic, or else the meta shard. */

@@ -8,6 +8,7 @@ import { invoker } from "../../engine/operations/operation.ts";
 import { claimedOrigin } from "../../models/events/groups/delivery-id.ts";
 import { globalTopics, topicRef } from "../../models/events/messages/topic-ref.ts";
 import type { EventsService, ScopedEvents } from "../../engine/events/events-service.ts";
+import { RowsLocked } from "../../shard/spread.ts";
 import type { TopicParts } from "./topic-parts.ts";
 
 /** Those whose arguments and results are plain data. */
@@ -73,7 +74,14 @@ export class TopicCalls {
   /** Runs a call on this shard, behind the prepared transactions of its topics. */
   here(events: EventsService, name: CallName, args: readonly unknown[]): unknown {
     const { heldTopics, model } = this.#parts;
-    const run = (): unknown => Reflect.apply(events[name], events, args);
+    const call = (): unknown => Reflect.apply(events[name], events, args);
+    // A publish that has begun can still meet a transaction: see HeldTopics.requireOffsets().
+    const publish = (): Promise<unknown> => {
+      return Promise.resolve(call()).catch((error: unknown) => {
+        return error instanceof RowsLocked ? error.rerun(publish) : Promise.reject(error);
+      });
+    };
+    const run = name.startsWith("publish") ? publish : call;
     if (heldTopics?.isCalm !== false) return run();
     const namespaceId = events.scope.namespaceId();
     const idOf = (topic: string) => model.catalog.find(topicRef(namespaceId, topic))?.id ?? [];

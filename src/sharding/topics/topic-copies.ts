@@ -49,7 +49,7 @@ const GROUP_IDS_FROM = 2 ** 31;
 const GROUP_IDS_PER_SHARD = 2 ** 25;
 
 /** What a target needs if it has no partition of the topic yet. */
-interface NewTopic {
+export interface NewTopic {
   readonly ref: TopicRef;
   readonly row: TopicRow;
   /** The key of delivery ids. */
@@ -57,11 +57,16 @@ interface NewTopic {
 }
 
 /** What a shard is to have of a topic. */
-export type KeptTopic = Pick<TopicRow, "id" | "homes" | "held" | "keyless">;
+export interface KeptTopic extends Pick<TopicRow, "id" | "homes" | "held" | "keyless"> {
+  /** The shard may have missed create(). */
+  readonly ifMissing?: NewTopic;
+}
 
 type NamedGroups = ReadonlyMap<string, GroupRow>;
 
 export interface CopyCalls {
+  /** Opens a topic that has no rows anywhere yet. */
+  create(topic: NewTopic): void;
   /** On the source. */
   send(moving: MovingTopic): void;
   groups(topicId: number): NamedGroups;
@@ -112,6 +117,10 @@ export class TopicCopies {
     shard.attach({ rebuild: () => this.#interrupt() });
     links.onDown((other) => other === META && this.#interrupt());
     this.service = links.offer<CopyCalls>("topic copies", {
+      create: (_from, topic) => {
+        this.#create(topic);
+        return shard.tipDurable();
+      },
       send: (_from, moving) => this.#send(moving),
       groups: (_from, topicId) => groupsIn(shard.tip, this.#topic(topicId).id),
       addGroups: (_from, topicId, groups) => this.#addGroups(topicId, groups),
@@ -229,6 +238,19 @@ export class TopicCopies {
     });
   }
 
+  #create({ ref, row, key }: NewTopic): void {
+    const { model, shard } = this.#parts;
+    if (model.catalog.byId(row.id) !== undefined) return;
+    shard.run((tx) => {
+      tx.useReserve();
+      model.catalog.remove(tx, ref);
+      tx.put(deliveryKeyKey, key);
+    });
+    model.dispatcher.open.key = Buffer.from(key);
+    model.openTopic(ref, row, true);
+    model.catalog.get(ref).hasArrived = false;
+  }
+
   async #addClosed({ ref, row, key }: NewTopic): Promise<void> {
     const { model, links } = this.#parts;
     const { catalog, dispatcher } = model;
@@ -295,6 +317,7 @@ export class TopicCopies {
       if (kept === undefined) shard.run((tx) => model.catalog.remove(tx, topic.ref));
       else this.settle(topic, kept);
     }
+    for (const { ifMissing } of topics) if (ifMissing !== undefined) this.#create(ifMissing);
     // If the link is new, this shard takes no part in the move that is in progress.
     if (moving === undefined || moving !== this.#moving) this.end();
     return shard.tipDurable();
@@ -308,6 +331,7 @@ export function whyWhole({ model, shard }: TopicParts, topic: Topic): string | u
   };
   if (has(schedulesPrefix(topic.id))) return "it has schedules";
   if (has(webhookPrefix + keyU32(topic.id))) return "it has a webhook";
+  if (topic.jobs.hasBatches === true) return "it takes part in batches";
   if (topic.priorities.length > 0) return "its events have priorities";
   const limited = [...model.groups.of(topic).values()].find(({ isLimited }) => isLimited);
   return limited && `its group ${limited.name} has limits`;

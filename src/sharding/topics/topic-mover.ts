@@ -19,7 +19,7 @@ import { retryUntilDone } from "../links/own-shard.ts";
 import { runMove } from "../moves/run-move.ts";
 import { isElsewhere } from "./shared-places.ts";
 import type { SharedPlaces } from "./shared-places.ts";
-import type { KeptTopic, TopicCopies } from "./topic-copies.ts";
+import type { KeptTopic, NewTopic, TopicCopies } from "./topic-copies.ts";
 import type { TopicParts } from "./topic-parts.ts";
 import { byShard, homesOf, partitionsOn, placeOf, shardsOf } from "./topic-place.ts";
 import type { TopicRoutes } from "./topic-routes.ts";
@@ -68,6 +68,8 @@ export class TopicMover {
   #moving: number | undefined;
   /** The time left for each delivery, once the topic is closed. */
   readonly #times = new Map<string, number>();
+  /** Shards that have confirmed, over their present link, that they have all their topics. */
+  readonly #complete = new Set<number>();
   /** Moves that must be made, and are not over. */
   #needed = 0;
 
@@ -79,6 +81,7 @@ export class TopicMover {
       if (!topic.isWhole) void this.#tidyUp(topic.id);
     }
     links.onUp((other) => void this.#sendTopics(other));
+    links.onDown((other) => this.#complete.delete(other));
     model.onTopicRemoved = ({ id }) => {
       places.changed(id);
       if (!routes.placed.has(id)) return;
@@ -101,10 +104,32 @@ export class TopicMover {
 
   /** Resolves when the moves are over that were asked for until now. */
   async idle(): Promise<void> {
-    await this.#last;
+    await Promise.all([this.#last, ...this.#parts.routes.creating.values()]);
+  }
+
+  /** The row of a new topic names that shard. If the shard misses this, it gets it with keep(). */
+  createOn(to: number, topicId: number): void {
+    const { model, shard, routes, places, copies } = this.#parts;
+    const created = model.catalog.byId(topicId);
+    const create = async (): Promise<void> => {
+      await shard.tipDurable().catch(() => {});
+      if (created === undefined || model.catalog.byId(topicId) !== created) return;
+      routes.placed.set(topicId, placeOf(created));
+      await copies.service.call(to, "create", this.#asNew(created)).catch(() => {
+        this.#complete.delete(to);
+        return this.#sendTopics(to);
+      });
+      places.changed(topicId);
+    };
+    routes.creating.set(topicId, create().finally(() => routes.creating.delete(topicId)));
+  }
+
+  #asNew({ ref, row }: Topic): NewTopic {
+    return { ref, row, key: this.#parts.model.dispatcher.open.key };
   }
 
   async #move(move: Move): Promise<void> {
+    await this.#parts.routes.creating.get(move.topicId);
     for (;;) {
       const topic = this.#parts.model.catalog.byId(move.topicId);
       if (topic === undefined) return;
@@ -162,11 +187,11 @@ export class TopicMover {
   }
 
   async #begin(topic: Topic, leg: Leg): Promise<void> {
-    const { model, copies: { service } } = this.#parts;
+    const { service } = this.#parts.copies;
     const { topicId, from, to, homes, moving: partitions, joinsOthers } = leg;
     const part = isWhole(leg) ? undefined : { partitions, isLast: !homes.includes(from) };
     await service.call(from, "send", { topicId, part });
-    const added = { ref: topic.ref, row: topic.row, key: model.dispatcher.open.key };
+    const added = this.#asNew(topic);
     await service.call(to, "receive", from, { topicId, part }, joinsOthers ? undefined : added);
   }
 
@@ -250,14 +275,18 @@ export class TopicMover {
 
   /** Sends a shard its list of topics. Resolves after the first attempt; onUp sends it again. */
   async #sendTopics(shard: number): Promise<void> {
-    const { links, routes, copies, shard: meta } = this.#parts;
+    const { links, routes, copies, model, shard: meta } = this.#parts;
     const tell = async (): Promise<void> => {
       if (shard === META || links.to(shard) === undefined) return;
       const own = (byShard(routes.placed.values()).get(shard) ?? []).map((place) => {
-        return keptOn({ ...place, keyless: place.isKeyless }, shard);
+        const kept = keptOn({ ...place, keyless: place.isKeyless }, shard);
+        const mayLack = !this.#complete.has(shard) && place.homes === undefined;
+        const topic = mayLack ? model.catalog.byId(place.id) : undefined;
+        return topic === undefined ? kept : { ...kept, ifMissing: this.#asNew(topic) };
       });
       const whose = { database: must(databaseId(meta.tip)), shard };
       await copies.service.call(shard, "keep", whose, own, this.#moving);
+      this.#complete.add(shard);
     };
     await tell().catch(() => void retryUntilDone(this.#parts, tell));
   }

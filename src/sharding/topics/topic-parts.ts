@@ -18,7 +18,6 @@ export interface EventParts {
   readonly monitors: Pick<Monitors, "own" | "spreadOver">;
   readonly webhooks: Pick<Webhooks, "own" | "store" | "suspend" | "resume">;
   readonly metrics: EngineMetrics;
-  readonly hasQuota: (namespaceId: number) => boolean;
 }
 
 export interface TopicParts extends EventParts {

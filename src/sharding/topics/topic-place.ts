@@ -5,12 +5,18 @@ import type { Topic } from "../../models/events/topics/topic.ts";
 
 /** What all processes know of a topic. */
 export type TopicPlace = Readonly<
-  Pick<Topic, "id" | "namespaceId" | "name" | "away" | "homes" | "isKeyless">
+  Pick<Topic, "id" | "namespaceId" | "name" | "away" | "homes" | "isKeyless" | "awaited">
 >;
 
 /** A copy, which is plain. */
-export function placeOf({ id, namespaceId, name, away, homes, isKeyless }: TopicPlace): TopicPlace {
-  return { id, namespaceId, name, away, homes, isKeyless };
+export function placeOf(topic: TopicPlace): TopicPlace {
+  const { id, namespaceId, name, away, homes, isKeyless, awaited } = topic;
+  return { id, namespaceId, name, away, homes, isKeyless, awaited };
+}
+
+/** It gets its shard with its first event or setting. */
+export function isNewTopic(topic: TopicPlace | undefined): boolean {
+  return topic === undefined || topic.awaited !== undefined;
 }
 
 /** The shard of a partition. What does not exist is refused where the first one is. */

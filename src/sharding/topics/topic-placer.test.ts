@@ -14,21 +14,22 @@ async function keepBusy(world: TopicShards, topics: readonly string[]): Promise<
 
 test("busy topics go to the other shards, but not those that must stay", async (t) => {
   const world = await TopicShards.start(t);
-  const client = world.all.connect(1);
-  await world.done(world.events.setFailurePolicy("runs", { deadLetterTopic: "dead" }));
-  await world.publish("resp", 1);
-  for (const topic of ["a", "b", "quiet"]) await world.publish(topic, 1, { from: -1 });
-  for (const words of [["MULTI"], ["EVENT.PUBLISH", "resp", "r", "IN", "0", "x"], ["EXEC"]]) {
-    await world.done(client.call(words));
+  const series = world.all.engine(0).series("db");
+  await world.done(series.query("CREATE DATABASE db"));
+  for (const topic of ["x", "y"]) {
+    await world.publish(topic, 1, { from: -1, in: 1e7 });
+    await world.done(series.query(`CREATE BINDING ${topic} ON db FROM TOPIC ${topic} INTO m`));
   }
-  await keepBusy(world, ["a", "b", "runs", "resp"]);
-  const shards = ["a", "b", "runs", "resp", "quiet"].map((topic) => world.shardOf(topic));
+  await world.done(world.events.setFailurePolicy("a", { deadLetterTopic: "b" }));
+  await world.publish("quiet", 1);
+  await keepBusy(world, ["x", "y", "a", "b"]);
+  const shards = ["a", "b", "x", "y", "quiet"].map((topic) => world.shardOf(topic));
   assert.deepEqual(shards, [1, 2, 0, 0, 0]);
-  await assert.rejects(world.move("runs", 1), /must stay on shard 0: it has a dead-letter topic/);
+  await assert.rejects(world.move("x", 1), /must stay on shard 0: it has a binding/);
   await assert.rejects(world.move("quiet", 5), /one of 0, 1, 2, got 5/);
 });
 
-test("a binding or a quota brings a topic back, but a schedule or RESP does not", async (t) => {
+test("a binding brings a topic back, but a schedule, a quota or RESP does not", async (t) => {
   const world = await TopicShards.start(t);
   const [engine, client] = [world.all.engine(0), world.all.connect(2)];
   const topics = ["runs", "bound", "resp", "counted"];
@@ -51,8 +52,11 @@ test("a binding or a quota brings a topic back, but a schedule or RESP does not"
   assert.match(JSON.stringify(await world.done(series.query("SELECT v FROM m"))), /7/);
   await world.done(engine.limits.set({ kind: "namespaces", name: "global" }, { pendingEvents: 1 }));
   await world.pass(1_500);
-  assert.equal(world.shardOf("counted"), 0);
+  assert.equal(world.shardOf("counted"), 1);
   await assert.rejects(world.publish("counted", 2, { in: 1_000 }), { code: "LIMIT_EXCEEDED" });
+  await world.publish("counted", 1, { in: 1e6 });
+  await world.rest(200);
+  await assert.rejects(world.publish("bound", 1, { in: 1e6 }), { code: "LIMIT_EXCEEDED" });
 });
 
 test("a shard that is drained gives its topics away, at last to shard 0", async (t) => {

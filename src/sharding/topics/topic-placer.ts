@@ -1,18 +1,17 @@
 /**
- * On the meta shard: moves topics for the balancer, for operators and for drains, and brings back
- * a topic that only the meta shard can serve.
+ * On the meta shard: moves topics for the balancer, for operators and for drains, and brings a
+ * topic to its bindings, which run here.
  */
 import { CronosError, toCronosError } from "../../base/errors.ts";
 import { getOrCreate } from "../../base/maps.ts";
 import { META } from "../../cluster/slot-map.ts";
-import { nameOf, namespaceOf } from "../../models/events/messages/topic-ref.ts";
-import type { TopicRef } from "../../models/events/messages/topic-ref.ts";
 import { webhookKey } from "../../models/events/topics/rows.ts";
 import type { Topic } from "../../models/events/topics/topic.ts";
 import type { Timer } from "../../ports/clock.ts";
 import type { LoadBalancer } from "../placement/load-balancer.ts";
 import type { Unit } from "../placement/next-move.ts";
 import { NewTopics } from "./new-topics.ts";
+import type { NewTopicsParts } from "./new-topics.ts";
 import type { SharedPlaces } from "./shared-places.ts";
 import type { TopicLoads } from "./topic-loads.ts";
 import type { TopicMover } from "./topic-mover.ts";
@@ -22,28 +21,33 @@ import type { TopicRoutes } from "./topic-routes.ts";
 import { topicUnits } from "./topic-units.ts";
 
 const LOOK_MS = 1_000;
-/** The claim of a topic that does not exist is kept for the transaction that may create it. */
-const UNUSED_CLAIM_MS = 60_000;
+
+/** What other processes ask of the placer. */
+export interface PlacementCalls extends Pick<NewTopics, "create" | "settled"> {
+  gather(topicId: number): void;
+}
 
 export interface PlacerParts extends TopicParts {
   readonly routes: TopicRoutes;
   readonly places: SharedPlaces;
   readonly mover: TopicMover;
   readonly loads: TopicLoads;
+  readonly host: NewTopicsParts["host"];
+  readonly outboxes: { flushAll(): Promise<void> };
   readonly loadBalancer: LoadBalancer;
   /** The shards that have slots, and are to keep some. */
   readonly owners: () => readonly number[];
 }
 
 export class TopicPlacer {
+  readonly newTopics: NewTopics;
   readonly #parts: PlacerParts;
-  /** Topics that the balancer leaves on the meta shard, because they would be claimed again. */
-  readonly #claimed = new Map<string, { readonly ref: TopicRef; readonly at: number }>();
-  /** Ids of the topics that it does not divide, for the same reason. */
+  /** Ids of the topics that bindings have joined. One may have left its group for a while. */
+  readonly #bound = new Set<number>();
+  /** Ids of the topics that the balancer does not divide, because they would be gathered again. */
   readonly #gathered = new Set<number>();
   /** Moves that calls wait for, by topic and target. */
   readonly #coming = new Map<string, Promise<void>>();
-  readonly #new: NewTopics;
   #timer: Timer;
   #asked = 0;
   /** Why the last move that an operator has asked for was not made. */
@@ -53,15 +57,22 @@ export class TopicPlacer {
     const { model, clock } = parts;
     this.#parts = parts;
     this.#timer = clock.after(LOOK_MS, () => this.#look());
-    this.#new = new NewTopics({ ...parts, check: (id, to) => this.#check(id, to) });
+    this.newTopics = new NewTopics({
+      ...parts,
+      check: (id, to) => this.#check(id, to),
+      countOn: (shard) => this.countOn(shard),
+    });
     parts.loadBalancer.register({
       measure: (seconds) => this.#measure(seconds),
-      countOn: (shard) => this.countOn(shard) - (shard === META ? this.#new.count : 0),
+      countOn: (shard) => this.newTopics.countOn(shard),
     });
     model.consumers.claim = (topic, group = "") => {
-      return this.#hasWebhook(topic, group) ? undefined : this.claim(topic.ref);
+      return this.#hasWebhook(topic, group) ? undefined : this.#bind(topic);
     };
-    model.catalog.onAway = (topic) => void this.claim(topic.ref)?.catch(() => {});
+    // The earlier release sends all changes of its transactions here.
+    model.catalog.onAway = ({ id }) => {
+      if (parts.places.isUpgrading) this.#bring(id, META).catch(() => {});
+    };
   }
 
   /** A move that an operator has asked for is not over. */
@@ -70,12 +81,9 @@ export class TopicPlacer {
   }
 
   /** Keeps the topic on the meta shard. What is returned resolves when it is here. */
-  claim(ref: TopicRef): Promise<void> | undefined {
-    const { model, clock, routes } = this.#parts;
-    const topic = model.catalog.find(ref);
-    this.#claimed.set(fullName(ref), { ref, at: clock.monotonic() });
-    const isHere = topic === undefined || (topic.isWhole && !routes.held(topic.id));
-    return isHere ? undefined : this.#bring(topic.id, META);
+  #bind({ id, isWhole }: Topic): Promise<void> | undefined {
+    this.#bound.add(id);
+    return isWhole && !this.#parts.routes.held(id) ? undefined : this.#bring(id, META);
   }
 
   /** Keeps a topic on one shard, whichever. What is returned resolves when it is there. */
@@ -88,7 +96,8 @@ export class TopicPlacer {
     if (topic?.isWhole === false && links.olderNode !== undefined) return this.#bring(id, META);
     if (topic?.homes === undefined) return undefined;
     const owners = this.#parts.owners();
-    return this.#bring(id, topic.homes.find((shard) => owners.includes(shard)) ?? META);
+    const homes = shardsOf(topic).filter((shard) => owners.includes(shard));
+    return this.#bring(id, homes.find((shard) => shard !== META) ?? META);
   }
 
   /** For an operator; it goes on after this returns. Throws INVALID_ARGUMENT. */
@@ -101,10 +110,10 @@ export class TopicPlacer {
       throw new CronosError("INVALID_ARGUMENT", `${text}: got ${wrong}`);
     }
     if (to !== META) this.#parts.links.requireUpgraded(`move topic ${topic.name}`);
-    this.#claimed.delete(fullName(topic.ref));
+    this.#bound.delete(topicId);
     const check = (): void => this.#check(topicId, to);
     check();
-    this.#new.forget(topicId);
+    this.newTopics.forget(topicId);
     this.problem = undefined;
     const isThere = (partitions ?? [...homes.keys()]).every((each) => homes[each] === to);
     if (isThere && this.#asked === 0 && !routes.held(topicId)) return;
@@ -140,6 +149,7 @@ export class TopicPlacer {
     // Another move may have come between these.
     const isLeft = routes.others.some((shard) => !shards.includes(shard));
     if (isLeft) throw new CronosError("UNAVAILABLE", "Topics are still moving");
+    await this.#parts.outboxes.flushAll();
   }
 
   #measure(seconds: number): Unit[] {
@@ -160,10 +170,9 @@ export class TopicPlacer {
   }
 
   countOn(shard: number): number {
-    const { routes, events } = this.#parts;
-    let count = shard === META ? events.scope.parts.topics.count - routes.placed.size : 0;
-    for (const { homes, away } of routes.placed.values()) {
-      if (homes?.includes(shard) ?? away === shard) count++;
+    let count = 0;
+    for (const { homes, away = META, awaited } of this.#parts.model.catalog.topics()) {
+      if (awaited === undefined && (homes?.includes(shard) ?? away === shard)) count++;
     }
     return count;
   }
@@ -201,21 +210,15 @@ export class TopicPlacer {
   }
 
   #whyStays(topicId: number): string | undefined {
-    const { model, hasQuota } = this.#parts;
+    const { model } = this.#parts;
     const topic = model.catalog.byId(topicId);
     if (topic === undefined) return undefined;
     if (topic.awaited !== undefined) return "it has no events or settings yet";
-    if (hasQuota(topic.namespaceId)) return "a quota counts its events";
-    if (topic.jobs.hasBatches === true) return "it takes part in batches";
-    if (topic.jobs.deadLetterTopic !== undefined) return "it has a dead-letter topic";
-    for (const { jobs } of model.catalog.topicsIn(topic.namespaceId)) {
-      if (jobs.deadLetterTopic === topic.name) return "it is a dead-letter topic";
-    }
     for (const { name, members } of model.groups.of(topic).values()) {
       const isLocal = [...members.values()].some(({ subscriber }) => !subscriber.moved);
       if (isLocal && !this.#hasWebhook(topic, name)) return "it has a binding";
     }
-    return this.#claimed.has(fullName(topic.ref)) ? "a transaction has needed it there" : undefined;
+    return this.#bound.has(topicId) ? "it has a binding" : undefined;
   }
 
   #hasWebhook({ id }: Topic, group: string): boolean {
@@ -223,21 +226,11 @@ export class TopicPlacer {
   }
 
   #look(): void {
-    const { routes, clock, model, hasQuota } = this.#parts;
-    void this.#new.place();
-    for (const [name, { ref, at }] of this.#claimed) {
-      const isOld = at + UNUSED_CLAIM_MS < clock.monotonic();
-      if (isOld && !model.catalog.find(ref)) this.#claimed.delete(name);
-    }
-    for (const id of this.#gathered) if (!model.catalog.byId(id)) this.#gathered.delete(id);
-    for (const id of routes.placed.keys()) {
-      const topic = model.catalog.byId(id);
-      if (topic !== undefined && hasQuota(topic.namespaceId)) this.#bring(id, META).catch(() => {});
+    const { clock, model } = this.#parts;
+    this.newTopics.look();
+    for (const ids of [this.#bound, this.#gathered]) {
+      for (const id of ids) if (!model.catalog.byId(id)) ids.delete(id);
     }
     this.#timer = clock.after(LOOK_MS, () => this.#look());
   }
-}
-
-function fullName(ref: TopicRef): string {
-  return `${namespaceOf(ref)} ${nameOf(ref)}`;
 }

@@ -30,6 +30,8 @@ export interface CallPlace {
 export class TopicRoutes {
   /** The topics that other shards than the meta shard have something of, as far as is durable. */
   readonly placed = new Map<number, TopicPlace>();
+  /** On the meta shard, by id: new topics that their shards do not have yet. */
+  readonly creating = new Map<number, Promise<void>>();
   /** Replays that are open, by topic. */
   readonly readers = new Map<number, number>();
   readonly #parts: Pick<TopicParts, "links">;
@@ -39,16 +41,6 @@ export class TopicRoutes {
 
   constructor(parts: Pick<TopicParts, "links">) {
     this.#parts = parts;
-  }
-
-  /** All topics are on the meta shard, and open. */
-  get isCalm(): boolean {
-    return this.placed.size === 0 && this.#hold === undefined;
-  }
-
-  /** This process knows where the topics are. */
-  get isReady(): boolean {
-    return this.#parts.links.whenUp(META) === undefined;
   }
 
   /** The shards beside the meta shard that have topics. */
@@ -79,6 +71,10 @@ export class TopicRoutes {
     work: (topic: Found) => Promise<T>,
   ): Promise<T> {
     return this.run({ topics: () => [find()] }, () => work(find()));
+  }
+
+  mustWait(place: CallPlace): boolean {
+    return this.#wait(place, place.topics()) !== undefined;
   }
 
   hold(topicId: number, what: Held): void {
@@ -125,6 +121,7 @@ export class TopicRoutes {
     const { links } = this.#parts;
     let starting = links.whenUp(META);
     for (const topic of topics ?? []) {
+      if (topic !== undefined) starting ??= this.creating.get(topic.id);
       for (const shard of shardsOf(topic)) starting ??= links.whenUp(shard);
     }
     return starting;

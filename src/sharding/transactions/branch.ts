@@ -17,7 +17,7 @@ import type { CommitPlace } from "../../shard/interactive-host.ts";
 import type { InteractiveTransaction } from "../../shard/interactive.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import { everything } from "../../shard/turns.ts";
-import type { Footprint } from "../../shard/turns.ts";
+import type { Footprint, StoredArea } from "../../shard/turns.ts";
 import type { Session } from "../../engine/sessions/session.ts";
 import type { Decisions } from "./decisions.ts";
 import { Doubts } from "./doubts.ts";
@@ -46,6 +46,8 @@ export interface BeginRequest {
   readonly isExclusive?: boolean;
   /** Of one with a lock: it also uses documents or events here, perhaps only at commit. */
   readonly claimsAll?: boolean;
+  /** Of one with a lock: names that it will hold(), and has had to wait for before. */
+  readonly names?: StoredArea | undefined;
   /** Of one with a lock: it is an EXEC, or it moves keys to their owner. */
   readonly purpose?: "exec" | "move" | undefined;
 }
@@ -230,7 +232,7 @@ export class Branch {
     const open: Open = {
       ...request,
       lock: undefined,
-      rows: new RowFootprint(),
+      rows: new RowFootprint(request.names && { writes: request.names }),
       claim: undefined,
       timer: undefined,
       mayMiss: false,
@@ -252,6 +254,7 @@ export class Branch {
     this.#stillOpen(open);
     // Now, because it must not wait here once it has locks on lower shards.
     if (open.claimsAll === true || open.isExclusive === true) await this.#claim(open, everything);
+    else if (open.names !== undefined) await this.#claim(open, open.rows);
     routes.check(open.version);
     open.placement = routes.map;
     this.keepAlive();
@@ -291,6 +294,18 @@ export class Branch {
   hold(name: Key, end?: Key): void {
     if (end === undefined) this.#open?.rows.writes.put(name);
     else this.#open?.rows.writes.deleteRange(name, end);
+  }
+
+  /**
+   * Claims the names of hold() for a transaction with locks, which could deadlock if it waited now.
+   * Returns them if they are not free: the transaction must begin again with them.
+   */
+  tryClaim(): StoredArea | undefined {
+    const [open, { held }] = [must(this.#open), this.#host];
+    const queued = open.claim ? undefined : (open.claim = held.claim(open.rows)).granted;
+    queued?.catch(() => {});
+    const isFree = queued === undefined && held.isFree(open.rows) && !held.isClaimed(open.rows);
+    return isFree ? undefined : open.rows.writes.toJSON();
   }
 
   /** The client is at work on another shard. */

@@ -27,6 +27,7 @@ import type { CommitPlace } from "../../shard/interactive-host.ts";
 import type { InteractiveTransaction } from "../../shard/interactive.ts";
 import { isBug } from "../../shard/operation.ts";
 import type { Transaction } from "../../shard/transaction.ts";
+import type { StoredArea } from "../../shard/turns.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import { allEnded } from "../../engine/common/all-ended.ts";
 import type { AssumedNamespace } from "../../engine/keys/assumed-namespace.ts";
@@ -73,6 +74,13 @@ export interface LockOptions extends Pick<BeginRequest, "purpose"> {
   readonly holdsMeta?: boolean;
   /** The shards on which it uses documents or events. They must have locks, if only empty ones. */
   readonly claimed?: readonly number[];
+  /** By shard: see BeginRequest.names. */
+  readonly names?: ReadonlyMap<number, StoredArea>;
+}
+
+/** Changes that go to their shards only when the transaction commits. */
+export interface Deferred {
+  committing(commit: () => Promise<Committed>): Promise<Committed>;
 }
 
 interface Open {
@@ -88,6 +96,7 @@ interface Open {
   hasWriteLocks: boolean;
   failure: unknown;
   readonly hooks: (() => void)[];
+  deferred?: Deferred;
   keptAliveAt: number;
 }
 
@@ -139,6 +148,16 @@ export class Coordinator implements Transactions {
   /** Why the transaction cannot go on, if so. */
   get failure(): unknown {
     return this.#open && (this.#open.failure ?? this.branch.session.transaction?.endedBy);
+  }
+
+  /** They end with the transaction. */
+  get deferred(): Deferred | undefined {
+    return this.#open?.deferred;
+  }
+
+  defer(changes: Deferred): void {
+    if (this.#open === undefined) throw voided("its client has disconnected");
+    this.#open.deferred = changes;
   }
 
   afterCommit(hooks: readonly (() => void)[]): void {
@@ -235,7 +254,7 @@ export class Coordinator implements Transactions {
    */
   async lock(
     locks: ReadonlyMap<number, LockRequest>,
-    { map, purpose, holdsMeta = false, claimed = [] }: LockOptions,
+    { map, purpose, holdsMeta = false, claimed = [], names }: LockOptions,
   ): Promise<boolean> {
     const open = this.#start(map, true);
     open.hasWriteLocks = [...locks.values()].some(({ isWrite }) => isWrite);
@@ -246,7 +265,7 @@ export class Coordinator implements Transactions {
       for (const shard of shards) {
         const claimsAll = shard !== META && claimed.includes(shard);
         const isExclusive = holdsMeta && (shard === META || claimsAll);
-        const how = { lock: locks.get(shard), purpose, isExclusive };
+        const how = { lock: locks.get(shard), purpose, isExclusive, names: names?.get(shard) };
         hasChanged ||= await this.#beginOn(open, shard, { ...how, claimsAll });
         if (hasChanged) return;
         open.used.add(shard);
@@ -322,7 +341,11 @@ export class Coordinator implements Transactions {
   }
 
   /** The same, with what has run at commit. Rejects with `isAnswerLost` if nobody knows yet. */
-  async end(token?: Key): Promise<Committed> {
+  end(token?: Key): Promise<Committed> {
+    return this.deferred?.committing(() => this.#end(token)) ?? this.#end(token);
+  }
+
+  async #end(token: Key | undefined): Promise<Committed> {
     const open = this.#open;
     if (open === undefined) throw voided("its client has disconnected");
     try {

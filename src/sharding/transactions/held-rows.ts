@@ -10,6 +10,7 @@ import { CronosError } from "../../base/errors.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Operation } from "../../shard/operation.ts";
 import { RowsLocked } from "../../shard/spread.ts";
+import { everything } from "../../shard/turns.ts";
 import type { Footprint } from "../../shard/turns.ts";
 import { RowFootprint } from "./row-footprint.ts";
 
@@ -47,6 +48,20 @@ export class HeldRows {
 
   get isEmpty(): boolean {
     return this.#holds.size === 0;
+  }
+
+  /** Nothing is prepared, and no claim of particular rows is granted. */
+  get isIdle(): boolean {
+    return this.isEmpty && (this.#claims.size === 0 || !this.isClaimed(everything));
+  }
+
+  /** Whether another footprint of particular rows conflicts with this one, and has its turn. */
+  isClaimed(own: Footprint): boolean {
+    for (const { footprint, end } of this.#claims) {
+      const isOther = end === undefined && footprint !== own && footprint !== everything;
+      if (isOther && conflicts(footprint, own)) return true;
+    }
+    return false;
   }
 
   get footprints(): readonly Footprint[] {

@@ -17,7 +17,7 @@ export class RowFootprint implements Footprint {
   readonly reads: Area;
   readonly writes: Area;
 
-  constructor(stored?: StoredFootprint) {
+  constructor(stored?: Partial<StoredFootprint>) {
     this.reads = new Area(stored?.reads);
     this.writes = new Area(stored?.writes);
   }

@@ -49,13 +49,13 @@ export const consumerCommands = family({ group: "event", since: "0.1.0" }, {
     arity: -2,
     flags: ["write"],
     summary: "Acknowledges deliveries",
-    run: acknowledge,
+    run: (client, args, reply) => settle(client, parseAck(args), reply),
   },
   "EVENT.NACK": {
     arity: -2,
     flags: ["write"],
     summary: "Rejects a delivery; a single word after the id is the error, even DELAY",
-    run: refuse,
+    run: (client, args, reply) => settle(client, parseNack(args), reply),
   },
   "EVENT.POSTPONE": {
     arity: -3,
@@ -106,27 +106,18 @@ async function unsubscribe(
   reply.integer(isClosed ? 1 : 0);
 }
 
-/** How many of the deliveries were in progress and are now acknowledged. */
-function acknowledge(
-  client: RespClient,
-  args: readonly Buffer[],
-  reply: ReplyWriter,
-): void | Promise<void> {
+export function parseAck(args: readonly Buffer[]): Answer {
   if (args.some((arg) => isWord(arg, "RESULT"))) {
     const words = new Words(args);
     const id = words.text();
     const outcome = ackOutcome({ result: words.options(["RESULT"]).text("RESULT") });
-    return settle(client, { ids: [id], outcome }, reply);
+    return { ids: [id], outcome };
   }
   const ids = args.map((id) => id.toString("latin1"));
-  return settle(client, { ids, outcome: { ok: true } }, reply);
+  return { ids, outcome: { ok: true } };
 }
 
-function refuse(
-  client: RespClient,
-  args: readonly Buffer[],
-  reply: ReplyWriter,
-): void | Promise<void> {
+export function parseNack(args: readonly Buffer[]): Answer {
   const [delivery, ...texts] = args as [Buffer, ...Buffer[]];
   const isFinal = texts.at(-1)?.toString("latin1") === "FINAL";
   if (isFinal) texts.pop();
@@ -134,7 +125,7 @@ function refuse(
   const delay = hasDelay ? { delayMs: msOf(new Words(texts.splice(-2).slice(1))) } : {};
   const error = texts.map((text) => new Words([text]).text()).join(" ");
   const id = delivery.toString("latin1");
-  return settle(client, { ids: [id], outcome: { ok: false, error, isFinal, ...delay } }, reply);
+  return { ids: [id], outcome: { ok: false, error, isFinal, ...delay } };
 }
 
 function postpone(
@@ -142,15 +133,20 @@ function postpone(
   args: readonly Buffer[],
   reply: ReplyWriter,
 ): void | Promise<void> {
+  const answer = parsePostpone(args, isInTransaction(client));
+  return ("postponesKey" in answer.outcome ? settleAndWait : settle)(client, answer, reply);
+}
+
+export function parsePostpone(args: readonly Buffer[], isInside: boolean): Answer {
   const postponesKey = args.length === 3 && isWord(args[2] as Buffer, "KEY");
   const words = new Words(postponesKey ? args.slice(0, 2) : args);
   const ids = [words.text()];
   const outcome = { ok: false, error: "", delayMs: msOf(words), isPostponed: true } as const;
-  if (!postponesKey) return settle(client, { ids, outcome }, reply);
-  if (isInTransaction(client)) {
+  if (!postponesKey) return { ids, outcome };
+  if (isInside) {
     throw new ReplyError("ERR EVENT.POSTPONE with KEY is not allowed in a transaction");
   }
-  return settleAndWait(client, { ids, outcome: { ...outcome, postponesKey } }, reply);
+  return { ids, outcome: { ...outcome, postponesKey } };
 }
 
 function isInTransaction({ session }: RespClient): boolean {
@@ -171,7 +167,7 @@ async function extend(
 }
 
 /** What is said about deliveries. */
-interface Answer {
+export interface Answer {
   readonly ids: readonly string[];
   readonly outcome: EncodedOutcome;
 }

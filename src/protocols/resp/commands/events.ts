@@ -15,8 +15,10 @@
  * session's namespace.
  */
 import { withoutUndefined } from "../../../base/without-undefined.ts";
+import { checkExpected, ExpectedIds } from "../../../engine/events/expected-ids.ts";
+import type { Expectation } from "../../../engine/events/expected-ids.ts";
 import type { PublishOptions } from "../../../engine/events/publish-api.ts";
-import { checkPublishOptions } from "../../../engine/events/publish-options.ts";
+import { checkPublishOptions, isReplacing } from "../../../engine/events/publish-options.ts";
 import { guardedEvents } from "../../../engine/operations/guarded-events.ts";
 import { eventsEntry } from "../../../engine/operations/audit-texts.ts";
 import type { ChangeOfEvents } from "../../../engine/operations/audit-texts.ts";
@@ -24,8 +26,6 @@ import type { EventSelector, EventsApi, StoredEvent } from "../../../engine/even
 import type { PublishReceipt } from "../../../engine/events/events-api.ts";
 import { topicRef } from "../../../models/events/messages/topic-ref.ts";
 import type { CommandSpec, RespClient } from "../command.ts";
-import { checkExpected, ExpectedIds } from "../expected-ids.ts";
-import type { Expectation } from "../expected-ids.ts";
 import { ReplyError, syntaxError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
 import { Words } from "../words.ts";
@@ -62,7 +62,7 @@ function command(
   return { name, arity, flags, group: "event", since: "0.1.0", summary, handler };
 }
 
-function publish(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): Done {
+export function parsePublish(client: RespClient, args: readonly Buffer[]) {
   const words = new Words(args);
   const topic = words.text();
   const id = words.text();
@@ -70,14 +70,19 @@ function publish(client: RespClient, args: readonly Buffer[], reply: ReplyWriter
   const payload = Buffer.from(words.bytes());
   const priority = words.isWord("PRIORITY") ? words.integer() : 0;
   const replace = words.isWord("REPLACE");
-  const options = replace ? replaceOptions(words) : {};
+  const options: PublishOptions = replace ? replaceOptions(words) : {};
   const meta = words.isWord("META") ? pairs(words) : undefined;
   if (words.left > 0) throw syntaxError();
   const event = { topic, id, at, payload, priority, ...(meta === undefined ? {} : { meta }) };
-  const { engine } = client.server;
   // In a transaction it is published at COMMIT, so errors that can be detected now must be thrown
   // now.
-  engine.checkEvent(event);
+  client.server.engine.checkEvent(event);
+  return { kind: "publish", event, options } as const;
+}
+
+function publish(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): Done {
+  const { event, options } = parsePublish(client, args);
+  const [{ engine }, { topic, id }, replace] = [client.server, event, isReplacing(options.replace)];
   const away = awayEvents(client, topic);
   if (away !== undefined) {
     return away.publish(event, options).then((done) => writeReceipt(reply, done, replace));
@@ -110,7 +115,7 @@ function awayEvents({ server, session }: RespClient, topic: string): EventsApi |
   return shards.topics.isAway(topicRef(id, topic)) ? server.engine.eventsOf(name) : undefined;
 }
 
-function writeReceipt(reply: ReplyWriter, receipt: PublishReceipt, replace: boolean): void {
+export function writeReceipt(reply: ReplyWriter, receipt: PublishReceipt, replace: boolean): void {
   reply.map(replace ? 5 : 4);
   writeEntry(reply, "partition", receipt.partition);
   writeEntry(reply, "offset", receipt.offset);
@@ -122,7 +127,7 @@ function writeReceipt(reply: ReplyWriter, receipt: PublishReceipt, replace: bool
 }
 
 /** About what is written for the event. */
-function sizeOf(args: readonly Buffer[]): number {
+export function sizeOf(args: readonly Buffer[]): number {
   return args.reduce((bytes, arg) => bytes + arg.length, EVENT_ROWS_BYTES);
 }
 
@@ -146,16 +151,24 @@ function expectChange({ session }: RespClient, selector: EventSelector): void {
   ExpectedIds.of(transaction).changed({ ...selector, topic });
 }
 
-function cancel(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): Done {
+export function parseCancel(args: readonly Buffer[]) {
   const words = new Words(args);
-  return change(client, { selector: selectorOf(words.text(), words) }, reply);
+  return { kind: "cancel", selector: selectorOf(words.text(), words) } as const;
 }
 
-function reschedule(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): Done {
+export function parseReschedule(client: RespClient, args: readonly Buffer[]) {
   const words = new Words(args);
   const topic = words.text();
   const at = time(client, words);
-  return change(client, { selector: selectorOf(topic, words), at }, reply);
+  return { kind: "reschedule", selector: selectorOf(topic, words), at } as const;
+}
+
+function cancel(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): Done {
+  return change(client, parseCancel(args), reply);
+}
+
+function reschedule(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): Done {
+  return change(client, parseReschedule(client, args), reply);
 }
 
 /** Cancels events, or with a time moves them. A change of many is noted once it is durable. */

@@ -1,11 +1,12 @@
 /** EVAL, EVALSHA, FCALL, their read-only forms, and SCRIPT. */
 import type { ScriptCall } from "../../../engine/scripts/scripts.ts";
 import type { Value } from "../../../lua/runtime/values.ts";
+import { RowsLocked } from "../../../shard/spread.ts";
 import { countedKeys } from "../command-keys.ts";
 import type { CommandHandler, RespClient } from "../command.ts";
 import { ReplyError } from "../reply-error.ts";
 import type { ReplyWriter, RespVersion } from "../reply-writer.ts";
-import { needsOtherShards, OnOtherShard, rerunAfter } from "../routing/script-places.ts";
+import { needsOtherShards, OnOtherShard } from "../routing/script-places.ts";
 import { scriptCallOf, writeResult } from "../scripts/evaluation.ts";
 import { ScriptCommands } from "../scripts/script-commands.ts";
 import { withSubcommands } from "../subcommands.ts";
@@ -17,6 +18,8 @@ const evalFlags = ["noscript", "stale", "skip-monitor", "movablekeys"] as const;
 
 interface Evaluation extends ScriptCall {
   readonly reruns?: number;
+  /** The arguments of its command. */
+  readonly words: readonly Buffer[];
 }
 
 export const killSubcommand = {
@@ -82,7 +85,7 @@ function remember({ server }: RespClient, args: readonly Buffer[]): undefined {
 function evaluating(name: string) {
   const [hasSource, isReadOnlyForm] = [/^eval(?!sha)/.test(name), name.endsWith("_ro")];
   const run: CommandHandler = (client, args, reply) => {
-    return evaluate(client, scriptCallOf(client, name, args), reply);
+    return evaluate(client, { ...scriptCallOf(client, name, args), words: args }, reply);
   };
   const flags = isReadOnlyForm ? (["readonly", ...evalFlags] as const) : evalFlags;
   const prepare = hasSource ? { prepare: remember } : {};
@@ -107,9 +110,12 @@ function evaluate(
     if (router === undefined || !needsOtherShards(error)) throw error;
     if (session.isAtomic) throw new OnOtherShard();
     reply.rewind(length);
-    const rerun = reruns < RERUNS_MAX ? rerunAfter(error, client, host.lastCommand) : undefined;
-    if (rerun === undefined) return router.spreadScript(evaluation).then((all) => reply.raw(all));
-    return rerun(async () => {
+    if (!(error instanceof RowsLocked) || reruns >= RERUNS_MAX) {
+      const shard = error instanceof OnOtherShard ? error.shard : undefined;
+      const whole = shard === undefined ? undefined : { shard, args: evaluation.words };
+      return router.spreadScript(evaluation, whole).then((all) => reply.raw(all));
+    }
+    return error.rerun(async () => {
       if (session.resets !== resets) throw error;
       return evaluate(client, { ...evaluation, reruns: reruns + 1 }, reply);
     });

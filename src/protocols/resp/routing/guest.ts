@@ -13,7 +13,7 @@ import type { Routes } from "../../../sharding/placement/routes.ts";
 import type { WaitEnd } from "../../clients.ts";
 import { ConnectedClient } from "../client.ts";
 import { needsRoom } from "../command-writes.ts";
-import type { ClientConnection, CommandSpec, CountedCommand } from "../command.ts";
+import type { ClientConnection, CommandSpec, CountedCommand, WholeScript } from "../command.ts";
 import type { CommandRouter, NamedConsumption, RespClient } from "../command.ts";
 import { dispatch } from "../dispatch.ts";
 import { MultiQueue } from "../multi-queue.ts";
@@ -69,6 +69,7 @@ export interface GuestParts {
   readonly slab: ReplySlab;
   readonly output: GuestOutput;
   readonly waits: CommandRouter["waits"];
+  readonly shards: NonNullable<CommandRouter["shards"]>;
   readonly routerFor: (client: RespClient) => CommandRouter;
 }
 
@@ -114,7 +115,8 @@ export class Guest implements ClientConnection, Here {
     });
     this.client.router = {
       waits: parts.waits,
-      spreadScript: (call) => this.#spreadScript(call),
+      shards: parts.shards,
+      spreadScript: (call, whole) => this.#spreadScript(call, whole),
       run: (command, reply) => {
         if (this.#isGone) return undefined;
         if (isCalm(this, command)) return runCommand(this.client, command, reply);
@@ -173,7 +175,7 @@ export class Guest implements ClientConnection, Here {
     for (const tell of this.#curious.splice(0)) tell(true);
   }
 
-  #spreadScript(call: ScriptCall): Promise<Buffer> {
+  #spreadScript(call: ScriptCall, whole: WholeScript | undefined): Promise<Buffer> {
     const { server, routerFor } = this.#parts;
     const { id, remoteAddress, localAddress, connectedAt } = this.client;
     const about = { id, remoteAddress, localAddress, connectedAt, encoder: server.encoder };
@@ -183,7 +185,7 @@ export class Guest implements ClientConnection, Here {
       connection: this,
     }));
     enterContext(deputy, contextOf(this.client));
-    return (deputy.router ??= routerFor(deputy)).spreadScript(call);
+    return (deputy.router ??= routerFor(deputy)).spreadScript(call, whole);
   }
 
   #work(): void {
@@ -268,8 +270,8 @@ export class Guest implements ClientConnection, Here {
     };
     try {
       if (this.#kind === "commit") {
-        const coming = runAtCommit(this, command);
-        return coming === undefined ? reply.ok() : coming.then(() => reply.ok());
+        runAtCommit(this, command);
+        return reply.ok();
       }
       const run = () => command.spec.handler(this.client, command.args, reply);
       const done = admitted(this, command, run);

@@ -29,6 +29,8 @@ export class Parts implements Here {
   readonly coordinator: Coordinator;
   /** Of the EXEC that is running. */
   found: FoundLocks | undefined;
+  /** That EXEC creates, moves or removes namespaces. */
+  changesTree = false;
 
   constructor(client: RespClient, host: PartsHost) {
     this.client = client;

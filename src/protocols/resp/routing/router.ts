@@ -15,7 +15,13 @@ import { FoundLocks } from "../../../sharding/keys/found-locks.ts";
 import type { SpreadWaits } from "../../../sharding/keys/spread-waits.ts";
 import { outdatedMap } from "../../../sharding/placement/routes.ts";
 import { namespacesChanged } from "../../../sharding/links/own-shard.ts";
-import type { CommandRouter, CountedCommand, RespClient, SentCommand } from "../command.ts";
+import type {
+  CommandRouter,
+  CountedCommand,
+  RespClient,
+  SentCommand,
+  WholeScript,
+} from "../command.ts";
 import { transactionRole } from "../in-transaction.ts";
 import { MultiQueue } from "../multi-queue.ts";
 import { ReplyError } from "../reply-error.ts";
@@ -23,6 +29,7 @@ import type { ReplyWriter } from "../reply-writer.ts";
 import { runCommand } from "../run-command.ts";
 import { BucketPlaces, chooseCursorHome } from "./bucket-places.ts";
 import { mayUseOtherKeys } from "./confined-scripts.ts";
+import { DeferredCommand } from "./deferred-command.ts";
 import { inAllProcesses, onKeyspace } from "./fan-out.ts";
 import { processEnded } from "./forwarder.ts";
 import { Parts, SEVERAL } from "./parts.ts";
@@ -35,8 +42,8 @@ import { OnOtherShard, onOtherShard } from "./script-places.ts";
 import { runSplit } from "./split-commands.ts";
 import { runBlocking } from "./spread-blocking.ts";
 import { SpreadExec } from "./spread-exec.ts";
-import { spreadScript } from "./spread-script.ts";
-import { consumesHere, shardOfTopic } from "./topic-places.ts";
+import { sendScript, spreadScript } from "./spread-script.ts";
+import { consumesHere, isDeferred, shardOfTopic } from "./topic-places.ts";
 import { Watches } from "./watches.ts";
 import { slotAskedFor } from "../commands/cluster.ts";
 
@@ -74,17 +81,22 @@ export class Router implements CommandRouter {
     return this.#state.parts.coordinator;
   }
 
+  get shards(): RouterHost["shards"] {
+    return this.#host.shards;
+  }
+
   get waits(): SpreadWaits {
     return this.#host.shards.waits;
   }
 
-  async spreadScript(call: ScriptCall): Promise<Buffer> {
+  async spreadScript(call: ScriptCall, whole?: WholeScript): Promise<Buffer> {
     const [{ parts }, { routes }] = [this.#state, this.#host.shards];
     // It was routed already, and a change of the map may be waiting for it.
     routes.enter();
     try {
       await this.#unlessGone(parts.forwarder.idle() ?? Promise.resolve());
-      return await this.#orClose(spreadScript(parts, call), !call.isReadOnly);
+      const done = whole ? sendScript(parts, call, whole) : spreadScript(parts, call);
+      return await this.#orClose(done, !call.isReadOnly);
     } finally {
       routes.leave();
     }
@@ -163,6 +175,9 @@ export class Router implements CommandRouter {
     const ready = idle ?? this.#ready(owner === undefined ? "meta" : "topic") ?? routes.held;
     if (ready !== undefined) return this.#unlessGone(ready).then(() => this.run(command, reply));
     this.#topicsVersion = version;
+    if (parts.coordinator.isOpen && isDeferred(parts, command)) {
+      return this.#spread(command, reply, () => new DeferredCommand(parts, command).queue(reply));
+    }
     return this.#onShard(isHere ? parts.links.own : (owner ?? META), command, reply);
   }
 
@@ -334,8 +349,8 @@ export class Router implements CommandRouter {
     const spread = new SpreadExec(parts, queue.commands);
     watches.addTo(spread.plan);
     const [shard = parts.links.own, other] = spread.plan.shards;
-    // An EXEC that is undone because of a script has lost its watches.
-    const needsWatches = watches.areLost || (spread.hasScripts && watches.size > 0);
+    // An EXEC that is undone because it needs other shards has lost its watches.
+    const needsWatches = watches.areLost || (spread.mayNeedOthers && watches.size > 0);
     const isOne = other === undefined && !parts.coordinator.isOpen && !needsWatches;
     let endTracking: (() => void) | undefined;
     const end = (): void => {

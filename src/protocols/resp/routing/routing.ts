@@ -131,7 +131,8 @@ export class Routing implements RespRouting, RouterHost {
     };
     const parts = { server: this.#server, routes, branch, slab: must(this.#slabs[links.own]) };
     const routerFor = (deputy: RespClient) => this.routerFor(deputy);
-    const guest: Guest = new Guest({ ...parts, output, waits, routerFor }, must(identity));
+    const { shards } = this;
+    const guest: Guest = new Guest({ ...parts, output, waits, shards, routerFor }, must(identity));
     guests.set(client, guest);
     branch.onClose = () => {
       guests.delete(client);

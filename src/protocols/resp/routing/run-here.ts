@@ -1,6 +1,7 @@
 /** Commands on the shard of this process, for its own clients and for guests. */
 import { must } from "../../../base/assert.ts";
 import { orUndefined } from "../../../base/or-undefined.ts";
+import { META } from "../../../cluster/slot-map.ts";
 import type { AssumedNamespace } from "../../../engine/keys/assumed-namespace.ts";
 import type { Branch, KeyNeed } from "../../../sharding/transactions/branch.ts";
 import type { CountedCommand, RespClient, SentCommand } from "../command.ts";
@@ -10,8 +11,9 @@ import { errorText } from "../reply-error.ts";
 import { ReplySlab, ReplyWriter } from "../reply-writer.ts";
 import type { RespVersion } from "../reply-writer.ts";
 import type { SessionAttributes } from "../session-attributes.ts";
-import { claimTopics } from "./claim-topics.ts";
 import { entriesOf, isWrite, keyNames, placeOf } from "./places.ts";
+import { OnOtherShard } from "./script-places.ts";
+import { canChangeHere, changesEvents } from "./topic-places.ts";
 
 const slab = new ReplySlab();
 const noReply = Buffer.alloc(0);
@@ -57,8 +59,7 @@ export interface Here {
 
 /** Whether a command needs no admitted(). */
 export function isCalm({ branch, version }: Here, { spec }: SentCommand): boolean {
-  if (spec.group === "document") return false;
-  return branch.isCalm(version) && spec.group !== "event" && spec.name !== "exec";
+  return branch.isCalm(version) && spec.group !== "document" && spec.name !== "exec";
 }
 
 /**
@@ -69,7 +70,7 @@ export function hasNamespace({ session }: RespClient): boolean {
   return orUndefined(() => session.namespace) !== undefined;
 }
 
-/** Runs a command when its topics are here and its keys are free: see Branch.admit(). */
+/** Runs a command when its keys are free: see Branch.admit(). */
 export function admitted(
   { client, branch, version }: Here,
   command: SentCommand,
@@ -77,19 +78,27 @@ export function admitted(
 ): void | Promise<void> {
   const isExec = command.spec.name === "exec";
   const commands = isExec ? (client.queue?.commands ?? []) : [command];
-  const admit = (): void | Promise<void> => {
-    if (branch.isCalm(version)) return run();
-    const need = needOf(commands, version);
-    const isOfOtherData = need.keys?.length === 0 && need.entries === undefined;
-    const willFail = need.keys !== undefined && !hasNamespace(client);
-    return isOfOtherData || willFail ? run() : branch.admit(need, run);
+  const checked = (): void | Promise<void> => {
+    if (isExec) checkTopics(client, commands);
+    return run();
   };
   const { documents } = client.server.engine;
   const defined = command.spec.group === "document" ? documents.whenDefined() : undefined;
-  if (defined !== undefined) return defined.then(admit);
-  const isInside = isExec || client.session.transaction !== undefined;
-  const coming = isInside ? claimTopics(client, commands) : undefined;
-  return coming === undefined ? admit() : coming.then(admit);
+  if (defined !== undefined) return defined.then(run);
+  if (branch.isCalm(version)) return checked();
+  const need = needOf(commands, version);
+  const isOfOtherData = need.keys?.length === 0 && need.entries === undefined;
+  const willFail = need.keys !== undefined && !hasNamespace(client);
+  return isOfOtherData || willFail ? checked() : branch.admit(need, checked);
+}
+
+/** Throws OnOtherShard unless the EXEC can change its events as one operation. */
+function checkTopics(client: RespClient, commands: readonly SentCommand[]): void {
+  if (commands.every((each) => !changesEvents(each) || canChangeHere(client, each))) return;
+  // The router of the earlier release would pass that error on to its client.
+  const { topics, branches, links } = must(client.router?.shards);
+  const [process = META] = branches.clientOf(client.session.keysContext) ?? [];
+  if (links.own !== META || !topics.places.runsEarlierRelease(process)) throw new OnOtherShard();
 }
 
 function needOf(commands: readonly SentCommand[], version: number): KeyNeed {
@@ -128,13 +137,9 @@ export function errorReply(error: unknown): Buffer {
 
 /**
  * Lets a command of a MULTI run in the operation that commits the branch's transaction, as it would
- * in that of EXEC. Its reply is one of the branch's results then. The commit must wait for
- * what is returned.
+ * in that of EXEC. Its reply is one of the branch's results then.
  */
-export function runAtCommit(
-  { client, branch }: Here,
-  command: CountedCommand,
-): Promise<unknown> | undefined {
+export function runAtCommit({ client, branch }: Here, command: CountedCommand): void {
   const { session } = client;
   const context = contextOf(client);
   must(session.transaction).atCommit((tx) => {
@@ -147,5 +152,4 @@ export function runAtCommit(
       enterContext(client, last);
     }
   });
-  return claimTopics(client, [command]);
 }

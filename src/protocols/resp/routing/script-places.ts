@@ -2,10 +2,12 @@
  * With several shards, a script first runs on the shard of its declared keys. If it needs another,
  * it is undone and runs in a transaction: see spread-script.ts.
  */
+import { must } from "../../../base/assert.ts";
 import { keySlot } from "../../../base/crc16.ts";
 import { isCronosError } from "../../../base/errors.ts";
 import { keyFromBytes } from "../../../base/key.ts";
 import type { Key } from "../../../base/key.ts";
+import { orUndefined } from "../../../base/or-undefined.ts";
 import { META } from "../../../cluster/slot-map.ts";
 import { RowsLocked } from "../../../shard/spread.ts";
 import { locksNeeded } from "../../../sharding/links/own-shard.ts";
@@ -13,8 +15,8 @@ import { branchOf } from "../../../sharding/transactions/branch.ts";
 import type { RespClient, SentCommand } from "../command.ts";
 import { otherDatabases } from "../database-arguments.ts";
 import { TransactionError } from "../reply-error.ts";
-import { claimTopics } from "./claim-topics.ts";
 import { entriesOf, isWrite, keyArguments, placeOf } from "./places.ts";
+import { canChangeHere, changesEvents, shardOfChange } from "./topic-places.ts";
 
 /** Only the router sees it, as the reply to an EXEC. */
 export const onOtherShard = "CROSSSLOT Script needs data of another shard";
@@ -27,8 +29,12 @@ export interface Declared {
 
 /** Undoes a script, and the MULTI that it is in. */
 export class OnOtherShard extends TransactionError {
-  constructor() {
+  /** The shard on which the script may find all that it needs. */
+  readonly shard: number | undefined;
+
+  constructor(shard?: number) {
     super(onOtherShard);
+    this.shard = shard;
   }
 }
 
@@ -37,21 +43,6 @@ export function needsOtherShards(error: unknown): boolean {
   if (error instanceof OnOtherShard || error instanceof RowsLocked) return true;
   if (!isCronosError(error)) return false;
   return error.details["isMoving"] === true || error.details["why"] === locksNeeded;
-}
-
-/**
- * How to run a script again that was undone because a key was locked or a topic was on another
- * shard. `last` is the command that failed. Undefined: waiting does not help.
- */
-export function rerunAfter(
-  error: unknown,
-  client: RespClient,
-  last: SentCommand | undefined,
-): RowsLocked["rerun"] | undefined {
-  if (error instanceof RowsLocked) return error.rerun;
-  const isAway = isCronosError(error) && error.details["isMoving"] === true;
-  const coming = isAway && last !== undefined ? claimTopics(client, [last]) : undefined;
-  return coming && ((run) => coming.then(run));
 }
 
 /** Throws OnOtherShard, or as Branch.require() does. */
@@ -76,7 +67,19 @@ export function checkIsLocal(client: RespClient, command: SentCommand, declared:
   } else if (place === "keyspace") {
     if (map.shards.some((shard) => shard !== own)) throw new OnOtherShard();
     branch.require({ ...need, keys: undefined }, []);
+  } else if (changesEvents(command)) {
+    checkTopic(client, command, declared);
   } else if (place === "meta" && own !== META) {
     throw new OnOtherShard();
   }
+}
+
+/** A script without keys begins on the meta shard, and goes from there to its topic's shard. */
+function checkTopic(client: RespClient, command: SentCommand, { keys }: Declared): void {
+  const { topics, links } = must(client.router?.shards);
+  const [isMeta, hasKeys] = [links.own === META, keys.length > 0];
+  // With keys on other shards the reply is QUEUED, wherever the topic is.
+  if ((isMeta || !hasKeys) && canChangeHere(client, command)) return;
+  const shard = shardOfChange(topics, command, orUndefined(() => client.session.namespace.id));
+  throw new OnOtherShard(isMeta && !hasKeys && shard !== META ? shard : undefined);
 }

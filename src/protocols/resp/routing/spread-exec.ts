@@ -2,6 +2,7 @@
  * EXEC on several shards. All keys of the queue are locked first, so it meets no conflicts.
  *
  *   commands on keys and maps     run in order, in the transaction
+ *   those on events               run in order on the shards of their topics, at commit
  *   those on other data           run in order on the meta shard, in the operation that commits
  *   those on the connection       run in order, at once
  *   PUBLISH, and those on all     run when the transaction is committed
@@ -9,6 +10,8 @@
  *
  * Behind a change of the tree of namespaces, see foresee-namespaces.ts.
  */
+import { must } from "../../../base/assert.ts";
+import { orUndefined } from "../../../base/or-undefined.ts";
 import { META } from "../../../cluster/slot-map.ts";
 import { namespaceIn } from "../../../engine/keys/assumed-namespace.ts";
 import { notDone } from "../../../sharding/transactions/coordinator.ts";
@@ -21,6 +24,7 @@ import { ReplyError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
 import { runCommand } from "../run-command.ts";
 import { cursorShard } from "./bucket-places.ts";
+import { DeferredCommand } from "./deferred-command.ts";
 import { inAllProcesses, onKeyspace } from "./fan-out.ts";
 import { changesTree, foreseeNamespaces, isUse } from "./foresee-namespaces.ts";
 import type { Foreseen } from "./foresee-namespaces.ts";
@@ -30,8 +34,9 @@ import { entriesOf, isWrite, keyNames, placeOf } from "./places.ts";
 import type { Place } from "./places.ts";
 import { firstError } from "./read-reply.ts";
 import { routesItself } from "./redirects.ts";
-import { admitted, errorReply, replyOf, runAtCommit } from "./run-here.ts";
+import { admitted, errorReply, replyOf, runAtCommit, writerFor } from "./run-here.ts";
 import { runSplit } from "./split-commands.ts";
+import { changesEvents, isDeferred, shardOfChange } from "./topic-places.ts";
 import type { Watches } from "./watches.ts";
 
 export class SpreadExec {
@@ -42,7 +47,8 @@ export class SpreadExec {
   isOfData = true;
   /** It could not run as one operation, even if its keys are on this shard. */
   needsSteps = false;
-  hasScripts = false;
+  /** It has scripts or changes events, so its shards are not certain. */
+  mayNeedOthers = false;
   /** Its commands on documents run in the transaction, because they may need other shards. */
   readonly #usesBuckets: boolean;
   readonly #parts: Parts;
@@ -76,8 +82,11 @@ export class SpreadExec {
         this.plan.addAll(routesItself(client) ? [parts.links.own] : undefined);
       const isScript = place === "keys" && command.spec.group === "scripting";
       const isOfMeta = isScript ? keyNames(command).length === 0 : place === "meta";
-      if (isOfMeta) this.plan.addShard(META);
-      this.hasScripts ||= isScript;
+      const isOfTopic = changesEvents(command);
+      if (isOfTopic) this.plan.addShard(shardOfChange(parts.shards.topics, command, id));
+      else if (isOfMeta) this.plan.addShard(META);
+      this.mayNeedOthers ||= isScript || isOfTopic;
+      this.needsSteps ||= isOfTopic && name !== client.session.namespaceName;
       const isData = place.startsWith("key") || place === "map" || place === "meta";
       this.plan.isWrite ||= isData && isWrite(command);
       const isStep = assumed !== undefined || command.spec.readsOtherKeys?.(command.args) === true;
@@ -91,6 +100,7 @@ export class SpreadExec {
     const { client, forwarder, found } = this.#parts;
     if (found !== undefined && this.#usesBuckets) found.usesBuckets = found.usesMeta = true;
     const { namespaceName, resets } = client.session;
+    this.#parts.changesTree = this.#foreseen.size > 0;
     try {
       await this.#run(reply, watches);
     } catch (error) {
@@ -99,6 +109,7 @@ export class SpreadExec {
       if (hasLeft && client.session.resets === resets) client.session.enterNamespace(namespaceName);
       throw error;
     } finally {
+      this.#parts.changesTree = false;
       client.session.assumed = undefined;
       forwarder.context++;
     }
@@ -109,6 +120,7 @@ export class SpreadExec {
     const isOwn = !coordinator.isOpen;
     const replies: (Buffer | Promise<Buffer> | undefined)[] = [];
     const atCommit: number[] = [];
+    const ofEvents = new Map<number, () => Buffer>();
     try {
       // A shard that has started again while the locks were taken knows nothing of the watches.
       if (isOwn && ((await this.plan.lock("exec")) || watches.areLost)) {
@@ -117,11 +129,15 @@ export class SpreadExec {
       }
       for (const [at, command] of this.#commands.entries()) {
         if (this.#isLater(command)) continue;
+        if (isDeferred(this.#parts, command)) {
+          ofEvents.set(at, await this.#changeEvents(command));
+          continue;
+        }
         const foreseen = this.#foreseen.get(at);
-        const isDeferred = foreseen !== undefined || (isOwn && this.#runsAtCommit(command));
-        if (isDeferred) atCommit.push(at);
+        const isAtCommit = foreseen !== undefined || (isOwn && this.#runsAtCommit(command));
+        if (isAtCommit) atCommit.push(at);
         if (!this.#isSimple(command)) await Promise.all(replies);
-        const own = isDeferred ? this.#defer(command) : this.#step(command);
+        const own = isAtCommit ? this.#defer(command) : this.#step(command);
         replies[at] = this.#isSimple(command) ? heard(own) : await own;
         if (foreseen !== undefined) await this.#assume(foreseen);
         // In BEGIN … COMMIT it is done at once, and all shards have it when it is durable.
@@ -135,6 +151,7 @@ export class SpreadExec {
     }
     const results = isOwn ? (await coordinator.end()).results : [];
     for (const [index, at] of atCommit.entries()) replies[at] = results[index];
+    for (const [at, replyTo] of ofEvents) replies[at] = replyTo();
     for (const [at, command] of this.#commands.entries()) {
       replies[at] = await (replies[at] ?? this.#step(command));
     }
@@ -169,12 +186,36 @@ export class SpreadExec {
     }
   }
 
+  /** The function returns its reply after the commit. */
+  async #changeEvents(command: CountedCommand): Promise<() => Buffer> {
+    const { client, coordinator } = this.#parts;
+    const reply = writerFor(client);
+    let replyTo: (() => Buffer) | undefined;
+    const run = async (): Promise<void> => {
+      const deferred = new DeferredCommand(this.#parts, command);
+      if (coordinator.isLocked) replyTo = deferred.atCommit();
+      else await deferred.queue(reply);
+    };
+    try {
+      checkAccess(client, command.spec, command.args);
+      await runCommand(client, { ...command, run }, reply);
+      const queued = reply.take();
+      return replyTo ?? (() => must(queued));
+    } catch (error) {
+      if (coordinator.failure !== undefined) throw error;
+      return () => errorReply(error);
+    }
+  }
+
   async #defer(command: CountedCommand): Promise<Buffer> {
     const parts = this.#parts;
+    if (changesEvents(command) && !parts.shards.topics.places.runsEarlierRelease(META)) {
+      orUndefined(() => new DeferredCommand(parts, command).mention());
+    }
     // What it reads at commit must fit the keys, which stay locked only if it counts as a write.
     parts.coordinator.use(META, true);
     if (parts.links.own === META) {
-      await runAtCommit(parts, command);
+      runAtCommit(parts, command);
       return Buffer.alloc(0);
     }
     const answer = await parts.forwarder.ask(META, command, "commit");

@@ -18,18 +18,20 @@ import { spreadWork, valueOf } from "../../../sharding/keys/spread-work.ts";
 import type { Outcome, SpreadWork } from "../../../sharding/keys/spread-work.ts";
 import { locksNeeded, voided } from "../../../sharding/links/own-shard.ts";
 import { notDone } from "../../../sharding/transactions/coordinator.ts";
-import type { CountedCommand } from "../command.ts";
+import type { CountedCommand, WholeScript } from "../command.ts";
 import { isReply, ReplyError, TransactionError } from "../reply-error.ts";
 import type { ReplyWriter, RespVersion } from "../reply-writer.ts";
 import { runCommand } from "../run-command.ts";
 import { writeResult } from "../scripts/evaluation.ts";
 import { replyToLua } from "../scripts/reply-to-lua.ts";
 import { isCatchable, ScriptCommands } from "../scripts/script-commands.ts";
+import { DeferredCommand } from "./deferred-command.ts";
 import { onKeyspace } from "./fan-out.ts";
 import type { Parts } from "./parts.ts";
 import { isWrite, keyNames, placeOf } from "./places.ts";
 import { firstError } from "./read-reply.ts";
 import { errorReply, hasNamespace, replyOf } from "./run-here.ts";
+import { isDeferred } from "./topic-places.ts";
 
 const RUNS_MAX = 5_000;
 /** A run guesses so many commands, and twice those it has done: guessing costs linear time. */
@@ -51,6 +53,16 @@ export function spreadScript(parts: Parts, call: ScriptCall): Promise<Buffer> {
   const run = (work: SpreadWork) => new SpreadScript(parts, work, call).complete(seed);
   // After SELECT, its sessions on other shards are in another namespace.
   return spreadWork(coordinator, { plan, found }, run).finally(() => parts.forwarder.context++);
+}
+
+/** Lets another shard run the script, or coordinate it. */
+export async function sendScript(parts: Parts, call: ScriptCall, { shard, args }: WholeScript) {
+  await parts.links.whenUp(shard);
+  parts.forwarder.context++;
+  // After a restart, that shard may not know the script by its hash.
+  const name = call.name.replace("evalsha", "eval");
+  const sent = name === call.name ? args : args.with(0, Buffer.from(call.script.source, "latin1"));
+  return parts.forwarder.ask(shard, { name: Buffer.from(name), args: sent }, "parts");
 }
 
 class SpreadScript implements ScriptHost {
@@ -192,6 +204,7 @@ class SpreadScript implements ScriptHost {
   async #send(command: CountedCommand): Promise<Buffer> {
     const [parts, { found }] = [this.#parts, this.#work];
     const { client, coordinator } = parts;
+    if (isDeferred(parts, command)) return this.#changeEvents(command);
     const place = placeOf(command);
     const id = place === "map" ? coordinator.idOf(client.session.namespaceName) : undefined;
     const isNewMap = id !== undefined && !found.maps.has(id);
@@ -215,6 +228,22 @@ class SpreadScript implements ScriptHost {
     await coordinator.join(shard);
     coordinator.use(shard, isWrite(command));
     return parts.part(shard, command);
+  }
+
+  /** A result keeps others from publishing until the commit, so not every script gets one. */
+  async #changeEvents(command: CountedCommand): Promise<Buffer> {
+    const { client, coordinator } = this.#parts;
+    const isOfMeta = this.#call.keys.every((key) => coordinator.ownerOf(key) === META);
+    this.#hasSent = true;
+    try {
+      const deferred = new DeferredCommand(this.#parts, command, this.#work.found);
+      return await replyOf(client, (reply) => {
+        return isOfMeta && coordinator.isLocked ? deferred.foresee(reply) : deferred.queue(reply);
+      });
+    } catch (error) {
+      if (isCatchable(error) && coordinator.failure === undefined) return errorReply(error);
+      throw error;
+    }
   }
 }
 

@@ -1,7 +1,24 @@
-/** Where the frequent commands on events run, outside of transactions. */
+/** Where the frequent commands on events run. */
+import { must } from "../../../base/assert.ts";
+import { orUndefined } from "../../../base/or-undefined.ts";
 import { META } from "../../../cluster/slot-map.ts";
-import type { SentCommand } from "../command.ts";
-import type { Parts } from "./parts.ts";
+import { topicRef } from "../../../models/events/messages/topic-ref.ts";
+import type { Shards } from "../../../sharding/shards.ts";
+import { isElsewhere } from "../../../sharding/topics/shared-places.ts";
+import type { Coordinator } from "../../../sharding/transactions/coordinator.ts";
+import type { RespClient, SentCommand } from "../command.ts";
+import { isWord } from "../commands/arguments.ts";
+
+/** See parts.ts. */
+interface Parts {
+  readonly client: RespClient;
+  readonly shards: Shards;
+  readonly coordinator: Coordinator;
+  readonly changesTree: boolean;
+}
+
+const ofTopics = new Set(["EVENT.PUBLISH", "EVENT.CANCEL", "EVENT.RESCHEDULE"]);
+const ofDeliveries = new Set(["EVENT.ACK", "EVENT.NACK", "EVENT.POSTPONE"]);
 
 /** The shard of the command's topic. Undefined: the meta shard routes it. */
 export function shardOfTopic(parts: Parts, { spec, args }: SentCommand): number | undefined {
@@ -13,12 +30,9 @@ export function shardOfTopic(parts: Parts, { spec, args }: SentCommand): number 
   };
   switch (spec.name) {
     case "EVENT.PUBLISH":
-      return ofTopic();
-    // Only for a single id: larger changes go into the meta shard's audit log.
     case "EVENT.CANCEL":
-      return args.length === 2 ? ofTopic() : undefined;
     case "EVENT.RESCHEDULE":
-      return args.length === 4 ? ofTopic() : undefined;
+      return mayBeAudited({ spec, args }) ? undefined : ofTopic();
     case "EVENT.ACK":
     case "EVENT.NACK":
     case "EVENT.POSTPONE":
@@ -34,4 +48,49 @@ export function shardOfTopic(parts: Parts, { spec, args }: SentCommand): number 
 export function consumesHere({ shards }: Parts, { spec: { name } }: SentCommand): boolean {
   if (name === "EVENT.TAKE") return !shards.topics.places.runsEarlierRelease(META);
   return name === "EVENT.SUBSCRIBE" || name === "EVENT.UNSUBSCRIBE";
+}
+
+/** A change of more than one event goes into the meta shard's audit log. */
+function mayBeAudited({ spec: { name }, args }: Omit<SentCommand, "name">): boolean {
+  return args.length > (name === "EVENT.CANCEL" ? 2 : name === "EVENT.RESCHEDULE" ? 4 : Infinity);
+}
+
+/** Whether it changes events as a part of a transaction. */
+export function changesEvents({ spec: { name } }: SentCommand): boolean {
+  return ofTopics.has(name) || ofDeliveries.has(name);
+}
+
+/** Where such a command could run as a part of one operation. */
+export function shardOfChange(
+  topics: Shards["topics"],
+  { spec, args }: SentCommand,
+  namespaceId: number | undefined,
+): number {
+  if (topics.places.runsEarlierRelease(META)) return META;
+  if (ofDeliveries.has(spec.name)) return topics.ownerOfDelivery(String(args[0]));
+  return namespaceId === undefined ? META : topics.ownerOf(namespaceId, String(args[0]));
+}
+
+/** Whether it can do that on this shard now. */
+export function canChangeHere({ router, session }: RespClient, command: SentCommand): boolean {
+  const [{ spec, args }, { topics, links }] = [command, must(router?.shards)];
+  if (ofDeliveries.has(spec.name)) {
+    const ids = spec.name === "EVENT.ACK" && !isWord(args[1], "RESULT") ? args : args.slice(0, 1);
+    return !ids.some((id) => topics.isDeliveryAway(String(id)));
+  }
+  if (links.own !== META && mayBeAudited(command)) return false;
+  const id = orUndefined(() => session.namespace.id);
+  return id === undefined || !topics.isAway(topicRef(id, String(args[0])));
+}
+
+/** Whether a command of the open transaction runs as a DeferredCommand. */
+export function isDeferred(parts: Parts, command: SentCommand): boolean {
+  const { shards: { topics }, coordinator, client } = parts;
+  if (!changesEvents(command) || topics.places.runsEarlierRelease(META)) return false;
+  if (!parts.changesTree) return true;
+  // A topic of the meta shard must be changed in order with its namespace.
+  const [id, name] = [coordinator.idOf(client.session.namespaceName), String(command.args[0])];
+  const topic = id === undefined ? undefined : topics.places.find(id, name);
+  if (ofTopics.has(command.spec.name)) return topic !== undefined && isElsewhere(topic);
+  return true;
 }

@@ -44,7 +44,6 @@ const slab = { memory: new ArrayBuffer(SLAB_BYTES), used: 0 };
 const names = new Map<string, Buffer>();
 
 export class ScriptCommands implements ScriptHost {
-  lastCommand: CountedCommand | undefined;
   readonly #client: RespClient;
   readonly #declared: Declared;
   readonly #isReadOnly: boolean;
@@ -85,7 +84,6 @@ export class ScriptCommands implements ScriptHost {
   }
 
   #execute(command: CountedCommand, reply: ReplyWriter): void {
-    this.lastCommand = command;
     checkIsLocal(this.#client, command, this.#declared);
     const done = runCommand(this.#client, command, reply);
     if (done === undefined) return;

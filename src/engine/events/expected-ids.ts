@@ -8,8 +8,7 @@
  */
 import { CronosError } from "../../base/errors.ts";
 import { getOrCreate } from "../../base/maps.ts";
-import type { EventSelector } from "../../engine/events/events-api.ts";
-import { ReplyError } from "./reply-error.ts";
+import type { EventSelector } from "./events-api.ts";
 
 export type Expectation = "new" | "known" | "unsure";
 
@@ -50,7 +49,8 @@ export function checkExpected(
   if (isDuplicate === (expected === "known")) return;
   if (expected === "unsure") {
     const state = "nothing was written. Publish it with REPLACE, or leave it out";
-    throw new ReplyError(`DUPLICATE Event ${id} of topic ${topic} exists already: ${state}`);
+    const text = `Event ${id} of topic ${topic} exists already: ${state}`;
+    throw new CronosError("ALREADY_EXISTS", text, { details: { word: "DUPLICATE" } });
   }
   const name = `event ${id} of topic ${topic}`;
   throw new CronosError("CONFLICT", `Modified by another transaction: ${name}`, {

@@ -1,0 +1,88 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { TopicShards } from "../../../../test/support/spread-topics.ts";
+import { seeds } from "../../../../test/support/torture.ts";
+import { must } from "../../../base/assert.ts";
+import { SeededRandom } from "../../../ports/seeded-random.ts";
+
+function publish(topic: string, id: string): string[] {
+  return ["EVENT.PUBLISH", topic, id, "AT", "4102444800000", "x"];
+}
+
+/** The same commands as MULTI, in BEGIN, or as a script without keys. */
+function transactionOf(commands: string[][], kind: number): string[][] {
+  if (kind === 0) return [["MULTI"], ...commands, ["EXEC"]];
+  if (kind === 1) return [["BEGIN"], ...commands, ["COMMIT"]];
+  const calls = commands.map((words) => `redis.pcall('${words.join("','")}')`);
+  return [["EVAL", `return {${calls.join(",")}}`, "0"]];
+}
+
+function randomChange(random: SeededRandom): string[] {
+  const [topic, id] = ["abcn".charAt(random.below(4)), `e${random.below(15)}`];
+  const commands = [
+    publish(topic, id),
+    publish(topic, id),
+    [...publish(topic, id), "REPLACE"],
+    [...publish(topic, id), "PRIORITY", topic === "a" ? "1" : "none"],
+    ["EVENT.CANCEL", topic, id],
+    ["EVENT.CANCEL", topic, "PREFIX", "e1"],
+    ["EVENT.RESCHEDULE", topic, "AT", random.below(3) === 0 ? "-5" : "4102444800001", id, "e2"],
+    ["INCR", id],
+  ];
+  return must(commands[random.below(commands.length)]);
+}
+
+for (const seed of seeds(1, 30)) {
+  test(`RESP transactions answer as on one shard, and move no topic, seed ${seed}`, async (t) => {
+    const world = await TopicShards.start(t, { seed, balancer: "new" });
+    const [one, random] = [await TopicShards.start(t, { count: 1 }), new SeededRandom(seed)];
+    const clients = [0, 1, 2].map((shard) => world.all.connect(shard));
+    const reference = one.all.connect(0);
+    for (const topic of "abc") await one.divide(topic, [0, 0, 0]);
+    await world.divide("a", [1, 2, 2]);
+    await world.divide("b", [2, 2, 2]);
+    await world.divide("c", [0, 1, 2]);
+    for (let round = 0; round < 120; round++) {
+      const commands = Array.from({ length: 1 + random.below(5) }, () => randomChange(random));
+      const sent = transactionOf(commands, random.below(3));
+      const move = { namespace: "global", topic: "a", shard: random.below(3) };
+      if (round > 40 && round % 4 === 0) world.all.shards(0).moveTopic(move);
+      const got = await world.done(must(clients[random.below(3)]).raw(...sent));
+      assert.deepEqual([sent, got], [sent, await one.done(reference.raw(...sent))]);
+    }
+    assert.deepEqual([world.homesOf("b"), world.homesOf("c")], [[2, 2, 2], [0, 1, 2]]);
+  });
+
+  test(`concurrent transactions and scripts return true offsets, seed ${seed}`, async (t) => {
+    const world = await TopicShards.start(t, { seed, delayMsMax: 2 });
+    const { all } = world;
+    await world.create("a", 1);
+    await world.create("b", 2);
+    const write = async (writer: number): Promise<void> => {
+      const client = all.connect(writer % 3);
+      for (let n = 0; n < 8; n++) {
+        const [id, kind] = [`${writer}.${n}`, all.random.below(3)];
+        const both = [publish("a", id), publish("b", id)];
+        const sent = kind === 1 ? both : transactionOf([...both, ["INCR", `k${n % 3}`]], kind);
+        const replies = String(await client.pipeline(...sent));
+        const stored = [await world.events.get("a", id), await world.events.get("b", id)];
+        const expected = stored.map((event) => `offset,${event?.offset}`);
+        assert.deepEqual(replies.match(/offset,\d+/g), expected, replies);
+        const move = { namespace: "global", topic: "a", shard: all.random.below(3) };
+        if (writer === 0) all.shards(0).moveTopic(move);
+      }
+    };
+    await world.done(Promise.all([0, 1, 2, 3, 4, 5].map(write)));
+  });
+}
+
+test("a transaction that cancels many events on another shard is audited", async (t) => {
+  const world = await TopicShards.start(t);
+  await world.create("t", 1);
+  await world.publish("t", 3);
+  await world.done(world.all.connect(1).pipeline("MULTI", "EVENT.CANCEL t PREFIX t", "EXEC"));
+  await world.rest(50);
+  const { changes } = world.all.engine(0).users;
+  const [entry] = await world.done(changes.list(() => true, { limit: 1 }));
+  assert.deepEqual([entry?.operation, entry?.namespace], ["cancelled events", "global"]);
+});

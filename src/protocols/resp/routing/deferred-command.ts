@@ -1,0 +1,132 @@
+/**
+ * A command that changes events, in a transaction over shards. It is parsed in the client's
+ * process, and its changes go to their shards at commit. There are three ways to reply:
+ *
+ *   queue()     at once, with QUEUED or DUPLICATE, as in BEGIN
+ *   atCommit()  with the result of the commit, for EXEC
+ *   foresee()   at once, with the result that the commit will have, for a script
+ */
+import { must } from "../../../base/assert.ts";
+import { CronosError } from "../../../base/errors.ts";
+import { globalNamespace } from "../../../engine/common/session-namespace.ts";
+import { ExpectedIds } from "../../../engine/events/expected-ids.ts";
+import type { Expectation } from "../../../engine/events/expected-ids.ts";
+import { isReplacing } from "../../../engine/events/publish-options.ts";
+import type { AddedChange, RoutedChanges } from "../../../sharding/topics/routed-changes.ts";
+import { topicNameOf } from "../../../sharding/topics/topic-change.ts";
+import type { TopicChange } from "../../../sharding/topics/topic-change.ts";
+import type { RespClient, SentCommand } from "../command.ts";
+import { parseAck, parseNack, parsePostpone } from "../commands/consumers.ts";
+import type { Answer } from "../commands/consumers.ts";
+import {
+  parseCancel,
+  parsePublish,
+  parseReschedule,
+  sizeOf,
+  writeReceipt,
+} from "../commands/events.ts";
+import { errorText } from "../reply-error.ts";
+import type { ReplyWriter } from "../reply-writer.ts";
+import type { Parts } from "./parts.ts";
+import { replyOf } from "./run-here.ts";
+
+export class DeferredCommand {
+  readonly #parts: Parts;
+  readonly #changes: RoutedChanges;
+  readonly #own: readonly TopicChange[];
+  readonly #bytes: number;
+
+  /** Throws as the command's handler would. */
+  constructor(parts: Parts, command: SentCommand, found = parts.found) {
+    const { client, coordinator, shards } = (this.#parts = parts);
+    if (coordinator.failure !== undefined) throw coordinator.failure;
+    const parsed = parse(client, command);
+    const { session, account } = client;
+    const { id, name } = parsed[0]?.kind === "settle" ? globalNamespace : session.namespace;
+    const isChecked = id !== globalNamespace.id && session.assumed === undefined;
+    const about = { namespaceId: id, namespace: isChecked ? name : undefined };
+    this.#own = parsed.map((change) => {
+      const audited = "selector" in change && { actor: { name: account.name } };
+      return { ...change, ...about, ...audited };
+    });
+    this.#bytes = sizeOf(command.args) / parsed.length;
+    this.#changes = shards.topics.changesOf(coordinator, found);
+  }
+
+  async queue(reply: ReplyWriter): Promise<void> {
+    const first = must(this.#own[0]);
+    const isAsked = first.kind === "publish" && !isReplacing(first.options.replace);
+    const isKnown = await (isAsked && this.#changes.isKnown(first.namespaceId, first.event));
+    const expectation = this.#expect(first, isKnown);
+    const expected = isAsked ? expectation : undefined;
+    for (const change of this.#own) this.#changes.add({ ...change, expected }, this.#bytes);
+    if (expected === "known") reply.simple("DUPLICATE");
+    else reply.queued();
+  }
+
+  /** The function is to be called after the commit. */
+  atCommit(): () => Buffer {
+    const [added, { server, version }] = [this.#add(), this.#parts.client];
+    if (added !== undefined) added.wantsResult = true;
+    return () => replyOf({ server, version }, (reply) => this.#write(reply, added)) as Buffer;
+  }
+
+  async foresee(reply: ReplyWriter): Promise<void> {
+    const added = this.#add();
+    if (added !== undefined) await this.#changes.foresee(added);
+    this.#write(reply, added);
+  }
+
+  /** Its handler runs on the meta shard instead. */
+  mention(): void {
+    for (const change of this.#own) this.#changes.mention(change);
+  }
+
+  /** Answers to deliveries have no result: they succeed, or the transaction fails. */
+  #add(): AddedChange | undefined {
+    // A later script of the same EXEC may queue the same id.
+    this.#expect(must(this.#own[0]), false);
+    const added = this.#own.map((change) => {
+      return this.#changes.add({ ...change, mayFail: change.kind !== "settle" }, this.#bytes);
+    });
+    return added.find(({ change }) => change.mayFail);
+  }
+
+  #expect(change: TopicChange, isKnown: boolean): Expectation | undefined {
+    const ids = ExpectedIds.of(this.#changes);
+    const topic = `${change.namespaceId} ${topicNameOf(change)}`;
+    if ("selector" in change) ids.changed({ ...change.selector, topic });
+    return change.kind === "publish" ? ids.published(topic, change.event.id, isKnown) : undefined;
+  }
+
+  #write(reply: ReplyWriter, added: AddedChange | undefined): void {
+    if (added === undefined) return reply.integer(this.#own.length);
+    const [{ change }, results] = [added, [...added.results.values()]];
+    const { error, receipt } = must(results[0]);
+    if (error) return reply.error(errorText(new CronosError(error.code, error.message)));
+    if (change.kind === "publish") {
+      return writeReceipt(reply, must(receipt), isReplacing(change.options.replace));
+    }
+    return reply.integer(results.reduce((sum, { count = 0 }) => sum + count, 0));
+  }
+}
+
+function parse(client: RespClient, { spec, args }: SentCommand) {
+  const settle = ({ ids, outcome }: Answer) => {
+    return ids.map((deliveryId) => ({ kind: "settle", deliveryId, outcome }) as const);
+  };
+  switch (spec.name) {
+    case "EVENT.PUBLISH":
+      return [parsePublish(client, args)];
+    case "EVENT.CANCEL":
+      return [parseCancel(args)];
+    case "EVENT.RESCHEDULE":
+      return [parseReschedule(client, args)];
+    case "EVENT.ACK":
+      return settle(parseAck(args));
+    case "EVENT.NACK":
+      return settle(parseNack(args));
+    default:
+      return settle(parsePostpone(args, true));
+  }
+}

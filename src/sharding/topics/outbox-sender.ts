@@ -1,0 +1,141 @@
+/**
+ * Delivers the messages of this shard's outbox (models/events/results/outbox.ts). One transaction
+ * deletes their rows and applies them on their shards, so each takes effect exactly once.
+ */
+import { must } from "../../base/assert.ts";
+import { isCronosError } from "../../base/errors.ts";
+import type { Service } from "../../cluster/links.ts";
+import { META } from "../../cluster/slot-map.ts";
+import { allEnded } from "../../engine/common/all-ended.ts";
+import { globalTopics } from "../../models/events/messages/topic-ref.ts";
+import { lastOutboxKey } from "../../models/events/results/outbox.ts";
+import type { OutboxMessage } from "../../models/events/results/outbox.ts";
+import { outboxPrefix, prefixEnd, readJson } from "../../models/events/topics/rows.ts";
+import { within } from "../../ports/sleep.ts";
+import { FoundLocks } from "../keys/found-locks.ts";
+import { KeyPlan } from "../keys/several-keys.ts";
+import { retryUntilDone } from "../links/own-shard.ts";
+import { Coordinator } from "../transactions/coordinator.ts";
+import type { CoordinatorHost } from "../transactions/coordinator.ts";
+import { nameOfEvent } from "./held-topics.ts";
+import type { RoutedChanges } from "./routed-changes.ts";
+import type { SharedPlaces } from "./shared-places.ts";
+import type { TopicParts } from "./topic-parts.ts";
+
+const ROUND = { messages: 1_000, bytes: 1024 * 1024 } as const;
+/** How long a read waits for the messages that are on their way. */
+const CATCH_UP_MS_MAX = 2_000;
+/** Held by a prepared round, whose rows are still there. No topic has the id 0. */
+const outboxName = nameOfEvent(0, "outbox");
+
+interface Calls {
+  flush(): void;
+}
+
+export interface SenderParts extends TopicParts {
+  readonly host: CoordinatorHost;
+  readonly places: SharedPlaces;
+  readonly changesOf: (coordinator: Coordinator, found: FoundLocks) => RoutedChanges;
+}
+
+export class OutboxSender {
+  readonly #parts: SenderParts;
+  readonly #service: Service<Calls>;
+  #round: Promise<void> | undefined;
+  #isAwake = false;
+  /** Of the next round. A small message can cause a large write. */
+  #limit: number = ROUND.messages;
+
+  constructor(parts: SenderParts) {
+    const { links, model } = (this.#parts = parts);
+    this.#service = links.offer<Calls>("outbox", { flush: () => this.#flush() });
+    model.results.outbox.onAdded = () => this.#wake();
+    this.#wake();
+  }
+
+  /** On the meta shard: resolves when all shards have delivered the messages that they have now. */
+  async flushAll(): Promise<void> {
+    const { host, links } = this.#parts;
+    const others = host.routes.map.shards.filter((shard) => shard !== META);
+    for (const shard of others) await links.whenUp(shard);
+    await this.#flushOn(others);
+  }
+
+  /** The same for the shards that are running, as far as that is possible soon. */
+  async catchUp(): Promise<void> {
+    const { clock, links } = this.#parts;
+    await within(clock, CATCH_UP_MS_MAX, this.#flushOn(links.others).catch(() => {}));
+  }
+
+  async #flushOn(shards: readonly number[]): Promise<void> {
+    const upgraded = shards.filter((shard) => !this.#parts.places.runsEarlierRelease(shard));
+    await allEnded(upgraded.map((shard) => this.#service.call(shard, "flush")));
+    // Their messages can cause further ones here.
+    await this.#flush();
+  }
+
+  #wake(): void {
+    const { shard, clock, links } = this.#parts;
+    if (this.#isAwake || links.isClosed || lastOutboxKey(shard.tip) === undefined) return;
+    this.#isAwake = true;
+    const send = async (): Promise<void> => {
+      await retryUntilDone(this.#parts, () => this.#flush());
+      this.#isAwake = false;
+      this.#wake();
+    };
+    clock.soon(() => void send());
+  }
+
+  async #flush(): Promise<void> {
+    const { shard, host } = this.#parts;
+    const last = lastOutboxKey(shard.tip);
+    if (last === undefined) return;
+    while (shard.tip.get(last) !== undefined) {
+      this.#round ??= host.routes.pass(() => this.#send()).finally(() => (this.#round = undefined));
+      await this.#round;
+    }
+  }
+
+  async #send(): Promise<void> {
+    const { host, links } = this.#parts;
+    const [coordinator, found] = [new Coordinator(host, host.openSession()), new FoundLocks()];
+    const names = new Map([[links.own, { keys: [outboxName], ranges: [] }]]);
+    found.topics = { names, ready: async () => links.whenUp(META) };
+    try {
+      for (;;) {
+        // It uses no keys, so it need not lock any, however often it begins again.
+        const plan = new KeyPlan(coordinator);
+        plan.addShard(links.own);
+        plan.addTopics(found.topics);
+        try {
+          await plan.atomically(async () => this.#take(coordinator, found));
+          this.#limit = Math.min(2 * this.#limit, ROUND.messages);
+          return;
+        } catch (error) {
+          if (isCronosError(error, "TOO_LARGE")) this.#limit = 1;
+          if (!found.restartsAfter(error)) throw error;
+        }
+      }
+    } finally {
+      coordinator.close();
+    }
+  }
+
+  #take(coordinator: Coordinator, found: FoundLocks): void {
+    const { shard, host, changesOf } = this.#parts;
+    const tx = must(coordinator.branch.session.transaction);
+    const changes = changesOf(coordinator, found);
+    const rows = shard.tip.range(outboxPrefix, prefixEnd(outboxPrefix), { limit: this.#limit });
+    let bytes = 0;
+    for (const [key, value] of rows) {
+      const message = readJson<OutboxMessage>(value);
+      const namespaceId = "topic" in message ? message.namespaceId : globalTopics;
+      // A copy would create its topic in a namespace that was removed.
+      const isOrphan = message.kind === "copy" && host.namespaces.pathOf(namespaceId) === undefined;
+      if (!isOrphan) changes.add({ kind: "message", namespaceId, message });
+      tx.checkRow(key);
+      tx.delete(key);
+      if ((bytes += value.length) >= ROUND.bytes) break;
+    }
+  }
+}

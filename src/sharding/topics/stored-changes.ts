@@ -1,0 +1,46 @@
+/** The changes of events in the row of a prepared transaction: JSON, with payloads in base64. */
+import { isBytes } from "../../base/any-realm.ts";
+import { textOfNumber } from "../../base/number-text.ts";
+import type { AnyEventInput } from "../../engine/events/publish-api.ts";
+import { readJson } from "../../models/events/topics/rows.ts";
+import type { ChangeResult, ShardChange } from "./topic-change.ts";
+
+export type StoredChange = ShardChange & {
+  readonly topicId?: number | undefined;
+  /** Of a delivery of several events: see OpenDeliveries.singleIds(). */
+  readonly singleIds?: readonly string[] | undefined;
+  /** Its result when it was prepared. */
+  readonly tried?: ChangeResult | undefined;
+};
+
+export interface StoredChanges {
+  /** Of the transaction. */
+  readonly id: string;
+  /** The process that waits for the results. */
+  readonly replyTo: number | undefined;
+  readonly changes: readonly StoredChange[];
+}
+
+type Payload = AnyEventInput["payload"];
+
+export function encodeChanges(stored: StoredChanges): Buffer {
+  const plain = withPayloads(stored, (payload) => {
+    const bytes = isBytes(payload) ? Buffer.from(payload) : Buffer.from(textOfNumber(payload));
+    return bytes.toString("base64");
+  });
+  const withBigints = (_: string, each: unknown) => (typeof each === "bigint" ? `${each}` : each);
+  return Buffer.from(JSON.stringify(plain, withBigints));
+}
+
+export function decodeChanges(bytes: Buffer): StoredChanges {
+  return withPayloads(readJson(bytes), (payload) => Buffer.from(String(payload), "base64"));
+}
+
+function withPayloads(stored: StoredChanges, convert: (payload: Payload) => Payload) {
+  const converted = (event: AnyEventInput) => ({ ...event, payload: convert(event.payload) });
+  const changes = stored.changes.map((change): StoredChange => {
+    if (change.kind === "children") return { ...change, events: change.events.map(converted) };
+    return "event" in change ? { ...change, event: converted(change.event) } : change;
+  });
+  return { ...stored, changes };
+}

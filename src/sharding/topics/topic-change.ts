@@ -1,0 +1,138 @@
+/** A change of events in a transaction over shards: plain data, for the shard of its topic. */
+import { must } from "../../base/assert.ts";
+import type { CronosError } from "../../base/errors.ts";
+import { pushTo } from "../../base/maps.ts";
+import type { Actor } from "../../engine/auth/change-log.ts";
+import type { PublishReceipt } from "../../engine/events/events-api.ts";
+import { routedScope } from "../../engine/events/events-scope.ts";
+import type { Expectation } from "../../engine/events/expected-ids.ts";
+import type { AnyEventInput } from "../../engine/events/publish-api.ts";
+import type { BatchInput } from "../../engine/events/results-api.ts";
+import { applyChange } from "../../engine/library/event-change.ts";
+import type { EventChange } from "../../engine/library/event-change.ts";
+import type { EventsModel } from "../../models/events/events-model.ts";
+import { claimedOrigin } from "../../models/events/groups/delivery-id.ts";
+import { idOf } from "../../models/events/messages/stored-event.ts";
+import { batchRecord } from "../../models/events/results/batches.ts";
+import type { BatchRecord, NewChildren } from "../../models/events/results/batches.ts";
+import type { OutboxMessage } from "../../models/events/results/outbox.ts";
+import type { Transaction } from "../../shard/transaction.ts";
+import { eventsOf } from "./publish-call.ts";
+import type { PublishCall } from "./publish-call.ts";
+import { partitionsOn, shardOf, shardsOf } from "./topic-place.ts";
+import type { TopicPlace } from "./topic-place.ts";
+
+export interface ChangeOptions {
+  readonly namespaceId: number;
+  /** The transaction fails unless this is still the name of that namespace. */
+  readonly namespace?: string | undefined;
+  /** What the client was told about the id of a published event. */
+  readonly expected?: Expectation | undefined;
+  /** Its error is its result, and the transaction goes on. */
+  readonly mayFail?: boolean;
+  /** For the audit log. */
+  readonly actor?: Actor;
+}
+
+export type TopicChange = (Exclude<EventChange, { kind: "batch" }> | BatchChange) & ChangeOptions;
+
+/** The parts of a new batch, and a message from the outbox of a shard. */
+export type BatchChange =
+  | ({ readonly kind: "children"; readonly topic: string } & NewChildren)
+  | { readonly kind: "join"; readonly event: AnyEventInput }
+  | { readonly kind: "record"; readonly batch: BatchRecord }
+  | { readonly kind: "message"; readonly message: OutboxMessage };
+
+export interface ChangeResult {
+  readonly receipt?: PublishReceipt;
+  readonly count?: number;
+  readonly error?: Pick<CronosError, "code" | "message">;
+}
+
+/** What one shard gets of a change. */
+export type ShardChange = TopicChange & {
+  /** Of a divided topic: the partitions that the shard must have. */
+  readonly partitions?: readonly number[] | undefined;
+  /** A script has seen this result. */
+  readonly foreseen?: ChangeResult | undefined;
+};
+
+/** Undefined: it names a delivery, or is for the meta shard. */
+export function topicNameOf(change: TopicChange): string | undefined {
+  if ("event" in change) return change.event.topic;
+  if ("selector" in change) return change.selector.topic;
+  const named = change.kind === "message" ? change.message : change;
+  return "topic" in named ? named.topic : undefined;
+}
+
+/** Undefined: it may concern any event of its topic. */
+export function eventIdsOf(model: EventsModel, change: TopicChange): readonly string[] | undefined {
+  if ("event" in change) return [change.event.id];
+  if ("selector" in change) return change.selector.ids;
+  if (change.kind === "children") return change.events.map(({ id }) => id);
+  if (change.kind === "message") return "id" in change.message ? [change.message.id] : undefined;
+  if (change.kind === "record") return [];
+  return model.dispatcher.open.find(change.deliveryId)?.events.map(({ bytes }) => idOf(bytes));
+}
+
+export function applyTopicChange(
+  tx: Transaction,
+  model: EventsModel,
+  change: TopicChange,
+): ChangeResult {
+  const [{ namespaceId }, { results }] = [change, model];
+  const events = routedScope(model, tx, namespaceId);
+  if (change.kind === "publish") return { receipt: events.publish(change.event, change.options) };
+  if ("selector" in change) return { count: applyChange(events, change) as number };
+  if (change.kind === "settle") applyChange(events, change);
+  else if (change.kind === "children") results.batches.addChildren(tx, change);
+  else if (change.kind === "join") results.batches.addJoin(tx, change);
+  else if (change.kind === "record") results.batches.record(tx, change.batch);
+  else results.receive(tx, change.message);
+  return {};
+}
+
+/** What the shards get of a change. Undefined: it needs its topic on one shard. */
+export function changeByShard(
+  change: TopicChange,
+  topic: TopicPlace | undefined,
+  now: number,
+): (readonly [shard: number, change: ShardChange])[] | undefined {
+  const homes = topic?.homes;
+  if (topic === undefined || homes === undefined) return [[shardOf(topic), change]];
+  const on = (shard: number, own = change) => {
+    return [shard, { ...own, partitions: partitionsOn(homes, shard) }] as const;
+  };
+  if (change.kind === "settle") {
+    return [on(shardOf(topic, claimedOrigin(change.deliveryId)?.partition))];
+  }
+  if ("selector" in change) return shardsOf(topic).map((shard) => on(shard));
+  const call = topic.isKeyless ? publishCallOf(change) : undefined;
+  if (call === undefined) return undefined;
+  const { priority, placement: [placement = 0], hash1 } = eventsOf(call, now);
+  const isPlain = priority[0] === 0 && placement === hash1[0];
+  return isPlain ? [on(shardOf(topic, placement % homes.length))] : undefined;
+}
+
+function publishCallOf(change: TopicChange): PublishCall | undefined {
+  if (change.kind === "publish") return { call: "publish", args: [change.event] };
+  if (change.kind !== "message" || change.message.kind !== "copy") return undefined;
+  return { call: "publishEncoded", args: [Buffer.from(change.message.event, "base64")] };
+}
+
+/** A batch has a part for each of its topics, and its record on the meta shard. */
+export function batchChanges(
+  { id, children, join, onFailure }: BatchInput,
+  { namespaceId, number, now }: Record<"namespaceId" | "number" | "now", number>,
+): TopicChange[] {
+  const byTopic = new Map<string, number[]>();
+  for (const [index, { topic }] of children.entries()) pushTo(byTopic, topic, index);
+  const parts = Array.from(byTopic, ([topic, indexes]): TopicChange => {
+    const events = indexes.map((index) => must(children[index]));
+    return { kind: "children", namespaceId, topic, number, events, indexes };
+  });
+  const cancelsRest = onFailure === "cancel-rest";
+  const batch = batchRecord({ namespaceId, id, children, join, cancelsRest }, number, now);
+  parts.push({ kind: "join", namespaceId, event: join }, { kind: "record", namespaceId, batch });
+  return parts;
+}
