@@ -47,6 +47,18 @@ async function work(events: ScopedEvents, topic: string, group: string): Promise
   }
 }
 
+function randomTransaction(world: TopicShards, random: SeededRandom, at: number): Call {
+  const ids = Array.from({ length: 4 }, () => `e${random.below(60)}`);
+  const options = { replace: random.below(2) === 0 };
+  return async (events, topic) => {
+    await world.transact(async (tx) => {
+      for (const id of ids.slice(1)) await tx.publish({ topic, id, at, payload: "x" }, options);
+      await tx.cancel({ topic, ids: ids.slice(0, 2) });
+    });
+    return events.listPartitions(topic);
+  };
+}
+
 function randomCall(random: SeededRandom, start: number, hasKeys: boolean): Call {
   const id = (): string => `e${random.below(60)}`;
   const ids = Array.from({ length: 1 + random.below(6) }, id);
@@ -120,13 +132,17 @@ async function run(t: TestContext, seed: number): Promise<void> {
     return JSON.parse(text.replaceAll(topic, "t"));
   };
   for (let step = 0; step < STEPS; step++) {
-    if (step % 8 === 0) {
+    // Some calls bring all partitions to one shard.
+    const isWhole = (): boolean => new Set(world.homesOf("parts")).size === 1;
+    for (let isDue = step % 8 === 0; isDue || isWhole(); isDue = false) {
       const homes = Array.from({ length: PARTITIONS }, () => random.below(3));
       await world.divide("parts", homes);
       assert.deepEqual(world.homesOf("parts"), homes);
     }
     if (step % 50 === 49) await world.all.restart(1 + random.below(2));
-    const call = randomCall(random, start, seed % 2 === 0 && step > 20);
+    const call = step % 8 === 6
+      ? randomTransaction(world, random, start + 1e9)
+      : randomCall(random, start, seed % 2 === 0 && step > 20);
     const expected = await answer(call, "whole", 0);
     assert.deepEqual(await answer(call, "parts", random.below(3)), expected, `${step}: ${call}`);
   }

@@ -1,6 +1,7 @@
 /**
  * Topics and their partitions move between shards while they are published to and consumed in all
  * processes, and processes are killed. One topic has priorities, and one has partition keys.
+ * One writer uses RESP transactions.
  *
  * No event that was acknowledged is lost or stored twice, none comes early, and none comes again
  * after its acknowledgement. Without kills, none comes twice at all.
@@ -51,12 +52,24 @@ class Run {
           return hasKey ? { ...event, meta: { partition_key: random.below(9) } } : event;
         });
       };
-      const send = () => this.#tried(() => this.#anywhere.publishBatch(keyed()));
+      const call = () => {
+        return writer === 2 ? this.#inTransaction(events) : this.#anywhere.publishBatch(keyed());
+      };
+      const send = () => this.#tried(call);
       if (random.below(4) === 0) void send();
       while (!(await send())) await sleep(time, 20);
       for (const { id } of events) this.published.add(id);
       await sleep(time, random.below(30));
     }
+  }
+
+  async #inTransaction(events: readonly { topic: string; id: string; at: number }[]) {
+    const { all } = this.#world;
+    const commands = events.map(({ topic, id, at }) => `EVENT.PUBLISH ${topic} ${id} AT ${at} x`);
+    const [begin, end] = all.random.below(2) === 0 ? ["MULTI", "EXEC"] : ["BEGIN", "COMMIT"];
+    const replies = await all.connect(all.random.below(3)).pipeline(begin, ...commands, end);
+    assert.match(String(replies.at(-1)), /^(?:OK$|partition)/);
+    await sleep(all.time, 150);
   }
 
   /** A member of the group, for as long as that process lives. */
@@ -115,7 +128,7 @@ async function run(t: TestContext, seed: number, kills: boolean): Promise<void> 
   }
   const state = new Run(world);
   const consume = (at: number): void => topics.forEach((topic) => void state.consume(topic, at));
-  const writers = [0, 1].map((writer) => state.publish(writer));
+  const writers = [0, 1, 2].map((writer) => state.publish(writer));
   [0, 1].forEach(consume);
   for (let step = 0; step < STEPS; step++) {
     const topic = topics[random.below(topics.length)] ?? "";

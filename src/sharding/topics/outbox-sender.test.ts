@@ -26,7 +26,9 @@ async function started(world: TopicShards, onFailure: "continue" | "cancel-rest"
 
 /** Children of a die, and those of b succeed. */
 async function endOne({ events }: TopicShards, topic: string): Promise<void> {
-  const [taken] = await events.takeEncoded({ topic, group: "workers", count: 1, waitMs: 0 }).taken;
+  // Deliveries pause during a move.
+  const options = { topic, group: "workers", count: 1, waitMs: 1_000 };
+  const [taken] = await events.takeEncoded(options).taken;
   const outcome = topic === "a" ? { ok: false, error: "no", isFinal: true } : { ok: true as const };
   await events.settleEncoded(must(taken).deliveryId, outcome);
 }

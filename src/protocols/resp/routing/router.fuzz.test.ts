@@ -37,12 +37,19 @@ async function ofOneShard({ time: clock }: SimulatedShards): Promise<PipeClient>
   return client;
 }
 
+function eventCommand(words: RandomWords): readonly string[] {
+  const event = [words.of(["t", "u"]), words.of(["a", "b", "c"])];
+  const publish = ["EVENT.PUBLISH", ...event, "AT", "4102444800000", "x"];
+  return words.of([publish, publish, ["EVENT.CANCEL", ...event]]);
+}
+
 /** A MULTI that changes the tree of namespaces between its other commands. */
 function changingTree(words: RandomWords, round: number, draw: () => readonly string[]) {
   const path = (): string => `r${round}` + words.of(["a", "b", "a.x", "b.x", "a..x"]);
   const queue = Array.from({ length: 16 }, () => {
     const changes = [["CREATE", path()], ["MOVE", path(), path()], ["REMOVE", path()]];
     const ofTree = words.of([...changes, ["CREATE", path()], ["USE", path()], ["USE", path()]]);
+    if (words.below(8) === 0) return eventCommand(words);
     return words.below(2) === 0 ? ["NAMESPACE", ...ofTree] : draw();
   });
   const use = ["NAMESPACE", "USE", `r${round}a`];
@@ -59,6 +66,7 @@ function plainCommand(words: RandomWords): readonly string[] {
 }
 
 function randomCommand(words: RandomWords): readonly string[] {
+  if (words.below(30) === 0) return eventCommand(words);
   if (words.below(20) > 0) return plainCommand(words);
   return randomScript(words, () => words.of([plainCommand, randomCollectionCommand])(words));
 }
