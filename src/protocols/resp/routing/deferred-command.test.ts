@@ -86,3 +86,15 @@ test("a transaction that cancels many events on another shard is audited", async
   const [entry] = await world.done(changes.list(() => true, { limit: 1 }));
   assert.deepEqual([entry?.operation, entry?.namespace], ["cancelled events", "global"]);
 });
+
+test("scripts that ignore their receipts do not wait for each other", async (t) => {
+  const world = await TopicShards.start(t, { delayMsMax: 2 });
+  await world.create("t", 1);
+  const begin = t.mock.method(world.all.engine(1).shardParts.shard, "begin");
+  const source = "redis.call('incr', KEYS[1]) redis.call('event.publish', 't',KEYS[1],'IN',0,1)";
+  const keys = [0, 1, 2, 3].map((n) => world.all.keyOn(0, "k", n));
+  const run = (key: string) => world.all.connect(0).call(["EVAL", source, "1", key]);
+  await world.done(Promise.all(keys.map(run)));
+  const { eventsReady } = await world.done(world.all.engine(0).stats());
+  assert.deepEqual([eventsReady, begin.mock.callCount()], [4, 4]);
+});

@@ -1,8 +1,9 @@
 /**
  * A command that changes events, in a transaction over shards. It is parsed in the client's
- * process, and its changes go to their shards at commit. There are three ways to reply:
+ * process, and its changes go to their shards at commit. There are four ways to reply:
  *
  *   queue()     at once, with QUEUED or DUPLICATE, as in BEGIN
+ *   blindly()   at once, with QUEUED, for a script that ignores the reply
  *   atCommit()  with the result of the commit, for EXEC
  *   foresee()   at once, with the result that the commit will have, for a script
  */
@@ -62,6 +63,14 @@ export class DeferredCommand {
     for (const change of this.#own) this.#changes.add({ ...change, expected }, this.#bytes);
     if (expected === "known") reply.simple("DUPLICATE");
     else reply.queued();
+  }
+
+  blindly(reply: ReplyWriter): void {
+    for (const change of this.#own) {
+      this.#expect(change, false);
+      this.#changes.add(change, this.#bytes);
+    }
+    reply.queued();
   }
 
   /** The function is to be called after the commit. */

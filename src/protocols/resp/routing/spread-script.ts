@@ -27,6 +27,7 @@ import { replyToLua } from "../scripts/reply-to-lua.ts";
 import { isCatchable, ScriptCommands } from "../scripts/script-commands.ts";
 import { DeferredCommand } from "./deferred-command.ts";
 import { onKeyspace } from "./fan-out.ts";
+import { ignoresReceipts } from "./ignored-receipts.ts";
 import type { Parts } from "./parts.ts";
 import { isWrite, keyNames, placeOf } from "./places.ts";
 import { firstError } from "./read-reply.ts";
@@ -233,11 +234,14 @@ class SpreadScript implements ScriptHost {
   /** A result keeps others from publishing until the commit, so not every script gets one. */
   async #changeEvents(command: CountedCommand): Promise<Buffer> {
     const { client, coordinator } = this.#parts;
-    const isOfMeta = this.#call.keys.every((key) => coordinator.ownerOf(key) === META);
+    const { script, keys } = this.#call;
+    const isOfMeta = keys.every((key) => coordinator.ownerOf(key) === META);
     this.#hasSent = true;
     try {
       const deferred = new DeferredCommand(this.#parts, command, this.#work.found);
       return await replyOf(client, (reply) => {
+        const isIgnored = command.spec.name === "EVENT.PUBLISH" && ignoresReceipts(script);
+        if (isIgnored && coordinator.isLocked) return deferred.blindly(reply);
         return isOfMeta && coordinator.isLocked ? deferred.foresee(reply) : deferred.queue(reply);
       });
     } catch (error) {
