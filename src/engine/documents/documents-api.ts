@@ -70,6 +70,8 @@ export interface BucketRequest {
   readonly maxTimeMs?: number | undefined;
   /** False: a sort or group that does not fit into memory fails instead of using the disk. */
   readonly allowDiskUse?: boolean | undefined;
+  /** Another shard is to open the cursor without reading its first documents. */
+  readonly isLazy?: boolean | undefined;
 }
 
 export interface FindRequest extends BucketRequest {

@@ -16,3 +16,13 @@ test("a cursor keeps its state over a move, and fails when its shard restarts", 
     assert.equal(db.all.engine(shard).documents.counts().documentCursors, 0);
   }
 });
+
+test("with a batchSize of 0, no shard reads before getMore", async (t) => {
+  const db = await BucketShards.divided(t, 9);
+  const pipeline = [{ $set: { n: { $divide: [1, "$k"] } } }];
+  for (const layout of ["_id", 1]) {
+    await db.move("b", layout);
+    const opened = await db.run({ aggregate: "b", pipeline, cursor: { batchSize: 0 } }, 2);
+    await assert.rejects(db.run({ getMore: cursorIdOf(opened), collection: "b" }), /by zero/);
+  }
+});

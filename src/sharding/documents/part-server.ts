@@ -142,6 +142,8 @@ export class PartServer {
         throw cursorLost(links.own);
       }
       this.#cursors[from]?.set(id, result as DocumentCursor);
+      const { isLazy = false } = call.request as AggregateRequest;
+      if (isLazy) return { documents: [], isOpen: true, unseenSince };
       const first = await this.#read(from, id, FIRST_DOCUMENTS);
       return unseenSince === undefined ? first : { ...first, unseenSince };
     } finally {

@@ -50,11 +50,11 @@ function aggregate(call: Call): MaybePromise<Answer> {
   for (const name of cursor.keys()) options.checkName(name, ["batchSize"]);
   const { database } = args;
   const ns = `${database}.${request.bucket === "" ? "$cmd.aggregate" : request.bucket}`;
-  const source = sourceOf(call, request);
+  const batchSize = options.count("batchSize");
+  const source = sourceOf(call, batchSize === 0 ? { ...request, isLazy: true } : request);
   const isStream = firstStage(request.pipeline)[0] === "$changeStream";
   const waitMs = isStream ? STREAM_WAIT_MS : undefined;
   const bucket = isStream || request.bucket === "" ? undefined : request.bucket;
-  const batchSize = options.count("batchSize");
   return afterwards(source, (found) => {
     return answerWithCursor(call, { ns, source: found, batchSize, waitMs, bucket });
   });

@@ -75,7 +75,8 @@ const find: CommandRow = {
         return answerWithCursor(call, { ns, source, batchSize, isSingleBatch, waitMs });
       });
     }
-    return afterwards(client.server.documents.find(session, request), (cursor) => {
+    const asked = batchSize === 0 ? { ...request, isLazy: true } : request;
+    return afterwards(client.server.documents.find(session, asked), (cursor) => {
       const source = new FoundDocuments(cursor, request.limit);
       const { bucket } = request;
       return answerWithCursor(call, { ns, source, batchSize, isSingleBatch, bucket });
