@@ -39,3 +39,13 @@ test("a change stream is resumable when its process is killed during a getMore",
   db.all.kill(0);
   assert.deepEqual((await db.all.until(more))["errorLabels"], ["ResumableChangeStreamError"]);
 });
+
+test("many updates of a whole collection run in the process of its shard", async (t) => {
+  const db = await BucketShards.divided(t, 50);
+  await db.move("b", 1);
+  const updates = numbered(50).map(({ _id }) => ({ q: { _id }, u: { $inc: { k: 1 } } }));
+  for (const process of [0, 2]) {
+    const records = await db.recordsOf(() => db.send({ update: "b", updates }, process));
+    assert.deepEqual(records, [0, 1, 0]);
+  }
+});

@@ -3,6 +3,7 @@
  * connections, so a command runs in the process that has its state:
  *
  *   handshakes, logins; reads and writes of a collection that has a placement   here
+ *   many updates or deletes in a whole collection         in the process of its shard
  *   getMore, killCursors, killOp                          in the process that the id names
  *   transactions, change streams, definitions, the rest   in the process of the meta shard
  */
@@ -30,6 +31,7 @@ const onDocuments: ReadonlySet<string> = new Set(
   "insert find update delete findAndModify count distinct aggregate".split(" "),
 );
 const onlyReads: ReadonlySet<string> = new Set(["find", "count", "distinct", "getMore"]);
+const BULK_MIN = 20;
 const DATABASES_MAX = 1_000;
 const serverStage = /^\$(?:changeStream|\w+Stats|currentOp|list\w+)$/;
 
@@ -85,10 +87,14 @@ export class Relay {
     const named = namedProcess(name, args);
     // This process reports that the cursor of one that has ended is gone.
     if (named !== undefined) return links.to(named) === undefined ? links.own : named;
-    if (links.own === META || !onDocuments.has(name) || needsMeta(args)) return META;
+    if (!onDocuments.has(name) || needsMeta(args)) return META;
     const [bucket, session] = [args.value(args.name), this.#sessionIn(args.database)];
     const found = typeof bucket === "string" && client.server.documents.findBucket(session, bucket);
-    return found ? links.own : META;
+    if (!found) return META;
+    const [shard = META, other] = found.layout.shards;
+    // Each statement would be a round trip.
+    const count = name === "update" || name === "delete" ? args.documents(`${name}s`).length : 1;
+    return count >= BULK_MIN && other === undefined ? shard : links.own;
   }
 
   async #send(process: number, { client, args }: Asked, message: Message): Promise<Buffer> {
