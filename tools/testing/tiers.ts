@@ -33,6 +33,7 @@ export const longParts: ByPath<readonly string[]> = {
   "test/console/pages.test.ts": ["console/", "test/console/"],
   "test/contracts/nats-message-feed.test.ts": ["src/log/jetstream/"],
   "test/deploy/rehearsal.test.ts": ["deploy/", "test/deploy/"],
+  "test/mongo/layouts/": ["test/support/force-layout.ts"],
   "test/server/blocked-leader.test.ts": ["src/cluster/", "src/server/lease-thread.ts"],
   "test/server/client-cluster.test.ts": ["src/client/", "src/cluster/"],
   "test/server/detach-shards.test.ts": [
@@ -131,6 +132,7 @@ export const ownProcessByPath: ByPath<boolean> = {
     "test/docs/examples",
     "test/end-to-end/",
     "test/mongo/cluster.test.ts",
+    "test/mongo/layouts/",
     "test/rights/",
     "test/server/",
     "test/torture/",

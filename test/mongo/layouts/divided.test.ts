@@ -1,0 +1,4 @@
+/** The tests of documents, with every bucket divided by _id. */
+import { testSuites } from "../../support/layout-suites.ts";
+
+testSuites("divided");
