@@ -64,6 +64,16 @@ export class DividedWrites {
     shards = this.#shardsOf(target, call.request),
   ): Promise<ResultOf<Name>> {
     if (shards.length === 1) return this.#upsert(target, shards, call);
+    return target.session.interruptions.during((checkInterrupt) => {
+      return this.#first(target, call, { shards, checkInterrupt });
+    });
+  }
+
+  async #first<Name extends SingleName>(
+    target: Target,
+    call: PartCall<Name>,
+    { shards, checkInterrupt }: { shards: readonly number[]; checkInterrupt: () => void },
+  ): Promise<ResultOf<Name>> {
     const [routes, request]: [BucketRoutes, Single] = [this.#routes, call.request];
     if (request.once?.mayBeDone === true) {
       const asked = shards.map((shard) => routes.send(target, shard, { ...call, mode: "receipt" }));
@@ -76,6 +86,7 @@ export class DividedWrites {
     const attempt = async (tries: number): Promise<ResultOf<Name>> => {
       const cursor = this.#reads.find(target, { ...options, ...selected(request) });
       const found = await firstDocument(cursor);
+      checkInterrupt();
       if (found === undefined) return this.#upsert(target, shards, call);
       const owner = shardOfDocument(placementOf(target.bucket), found);
       // If another client takes this document, the next in the order may be on another shard.
