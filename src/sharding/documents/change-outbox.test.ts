@@ -11,7 +11,8 @@ test("a change stream has one order and one token over moves and restarts", asyn
   };
   const resumeAfter = ((await open({}))["cursor"] as Plain)["postBatchResumeToken"];
   for (const [round, to] of [1, "_id", 2, "k"].entries()) {
-    for (const each of numbered(5, 5 * round)) await db.run({ insert: "b", documents: [each] }, 2);
+    await db.run({ insert: "b", documents: numbered(1, 5 * round) }, 2);
+    await db.run({ insert: "b", documents: numbered(4, 5 * round + 1) }, 2);
     await db.move("b", to);
     await db.all.restart(round % 3);
   }

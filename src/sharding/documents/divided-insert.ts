@@ -16,6 +16,7 @@ import type { FailedStatement, InsertRequest } from "../../engine/documents/docu
 import type { InsertResult, MaybePromise } from "../../engine/documents/documents-api.ts";
 import { isOfDocument } from "../../engine/documents/insert-documents.ts";
 import { idName } from "../../models/documents/bucket-writer.ts";
+import { scopeOf } from "../../models/documents/change-scope.ts";
 import { placementOf, shardOfDocument, shardOfSlot } from "../../models/documents/placement.ts";
 import type { Layout } from "../../models/documents/placement.ts";
 import type { BucketRoutes, Target } from "./bucket-routes.ts";
@@ -120,14 +121,19 @@ class DividedInsert {
     return this.#target.session.transaction === undefined && isCronosError(error, "UNAVAILABLE");
   }
 
-  /** The client's transaction cannot undo a step, so there a step has only one shard. */
+  /**
+   * A step has only one shard in the client's transaction, which cannot undo it, and in a watched
+   * bucket, whose change streams would show the documents of a step shard by shard.
+   */
   #stepEnd(start: number, limit: number): number {
     const [owners, { documents }] = [this.#owners, this.#request];
-    const isInside = this.#target.session.transaction !== undefined;
+    const { session, namespace, bucket } = this.#target;
+    const history = this.#routes.host.parts.changes.kept(scopeOf(namespace, bucket.name));
+    const isOnOne = session.transaction !== undefined || history !== undefined;
     let [end, bytes] = [start + 1, must(documents[start]).length];
     for (; end < limit && end - start < STEP_DOCUMENTS; end++) {
       bytes += must(documents[end]).length;
-      if (bytes > STEP_BYTES || (isInside && owners[end] !== owners[start])) break;
+      if (bytes > STEP_BYTES || (isOnOne && owners[end] !== owners[start])) break;
     }
     return end;
   }
