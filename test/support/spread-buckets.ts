@@ -118,7 +118,7 @@ export class BucketShards {
     const [{ copying }, { opened, open }] = [spread, latch()];
     spread.copying = (operation) => {
       const copy = copying(operation);
-      return () => opened.then(copy);
+      return async () => void (await Promise.all([opened, copy?.()]));
     };
     return open;
   }

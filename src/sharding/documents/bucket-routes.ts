@@ -18,7 +18,7 @@ import { bucketMoved, voided } from "../links/own-shard.ts";
 import { isAnswerLost, notDone } from "../transactions/coordinator.ts";
 import { callOn, isWriteCall, sessionIn } from "./documents-host.ts";
 import type { CallName, ResultOf } from "./documents-host.ts";
-import { currentBucket, PartServer } from "./part-server.ts";
+import { currentBucket, PartServer, unseenEvents } from "./part-server.ts";
 import type { AddressedCall, PartCall, PartsHost } from "./part-server.ts";
 
 const AGAIN_MS = 5;
@@ -106,6 +106,7 @@ export class BucketRoutes {
     const isDirect = session.transaction === undefined ? held.isEmpty : isOnlyOn(bucket, META);
     if (shard !== links.own || !isDirect || call.mode) return this.send(target, shard, call);
     if (this.host.batches.of(session)?.links.size) return this.send(target, shard, call);
+    if (unseenEvents(this.host, session, bucket.name) !== undefined) session.seeNewest();
     traffic.count(bucket.id);
     return callOn(calls, session, call);
   }

@@ -5,6 +5,8 @@ import type { MaybePromise } from "../../engine/documents/documents-api.ts";
 const COUNTED_MAX = 10_000;
 
 export class BucketTraffic {
+  /** Set while change streams may have shown writes that this shard's readers do not see yet. */
+  announced: Promise<void> | undefined;
   /** By the name alone: a move may wait for a bucket of another namespace, which is harmless. */
   readonly #writes = new Map<Promise<unknown>, string>();
   #counts = new Map<number, number>();
@@ -17,6 +19,11 @@ export class BucketTraffic {
       write.then(end, end);
     }
     return write;
+  }
+
+  announce(durable: Promise<void>): void {
+    const end = (): void => void (this.announced === seen && (this.announced = undefined));
+    const seen = (this.announced = durable.then(end, end));
   }
 
   async writesDone(bucket?: string): Promise<void> {

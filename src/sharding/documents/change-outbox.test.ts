@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { batchOf, BucketShards, numbered } from "../../../test/support/spread-buckets.ts";
+import { batchOf, BucketShards, cursorIdOf } from "../../../test/support/spread-buckets.ts";
+import { numbered } from "../../../test/support/spread-buckets.ts";
 import type { Plain } from "../../../test/support/spread-buckets.ts";
 import { changeKey } from "../../models/documents/rows.ts";
 
@@ -21,4 +22,17 @@ test("a change stream has one order and one token over moves and restarts", asyn
   const shown = events.map((each) => each["fullDocument"] ?? each["operationType"]);
   assert.deepEqual(shown, [...numbered(20), "drop"]);
   assert.deepEqual(db.stored(changeKey(0)).slice(1), [0, 0]);
+});
+
+test("a read finds the change that a stream has shown", async (t) => {
+  const db = await BucketShards.divided(t, 0);
+  await db.move("b", 1);
+  const stream = await db.run({ aggregate: "b", pipeline: [{ $changeStream: {} }], cursor: {} });
+  const release = db.holdSyncs(1);
+  void db.send({ insert: "b", documents: numbered(1) });
+  assert.equal(batchOf(await db.run({ getMore: cursorIdOf(stream), collection: "b" })).length, 1);
+  const reads = Promise.all([0, 1, 2].map((process) => db.send({ find: "b" }, process)));
+  await db.all.settle();
+  release();
+  for (const read of await db.all.until(reads)) assert.deepEqual(batchOf(read), numbered(1));
 });

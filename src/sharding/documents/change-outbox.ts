@@ -16,7 +16,7 @@ import { within } from "../../ports/sleep.ts";
 import type { Operation } from "../../shard/operation.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import { retryUntilDone } from "../links/own-shard.ts";
-import type { DocumentsHost } from "./documents-host.ts";
+import type { PartsHost } from "./part-server.ts";
 
 const BATCH_BYTES = 1024 * 1024;
 /** After this time a write is acknowledged anyway, and its changes follow later. */
@@ -31,7 +31,7 @@ interface Calls {
 export class ChangeOutbox {
   /** Set during an operation that may store changes although nothing is watched yet. */
   isBeginning = false;
-  readonly #host: DocumentsHost;
+  readonly #host: PartsHost;
   readonly #service: Service<Calls>;
   /** The changes before these numbers are in this shard's log, and on the meta shard. */
   #logged: number;
@@ -41,7 +41,7 @@ export class ChangeOutbox {
   /** On the meta shard: what arriving changes wait for. */
   readonly #earlier = new Set<Promise<unknown>>();
 
-  constructor(host: DocumentsHost) {
+  constructor(host: PartsHost) {
     this.#host = host;
     this.#logged = nextNumber(host.shard.tip);
     this.#service = host.links.offer<Calls>("document changes", {
@@ -52,12 +52,13 @@ export class ChangeOutbox {
 
   /** On the other shards: see Spread.copying(). */
   copying(operation: Operation): (() => Promise<void>) | undefined {
-    const { parts, shard, clock } = this.#host;
+    const { parts, shard, clock, traffic } = this.#host;
     if (!parts.changes.isKeeping && !this.isBeginning) return undefined;
     const next = nextNumber(operation);
     if (next === nextNumber(shard.tip)) return undefined;
     return () => {
       this.#logged = Math.max(this.#logged, next);
+      traffic.announce(shard.tipDurable());
       return within(clock, WAIT_MS_MAX, this.#sendOrRetry());
     };
   }

@@ -14,6 +14,7 @@ import { noteUnseen } from "../../engine/documents/unseen-changes.ts";
 import { Interruptions } from "../../engine/sessions/interruptions.ts";
 import type { Session } from "../../engine/sessions/session.ts";
 import type { Bucket } from "../../models/documents/bucket.ts";
+import { scopeOf } from "../../models/documents/change-scope.ts";
 import { bucketAway } from "../../models/documents/placement.ts";
 import { findReceipt } from "../../models/documents/receipts.ts";
 import { documentsHead, rangeOf } from "../../models/documents/rows.ts";
@@ -129,7 +130,7 @@ export class PartServer {
     const { links, traffic } = this.#host;
     const isWrite = isWriteCall(call.name) || call.mode === "merge";
     const [link, session] = [links.to(from), this.#sessionOf(from, call, isWrite)];
-    const room = isWrite ? session.room() : undefined;
+    const room = isWrite ? session.room() : unseenEvents(this.#host, session, call.request.bucket);
     if (room !== undefined) await room;
     const unseenSince = this.#host.parts.changes.pendingSince;
     try {
@@ -224,6 +225,16 @@ export function currentBucket(
   const newest = buckets.catalog.find(shard.tip, namespace.id, name);
   if (newest !== seen && (newest?.placement ?? seen?.placement)) session.seeNewest();
   return newest;
+}
+
+/** What a read must wait for: a client that has received a change expects to find it. */
+export function unseenEvents(
+  { traffic: { announced }, parts }: PartsHost,
+  session: Session,
+  bucket: string,
+): Promise<void> | undefined {
+  if (announced === undefined || session.transaction !== undefined) return undefined;
+  return parts.changes.kept(scopeOf(session.namespaceName, bucket)) && announced;
 }
 
 function runInMode(host: DocumentsHost, session: Session, call: PartCall): MaybePromise<unknown> {
