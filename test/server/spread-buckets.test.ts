@@ -49,6 +49,8 @@ test("a divided bucket is served by all processes, backed up, and gathered", asy
   await client.withSession((session) => {
     return session.withTransaction(() => orders.deleteMany({ n: { $lt: 100 } }, { session }));
   });
+  const metrics = async () => (await fetch(server.url("/metrics"))).text();
+  await until(async () => /documents_deleted_total\S* 100$/m.test(await metrics()));
   await killEndless(client);
   const [file, restored] = [join(servers.folder, "backup"), join(servers.folder, "restored")];
   await run("backup", server.url(""), file);
