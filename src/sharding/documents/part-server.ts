@@ -106,7 +106,11 @@ export class PartServer {
   ): Promise<ResultOf<Name>> {
     const [{ links }, service, { interruptions }] = [this.#host, this.#service, session];
     const [link, id, isOwn] = [links.to(shard), ++this.#lastId, shard === links.own];
-    const interrupt = (): void => service.tell(shard, "interrupt", id);
+    let isInterrupted = false;
+    const interrupt = (): void => {
+      isInterrupted = true;
+      service.tell(shard, "interrupt", id);
+    };
     const sent = isOwn
       ? this.#serve(shard, id, call)
       : service.call(shard, "run", id, toWire(call));
@@ -123,7 +127,10 @@ export class PartServer {
       },
       close: () => service.tell(shard, "close", id),
     });
-    return cursor as ResultOf<Name>;
+    if (!isInterrupted || call.mode !== undefined) return cursor as ResultOf<Name>;
+    // The part had ended before it was interrupted, but the stages behind it may take long.
+    cursor.close();
+    throw mqlError("Interrupted", "operation was interrupted");
   }
 
   async #serve(from: number, id: number, call: AddressedCall): Promise<unknown> {
