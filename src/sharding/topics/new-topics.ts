@@ -60,7 +60,7 @@ export class NewTopics {
     });
   }
 
-  /** Topics cannot move between releases, so they stay here during an upgrade. */
+  /** The earlier release cannot create topics on other shards. */
   get isOn(): boolean {
     return this.#parts.loadBalancer.mode() !== "off" && !this.#parts.places.isUpgrading;
   }

@@ -30,11 +30,12 @@ import type { Committed } from "../transactions/branch.ts";
 import { notDone } from "../transactions/coordinator.ts";
 import type { Coordinator, Deferred } from "../transactions/coordinator.ts";
 import type { PreparedEvents } from "./prepared-events.ts";
+import { isElsewhere } from "./shared-places.ts";
 import type { SharedPlaces } from "./shared-places.ts";
 import { batchChanges, changeByShard, topicNameOf } from "./topic-change.ts";
 import type { ChangeResult, ShardChange, TopicChange } from "./topic-change.ts";
 import type { TopicParts } from "./topic-parts.ts";
-import { isNewTopic, shardOf, shardsOf } from "./topic-place.ts";
+import { isNewTopic, shardsOf } from "./topic-place.ts";
 import type { TopicPlace } from "./topic-place.ts";
 import type { PlacementCalls } from "./topic-placer.ts";
 import type { TopicRoutes } from "./topic-routes.ts";
@@ -64,9 +65,10 @@ export class RoutedChanges implements Deferred {
   readonly #parts: ChangesParts;
   readonly #coordinator: Coordinator;
   readonly #isLocked: boolean;
+  readonly #isUpgrading: boolean;
   readonly #names: TopicNeeds["names"];
   readonly #added: AddedChange[] = [];
-  /** Changes that the transaction makes by other means, on topics of the meta shard. */
+  /** Their topics must be in place too, but they are not sent. */
   readonly #mentioned: TopicChange[] = [];
   /** The rows that name its new batches. */
   readonly #batches = new Set<Key>();
@@ -75,6 +77,7 @@ export class RoutedChanges implements Deferred {
 
   constructor(parts: ChangesParts, coordinator: Coordinator, found?: FoundLocks) {
     [this.#parts, this.#coordinator, this.#isLocked] = [parts, coordinator, coordinator.isLocked];
+    this.#isUpgrading = parts.places.isUpgrading;
     this.#names = found?.topics?.names ?? new Map();
     if (found !== undefined) found.topics = { names: this.#names, ready: () => this.#ready() };
     coordinator.defer(this);
@@ -105,12 +108,19 @@ export class RoutedChanges implements Deferred {
   }
 
   /** Whether an event with this id would be a duplicate now. */
-  async isKnown(namespaceId: number, { topic, id }: AnyEventInput): Promise<boolean> {
+  async isKnown(namespaceId: number, event: AnyEventInput): Promise<boolean> {
+    const { topic, id } = event;
     const { places, routes, preparedEvents: { service } } = this.#parts;
     const [find, ref] = [() => places.find(namespaceId, topic), topicRef(namespaceId, topic)];
     const ask = (place: TopicPlace | undefined) => {
       return Promise.all(shardsOf(place).map((shard) => service.call(shard, "isKnown", ref, id)));
     };
+    const known = this.#isUpgrading ? find() : undefined;
+    if (known !== undefined && isElsewhere(known)) {
+      this.mention({ kind: "publish", namespaceId, event, options: {} });
+      if (this.#isLocked) this.#fail();
+      await this.#ready().catch((error: unknown) => this.#fail(error));
+    }
     const asked = this.#isLocked ? ask(find()) : routes.at(find, ask);
     return (await asked.catch((error: unknown) => this.#fail(error))).includes(true);
   }
@@ -167,8 +177,8 @@ export class RoutedChanges implements Deferred {
     const sent = Array.from(shares, async ([shard, own]) => {
       if (this.#isLocked) await this.#coordinator.join(shard);
       const answer = this.#call(shard, "atCommit", own);
-      // The request to prepare can follow at once, unless the shard may not know this call.
-      if (links.olderNode === undefined && !this.#isLocked) return void answer.catch(() => {});
+      // The request to prepare can follow at once.
+      if (!this.#isLocked) return void answer.catch(() => {});
       const name = `${shard} ${(await answer).id}`;
       if (!own.some(([{ wantsResult }]) => wantsResult)) return undefined;
       const heard = new Promise<true>((resolve) => {
@@ -227,9 +237,10 @@ export class RoutedChanges implements Deferred {
   }
 
   #partsOf(change: TopicChange) {
-    const [{ clock, links, places }, topic] = [this.#parts, this.#topicOf(change)];
-    if (links.own === META && places.runsEarlierRelease(shardOf(topic))) return undefined;
-    return changeByShard(change, topic, clock.now());
+    const topic = this.#topicOf(change);
+    // The earlier release could not finish prepared changes.
+    if (this.#isUpgrading && topic !== undefined && isElsewhere(topic)) return undefined;
+    return changeByShard(change, topic, this.#parts.clock.now());
   }
 
   async #ready(): Promise<void> {

@@ -82,8 +82,13 @@ export class RoutedEvents extends DirectEvents {
   }
 
   async setFailurePolicy(...[name, policy]: ArgumentsOf<"setFailurePolicy">) {
-    await this.at(name, "setFailurePolicy", [name, policy]);
     const target = policy.deadLetterTopic;
+    // The earlier release has no outbox.
+    for (const each of target && this.#parts.places.isUpgrading ? [name, target] : []) {
+      const topic = this.#find(each);
+      if (topic !== undefined) await this.#parts.placer.gather(topic);
+    }
+    await this.at(name, "setFailurePolicy", [name, policy]);
     if (target === undefined) return;
     if (isNewTopic(this.#find(target))) await this.configureTopic(target, {});
     else await this.#parts.placer.settled([topicRef(this.#namespaceId, target)]);

@@ -116,10 +116,9 @@ export class SharedPlaces {
     return links.to(shard) !== undefined && !this.#upgraded.has(shard);
   }
 
-  /** On the meta shard: whether any process runs it. On others: whether the meta shard does. */
+  /** Some node runs the earlier release, and could become the leader of any shard. */
   get isUpgrading(): boolean {
-    const { own, others } = this.#parts.links;
-    return (own === META ? others : [META]).some((shard) => this.runsEarlierRelease(shard));
+    return this.#parts.links.olderNode !== undefined || this.runsEarlierRelease(META);
   }
 
   /** Resolves when this process has heard all that the meta shard has told until now. */

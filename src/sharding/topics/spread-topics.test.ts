@@ -74,3 +74,27 @@ test("the figures of a shard that is down are its last ones", async (t) => {
   world.all.kill(1);
   assert.equal(await pending(), 3);
 });
+
+for (const isOldRouter of [false, true]) {
+  test(`during an upgrade, transactions use shard 0, old router: ${isOldRouter}`, async (t) => {
+    const world = await TopicShards.start(t);
+    const [{ all }, topics] = [world, ["begin", "multi", "spread", "library", "source", "dead"]];
+    for (const topic of topics) await world.create(topic, 2);
+    for (const shard of [0, 1, 2]) {
+      Object.defineProperty(all.shards(shard).links, "olderNode", { value: "n2" });
+    }
+    // It then sends its commands as the earlier release does.
+    if (isOldRouter) all.shards(1).topics.places.runsEarlierRelease = () => true;
+    const publish = (topic: string): string => `EVENT.PUBLISH ${topic} 1 IN 0 x`;
+    const commands = [
+      ["BEGIN", publish("begin"), "COMMIT"],
+      ["MULTI", publish("multi"), "EXEC"],
+      ["MULTI", `SET ${all.keyOn(1)} 1`, publish("spread"), "EXEC"],
+    ];
+    await world.done(all.connect(1).pipeline(...commands.flat()));
+    await world.done(world.transact((tx) => tx.publish({ topic: "library", id: "1", payload: 1 })));
+    await world.done(world.events.setFailurePolicy("source", { deadLetterTopic: "dead" }));
+    assert.equal((await world.done(all.engine(0).stats())).eventsReady, 4);
+    assert.deepEqual(topics.filter((topic) => world.shardOf(topic) !== 0), []);
+  });
+}

@@ -26,6 +26,7 @@ import { noteTime, runCommand, TIMED_EVERY } from "../run-command.ts";
 import { withSecondWord } from "../subcommands.ts";
 import { admitted, contextOf, enterContext, errorReply, isCalm, runAtCommit } from "./run-here.ts";
 import type { ClientContext, Here } from "./run-here.ts";
+import { fetchTopics } from "./topic-places.ts";
 
 const WINDOW_BYTES = 2 * 1024 * 1024;
 const batchLimits = { ...requestLimits, queryBytes: Number.POSITIVE_INFINITY };
@@ -271,7 +272,7 @@ export class Guest implements ClientConnection, Here {
     try {
       if (this.#kind === "commit") {
         runAtCommit(this, command);
-        return reply.ok();
+        return fetchTopics(this.client, [command])?.then(() => reply.ok()) ?? reply.ok();
       }
       const run = () => command.spec.handler(this.client, command.args, reply);
       const done = admitted(this, command, run);

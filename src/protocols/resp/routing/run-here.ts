@@ -13,7 +13,7 @@ import type { RespVersion } from "../reply-writer.ts";
 import type { SessionAttributes } from "../session-attributes.ts";
 import { entriesOf, isWrite, keyNames, placeOf } from "./places.ts";
 import { OnOtherShard } from "./script-places.ts";
-import { canChangeHere, changesEvents } from "./topic-places.ts";
+import { canChangeHere, changesEvents, fetchTopics } from "./topic-places.ts";
 
 const slab = new ReplySlab();
 const noReply = Buffer.alloc(0);
@@ -59,7 +59,8 @@ export interface Here {
 
 /** Whether a command needs no admitted(). */
 export function isCalm({ branch, version }: Here, { spec }: SentCommand): boolean {
-  return branch.isCalm(version) && spec.group !== "document" && spec.name !== "exec";
+  if (spec.group === "document") return false;
+  return branch.isCalm(version) && spec.group !== "event" && spec.name !== "exec";
 }
 
 /**
@@ -82,14 +83,18 @@ export function admitted(
     if (isExec) checkTopics(client, commands);
     return run();
   };
+  const admit = (): void | Promise<void> => {
+    if (branch.isCalm(version)) return checked();
+    const need = needOf(commands, version);
+    const isOfOtherData = need.keys?.length === 0 && need.entries === undefined;
+    const willFail = need.keys !== undefined && !hasNamespace(client);
+    return isOfOtherData || willFail ? checked() : branch.admit(need, checked);
+  };
   const { documents } = client.server.engine;
   const defined = command.spec.group === "document" ? documents.whenDefined() : undefined;
-  if (defined !== undefined) return defined.then(run);
-  if (branch.isCalm(version)) return checked();
-  const need = needOf(commands, version);
-  const isOfOtherData = need.keys?.length === 0 && need.entries === undefined;
-  const willFail = need.keys !== undefined && !hasNamespace(client);
-  return isOfOtherData || willFail ? checked() : branch.admit(need, checked);
+  const isInside = isExec || client.session.transaction !== undefined;
+  const coming = defined ?? (isInside ? fetchTopics(client, commands) : undefined);
+  return coming === undefined ? admit() : coming.then(admit);
 }
 
 /** Throws OnOtherShard unless the EXEC can change its events as one operation. */

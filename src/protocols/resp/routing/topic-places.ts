@@ -2,6 +2,7 @@
 import { must } from "../../../base/assert.ts";
 import { orUndefined } from "../../../base/or-undefined.ts";
 import { META } from "../../../cluster/slot-map.ts";
+import { claimedOrigin } from "../../../models/events/groups/delivery-id.ts";
 import { topicRef } from "../../../models/events/messages/topic-ref.ts";
 import type { Shards } from "../../../sharding/shards.ts";
 import { isElsewhere } from "../../../sharding/topics/shared-places.ts";
@@ -66,7 +67,7 @@ export function shardOfChange(
   { spec, args }: SentCommand,
   namespaceId: number | undefined,
 ): number {
-  if (topics.places.runsEarlierRelease(META)) return META;
+  if (topics.places.isUpgrading) return META;
   if (ofDeliveries.has(spec.name)) return topics.ownerOfDelivery(String(args[0]));
   return namespaceId === undefined ? META : topics.ownerOf(namespaceId, String(args[0]));
 }
@@ -93,4 +94,25 @@ export function isDeferred(parts: Parts, command: SentCommand): boolean {
   const topic = id === undefined ? undefined : topics.places.find(id, name);
   if (ofTopics.has(command.spec.name)) return topic !== undefined && isElsewhere(topic);
   return true;
+}
+
+/**
+ * The earlier release sends the changes of its transactions to the meta shard, so their topics must
+ * come there. Returns what to wait for.
+ */
+export function fetchTopics(
+  { router, session }: RespClient,
+  commands: readonly SentCommand[],
+): Promise<unknown> | undefined {
+  if (!commands.some(changesEvents)) return undefined;
+  const { places, placer } = must(router?.shards).topics;
+  if (placer === undefined || !places.isUpgrading) return undefined;
+  const id = orUndefined(() => session.namespace.id);
+  const topics = commands.filter(changesEvents).flatMap(({ spec, args }) => {
+    if (ofTopics.has(spec.name)) return id === undefined ? [] : places.find(id, String(args[0]));
+    return args.map((each) => places.byId(claimedOrigin(String(each))?.topicId ?? 0));
+  });
+  const away = topics.flatMap((topic) => (topic && isElsewhere(topic) ? topic : []));
+  // If a topic cannot come, the transaction fails as a whole.
+  return away[0] && Promise.allSettled(away.flatMap((topic) => placer.gather(topic) ?? []));
 }
