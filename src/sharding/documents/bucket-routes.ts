@@ -170,6 +170,8 @@ export class BucketRoutes {
     const isWrite = isWriteCall(call.name) && call.mode !== "trial" && call.mode !== "receipt";
     try {
       await branches.service.call(address.process, "enlist", address, shard, isWrite);
+      // After a handover, the coordinator may reach the shard before this process does.
+      if (this.host.links.to(shard) === undefined) await this.host.links.whenUp(shard);
       const transaction = { ...address, isIsolated: parts.buckets.locks.isIsolated(own) };
       const result = await this.#server.call(shard, { ...call, transaction }, session);
       if (isWrite) this.#writes.set(own, (this.#writes.get(own) ?? 0) + 1);
