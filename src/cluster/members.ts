@@ -101,8 +101,10 @@ export class Members {
 
   /** A node of an earlier release. One that is down counts for an hour, because it may return. */
   get older(): string | undefined {
-    const all = this.#heardWithin(KEPT_MS);
-    return all.find(({ featureLevel = 0 }) => featureLevel < FEATURE_LEVEL)?.node;
+    for (const { node, heardAt, featureLevel = 0 } of this.#members.values()) {
+      if (featureLevel < FEATURE_LEVEL && this.#clock.monotonic() - heardAt <= KEPT_MS) return node;
+    }
+    return undefined;
   }
 
   /** Whether the node told in the last `ms` that it leads. */

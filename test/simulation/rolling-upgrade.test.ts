@@ -25,7 +25,11 @@ test("buckets and topics stay on shard 0 until the last node is upgraded", async
   assert.deepEqual(documents.placer?.buckets.map((each) => each.placement), [undefined, undefined]);
   assert.deepEqual([topics.countOn(META), topics.countOn(1)], [2, 0]);
   const refusal = /Cannot .*: node n9 runs an earlier release/;
-  assert.match(String(await all.until(client.call("BUCKET.DIVIDE a"))), refusal);
+  for (const command of ["BUCKET.DIVIDE a", "LPUSH a 1", "MAP.GET a"]) {
+    assert.match(String(await all.until(client.call(command))), refusal);
+  }
+  const queued = await all.until(client.pipeline("ZGET a", "MULTI", "SADD a 1", "EXEC"));
+  assert.match(String(queued), /^,OK,-ERR Cannot run SADD.*,-EXECABORT/);
   const changes = [
     { kind: "move bucket", namespace: "global", bucket: "a", shard: 1 },
     { kind: "move topic", namespace: "global", topic: "a", shard: 1 },

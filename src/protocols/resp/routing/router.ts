@@ -32,6 +32,7 @@ import { mayUseOtherKeys } from "./confined-scripts.ts";
 import { DeferredCommand } from "./deferred-command.ts";
 import { inAllProcesses, onKeyspace } from "./fan-out.ts";
 import { processEnded } from "./forwarder.ts";
+import { checkKnownToAll } from "./new-commands.ts";
 import { Parts, SEVERAL } from "./parts.ts";
 import type { PartsHost } from "./parts.ts";
 import { isWrite, nameOf, placeOf } from "./places.ts";
@@ -104,12 +105,14 @@ export class Router implements CommandRouter {
 
   /** What MULTI queues is redirected at once, as in Redis. */
   checkQueued(command: SentCommand): void {
+    checkKnownToAll(this.#host.shards.links, command);
     if (routesItself(this.#client)) checkSlots(this.#client, [command]);
   }
 
   run(command: CountedCommand, reply: ReplyWriter): Done {
-    const { behind, routes } = this.#host.shards;
+    const { behind, routes, links } = this.#host.shards;
     if (behind !== undefined) throw behind;
+    checkKnownToAll(links, command);
     if (command.spec.group === "event") return this.#onEvents(command, reply);
     if (command.spec.group === "document") return this.#onDocuments(command, reply);
     const place = placeOf(command);
