@@ -240,6 +240,7 @@ export class RoutedChanges implements Deferred {
     const topic = this.#topicOf(change);
     // The earlier release could not finish prepared changes.
     if (this.#isUpgrading && topic !== undefined && isElsewhere(topic)) return undefined;
+    if (change.avoidsMeta === true && shardsOf(topic).includes(META)) return undefined;
     return changeByShard(change, topic, this.#parts.clock.now());
   }
 

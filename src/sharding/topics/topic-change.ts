@@ -30,6 +30,8 @@ export interface ChangeOptions {
   readonly expected?: Expectation | undefined;
   /** Its error is its result, and the transaction goes on. */
   readonly mayFail?: boolean;
+  /** Its transaction changes namespaces, which on the meta shard would happen before it. */
+  readonly avoidsMeta?: boolean;
   /** For the audit log. */
   readonly actor?: Actor;
 }

@@ -48,7 +48,8 @@ export class DeferredCommand {
     const about = { namespaceId: id, namespace: isChecked ? name : undefined };
     this.#own = parsed.map((change) => {
       const audited = "selector" in change && { actor: { name: account.name } };
-      return { ...change, ...about, ...audited };
+      const avoidsMeta = parts.changesTree && change.kind !== "settle";
+      return { ...change, ...about, ...audited, avoidsMeta };
     });
     this.#bytes = sizeOf(command.args) / parsed.length;
     this.#changes = shards.topics.changesOf(coordinator, found);
@@ -88,7 +89,7 @@ export class DeferredCommand {
 
   /** Its handler runs on the meta shard instead. */
   mention(): void {
-    for (const change of this.#own) this.#changes.mention(change);
+    for (const change of this.#own) this.#changes.mention({ ...change, avoidsMeta: false });
   }
 
   /** Answers to deliveries have no result: they succeed, or the transaction fails. */

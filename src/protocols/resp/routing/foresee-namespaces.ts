@@ -11,6 +11,7 @@ import type { RespClient, SentCommand } from "../command.ts";
 import type { Parts } from "./parts.ts";
 import { nameOf, placeOf } from "./places.ts";
 import { replyOf } from "./run-here.ts";
+import { changesEvents } from "./topic-places.ts";
 
 /** What is true behind a command: of the client's namespace, and of one that it has asked for. */
 export type Foreseen = readonly [current: AssumedNamespace, ...asked: AssumedNamespace[]];
@@ -30,7 +31,9 @@ export function foreseeNamespaces(
 ): ReadonlyMap<number, Foreseen> {
   const foreseen = new Map<number, Foreseen>();
   const first = commands.findIndex(changesTree);
-  const isAffected = (each: SentCommand) => isUse(each) || /^(?:key|map)/.test(placeOf(each));
+  const isAffected = (each: SentCommand) => {
+    return isUse(each) || changesEvents(each) || /^(?:key|map)/.test(placeOf(each));
+  };
   if (first < 0 || !commands.slice(first).some(isAffected)) return foreseen;
   const { session } = client;
   const { namespaceName } = session;

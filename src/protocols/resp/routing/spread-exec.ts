@@ -100,7 +100,7 @@ export class SpreadExec {
     const { client, forwarder, found } = this.#parts;
     if (found !== undefined && this.#usesBuckets) found.usesBuckets = found.usesMeta = true;
     const { namespaceName, resets } = client.session;
-    this.#parts.changesTree = this.#foreseen.size > 0;
+    this.#parts.changesTree = !this.#parts.coordinator.isOpen && this.#commands.some(changesTree);
     try {
       await this.#run(reply, watches);
     } catch (error) {
