@@ -20,8 +20,6 @@ const suites: Readonly<Record<string, RegExp>> = {
 /** Tests that may fail on a divided bucket, each with what also differs in sharded MongoDB. */
 const differences: Readonly<Record<string, string>> = {
   "explain of count and of countDocuments() has COUNT_SCAN and no documents": "the plan's shape",
-  "DocumentSink writes each document once, however often it runs": "the order of distinct values",
-  "queries are asked in the URL or in a body": "the order of distinct values",
 };
 
 export function testSuites(layout: "away" | "divided"): void {

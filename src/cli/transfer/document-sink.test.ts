@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { httpDocuments } from "../../../test/support/http-documents.ts";
+import { assertDistinct } from "../../../test/support/test-layout.ts";
 import { summaryOf } from "../../../test/support/transfer-runs.ts";
 import { parseExtendedDocument } from "../../bson/extended-json.ts";
 import { DocumentSink } from "./document-sink.ts";
@@ -25,7 +26,7 @@ test("DocumentSink writes each document once, however often it runs", async () =
   assert.equal(await write({}, ...rows), "3 documents written");
   assert.match(await write({}, ...rows, '{"n":5}'), /^1 document written, 3 skipped/);
   const found = await ask("buckets/b/distinct?field=n");
-  assert.match(found, /\[2,1,5\]/);
+  assertDistinct(found, [2, 1, 5]);
   // Other documents are not taken for these.
   assert.equal(await write({}, '{"n":3}', '{"n":1}'), "2 documents written");
   const count = await ask("buckets/b/count");

@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { httpDocuments } from "../../../../test/support/http-documents.ts";
+import { assertDistinct } from "../../../../test/support/test-layout.ts";
 
 test("documents are inserted, read, changed and deleted by their ids", async () => {
   const { ask, close } = await httpDocuments();
@@ -110,7 +111,7 @@ test("queries are asked in the URL or in a body", async () => {
   const sorted = { filter, sort: { _id: -1 }, projection: { city: 0 }, skip: 1, limit: 1 };
   assert.equal(await both("documents", "find", sorted), '200 {"documents":[{"_id":2}]}');
   assert.equal(await both("count", "count", { filter }), '200 {"count":3}');
-  assert.equal(await both("distinct", "distinct", { field: "city" }), '200 {"values":["A","B"]}');
+  assertDistinct(await both("distinct", "distinct", { field: "city" }), ["A", "B"]);
   const pipeline = [{ $group: { _id: "$city", n: { $sum: 1 } } }, { $sort: { _id: 1 } }];
   const groups = '200 {"documents":[{"_id":"A","n":3},{"_id":"B","n":2}]}';
   assert.equal(await both("aggregate", "aggregate", { pipeline }), groups);
