@@ -17,6 +17,11 @@ import { listenResp } from "../listen.ts";
 /** What they answer is drawn, or has a cursor. */
 const unsteady = /^(?:RANDOMKEY|HRANDFIELD|SCAN)$/i;
 
+/** The number of an unfinished HSCAN's cursor depends on its process. */
+function withoutCursors(reply: string | undefined): string | undefined {
+  return reply?.replaceAll(/\*2\r\n\$1\d\r\n\d{13,}\r\n\*/g, "cursor *");
+}
+
 async function ofOneShard({ time: clock }: SimulatedShards): Promise<PipeClient> {
   const { engine } = await memoryEngine(clock);
   const client = new PipeClient(1);
@@ -96,7 +101,7 @@ for (const seed of seeds(1, 20)) {
         ];
         await spread;
         for (let at = 1; at < commands.length; at++) {
-          if (got?.[at] === want[at]) continue;
+          if (withoutCursors(got?.[at]) === withoutCursors(want[at])) continue;
           const before = commands.slice(0, at + 1).map((each) => JSON.stringify(each.join(" ")));
           assert.equal(got?.[at], want[at], `${before.join("\n")}\n${got?.[at]} ${want[at]}`);
         }
