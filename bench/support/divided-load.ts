@@ -1,9 +1,11 @@
 /**
- * Documents in a divided bucket, over MongoDB's protocol. Messages are prepared, and only their ids
+ * Documents in a divided bucket: over MongoDB's protocol, where the server forwards, and through
+ * connect(), which routes by the shard key. MongoDB messages are prepared, and only their ids
  * change: a driver would need more processor time than the server.
  */
 import { must } from "../../src/base/assert.ts";
 import { readField } from "../../src/bson/read.ts";
+import { connect } from "../../src/client/connect.ts";
 import { documentOf } from "../../test/support/documents-fixture.ts";
 import { MongoSocket, opMsg } from "../../test/support/mongo-fixture.ts";
 import type { ServerProcess } from "../../test/support/server-process.ts";
@@ -22,7 +24,7 @@ const BODY_AT = 21;
 
 interface Work {
   readonly name: string;
-  readonly message: () => Buffer;
+  readonly call: (socket: MongoSocket) => Promise<unknown>;
   readonly connections: number;
   /** What one answer counts for. */
   readonly amount: number;
@@ -32,10 +34,11 @@ interface Work {
 export async function dividedLoad(server: ServerProcess, load: SpreadLoad): Promise<Figures> {
   const port = Number(must(server.ready.mongo).split(":").at(-1));
   const sockets = Array.from({ length: CONNECTIONS }, () => new MongoSocket(port));
-  const run = async ({ message, connections }: Work, goesOn: (sent: number) => boolean) => {
+  const db = await connect(must(server.ready.grpc));
+  const run = async ({ call, connections }: Work, goesOn: (sent: number) => boolean) => {
     let sent = 0;
     const client = async (socket: MongoSocket): Promise<void> => {
-      while (goesOn(sent) && ++sent > 0) await ask(socket, message());
+      while (goesOn(sent) && ++sent > 0) await call(socket);
     };
     await Promise.all(sockets.slice(0, connections).map(client));
     return sent;
@@ -45,13 +48,13 @@ export async function dividedLoad(server: ServerProcess, load: SpreadLoad): Prom
     return run(work, () => performance.now() < end);
   };
   try {
-    for (const name of ["read", "inserts", "ordered"]) {
+    for (const name of ["read", "inserts", "ordered", "single"]) {
       const command = { shardCollection: `bench.${name}`, key: { _id: "hashed" }, $db: "admin" };
       await ask(must(sockets[0]), prepared(command)());
     }
     const count = READ_DOCUMENTS * load.scale;
     await run(inserting("read"), (sent) => sent * BATCH < count);
-    const all = [...reading(count), inserting("inserts"), inserting("ordered")];
+    const all = [...reading(count), inserting("inserts"), inserting("ordered"), ...routed(db, count)];
     for (const work of all.toReversed()) await runFor(work, MS.warming * load.pids.length);
     if (!load.limit()) return {};
     const figures: Record<string, number> = {};
@@ -65,16 +68,15 @@ export async function dividedLoad(server: ServerProcess, load: SpreadLoad): Prom
     return figures;
   } finally {
     for (const socket of sockets) socket.close();
+    await db.close();
   }
 }
 
 function inserting(name: string): Work {
-  const documents = Array.from({ length: BATCH }, (_, n) => {
-    return { _id: MARK, city: `city ${n % 20}`, n, text: "x".repeat(150) };
-  });
+  const documents = Array.from({ length: BATCH }, (_, n) => sample(MARK, n));
   let id = 0;
   const message = prepared({ insert: name, documents, ordered: name === "ordered" }, () => id++);
-  return { name, message, connections: CONNECTIONS / 2, amount: BATCH };
+  return { name, call: sending(message), connections: CONNECTIONS / 2, amount: BATCH };
 }
 
 function reading(count: number): Work[] {
@@ -83,9 +85,29 @@ function reading(count: number): Work[] {
   const pipeline = [{ $group: { _id: "$city", sum: { $sum: "$n" }, mean: { $avg: "$n" } } }];
   const group = prepared({ aggregate: "read", pipeline, cursor: {} });
   return [
-    { name: "reads", message: find, connections: CONNECTIONS, amount: 1 },
-    { name: "groups", message: group, connections: 4, amount: 1 },
+    { name: "reads", call: sending(find), connections: CONNECTIONS, amount: 1 },
+    { name: "groups", call: sending(group), connections: 4, amount: 1 },
   ];
+}
+
+function routed(db: Awaited<ReturnType<typeof connect>>, count: number): Work[] {
+  const bucket = (name: string) => db.namespace("bench").bucket<ReturnType<typeof sample>>(name);
+  const [read, single] = [bucket("read"), bucket("single")];
+  let id = 0;
+  const find = () => read.findOne({ _id: Math.floor(Math.random() * count) });
+  const insert = () => single.insertOne(sample(id++, id % BATCH));
+  return [
+    { name: "routedReads", call: find, connections: CONNECTIONS, amount: 1 },
+    { name: "routedInserts", call: insert, connections: CONNECTIONS, amount: 1 },
+  ];
+}
+
+function sample(_id: number, n: number) {
+  return { _id, city: `city ${n % 20}`, n, text: "x".repeat(150) };
+}
+
+function sending(message: () => Buffer): Work["call"] {
+  return (socket) => ask(socket, message());
 }
 
 function prepared(command: Record<string, unknown>, nextId = (): number => 0): () => Buffer {

@@ -15,6 +15,8 @@ const documentTitles = {
   inserts: "documents/s inserted",
   ordered: "documents/s inserted in order",
   reads: "documents/s read by key",
+  routedInserts: "insertOne()/s through connect()",
+  routedReads: "findOne()/s by key through connect()",
   groups: "$group/s",
 };
 const moveTargets = ["", "none fails", "p99 < 250 ms with 1 GB"];
