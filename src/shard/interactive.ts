@@ -31,9 +31,10 @@ import type { InteractiveHost, InteractiveOptions } from "./interactive-host.ts"
 import type { QueryRows } from "./query-reads.ts";
 import { lostReads, TransactionReads } from "./transaction-reads.ts";
 import type { ReadRange } from "./transaction-reads.ts";
+import { QUERY_OVERHEAD_BYTES, READ_OVERHEAD_BYTES } from "./transaction-size.ts";
 import { TransactionSize, WRITE_OVERHEAD_BYTES } from "./transaction-size.ts";
 import type { Assumption, Merge, Query, Transaction } from "./transaction.ts";
-import { Area } from "./turns.ts";
+import { Area, TURNS_AWAITED_MAX } from "./turns.ts";
 import type { Footprint, Turn } from "./turns.ts";
 import { WriteOverlay } from "./write-overlay.ts";
 import type { WriteSink } from "./write-overlay.ts";
@@ -42,13 +43,8 @@ import type { WriteSink } from "./write-overlay.ts";
 const TRANSACTION_BYTES_MAX = 64 * 1024 * 1024;
 /** Default time without a call after which a transaction is rolled back. */
 const IDLE_TIMEOUT_MS = 60_000;
-/** Counted per read key or range, and per query, beside its bytes. */
-const READ_OVERHEAD_BYTES = 64;
-const QUERY_OVERHEAD_BYTES = 512;
 /** What is written at commit is taken to be so many bytes if nobody says more. */
 const SMALL_ROW_BYTES = 64;
-/** How many turns of others a commit waits for. */
-const TURNS_AWAITED_MAX = 3;
 
 /** Changes of a row that are made at commit. */
 interface Changes {
@@ -153,6 +149,12 @@ export class InteractiveTransaction implements Transaction {
   /** After a conflict: what it read and wrote, for the turn of the one that does it again. */
   get failed(): Footprint | undefined {
     return this.#failed;
+  }
+
+  /** Another transaction that goes first, unless this one fails anyway. */
+  get turnInTheWay(): Turn | undefined {
+    const turn = this.#host.turns.inTheWay(() => this.#written(), this.#turn);
+    return turn === undefined || this.#reads.hasConflict ? undefined : turn;
   }
 
   /** Whether commit() would write something. */
@@ -434,8 +436,8 @@ export class InteractiveTransaction implements Transaction {
     try {
       if (this.#reads.isTooOld) await this.#reads.catchUp();
       for (let left = through === undefined ? TURNS_AWAITED_MAX : 0; left > 0; left--) {
-        const turn = this.#host.turns.inTheWay(() => this.#written(), this.#turn);
-        if (turn === undefined || this.#reads.hasConflict) break;
+        const turn = this.turnInTheWay;
+        if (turn === undefined) break;
         await turn.ended;
       }
       return await (through ?? this.#host.execute)((tx) => {

@@ -5,6 +5,9 @@ import { badWrite } from "./operation.ts";
 
 /** Counted per write, beside its bytes. */
 export const WRITE_OVERHEAD_BYTES = 160;
+/** Counted per read key or range, and per query, beside its bytes. */
+export const READ_OVERHEAD_BYTES = 64;
+export const QUERY_OVERHEAD_BYTES = 512;
 
 export interface SizeLimits {
   /** Of own writes and read set together. */

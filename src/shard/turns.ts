@@ -21,6 +21,8 @@ import type { WriteSink } from "./write-overlay.ts";
 
 /** Turns at a time; who comes then goes without. */
 const TURNS_MAX = 256;
+/** How many turns of others a commit waits for. */
+export const TURNS_AWAITED_MAX = 3;
 /** A turn ends after so long without a call, and after so long in all. */
 const IDLE_MS_MAX = 1_000;
 const TURN_MS_MAX = 10_000;

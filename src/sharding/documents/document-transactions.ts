@@ -3,6 +3,7 @@ import { isCronosError } from "../../base/errors.ts";
 import { META } from "../../cluster/slot-map.ts";
 import type { AtomicWork } from "../../engine/documents/document-calls.ts";
 import type { Session, Transactions } from "../../engine/sessions/session.ts";
+import type { Timer } from "../../ports/clock.ts";
 import { notRun, processGone, voided } from "../links/own-shard.ts";
 import { Coordinator } from "../transactions/coordinator.ts";
 import { sessionIn } from "./documents-host.ts";
@@ -10,10 +11,17 @@ import type { DocumentsHost } from "./documents-host.ts";
 
 /** Each try fails only because another client has succeeded, or a bucket has moved. */
 const TRIES_MAX = 100;
+/** How long the shards remember a conflict, so that the client's retry gets a turn. */
+const RETRY_MS_MAX = 5_000;
+
+const awaitingRetry = new WeakMap<Session, { coordinator: Coordinator; timer: Timer }>();
 
 /** For one transaction of a client of the meta shard. */
 export function coordinatedTransaction(host: DocumentsHost, session: Session): Transactions {
-  const coordinator = new Coordinator(host, session);
+  const kept = awaitingRetry.get(session);
+  kept?.timer.cancel();
+  awaitingRetry.delete(session);
+  const coordinator = kept?.coordinator ?? new Coordinator(host, session);
   return {
     async begin(isExclusive) {
       try {
@@ -26,10 +34,36 @@ export function coordinatedTransaction(host: DocumentsHost, session: Session): T
         throw error;
       }
     },
-    commit: (own, token) => coordinator.commit(own, token).finally(() => coordinator.close()),
-    rollback: () => coordinator.close(),
+    async commit(own, token) {
+      try {
+        const place = await coordinator.commit(own, token);
+        coordinator.close();
+        return place;
+      } catch (error) {
+        if (isCronosError(error, "CONFLICT")) keepForRetry(host, session, coordinator);
+        else coordinator.close();
+        throw error;
+      }
+    },
+    rollback() {
+      if (!awaitingRetry.has(session)) coordinator.close();
+    },
     outcomeOf: (token) => coordinator.outcomeOf(token),
   };
+}
+
+function keepForRetry({ clock }: DocumentsHost, session: Session, coordinator: Coordinator): void {
+  const expire = (): void => {
+    // Closing would roll back a transaction that the session has begun without this coordinator.
+    if (session.transaction !== undefined && session.transaction.endedBy === undefined) {
+      kept.timer = clock.after(RETRY_MS_MAX, expire);
+      return;
+    }
+    if (awaitingRetry.get(session) === kept) awaitingRetry.delete(session);
+    coordinator.close();
+  };
+  const kept = { coordinator, timer: clock.after(RETRY_MS_MAX, expire) };
+  awaitingRetry.set(session, kept);
 }
 
 /** Runs work as a transaction of its own, again after conflicts. */

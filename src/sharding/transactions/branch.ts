@@ -16,7 +16,7 @@ import type { Timer } from "../../ports/clock.ts";
 import type { CommitPlace } from "../../shard/interactive-host.ts";
 import type { InteractiveTransaction } from "../../shard/interactive.ts";
 import type { Transaction } from "../../shard/transaction.ts";
-import { everything } from "../../shard/turns.ts";
+import { everything, TURNS_AWAITED_MAX } from "../../shard/turns.ts";
 import type { Footprint, StoredArea } from "../../shard/turns.ts";
 import type { Session } from "../../engine/sessions/session.ts";
 import type { Decisions } from "./decisions.ts";
@@ -143,6 +143,8 @@ export class Branch {
   readonly #host: BranchHost;
   readonly #coordinator: number;
   #open: Open | undefined;
+  /** Of the last transaction, if it met a conflict: the next one has a turn. */
+  #failedRows: Footprint | undefined;
 
   constructor(host: BranchHost, session: Session, coordinator: number) {
     this.#host = host;
@@ -277,9 +279,18 @@ export class Branch {
     if (this.#open === undefined && transaction !== undefined) this.session.rollback(transaction);
     this.#stillOpen(open);
     transaction?.checkAtCommit(() => this.#checkMap(open.version, open));
-    if (open.isExclusive !== true) return;
+    if (open.isExclusive !== true) return this.#awaitPredecessor(open);
     // It has taken too long, and goes on as any other.
     void shard.turns.exclusive?.ended.then(() => open.isEnding || this.#unlock(open));
+  }
+
+  /** The previous turn ends when its transaction is prepared, before its writes are here. */
+  async #awaitPredecessor(open: Open): Promise<void> {
+    const [rows, { held }] = [this.#failedRows, this.#host];
+    this.#failedRows = undefined;
+    if (rows === undefined || held.isFree(rows)) return;
+    await held.whenFree(rows, () => this.#open === open && this.renewSnapshot());
+    this.#stillOpen(open);
   }
 
   /** See consistent-snapshots.ts. Undefined: the coordinator no longer waits for this. */
@@ -329,14 +340,24 @@ export class Branch {
     return this.#host.locks.as(lock, run);
   }
 
-  /** Promises to commit if `decider` does. Rejects with CONFLICT as a commit does. */
-  prepare(decider: number): Promise<ClaimedStamp | undefined> {
+  /**
+   * Promises to commit if `decider` does. Rejects with CONFLICT as a commit does. It can wait for
+   * the turns of others only while it holds nothing on any shard, because they may need that.
+   */
+  prepare(decider: number, holdsNothing = false): Promise<ClaimedStamp | undefined> {
     let report!: (holdsLocks: boolean) => void;
     this.holdsLocks = new Promise((resolve) => (report = resolve));
-    return this.#prepare(decider, () => report(true)).finally(() => report(false));
+    return this.#prepare(decider, holdsNothing, () => report(true)).finally(() => report(false));
   }
 
-  async #prepare(decider: number, onLocked: () => void): Promise<ClaimedStamp | undefined> {
+  async #prepare(decider: number, holdsNothing: boolean, onLocked: () => void) {
+    const { open: own, transaction } = this.#ending();
+    for (let left = holdsNothing && !own.lock ? TURNS_AWAITED_MAX : 0; left > 0; left--) {
+      const turn = transaction.turnInTheWay;
+      if (turn === undefined) break;
+      await turn.ended;
+      this.#stillOpen(own);
+    }
     this.#noteRows();
     const { place, claim } = await this.#end({}, (operation, open, lock) => {
       const { id, rows: footprint } = open;
@@ -424,6 +445,7 @@ export class Branch {
       });
       return { place, claim };
     } finally {
+      this.#failedRows = transaction.failed && open.rows;
       if (this.#open === open) this.rollback();
     }
   }

@@ -40,7 +40,7 @@ export interface BranchCalls {
   watch(client: number, request: WatchRequest): void;
   /** Lets the commit fail unless that is true behind what runs at commit so far. */
   assume(client: number, namespaces: readonly AssumedNamespace[]): void;
-  prepare(client: number, decider: number): ClaimedStamp | undefined;
+  prepare(client: number, decider: number, holdsNothing?: boolean): ClaimedStamp | undefined;
   /** After prepare(): see Branch.holdsLocks. */
   holdsLocks(client: number): boolean;
   commit(client: number, request: CommitRequest): Committed;
@@ -77,7 +77,7 @@ export class Branches {
       operate: (from, client, request) => operate(host, this.of(from, client), request),
       watch: (from, client, request) => watch(host, this.of(from, client), request),
       assume: (from, client, namespaces) => assume(this.of(from, client), namespaces),
-      prepare: (from, client, decider) => this.of(from, client).prepare(decider),
+      prepare: (from, client, ...how) => this.of(from, client).prepare(...how),
       holdsLocks: (from, client) => this.find(from, client)?.holdsLocks ?? false,
       commit: (from, client, request) => this.of(from, client).commit(request),
       rollback: (from, client) => this.find(from, client)?.rollback(),

@@ -111,7 +111,7 @@ export class Coordinator implements Transactions {
   readonly #reached = new Set<number>();
   #open: Open | undefined;
   /** Where the last transaction met a conflict: the next one waits for its turn there. */
-  #failedAt: number | undefined;
+  readonly #failedAt = new Set<number>();
   #isClosed = false;
 
   constructor(host: CoordinatorHost, session: Session) {
@@ -237,8 +237,8 @@ export class Coordinator implements Transactions {
       const shards = [...all].filter((shard) => links.to(shard) !== undefined);
       // Keys that have not arrived could not be fetched.
       const isExclusive = wantsExclusive && !open.map.isMoving;
-      const first = isExclusive ? shards : shards.filter((shard) => shard === this.#failedAt);
-      this.#failedAt = undefined;
+      const first = isExclusive ? shards : shards.filter((shard) => this.#failedAt.has(shard));
+      this.#failedAt.clear();
       await this.#orRollBack(open, async () => {
         for (const shard of first) await this.#beginOn(open, shard, { isExclusive });
         const others = shards.filter((shard) => !first.includes(shard));
@@ -424,7 +424,8 @@ export class Coordinator implements Transactions {
     const prepare = async (shard: number): Promise<void> => {
       // The decider locks last. Any other order than from the highest shard down can deadlock.
       assert(shard > decider, "The lowest shard of a transaction must decide");
-      const call = this.#service.call(shard, "prepare", this.client, decider);
+      const holdsNothing = !open.isLocked && shard === shards[0];
+      const call = this.#service.call(shard, "prepare", this.client, decider, holdsNothing);
       stamps[shard] = await this.#ending(open, shard, call);
       preparedCount++;
     };
@@ -455,7 +456,7 @@ export class Coordinator implements Transactions {
     try {
       return await call;
     } catch (error) {
-      if (isCronosError(error, "CONFLICT")) this.#failedAt = shard;
+      if (isCronosError(error, "CONFLICT")) this.#failedAt.add(shard);
       throw error;
     } finally {
       open.links.delete(shard);
