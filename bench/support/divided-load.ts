@@ -54,7 +54,8 @@ export async function dividedLoad(server: ServerProcess, load: SpreadLoad): Prom
     }
     const count = READ_DOCUMENTS * load.scale;
     await run(inserting("read"), (sent) => sent * BATCH < count);
-    const all = [...reading(count), inserting("inserts"), inserting("ordered"), ...routed(db, count)];
+    const batches = [inserting("inserts"), inserting("ordered")];
+    const all = [...reading(count), ...routed(db, count), ...batches];
     for (const work of all.toReversed()) await runFor(work, MS.warming * load.pids.length);
     if (!load.limit()) return {};
     const figures: Record<string, number> = {};
