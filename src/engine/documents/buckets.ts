@@ -12,7 +12,7 @@ import type { Bucket, Index } from "../../models/documents/bucket.ts";
 import { BucketWriter, idName } from "../../models/documents/bucket-writer.ts";
 import type { WrittenDocument } from "../../models/documents/bucket-writer.ts";
 import type { ChangeLog } from "../../models/documents/change-log.ts";
-import type { DefinitionKind, StoredChange } from "../../models/documents/changes.ts";
+import type { DefinitionKind, ChangedPlace, StoredChange } from "../../models/documents/changes.ts";
 import { UnwatchedWrites } from "../../models/documents/recent-changes.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Random } from "../../ports/random.ts";
@@ -195,16 +195,14 @@ export class Buckets {
     const noted: StoredChange[] = [];
     const vectors: VectorChange[] = [];
     const place = placeOf({ namespace, bucket });
-    const unwatched = changes.keeps(tx, place) ? undefined : new UnwatchedWrites();
+    const unwatched = new UnwatchedWrites();
+    const isKept = changes.keeps(tx, place, unwatched);
     const note = (written: WrittenDocument): void => {
       if (bucket.placement !== undefined) this.#checkOwner(tx, bucket, written);
       this.locks.onWritten(tx, bucket, written);
       if (isMove) return;
-      if (unwatched !== undefined) return unwatched.add(written);
-      const change = { ...place, ...changeOf(written) };
-      // Kept as it was, a deleted document would take as much space as before.
-      const isShort = change.kind === "delete" && (written.isBrief || this.#parts.isDiskFull());
-      noted.push(isShort ? { ...change, before: undefined } : change);
+      if (isKept) noted.push(this.#storedChange(place, written));
+      else unwatched.add(written);
     };
     const writer = new BucketWriter({
       tx,
@@ -219,14 +217,28 @@ export class Buckets {
     if (tx.forQuery !== undefined) this.catalog.find(tx, bucket.namespaceId, bucket.name);
     const result = work(writer);
     writer.finish();
-    if (unwatched === undefined) changes.add(tx, noted);
-    else changes.addUnwatched(tx, place, unwatched);
+    if (isKept) changes.add(tx, noted);
+    else if (unwatched.count > 0) tx.atCommit((own) => this.#addAtCommit(own, place, unwatched), 0);
     tx.onDurable(() => {
       if (!isMove) this.#count(writer.counts);
       this.#parts.onWritten?.();
     });
     if (vectors.length > 0) tx.onDurable(() => this.#parts.images.changed(vectors));
     return result;
+  }
+
+  /** The bucket was not watched at the time of the writes, but it may be now. */
+  #addAtCommit(tx: Transaction, place: ChangedPlace, writes: UnwatchedWrites): void {
+    const { changes } = this.#parts;
+    if (!changes.keeps(tx, place)) return changes.addUnwatched(tx, place, writes);
+    changes.add(tx, writes.written.map((written) => this.#storedChange(place, written)));
+  }
+
+  #storedChange(place: ChangedPlace, written: WrittenDocument): StoredChange {
+    const change = { ...place, ...changeOf(written) };
+    // Kept as it was, a deleted document would take as much space as before.
+    const isShort = change.kind === "delete" && (written.isBrief || this.#parts.isDiskFull());
+    return isShort ? { ...change, before: undefined } : change;
   }
 
   #checkOwner(tx: Transaction, bucket: Bucket, written: WrittenDocument): void {

@@ -43,17 +43,26 @@ test("watch() has changes in their order, and goes on behind a token", async () 
 });
 
 test("watch() has what a transaction wrote before and commits after", async () => {
-  const { engine, documents, session, insert, find } = await documentsDatabase();
-  await insert({ _id: 0 });
+  const { engine, documents, session, insert, update, remove } = await documentsDatabase();
   await session.begin();
   await insert({ _id: 1 });
-  const feed = documents.watch(engine.openSession(), { bucket: "b" });
-  const isDone = await session.commit(session.transaction ?? assert.fail()).then(
-    () => true,
-    (error: unknown) => !isCronosError(error, "CONFLICT"),
-  );
-  assert.equal((await find()).length, isDone ? 2 : 1);
-  assert.equal((await feed.next(1, 0)).length, isDone ? 1 : 0);
+  await update({ _id: 1 }, { $set: { a: 1 } });
+  const feed = documents.watch(engine.openSession(), { bucket: "b", showsDefinitions: true });
+  await remove({ _id: 1 });
+  await session.commit(session.transaction ?? assert.fail());
+  const changes = await feed.next(9, 0);
+  assert.deepEqual(changes.map(({ kind }) => kind), ["create", "insert", "update", "delete"]);
+  assert.deepEqual(changes[2]?.description?.updatedFields, documentOf({ a: 1 }));
+  await engine.close();
+});
+
+test("watch() conflicts with an open transaction whose write was too large to keep", async () => {
+  const { engine, documents, session, insert } = await documentsDatabase();
+  await session.begin();
+  await insert({ _id: 1, text: "x".repeat(RING_BYTES / 2) });
+  documents.watch(engine.openSession(), { bucket: "b" });
+  const committed = session.commit(session.transaction ?? assert.fail());
+  await assert.rejects(committed, (error) => isCronosError(error, "CONFLICT"));
   await engine.close();
 });
 

@@ -88,15 +88,16 @@ export class ChangeLog {
   }
 
   /**
-   * Whether changes of the bucket are kept. If not, who begins to watch it before the transaction
-   * ends would miss what it has written: then that is a conflict.
+   * Whether changes of the bucket are kept. If not, an interactive transaction must ask again at
+   * commit, since a watch may begin until then. That is a conflict only if `writes` has dropped its
+   * documents. The row is read in any case, so that a prepared transaction holds it.
    */
-  keeps(tx: Transaction, place: BucketPlace): boolean {
+  keeps(tx: Transaction, place: BucketPlace, writes?: UnwatchedWrites): boolean {
     if (isWatched(this.#watched, place)) return true;
     if (tx.assume === undefined) return false;
     tx.get(watchedKey);
     tx.assume(watchedKey, {
-      holds: (row) => row === undefined || !isWatched(decodeWatched(row), place),
+      holds: (row) => writes?.fits !== false || !row || !isWatched(decodeWatched(row), place),
     });
     return false;
   }
@@ -184,6 +185,7 @@ export class ChangeLog {
   note(tx: Transaction, change: StoredChange): void {
     const isKept = bucketsOfChange(change).some((place) => this.keeps(tx, place));
     if (isKept) this.add(tx, [change]);
+    else if (tx.assume !== undefined) return tx.atCommit((own) => this.note(own, change), 0);
     if (!isKept || !isOfOneBucket(change)) this.#noteUnwatched(tx, change);
   }
 

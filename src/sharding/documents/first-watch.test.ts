@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { batchOf, BucketShards, cursorIdOf } from "../../../test/support/spread-buckets.ts";
-import { numbered } from "../../../test/support/spread-buckets.ts";
+import { numbered, retryable } from "../../../test/support/spread-buckets.ts";
 import type { Plain } from "../../../test/support/spread-buckets.ts";
 
 function stream(startAtOperationTime?: unknown): Plain {
@@ -50,6 +50,16 @@ test("a read's time is before the changes that were not durable on its shard", a
   release();
   await db.all.until(inserted);
   assert.deepEqual(await eventsOf(db, await db.run(stream(operationTime))), numbered(1));
+});
+
+test("a new stream has the changes of a transaction that is open on all shards", async (t) => {
+  const db = await BucketShards.divided(t, 0);
+  const inside = { ...retryable(1, 1), autocommit: false };
+  await db.run({ insert: "b", documents: numbered(9), ...inside, startTransaction: true });
+  const opened = await db.run(stream());
+  await db.run({ commitTransaction: 1, ...inside, $db: "admin" });
+  await db.all.time.advance(10);
+  assert.deepEqual(new Set(await eventsOf(db, opened)), new Set(numbered(9)));
 });
 
 for (const fault of ["kill", "restart"] as const) {
