@@ -1,56 +1,104 @@
 /**
- * Metadata ends at a stage that holds documents back (metadata.ts). Where a pipeline asks for the
- * score of $vectorSearch after such a stage, the documents carry it there in a temporary field.
+ * Metadata ends at a stage that holds documents back (metadata.ts). Where a pipeline asks for it in
+ * $facet, or for the score of $vectorSearch after such a stage, the documents carry it there in a
+ * temporary field.
  */
+import { areEqual } from "../../bson/compare.ts";
 import { documentOf, isArray, isDocument } from "../../bson/types.ts";
-import type { BsonValue } from "../../bson/types.ts";
+import type { BsonDocument, BsonValue } from "../../bson/types.ts";
+import { metadataNames } from "./metadata.ts";
 import { parseStages } from "./parse-stages.ts";
 import type { StageSpec } from "./parse-stages.ts";
 
-const FIELD = "\u0001vectorSearchScore";
-const score = documentOf({ $meta: "vectorSearchScore" });
+type Specs = readonly StageSpec[];
 
 const holding = ["$graphLookup", "$lookup", "$setWindowFields", "$sort"];
-/** Stages that pass on the fields that they do not name. */
-const keeping = [...holding, ..."$addFields $limit $match $set $skip $unset $unwind".split(" ")];
+/** Stages that can pass on the field. */
+const keeping = [
+  ...holding,
+  ..."$addFields $limit $match $project $set $skip $unset $unwind".split(" "),
+];
 
-export function withCarriedScore(specs: readonly StageSpec[]): readonly StageSpec[] {
-  const [first, ...rest] = specs;
-  if (first?.name !== "$vectorSearch") return specs;
-  const kept = rest.findIndex(({ name }) => !keeping.includes(name));
-  const reached = rest.slice(0, kept < 0 ? undefined : kept + 1);
+export function withCarriedScore(specs: Specs): Specs {
+  return metadataNames(specs[0]).reduce(withCarried, specs);
+}
+
+function withCarried(specs: Specs, meta: string): Specs {
+  const rest = specs.slice(1);
+  const isNeeded = untilLastUse(rest, meta).some(({ name }) => {
+    return name === "$facet" || (meta === "vectorSearchScore" && holding.includes(name));
+  });
+  if (!isNeeded) return specs;
+  const added = documentOf({ $set: new Map([[fieldOf(meta), documentOf({ $meta: meta })]]) });
+  return [...specs.slice(0, 1), ...parseStages([added], undefined), ...carrying(rest, meta)];
+}
+
+/** The same stages for documents that have the field. Their results do not have it. */
+function carrying(specs: Specs, meta: string): Specs {
+  const between = untilLastUse(specs, meta);
+  return [
+    ...between.map((spec) => ({ ...spec, argument: readingField(spec, meta) })),
+    ...parseStages([documentOf({ $unset: fieldOf(meta) })], undefined),
+    ...specs.slice(between.length),
+  ];
+}
+
+/** The stages up to the last one that uses the metadata, as far as the field can get. */
+function untilLastUse(specs: Specs, meta: string): Specs {
+  const kept = specs.findIndex(({ name }) => !keeping.includes(name));
+  const reached = specs.slice(0, kept < 0 ? undefined : kept + 1);
   const last = reached.findLastIndex(({ name, argument }) => {
-    return name !== "$unionWith" && has(argument, isScore);
+    return name !== "$unionWith" && has(argument, (value) => isUse(value, meta));
   });
-  const between = rest.slice(0, last + 1);
-  const isNeeded = between.some(({ name }) => holding.includes(name));
+  const between = specs.slice(0, last + 1);
   // A whole document would show the field.
-  if (!isNeeded || between.some(({ argument }) => has(argument, isWhole))) return specs;
-  const [added, removed] = parseStages(
-    [documentOf({ $set: new Map([[FIELD, score]]) }), documentOf({ $unset: FIELD })],
-    undefined,
-  ) as [StageSpec, StageSpec];
-  return [first, added, ...between.map(readingField), removed, ...rest.slice(last + 1)];
+  const isShown = between.some(({ name, argument }) => name !== "$facet" && has(argument, isWhole));
+  return isShown ? [] : between;
 }
 
-function readingField(spec: StageSpec): StageSpec {
-  const { name, argument } = spec;
-  if (name !== "$sort" || !isDocument(argument)) return { ...spec, argument: replaced(argument) };
-  const keys = Array.from(argument, (key): [string, BsonValue] => {
-    return isScore(key[1]) ? [FIELD, -1] : key;
+function readingField({ name, argument }: StageSpec, meta: string): BsonValue {
+  if (!isDocument(argument) || isUse(argument, meta)) return replaced(argument, meta);
+  const entries = Array.from(argument, ([key, value]): [string, BsonValue] => {
+    if (name === "$sort" && isUse(value, meta)) return [fieldOf(meta), -1];
+    if (name === "$facet") return [key, carryingFacet(value, meta)];
+    // The pipeline of $lookup has metadata of its own.
+    return [key, name === "$lookup" && key === "pipeline" ? value : replaced(value, meta)];
   });
-  return { ...spec, argument: new Map(keys) };
+  if (name === "$project" && isInclusion(argument)) entries.push([fieldOf(meta), 1]);
+  return new Map(entries);
 }
 
-function replaced(value: BsonValue): BsonValue {
-  if (isScore(value)) return `$${FIELD}`;
-  if (isArray(value)) return value.map(replaced);
-  if (!isDocument(value)) return value;
-  return new Map(Array.from(value, ([name, each]) => [name, replaced(each)]));
+function carryingFacet(stages: BsonValue, meta: string): BsonValue {
+  // $facet reports what is wrong with it.
+  if (!isArray(stages) || !stages.every(isDocument)) return stages;
+  const specs = carrying(parseStages(stages, "$facet"), meta);
+  return specs.map(({ name, argument }) => new Map([[name, argument]]));
 }
 
-function isScore(value: BsonValue): boolean {
-  return isDocument(value) && value.size === 1 && value.get("$meta") === "vectorSearchScore";
+function isInclusion(projection: BsonDocument): boolean {
+  return [...projection].some(([key, value]) => {
+    return (key !== "_id" || projection.size === 1) && !isExcluded(value);
+  });
+}
+
+function isExcluded(value: BsonValue): boolean {
+  if (!isDocument(value)) return value === false || areEqual(value, 0);
+  return [...value].every(([key, each]) => !key.startsWith("$") && isExcluded(each));
+}
+
+function replaced(value: BsonValue, meta: string): BsonValue {
+  if (isUse(value, meta)) return `$${fieldOf(meta)}`;
+  if (isArray(value)) return value.map((each) => replaced(each, meta));
+  if (!isDocument(value) || value.has("$literal")) return value;
+  return new Map(Array.from(value, ([name, each]) => [name, replaced(each, meta)]));
+}
+
+function fieldOf(meta: string): string {
+  return `\u0001${meta}`;
+}
+
+function isUse(value: BsonValue, meta: string): boolean {
+  return isDocument(value) && value.size === 1 && value.get("$meta") === meta;
 }
 
 function isWhole(value: BsonValue): boolean {

@@ -56,20 +56,25 @@ export interface Metadata {
   readonly stage: Stage;
 }
 
+/** The metadata that documents have after this first stage. */
+export function metadataNames(first: StageSpec | undefined): readonly string[] {
+  if (first?.name === "$match" && hasText(first.argument)) return ["textScore"];
+  return givenByStages.get(first?.name) ?? [];
+}
+
 /** Undefined: documents have none. Throws where a stage wants what is not there. */
 export function metadataOf(specs: readonly StageSpec[], query: QueryContext): Metadata | undefined {
   const [first] = specs;
-  const isText = first?.name === "$match" && hasText(first.argument);
-  const given = givenByStages.get(first?.name);
-  checkUses(specs, isText ? ["textScore"] : (given ?? []));
-  if (!isText && given === undefined) return undefined;
+  const names = metadataNames(first);
+  checkUses(specs, names);
+  if (names.length === 0) return undefined;
   const values = new Map(query.variables);
   const context = { ...query, variables: values };
   const begin = () => {
     for (const [name, value] of variablesOf(query))
       if (value !== undefined) values.set(name, value);
   };
-  if (given !== undefined) {
+  if (givenByStages.has(first?.name)) {
     return {
       context,
       stage: {

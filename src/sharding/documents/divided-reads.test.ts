@@ -31,15 +31,20 @@ test("text, geo and vector searches have the same results after a division", asy
   const [score, near] = [{ $meta: "textScore" }, { type: "Point", coordinates: [20.2, 1] }];
   const $vectorSearch = { index: "v", path: "v", queryVector: [1, 2], limit: 5, exact: true };
   const byText = { filter: { $text: { $search: "red" } }, sort: { score, _id: 1 } };
+  const best = ($meta: string) => {
+    return { $facet: { a: [{ $sort: { s: { $meta }, _id: 1 } }, { $project: { s: { $meta } } }] } };
+  };
   const search = async () => [
     await db.find("b", { ...byText, projection: { score }, limit: 5 }, 1),
     await db.find("b", { filter: { at: { $near: { $geometry: near } } }, limit: 5 }, 2),
     await db.aggregate("b", [{ $geoNear: { near, distanceField: "d" } }, { $limit: 5 }], 1),
     await db.aggregate("b", [{ $vectorSearch }], 2),
+    await db.aggregate("b", [{ $vectorSearch }, best("vectorSearchScore")]),
+    await db.aggregate("b", [{ $match: byText.filter }, best("textScore")]),
     await db.aggregate("none", [{ $unionWith: { coll: "b", pipeline: [{ $vectorSearch }] } }]),
   ];
   const whole = await search();
-  assert.equal(whole.flat().length, 25);
+  assert.equal(whole.flat().length, 27);
   await db.divide("b");
   assert.deepEqual(await search(), whole);
 });
