@@ -40,9 +40,11 @@ test("a divided bucket is served by all processes, backed up, and gathered", asy
   t.after(() => client.close());
   const orders = client.db().collection("orders");
   await orders.insertMany(Array.from({ length: 300 }, (_, n) => ({ n, k: n % 30 })));
+  await run("cluster", "move", "--bucket", "orders", "--shard", "0", server.url(""));
+  const show = async () => (await fetch(server.url("/api/v1/buckets/orders"))).text();
+  assert.match(await show(), /"shards":\[0\]/);
   await run("cluster", "divide", "--bucket", "orders", "--key", "k", server.url(""));
-  const shown = await (await fetch(server.url("/api/v1/buckets/orders"))).text();
-  assert.match(shown, /"documents":300,.*"shards":\[0,1\],"shardKey":\["k"\]/);
+  assert.match(await show(), /"documents":300,.*"shards":\[0,1\],"shardKey":\["k"\]/);
   // They take turns on the connections of the pool, which are in both processes.
   const readers = [1, 2, 3, 4].map(() => orders.find({}, { batchSize: 20 }).toArray());
   for (const found of await Promise.all(readers)) assert.equal(found.length, 300);

@@ -81,7 +81,7 @@ const getBucket = route({
           ...bucketFields,
           documents: integer({ description: "Number of documents" }),
           bytes: integer({ description: "Size of the documents" }),
-          shards: optional(array(integer({ description: "Absent: it is on shard 0" }))),
+          shards: optional(array(integer({ description: "Absent with one process" }))),
           shardKey: optional(array(string({ description: "Fields by which it is divided" }))),
         },
         { title: "BucketWithSize" },
@@ -95,7 +95,7 @@ const getBucket = route({
     if (found === undefined) throw noBucket(bucket);
     const { documents, bytes } = await place.settled(service.stats(session, bucket));
     const { shards, key } = found.layout;
-    const where = shards.some((shard) => shard > 0) && { shards };
+    const where = backend.shards !== undefined && { shards };
     return ok({ ...shown(found), documents, bytes, ...where, shardKey: key && [...key.keys()] });
   },
 });
