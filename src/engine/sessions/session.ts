@@ -423,7 +423,7 @@ export class Session {
       this.#keepShowing(this.#shard.pending);
       const { key } = error.details;
       if (typeof key !== "string") throw error;
-      const name = rowName(key, (id) => this.#namespaceNames.get(id));
+      const name = rowName(key, (id) => this.#namespaceNames.get(id) ?? this.namespaces.pathOf(id));
       throw new CronosError("CONFLICT", `Modified by another transaction: ${name}`, {
         cause: error,
         details: { ...error.details, name, isOnlyRead: transaction.hasReadConflict },

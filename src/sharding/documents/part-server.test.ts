@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { batchOf, BucketShards, cursorIdOf } from "../../../test/support/spread-buckets.ts";
-import { numbered } from "../../../test/support/spread-buckets.ts";
+import { numbered, retryable } from "../../../test/support/spread-buckets.ts";
 
 test("a cursor keeps its state over a move, and fails when its shard restarts", async (t) => {
   const db = await BucketShards.divided(t, 900);
@@ -33,4 +33,18 @@ test("a query fails if it is interrupted while its shards answer", async (t) => 
   const found = documents.find(session, { bucket: "b" });
   session.interruptions.interrupt();
   await assert.rejects(db.all.until(Promise.resolve(found)), /interrupted/);
+});
+
+test("a conflict on another shard has the name of the namespace", async (t) => {
+  const db = await BucketShards.start(t);
+  await db.run({ shardCollection: "cms.b", key: { _id: 1 }, $db: "admin" });
+  // The ids are on different shards.
+  for (const _id of [1, 2, 3, 4]) {
+    const inside = { ...retryable(1, _id), autocommit: false, $db: "cms" };
+    await db.run({ insert: "b", documents: [{ _id }], ...inside, startTransaction: true });
+    const name = `k${_id}`;
+    await db.run({ createIndexes: "b", indexes: [{ key: { [name]: 1 }, name }], $db: "cms" });
+    const { errmsg } = await db.ask({ commitTransaction: 1, ...inside, $db: "admin" });
+    assert.match(String(errmsg), /bucket b in namespace cms/);
+  }
 });
