@@ -26,6 +26,7 @@ import type { Answer } from "./request/answer.ts";
 import { collectionOf, CommandArguments } from "./request/arguments.ts";
 import { checkConcerns, writeConcernError } from "./request/concerns.ts";
 import { failureAnswer, isUnexpected, labelsOf, ofChangeStream } from "./request/failure.ts";
+import { ofSnapshot } from "./request/failure.ts";
 import type { FailurePlace } from "./request/failure.ts";
 import { checkDatabaseName } from "./request/names.ts";
 import { checkStableApi } from "./request/stable-api.ts";
@@ -208,7 +209,8 @@ function readSnapshot(call: Call, command: MongoCommand): MaybePromise<Done> {
   const read = (): MaybePromise<Done> => transaction.run(() => {
     return perform({ ...call, session: transaction.session, transaction, snapshotTime }, command);
   });
-  return begun === undefined ? read() : begun.then(read);
+  const done = begun === undefined ? read() : begun.then(read);
+  return done instanceof Promise ? done.catch((error) => Promise.reject(ofSnapshot(error))) : done;
 }
 
 interface TransactionCall extends Call {

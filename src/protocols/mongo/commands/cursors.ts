@@ -11,7 +11,7 @@ import type { OpenCursor } from "../cursors/cursors.ts";
 import { checkCollection } from "../cursors/read-collection.ts";
 import { cursorAnswer } from "../request/answer.ts";
 import type { Answer } from "../request/answer.ts";
-import { ofChangeStream } from "../request/failure.ts";
+import { ofChangeStream, ofSnapshot } from "../request/failure.ts";
 import { maxTimeIn } from "../request/query-options.ts";
 
 function getMore(call: Call): MaybePromise<Answer> {
@@ -66,12 +66,12 @@ function finish({ client }: Call, cursor: OpenCursor, batch: Batch): Answer {
 }
 
 /** A cursor that has failed cannot go on. */
-function fail({ client }: Call, { id, source }: OpenCursor, error: unknown): never {
+function fail({ client }: Call, { id, source, isSnapshot }: OpenCursor, error: unknown): never {
   client.cancelWait = undefined;
   client.server.cursors.end(id);
   if (source instanceof ChangeStream) throw ofChangeStream(error);
   // Drivers would ask again after this kind, and then only learn that the cursor is gone.
-  if (!isCronosError(error, "OVERLOADED")) throw error;
+  if (!isCronosError(error, "OVERLOADED")) throw isSnapshot ? ofSnapshot(error) : error;
   throw mqlError("CursorKilled", error.message, { kind: "OVERLOADED" });
 }
 

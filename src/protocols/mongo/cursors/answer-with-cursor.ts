@@ -65,14 +65,15 @@ export function answerWithCursor(call: Call, request: CursorRequest): MaybePromi
 }
 
 function keep(
-  { client, args, transaction }: Call,
+  { client, args, transaction, snapshotTime }: Call,
   request: CursorRequest,
   collection: ReadCollection | undefined,
 ): bigint {
   const { cursors } = client.server;
   const { ns, source, waitMs } = request;
   const lsid = sessionIdOf(client, args);
-  const { id } = cursors.add({ ns, source, account: client.account, lsid, waitMs, collection });
+  const [{ account }, isSnapshot] = [client, snapshotTime !== undefined];
+  const { id } = cursors.add({ ns, source, account, lsid, waitMs, collection, isSnapshot });
   transaction?.onEnd(() => void cursors.end(id));
   return id;
 }

@@ -23,6 +23,8 @@ export interface CursorOptions {
   readonly waitMs?: number | undefined;
   /** It ends with this one. */
   readonly collection?: ReadCollection | undefined;
+  /** It was opened with the read concern "snapshot", outside of a transaction. */
+  readonly isSnapshot?: boolean;
 }
 
 export interface OpenCursor extends CursorOptions {

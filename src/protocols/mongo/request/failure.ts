@@ -102,6 +102,13 @@ export function ofChangeStream(error: unknown): CronosError {
   return mqlError(code, known.message, { details, kind: known.code });
 }
 
+/** An error of a read from a snapshot. A conflict means that it was lost, as by a bucket's move. */
+export function ofSnapshot(error: unknown): unknown {
+  if (!isCronosError(error) || codeOf(error) !== mongoCodes.WriteConflict) return error;
+  const why = String(error.details["why"] ?? error.message);
+  return mqlError("SnapshotTooOld", `Snapshot is no longer available, start a new session: ${why}`);
+}
+
 /** Whether it is a fault of ours, or of the machine. */
 export function isUnexpected(error: unknown): boolean {
   return mongoCodeOf(error) === undefined && toCronosError(error).kind === "internal";

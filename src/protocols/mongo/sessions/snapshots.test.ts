@@ -1,7 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { memoryEngine } from "../../../../test/support/memory-engine.ts";
+import { BucketShards, cursorIdOf, numbered } from "../../../../test/support/spread-buckets.ts";
+import type { Plain } from "../../../../test/support/spread-buckets.ts";
 import { Timestamp } from "../../../bson/types.ts";
+import { BucketCatalog } from "../../../models/documents/catalog.ts";
+import { isHeld } from "../../../models/documents/placement.ts";
+import { globalId } from "../../../models/namespaces/rows.ts";
 import { mongoCodeOf } from "../../../mql/mql-error.ts";
 import { SimulatedClock } from "../../../ports/simulated-clock.ts";
 import { ClusterTime } from "../cluster-time.ts";
@@ -28,4 +33,19 @@ test("Snapshots: each has a time of its own, by which it is found", async () => 
   assert.deepEqual([code(second.time), code(new Timestamp(2 ** 31, 1))], [239, 72]);
   snapshots.close();
   assert.equal(first.transaction.isOpen, false);
+});
+
+test("a snapshot that is lost in the move of a bucket is SnapshotTooOld", async (t) => {
+  const db = await BucketShards.start(t, { balancer: "off", delayMsMax: 3 });
+  for (const insert of ["a", "b"]) await db.run({ insert, documents: numbered(900) });
+  const moved = db.beginMove("b", 1);
+  const [catalog, { shard }] = [new BucketCatalog(() => {}), db.all.engine(0).shardParts];
+  while (!isHeld(catalog.find(shard.tip, globalId, "b") ?? {})) await db.all.time.advance(1);
+  const opened = await db.run({ find: "a", readConcern: { level: "snapshot" } });
+  await db.all.until(moved);
+  const { atClusterTime } = opened["cursor"] as Plain;
+  const read = { find: "b", readConcern: { level: "snapshot", atClusterTime } };
+  for (const command of [read, { getMore: cursorIdOf(opened), collection: "a" }, read]) {
+    assert.equal((await db.ask(command))["codeName"], "SnapshotTooOld");
+  }
 });
