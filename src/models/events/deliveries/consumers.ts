@@ -30,6 +30,7 @@ import { notFound, takenAway, withAnother } from "./delivery-errors.ts";
 import { RETURN_MS } from "./leases.ts";
 import { groupOf, holderOf, recall } from "./recall.ts";
 import type { RecallParts } from "./recall.ts";
+import { comeBack } from "./returning-member.ts";
 import type { Outcome, Settler } from "./settler.ts";
 import type { TopicRef } from "../messages/topic-ref.ts";
 import type { Topic } from "../topics/topic.ts";
@@ -502,7 +503,11 @@ export class Consumers {
   ): Member {
     this.#checkThere(group);
     const namesake = group.members.get(request.id);
+    const dispatcher = this.#dispatcher;
+    let { heldIds } = request.moved ?? request;
     if (namesake !== undefined) {
+      // A rejection can overtake this list. Its id must not claim the retry, which no handler has.
+      heldIds = heldIds?.filter((id) => dispatcher.open.find(id)?.isOut === true);
       const reason = `Subscription ${request.id} was opened again`;
       this.#remove(namesake, { kind: "gone", error: reason });
       namesake.subscriber.ended(reason);
@@ -525,9 +530,10 @@ export class Consumers {
       isBrief: request.isBrief === true,
     });
     member.join();
-    const { heldIds } = request.moved ?? request;
     member.hasAnswered = request.moved?.hasAnswered ?? false;
-    if (heldIds !== undefined) this.#comeBack(member, heldIds);
+    if (heldIds !== undefined) {
+      comeBack(member, heldIds, { dispatcher, recall: (id) => this.#recall(id)?.delivery });
+    }
     if (request.moved !== undefined) this.#dispatcher.buffer(member);
     group.lastRebalanceAt = clock.now();
     for (const other of group.members.values()) {
@@ -535,27 +541,6 @@ export class Consumers {
     }
     this.#dispatcher.requestPump(group);
     return member;
-  }
-
-  /** Gives a member what its handlers have from before; the rest of what it had goes back. */
-  #comeBack(member: Member, heldIds: readonly string[]): void {
-    for (const id of heldIds) {
-      const known = this.#dispatcher.open.find(id);
-      const delivery = known?.isOut === true ? known : this.#recall(id)?.delivery;
-      const holder = delivery?.member;
-      const isFree = holder === undefined || holder.id === member.id;
-      if (delivery !== undefined && isFree && delivery.group === member.group) {
-        this.#dispatcher.open.rename(delivery, id);
-        this.#dispatcher.transfer(delivery, member);
-      } else if (delivery !== undefined && holder === undefined) {
-        this.#dispatcher.giveBack(delivery);
-      }
-    }
-    for (const delivery of Array.from(this.#dispatcher.open)) {
-      const { member: holder, group } = delivery;
-      if (group !== member.group || holder === member || holder?.id !== member.id) continue;
-      if (!delivery.isSettling) this.#dispatcher.giveBack(delivery);
-    }
   }
 
   #remove(member: Member, ending: Ending): void {
