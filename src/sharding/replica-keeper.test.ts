@@ -37,6 +37,8 @@ test("ReplicaKeeper replaces a dead node in time, which drops its copy on return
   assert.deepEqual([all.nodesOf(1).length, shards[1]?.behind], [1, [name]]);
   await all.when(() => all.nodesOf(1).length === 2);
   await all.settled();
+  const warnings = all.replicaWarnings.map((each) => each.split(":")[0]);
+  assert.deepEqual(warnings, [`The replica of shard 1 on node ${name} is down`]);
   const { log } = all.parts[1] ?? assert.fail();
   const client = all.connect(1);
   for (let round = 0; round < 8; round++) {

@@ -13,6 +13,8 @@ import type { Plan } from "./placement/plan.ts";
 import type { Shards } from "./shards.ts";
 
 const LOOK_MS = 250;
+/** A process that starts or restarts is down for less. */
+const REPORT_AFTER_MS = 30_000;
 
 export interface ReplicaKeeperParts {
   readonly shards: Shards;
@@ -21,12 +23,14 @@ export interface ReplicaKeeperParts {
   readonly clock: Clock;
   readonly replaceAfterMs: number;
   readonly info: (message: string) => void;
+  readonly warn: (message: string) => void;
 }
 
 export class ReplicaKeeper {
   readonly #parts: ReplicaKeeperParts;
   /** Monotonic ms, by peer name. A new leader counts anew: it may have been cut off itself. */
   #downSince = new Map<string, number>();
+  #reported = new Set<string>();
   #failure: string | undefined;
 
   /** It works until the shards are closed. */
@@ -64,6 +68,7 @@ export class ReplicaKeeper {
       const { plan } = shards.balancer;
       this.#parts.process.announce(plan);
       this.#noteDown(plan);
+      this.#reportDown(plan);
       try {
         await this.#step(plan);
         this.#failure = undefined;
@@ -79,6 +84,20 @@ export class ReplicaKeeper {
     const down = replicasIn(plan).map(peerName).filter((name) => !running.has(name));
     const since = (name: string): number => this.#downSince.get(name) ?? clock.monotonic();
     this.#downSince = new Map(down.map((name) => [name, since(name)]));
+  }
+
+  #reportDown(plan: Plan): void {
+    const { clock, replaceAfterMs, warn } = this.#parts;
+    const before = clock.monotonic() - Math.min(REPORT_AFTER_MS, replaceAfterMs);
+    const down = replicasIn(plan).filter((each) => {
+      return (this.#downSince.get(peerName(each)) ?? Infinity) <= before;
+    });
+    for (const each of down) {
+      if (this.#reported.has(peerName(each))) continue;
+      const next = `it is replaced when it has been down for ${replaceAfterMs / 1_000} s`;
+      warn(`The replica of shard ${each.shard} on node ${each.node} is down: ${next}`);
+    }
+    this.#reported = new Set(down.map(peerName));
   }
 
   async #step(before: Plan): Promise<void> {

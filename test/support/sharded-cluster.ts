@@ -208,7 +208,8 @@ export class Replica {
     const leaders = this.shard === META ? new LeaderKeeper(shards, process, clock) : undefined;
     if (leaders !== undefined) void shards.balancer.reached();
     const keeping = { shards, process, clock, replaceAfterMs: REPLACE_AFTER_MS, info: () => {} };
-    const replicas = leaders && new ReplicaKeeper({ ...keeping, leaders });
+    const warn = (message: string): void => void this.#world.replicaWarnings.push(message);
+    const replicas = leaders && new ReplicaKeeper({ ...keeping, leaders, warn });
     const openPort: OpenPort = async (address, acceptor) => {
       const control = leaders && new ShardControl({ shards, leaders, replicas });
       if (this.clock === clock) this.serving = { engine, acceptor, control };
@@ -230,6 +231,7 @@ export class ShardedCluster {
   readonly everybody: SimulatedNetwork;
   readonly replicas: readonly Replica[];
   readonly faults: unknown[] = [];
+  readonly replicaWarnings: string[] = [];
   readonly counts = { copies: 0, removals: 0 };
   /** n1, n2 and so on. */
   readonly names: readonly string[];

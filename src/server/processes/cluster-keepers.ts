@@ -23,8 +23,11 @@ export function startKeepers(
     isClosed: () => shards.links.isClosed,
     warn: (message) => log.warn({}, message),
   });
-  const info = (message: string): void => log.info({}, message);
+  const logs = {
+    info: (message: string): void => log.info({}, message),
+    warn: (message: string): void => log.warn({}, message),
+  };
   const leaders = new LeaderKeeper(shards, process, clock);
-  const replicas = new ReplicaKeeper({ shards, process, leaders, clock, replaceAfterMs, info });
+  const replicas = new ReplicaKeeper({ shards, process, leaders, clock, replaceAfterMs, ...logs });
   return { leaders, replicas };
 }
