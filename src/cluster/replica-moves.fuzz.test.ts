@@ -74,3 +74,15 @@ test("nextHolders() begins only repairs during a handover", () => {
   };
   assert.deepEqual([next(false), next(true), next(true, "b")], ["a,b,c", "a,b", "a,b,c"]);
 });
+
+test("nextHolders() does not rely on the replicas of a leader that was just replaced", () => {
+  const holders = [[], ["a", "b", "c"]];
+  const counts = { replicas: 2, count: 2, stored: 2 };
+  const wishes = { ...counts, holders, drained: [], pinned: [], isLost: () => false };
+  const all = [0, 1].flatMap((shard) => ["a", "b", "c"].map((node) => {
+    const role = node === "c" ? "following" : "leading";
+    return { shard, node, role, epoch: node === "a" ? 2 : 1, index: 1, isCurrent: true } as const;
+  }));
+  assert.deepEqual(nextHolders(all, wishes), holders);
+  assert.deepEqual(nextHolders(all.filter(({ node }) => node !== "b"), wishes), [[], ["a", "c"]]);
+});

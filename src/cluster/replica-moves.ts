@@ -55,7 +55,7 @@ class Step {
       for (const node of nodes) this.#add(shard, node);
     }
     const copyable = shards.filter((shard) => this.#canBeCopied(shard));
-    for (const shard of shards) this.#shrink(shard);
+    if (!this.#isAfterFailover) for (const shard of shards) this.#shrink(shard);
     for (const shard of copyable) this.#repair(shard);
     if (this.#wishes.isHandingOver === true) return this.#holders;
     const isMoving = copyable.some((shard) => this.#of(shard).length > replicas);
@@ -63,6 +63,12 @@ class Step {
     // The zone of a node that is down is not known, and its replicas may be replaced soon.
     if (this.#holders.flat().every((node) => this.#nodes.has(node))) this.#improve(copyable);
     return this.#holders;
+  }
+
+  /** The former leader has probably died, and its replicas only look current until they expire. */
+  get #isAfterFailover(): boolean {
+    const leading = [...this.#nodes.values()].filter(({ role }) => role === "leading");
+    return new Set(leading.map(({ epoch }) => epoch)).size > 1;
   }
 
   /** An empty replica must not stand in for a shard whose data is only on nodes that are down. */
