@@ -69,7 +69,7 @@ function divideCommand(): Command {
 function changeCommand(action: ShardAction, description: string): Command {
   return remoteCommand(action)
     .description(description)
-    .option("--no-wait", "Return once the change is stored; it continues in the background")
+    .option("--no-wait", "Return once the change has begun; it continues in the background")
     .action(exiting(async (given: string | undefined, { wait, ...wanted }: { wait: boolean }) => {
       const remote = await import("./cluster/remote-shards.ts");
       const url = urlOf(given);

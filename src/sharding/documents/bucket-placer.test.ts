@@ -14,3 +14,15 @@ test("buckets leave a drained shard, and a divided one spreads to a new shard", 
   assert.ok(db.stored().every((count) => count > 15), String(db.stored()));
   assert.deepEqual(await db.find("b", {}, 2), numbered(90));
 });
+
+test("a move starts again after a restart of the meta shard", async (t) => {
+  const db = await BucketShards.divided(t, 30);
+  db.all.lives[2]?.clock.pause();
+  db.beginMove("b", 1).catch(() => {});
+  await db.all.settle();
+  db.all.kill(0);
+  db.all.lives[2]?.clock.resume();
+  await db.all.restart(0);
+  await db.all.time.advance(5_000);
+  assert.deepEqual(db.stored(), [0, 30, 0]);
+});

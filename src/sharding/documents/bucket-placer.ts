@@ -2,6 +2,7 @@
  * On the meta shard: decides where buckets go, and moves one at a time. A divided bucket is on all
  * shards that have slots, and follows when shards are added or drained.
  */
+import { must } from "../../base/assert.ts";
 import { CronosError, isCronosError, toCronosError } from "../../base/errors.ts";
 import type { BsonDocument } from "../../bson/types.ts";
 import { META } from "../../cluster/slot-map.ts";
@@ -37,7 +38,9 @@ export class BucketPlacer {
 
   constructor(host: MovesHost & PlacerParts) {
     this.#host = host;
+    const interrupted = this.buckets.filter(({ placement }) => placement?.move !== undefined);
     this.#last = cancelMoves(host);
+    for (const bucket of interrupted) this.#restart(bucket);
     host.routes.onChange(() => this.#spread());
     host.links.onUp(() => this.#spread());
   }
@@ -94,6 +97,18 @@ export class BucketPlacer {
     this.#host.links.requireUpgraded(`${layout.key ? "divide" : "move"} bucket '${name.name}'`);
     checkLayout(bucket, layout);
     return this.#move(name, choose);
+  }
+
+  /** The progress of a copy is lost with the process, but its goal is in the definition. */
+  #restart(bucket: Bucket): void {
+    const { key, shards } = must(bucket.placement?.move);
+    const choose: ChooseLayout = () => {
+      const owners = this.#owners;
+      if (key !== undefined) return { key, shards: owners };
+      const isKept = shards.every((shard) => shard === META || owners.includes(shard));
+      return isKept ? { shards } : undefined;
+    };
+    this.#move(bucket, choose).catch(() => {});
   }
 
   #spread(): void {
