@@ -26,3 +26,16 @@ test("figures of a divided topic are those of all its shards", async (t) => {
   await world.pass(10);
   assert.deepEqual(world.blockCounts(), [0, 0, 0]);
 });
+
+test("an id with events on several shards does not hide an unknown id", async (t) => {
+  const world = await TopicShards.start(t);
+  const { events } = world;
+  await world.divide("t", [2, 1, 2, 1]);
+  await world.done(events.configureTopic("t", { dedupTtlMs: 0 }));
+  for (let key = 0; key < 8; key++) {
+    const event = { topic: "t", id: "a", in: 60_000, payload: "x", meta: { partition_key: key } };
+    await world.done(events.publish(event));
+  }
+  const counts = await world.done(events.cancelEvents({ topic: "t", ids: ["a", "none"] }));
+  assert.deepEqual([counts.changed, counts.unknown], [8, 1]);
+});

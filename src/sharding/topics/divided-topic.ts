@@ -1,7 +1,7 @@
 /** The calls of the events interface about a topic that is divided among shards. */
 import { keyFromBytes, keyToBytes } from "../../base/key.ts";
 import { pushTo } from "../../base/maps.ts";
-import type { Service } from "../../cluster/links.ts";
+import type { Links, Service } from "../../cluster/links.ts";
 import { eventOperation } from "../../engine/operations/event-operations.ts";
 import { invoker } from "../../engine/operations/operation.ts";
 import { isUnfinished } from "../../models/events/changes/event-state.ts";
@@ -46,6 +46,7 @@ const merges = {
 };
 
 export interface DividedParts {
+  readonly links: Pick<Links, "olderNode">;
   readonly groups: DividedGroups;
   readonly topicParts: Service<PartCalls>;
   on<Name extends CallName>(
@@ -182,15 +183,29 @@ export class DividedTopic {
     const isByIds = Array.isArray(ids) && ids.length > 0 && ids.every(isText);
     const distinct = isByIds && ids.length <= SELECTED_IDS_MAX ? [...new Set(ids)] : undefined;
     const places = distinct && (await this.#locate(distinct));
+    const repeats = [...(places?.values() ?? [])].flat().length - (distinct?.length ?? 0);
+    const mustAsk = repeats > 0 && this.#parts.links.olderNode === undefined;
+    const unknown = places && mustAsk ? await this.#countUnknown(places) : undefined;
     const asked = [...(places?.keys() ?? shardsOf(this.#topic))].map((shard) => {
       const own = places?.get(shard);
       return change(shard, own === undefined ? selector : { ...selector, ids: own });
     });
     await Promise.allSettled(asked);
     const sums = (await Promise.all(asked)).reduce((sum, each) => addedUp(sum, [each], changes));
-    // An id that was looked for on several shards is unknown to all of them but one.
-    const repeats = [...(places?.values() ?? [])].flat().length - (distinct?.length ?? 0);
-    return { ...sums, unknown: Math.max(0, sums.unknown - repeats) };
+    // The earlier release cannot name its unknown ids: assume that only one shard has an id.
+    return { ...sums, unknown: unknown ?? Math.max(0, sums.unknown - repeats) };
+  }
+
+  /** With partition keys, several shards can have events with the same id. */
+  async #countUnknown(places: ReadonlyMap<number, readonly string[]>): Promise<number> {
+    const unknown = new Set([...places.values()].flat());
+    const asked = Array.from(places, async ([shard, ids]) => {
+      const absent = await this.#parts.topicParts.call(shard, "unknownIds", this.#topic.id, ids);
+      const isAbsent = new Set(absent);
+      for (const id of ids) if (!isAbsent.has(id)) unknown.delete(id);
+    });
+    await Promise.all(asked);
+    return unknown.size;
   }
 
   /** Of several events with the id, the newest that is not done counts. */

@@ -20,6 +20,8 @@ export interface PartCalls {
   known(topicId: number, ids: PackedIds): readonly number[] | undefined;
   /** For each id, the event whose receipt a duplicate would get on this shard. */
   origins(topicId: number, ids: PackedIds): readonly (Origin | undefined)[];
+  /** The ids that have no event on this shard. */
+  unknownIds(topicId: number, ids: readonly string[]): readonly string[];
   /** Those that are not private, by name. */
   groups(topicId: number): ReadonlyMap<string, GroupIdentity>;
   /** Creates it if need be, without positions. */
@@ -53,6 +55,7 @@ export function offerParts({ links, model, shard, events }: TopicParts): Service
         return model.changes.originOf(ref, bytes.subarray(ends[at - 1] ?? 0, end));
       });
     },
+    unknownIds: (_from, topicId, ids) => model.changes.unknownIds(open(topicId).ref, ids),
     groups: (_from, topicId) => {
       const shared = [...model.groups.of(open(topicId)).values()].filter((each) => !each.ephemeral);
       return new Map(shared.map(({ name, id, moves }) => [name, { id, moves }]));

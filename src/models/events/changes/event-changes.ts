@@ -116,6 +116,17 @@ export class EventChanges {
     return counts;
   }
 
+  /** The ids that changeAll() would count as unknown. */
+  async unknownIds(topic: TopicRef, ids: readonly string[]): Promise<readonly string[]> {
+    const wanted = this.#wanted({ topic, ids });
+    if (wanted instanceof ChangeCounts) return ids;
+    await this.#reads.run(async (view, pause) => {
+      const search = searchEvents({ tip: this.#shard.tip, view }, this.#dedup, wanted);
+      for (const found of search) if (found === undefined) await pause();
+    });
+    return [...wanted.unknown];
+  }
+
   /** Cancels these events in the running operation, as far as they are not done. */
   cancel(tx: Transaction, places: Iterable<Place>): ChangeCounts {
     return this.changeAt(tx, places, { kind: "cancel" });
