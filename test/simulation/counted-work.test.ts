@@ -167,7 +167,7 @@ const inSession: Count = async (db, { id, deliveryId }) => {
   const session = db.openSession();
   session.begin();
   const { transaction } = session;
-  session.blindly((tx) => db.eventsIn(tx, session.namespace.id).ack(deliveryId));
+  session.writeAtCommit((tx) => db.eventsIn(tx, session.namespace.id).ack(deliveryId));
   for (const key of [id, "all"]) {
     session.write((tx) => incrementString(tx, session.keys(), { key, by: 1n }));
   }

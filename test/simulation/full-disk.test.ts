@@ -106,7 +106,11 @@ test("a database that is killed on a full disk opens, and lost nothing", async (
     node.die(seed % 3 === 0 ? "power loss" : "kill");
     db = await node.open();
     const found = new Set(await pendingIds(db));
-    assert.deepEqual(stored.filter((id) => !found.has(id)), [], `seed ${seed}`);
+    assert.deepEqual(
+      stored.filter((id) => !found.has(id)),
+      [],
+      `seed ${seed}`,
+    );
     node.disk.setCapacity(Number.MAX_SAFE_INTEGER);
     await node.clock.advance(recoveryMs);
     await db.events.publish({ topic, id: "after", at: farFuture, payload: "x" });
@@ -194,7 +198,10 @@ test("on a full disk, consumers of lists, sorted sets and streams continue", asy
   const client = server.pipe();
   const jobs = Array.from({ length: 1000 }, (_, n) => `job${n}`);
   await db.keys.list.push("list", ...jobs);
-  await db.keys.sorted.addMany("sorted", jobs.map((member, score) => ({ member, score })));
+  await db.keys.sorted.addMany(
+    "sorted",
+    jobs.map((member, score) => ({ member, score })),
+  );
   await client.pipeline(...jobs.map((job, n) => `XADD stream 1-${n} job ${job}`));
   await client.call("XGROUP CREATE stream group 0");
   await fillByOthers(node, db);
@@ -235,17 +242,20 @@ test("createIndexes() fails when the disk fills up, and a background build pause
   const { documents } = db;
   const session = db.openSession();
   const rows = numbered(3_000, (id) => ({ a: `${id}`.repeat(20), b: `${id}`.repeat(20) }));
-  await documents.insert(session, { bucket: "b", documents: rows.map(encoded) });
+  await documents.insert(session.context, { bucket: "b", documents: rows.map(encoded) });
   await session.settled();
   const states = (): string => {
-    return documents.listIndexes(session, "b").map(({ name, state }) => `${name} ${state}`).join();
+    return documents
+      .listIndexes(session.context, "b")
+      .map(({ name, state }) => `${name} ${state}`)
+      .join();
   };
   // Only the reserve is left, which the database notices after its next write.
   await node.clock.advance(2 * recoveryMs);
   const full = t.mock.method(node.disk, "freeBytes", async () => 1_000_000);
   const indexes = [{ key: documentOf({ a: 1 }) }, { key: documentOf({ b: 1 }) }];
-  documents.beginIndexes(session, "b", indexes.slice(0, 1));
-  const created = Promise.resolve(documents.createIndexes(session, "b", indexes));
+  documents.beginIndexes(session.context, "b", indexes.slice(0, 1));
+  const created = Promise.resolve(documents.createIndexes(session.context, "b", indexes));
   const refused = assert.rejects(created, (error) => isCronosError(error, "DISK_FULL"));
   await until(() => node.warnings.some((each) => each.startsWith("Index cannot be built now")));
   await node.clock.advance(2 * recoveryMs);
@@ -256,7 +266,7 @@ test("createIndexes() fails when the disk fills up, and a background build pause
   full.mock.restore();
   await node.clock.advance(3 * recoveryMs);
   await until(() => states() === "a_1 ready");
-  await documents.createIndexes(session, "b", indexes);
+  await documents.createIndexes(session.context, "b", indexes);
   assert.equal(states(), "a_1 ready,b_1 ready");
   await db.close();
 });

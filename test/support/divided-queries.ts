@@ -17,7 +17,7 @@ import { splitPipeline } from "../../src/mql/divided/split-pipeline.ts";
 
 const rows = numbered(40, (id) => ({
   a: id % 4,
-  ...(id % 5 > 0 && { n: [id, BigInt(id), id / 4, null, "text"][id % 7 % 5] }),
+  ...(id % 5 > 0 && { n: [id, BigInt(id), id / 4, null, "text"][(id % 7) % 5] }),
   tags: ["x", "y", "z"].slice(id % 4),
   words: `${"red ".repeat(id % 2 === 0 ? 1 : 0)}${"blue ".repeat(1 + ((id * 7) % 40))}`,
   place: [(id * 11) % 40, 0],
@@ -35,14 +35,17 @@ export async function dividedQueries(t: TestContext) {
   t.after(() => engine.close());
   for (const bucket of ["whole", ...parts]) {
     const own = rows.filter((_, at) => bucket === "whole" || bucket === parts[at % 3]);
-    await documents.createIndexes(session, bucket, [...indexes, vectorIndexRequest(vector)]);
-    await documents.insert(session, { bucket, documents: own.map(encoded) });
+    await documents.createIndexes(session.context, bucket, [
+      ...indexes,
+      vectorIndexRequest(vector),
+    ]);
+    await documents.insert(session.context, { bucket, documents: own.map(encoded) });
   }
   await session.settled();
   const ask = async (bucket: string, request: WholeFind | { pipeline: BsonArray }) => {
     const cursor = await ("pipeline" in request
-      ? documents.aggregate(session, { bucket, ...request })
-      : documents.find(session, { bucket, ...request }));
+      ? documents.aggregate(session.context, { bucket, ...request })
+      : documents.find(session.context, { bucket, ...request }));
     const found: (Buffer | undefined)[] = [];
     while (!cursor.isExhausted) found.push(undefined, ...(await cursor.next(5, Infinity)));
     cursor.close();
@@ -55,9 +58,10 @@ export async function dividedQueries(t: TestContext) {
     const request = Array.isArray(given)
       ? { pipeline: bson(given) as BsonArray }
       : (Object.fromEntries(documentOf({ ...given })) as WholeFind);
-    const split = "pipeline" in request
-      ? must(splitPipeline(request.pipeline, context))
-      : splitFind(request, context);
+    const split =
+      "pipeline" in request
+        ? must(splitPipeline(request.pipeline, context))
+        : splitFind(request, context);
     const sent = await Promise.all(parts.map((bucket) => ask(bucket, split.part)));
     const merged = shown(split.merge(sent, { find: () => [] }));
     assert.deepEqual(merged, shown(await ask("whole", request)), JSON.stringify(given));

@@ -46,22 +46,25 @@ export async function documentsDatabase(
     log,
     documents,
     session,
-    insert: async (...rows) => documents.insert(session, { bucket, documents: rows.map(encoded) }),
+    insert: async (...rows) =>
+      documents.insert(session.context, { bucket, documents: rows.map(encoded) }),
     find: async (filter = {}, from = bucket) => {
-      return allOf(await documents.find(session, { bucket: from, filter: documentOf(filter) }));
+      return allOf(
+        await documents.find(session.context, { bucket: from, filter: documentOf(filter) }),
+      );
     },
-    cursor: (request = {}) => atOnce(documents.find(session, { bucket, ...request })),
+    cursor: (request = {}) => atOnce(documents.find(session.context, { bucket, ...request })),
     update: async (filter, update, isMulti = true) => {
       const change = { filter: documentOf(filter), update: bson(update) as BsonArray, isMulti };
-      return documents.update(session, { bucket, ...change });
+      return documents.update(session.context, { bucket, ...change });
     },
     remove: async (filter = {}) => {
       const request = { bucket, filter: documentOf(filter), isMulti: true };
-      return (await documents.delete(session, request)).deletedIds;
+      return (await documents.delete(session.context, request)).deletedIds;
     },
     aggregate: async (...stages) => {
       const pipeline = bson(stages) as BsonArray;
-      return allOf(await documents.aggregate(session, { bucket, pipeline }));
+      return allOf(await documents.aggregate(session.context, { bucket, pipeline }));
     },
   };
 }

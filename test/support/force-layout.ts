@@ -3,7 +3,7 @@ import { must } from "../../src/base/assert.ts";
 import { Documents } from "../../src/engine/documents/documents.ts";
 import { afterwards } from "../../src/engine/documents/soon.ts";
 import { bucketsInPipeline } from "../../src/engine/operations/pipeline-needs.ts";
-import type { Session } from "../../src/engine/sessions/session.ts";
+import type { CallContext } from "../../src/engine/sessions/call-context.ts";
 import { BucketCatalog } from "../../src/models/documents/catalog.ts";
 import { hashedKey } from "../../src/models/documents/placement.ts";
 import { SpreadDocuments } from "../../src/sharding/documents/spread-documents.ts";
@@ -27,22 +27,22 @@ function keepUniqueWhole(): void {
     const isWhole = bucket.placement === divided && hasUnique(bucket.indexes);
     save.call(this, tx, isWhole ? { ...bucket, placement: { shards: [1] } } : bucket);
   };
-  Documents.prototype.createIndexesWithin = function (session, request) {
-    const moved = gather(this, session, hasUnique(request.indexes) ? request.bucket : "");
-    return afterwards(moved, () => createIndexesWithin.call(this, session, request));
+  Documents.prototype.createIndexesWithin = function (context, request) {
+    const moved = gather(this, context, hasUnique(request.indexes) ? request.bucket : "");
+    return afterwards(moved, () => createIndexesWithin.call(this, context, request));
   };
-  Documents.prototype.beginIndexes = function (session, bucket, indexes) {
-    const moved = gather(this, session, hasUnique(indexes) ? bucket : "");
-    return afterwards(moved, () => beginIndexes.call(this, session, bucket, indexes));
+  Documents.prototype.beginIndexes = function (context, bucket, indexes) {
+    const moved = gather(this, context, hasUnique(indexes) ? bucket : "");
+    return afterwards(moved, () => beginIndexes.call(this, context, bucket, indexes));
   };
-  Documents.prototype.changeIndex = function (session, bucket, change) {
-    const moved = gather(this, session, change.preparesUnique === true ? bucket : "");
-    return afterwards(moved, () => changeIndex.call(this, session, bucket, change));
+  Documents.prototype.changeIndex = function (context, bucket, change) {
+    const moved = gather(this, context, change.preparesUnique === true ? bucket : "");
+    return afterwards(moved, () => changeIndex.call(this, context, bucket, change));
   };
-  Documents.prototype.aggregate = function (session, request) {
+  Documents.prototype.aggregate = function (context, request) {
     const last = request.pipeline.filter((stage) => stage instanceof Map && stage.has("$out"));
-    const moved = gather(this, session, bucketsInPipeline(last)[0]?.bucket ?? "");
-    return afterwards(moved, () => aggregate.call(this, session, request));
+    const moved = gather(this, context, bucketsInPipeline(last)[0]?.bucket ?? "");
+    return afterwards(moved, () => aggregate.call(this, context, request));
   };
 }
 
@@ -50,8 +50,12 @@ function hasUnique(indexes: readonly { readonly isUnique?: boolean | undefined }
   return indexes.some(({ isUnique }) => isUnique);
 }
 
-function gather(documents: Documents, session: Session, name: string): Promise<void> | undefined {
-  if (name === "" || !documents.findBucket(session, name)?.layout.key) return undefined;
+function gather(
+  documents: Documents,
+  context: CallContext,
+  name: string,
+): Promise<void> | undefined {
+  if (name === "" || !documents.findBucket(context, name)?.layout.key) return undefined;
   const { placer } = must(documents.shardParts.parts.buckets.router) as SpreadDocuments;
-  return placer?.place({ namespaceId: session.namespace.id, name }, 1);
+  return placer?.place({ namespaceId: context.namespace.id, name }, 1);
 }

@@ -22,7 +22,11 @@ export async function plannedBucket(
   const database = await documentsDatabase();
   const { engine, documents, session, insert, cursor } = database;
   t.after(() => engine.close());
-  await documents.createIndexes(session, "b", keys.map((key) => ({ key: documentOf(key) })));
+  await documents.createIndexes(
+    session.context,
+    "b",
+    keys.map((key) => ({ key: documentOf(key) })),
+  );
   await insert(...rows);
   await session.settled();
   const requestOf = (filter: Plain, sort: Plain = {}, limit?: number) => {
@@ -37,7 +41,10 @@ export async function plannedBucket(
     },
     /** The documents that a query returns, and the documents and keys that it reads. */
     async cost(...query: Parameters<typeof requestOf>) {
-      const result = await documents.explain(session, { ...requestOf(...query), isRun: true });
+      const result = await documents.explain(session.context, {
+        ...requestOf(...query),
+        isRun: true,
+      });
       const { documentsReturned = 0, documentsExamined = 0, keysExamined = 0 } = result;
       return { returned: documentsReturned, documents: documentsExamined, keys: keysExamined };
     },

@@ -34,23 +34,23 @@ const document = (text: string): BsonDocument => parseExtendedDocument(text, { i
 export async function writeDocuments(engine: Engine): Promise<void> {
   const { documents, documentBindings } = engine;
   const session = engine.openSession();
-  documents.createBucket(session, bucket, { validator: document('{"age":{"$ne":-1}}') });
-  const feed = documents.watch(session, { bucket });
+  documents.createBucket(session.context, bucket, { validator: document('{"age":{"$ne":-1}}') });
+  const feed = documents.watch(session.context, { bucket });
   const inserted = rows.map((row) => encodeDocument(document(row)));
-  await documents.insert(session, { bucket, documents: inserted });
+  await documents.insert(session.context, { bucket, documents: inserted });
   const collation = document('{"locale":"en","strength":1}');
-  await documents.createIndexes(session, bucket, [
+  await documents.createIndexes(session.context, bucket, [
     { key: document('{"age":-1}') },
     { key: document('{"tags":1}'), isSparse: true },
     { key: document('{"city":1}'), collation },
     { key: document('{"gone":1}'), expireAfterSeconds: 0 },
   ]);
   const change = { bucket, isMulti: false, filter: document('{"_id":"ann"}') };
-  await documents.update(session, { ...change, update: document('{"$inc":{"age":1}}') });
+  await documents.update(session.context, { ...change, update: document('{"$inc":{"age":1}}') });
   const filter = document('{"_id":"$$event.id"}');
   const update = document('{"$set":{"size":"$$event.payload.size"}}');
   const binding = { name: "b", topic: "sizes", bucket: "sizes", filter, update, isUpsert: true };
-  documentBindings.put(session, binding);
+  documentBindings.put(session.context, binding);
   await session.settled();
   await engine.events.publish({ topic: "sizes", id: "early", at: 1, payload: '{"size":1}' });
   feed.close();
@@ -60,7 +60,7 @@ export async function checkDocuments(engine: Engine): Promise<void> {
   const { documents } = engine;
   const session = engine.openSession();
   const find = async (request: Omit<FindRequest, "bucket">, from = bucket) => {
-    const cursor = await documents.find(session, { bucket: from, ...request });
+    const cursor = await documents.find(session.context, { bucket: from, ...request });
     const found = await cursor.next(100, 1_000_000);
     cursor.close();
     return found.map((each) => printExtendedJson(each));
@@ -74,8 +74,8 @@ export async function checkDocuments(engine: Engine): Promise<void> {
   const rome = { filter: document('{"city":"ROME"}'), collation, hint: "city_1" };
   assert.equal((await find(rome)).length, 2);
   const refused = { bucket, documents: [encodeDocument(document('{"age":-1}'))], isAtomic: true };
-  assert.throws(() => documents.insert(session, refused), /failed validation/);
-  const feed = documents.watch(session, { bucket, after: "00000000000100" });
+  assert.throws(() => documents.insert(session.context, refused), /failed validation/);
+  const feed = documents.watch(session.context, { bucket, after: "00000000000100" });
   assert.equal((await feed.next(100, 0)).length, rows.length);
   feed.close();
   await engine.events.publish({ topic: "sizes", id: "late", at: 1, payload: '{"size":2}' });

@@ -61,8 +61,14 @@ test("dead letters of earlier versions are found by their time and error", async
   const monitor = engine.monitors.of("global");
   while (!(await monitor.deadErrors({})).complete) await setImmediate();
   const { errors } = await monitor.deadErrors({});
-  assert.deepEqual(errors.map(({ pattern, count }) => [pattern, count]), [["It is broken", 1]]);
-  assert.deepEqual((await monitor.deadLetters({})).items.map(({ id }) => id), ["now-0"]);
+  assert.deepEqual(
+    errors.map(({ pattern, count }) => [pattern, count]),
+    [["It is broken", 1]],
+  );
+  assert.deepEqual(
+    (await monitor.deadLetters({})).items.map(({ id }) => id),
+    ["now-0"],
+  );
   await engine.close();
 });
 
@@ -76,7 +82,10 @@ test("text and geo indexes without entries are built, and answer meanwhile", asy
   const path = unpack(t, "searches");
   const engine = await openEngine(path);
   const states = (of: typeof engine): string => {
-    return of.documents.listIndexes(of.openSession(), "shops").map(({ state }) => state).join();
+    return of.documents
+      .listIndexes(of.openSession().context, "shops")
+      .map(({ state }) => state)
+      .join();
   };
   assert.match(states(engine), /building/);
   await checkSearches(engine);
@@ -98,7 +107,10 @@ test("continuous queries, subscriptions and bindings without a user go on", asyn
 });
 
 test("fields have the types that they had", async (t) => {
-  const checks = [["series-work", checkOldTypes], ["types", checkTypes]] as const;
+  const checks = [
+    ["series-work", checkOldTypes],
+    ["types", checkTypes],
+  ] as const;
   for (const [version, checkAll] of checks) {
     const db = await open(unpack(t, version), { sendPoints: async () => {} });
     await checkAll(db);

@@ -16,7 +16,7 @@ async function database() {
   const session = engine.openSession();
   const { documents } = engine;
   const insert = async (text: string) => {
-    await documents.insert(session, { bucket, documents: [encoded({ text })] });
+    await documents.insert(session.context, { bucket, documents: [encoded({ text })] });
     await session.settled();
   };
   await insert("x".repeat(100_000));
@@ -27,7 +27,7 @@ async function database() {
       { $sort: { at: -1 } },
       { $unset: "text" },
     ]) as BsonArray;
-    return documents.aggregate(session, { bucket, pipeline, allowDiskUse });
+    return documents.aggregate(session.context, { bucket, pipeline, allowDiskUse });
   };
   const files = async () => {
     await node.settle();

@@ -10,7 +10,7 @@ test("aggregate() reads other collections in the same state", async () => {
   const count = { children: { $size: "$children" } };
   const wanted = [{ $match: { _id: 1 } }, { $lookup: join }, { $project: count }];
   assert.deepEqual(await aggregate(...wanted), [{ _id: 1, children: 2 }]);
-  await documents.createIndexes(session, "b", [{ key: documentOf({ parent: 1 }) }]);
+  await documents.createIndexes(session.context, "b", [{ key: documentOf({ parent: 1 }) }]);
   assert.deepEqual(await aggregate(...wanted), [{ _id: 1, children: 2 }]);
   await engine.close();
 });
@@ -19,7 +19,7 @@ test("aggregate() tells about collections and indexes", async () => {
   const { engine, documents, session, insert, aggregate } = await documentsDatabase();
   await assert.rejects(aggregate({ $collStats: { count: {} } }), isCode(26));
   await insert({ _id: 1 }, { _id: 2 });
-  await documents.createIndexes(session, "b", [{ key: documentOf({ a: 1 }) }]);
+  await documents.createIndexes(session.context, "b", [{ key: documentOf({ a: 1 }) }]);
   assert.deepEqual(await aggregate({ $collStats: { count: {} } }), [{ ns: "global.b", count: 2 }]);
   const names = await aggregate({ $indexStats: {} }, { $project: { name: 1 } });
   assert.deepEqual(names, [{ name: "_id_" }, { name: "a_1" }]);
@@ -28,12 +28,12 @@ test("aggregate() tells about collections and indexes", async () => {
 
 test("aggregate() has all documents when an index is dropped before it can begin", async () => {
   const { engine, documents, session, insert, aggregate } = await documentsDatabase();
-  await documents.createIndexes(session, "b", [{ key: documentOf({ a: 1 }) }]);
+  await documents.createIndexes(session.context, "b", [{ key: documentOf({ a: 1 }) }]);
   await insert(...numbered(200, () => ({ a: 1 })));
   await session.settled();
   void insert({ _id: 200, a: 1 });
   const reading = aggregate({ $match: { a: 1 } });
-  documents.dropIndexes(engine.openSession(), "b", "a_1");
+  documents.dropIndexes(engine.openSession().context, "b", "a_1");
   assert.equal((await reading).length, 201);
   await engine.close();
 });
@@ -43,11 +43,11 @@ test("an inner pipeline searches by the indexes of its own collection", async (t
   t.after(() => engine.close());
   const at = (x: number) => ({ type: "Point", coordinates: [x, 52] });
   const keys = [{ loc: "2dsphere" }, { name: "text" }].map((key) => ({ key: documentOf(key) }));
-  await documents.createIndexes(session, "shops", keys);
+  await documents.createIndexes(session.context, "shops", keys);
   const shops = ["coffee", "bread"].map((name, _id) => {
     return encoded({ _id, hours: { open: 9 - _id, close: 17 }, name, loc: at(13 + _id) });
   });
-  await documents.insert(session, { bucket: "shops", documents: shops });
+  await documents.insert(session.context, { bucket: "shops", documents: shops });
   await insert({ _id: 1, home: at(13) }, { _id: 2, home: at(14) });
   const found = async (first: object) => {
     const pipeline = [first, { $limit: 1 }];
@@ -65,7 +65,7 @@ test("$lookup finds large values with a common beginning in an index", async (t)
   const { engine, documents, session, insert, aggregate } = await documentsDatabase();
   t.after(() => engine.close());
   const keys = [{ up: 1, n: 1 }, { down: -1 }].map((key) => ({ key: documentOf(key) }));
-  await documents.createIndexes(session, "b", keys);
+  await documents.createIndexes(session.context, "b", keys);
   const list = Array.from({ length: 9_000 }, (_, at) => at);
   const values = [{ list, end: 0 }, { list, end: 1 }, "é".repeat(9_000)];
   await insert(...values.map((_id, n) => ({ _id, up: _id, down: _id, n })));

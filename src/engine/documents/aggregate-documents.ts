@@ -19,7 +19,7 @@ import { choosePlan } from "../../models/documents/plan/choose-plan.ts";
 import { documentsOf } from "../../models/documents/plan/scan.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import type { SessionNamespace } from "../common/session-namespace.ts";
-import type { Session } from "../sessions/session.ts";
+import type { CallContext } from "../sessions/call-context.ts";
 import type { ScanRequest } from "./document-calls.ts";
 import { StepCursor } from "./document-cursor.ts";
 import type { AggregateRequest, DocumentCursor, MaybePromise } from "./documents-api.ts";
@@ -37,23 +37,23 @@ import { sourceOf, tooDeep, VIEW_DEPTH_MAX, withoutView } from "./views.ts";
 
 export function aggregate(
   given: ReadParts & UpdateParts,
-  session: Session,
+  context: CallContext,
   request: AggregateRequest,
 ): MaybePromise<DocumentCursor> {
   const { use } = given;
   const memory = use?.memoryOfCursor(request.allowDiskUse);
   const parts = { ...given, memory };
   const { maxTimeMs, pipeline: stages } = request;
-  const { bucket, context, pipeline } = compileAggregate(parts, session, request);
-  const run = new PipelineRun(parts, session, { request, bucket, context, pipeline });
+  const { bucket, environment, pipeline } = compileAggregate(parts, context, request);
+  const run = new PipelineRun(parts, context, { request, bucket, environment, pipeline });
   const open = (view: ReadView): Steps<Buffer> => run.documents(view);
-  const reader = new StepReader<Buffer>({ ...parts, session, open, maxTimeMs });
+  const reader = new StepReader<Buffer>({ ...parts, context, open, maxTimeMs });
   const { end } = pipeline;
   if (end === undefined || stages.length === 0) return new StepCursor(reader, { use, memory });
-  return writeResults(parts, session, {
+  return writeResults(parts, context, {
     reader,
     end,
-    context,
+    environment,
     skipsValidator: request.bypassValidation,
     deadline: parts.buckets.locks.deadlineOf(maxTimeMs),
   });
@@ -62,39 +62,42 @@ export function aggregate(
 /** The distinct values in the results of a pipeline, for a view. */
 export function distinctResults(
   given: ReadParts & UpdateParts,
-  session: Session,
+  context: CallContext,
   request: AggregateRequest & { readonly path: string },
 ): MaybePromise<BsonArray> {
   const { path, maxTimeMs, allowDiskUse } = request;
-  const parts = { ...given, session, maxTimeMs, memory: given.use?.memoryOfCursor(allowDiskUse) };
-  const compiled = compileAggregate(parts, session, request);
-  const run = new PipelineRun(parts, session, { request, ...compiled });
-  const { collation } = compiled.context;
+  const parts = { ...given, context, maxTimeMs, memory: given.use?.memoryOfCursor(allowDiskUse) };
+  const compiled = compileAggregate(parts, context, request);
+  const run = new PipelineRun(parts, context, { request, ...compiled });
+  const { collation } = compiled.environment;
   return distinctIn(parts, (view) => run.documents(view), { path, collation });
 }
 
 /** What a stage such as $lookup reads of another bucket, for a pipeline on another shard. */
 export function scanDocuments(
   parts: ReadParts,
-  session: Session,
+  context: CallContext,
   request: ScanRequest,
 ): DocumentCursor {
-  const known = parts.buckets.find(session.view(), session, request.bucket);
+  const known = parts.buckets.find(context.view(), context, request.bucket);
   const open = (view: ReadView): Steps<Buffer> => {
     const bucket = known && parts.buckets.catalog.again(view, known);
     if (bucket === undefined) return [];
-    const context = queryContext(parts, bucket, request);
-    return matchesIn(view, bucket, { filter: filterOf(request.node, context), context });
+    const environment = queryContext(parts, bucket, request);
+    return matchesIn(view, bucket, { filter: filterOf(request.node, environment), environment });
   };
-  return new StepCursor(new StepReader<Buffer>({ ...parts, session, open }));
+  return new StepCursor(new StepReader<Buffer>({ ...parts, context, open }));
 }
 
 function matchesIn(
   view: ReadView,
   bucket: Bucket,
-  { filter, context }: { readonly filter: Filter | undefined; readonly context: SelectionContext },
+  {
+    filter,
+    environment,
+  }: { readonly filter: Filter | undefined; readonly environment: SelectionContext },
 ): Steps<Buffer> {
-  const { collation, examined: counts = { keys: 0, documents: 0 } } = context;
+  const { collation, examined: counts = { keys: 0, documents: 0 } } = environment;
   const { read } = choosePlan({ bucket, filter: filter?.node ?? { kind: "always" }, collation });
   return documentsOf(read, { view, bucketId: bucket.id, filter, counts });
 }
@@ -103,28 +106,28 @@ export interface CompiledAggregate {
   /** With the stages and the collation of the views that it reads. */
   readonly asked: AggregateRequest;
   readonly bucket: Bucket | undefined;
-  readonly context: SelectionContext;
+  readonly environment: SelectionContext;
   readonly pipeline: Pipeline;
 }
 
 export function compileAggregate(
   parts: ReadParts,
-  session: Session,
+  context: CallContext,
   request: AggregateRequest,
 ): CompiledAggregate {
   const { buckets } = parts;
   const { bucket: name } = request;
-  const namespace = name === "" ? undefined : buckets.namespaceOf(session);
-  const source = namespace && sourceOf(buckets, session.view(), { namespace, name });
+  const namespace = name === "" ? undefined : buckets.namespaceOf(context);
+  const source = namespace && sourceOf(buckets, context.view(), { namespace, name });
   const asked = source === undefined ? request : withoutView(request, source);
   const searchIndexesOf = (other: string): SearchIndexes | undefined => {
-    const found = namespace && sourceOf(buckets, session.view(), { namespace, name: other });
+    const found = namespace && sourceOf(buckets, context.view(), { namespace, name: other });
     return found?.pipeline === undefined ? indexesOf(found?.bucket) : undefined;
   };
   const own = queryContext(parts, source?.bucket, asked);
-  const context = { ...own, searchIndexesOf, scriptMs: undefined };
-  const pipeline = compilePipeline(asked.pipeline, context);
-  return { asked, bucket: source?.bucket, context, pipeline };
+  const environment = { ...own, searchIndexesOf, scriptMs: undefined };
+  const pipeline = compilePipeline(asked.pipeline, environment);
+  return { asked, bucket: source?.bucket, environment, pipeline };
 }
 
 function indexesOf(bucket: Bucket | undefined): SearchIndexes | undefined {
@@ -149,13 +152,13 @@ interface RunOptions extends Omit<CompiledAggregate, "asked"> {
 
 class PipelineRun {
   readonly #parts: VectorParts;
-  readonly #session: Session;
+  readonly #context: CallContext;
   readonly #options: RunOptions;
   #bucket: Bucket | undefined;
 
-  constructor(parts: VectorParts, session: Session, options: RunOptions) {
+  constructor(parts: VectorParts, context: CallContext, options: RunOptions) {
     this.#parts = parts;
-    this.#session = session;
+    this.#context = context;
     this.#options = options;
     this.#bucket = options.bucket;
   }
@@ -173,16 +176,16 @@ class PipelineRun {
   }
 
   #input(view: ReadView): Steps<Buffer | BsonDocument> {
-    const { context, request, pipeline } = this.#options;
+    const { environment, request, pipeline } = this.#options;
     const { start } = pipeline;
     if (start.kind === "none") return [];
     if (start.kind === "special") return this.#special(view, start.stage, start.argument);
     if (start.kind === "vectors") {
-      const current = { images: this.#parts.images, session: this.#session };
-      return vectorResults(view, start.query, { bucket: this.#bucket, context, current });
+      const current = { images: this.#parts.images, context: this.#context };
+      return vectorResults(view, start.query, { bucket: this.#bucket, environment, current });
     }
     const { hint } = request;
-    const selection = new Selection(this.#bucket, { ...start, hint }, context);
+    const selection = new Selection(this.#bucket, { ...start, hint }, environment);
     return onlyCounts(pipeline) ? selection.matches(view) : selection.documents(view);
   }
 
@@ -194,21 +197,21 @@ class PipelineRun {
         const source = namespace && this.#sourceHere(view, namespace, name);
         // A view has no indexes.
         const bucket = source?.pipeline === undefined ? source?.bucket : undefined;
-        return vectorResults(view, query, { bucket, context: this.#options.context });
+        return vectorResults(view, query, { bucket, environment: this.#options.environment });
       },
       find: ({ database = own, collection: name }, node = { kind: "always" }) => {
         const namespace = this.#namespaceOf(view, database);
         if (namespace === undefined) return [];
         const source = this.#sourceHere(view, namespace, name);
         const { bucket, pipeline } = source;
-        const context = { ...this.#options.context, searchIndexes: indexesOf(bucket) };
-        const filter = node.kind === "always" ? undefined : filterOf(node, context);
+        const environment = { ...this.#options.environment, searchIndexes: indexesOf(bucket) };
+        const filter = node.kind === "always" ? undefined : filterOf(node, environment);
         if (pipeline !== undefined) {
           if (depth === VIEW_DEPTH_MAX) throw tooDeep();
           const sources = this.#sources(view, depth + 1, namespace.name);
           return this.#viewDocuments(view, { bucket, pipeline, filter, sources });
         }
-        return bucket === undefined ? [] : matchesIn(view, bucket, { filter, context });
+        return bucket === undefined ? [] : matchesIn(view, bucket, { filter, environment });
       },
     };
   }
@@ -223,11 +226,12 @@ class PipelineRun {
 
   /** The documents of a view that another stage reads. */
   *#viewDocuments(view: ReadView, { bucket, pipeline, filter, sources }: ViewRun): Steps<Buffer> {
-    const context = { ...this.#options.context, searchIndexes: indexesOf(bucket) };
-    const { start, run } = compilePipeline(pipeline, context);
+    const environment = { ...this.#options.environment, searchIndexes: indexesOf(bucket) };
+    const { start, run } = compilePipeline(pipeline, environment);
     let input: Steps<Buffer | BsonDocument> = [];
-    if (start.kind === "documents") input = new Selection(bucket, start, context).documents(view);
-    if (start.kind === "vectors") input = vectorResults(view, start.query, { bucket, context });
+    if (start.kind === "documents")
+      input = new Selection(bucket, start, environment).documents(view);
+    if (start.kind === "vectors") input = vectorResults(view, start.query, { bucket, environment });
     const documents = run(input, sources);
     for (const document of filter === undefined ? documents : matching(documents, filter)) {
       yield document && bytesOf(document);
@@ -235,16 +239,16 @@ class PipelineRun {
   }
 
   #namespaceOf(view: ReadView, database: string | undefined): SessionNamespace | undefined {
-    const own = this.#parts.buckets.namespaceOf(this.#session);
+    const own = this.#parts.buckets.namespaceOf(this.#context);
     if (database === undefined || database === own?.name) return own;
-    return this.#parts.buckets.namespaceNamed(view, this.#session, database);
+    return this.#parts.buckets.namespaceNamed(view, this.#context, database);
   }
 
   /** Stages that tell about the bucket. */
   #special(view: ReadView, stage: string, argument: BsonValue): Steps<BsonDocument> {
     const { request } = this.#options;
     const bucket = this.#bucket;
-    const fullName = `${this.#session.namespaceName}.${request.bucket}`;
+    const fullName = `${this.#context.namespaceName}.${request.bucket}`;
     if (stage === "$collStats") {
       if (bucket === undefined) {
         throw mqlError("NamespaceNotFound", `Collection [${fullName}] not found.`);

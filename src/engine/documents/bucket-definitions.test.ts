@@ -7,32 +7,36 @@ import { documentsDatabase, isCode } from "../../../test/support/documents-datab
 test("createBucket() takes the same options again, and no others", async () => {
   const { engine, documents, session } = await documentsDatabase();
   const validator = documentOf({ a: { $gt: 0 } });
-  documents.createBucket(session, "b", { validator });
-  documents.createBucket(session, "b", { validator });
-  assert.throws(() => documents.createBucket(session, "b"), isCode(48));
+  documents.createBucket(session.context, "b", { validator });
+  documents.createBucket(session.context, "b", { validator });
+  assert.throws(() => documents.createBucket(session.context, "b"), isCode(48));
   for (const refused of [{ $x: 1 }, { a: { $near: [1, 1] } }]) {
-    const create = () => documents.createBucket(session, "c", { validator: documentOf(refused) });
+    const create = () =>
+      documents.createBucket(session.context, "c", { validator: documentOf(refused) });
     assert.throws(create);
   }
-  assert.throws(() => documents.createBucket(session, ""), isCode(73));
-  assert.deepEqual(documents.listBuckets(session).map(({ name }) => name), ["b"]);
-  assert.deepEqual(documents.findBucket(session, "b")?.options.validator, validator);
+  assert.throws(() => documents.createBucket(session.context, ""), isCode(73));
+  assert.deepEqual(
+    documents.listBuckets(session.context).map(({ name }) => name),
+    ["b"],
+  );
+  assert.deepEqual(documents.findBucket(session.context, "b")?.options.validator, validator);
   await engine.close();
 });
 
 test("validators are asked as their level and action say", async () => {
   const { engine, documents, session, insert, update } = await documentsDatabase();
   await insert({ _id: 1, a: -1 }, { _id: 2, a: 1 });
-  documents.changeBucket(session, "b", { validator: documentOf({ a: { $gt: 0 } }) });
+  documents.changeBucket(session.context, "b", { validator: documentOf({ a: { $gt: 0 } }) });
   const raise = async (id: number) => update({ _id: id }, { $set: { a: -5 } });
   assert.ok(isCode(121)((await insert({ a: 0 })).failed[0]?.error));
   await assert.rejects(raise(1), {
     message: "Document failed validation: a is -5: comparison failed for { a: { $gt: 0 } }",
   });
-  documents.changeBucket(session, "b", { validationLevel: "moderate" });
+  documents.changeBucket(session.context, "b", { validationLevel: "moderate" });
   assert.equal((await raise(1)).modified, 1);
   await assert.rejects(raise(2), isCode(121));
-  documents.changeBucket(session, "b", { validationAction: "warn" });
+  documents.changeBucket(session.context, "b", { validationAction: "warn" });
   assert.equal((await raise(2)).modified, 1);
   await engine.close();
 });
@@ -40,15 +44,15 @@ test("validators are asked as their level and action say", async () => {
 test("renameBucket() takes documents and indexes along, into another namespace too", async () => {
   const { engine, documents, session, insert, find } = await documentsDatabase();
   await insert({ _id: 1, a: 1 });
-  await documents.createIndexes(session, "b", [{ key: documentOf({ a: 1 }) }]);
-  documents.createBucket(session, "c");
+  await documents.createIndexes(session.context, "b", [{ key: documentOf({ a: 1 }) }]);
+  documents.createBucket(session.context, "c");
   const to = { namespace: "global", bucket: "c", dropsTarget: false };
-  assert.throws(() => documents.renameBucket(session, "b", to), isCode(48));
-  assert.throws(() => documents.renameBucket(session, "x", to), isCode(26));
-  documents.renameBucket(session, "b", { ...to, dropsTarget: true });
+  assert.throws(() => documents.renameBucket(session.context, "b", to), isCode(48));
+  assert.throws(() => documents.renameBucket(session.context, "x", to), isCode(26));
+  documents.renameBucket(session.context, "b", { ...to, dropsTarget: true });
   assert.deepEqual(await find({ a: 1 }, "c"), [{ _id: 1, a: 1 }]);
-  documents.renameBucket(session, "c", { ...to, namespace: "shop" });
-  assert.deepEqual(documents.listBuckets(session), []);
+  documents.renameBucket(session.context, "c", { ...to, namespace: "shop" });
+  assert.deepEqual(documents.listBuckets(session.context), []);
   session.useNamespace("shop");
   assert.deepEqual(await find({ a: 1 }, "c"), [{ _id: 1, a: 1 }]);
   await session.settled();
@@ -59,16 +63,16 @@ test("renameBucket() takes documents and indexes along, into another namespace t
 test("a removed bucket answers nothing until it is purged", async () => {
   const { engine, documents, session, insert, find } = await documentsDatabase();
   await insert({ _id: 1 });
-  assert.throws(() => documents.purgeBucket(session, "b"), isCode(20));
-  documents.removeBucket(session, "b");
+  assert.throws(() => documents.purgeBucket(session.context, "b"), isCode(20));
+  documents.removeBucket(session.context, "b");
   await assert.rejects(find(), isCode(26));
   await assert.rejects(insert({ _id: 2 }), isCode(26));
-  assert.equal(documents.findBucket(session, "b")?.isRemoved, true);
-  documents.purgeBucket(session, "b");
+  assert.equal(documents.findBucket(session.context, "b")?.isRemoved, true);
+  documents.purgeBucket(session.context, "b");
   await session.settled();
   checkDocumentRows(session.view());
   assert.equal((await insert({ _id: 2 })).inserted, 1);
-  documents.dropAll(session);
-  assert.equal(documents.dropBucket(session, "b"), false);
+  documents.dropAll(session.context);
+  assert.equal(documents.dropBucket(session.context, "b"), false);
   await engine.close();
 });

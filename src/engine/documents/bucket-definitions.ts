@@ -12,7 +12,7 @@ import { defaultSettings } from "../../models/documents/catalog.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import type { SessionNamespace } from "../common/session-namespace.ts";
-import type { Session } from "../sessions/session.ts";
+import type { CallContext } from "../sessions/call-context.ts";
 import { noBucket } from "./buckets.ts";
 import type { Buckets } from "./buckets.ts";
 import type { BucketInfo, BucketOptions } from "./documents-api.ts";
@@ -28,11 +28,11 @@ export class BucketDefinitions {
   }
 
   /** Throws NamespaceExists, except that the same options again are fine. */
-  createBucket(session: Session, name: string, options: BucketOptions = {}): void {
+  createBucket(context: CallContext, name: string, options: BucketOptions = {}): void {
     const settings = settingsOf(options);
-    const namespace = this.#buckets.namespaceToWrite(session);
+    const namespace = this.#buckets.namespaceToWrite(context);
     const view = viewOf(settings);
-    session.write((tx) => {
+    context.write((tx) => {
       const bucket = this.#buckets.findAny(tx, namespace, name);
       if (bucket === undefined) {
         if (view !== undefined) this.#checkView(tx, { namespace, name }, view);
@@ -51,7 +51,7 @@ export class BucketDefinitions {
     definition: ViewDefinition,
   ): void {
     const isBehind = (on: string): boolean => {
-      for (let behind: string | undefined = on; behind !== undefined; ) {
+      for (let behind: string | undefined = on; behind !== undefined;) {
         if (behind === name) return true;
         const bucket = this.#buckets.findAny(view, namespace, behind);
         behind = bucket && viewOf(bucket.settings)?.viewOn;
@@ -61,38 +61,38 @@ export class BucketDefinitions {
     checkView(definition, { fullName: `${namespace.name}.${name}`, isBehind });
   }
 
-  listBuckets(session: Session): readonly BucketInfo[] {
-    const namespace = this.#buckets.namespaceOf(session);
+  listBuckets(context: CallContext): readonly BucketInfo[] {
+    const namespace = this.#buckets.namespaceOf(context);
     if (namespace === undefined) return [];
-    return Array.from(this.#buckets.catalog.list(session.view(), namespace.id), infoOf);
+    return Array.from(this.#buckets.catalog.list(context.view(), namespace.id), infoOf);
   }
 
   /** Undefined: there is none. */
-  findBucket(session: Session, name: string): BucketInfo | undefined {
-    const namespace = this.#buckets.namespaceOf(session);
+  findBucket(context: CallContext, name: string): BucketInfo | undefined {
+    const namespace = this.#buckets.namespaceOf(context);
     const { catalog } = this.#buckets;
-    const bucket = namespace && catalog.find(session.view(), namespace.id, name);
+    const bucket = namespace && catalog.find(context.view(), namespace.id, name);
     return bucket && infoOf(bucket);
   }
 
   /** Changes the validator, its level and its action. */
-  changeBucket(session: Session, name: string, options: BucketOptions): void {
+  changeBucket(context: CallContext, name: string, options: BucketOptions): void {
     const given = Object.entries(options).filter(([, value]) => value !== undefined);
-    this.#write(session, name, (tx, bucket) => {
-      if (viewOf(bucket.settings) !== undefined) throw isView(`${session.namespaceName}.${name}`);
+    this.#write(context, name, (tx, bucket) => {
+      if (viewOf(bucket.settings) !== undefined) throw isView(`${context.namespaceName}.${name}`);
       const now = { ...bucket.settings, ...Object.fromEntries(given) };
       const settings = settingsOf(now);
       this.#buckets.catalog.save(tx, { ...bucket, settings });
-      const target = { namespace: session.namespace, bucket };
+      const target = { namespace: context.namespace, bucket };
       this.#buckets.noteDefinition(tx, target, { kind: "modify", was: {}, is: { settings } });
     });
   }
 
   /** Deletes it at once, with its indexes. False: there was none. */
-  dropBucket(session: Session, name: string): boolean {
-    const namespace = this.#buckets.namespaceOf(session);
+  dropBucket(context: CallContext, name: string): boolean {
+    const namespace = this.#buckets.namespaceOf(context);
     if (namespace === undefined) return false;
-    return session.write((tx) => {
+    return context.write((tx) => {
       const bucket = this.#buckets.catalog.find(tx, namespace.id, name);
       if (bucket === undefined) return false;
       this.#buckets.drop(tx, namespace, bucket);
@@ -101,15 +101,15 @@ export class BucketDefinitions {
   }
 
   /** Marks it as removed, so that only purgeBucket() accepts it. Throws NamespaceNotFound. */
-  removeBucket(session: Session, name: string): void {
-    this.#write(session, name, (tx, bucket) => {
+  removeBucket(context: CallContext, name: string): void {
+    this.#write(context, name, (tx, bucket) => {
       this.#buckets.catalog.save(tx, { ...bucket, isRemoved: true });
     });
   }
 
-  purgeBucket(session: Session, name: string): void {
-    const namespace = session.namespace;
-    session.write((tx) => {
+  purgeBucket(context: CallContext, name: string): void {
+    const namespace = context.namespace;
+    context.write((tx) => {
       const bucket = this.#buckets.catalog.find(tx, namespace.id, name);
       if (bucket === undefined) throw noBucket(`${namespace.name}.${name}`);
       if (!bucket.isRemoved) throw mqlError("IllegalOperation", `Bucket '${name}' is not removed`);
@@ -119,13 +119,13 @@ export class BucketDefinitions {
 
   /** Throws NamespaceNotFound, and NamespaceExists unless the other one is to be dropped. */
   renameBucket(
-    session: Session,
+    context: CallContext,
     name: string,
     to: { readonly namespace: string; readonly bucket: string; readonly dropsTarget: boolean },
   ): void {
-    const target = this.#buckets.namespaceToWrite(session, to.namespace);
-    this.#write(session, name, (tx, bucket) => {
-      const namespace = { id: bucket.namespaceId, name: session.namespaceName };
+    const target = this.#buckets.namespaceToWrite(context, to.namespace);
+    this.#write(context, name, (tx, bucket) => {
+      const namespace = { id: bucket.namespaceId, name: context.namespaceName };
       if (viewOf(bucket.settings) !== undefined) {
         const text = `cannot rename view: ${namespace.name}.${name}`;
         throw mqlError("CommandNotSupportedOnView", text);
@@ -146,11 +146,11 @@ export class BucketDefinitions {
     });
   }
 
-  /** Drops all buckets of the session's namespace. */
-  dropAll(session: Session): void {
-    const namespace = this.#buckets.namespaceOf(session);
+  /** Drops all buckets of the call's namespace. */
+  dropAll(context: CallContext): void {
+    const namespace = this.#buckets.namespaceOf(context);
     if (namespace === undefined) return;
-    session.write((tx) => {
+    context.write((tx) => {
       for (const bucket of Array.from(this.#buckets.catalog.list(tx, namespace.id))) {
         this.#buckets.drop(tx, namespace, bucket);
       }
@@ -165,10 +165,14 @@ export class BucketDefinitions {
     for (const { name } of bindingsIn(tx, namespaceId)) deleteBinding(tx, namespaceId, name);
   }
 
-  #write(session: Session, name: string, work: (tx: Transaction, bucket: Bucket) => void): void {
-    const namespace = this.#buckets.namespaceOf(session);
-    const fullName = `${session.namespaceName}.${name}`;
-    session.write((tx) => {
+  #write(
+    context: CallContext,
+    name: string,
+    work: (tx: Transaction, bucket: Bucket) => void,
+  ): void {
+    const namespace = this.#buckets.namespaceOf(context);
+    const fullName = `${context.namespaceName}.${name}`;
+    context.write((tx) => {
       const bucket = namespace && this.#buckets.findAny(tx, namespace, name);
       if (bucket === undefined) throw noBucket(fullName);
       work(tx, bucket);

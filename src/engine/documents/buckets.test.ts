@@ -9,13 +9,13 @@ test("buckets are those of the session's namespace, which writes create", async 
   await insert({ _id: 1 });
   const other = engine.openSession();
   other.enterNamespace("shop");
-  assert.equal(await documents.count(other, { bucket: "b" }), 0);
-  assert.deepEqual((await documents.delete(other, { bucket: "b", ...all })).deletedIds, []);
-  assert.deepEqual(documents.listNamespaces(session), ["global"]);
-  await documents.insert(other, { bucket: "b", documents: [encoded({ _id: 2 })] });
-  assert.deepEqual(documents.listNamespaces(session), ["global", "shop"]);
-  assert.equal(await documents.count(other, { bucket: "b" }), 1);
-  assert.throws(() => documents.listIndexes(other, "none"), isCode(26));
+  assert.equal(await documents.count(other.context, { bucket: "b" }), 0);
+  assert.deepEqual((await documents.delete(other.context, { bucket: "b", ...all })).deletedIds, []);
+  assert.deepEqual(documents.listNamespaces(session.context), ["global"]);
+  await documents.insert(other.context, { bucket: "b", documents: [encoded({ _id: 2 })] });
+  assert.deepEqual(documents.listNamespaces(session.context), ["global", "shop"]);
+  assert.equal(await documents.count(other.context, { bucket: "b" }), 1);
+  assert.throws(() => documents.listIndexes(other.context, "none"), isCode(26));
   await engine.close();
 });
 

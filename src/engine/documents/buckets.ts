@@ -20,7 +20,7 @@ import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import type { VectorChange } from "../../models/documents/vector/vector-rows.ts";
 import type { SessionNamespace } from "../common/session-namespace.ts";
-import type { Session } from "../sessions/session.ts";
+import type { CallContext } from "../sessions/call-context.ts";
 import type { DocumentRouter } from "./document-calls.ts";
 import { DocumentLocks } from "./document-locks.ts";
 import type { DocumentUse } from "./document-use.ts";
@@ -62,10 +62,10 @@ export class Buckets {
     this.#ids = new ObjectIds(parts);
   }
 
-  /** The session's namespace; undefined: it does not exist. */
-  namespaceOf(session: Session): SessionNamespace | undefined {
+  /** The call's namespace; undefined: it does not exist. */
+  namespaceOf(context: CallContext): SessionNamespace | undefined {
     try {
-      return session.namespace;
+      return context.namespace;
     } catch (error) {
       if (isCronosError(error, "NOT_FOUND")) return undefined;
       throw error;
@@ -73,9 +73,9 @@ export class Buckets {
   }
 
   /** Another namespace; undefined: it does not exist. */
-  namespaceNamed(view: ReadView, session: Session, name: string): SessionNamespace | undefined {
+  namespaceNamed(view: ReadView, context: CallContext, name: string): SessionNamespace | undefined {
     try {
-      return session.namespaces.find(view, name);
+      return context.namespaces.find(view, name);
     } catch (error) {
       if (isCronosError(error, "NOT_FOUND") || isCronosError(error, "INVALID_ARGUMENT")) {
         return undefined;
@@ -84,24 +84,24 @@ export class Buckets {
     }
   }
 
-  /** The session's namespace, which is created if need be. To be called before write(). */
-  namespaceToWrite(session: Session, name: string = session.namespaceName): SessionNamespace {
-    const isOwn = name === session.namespaceName;
+  /** The call's namespace, which is created if need be. To be called before write(). */
+  namespaceToWrite(context: CallContext, name: string = context.namespaceName): SessionNamespace {
+    const isOwn = name === context.namespaceName;
     const find = (): SessionNamespace | undefined => {
-      return isOwn ? this.namespaceOf(session) : this.namespaceNamed(session.view(), session, name);
+      return isOwn ? this.namespaceOf(context) : this.namespaceNamed(context.view(), context, name);
     };
     const namespace = find();
     if (namespace !== undefined) return namespace;
     if (this.shard !== 0) throw noBucket(name);
-    return session.writeApart((tx) => {
-      session.namespaces.create(tx, name);
-      return session.namespaces.find(tx, name);
+    return context.writeApart((tx) => {
+      context.namespaces.create(tx, name);
+      return context.namespaces.find(tx, name);
     });
   }
 
   /** Undefined: there is none. Throws if it is being removed, or a view. */
-  find(view: ReadView, session: Session, name: string): Bucket | undefined {
-    const namespace = this.namespaceOf(session);
+  find(view: ReadView, context: CallContext, name: string): Bucket | undefined {
+    const namespace = this.namespaceOf(context);
     return namespace && this.findIn(view, namespace, name);
   }
 
@@ -121,9 +121,9 @@ export class Buckets {
   }
 
   /** Throws NamespaceNotFound. */
-  get(view: ReadView, session: Session, name: string): Bucket {
-    const bucket = this.find(view, session, name);
-    if (bucket === undefined) throw noBucket(`${session.namespaceName}.${name}`);
+  get(view: ReadView, context: CallContext, name: string): Bucket {
+    const bucket = this.find(view, context, name);
+    if (bucket === undefined) throw noBucket(`${context.namespaceName}.${name}`);
     return bucket;
   }
 

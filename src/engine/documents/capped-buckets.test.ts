@@ -12,7 +12,7 @@ async function fixture(t: TestContext, limits: object = { size: 1e6, max: 3 }) {
   const database = await documentsDatabase();
   const { engine, documents, session, cursor } = database;
   t.after(() => engine.close());
-  documents.createBucket(session, "b", { others: documentOf({ capped: true, ...limits }) });
+  documents.createBucket(session.context, "b", { others: documentOf({ capped: true, ...limits }) });
   const ids = async (request: Omit<FindRequest, "bucket"> = {}) => {
     return idsOf(await allOf(cursor(request))).join("");
   };
@@ -39,7 +39,7 @@ test("every kind of write removes the oldest document", async (t) => {
   const rows = [..."dcba"].map((_id) => ({ _id }));
   await aggregate({ $limit: 1 }, { $set: { rows } }, { $unwind: "$rows" }, ...outOfRows);
   assert.equal(await ids(), "cba");
-  assert.deepEqual((await documents.check(session, "b")).found.documents, 3);
+  assert.deepEqual((await documents.check(session.context, "b")).found.documents, 3);
 });
 
 const outOfRows = [{ $replaceWith: "$rows" }, { $out: "b" }];
@@ -63,8 +63,10 @@ test("scans are in insertion order, and indexes in their own", async (t) => {
 
 test("a removed document leaves its indexes, and is a change", async (t) => {
   const { documents, session, insert, ids } = await fixture(t, { size: 1e6, max: 1 });
-  await documents.createIndexes(session, "b", [{ key: documentOf({ n: 1 }), isUnique: true }]);
-  const feed = documents.watch(session, { bucket: "b" });
+  await documents.createIndexes(session.context, "b", [
+    { key: documentOf({ n: 1 }), isUnique: true },
+  ]);
+  const feed = documents.watch(session.context, { bucket: "b" });
   const { failed } = await insert({ _id: "b", n: 1 }, { _id: "a", n: 2 }, { _id: "c", n: 1 });
   assert.deepEqual([failed, await ids()], [[], "c"]);
   const changes = (await feed.next(9, 60_000)).map(({ kind, id }) => `${kind} ${String(id)}`);
@@ -73,7 +75,7 @@ test("a removed document leaves its indexes, and is a change", async (t) => {
 
 test("a large document can replace another one in a watched bucket", async (t) => {
   const { documents, session, insert, ids } = await fixture(t);
-  documents.watch(session, { bucket: "b" });
+  documents.watch(session.context, { bucket: "b" });
   for (const _id of "ba") await insert({ _id, text: "x".repeat(12_000_000) });
   assert.equal(await ids(), "a");
 });

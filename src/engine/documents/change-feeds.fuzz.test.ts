@@ -52,10 +52,10 @@ test("what a feed says makes the same documents", async () => {
       if (kind === "begin" && transaction === undefined) await session.begin();
       if (kind === "commit" && transaction !== undefined) await session.commit(transaction);
       if (kind === "rollback" && transaction !== undefined) session.rollback(transaction);
-      if (kind === "delete") await documents.delete(session, request);
+      if (kind === "delete") await documents.delete(session.context, request);
       if (kind !== "write") return;
       const change = { ...request, update: documentOf({ ...update }), isUpsert: true };
-      await documents.update(session, change);
+      await documents.update(session.context, change);
     };
     const [half, copy] = [Math.floor(given.length / 2), new Map<unknown, unknown>()];
     let feed: ChangeFeed | undefined;
@@ -63,7 +63,7 @@ test("what a feed says makes the same documents", async () => {
     for (const [at, step] of given.entries()) {
       if (at === half) {
         const watcher = engine.openSession();
-        feed = documents.watch(watcher, { bucket: "b" });
+        feed = documents.watch(watcher.context, { bucket: "b" });
         await watcher.settled();
         for (const each of await find()) copy.set((each as { _id: unknown })._id, each);
       }

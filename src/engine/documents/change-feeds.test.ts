@@ -25,17 +25,20 @@ async function take(feed: ChangeFeed, count: number): Promise<readonly DocumentC
 test("watch() has changes in their order, and goes on behind a token", async () => {
   const { engine, documents, session, insert, update, remove } = await documentsDatabase();
   await insert({ _id: 0 });
-  const feed = documents.watch(session, { bucket: "b" });
+  const feed = documents.watch(session.context, { bucket: "b" });
   await insert({ _id: 1 });
   await update({ _id: 1 }, { $set: { a: 1 } });
   await remove({ _id: 1 });
   const changes = await take(feed, 3);
-  assert.deepEqual(changes.map(({ kind }) => kind), ["insert", "update", "delete"]);
+  assert.deepEqual(
+    changes.map(({ kind }) => kind),
+    ["insert", "update", "delete"],
+  );
   feed.close();
-  const later = documents.watch(session, { bucket: "b", after: changes[0]?.token });
+  const later = documents.watch(session.context, { bucket: "b", after: changes[0]?.token });
   const [second] = await take(later, 1);
   assert.deepEqual(second?.description?.updatedFields, documentOf({ a: 1 }));
-  documents.dropBucket(session, "b");
+  documents.dropBucket(session.context, "b");
   const rest = (await take(later, 3)).map(({ kind }) => kind);
   assert.deepEqual(rest, ["delete", "drop", "invalidate"]);
   assert.equal(later.isEnded, true);
@@ -47,11 +50,17 @@ test("watch() has what a transaction wrote before and commits after", async () =
   await session.begin();
   await insert({ _id: 1 });
   await update({ _id: 1 }, { $set: { a: 1 } });
-  const feed = documents.watch(engine.openSession(), { bucket: "b", showsDefinitions: true });
+  const feed = documents.watch(engine.openSession().context, {
+    bucket: "b",
+    showsDefinitions: true,
+  });
   await remove({ _id: 1 });
   await session.commit(session.transaction ?? assert.fail());
   const changes = await feed.next(9, 0);
-  assert.deepEqual(changes.map(({ kind }) => kind), ["create", "insert", "update", "delete"]);
+  assert.deepEqual(
+    changes.map(({ kind }) => kind),
+    ["create", "insert", "update", "delete"],
+  );
   assert.deepEqual(changes[2]?.description?.updatedFields, documentOf({ a: 1 }));
   await engine.close();
 });
@@ -60,7 +69,7 @@ test("watch() conflicts with an open transaction whose write was too large to ke
   const { engine, documents, session, insert } = await documentsDatabase();
   await session.begin();
   await insert({ _id: 1, text: "x".repeat(RING_BYTES / 2) });
-  documents.watch(engine.openSession(), { bucket: "b" });
+  documents.watch(engine.openSession().context, { bucket: "b" });
   const committed = session.commit(session.transaction ?? assert.fail());
   await assert.rejects(committed, (error) => isCronosError(error, "CONFLICT"));
   await engine.close();
@@ -71,24 +80,27 @@ test("watch() hears nothing of a bucket with the same name in another namespace"
   await insert({ _id: 0 });
   const other = engine.openSession();
   other.enterNamespace("other");
-  await documents.createBucket(other, "b");
-  const feed = documents.watch(session, { bucket: "b" });
-  documents.watch(other, {});
+  await documents.createBucket(other.context, "b");
+  const feed = documents.watch(session.context, { bucket: "b" });
+  documents.watch(other.context, {});
   const to = { namespace: "global", bucket: "c", dropsTarget: false };
-  documents.renameBucket(other, "b", to);
+  documents.renameBucket(other.context, "b", to);
   await insert({ _id: 1 });
-  assert.deepEqual((await take(feed, 1)).map(({ kind }) => kind), ["insert"]);
+  assert.deepEqual(
+    (await take(feed, 1)).map(({ kind }) => kind),
+    ["insert"],
+  );
   await engine.close();
 });
 
 test("a feed that waits ends with the database, or when it is closed", async () => {
   const { engine, documents, session } = await documentsDatabase();
   const isClosed = (error: unknown): boolean => isCronosError(error, "CLOSED");
-  const feed = documents.watch(session, { bucket: "b" });
+  const feed = documents.watch(session.context, { bucket: "b" });
   const closed = assert.rejects(feed.next(1, 600_000), isClosed);
   feed.close();
   await closed;
-  const next = documents.watch(session, { bucket: "b" }).next(1, 600_000);
+  const next = documents.watch(session.context, { bucket: "b" }).next(1, 600_000);
   const ended = assert.rejects(next, isClosed);
   await session.settled();
   await engine.close();
@@ -97,7 +109,7 @@ test("a feed that waits ends with the database, or when it is closed", async () 
 
 test("tokens that are not of this database, or too old, are refused", async () => {
   const { engine, documents, session } = await documentsDatabase();
-  const watch = (after: string) => () => documents.watch(session, { bucket: "b", after });
+  const watch = (after: string) => () => documents.watch(session.context, { bucket: "b", after });
   assert.throws(watch("x"), isCode(260));
   assert.throws(watch("00000000000000"), isCode(286));
   await engine.close();
@@ -105,7 +117,7 @@ test("tokens that are not of this database, or too old, are refused", async () =
 
 test("watch() reads large changes a few at a time", async () => {
   const { engine, documents, session, insert } = await documentsDatabase();
-  const feed = documents.watch(session, { bucket: "b" });
+  const feed = documents.watch(session.context, { bucket: "b" });
   await insert(...[1, 2, 3].map((_id) => ({ _id, text: "x".repeat(600_000) })));
   const next = async () => (await feed.next(100, 60_000)).map(({ id }) => id);
   // Where they are divided depends on how fast they were written.
@@ -120,7 +132,7 @@ test("watch() reads large changes a few at a time", async () => {
 test("a large document can be changed while it is watched", async () => {
   const { engine, documents, session, insert, update } = await documentsDatabase();
   await insert({ _id: 1, text: "x".repeat(12_000_000) });
-  const feed = documents.watch(session, { bucket: "b" });
+  const feed = documents.watch(session.context, { bucket: "b" });
   const kept: unknown[] = [];
   for (const $set of [{ a: 1 }, { text: "y".repeat(12_000_000) }, { text: "" }]) {
     await update({ _id: 1 }, { $set });
@@ -128,14 +140,18 @@ test("a large document can be changed while it is watched", async () => {
     const fields = [...(change?.description?.updatedFields.keys() ?? [])];
     kept.push([...fields, change?.before !== undefined, change?.document !== undefined]);
   }
-  assert.deepEqual(kept, [["a", false, true], ["text", false, false], ["text", true, true]]);
+  assert.deepEqual(kept, [
+    ["a", false, true],
+    ["text", false, false],
+    ["text", true, true],
+  ]);
   feed.close();
   await engine.close();
 });
 
 test("a document of the largest size can be inserted while its bucket is watched", async () => {
   const { engine, documents, session, insert } = await documentsDatabase();
-  const feed = documents.watch(session, { bucket: "b" });
+  const feed = documents.watch(session.context, { bucket: "b" });
   const { failed } = await insert({ _id: 1, text: "x".repeat(16 * 1024 * 1024 - 30) });
   assert.deepEqual(failed, []);
   const [change] = await feed.next(1, 60_000);
@@ -146,12 +162,16 @@ test("a document of the largest size can be inserted while its bucket is watched
 
 test("a document with an _id of 8 MB can be written once while it is watched", async () => {
   const { engine, documents, session } = await documentsDatabase();
-  const feed = documents.watch(session, { bucket: "b" });
+  const feed = documents.watch(session.context, { bucket: "b" });
   const _id = "x".repeat(8 * 1024 * 1024);
   const request = { bucket: "b", filter: documentOf({ _id }), isMulti: false, isUpsert: true };
   for (const [at, kind] of ["insert", "update"].entries()) {
     const once = { session: writeSession("s"), number: BigInt(at), statement: 0, mayBeDone: false };
-    await documents.update(session, { ...request, update: documentOf({ $inc: { a: 1 } }), once });
+    await documents.update(session.context, {
+      ...request,
+      update: documentOf({ $inc: { a: 1 } }),
+      once,
+    });
     const [change] = await feed.next(1, 60_000);
     assert.deepEqual([change?.kind, change?.id === _id], [kind, true]);
   }
@@ -162,9 +182,12 @@ test("a document with an _id of 8 MB can be written once while it is watched", a
 test("an index that is built in the background is told of when it is ready", async () => {
   const { engine, documents, session, insert } = await documentsDatabase();
   await insert(...numbered(501));
-  const feed = documents.watch(session, { bucket: "b", showsDefinitions: true });
+  const feed = documents.watch(session.context, { bucket: "b", showsDefinitions: true });
   const indexes = [{ key: documentOf({ a: 1 }), isUnique: true }, { key: documentOf({ b: 1 }) }];
-  await assert.rejects(async () => documents.createIndexes(session, "b", indexes), isCode(11_000));
+  await assert.rejects(
+    async () => documents.createIndexes(session.context, "b", indexes),
+    isCode(11_000),
+  );
   const changes = await feed.next(10, 60_000);
   const told = changes.map(({ kind, is }) => [kind, is?.index?.name]);
   assert.deepEqual(told, [["createIndexes", "b_1"]]);
@@ -179,7 +202,7 @@ test("watch() from a time has updates and deletes that nobody watched", async ()
   await update({ _id: 1 }, { $inc: { a: 1 } });
   await update({ _id: 2 }, { $unset: { a: 1 }, $set: { c: 3 } });
   await remove({ _id: 1 });
-  const changes = await take(documents.watch(session, { bucket: "b", from }), 5);
+  const changes = await take(documents.watch(session.context, { bucket: "b", from }), 5);
   const shown = changes.map(({ kind, id, description }) => {
     return [kind, id, description?.updatedFields, description?.removedFields];
   });
@@ -201,9 +224,9 @@ test("watch() from a time fails only if a change of its bucket has left memory",
   for (let id = 0; id < 12; id++) await insert({ _id: id, text: `${id}`.repeat(RING_BYTES / 16) });
   await clock.advance(1);
   for (const _id of ["a", "b", "c"]) await insert({ _id, text: _id.repeat(RING_BYTES / 4) });
-  assert.throws(() => documents.watch(session, { bucket: "b", from }), isCode(286));
-  documents.watch(session, { bucket: "other", from }).close();
-  const changes = await take(documents.watch(session, { bucket: "b", from: from + 2 }), 3);
+  assert.throws(() => documents.watch(session.context, { bucket: "b", from }), isCode(286));
+  documents.watch(session.context, { bucket: "other", from }).close();
+  const changes = await take(documents.watch(session.context, { bucket: "b", from: from + 2 }), 3);
   const texts = changes.map(({ document }) => document && readField(document, "text"));
   assert.ok(texts.every((text, at) => text === "abc".charAt(at).repeat(RING_BYTES / 4)));
   await engine.close();
@@ -212,23 +235,26 @@ test("watch() from a time fails only if a change of its bucket has left memory",
 test("a feed that was not read for a day fails, and one that waits loses nothing", async () => {
   const clock = new SimulatedClock();
   const { engine, documents, session, insert } = await documentsDatabase(clock);
-  const idle = documents.watch(session, { bucket: "other" });
-  const waiting = documents.watch(session, { bucket: "b" }).next(1, 3 * KEPT_MS);
+  const idle = documents.watch(session.context, { bucket: "other" });
+  const waiting = documents.watch(session.context, { bucket: "b" }).next(1, 3 * KEPT_MS);
   for (let hours = 0; hours < 26; hours++) {
     await clock.advance(60 * 60 * 1000);
     await quiet();
   }
   await insert({ _id: 1 });
-  assert.deepEqual((await waiting).map(({ id }) => id), [1]);
+  assert.deepEqual(
+    (await waiting).map(({ id }) => id),
+    [1],
+  );
   await assert.rejects(idle.next(1, 0), isCode(286));
   await engine.close();
 });
 
 test("a token ahead of the newest change is refused", async () => {
   const { engine, documents, session } = await documentsDatabase();
-  documents.watch(session, { bucket: "b" }).close();
+  documents.watch(session.context, { bucket: "b" }).close();
   const ahead = { bucket: "b", after: "00000000010000" };
-  assert.throws(() => documents.watch(session, ahead), isCode(286));
+  assert.throws(() => documents.watch(session.context, ahead), isCode(286));
   await engine.close();
 });
 
@@ -237,9 +263,16 @@ test("watch() reports a bucket that is renamed into its namespace", async () => 
   await insert({ _id: 0 });
   const other = engine.openSession();
   other.enterNamespace("other");
-  const feed = documents.watch(other, {});
-  documents.renameBucket(session, "b", { namespace: "other", bucket: "c", dropsTarget: false });
-  assert.deepEqual((await take(feed, 1)).map(({ kind }) => kind), ["rename"]);
+  const feed = documents.watch(other.context, {});
+  documents.renameBucket(session.context, "b", {
+    namespace: "other",
+    bucket: "c",
+    dropsTarget: false,
+  });
+  assert.deepEqual(
+    (await take(feed, 1)).map(({ kind }) => kind),
+    ["rename"],
+  );
   await engine.close();
 });
 
@@ -264,11 +297,17 @@ test("a feed can begin with the changes that are not durable yet", async (t) => 
   t.after(() => engine.close());
   log.hold();
   await insert({ _id: 1 });
-  const feed = documents.watch(engine.openSession(), { bucket: "b", includesPending: true });
+  const feed = documents.watch(engine.openSession().context, {
+    bucket: "b",
+    includesPending: true,
+  });
   log.release();
   await insert({ _id: 2 });
   await session.settled();
   const changes = await feed.next(10, 0);
-  assert.deepEqual(changes.map(({ id }) => id), [1, 2]);
+  assert.deepEqual(
+    changes.map(({ id }) => id),
+    [1, 2],
+  );
   feed.close();
 });

@@ -14,7 +14,7 @@ import { numberAt, oldestNumber } from "../../models/documents/changes.ts";
 import type { NumberedChange } from "../../models/documents/changes.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Shard } from "../../shard/shard.ts";
-import type { Session } from "../sessions/session.ts";
+import type { CallContext } from "../sessions/call-context.ts";
 import type { DocumentUse } from "./document-use.ts";
 import type { ChangedDefinition, ChangeFeed, DocumentChange } from "./documents-api.ts";
 import type { WatchRequest } from "./documents-api.ts";
@@ -80,13 +80,13 @@ function numberOf(token: string): number {
   return Number.parseInt(token.slice(0, 12), 16);
 }
 
-export function watchedScopeOf(session: Session, request: WatchRequest): WatchedScope {
-  return request.isEverywhere === true ? scopeOf() : scopeOf(session.namespaceName, request.bucket);
+export function watchedScopeOf(context: CallContext, request: WatchRequest): WatchedScope {
+  return request.isEverywhere === true ? scopeOf() : scopeOf(context.namespaceName, request.bucket);
 }
 
 export class BucketFeed implements ChangeFeed {
   readonly #parts: FeedParts & { readonly signal: ChangeSignal };
-  readonly #session: Session;
+  readonly #context: CallContext;
   readonly #request: WatchRequest;
   readonly #namespace: string;
   readonly #scope: WatchedScope;
@@ -104,14 +104,14 @@ export class BucketFeed implements ChangeFeed {
 
   constructor(
     parts: FeedParts & { readonly signal: ChangeSignal },
-    session: Session,
+    context: CallContext,
     request: WatchRequest & { readonly first?: number | undefined },
   ) {
     this.#parts = parts;
-    this.#session = session;
+    this.#context = context;
     this.#request = request;
-    this.#namespace = session.namespaceName;
-    this.#scope = watchedScopeOf(session, request);
+    this.#namespace = context.namespaceName;
+    this.#scope = watchedScopeOf(context, request);
     const { after, first, includesPending = false } = request;
     const pending = includesPending && first === undefined ? parts.changes.pendingSince : undefined;
     const resumed = after === undefined ? undefined : numberOf(after) + 1;
@@ -175,7 +175,7 @@ export class BucketFeed implements ChangeFeed {
     const { changes, clock, isDiskFull } = this.#parts;
     this.#renewedAt = clock.monotonic();
     const options = { storesRecent: !isDiskFull() };
-    this.#session.writeApart((tx) => changes.watch(tx, this.#scope, options));
+    this.#context.writeApart((tx) => changes.watch(tx, this.#scope, options));
   }
 
   #hasMore(): boolean {

@@ -55,7 +55,7 @@ async function run(given: readonly Step[]): Promise<void> {
       return width === "all" || (each.namespace === namespace && isInside);
     });
     try {
-      const feed = documents.watch(session, { ...scope, ...start });
+      const feed = documents.watch(session.context, { ...scope, ...start });
       await session.settled();
       assert.deepEqual(await idsOf(feed), wanted.map(({ id }) => id));
       tokens.push({ step, after: feed.token, seen: written.length });
@@ -74,7 +74,7 @@ async function run(given: readonly Step[]): Promise<void> {
       const id = written.length;
       session.enterNamespace(namespace);
       const document = encoded({ _id: id, text: kind === "large" ? large : "" });
-      await documents.insert(session, { bucket, documents: [document] });
+      await documents.insert(session.context, { bucket, documents: [document] });
       await session.settled();
       written.push({ ...step, id, time: clock.now() });
     }

@@ -15,12 +15,19 @@ const scalars = fc.record({ a: small, b: small, c: small });
 const written = fc.oneof(scalars, scalars, fc.record({ a: fc.tuple(small, small), b: small }));
 const writes = fc.tuple(fc.integer({ min: 0, max: IDS + 3 }), fc.option(written));
 const ranges = small.map(($gt) => ({ $gt, $lte: $gt + 1 }));
-const tests = fc.oneof(small, ranges, small.map(($ne) => ({ $ne })));
+const tests = fc.oneof(
+  small,
+  ranges,
+  small.map(($ne) => ({ $ne })),
+);
 const paths = fc.constantFrom("a", "b", "c", "_id");
 const plain = fc.dictionary(paths, tests, { maxKeys: 2, noNullPrototype: true });
-const filters = fc.oneof(plain, fc.tuple(plain, plain, plain).map(([outer, ...$or]) => {
-  return { ...outer, $or };
-}));
+const filters = fc.oneof(
+  plain,
+  fc.tuple(plain, plain, plain).map(([outer, ...$or]) => {
+    return { ...outer, $or };
+  }),
+);
 const queries = fc.record({
   kind: fc.constantFrom("find", "first", "count", "distinct"),
   filter: filters,
@@ -35,18 +42,22 @@ test("a transaction conflicts if its results have changed, not for other documen
     fc.tuple(initial, keys, some(queries), some(writes)),
     async ([rows, indexes, asked, changes]) => {
       const { engine, documents, session, insert } = await documentsDatabase();
-      await documents.createIndexes(session, "b", indexes.map((key) => ({ key: documentOf(key) })));
+      await documents.createIndexes(
+        session.context,
+        "b",
+        indexes.map((key) => ({ key: documentOf(key) })),
+      );
       await insert(...rows.map((row, _id) => ({ _id, ...row })));
-      await documents.insert(session, { bucket: "own", documents: [encoded({})] });
+      await documents.insert(session.context, { bucket: "own", documents: [encoded({})] });
       const resultsIn = async (reader: Session): Promise<unknown[]> => {
         const results = [];
         for (const { kind, filter, sort } of asked) {
           const request = { bucket: "b", filter: documentOf(filter), path: "b" };
           const found = { ...request, sort: documentOf(sort), limit: kind === "first" ? 2 : 99 };
-          if (kind === "count") results.push(await documents.count(reader, request));
+          if (kind === "count") results.push(await documents.count(reader.context, request));
           else if (kind === "distinct") {
-            results.push((await documents.distinct(reader, request)).toSorted());
-          } else results.push(await allOf(await documents.find(reader, found)));
+            results.push((await documents.distinct(reader.context, request)).toSorted());
+          } else results.push(await allOf(await documents.find(reader.context, found)));
         }
         return results;
       };
@@ -57,7 +68,7 @@ test("a transaction conflicts if its results have changed, not for other documen
       for (const [_id, row] of changes) {
         const target = { bucket: "b", filter: documentOf({ _id }), isMulti: false };
         const update = row === null ? undefined : documentOf(row);
-        const { document } = await documents.findAndModify(session, {
+        const { document } = await documents.findAndModify(session.context, {
           ...target,
           update,
           isUpsert: row !== null,
@@ -65,9 +76,12 @@ test("a transaction conflicts if its results have changed, not for other documen
         versions.push(...(document ? [document] : []), ...(row ? [encoded({ _id, ...row })] : []));
       }
       const now = await resultsIn(session);
-      await documents.insert(inside, { bucket: "own", documents: [encoded({})] });
+      await documents.insert(inside.context, { bucket: "own", documents: [encoded({})] });
       const committed = inside.commit(inside.transaction ?? assert.fail());
-      const error = await committed.then(() => undefined, (thrown) => thrown);
+      const error = await committed.then(
+        () => undefined,
+        (thrown) => thrown,
+      );
       if (error === undefined) assert.deepEqual(seen, now);
       else {
         assert.ok(isCronosError(error, "CONFLICT"), error);

@@ -6,7 +6,7 @@ import { DirectCursor } from "./direct-cursor.ts";
 
 test("batches of a direct plan are of one state, whatever is written in between", async () => {
   const { engine, documents, session, insert, cursor, remove } = await documentsDatabase();
-  await documents.createIndexes(session, "b", [{ key: documentOf({ a: 1 }) }]);
+  await documents.createIndexes(session.context, "b", [{ key: documentOf({ a: 1 }) }]);
   await insert(...numbered(700, (id) => ({ a: id })));
   await session.settled();
   const idsOf = (found: readonly unknown[]): unknown[] => found.map((each) => Object(each)._id);
@@ -27,7 +27,7 @@ test("batches of a direct plan are of one state, whatever is written in between"
 
 test("a batch of a direct plan ends with its bytes, its count and the limit", async () => {
   const { engine, documents, session, insert, cursor } = await documentsDatabase();
-  await documents.createIndexes(session, "b", [{ key: documentOf({ a: 1 }) }]);
+  await documents.createIndexes(session.context, "b", [{ key: documentOf({ a: 1 }) }]);
   await insert(...numbered(10, () => ({ a: 1, text: "x".repeat(1_000) })));
   await session.settled();
   const reading = cursor({ filter: documentOf({ a: 1 }), limit: 7 });

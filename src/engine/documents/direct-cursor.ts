@@ -12,7 +12,7 @@ import { documentsHead, idKeyAt } from "../../models/documents/rows.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { ReadView, Snapshot } from "../../store/base-tree.ts";
-import type { Session } from "../sessions/session.ts";
+import type { CallContext } from "../sessions/call-context.ts";
 import type { DocumentUse, UnreadCursor } from "./document-use.ts";
 import type { DocumentCursor, MaybePromise } from "./documents-api.ts";
 
@@ -22,7 +22,7 @@ const TURN_ROWS = 256;
 export interface DirectCursorParts {
   readonly shard: Shard;
   readonly clock: Clock;
-  readonly session: Session;
+  readonly context: CallContext;
   readonly bucketId: number;
   readonly plan: DirectPlan;
   /** At most so many documents. */
@@ -76,18 +76,18 @@ export class DirectCursor implements DocumentCursor, UnreadCursor {
     if (this.#reason !== undefined) throw this.#reason;
     if (this.isExhausted || count <= 0) return [];
     if (this.#other !== undefined) return this.#other.next(count, bytesMax);
-    const { session, shard, isOfNow, isInside } = this.#parts;
+    const { context, shard, isOfNow, isInside } = this.#parts;
     if (this.#last === undefined && !isOfNow()) return this.#findAgain(count, bytesMax);
     const room: Room = { batch: [], count: Math.min(count, this.#left), bytesMax, bytes: 0 };
     try {
-      const isFull = this.#read(this.#snapshot ?? session.view(), room);
+      const isFull = this.#read(this.#snapshot ?? context.view(), room);
       if (room.batch.length === this.#left) return this.#end(room);
       if (!this.#isDone && !isInside && this.#snapshot === undefined) {
-        if (session.pending) return this.#findAgain(count, bytesMax);
+        if (context.pending) return this.#findAgain(count, bytesMax);
         this.#snapshot = shard.snapshot();
       }
-      if (session.isAtomic) while (!this.#isDone && !this.#read(session.view(), room));
-      return isFull || session.isAtomic ? this.#end(room) : this.#readOn(room);
+      if (context.isAtomic) while (!this.#isDone && !this.#read(context.view(), room));
+      return isFull || context.isAtomic ? this.#end(room) : this.#readOn(room);
     } catch (error) {
       this.endWith(toCronosError(error));
       throw error;
@@ -100,10 +100,10 @@ export class DirectCursor implements DocumentCursor, UnreadCursor {
   }
 
   async #readOn(room: Room): Promise<readonly Buffer[]> {
-    const { clock, session } = this.#parts;
+    const { clock, context } = this.#parts;
     try {
       do await new Promise<void>((resolve) => clock.soon(resolve));
-      while (!this.#isDone && !this.#read(this.#snapshot ?? session.view(), room));
+      while (!this.#isDone && !this.#read(this.#snapshot ?? context.view(), room));
     } catch (error) {
       this.endWith(toCronosError(error));
       throw error;

@@ -5,6 +5,7 @@ import type { WatchedScope } from "../../models/documents/change-scope.ts";
 import type { BucketCheck } from "../../models/documents/check-bucket.ts";
 import type { VectorMatch } from "../../models/documents/vector/search-vectors.ts";
 import type { FilterNode } from "../../mql/filter/filter-node.ts";
+import type { CallContext } from "../sessions/call-context.ts";
 import type { Session, Transactions } from "../sessions/session.ts";
 import type { AggregateRequest, BucketRequest, BucketStats } from "./documents-api.ts";
 import type { DeleteRequest, DeleteResult, DocumentCursor } from "./documents-api.ts";
@@ -17,7 +18,7 @@ export type DistinctRequest = FindRequest & { readonly path: string };
 export type ScanRequest = BucketRequest & { readonly node: FilterNode };
 export type FillRequest = BucketRequest & { readonly definition: Buffer };
 
-type Call<Request, Result> = (session: Session, request: Request) => MaybePromise<Result>;
+type Call<Request, Result> = (context: CallContext, request: Request) => MaybePromise<Result>;
 
 export interface DocumentCalls {
   readonly stats: Call<BucketRequest, BucketStats>;
@@ -40,7 +41,7 @@ export interface DocumentCalls {
 }
 
 /** Calls through the given session, which may be repeated. */
-export type AtomicWork<T> = (session: Session) => MaybePromise<T>;
+export type AtomicWork<T> = (context: CallContext) => MaybePromise<T>;
 
 export interface BatchWork<T> {
   readonly run: () => MaybePromise<T>;
@@ -53,10 +54,10 @@ export interface DocumentRouter {
   readonly calls: DocumentCalls;
   /** Methods without a comment are described in documents.ts. */
   whenDefined(): Promise<void> | undefined;
-  batching<T>(session: Session, work: BatchWork<T>): MaybePromise<T>;
-  atomically<T>(session: Session, bucket: string, work: AtomicWork<T>): MaybePromise<T>;
+  batching<T>(context: CallContext, work: BatchWork<T>): MaybePromise<T>;
+  atomically<T>(context: CallContext, bucket: string, work: AtomicWork<T>): MaybePromise<T>;
   transactionsOf(session: Session): Transactions;
-  creating<T>(session: Session, bucket: string, create: () => T): T;
+  creating<T>(context: CallContext, bucket: string, create: () => T): T;
   divide(bucket: Bucket, key: BsonDocument): Promise<void>;
   /**
    * Watches a new scope, with the recent changes of all shards. Resolves with the number of the

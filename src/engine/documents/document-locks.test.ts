@@ -13,7 +13,9 @@ async function fixture(t: TestContext, count = 3, clock?: SimulatedClock) {
   const database = await documentsDatabase(clock);
   const { engine, documents, session, insert } = database;
   t.after(() => engine.close());
-  await documents.createIndexes(session, "b", [{ key: documentOf({ key: 1 }), isUnique: true }]);
+  await documents.createIndexes(session.context, "b", [
+    { key: documentOf({ key: 1 }), isUnique: true },
+  ]);
   await insert(...numbered(count, (id) => ({ key: id, n: 0 })));
   await session.settled();
   return {
@@ -21,20 +23,20 @@ async function fixture(t: TestContext, count = 3, clock?: SimulatedClock) {
     async begin() {
       const own = engine.openSession();
       await own.begin();
-      documents.useSnapshotIsolation(own);
+      documents.useSnapshotIsolation(own.context);
       const transaction = own.transaction ?? assert.fail();
       const commit = () => own.commit(transaction);
       return { own, commit, rollback: () => own.rollback(transaction) };
     },
     add(writer: Session, filter: Plain, more: Plain = {}) {
       const request = { filter: documentOf(filter), update: documentOf({ $inc: { n: 1 } }) };
-      return documents.update(writer, { bucket: "b", ...request, isMulti: false, ...more });
+      return documents.update(writer.context, { bucket: "b", ...request, isMulti: false, ...more });
     },
     put(writer: Session, ...rows: readonly Plain[]) {
-      return documents.insert(writer, { bucket: "b", documents: rows.map(encoded) });
+      return documents.insert(writer.context, { bucket: "b", documents: rows.map(encoded) });
     },
     async counters() {
-      const all = await allOf(await documents.find(session, { bucket: "b" }));
+      const all = await allOf(await documents.find(session.context, { bucket: "b" }));
       return all.map((each) => (each as Plain)["n"]);
     },
   };
@@ -46,14 +48,17 @@ test("with snapshot isolation, what was only read may change", async (t) => {
   const { documents, session, begin, add, put, counters } = await fixture(t);
   const { own, commit } = await begin();
   await put(own, { _id: 3, key: 3, n: 5 });
-  assert.equal(await documents.count(own, { bucket: "b" }), 4);
-  assert.equal(await documents.count(own, { bucket: "b", filter: documentOf({ n: 0 }) }), 3);
+  assert.equal(await documents.count(own.context, { bucket: "b" }), 4);
+  assert.equal(
+    await documents.count(own.context, { bucket: "b", filter: documentOf({ n: 0 }) }),
+    3,
+  );
   await add(session, { _id: 0 });
   await put(session, { _id: 4, key: 4, n: 0 });
-  assert.equal(await documents.count(own, { bucket: "b" }), 4);
+  assert.equal(await documents.count(own.context, { bucket: "b" }), 4);
   await commit();
   assert.deepEqual(await counters(), [1, 0, 0, 5, 0]);
-  assert.equal(await documents.count(session, { bucket: "b" }), 5);
+  assert.equal(await documents.count(session.context, { bucket: "b" }), 5);
 });
 
 test("the second transaction that writes a document or a unique key fails at once", async (t) => {

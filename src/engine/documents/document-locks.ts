@@ -18,7 +18,7 @@ import type { Clock } from "../../ports/clock.ts";
 import type { InteractiveTransaction } from "../../shard/interactive.ts";
 import { RowsLocked } from "../../shard/spread.ts";
 import type { Transaction } from "../../shard/transaction.ts";
-import type { Session } from "../sessions/session.ts";
+import type { CallContext } from "../sessions/call-context.ts";
 import type { MaybePromise } from "./documents-api.ts";
 
 interface Lock {
@@ -60,18 +60,18 @@ export class DocumentLocks {
   }
 
   /** As session.write(); outside of a transaction it throws Locked, and has done nothing then. */
-  write<T>(session: Session, operation: (tx: Transaction) => T): T {
-    if (session.isAtomic || session.transaction !== undefined) return session.write(operation);
+  write<T>(context: CallContext, operation: (tx: Transaction) => T): T {
+    if (!context.isAutocommit) return context.write(operation);
     try {
-      return this.#writeAlone(session, operation);
+      return this.#writeAlone(context, operation);
     } catch (error) {
       throw error instanceof RowsLocked ? new Locked(error) : error;
     }
   }
 
-  #writeAlone<T>(session: Session, operation: (tx: Transaction) => T): T {
-    if (this.#locks.size === 0) return session.write(operation);
-    return session.write((tx) => {
+  #writeAlone<T>(context: CallContext, operation: (tx: Transaction) => T): T {
+    if (this.#locks.size === 0) return context.write(operation);
+    return context.write((tx) => {
       this.#canWait = true;
       try {
         return operation(tx);

@@ -37,12 +37,12 @@ test("documents are counted by what is done with them", async () => {
     { ...noMetrics, count },
   );
   await insert(...numbered(10, (at) => ({ a: at })));
-  await documents.createIndexes(session, "b", [{ key: documentOf({ a: 1 }) }]);
+  await documents.createIndexes(session.context, "b", [{ key: documentOf({ a: 1 }) }]);
   await update({ a: { $lt: 4 } }, { $set: { x: 1 } });
   await remove({ a: 9 });
   const open = cursor({ filter: documentOf({ x: 1 }), sort: documentOf({ a: -1 }) });
   assert.equal((await open.next(3, 1_000)).length, 3);
-  const feed = documents.watch(session, { bucket: "b" });
+  const feed = documents.watch(session.context, { bucket: "b" });
   assert.deepEqual(documents.counts(), { documentCursors: 1, documentWatches: 1, indexBuilds: 0 });
   feed.close();
   open.close();
@@ -77,7 +77,8 @@ test("the stages of a database hold more than MongoDB's 100 MB, up to their shar
       stage,
       { $count: "n" },
     ].map((each) => documentOf(each));
-    return (await allOf(await documents.aggregate(session, { bucket: "b", pipeline }))).length;
+    return (await allOf(await documents.aggregate(session.context, { bucket: "b", pipeline })))
+      .length;
   };
   const group = { $group: { _id: "$at", text: { $first: "$text" } } };
   for (const stage of [{ $sort: { at: -1 } }, group]) {

@@ -12,7 +12,7 @@ async function fixture(key = index.key) {
   const clock = new SimulatedClock();
   const database = await documentsDatabase(clock);
   const { documents, session, find } = database;
-  await documents.createIndexes(session, "b", [{ ...index, key }]);
+  await documents.createIndexes(session.context, "b", [{ ...index, key }]);
   const ids = async () => (await find()).map((each) => (each as { _id: number })._id);
   const advance = async (ms: number): Promise<void> => {
     await clock.advance(ms);
@@ -48,7 +48,7 @@ test("documents stay if their time is made longer while others are being deleted
   await session.settled();
   log.hold();
   await advance(12_000);
-  documents.changeIndex(session, "b", { index: "at_1", expireAfterSeconds: 100 });
+  documents.changeIndex(session.context, "b", { index: "at_1", expireAfterSeconds: 100 });
   log.release();
   await advance(10);
   // One part was on its way.
@@ -61,7 +61,7 @@ test("documents stay if their time is made longer while others are being deleted
 test("large documents that are watched go, too", async () => {
   const { engine, documents, session, now, insert, advance, ids } = await fixture();
   const text = "x".repeat(9_000_000);
-  documents.watch(session, { bucket: "b" });
+  documents.watch(session.context, { bucket: "b" });
   for (let id = 0; id < 5; id++) await insert({ _id: id, at: new BsonDate(now), text });
   await advance(15_000);
   assert.deepEqual(await ids(), []);
@@ -70,7 +70,7 @@ test("large documents that are watched go, too", async () => {
 
 test("changes that nobody watches any more are deleted after a day", async () => {
   const { engine, documents, session, insert, advance } = await fixture();
-  const feed = documents.watch(session, { bucket: "b" });
+  const feed = documents.watch(session.context, { bucket: "b" });
   await insert({ _id: 1 });
   const [change] = await feed.next(1, 1_000);
   feed.close();
@@ -78,6 +78,6 @@ test("changes that nobody watches any more are deleted after a day", async () =>
   assert.equal(change?.token, after);
   await insert({ _id: 2 });
   for (let hour = 0; hour < 26; hour++) await advance(60 * 60 * 1_000);
-  assert.throws(() => documents.watch(session, { bucket: "b", after }), /resume/);
+  assert.throws(() => documents.watch(session.context, { bucket: "b", after }), /resume/);
   await engine.close();
 });

@@ -1,11 +1,11 @@
 /**
- * Operations on documents, for protocols. All of them work through a session: in its namespace, in
- * its transaction if it has one, and else each on its own. Documents are BSON; they must be valid.
+ * Operations on documents, for protocols. Each one runs in the namespace and the transaction of its
+ * CallContext. Documents are BSON, and must be valid.
  *
  * What is done within a turn of the event loop is returned at once, other results as a promise.
- * While a session is atomic (MULTI), all are returned at once. Answers wait for session.settled().
+ * While a call is atomic (MULTI), all are returned at once. Answers wait for context.settled().
  *
- * With several shards, calls go through a router. An atomic session cannot wait for another shard,
+ * With several shards, calls go through a router. An atomic call cannot wait for another shard,
  * and gets bucketAway() of placement.ts instead.
  *
  * Errors are those of mql-error.ts, with MongoDB's code. Statements of one insert, update or delete
@@ -25,6 +25,7 @@ import type { Finishers } from "../../shard/spread.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import type { EngineStats } from "../common/metrics.ts";
 import { readIdentity } from "../layout/rows.ts";
+import type { CallContext } from "../sessions/call-context.ts";
 import type { Session, Transactions } from "../sessions/session.ts";
 import type { EngineSettings } from "../common/settings.ts";
 import { BucketDefinitions } from "./bucket-definitions.ts";
@@ -169,11 +170,11 @@ export class Documents extends BucketDefinitions {
   }
 
   /** Namespaces that have buckets, in the order of their names. */
-  listNamespaces(session: Session): readonly string[] {
-    const view = session.view();
+  listNamespaces(context: CallContext): readonly string[] {
+    const view = context.view();
     const names: string[] = [];
     const { start, end } = bucketsOf();
-    for (let from = start; ; ) {
+    for (let from = start; ;) {
       const [first] = view.range(from, end, { limit: 1 });
       if (first === undefined) return names.toSorted();
       const { namespaceId } = readBucketKey(first[0]);
@@ -183,26 +184,26 @@ export class Documents extends BucketDefinitions {
     }
   }
 
-  override createBucket(session: Session, name: string, options?: BucketOptions): void {
-    this.creating(session, name, () => super.createBucket(session, name, options));
+  override createBucket(context: CallContext, name: string, options?: BucketOptions): void {
+    this.creating(context, name, () => super.createBucket(context, name, options));
   }
 
   /** Runs what may create a bucket without documents, and then chooses the new bucket's shard. */
-  creating<T>(session: Session, bucket: string, create: () => T): T {
+  creating<T>(context: CallContext, bucket: string, create: () => T): T {
     const { router } = this.#parts.buckets;
-    return router === undefined ? create() : router.creating(session, bucket, create);
+    return router === undefined ? create() : router.creating(context, bucket, create);
   }
 
   /** Spreads a bucket over all shards by the hash of a key. Creates the bucket if there is none. */
-  async divide(session: Session, name: string, key: BsonDocument): Promise<void> {
-    if (session.isAtomic || session.transaction !== undefined) {
+  async divide(context: CallContext, name: string, key: BsonDocument): Promise<void> {
+    if (!context.isAutocommit) {
       const text = `Bucket '${name}' cannot be divided in a transaction`;
       throw mqlError("OperationNotSupportedInTransaction", text);
     }
     const { buckets } = this.#parts;
-    const namespace = buckets.namespaceToWrite(session);
+    const namespace = buckets.namespaceToWrite(context);
     const placement = { shards: [0], key };
-    const bucket = session.write((tx) => {
+    const bucket = context.write((tx) => {
       const found = buckets.findOrCreate(tx, namespace, name);
       checkLayout(found, placement);
       if (buckets.router === undefined) buckets.catalog.save(tx, { ...found, placement });
@@ -211,18 +212,18 @@ export class Documents extends BucketDefinitions {
     await buckets.router?.divide(bucket, key);
   }
 
-  /** As Session.atomically(), for calls on one bucket, which may be on other shards. */
-  atomically<T>(session: Session, bucket: string, work: AtomicWork<T>): MaybePromise<T> {
+  /** As CallContext.atomically(), for calls on one bucket, which may be on other shards. */
+  atomically<T>(context: CallContext, bucket: string, work: AtomicWork<T>): MaybePromise<T> {
     const { router } = this.#parts.buckets;
-    if (router !== undefined) return router.atomically(session, bucket, work);
-    return session.atomically(() => atOnce(work(session)));
+    if (router !== undefined) return router.atomically(context, bucket, work);
+    return context.atomically(() => atOnce(work(context)));
   }
 
   /** Runs writes, one after the other, that need not wait for each other's syncs on any shard. */
-  batching<T>(session: Session, work: BatchWork<T>): MaybePromise<T> {
+  batching<T>(context: CallContext, work: BatchWork<T>): MaybePromise<T> {
     const { router } = this.#parts.buckets;
-    if (router === undefined || session.transaction !== undefined) return work.run();
-    return router.batching(session, work);
+    if (router === undefined || context.transaction !== undefined) return work.run();
+    return router.batching(context, work);
   }
 
   /** Begins and ends one transaction of a session that uses no keys of other shards. */
@@ -230,116 +231,116 @@ export class Documents extends BucketDefinitions {
     return this.#parts.buckets.router?.transactionsOf(session) ?? session;
   }
 
-  stats(session: Session, bucket: string): MaybePromise<BucketStats> {
-    return this.#calls.stats(session, { bucket });
+  stats(context: CallContext, bucket: string): MaybePromise<BucketStats> {
+    return this.#calls.stats(context, { bucket });
   }
 
   /** Reads all documents and entries of indexes. Throws NamespaceNotFound. */
-  check(session: Session, bucket: string, maxTimeMs?: number): MaybePromise<BucketCheck> {
-    return this.#calls.check(session, { bucket, maxTimeMs });
+  check(context: CallContext, bucket: string, maxTimeMs?: number): MaybePromise<BucketCheck> {
+    return this.#calls.check(context, { bucket, maxTimeMs });
   }
 
   /** Buckets that do not exist are created. Resolves when the indexes are ready. */
   createIndexes(
-    session: Session,
+    context: CallContext,
     bucket: string,
     indexes: readonly IndexRequest[],
   ): MaybePromise<CreatedIndexes> {
-    return this.createIndexesWithin(session, { bucket, indexes });
+    return this.createIndexesWithin(context, { bucket, indexes });
   }
 
   /** The same with a time limit, after which none of them is left. */
-  createIndexesWithin(session: Session, request: AddedIndexes): MaybePromise<CreatedIndexes> {
-    const create = () => createIndexes(this.#parts, session, request);
-    return this.creating(session, request.bucket, create);
+  createIndexesWithin(context: CallContext, request: AddedIndexes): MaybePromise<CreatedIndexes> {
+    const create = () => createIndexes(this.#parts, context, request);
+    return this.creating(context, request.bucket, create);
   }
 
   /** The same, but builds in the background. */
   beginIndexes(
-    session: Session,
+    context: CallContext,
     bucket: string,
     indexes: readonly IndexRequest[],
   ): MaybePromise<void> {
-    const begin = () => beginIndexes(this.#parts, session, { bucket, indexes });
-    return this.creating(session, bucket, begin);
+    const begin = () => beginIndexes(this.#parts, context, { bucket, indexes });
+    return this.creating(context, bucket, begin);
   }
 
   /** Omits the index on _id. Throws NamespaceNotFound. */
-  listIndexes(session: Session, bucket: string): readonly IndexInfo[] {
-    return listIndexes(this.#parts, session, bucket);
+  listIndexes(context: CallContext, bucket: string): readonly IndexInfo[] {
+    return listIndexes(this.#parts, context, bucket);
   }
 
   /** By name, or by key; "*": all. Returns how many there were, including the index on _id. */
-  dropIndexes(session: Session, bucket: string, index: string | BsonDocument): number {
-    return dropIndexes(this.#parts, session, { bucket, index });
+  dropIndexes(context: CallContext, bucket: string, index: string | BsonDocument): number {
+    return dropIndexes(this.#parts, context, { bucket, index });
   }
 
-  changeIndex(session: Session, bucket: string, change: IndexChange): MaybePromise<void> {
-    return this.#calls.changeIndex(session, { ...change, bucket });
+  changeIndex(context: CallContext, bucket: string, change: IndexChange): MaybePromise<void> {
+    return this.#calls.changeIndex(context, { ...change, bucket });
   }
 
   /** Creates the bucket if there is none. */
-  insert(session: Session, request: InsertRequest): MaybePromise<InsertResult> {
-    return this.#calls.insert(session, request);
+  insert(context: CallContext, request: InsertRequest): MaybePromise<InsertResult> {
+    return this.#calls.insert(context, request);
   }
 
-  find(session: Session, request: FindRequest): MaybePromise<DocumentCursor> {
+  find(context: CallContext, request: FindRequest): MaybePromise<DocumentCursor> {
     try {
-      return this.#calls.find(session, request);
+      return this.#calls.find(context, request);
     } catch (error) {
       if (!isRefusedView(error)) throw error;
-      return this.aggregate(session, aggregationOf(request));
+      return this.aggregate(context, aggregationOf(request));
     }
   }
 
-  aggregate(session: Session, request: AggregateRequest): MaybePromise<DocumentCursor> {
-    return this.#calls.aggregate(session, request);
+  aggregate(context: CallContext, request: AggregateRequest): MaybePromise<DocumentCursor> {
+    return this.#calls.aggregate(context, request);
   }
 
   /** The cursor for a loop that reads all of it: other work runs between its batches. */
-  withTurns(session: Session, cursor: DocumentCursor): DocumentCursor {
-    return session.isAtomic ? cursor : new TurnCursor(cursor, this.#parts.clock);
+  withTurns(context: CallContext, cursor: DocumentCursor): DocumentCursor {
+    return context.isAtomic ? cursor : new TurnCursor(cursor, this.#parts.clock);
   }
 
-  count(session: Session, request: FindRequest): MaybePromise<number> {
+  count(context: CallContext, request: FindRequest): MaybePromise<number> {
     try {
-      return this.#calls.count(session, request);
+      return this.#calls.count(context, request);
     } catch (error) {
       if (!isRefusedView(error)) throw error;
-      return afterwards(this.aggregate(session, countRequest(request)), countIn);
+      return afterwards(this.aggregate(context, countRequest(request)), countIn);
     }
   }
 
   distinct(
-    session: Session,
+    context: CallContext,
     request: FindRequest & { readonly path: string },
   ): MaybePromise<BsonArray> {
     try {
-      return this.#calls.distinct(session, request);
+      return this.#calls.distinct(context, request);
     } catch (error) {
       if (!isRefusedView(error)) throw error;
       const onView = { ...aggregationOf(request), path: request.path };
-      return this.#calls.distinctResults(session, onView);
+      return this.#calls.distinctResults(context, onView);
     }
   }
 
-  update(session: Session, request: UpdateRequest): MaybePromise<UpdateResult> {
-    return this.#calls.update(session, request);
+  update(context: CallContext, request: UpdateRequest): MaybePromise<UpdateResult> {
+    return this.#calls.update(context, request);
   }
 
-  delete(session: Session, request: DeleteRequest): MaybePromise<DeleteResult> {
-    return this.#calls.delete(session, request);
+  delete(context: CallContext, request: DeleteRequest): MaybePromise<DeleteResult> {
+    return this.#calls.delete(context, request);
   }
 
   findAndModify(
-    session: Session,
+    context: CallContext,
     request: FindAndModifyRequest,
   ): MaybePromise<FindAndModifyResult> {
-    return this.#calls.findAndModify(session, request);
+    return this.#calls.findAndModify(context, request);
   }
 
   /** Gives the session's new transaction MongoDB's isolation: see document-locks.ts. */
-  useSnapshotIsolation({ transaction }: Session): void {
+  useSnapshotIsolation({ transaction }: CallContext): void {
     if (transaction !== undefined) this.#parts.buckets.locks.isolate(transaction);
   }
 
@@ -348,20 +349,23 @@ export class Documents extends BucketDefinitions {
     return this.#parts.receipts.drop(sessions);
   }
 
-  explain(session: Session, request: ExplainRequest): MaybePromise<Explanation> {
+  explain(context: CallContext, request: ExplainRequest): MaybePromise<Explanation> {
     try {
-      return this.#calls.explain(session, request);
+      return this.#calls.explain(context, request);
     } catch (error) {
       if (!isRefusedView(error) || "pipeline" in request) throw error;
       const { isRun, isCount = false } = request;
       const ofView = isCount ? countRequest(request) : aggregationOf(request);
-      return this.#calls.explain(session, { ...ofView, isRun, isCount });
+      return this.#calls.explain(context, { ...ofView, isRun, isCount });
     }
   }
 
   /** The documents with the most similar vectors, best first. Throws IndexNotFound. */
-  searchVectors(session: Session, request: VectorRequest): MaybePromise<readonly VectorMatch[]> {
-    return this.#calls.searchVectors(session, request);
+  searchVectors(
+    context: CallContext,
+    request: VectorRequest,
+  ): MaybePromise<readonly VectorMatch[]> {
+    return this.#calls.searchVectors(context, request);
   }
 
   /**
@@ -374,14 +378,14 @@ export class Documents extends BucketDefinitions {
   }
 
   /** As watch(), for a feed that may start before its scope was first watched. */
-  watchWithRecent(session: Session, request: WatchRequest): MaybePromise<ChangeFeed> {
-    const begun = this.#parts.buckets.router?.beginWatch(watchedScopeOf(session, request));
-    const open = (first?: number) => new BucketFeed(this.#parts, session, { ...request, first });
+  watchWithRecent(context: CallContext, request: WatchRequest): MaybePromise<ChangeFeed> {
+    const begun = this.#parts.buckets.router?.beginWatch(watchedScopeOf(context, request));
+    const open = (first?: number) => new BucketFeed(this.#parts, context, { ...request, first });
     return begun === undefined ? open() : begun.then(open);
   }
 
   /** Changes from now on, or from where the request says. */
-  watch(session: Session, request: WatchRequest): ChangeFeed {
-    return new BucketFeed(this.#parts, session, request);
+  watch(context: CallContext, request: WatchRequest): ChangeFeed {
+    return new BucketFeed(this.#parts, context, request);
   }
 }

@@ -10,7 +10,7 @@ import type { Documents } from "./documents.ts";
 function explainer(documents: Documents, session: Session) {
   return async (filter: object, more: object = {}): Promise<string> => {
     const request = { bucket: "b", filter: documentOf({ ...filter }), isRun: true, ...more };
-    const told = await documents.explain(session, request);
+    const told = await documents.explain(session.context, request);
     const stages: string[] = [];
     let stage = plain(told.winningPlan) as { stage: string; inputStage?: typeof stage } | undefined;
     for (; stage !== undefined; stage = stage.inputStage) stages.push(stage.stage);
@@ -22,7 +22,7 @@ function explainer(documents: Documents, session: Session) {
 test("explain() names the stages as MongoDB does, and counts what was read", async () => {
   const { engine, documents, session, insert } = await documentsDatabase();
   await insert(...numbered(100, (id) => ({ a: id % 10, b: id })));
-  await documents.createIndexes(session, "b", [{ key: documentOf({ a: 1 }) }]);
+  await documents.createIndexes(session.context, "b", [{ key: documentOf({ a: 1 }) }]);
   const stagesOf = explainer(documents, session);
   assert.equal(await stagesOf({ _id: 5 }), "IDHACK 1 1 1");
   assert.equal(await stagesOf({ _id: { $gt: 97 } }), "FETCH IXSCAN 0 2 2");
@@ -35,7 +35,11 @@ test("explain() names the stages as MongoDB does, and counts what was read", asy
   assert.equal(await stagesOf({ a: 3 }, { sort, limit: 2 }), "LIMIT SORT FETCH IXSCAN 10 10 2");
   assert.equal(await stagesOf({}, { bucket: "none" }), "EOF 0 0 0");
   const pipeline = bson([{ $match: { a: 3 } }, { $count: "n" }]) as BsonArray;
-  const { keysExamined } = await documents.explain(session, { bucket: "b", pipeline, isRun: true });
+  const { keysExamined } = await documents.explain(session.context, {
+    bucket: "b",
+    pipeline,
+    isRun: true,
+  });
   assert.equal(keysExamined, 10);
   await engine.close();
 });
@@ -44,7 +48,11 @@ test("a count reads only the index that has all of its conditions", async () => 
   const { engine, documents, session, insert } = await documentsDatabase();
   await insert(...numbered(100, (id) => ({ a: id % 10, b: id, list: [id, id + 1] })));
   const keys = [{ a: 1 }, { a: 1, b: 1 }, { list: 1 }];
-  await documents.createIndexes(session, "b", keys.map((key) => ({ key: documentOf(key) })));
+  await documents.createIndexes(
+    session.context,
+    "b",
+    keys.map((key) => ({ key: documentOf(key) })),
+  );
   const stagesOf = explainer(documents, session);
   const cases = [
     [{}, {}, "RECORD_STORE_FAST_COUNT 0 0 100"],
@@ -61,7 +69,10 @@ test("a count reads only the index that has all of its conditions", async () => 
   for (const [filter, more, expected] of cases) {
     assert.equal(await stagesOf(filter, { ...more, isCount: true }), expected);
     const request = { bucket: "b", filter: documentOf(filter), ...more };
-    assert.equal(String(await documents.count(session, request)), expected.split(" ").at(-1));
+    assert.equal(
+      String(await documents.count(session.context, request)),
+      expected.split(" ").at(-1),
+    );
   }
   await engine.close();
 });
@@ -69,7 +80,7 @@ test("a count reads only the index that has all of its conditions", async () => 
 test("a pipeline reads only the index if it uses no field", async () => {
   const { engine, documents, session, insert, aggregate } = await documentsDatabase();
   await insert(...numbered(20, (id) => ({ a: id % 10, b: 1 })));
-  await documents.createIndexes(session, "b", [{ key: documentOf({ a: 1 }) }]);
+  await documents.createIndexes(session.context, "b", [{ key: documentOf({ a: 1 }) }]);
   const group = (n: object) => ({ $group: { _id: 1, n } });
   const cases = [
     [[group({ $sum: 1 })], 0, [{ _id: 1, n: 2 }]],
@@ -77,13 +88,20 @@ test("a pipeline reads only the index if it uses no field", async () => {
     [[group({ $sum: "$b" })], 2, [{ _id: 1, n: 2 }]],
     [[group({ $sum: { $getField: "b" } })], 2, [{ _id: 1, n: 2 }]],
     [[group({ $top: { sortBy: { _id: -1 }, output: "$_id" } })], 2, [{ _id: 1, n: 13 }]],
-    [[{ $project: { n: { $literal: 1 } } }], 2, [{ _id: 3, n: 1 }, { _id: 13, n: 1 }]],
+    [
+      [{ $project: { n: { $literal: 1 } } }],
+      2,
+      [
+        { _id: 3, n: 1 },
+        { _id: 13, n: 1 },
+      ],
+    ],
     [[{ $facet: { n: [{ $match: { b: 1 } }, { $count: "n" }] } }], 2, [{ n: [{ n: 2 }] }]],
   ] as const;
   for (const [rest, read, expected] of cases) {
     const stages = [{ $match: { a: 3 } }, ...rest];
     const pipeline = bson(stages) as BsonArray;
-    const told = await documents.explain(session, { bucket: "b", pipeline, isRun: true });
+    const told = await documents.explain(session.context, { bucket: "b", pipeline, isRun: true });
     assert.deepEqual([told.documentsExamined, await aggregate(...stages)], [read, expected]);
   }
   await engine.close();

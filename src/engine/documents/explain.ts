@@ -9,7 +9,7 @@ import { isTextKey } from "../../models/documents/text-definition.ts";
 import type { VectorQuery } from "../../mql/pipeline/pipeline.ts";
 import type { Steps } from "../../mql/steps.ts";
 import type { ReadView } from "../../store/base-tree.ts";
-import type { Session } from "../sessions/session.ts";
+import type { CallContext } from "../sessions/call-context.ts";
 import { compileAggregate, onlyCounts } from "./aggregate-documents.ts";
 import type { ExplainRequest, Explanation, MaybePromise } from "./documents-api.ts";
 import { indexOfStage, vectorResults } from "./find-vectors.ts";
@@ -21,17 +21,18 @@ import { StepReader } from "./step-reader.ts";
 
 export function explain(
   parts: ReadParts,
-  session: Session,
+  context: CallContext,
   request: ExplainRequest,
 ): MaybePromise<Explanation> {
   const memory = parts.use?.memoryOfCursor(request.allowDiskUse) ?? parts.memory;
   // So that it has counts of its own.
-  const query = queryOf({ ...parts, memory, use: undefined }, session, request);
+  const query = queryOf({ ...parts, memory, use: undefined }, context, request);
   const { selection, isCount } = query;
   const { distinctPath } = request;
   const { vectors } = query;
-  const chosen = (distinctPath === undefined ? undefined : distinctPlans(query, distinctPath)) ??
-    (isCount ? countPlans : findPlans)(query, session.view());
+  const chosen =
+    (distinctPath === undefined ? undefined : distinctPlans(query, distinctPath)) ??
+    (isCount ? countPlans : findPlans)(query, context.view());
   const plans = vectors === undefined ? chosen : vectorPlans(vectors, chosen);
   if (request.isRun !== true) return plans;
   const { clock } = parts;
@@ -42,7 +43,7 @@ export function explain(
     if (distinctPath !== undefined) return selection.withDistinct(view, distinctPath);
     return isCount ? selection.matches(view) : selection.documents(view);
   };
-  const reader = new StepReader<Buffer>({ ...parts, session, open });
+  const reader = new StepReader<Buffer>({ ...parts, context, open });
   const reading = reader.read({
     take: () => {
       documentsReturned++;
@@ -72,21 +73,26 @@ interface Query {
   readonly vectors?: StagePlace & { readonly query: VectorQuery };
 }
 
-function queryOf(parts: VectorParts, session: Session, request: ExplainRequest): Query {
+function queryOf(parts: VectorParts, context: CallContext, request: ExplainRequest): Query {
   if (!("pipeline" in request)) {
-    const { selection } = compileRead(parts, session, request);
+    const { selection } = compileRead(parts, context, request);
     return { selection, asked: request, isCount: request.isCount === true };
   }
-  const { bucket, context, pipeline } = compileAggregate(parts, session, request);
+  const { bucket, environment, pipeline } = compileAggregate(parts, context, request);
   if (pipeline.start.kind === "vectors") {
     const { query } = pipeline.start;
-    const selection = new Selection(bucket, { filter: query.filter }, context);
-    const current = { images: parts.images, session };
-    const vectors = { query, bucket, context: { ...context, examined: selection.counts }, current };
+    const selection = new Selection(bucket, { filter: query.filter }, environment);
+    const current = { images: parts.images, context };
+    const vectors = {
+      query,
+      bucket,
+      environment: { ...environment, examined: selection.counts },
+      current,
+    };
     return { selection, asked: {}, isCount: false, vectors };
   }
   const start = pipeline.start.kind === "documents" ? pipeline.start : {};
-  const selection = new Selection(bucket, { ...start, hint: request.hint }, context);
+  const selection = new Selection(bucket, { ...start, hint: request.hint }, environment);
   return { selection, asked: start, isCount: onlyCounts(pipeline) };
 }
 
@@ -120,9 +126,10 @@ function countPlans({ selection }: Query, view: ReadView): Explanation {
     return { winningPlan: stage("RECORD_STORE_FAST_COUNT"), rejectedPlans: [] };
   }
   const { winner, rejectedPlans } = readStages(selection, count.plan, view);
-  const inputStage = count.kind === "index" && count.source.kind === "path"
-    ? stage("COUNT_SCAN", indexFields(count.source.path))
-    : winner;
+  const inputStage =
+    count.kind === "index" && count.source.kind === "path"
+      ? stage("COUNT_SCAN", indexFields(count.source.path))
+      : winner;
   return { winningPlan: stage("COUNT", { inputStage }), rejectedPlans };
 }
 

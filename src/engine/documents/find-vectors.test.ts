@@ -14,19 +14,19 @@ test("searchVectors() sees what its transaction has written, and no other", asyn
   const { documents } = engine;
   const [one, other] = [engine.openSession(), engine.openSession()];
   const namesFor = async (session: typeof one): Promise<readonly unknown[]> => {
-    const found = await documents.searchVectors(session, near);
+    const found = await documents.searchVectors(session.context, near);
     return found.map(({ document }) => readField(document, "n"));
   };
-  await documents.insert(one, { bucket: "b", documents: [encoded({ n: 1, e: [5, 0] })] });
-  await documents.createIndexes(one, "b", [index]);
+  await documents.insert(one.context, { bucket: "b", documents: [encoded({ n: 1, e: [5, 0] })] });
+  await documents.createIndexes(one.context, "b", [index]);
   await one.settled();
   one.begin();
-  await documents.insert(one, { bucket: "b", documents: [encoded({ n: 2, e: [1, 0] })] });
+  await documents.insert(one.context, { bucket: "b", documents: [encoded({ n: 2, e: [1, 0] })] });
   assert.deepEqual([await namesFor(one), await namesFor(other)], [[2, 1], [1]]);
   one.rollback(one.transaction ?? assert.fail());
   assert.deepEqual(await namesFor(one), [1]);
   const filter = documentOf({ n: 9 });
-  assert.deepEqual(await documents.searchVectors(one, { ...near, filter }), []);
+  assert.deepEqual(await documents.searchVectors(one.context, { ...near, filter }), []);
   await engine.close();
 });
 
@@ -36,12 +36,12 @@ test("an index of vectors is built for documents that were there", async () => {
   const session = engine.openSession();
   // More than are indexed at once.
   const all = Array.from({ length: 2_000 }, (_, n) => encoded({ n, e: [n + 1, 0] }));
-  await documents.insert(session, { bucket: "b", documents: all });
-  await documents.createIndexes(session, "b", [index]);
-  const found = await documents.searchVectors(session, near);
+  await documents.insert(session.context, { bucket: "b", documents: all });
+  await documents.createIndexes(session.context, "b", [index]);
+  const found = await documents.searchVectors(session.context, near);
   assert.deepEqual(found.map(({ document }) => readField(document, "n")), [0, 1, 2]);
-  documents.dropIndexes(session, "b", "v");
-  assert.throws(() => documents.searchVectors(session, near), /No vector index exists/);
+  documents.dropIndexes(session.context, "b", "v");
+  assert.throws(() => documents.searchVectors(session.context, near), /No vector index exists/);
   await engine.close();
 });
 
@@ -50,8 +50,8 @@ test("a filter gives exact results, and an index or the best vectors spare docum
   const { documents } = engine;
   const session = engine.openSession();
   const all = Array.from({ length: 2_000 }, (_, n) => encoded({ n, copy: n, e: [n + 1, 0] }));
-  await documents.createIndexes(session, "b", [index, { key: documentOf({ n: 1 }) }]);
-  await documents.insert(session, { bucket: "b", documents: all });
+  await documents.createIndexes(session.context, "b", [index, { key: documentOf({ n: 1 }) }]);
+  await documents.insert(session.context, { bucket: "b", documents: all });
   await session.settled();
   const cases = [
     [{ n: -1 }, [], 0],
@@ -63,11 +63,11 @@ test("a filter gives exact results, and an index or the best vectors spare docum
   ] as const;
   for (const [given, expected, examinedMax] of cases) {
     const filter = documentOf(given);
-    const found = await documents.searchVectors(session, { ...near, filter });
+    const found = await documents.searchVectors(session.context, { ...near, filter });
     assert.deepEqual(found.map(({ document }) => readField(document, "n")), expected);
     const $vectorSearch = { index: "v", path: "e", queryVector: [0, 0], limit: 3, filter: given };
     const request = { bucket: "b", pipeline: [documentOf({ $vectorSearch })], isRun: true };
-    const { documentsExamined = Number.NaN } = await documents.explain(session, request);
+    const { documentsExamined = Number.NaN } = await documents.explain(session.context, request);
     assert.ok(documentsExamined <= examinedMax, `${JSON.stringify(given)}: ${documentsExamined}`);
   }
   await engine.close();

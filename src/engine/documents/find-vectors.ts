@@ -14,7 +14,7 @@ import type { VectorMatch, VectorSearch } from "../../models/documents/vector/se
 import { searchIndexOf, vectorIndexOf } from "../../models/documents/vector/vector-index.ts";
 import type { VectorDefinition } from "../../models/documents/vector/vector-index.ts";
 import type { ReadView } from "../../store/base-tree.ts";
-import type { Session } from "../sessions/session.ts";
+import type { CallContext } from "../sessions/call-context.ts";
 import type { MaybePromise, VectorRequest } from "./documents-api.ts";
 import type { ReadParts } from "./read-documents.ts";
 import { queryContext, Selection } from "./selection.ts";
@@ -29,26 +29,26 @@ const RESULT_BYTES_MAX = 256 * 1024 * 1024;
 
 export function findVectors(
   parts: VectorParts,
-  session: Session,
+  context: CallContext,
   request: VectorRequest,
 ): MaybePromise<readonly VectorMatch[]> {
-  const bucket = parts.buckets.get(session.view(), session, request.bucket);
-  const context = queryContext(parts, bucket, request);
+  const bucket = parts.buckets.get(context.view(), context, request.bucket);
+  const environment = queryContext(parts, bucket, request);
   const { field, index } = request;
   const chosen =
     index === undefined ? indexOfField(bucket, field) : indexOfStage(bucket, { field, index });
   if (chosen === undefined) return [];
-  const search = searchIn({ bucket, context, ...chosen }, request);
+  const search = searchIn({ bucket, environment, ...chosen }, request);
   const { projection: spec, filter = new Map() } = request;
   const projection = spec?.size
-    ? compileProjection(spec, { ...context, filter: compileFilter(filter, context) })
+    ? compileProjection(spec, { ...environment, filter: compileFilter(filter, environment) })
     : undefined;
   let found: VectorMatch[] = [];
   let bytes = 0;
   const reader = new StepReader<VectorMatch>({
     ...parts,
-    session,
-    open: (view) => searchVectors(view, withImage(search, { images: parts.images, session })),
+    context,
+    open: (view) => searchVectors(view, withImage(search, { images: parts.images, context })),
     maxTimeMs: request.maxTimeMs,
   });
   const reading = reader.read({
@@ -71,7 +71,7 @@ function tooLarge(count: number): Error {
 
 export interface StagePlace {
   readonly bucket: Bucket | undefined;
-  readonly context: SelectionContext;
+  readonly environment: SelectionContext;
   /** Absent: the view may be older than what the session sees now. */
   readonly current?: ImageUser | undefined;
 }
@@ -80,11 +80,11 @@ export interface StagePlace {
 export function* vectorResults(
   view: ReadView,
   query: VectorQuery,
-  { bucket, context, current }: StagePlace,
+  { bucket, environment, current }: StagePlace,
 ): Steps<BsonDocument> {
   const found = bucket && indexOfStage(bucket, query);
   if (bucket === undefined || found === undefined) return;
-  const search = searchIn({ bucket, context, ...found }, query);
+  const search = searchIn({ bucket, environment, ...found }, query);
   for (const match of searchVectors(view, current ? withImage(search, current) : search)) {
     yield match && scoredDocument(match.score, match.document);
   }
@@ -92,12 +92,12 @@ export function* vectorResults(
 
 interface ImageUser {
   readonly images: VectorImages | undefined;
-  readonly session: Session;
+  readonly context: CallContext;
 }
 
 /** To be called when reading begins: an image has the durable state of this moment. */
-function withImage(search: VectorSearch, { images, session }: ImageUser): VectorSearch {
-  const hasOwnView = session.isAtomic || session.transaction !== undefined || session.pending;
+function withImage(search: VectorSearch, { images, context }: ImageUser): VectorSearch {
+  const hasOwnView = !context.isAutocommit || context.pending;
   if (hasOwnView || !search.hasRows) return search;
   return { ...search, blocks: images?.blocksOf(search.indexId, search.definition.dimensions) };
 }
@@ -108,10 +108,10 @@ interface VectorIndex {
 }
 
 function searchIn(
-  place: VectorIndex & { readonly bucket: Bucket; readonly context: SelectionContext },
+  place: VectorIndex & { readonly bucket: Bucket; readonly environment: SelectionContext },
   query: Pick<VectorRequest, "vector" | "count" | "filter" | "scoreMin" | "candidatesMax">,
 ): VectorSearch {
-  const { bucket, context, index, definition } = place;
+  const { bucket, environment, index, definition } = place;
   const { vector, count, scoreMin = Number.NEGATIVE_INFINITY, filter, candidatesMax } = query;
   const { distance, dimensions } = definition;
   if (vector.length !== dimensions) {
@@ -123,7 +123,7 @@ function searchIn(
   if (ready === undefined) {
     throw mqlError("BadValue", "Vector must be non-zero and consist of 32-bit floats");
   }
-  const selection = new Selection(bucket, { filter }, context);
+  const selection = new Selection(bucket, { filter }, environment);
   return {
     bucketId: bucket.id,
     indexId: index.id,

@@ -31,18 +31,18 @@ test("writes, transactions and lost records between the steps of a build", async
     const { documents } = engine;
     const [own, held] = [engine.openSession(), engine.openSession()];
     const rows = numbered(COUNT, (id) => fieldsOf(id % 3)).map(encoded);
-    await documents.insert(own, { bucket, documents: rows });
-    documents.beginIndexes(own, bucket, [{ key: documentOf(key) }]);
+    await documents.insert(own.context, { bucket, documents: rows });
+    documents.beginIndexes(own.context, bucket, [{ key: documentOf(key) }]);
     await own.settled();
     const run = async ({ kind, id, a }: (typeof given)[number]): Promise<unknown> => {
       const session = kind === "hold" ? held : engine.openSession();
       const request = { bucket, filter: documentOf({ _id: id }), isMulti: false };
       if (kind === "lose") return fixture.failAppend(new CronosError("IO", "Disk is gone"));
       if (kind === "commit") return held.transaction && held.commit(held.transaction);
-      if (kind === "delete") return documents.delete(session, request);
+      if (kind === "delete") return documents.delete(session.context, request);
       if (kind === "hold" && held.transaction === undefined) await held.begin();
       const update = documentOf({ $set: fieldsOf(a) });
-      return documents.update(session, { ...request, update, isUpsert: kind === "insert" });
+      return documents.update(session.context, { ...request, update, isUpsert: kind === "insert" });
     };
     for (const step of given) {
       await run(step).catch((error: unknown) => {

@@ -14,14 +14,14 @@ test("large buckets are indexed beside writes", async () => {
   const database = await documentsDatabase(new TickingClock());
   const { engine, documents, session, insert, update, remove } = database;
   await insert(...numbered(1_000, (id) => ({ a: id % 50 })));
-  const building = documents.createIndexes(session, "b", [index]);
-  assert.equal(documents.listIndexes(session, "b")[0]?.state, "building");
+  const building = documents.createIndexes(session.context, "b", [index]);
+  assert.equal(documents.listIndexes(session.context, "b")[0]?.state, "building");
   await insert({ _id: 9_000, a: 7 });
   await update({ _id: { $lt: 10 } }, { $set: { a: [70, 71] } });
   await remove({ _id: { $gte: 990, $lt: 1_000 } });
   const { before, after } = await building;
   assert.deepEqual([before, after], [1, 2]);
-  const [built] = documents.listIndexes(session, "b");
+  const [built] = documents.listIndexes(session.context, "b");
   assert.deepEqual([built?.state, built?.progress, built?.isMultikey], ["ready", 1, true]);
   checkDocumentRows(session.view());
   await engine.close();
@@ -31,7 +31,9 @@ test("what an index cannot take can be deleted and changed while it is built", a
   const database = await documentsDatabase(new TickingClock());
   const { engine, documents, session, insert, update, remove } = database;
   await insert(...numbered(1_000), { _id: 2_000, a: [1], b: [2] }, { _id: 2_001, a: [1], b: [2] });
-  const building = documents.createIndexes(session, "b", [{ key: documentOf({ a: 1, b: 1 }) }]);
+  const building = documents.createIndexes(session.context, "b", [
+    { key: documentOf({ a: 1, b: 1 }) },
+  ]);
   assert.deepEqual(await remove({ _id: 2_000 }), [2_000]);
   assert.equal((await update({ _id: 2_001 }, { $set: { b: 2 } })).modified, 1);
   await building;
@@ -43,11 +45,14 @@ test("createIndexes() throws what documents do not allow, beginIndexes() keeps i
   const { engine, documents, session, insert } = await documentsDatabase();
   await insert(...numbered(1_000), { _id: 2_000, a: [1], b: [2] });
   const wanted = [{ key: documentOf({ a: 1, b: 1 }) }];
-  await assert.rejects(async () => documents.createIndexes(session, "b", wanted), isCode(171));
-  assert.deepEqual(documents.listIndexes(session, "b"), []);
-  documents.beginIndexes(session, "b", wanted);
+  await assert.rejects(
+    async () => documents.createIndexes(session.context, "b", wanted),
+    isCode(171),
+  );
+  assert.deepEqual(documents.listIndexes(session.context, "b"), []);
+  documents.beginIndexes(session.context, "b", wanted);
   await quiet(30);
-  const [failed] = documents.listIndexes(session, "b");
+  const [failed] = documents.listIndexes(session.context, "b");
   assert.equal(failed?.state, "failed");
   assert.equal(failed.error, "cannot index parallel arrays [b] [a]");
   await engine.close();
@@ -57,12 +62,12 @@ test("a build goes on when the log could not be written, and after a crash", asy
   const fixture = await EngineFixture.start(t, { clock: (start) => new TickingClock(start) });
   const state = () => {
     const { documents } = fixture.engine;
-    return documents.listIndexes(fixture.engine.openSession(), "b")[0]?.state;
+    return documents.listIndexes(fixture.engine.openSession().context, "b")[0]?.state;
   };
   const documents = numbered(1_000, (id) => ({ a: id })).map(encoded);
   const session = fixture.engine.openSession();
-  await fixture.engine.documents.insert(session, { bucket: "b", documents });
-  fixture.engine.documents.beginIndexes(session, "b", [index]);
+  await fixture.engine.documents.insert(session.context, { bucket: "b", documents });
+  fixture.engine.documents.beginIndexes(session.context, "b", [index]);
   await session.settled();
   assert.equal(state(), "building");
   fixture.failAppend(new CronosError("IO", "Disk is gone"));
@@ -82,7 +87,7 @@ test("a build goes on when the log could not be written, and after a crash", asy
 test("who waits for a build hears that the database was closed", async () => {
   const { engine, documents, session, insert } = await documentsDatabase(new TickingClock());
   await insert(...numbered(3_000));
-  const building = Promise.resolve(documents.createIndexes(session, "b", [index]));
+  const building = Promise.resolve(documents.createIndexes(session.context, "b", [index]));
   const rejected = assert.rejects(building, (error) => isCronosError(error, "CLOSED"));
   await session.settled();
   await engine.close();
@@ -94,19 +99,20 @@ test("a unique index finds a duplicate wherever its search pauses", async (t) =>
   await insert(...numbered(600, (a) => ({ a })));
   const unique = [{ ...index, isUnique: true }];
   const original = BucketWriter.prototype.checkEntries;
-  t.mock.method(BucketWriter.prototype, "checkEntries", function (
-    this: BucketWriter,
-    ...[id, from]: Parameters<typeof original>
-  ) {
-    return original.call(this, id, from, () => true);
-  });
+  t.mock.method(
+    BucketWriter.prototype,
+    "checkEntries",
+    function (this: BucketWriter, ...[id, from]: Parameters<typeof original>) {
+      return original.call(this, id, from, () => true);
+    },
+  );
   for (const a of [0, 62, 63, 64, 598]) {
     await update({ _id: 599 }, { $set: { a } });
-    const built = async () => documents.createIndexes(session, "b", unique);
+    const built = async () => documents.createIndexes(session.context, "b", unique);
     await assert.rejects(built, new RegExp(`dup key: { a: ${a} }`));
   }
   await update({ _id: 599 }, { $set: { a: 599 } });
-  await documents.createIndexes(session, "b", unique);
+  await documents.createIndexes(session.context, "b", unique);
   checkDocumentRows(session.view());
   await engine.close();
 });

@@ -8,7 +8,7 @@ const prepared = { key: documentOf({ a: 1 }), name: "a", preparesUnique: true };
 test("a prepared index is built over duplicates, and takes no more", async () => {
   const { engine, documents, session, insert, update } = await documentsDatabase();
   await insert(...numbered(2, () => ({ a: 1 })));
-  await documents.createIndexes(session, "b", [prepared]);
+  await documents.createIndexes(session.context, "b", [prepared]);
   assert.equal((await insert({ a: 1 })).failed.length, 1);
   assert.equal((await update({ a: 1 }, { $set: { b: 1 } })).modified, 2);
   await engine.close();
@@ -17,11 +17,11 @@ test("a prepared index is built over duplicates, and takes no more", async () =>
 test("an index goes on refusing duplicates while it is searched for old ones", async () => {
   const { engine, documents, session, insert } = await documentsDatabase();
   await insert(...numbered(10, (a) => ({ a })));
-  await documents.createIndexes(session, "b", [prepared]);
-  const converted = documents.changeIndex(session, "b", { index: "a", isUnique: true });
+  await documents.createIndexes(session.context, "b", [prepared]);
+  const converted = documents.changeIndex(session.context, "b", { index: "a", isUnique: true });
   const undo = { index: "a", preparesUnique: false };
-  assert.throws(() => documents.changeIndex(engine.openSession(), "b", undo), isCode(117));
+  assert.throws(() => documents.changeIndex(engine.openSession().context, "b", undo), isCode(117));
   await converted;
-  assert.equal(documents.listIndexes(session, "b")[0]?.isUnique, true);
+  assert.equal(documents.listIndexes(session.context, "b")[0]?.isUnique, true);
   await engine.close();
 });

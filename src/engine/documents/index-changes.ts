@@ -13,7 +13,7 @@ import { hasDuplicates } from "../../models/documents/rebuilt-index.ts";
 import { mqlError } from "../../mql/mql-error.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
-import type { Session } from "../sessions/session.ts";
+import type { CallContext } from "../sessions/call-context.ts";
 import type { IndexChange, MaybePromise } from "./documents-api.ts";
 import { indexOf } from "./index-definitions.ts";
 import type { WriteParts } from "./insert-documents.ts";
@@ -38,16 +38,16 @@ export class IndexChanges {
     this.#parts = parts;
   }
 
-  change(session: Session, name: string, change: IndexChange): MaybePromise<void> {
-    const place = session.write((tx) => this.#find(tx, session, { name, change }));
+  change(context: CallContext, name: string, change: IndexChange): MaybePromise<void> {
+    const place = context.write((tx) => this.#find(tx, context, { name, change }));
     if (this.#searched.has(place.index.id)) {
       const text = `Index '${place.index.name}' cannot be changed while it is being made unique`;
       throw mqlError("ConflictingOperationInProgress", text);
     }
     const save = (): void => {
       if (change.isDryRun === true) return;
-      session.write((tx) => {
-        const { bucket, index } = this.#find(tx, session, { name, change });
+      context.write((tx) => {
+        const { bucket, index } = this.#find(tx, context, { name, change });
         if (index.id !== place.index.id) {
           throw mqlError("IndexNotFound", "The index was dropped while it was made unique");
         }
@@ -55,29 +55,29 @@ export class IndexChanges {
         const { buckets } = this.#parts;
         buckets.catalog.save(tx, withIndex(bucket, now));
         const told = { kind: "modify", was: { index }, is: { index: now } } as const;
-        buckets.noteDefinition(tx, { namespace: session.namespace, bucket }, told);
+        buckets.noteDefinition(tx, { namespace: context.namespace, bucket }, told);
       });
     };
     const isKnownUnique = place.index.isUnique && !hasDuplicates(place.index);
     if (change.isUnique !== true || isKnownUnique) return save();
     if (!place.index.isUnique) checkPrepared(place.index);
     this.#searched.add(place.index.id);
-    return this.#checkEntries(session, place)
+    return this.#checkEntries(context, place)
       .then(save)
       .finally(() => this.#searched.delete(place.index.id));
   }
 
   #find(
     tx: Transaction,
-    session: Session,
+    context: CallContext,
     { name, change }: { readonly name: string; readonly change: IndexChange },
   ): Place {
-    const bucket = this.#parts.buckets.get(tx, session, name);
+    const bucket = this.#parts.buckets.get(tx, context, name);
     return { bucket, index: indexOf(bucket, change.index) };
   }
 
   /** Throws if there are duplicates. */
-  async #checkEntries(session: Session, { bucket, index }: Place): Promise<void> {
+  async #checkEntries(context: CallContext, { bucket, index }: Place): Promise<void> {
     // Text and geo indexes do not enforce uniqueness.
     if (index.fields.length === 0) return;
     const place = { bucketId: bucket.id, indexId: index.id };
@@ -93,7 +93,7 @@ export class IndexChanges {
       return "more";
     };
     const clear = (): void => void ([groups, bytes] = [[], 0]);
-    await new StepReader<Duplicate>({ ...this.#parts, session, open }).read({ take, clear });
+    await new StepReader<Duplicate>({ ...this.#parts, context, open }).read({ take, clear });
     if (groups.length === 0) return;
     const violations = groups.map((ids): BsonDocument => new Map([["ids", ids]]));
     const text =

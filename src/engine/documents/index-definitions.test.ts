@@ -9,25 +9,30 @@ const index = { key: documentOf({ a: 1 }) };
 test("unique indexes refuse what is there, and are refused by it", async () => {
   const { engine, documents, session, insert } = await documentsDatabase();
   await insert({ _id: 1, a: "x" }, { _id: 2, a: "y" });
-  await documents.createIndexes(session, "b", [{ ...index, isUnique: true }]);
+  await documents.createIndexes(session.context, "b", [{ ...index, isUnique: true }]);
   const { failed } = await insert({ _id: 3, a: "x" });
   assert.match(failed[0]?.error.message ?? "", /index: a_1 dup key: \{ a: "x" \}/);
   assert.equal((await insert({ _id: 3 })).inserted, 1);
   assert.equal((await insert({ _id: 4, a: null })).inserted, 0);
   const unique = [{ key: documentOf({ b: 1 }), isUnique: true }];
-  assert.throws(() => documents.createIndexes(session, "b", unique), isCode(11_000));
-  assert.deepEqual(documents.listIndexes(session, "b").map(({ name }) => name), ["a_1"]);
-  assert.equal(documents.dropIndexes(session, "b", "a_1"), 2);
+  assert.throws(() => documents.createIndexes(session.context, "b", unique), isCode(11_000));
+  assert.deepEqual(
+    documents.listIndexes(session.context, "b").map(({ name }) => name),
+    ["a_1"],
+  );
+  assert.equal(documents.dropIndexes(session.context, "b", "a_1"), 2);
   await engine.close();
 });
 
 test("createIndexes() also waits for an index that somebody else is building", async () => {
   const { engine, documents, session, insert } = await documentsDatabase(new TickingClock());
   await insert(...numbered(1_000));
-  documents.beginIndexes(session, "b", [index]);
-  const { before, after } = await documents.createIndexes(engine.openSession(), "b", [index]);
+  documents.beginIndexes(session.context, "b", [index]);
+  const { before, after } = await documents.createIndexes(engine.openSession().context, "b", [
+    index,
+  ]);
   assert.deepEqual([before, after], [2, 2]);
-  assert.equal(documents.listIndexes(session, "b")[0]?.state, "ready");
+  assert.equal(documents.listIndexes(session.context, "b")[0]?.state, "ready");
   await engine.close();
 });
 
@@ -35,12 +40,12 @@ test("createIndexes() builds again what has failed", async () => {
   const { engine, documents, session, insert, remove } = await documentsDatabase();
   await insert({ _id: 1, a: 1 }, { _id: 2, a: 1 });
   const unique = { ...index, isUnique: true };
-  documents.beginIndexes(session, "b", [unique]);
-  assert.equal(documents.listIndexes(session, "b")[0]?.state, "failed");
-  assert.throws(() => documents.createIndexes(session, "b", [unique]), isCode(11_000));
+  documents.beginIndexes(session.context, "b", [unique]);
+  assert.equal(documents.listIndexes(session.context, "b")[0]?.state, "failed");
+  assert.throws(() => documents.createIndexes(session.context, "b", [unique]), isCode(11_000));
   await remove({ _id: 2 });
-  await documents.createIndexes(session, "b", [unique]);
-  assert.equal(documents.listIndexes(session, "b")[0]?.state, "ready");
+  await documents.createIndexes(session.context, "b", [unique]);
+  assert.equal(documents.listIndexes(session.context, "b")[0]?.state, "ready");
   assert.equal((await insert({ _id: 2, a: 1 })).inserted, 0);
   await engine.close();
 });
@@ -48,14 +53,19 @@ test("createIndexes() builds again what has failed", async () => {
 test("dropIndexes() finds them by name and by key, but not that of _id", async () => {
   const { engine, documents, session } = await documentsDatabase();
   const keys = [{ a: 1 }, { b: 1 }, { c: -1 }].map(documentOf);
-  await documents.createIndexes(session, "b", keys.map((key) => ({ key })));
-  const drop = (which: string | typeof index.key) => documents.dropIndexes(session, "b", which);
+  await documents.createIndexes(
+    session.context,
+    "b",
+    keys.map((key) => ({ key })),
+  );
+  const drop = (which: string | typeof index.key) =>
+    documents.dropIndexes(session.context, "b", which);
   assert.equal(drop("a_1"), 4);
   assert.equal(drop(documentOf({ c: -1 })), 3);
   assert.throws(() => drop("a_1"), isCode(27));
   assert.throws(() => drop("_id_"), isCode(72));
   assert.equal(drop("*"), 2);
-  assert.deepEqual(documents.listIndexes(session, "b"), []);
+  assert.deepEqual(documents.listIndexes(session.context, "b"), []);
   await engine.close();
 });
 
@@ -63,10 +73,10 @@ test("large buckets get no index within a transaction", async () => {
   const { engine, documents, session, insert } = await documentsDatabase();
   await insert(...numbered(501));
   await session.begin();
-  assert.throws(() => documents.createIndexes(session, "b", [index]), isCode(263));
-  await documents.createIndexes(session, "new", [index]);
+  assert.throws(() => documents.createIndexes(session.context, "b", [index]), isCode(263));
+  await documents.createIndexes(session.context, "new", [index]);
   await session.commit(session.transaction ?? assert.fail());
-  assert.equal(documents.listIndexes(session, "new")[0]?.state, "ready");
+  assert.equal(documents.listIndexes(session.context, "new")[0]?.state, "ready");
   await engine.close();
 });
 
@@ -75,13 +85,16 @@ test("createIndexes() leaves none of its indexes if one fails or the time is ove
   t.after(() => engine.close());
   await insert(...Array.from({ length: 600 }, (_, a) => ({ a, b: a % 599 })));
   const indexes = [{ key: documentOf({ a: 1 }) }, { key: documentOf({ b: 1 }), isUnique: true }];
-  await assert.rejects(async () => documents.createIndexes(session, "b", indexes), isCode(11_000));
-  assert.deepEqual(documents.listIndexes(session, "b"), []);
+  await assert.rejects(
+    async () => documents.createIndexes(session.context, "b", indexes),
+    isCode(11_000),
+  );
+  assert.deepEqual(documents.listIndexes(session.context, "b"), []);
   const request = { bucket: "b", indexes: indexes.slice(0, 1), maxTimeMs: 1 };
-  const late = documents.createIndexesWithin(session, request);
+  const late = documents.createIndexesWithin(session.context, request);
   await session.settled();
   log.hold();
   await assert.rejects(async () => late, isCode(50));
   log.release();
-  assert.deepEqual(documents.listIndexes(session, "b"), []);
+  assert.deepEqual(documents.listIndexes(session.context, "b"), []);
 });

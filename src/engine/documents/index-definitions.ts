@@ -25,7 +25,7 @@ import { within } from "../../ports/sleep.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import type { SessionNamespace } from "../common/session-namespace.ts";
-import type { Session } from "../sessions/session.ts";
+import type { CallContext } from "../sessions/call-context.ts";
 import type { FillRequest } from "./document-calls.ts";
 import type { IndexInfo, IndexRequest, MaybePromise } from "./documents-api.ts";
 import { finishBuild, withoutIndex } from "./index-builder.ts";
@@ -47,13 +47,13 @@ export interface CreatedIndexes {
 /** All or none: if one is refused, the time is over or the disk is full, all are dropped again. */
 export function createIndexes(
   parts: IndexParts,
-  session: Session,
+  context: CallContext,
   { bucket, indexes, maxTimeMs }: AddedIndexes,
 ): MaybePromise<CreatedIndexes> {
-  const { ids, added, ...created } = addIndexes(parts, session, { bucket, indexes });
+  const { ids, added, ...created } = addIndexes(parts, context, { bucket, indexes });
   if (ids.length === 0) return created;
-  const run = session.transaction === undefined ? build : buildInside;
-  return run(parts, session, { bucket, ids, added, maxTimeMs }).then(() => created);
+  const run = context.transaction === undefined ? build : buildInside;
+  return run(parts, context, { bucket, ids, added, maxTimeMs }).then(() => created);
 }
 
 /**
@@ -62,16 +62,16 @@ export function createIndexes(
  */
 export function beginIndexes(
   parts: IndexParts,
-  session: Session,
+  context: CallContext,
   { bucket, indexes }: AddedIndexes,
 ): MaybePromise<void> {
-  const { ids, added } = addIndexes(parts, session, { bucket, indexes, keepsFailed: true });
-  if (ids.length > 0 && session.transaction !== undefined) {
-    return buildInside(parts, session, { bucket, ids, added, keepsFailed: true });
+  const { ids, added } = addIndexes(parts, context, { bucket, indexes, keepsFailed: true });
+  if (ids.length > 0 && context.transaction !== undefined) {
+    return buildInside(parts, context, { bucket, ids, added, keepsFailed: true });
   }
   const builds = ids.map((id) => parts.builder.build(id));
   if (builds.length === 0) return undefined;
-  if (isOnlyOn(parts.buckets.get(session.view(), session, bucket), 0)) return undefined;
+  if (isOnlyOn(parts.buckets.get(context.view(), context, bucket), 0)) return undefined;
   return within(parts.clock, SMALL_BUILD_MS, Promise.allSettled(builds)).then(() => {});
 }
 
@@ -84,9 +84,9 @@ interface Builds extends Pick<AddedIndexes, "bucket" | "maxTimeMs" | "keepsFaile
   readonly added: readonly number[];
 }
 
-async function build(parts: IndexParts, session: Session, builds: Builds): Promise<void> {
+async function build(parts: IndexParts, context: CallContext, builds: Builds): Promise<void> {
   const { ids, added, bucket, maxTimeMs } = builds;
-  await session.settled();
+  await context.settled();
   let timer: Timer | undefined;
   const expired = new Promise<never>((_, reject) => {
     const late = (): Error => mqlError("MaxTimeMSExpired", "operation exceeded time limit");
@@ -98,9 +98,9 @@ async function build(parts: IndexParts, session: Session, builds: Builds): Promi
     // After other errors, such as a shutdown, the builds go on later.
     const isAtLimit = isCronosError(error, "TIMEOUT") || isCronosError(error, "DISK_FULL");
     if (!isOfDocument(error) && !isAtLimit) throw error;
-    const left = parts.buckets.find(parts.shard.tip, session, bucket)?.indexes ?? [];
+    const left = parts.buckets.find(parts.shard.tip, context, bucket)?.indexes ?? [];
     for (const { id, name } of left) {
-      if (added.includes(id)) dropIndexes(parts, session, { bucket, index: name });
+      if (added.includes(id)) dropIndexes(parts, context, { bucket, index: name });
     }
     throw error;
   } finally {
@@ -108,24 +108,24 @@ async function build(parts: IndexParts, session: Session, builds: Builds): Promi
   }
 }
 
-/** The session's transaction builds the indexes of a small bucket on its shards. */
-async function buildInside(parts: IndexParts, session: Session, builds: Builds): Promise<void> {
+/** The call's transaction builds the indexes of a small bucket on its shards. */
+async function buildInside(parts: IndexParts, context: CallContext, builds: Builds): Promise<void> {
   const [{ buckets }, { bucket: name, ids, keepsFailed = false }] = [parts, builds];
-  const [namespace, transaction] = [session.namespace, must(session.transaction)];
-  const bucket = buckets.get(transaction, session, name);
+  const [namespace, transaction] = [context.namespace, must(context.transaction)];
+  const bucket = buckets.get(transaction, context, name);
   const added = bucket.indexes.filter(({ id }) => ids.includes(id));
   try {
     const request = { bucket: name, definition: encodeBucket({ ...bucket, indexes: added }) };
-    await must(buckets.router).calls.fillIndexes(session, request);
+    await must(buckets.router).calls.fillIndexes(context, request);
   } catch (error) {
-    if (session.transaction !== transaction || transaction.endedBy !== undefined) throw error;
+    if (transaction.endedBy !== undefined) throw error;
     const isTooLarge = mongoCodeOf(error) === mongoCodes.OperationNotSupportedInTransaction;
     const isKept = keepsFailed && isOfDocument(error) && !isTooLarge;
     const left = added.reduce((now, index) => {
       if (!isKept) return withoutIndex(now, index.id);
       return withIndex(now, built(index, "failed", error.message));
     }, bucket);
-    session.write((tx) => buckets.catalog.save(tx, left));
+    context.write((tx) => buckets.catalog.save(tx, left));
     if (isKept) return;
     throw error;
   }
@@ -135,11 +135,11 @@ async function buildInside(parts: IndexParts, session: Session, builds: Builds):
 }
 
 /** One shard's part of buildInside(). */
-export function fillIndexes(parts: WriteParts, session: Session, request: FillRequest): void {
-  const [{ buckets }, { bucket: name, definition }, { namespace }] = [parts, request, session];
-  writeChecked(session, (tx) => {
+export function fillIndexes(parts: WriteParts, context: CallContext, request: FillRequest): void {
+  const [{ buckets }, { bucket: name, definition }, { namespace }] = [parts, request, context];
+  writeChecked(context, (tx) => {
     for (const index of decodeBucket(definition, namespace.id, name).indexes) {
-      const bucket = buckets.get(tx, session, name);
+      const bucket = buckets.get(tx, context, name);
       if (!hasFewDocuments(tx, bucket)) throw tooLargeInside(name);
       buckets.catalog.save(tx, withIndex(bucket, index));
       addAllEntries(parts, tx, { namespace, name, index });
@@ -164,17 +164,17 @@ export interface AddedIndexes {
 /** Returns the ids of those that are left to be built. */
 function addIndexes(
   parts: IndexParts,
-  session: Session,
+  context: CallContext,
   { bucket: name, indexes, keepsFailed = false }: AddedIndexes,
 ): CreatedIndexes & Pick<Builds, "ids" | "added"> {
   const { buckets } = parts;
-  const namespace = buckets.namespaceToWrite(session);
-  return writeChecked(session, (tx) => {
+  const namespace = buckets.namespaceToWrite(context);
+  return writeChecked(context, (tx) => {
     const before = buckets.findIn(tx, namespace, name);
     const bucket = before ?? buckets.create(tx, namespace, { name });
     const isHere = isOnlyOn(bucket, buckets.shard);
     const isSmall = isHere && hasFewDocuments(tx, bucket);
-    const isInside = session.isAtomic || session.transaction !== undefined;
+    const isInside = !context.isAutocommit;
     const ids: number[] = [];
     const added: number[] = [];
     let now = withoutReplaced(tx, bucket, indexes);
@@ -189,7 +189,7 @@ function addIndexes(
         if (there?.state === "building" && !isInside && !isUsable) ids.push(there.id);
         continue;
       }
-      if (!isSmall && (session.isAtomic || (isInside && isHere))) throw tooLargeInside(name);
+      if (!isSmall && (context.isAtomic || (isInside && isHere))) throw tooLargeInside(name);
       buckets.catalog.save(tx, withIndex(now, index));
       if (searchIndexOf(index) === undefined) added.push(index.id);
       const place = { namespace, name, index };
@@ -217,8 +217,8 @@ function withoutReplaced(tx: Transaction, bucket: Bucket, added: readonly IndexR
   return now;
 }
 
-function writeChecked<T>(session: Session, operation: (tx: Transaction) => T): T {
-  return session.write((tx) => checked(tx, () => operation(tx)));
+function writeChecked<T>(context: CallContext, operation: (tx: Transaction) => T): T {
+  return context.write((tx) => checked(tx, () => operation(tx)));
 }
 
 function nameOf({ name, key }: IndexRequest): string {
@@ -284,11 +284,11 @@ function addAllEntries({ buckets }: WriteParts, tx: Transaction, place: NewIndex
 
 export function listIndexes(
   parts: IndexParts,
-  session: Session,
+  context: CallContext,
   name: string,
 ): readonly IndexInfo[] {
-  const view = session.view();
-  const bucket = parts.buckets.get(view, session, name);
+  const view = context.view();
+  const bucket = parts.buckets.get(view, context, name);
   const known = listed.get(bucket);
   if (known !== undefined) return known;
   const ofAllParts = (index: Index): number => {
@@ -344,15 +344,15 @@ function shareOf(first: string, last: string, at: string): number {
 /** Returns how many there were, with that of _id. */
 export function dropIndexes(
   parts: IndexParts,
-  session: Session,
+  context: CallContext,
   { bucket: name, index }: { readonly bucket: string; readonly index: string | BsonDocument },
 ): number {
   const { buckets } = parts;
-  const namespace = buckets.namespaceOf(session);
-  return writeChecked(session, (tx) => {
+  const namespace = buckets.namespaceOf(context);
+  return writeChecked(context, (tx) => {
     const bucket = namespace && buckets.findIn(tx, namespace, name);
     if (namespace === undefined || bucket === undefined) {
-      throw mqlError("NamespaceNotFound", `ns not found ${session.namespaceName}.${name}`, {
+      throw mqlError("NamespaceNotFound", `ns not found ${context.namespaceName}.${name}`, {
         kind: "NOT_FOUND",
       });
     }

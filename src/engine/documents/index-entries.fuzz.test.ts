@@ -122,35 +122,35 @@ class World {
       case "insert": {
         const { bucket: name, rows: given } = step;
         const request = { bucket: name, documents: given.map(encoded), isOrdered: false };
-        return documents.insert(session, request);
+        return documents.insert(session.context, request);
       }
       case "big": {
         // Indexes of so many bytes are built beside other work.
         const large = encoded({ _id: 10, z: "x".repeat(600_000) });
-        return documents.insert(session, { bucket: "b", documents: [large] });
+        return documents.insert(session.context, { bucket: "b", documents: [large] });
       }
       case "update": {
         const update = documentOf(step.change);
         const isMulti = Object.keys(step.change)[0]?.startsWith("$") === true;
         const request = { bucket: step.bucket, filter: documentOf(step.filter), update, isMulti };
-        return documents.update(session, { ...request, isUpsert: !isMulti });
+        return documents.update(session.context, { ...request, isUpsert: !isMulti });
       }
       case "delete": {
         const request = { bucket: step.bucket, filter: documentOf(step.filter), isMulti: true };
-        return documents.delete(session, request);
+        return documents.delete(session.context, request);
       }
       case "index": {
         const { isLater, ...request } = step.index;
         const wanted = [{ ...request, key: documentOf(request.key) as BsonDocument }];
-        if (isLater) return documents.beginIndexes(session, step.bucket, wanted);
-        return documents.createIndexes(session, step.bucket, wanted);
+        if (isLater) return documents.beginIndexes(session.context, step.bucket, wanted);
+        return documents.createIndexes(session.context, step.bucket, wanted);
       }
       case "dropIndexes":
-        return documents.dropIndexes(session, step.bucket, "*");
+        return documents.dropIndexes(session.context, step.bucket, "*");
       case "dropBucket":
-        return documents.dropBucket(session, step.bucket);
+        return documents.dropBucket(session.context, step.bucket);
       case "rename":
-        return documents.renameBucket(session, "b", {
+        return documents.renameBucket(session.context, "b", {
           namespace: "global",
           bucket: "d",
           dropsTarget: true,

@@ -39,11 +39,12 @@ async function staleDatabase(t: TestContext, { count, indexes, more = [], change
   const fixture = await EngineFixture.start(t, { clock: (start) => new TickingClock(start) });
   const { documents } = fixture.engine;
   const session = fixture.engine.openSession();
-  await documents.createIndexes(session, bucket, indexes);
+  await documents.createIndexes(session.context, bucket, indexes);
   const rows = [...numbered(count, (id) => ({ name: `name ${id}` })), ...more];
-  await documents.insert(session, { bucket, documents: rows.map(encoded) });
+  await documents.insert(session.context, { bucket, documents: rows.map(encoded) });
   await makeIndexesStale(session, changes);
-  const list = () => fixture.engine.documents.listIndexes(fixture.engine.openSession(), bucket);
+  const list = () =>
+    fixture.engine.documents.listIndexes(fixture.engine.openSession().context, bucket);
   return {
     fixture,
     list,
@@ -72,20 +73,29 @@ test("a rebuild goes on after each crash, and queries are right all the time", a
 });
 
 test("a rebuild writes nothing to indexes without a collation, and tells no watcher", async (t) => {
-  const indexes = [{ key: documentOf({ name: 1 }), name: "plain" }, { ...byName, isHidden: true }];
+  const indexes = [
+    { key: documentOf({ name: 1 }), name: "plain" },
+    { ...byName, isHidden: true },
+  ];
   const { fixture, list, rebuilt } = await staleDatabase(t, { count: LARGE, indexes });
-  fixture.engine.documents.watch(fixture.engine.openSession(), { bucket }).close();
+  fixture.engine.documents.watch(fixture.engine.openSession().context, { bucket }).close();
   await quiet();
   const from = logIndex((await fixture.engine.stats()).logHeadIndex + 1);
   await fixture.restart();
-  assert.deepEqual(list().map(({ state }) => state), ["ready", "building"]);
+  assert.deepEqual(
+    list().map(({ state }) => state),
+    ["ready", "building"],
+  );
   await rebuilt();
   const [plain, hidden] = list().map(({ id }) => rangeOf(entriesHead(id)).start);
   let written = "";
   for await (const { body } of fixture.log.read(from)) {
     written += Buffer.from(body).toString("latin1");
   }
-  assert.deepEqual([hidden, plain].map((head) => written.includes(`${head}\x15`)), [true, false]);
+  assert.deepEqual(
+    [hidden, plain].map((head) => written.includes(`${head}\x15`)),
+    [true, false],
+  );
   assert.ok(!written.includes("createIndexes"));
   assert.equal(list()[1]?.isHidden, true);
 });
@@ -160,7 +170,10 @@ test("old duplicates are kept and reported until they are gone, new ones refused
   const makeUnique = async (): Promise<void> => {
     const { engine } = fixture;
     const session = engine.openSession();
-    await engine.documents.changeIndex(session, bucket, { index: "name_1", isUnique: true });
+    await engine.documents.changeIndex(session.context, bucket, {
+      index: "name_1",
+      isUnique: true,
+    });
     await session.settled();
   };
   assert.match(String(await reopened()), /^E11000 .* dup key: \{ name: "Name 1" \}$/);

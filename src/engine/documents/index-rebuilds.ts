@@ -10,7 +10,7 @@ import type { Bucket, Index } from "../../models/documents/bucket.ts";
 import { dropStaleEntries, hasDuplicates } from "../../models/documents/rebuilt-index.ts";
 import { lacksUniqueEntries } from "../../models/documents/rebuilt-index.ts";
 import { within } from "../../ports/sleep.ts";
-import type { Session } from "../sessions/session.ts";
+import type { CallContext } from "../sessions/call-context.ts";
 import type { MaybePromise } from "./documents-api.ts";
 import type { IndexBuilder, IndexBuilderParts } from "./index-builder.ts";
 import { isOfDocument } from "./insert-documents.ts";
@@ -74,10 +74,10 @@ export class IndexRebuilds {
   }
 
   /** Runs a write of documents, later if a unique index of its bucket is being rebuilt. */
-  guard<T>(session: Session, write: GuardedWrite, run: () => MaybePromise<T>): MaybePromise<T> {
+  guard<T>(context: CallContext, write: GuardedWrite, run: () => MaybePromise<T>): MaybePromise<T> {
     // A transaction would go on reading its snapshot.
-    if (this.#running === 0 || session.isAtomic || session.transaction !== undefined) return run();
-    const places = this.#incomplete(session, write.bucket);
+    if (this.#running === 0 || !context.isAutocommit) return run();
+    const places = this.#incomplete(context, write.bucket);
     if (places.length === 0) return run();
     const later = (): Promise<T> => this.#wait(places, write).then(run);
     if (!write.isWhole) return later();
@@ -117,9 +117,9 @@ export class IndexRebuilds {
     this.#running--;
   }
 
-  #incomplete(session: Session, name: string): readonly Place[] {
+  #incomplete(context: CallContext, name: string): readonly Place[] {
     const { buckets, shard } = this.#parts;
-    const namespace = buckets.namespaceOf(session);
+    const namespace = buckets.namespaceOf(context);
     const bucket = namespace && buckets.catalog.find(shard.tip, namespace.id, name);
     if (bucket === undefined) return [];
     const indexes = bucket.indexes.filter((index) => lacksUniqueEntries(shard.tip, index));

@@ -8,7 +8,7 @@ import { TickingClock } from "../../../test/support/ticking-clock.ts";
 test("insert() goes on to the first document that fails, or past it", async () => {
   const { engine, documents, session, find } = await documentsDatabase();
   const rows = [{ _id: 1 }, { _id: 1 }, { _id: 2 }].map(encoded);
-  const ordered = await documents.insert(session, { bucket: "b", documents: rows });
+  const ordered = await documents.insert(session.context, { bucket: "b", documents: rows });
   assert.equal(ordered.inserted, 1);
   assert.deepEqual(ordered.failed.map(({ index }) => index), [1]);
   assert.match(
@@ -16,11 +16,11 @@ test("insert() goes on to the first document that fails, or past it", async () =
     /^E11000 duplicate key error collection: global\.b index: _id_ dup key: \{ _id: 1 \}$/,
   );
   const more = { bucket: "b", documents: rows, isOrdered: false };
-  assert.deepEqual((await documents.insert(session, more)).ids, [2]);
+  assert.deepEqual((await documents.insert(session.context, more)).ids, [2]);
   assert.deepEqual(await find(), [{ _id: 1 }, { _id: 2 }]);
   const all = { bucket: "b", documents: [encoded({ _id: 3 }), ...rows], isAtomic: true };
-  assert.throws(() => documents.insert(session, all), isCode(11_000));
-  assert.equal(await documents.count(session, { bucket: "b" }), 2);
+  assert.throws(() => documents.insert(session.context, all), isCode(11_000));
+  assert.equal(await documents.count(session.context, { bucket: "b" }), 2);
   await engine.close();
 });
 
@@ -39,11 +39,11 @@ test("insert() makes an ObjectId where there is no _id, and puts it first", asyn
 test("many documents are inserted in turns, also in a transaction", async () => {
   const { engine, documents, session, find } = await documentsDatabase(new TickingClock());
   const rows = numbered(9_000).map(encoded);
-  const inserting = documents.insert(session, { bucket: "b", documents: rows });
+  const inserting = documents.insert(session.context, { bucket: "b", documents: rows });
   assert.ok(inserting instanceof Promise);
   assert.equal((await inserting).inserted, 9_000);
   await session.begin();
-  const inside = documents.insert(session, { bucket: "c", documents: rows });
+  const inside = documents.insert(session.context, { bucket: "c", documents: rows });
   assert.ok(inside instanceof Promise);
   assert.equal((await inside).ids.length, 9_000);
   session.rollback(session.transaction ?? assert.fail());

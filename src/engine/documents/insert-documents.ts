@@ -15,7 +15,7 @@ import type { Working } from "../../mql/steps.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { SessionNamespace } from "../common/session-namespace.ts";
-import type { Session } from "../sessions/session.ts";
+import type { CallContext } from "../sessions/call-context.ts";
 import { idOf } from "./buckets.ts";
 import type { Buckets } from "./buckets.ts";
 import { Locked } from "./document-locks.ts";
@@ -42,10 +42,10 @@ export interface WriteParts {
 
 export function insertDocuments(
   parts: WriteParts,
-  session: Session,
+  context: CallContext,
   request: InsertRequest,
 ): MaybePromise<InsertResult> {
-  const insert = new Insert(parts, session, request);
+  const insert = new Insert(parts, context, request);
   return afterwards(insert.validate(), () => {
     if (request.isAtomic === true) {
       return parts.buckets.locks.retrying(() => insert.all(), insert.deadline);
@@ -64,7 +64,7 @@ class Insert {
   /** For waiting for locks. */
   readonly deadline: number | undefined;
   readonly #parts: WriteParts;
-  readonly #session: Session;
+  readonly #context: CallContext;
   readonly #request: InsertRequest;
   readonly #namespace: SessionNamespace;
   readonly #ids: BsonValue[] = [];
@@ -80,13 +80,13 @@ class Insert {
   /** What the next document waits for. */
   #locked: Locked | undefined;
 
-  constructor(parts: WriteParts, session: Session, request: InsertRequest) {
+  constructor(parts: WriteParts, context: CallContext, request: InsertRequest) {
     this.#parts = parts;
-    this.#session = session;
+    this.#context = context;
     this.#request = request;
     this.deadline = parts.buckets.locks.deadlineOf(request.maxTimeMs);
-    this.#namespace = parts.buckets.namespaceToWrite(session);
-    this.#done = parts.receipts.inserted(session, request);
+    this.#namespace = parts.buckets.namespaceToWrite(context);
+    this.#done = parts.receipts.inserted(context, request);
   }
 
   get result(): InsertResult {
@@ -97,15 +97,15 @@ class Insert {
 
   /** Evaluates the validator with pauses. Its errors are thrown when a document is written. */
   validate(): MaybePromise<void> {
-    const session = this.#session;
-    if (session.isAtomic) return undefined;
+    const context = this.#context;
+    if (context.isAtomic) return undefined;
     const { bucket: name, bypassValidation } = this.#request;
     const { buckets, shard } = this.#parts;
-    const bucket = buckets.catalog.find(session.transaction ?? shard.tip, this.#namespace.id, name);
+    const bucket = buckets.catalog.find(context.transaction ?? shard.tip, this.#namespace.id, name);
     const validator = validatorOf(bucket, bypassValidation);
     const { deadline } = this;
     const validating = validator && this.#validating(validator, buckets.idsOf(bucket));
-    return validating && withTurns(validating, this.#parts, { session, deadline });
+    return validating && withTurns(validating, this.#parts, { context, deadline });
   }
 
   *#validating(validator: Validator, newId: () => BsonValue): Working<void> {
@@ -131,7 +131,7 @@ class Insert {
   run(): boolean {
     const { clock } = this.#parts;
     const deadline = clock.monotonic() + SLICE_MS;
-    const isLate = (): boolean => !this.#session.isAtomic && clock.monotonic() > deadline;
+    const isLate = (): boolean => !this.#context.isAtomic && clock.monotonic() > deadline;
     while (this.#at < this.#request.documents.length) {
       try {
         this.#writeNext(isLate);
@@ -151,7 +151,7 @@ class Insert {
       await pace.next();
       if (this.#locked) await this.#parts.buckets.locks.released(this.#locked, this.deadline);
       this.#locked = undefined;
-      await this.#session.room();
+      await this.#context.room();
     } while (!this.run());
     return this.result;
   }
@@ -182,14 +182,14 @@ class Insert {
       this.#at = end;
       return;
     } catch (error) {
-      if (!isOfDocument(error)) throw error;
+      this.#checkRecoverable(error);
     }
     for (let index = start; index < end; index++) {
       if (index > start && isLate()) return;
       try {
         this.#write(index, index + 1);
       } catch (error) {
-        if (!isOfDocument(error)) throw error;
+        this.#checkRecoverable(error);
         this.#failed.push({ index, error: toCronosError(error) });
         if (isOrdered) {
           this.#at = documents.length;
@@ -198,6 +198,12 @@ class Insert {
       }
       this.#at = index + 1;
     }
+  }
+
+  /** Rethrows an error unless it concerns only one document. A size limit ends a transaction. */
+  #checkRecoverable(error: unknown): void {
+    if (!isOfDocument(error)) throw error;
+    this.#context.throwIfEnded();
   }
 
   /** Where an operation that begins here ends. */
@@ -217,7 +223,7 @@ class Insert {
     const { bucket: name, documents, bypassValidation: skipsValidator, once } = this.#request;
     const { buckets, receipts } = this.#parts;
     const namespace = this.#namespace;
-    const ids = buckets.locks.write(this.#session, (tx) => {
+    const ids = buckets.locks.write(this.#context, (tx) => {
       const bucket = buckets.findOrCreate(tx, namespace, name);
       const inserted = buckets.write(tx, { namespace, bucket, skipsValidator }, (writer) => {
         const written: BsonValue[] = [];

@@ -22,7 +22,7 @@ test("documents that others change meanwhile are checked again", async () => {
   const updating = update({ a: 1 }, { $set: { b: 1 } });
   const other = engine.openSession();
   const change = { filter: documentOf({ _id: 999 }), update: documentOf({ $set: { a: 2 } }) };
-  await documents.update(other, { bucket: "b", ...change, isMulti: false });
+  await documents.update(other.context, { bucket: "b", ...change, isMulti: false });
   assert.equal((await updating).matched, 999);
   assert.deepEqual(await find({ a: 2 }), [{ _id: 999, a: 2 }]);
   await engine.close();
@@ -44,7 +44,9 @@ test("a transaction ends if only a part of a statement could be done", async () 
     new TickingClock(),
   );
   await insert(...numbered(1_000, (id) => ({ a: id })));
-  await documents.changeBucket(session, "b", { validator: documentOf({ a: { $lt: 1_000 } }) });
+  await documents.changeBucket(session.context, "b", {
+    validator: documentOf({ a: { $lt: 1_000 } }),
+  });
   await session.begin();
   const transaction = session.transaction ?? assert.fail();
   await assert.rejects(update({}, { $inc: { a: 1 } }), isCode(121));

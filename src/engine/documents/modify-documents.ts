@@ -16,7 +16,7 @@ import type { ChangedDocument } from "../../mql/update/update.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import type { SessionNamespace } from "../common/session-namespace.ts";
-import type { Session } from "../sessions/session.ts";
+import type { CallContext } from "../sessions/call-context.ts";
 import { Locked } from "./document-locks.ts";
 import type { MaybePromise } from "./documents-api.ts";
 import type { WriteParts } from "./insert-documents.ts";
@@ -67,23 +67,23 @@ function isOfOperation(error: unknown): boolean {
 /** Returns how many documents the filter found. */
 export function modifyDocuments(
   parts: WriteParts,
-  session: Session,
+  context: CallContext,
   modification: Modification,
 ): MaybePromise<number> {
   const { locks } = parts.buckets;
   const deadline = locks.deadlineOf(modification.maxTimeMs);
-  return locks.retrying(() => modifyUnlocked(parts, session, modification), deadline);
+  return locks.retrying(() => modifyUnlocked(parts, context, modification), deadline);
 }
 
 /** Throws Locked if it has changed nothing. */
 function modifyUnlocked(
   parts: WriteParts,
-  session: Session,
+  context: CallContext,
   modification: Modification,
 ): MaybePromise<number> {
-  const isLasting = session.isAtomic || session.transaction !== undefined;
+  const isLasting = !context.isAutocommit;
   try {
-    return parts.buckets.locks.write(session, (tx) => {
+    return parts.buckets.locks.write(context, (tx) => {
       const bucket = parts.buckets.findIn(tx, modification.namespace, modification.bucket);
       if (bucket === undefined) return 0;
       const prepared = modification.prepare(bucket);
@@ -91,7 +91,7 @@ function modifyUnlocked(
       // What is atomic must end within this turn, but may be given up.
       const { maxTimeMs = 0 } = modification;
       const patience = maxTimeMs > 0 ? maxTimeMs : Number.POSITIVE_INFINITY;
-      const deadline = clock.monotonic() + (session.isAtomic ? patience : SLICE_MS);
+      const deadline = clock.monotonic() + (context.isAtomic ? patience : SLICE_MS);
       const isLate = (): boolean => clock.monotonic() > deadline;
       const isTooMuch = (count: number, bytes: number): boolean => {
         return !isLasting && (count > PART_DOCUMENTS || bytes > PART_BYTES);
@@ -99,7 +99,7 @@ function modifyUnlocked(
       const find = (): readonly Buffer[] => {
         return collect(modification, prepared.selection.documents(tx), { isLate, isTooMuch });
       };
-      const matches = session.isAtomic
+      const matches = context.isAtomic
         ? find().map((document) => ({ document }))
         : withPauses(parts.memory, () => quickMatches(prepared, find()));
       return change(parts, tx, { modification, bucket, prepared, matches });
@@ -107,10 +107,10 @@ function modifyUnlocked(
   } catch (error) {
     const isTooLarge = !isLasting && modification.isMulti && isOfOperation(error);
     if (!(error instanceof TooLong) && !isTooLarge) throw error;
-    if (session.isAtomic) throw mqlError("MaxTimeMSExpired", "operation exceeded time limit");
+    if (context.isAtomic) throw mqlError("MaxTimeMSExpired", "operation exceeded time limit");
   }
-  return session.interruptions.during((checkInterrupt) => {
-    const later = new LongModification(parts, session, { ...modification, checkInterrupt });
+  return context.interruptions.during((checkInterrupt) => {
+    const later = new LongModification(parts, context, { ...modification, checkInterrupt });
     return isLasting ? later.inTransaction() : parts.shard.longWrites.run(() => later.inParts());
   });
 }
@@ -179,7 +179,7 @@ type Interruptible = Modification & { readonly checkInterrupt: () => void };
 /** What does not fit into one turn. */
 class LongModification {
   readonly #parts: WriteParts;
-  readonly #session: Session;
+  readonly #context: CallContext;
   readonly #modification: Interruptible;
   readonly #deadline: number | undefined;
   readonly #verdicts: Verdicts<Match | undefined>;
@@ -189,9 +189,9 @@ class LongModification {
   /** What the next documents wait for. */
   #locked: Locked | undefined;
 
-  constructor(parts: WriteParts, session: Session, modification: Interruptible) {
+  constructor(parts: WriteParts, context: CallContext, modification: Interruptible) {
     this.#parts = parts;
-    this.#session = session;
+    this.#context = context;
     this.#modification = modification;
     this.#deadline = parts.buckets.locks.deadlineOf(modification.maxTimeMs);
     this.#verdicts = new Verdicts(parts, this.#deadline);
@@ -203,7 +203,7 @@ class LongModification {
 
   /** Looks for all documents first: what is changed could be found again. */
   async inTransaction(): Promise<number> {
-    const { transaction } = this.#session;
+    const { transaction } = this.#context;
     const reader = this.#reader();
     const keys: Key[] = [];
     try {
@@ -240,7 +240,7 @@ class LongModification {
   async #once(): Promise<void> {
     const pace = new WritePace(this.#parts);
     // The snapshot must show what the session has written.
-    await this.#session.settled();
+    await this.#context.settled();
     const reader = this.#reader();
     this.#hadCandidates = false;
     try {
@@ -283,7 +283,7 @@ class LongModification {
     };
     const mayMoveOn = (): boolean => isDeletion === true || isInOrder;
     const how = { open, maxTimeMs, mayMoveOn, isOfWrite: true };
-    return new StepReader({ ...this.#parts, session: this.#session, ...how });
+    return new StepReader({ ...this.#parts, context: this.#context, ...how });
   }
 
   #taker(keys: Key[], max: number) {
@@ -327,7 +327,7 @@ class LongModification {
     const modification = this.#modification;
     const { namespace } = modification;
     let done = 0;
-    this.#found += this.#parts.buckets.locks.write(this.#session, (tx) => {
+    this.#found += this.#parts.buckets.locks.write(this.#context, (tx) => {
       done = keys.length;
       const bucket = this.#parts.buckets.findIn(tx, namespace, modification.bucket);
       if (bucket === undefined) return 0;

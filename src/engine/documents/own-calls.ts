@@ -2,7 +2,7 @@
 import { figuresOf } from "../../models/documents/figures.ts";
 import { entriesHead, rangeOf } from "../../models/documents/rows.ts";
 import type { ReadView } from "../../store/base-tree.ts";
-import type { Session } from "../sessions/session.ts";
+import type { CallContext } from "../sessions/call-context.ts";
 import { aggregate, distinctResults, scanDocuments } from "./aggregate-documents.ts";
 import { noBucket } from "./buckets.ts";
 import type { DocumentCalls } from "./document-calls.ts";
@@ -29,35 +29,35 @@ export function ownCalls(parts: Parts, rebuilds: IndexRebuilds): DocumentCalls {
   const update = pausing(parts, updateDocuments);
   const modify = pausing(parts, findAndModify);
   return {
-    stats: (session, { bucket }) => statsOf(parts, session, bucket),
-    check: (session, { bucket, maxTimeMs }) => {
-      return checkDocuments(parts, session, { bucket, maxTimeMs });
+    stats: (context, { bucket }) => statsOf(parts, context, bucket),
+    check: (context, { bucket, maxTimeMs }) => {
+      return checkDocuments(parts, context, { bucket, maxTimeMs });
     },
-    insert: (session, request) => {
+    insert: (context, request) => {
       const write = { bucket: request.bucket, isWhole: request.isAtomic === true };
-      return rebuilds.guard(session, write, () => insertDocuments(parts, session, request));
+      return rebuilds.guard(context, write, () => insertDocuments(parts, context, request));
     },
     find: pausing(parts, findDocuments),
-    scan: (session, request) => scanDocuments(parts, session, request),
+    scan: (context, request) => scanDocuments(parts, context, request),
     aggregate: pausing(parts, aggregate),
-    count: (session, request) => countDocuments(parts, session, request),
-    distinct: (session, request) => distinctValues(parts, session, request),
+    count: (context, request) => countDocuments(parts, context, request),
+    distinct: (context, request) => distinctValues(parts, context, request),
     distinctResults: pausing(parts, distinctResults),
-    update: (session, request) => {
+    update: (context, request) => {
       const { bucket, maxTimeMs, isMulti } = request;
       const write = { bucket, maxTimeMs, isWhole: !isMulti };
-      return rebuilds.guard(session, write, () => update(session, request));
+      return rebuilds.guard(context, write, () => update(context, request));
     },
     delete: pausing(parts, deleteDocuments),
-    findAndModify: (session, request) => {
+    findAndModify: (context, request) => {
       const [{ bucket, maxTimeMs }, single] = [request, { ...request, isMulti: false }];
       const write = { bucket, maxTimeMs, isWhole: true };
-      return rebuilds.guard(session, write, () => modify(session, single));
+      return rebuilds.guard(context, write, () => modify(context, single));
     },
-    explain: (session, request) => explain(parts, session, request),
-    searchVectors: (session, request) => findVectors(parts, session, request),
-    fillIndexes: (session, request) => fillIndexes(parts, session, request),
-    changeIndex: (session, request) => indexChanges.change(session, request.bucket, request),
+    explain: (context, request) => explain(parts, context, request),
+    searchVectors: (context, request) => findVectors(parts, context, request),
+    fillIndexes: (context, request) => fillIndexes(parts, context, request),
+    changeIndex: (context, request) => indexChanges.change(context, request.bucket, request),
   };
 }
 
@@ -66,24 +66,24 @@ type Pausable = FindRequest & Partial<Pick<ModifyRequest, "isUpsert" | "isMulti"
 /** Runs a request, again if it has to compute a slow value first: see slow-values.ts. */
 function pausing<Request extends Pausable, T>(
   parts: Parts,
-  run: (parts: Parts, session: Session, request: Request) => MaybePromise<T>,
-): (session: Session, request: Request) => MaybePromise<T> {
-  return (session, request) => {
+  run: (parts: Parts, context: CallContext, request: Request) => MaybePromise<T>,
+): (context: CallContext, request: Request) => MaybePromise<T> {
+  return (context, request) => {
     const { isUpsert = false, isMulti, projection } = request;
     const isProjectedWrite = isMulti !== undefined && projection !== undefined;
     const hasAny = request.let !== undefined || isUpsert || isProjectedWrite;
-    if (!hasAny || session.isAtomic) return run(parts, session, request);
+    if (!hasAny || context.isAtomic) return run(parts, context, request);
     const slowValues = new SlowValues(parts);
     const deadline = parts.buckets.locks.deadlineOf(request.maxTimeMs);
-    return slowValues.run(session, () => run({ ...parts, slowValues }, session, request), deadline);
+    return slowValues.run(context, () => run({ ...parts, slowValues }, context, request), deadline);
   };
 }
 
-function statsOf({ buckets }: Parts, session: Session, name: string): BucketStats {
-  const view = session.view();
-  const namespace = buckets.namespaceOf(session);
+function statsOf({ buckets }: Parts, context: CallContext, name: string): BucketStats {
+  const view = context.view();
+  const namespace = buckets.namespaceOf(context);
   const bucket = namespace && buckets.findAny(view, namespace, name);
-  if (bucket === undefined) throw noBucket(`${session.namespaceName}.${name}`);
+  if (bucket === undefined) throw noBucket(`${context.namespaceName}.${name}`);
   const { documents, bytes } = figuresOf(view, bucket.id);
   const indexes = bucket.indexes.map((index) => ({
     name: index.name,

@@ -72,20 +72,22 @@ const comparisons = fc.oneof(
   fc.constant(documentOf({ $type: "string" })),
   fc.constant(documentOf({ $regex: "^x" })),
   fc.constant(documentOf({ $not: { $gt: 1 } })),
-  fc.constantFrom(
-    { $elemMatch: { a: { $gt: 0, $lt: 3 } } },
-    { $elemMatch: { a: { $ne: 1 }, b: 2 } },
-    { $elemMatch: { $or: [{ a: null }, { b: 2 }] } },
-    { $elemMatch: { $elemMatch: { $gte: 1 } } },
-    { $elemMatch: { $ne: null } },
-    { $not: { $gte: 1, $lte: 2 } },
-    { $not: { $regex: "y" } },
-    { $regex: "y", $options: "i" },
-    { $mod: [2, 1] },
-    { $all: [1, 2] },
-    { $eq: [] },
-    { $ne: [1] },
-  ).map(documentOf),
+  fc
+    .constantFrom(
+      { $elemMatch: { a: { $gt: 0, $lt: 3 } } },
+      { $elemMatch: { a: { $ne: 1 }, b: 2 } },
+      { $elemMatch: { $or: [{ a: null }, { b: 2 }] } },
+      { $elemMatch: { $elemMatch: { $gte: 1 } } },
+      { $elemMatch: { $ne: null } },
+      { $not: { $gte: 1, $lte: 2 } },
+      { $not: { $regex: "y" } },
+      { $regex: "y", $options: "i" },
+      { $mod: [2, 1] },
+      { $all: [1, 2] },
+      { $eq: [] },
+      { $ne: [1] },
+    )
+    .map(documentOf),
 );
 const expressions = fc
   .tuple(fc.constantFrom("$eq", "$gt", "$gte", "$lt", "$lte"), paths, scalars, fc.boolean())
@@ -96,14 +98,17 @@ const expressions = fc
 const conditions = fc.oneof(
   expressions,
   fc.tuple(paths, fc.oneof(scalars, comparisons)).map((field) => new Map([field]) as BsonDocument),
-  fc.dictionary(fc.constantFrom("a", "b", "c"), fc.oneof(scalars, comparisons), { maxKeys: 2 }).map(
-    (fields) => new Map(Object.entries(fields)) as BsonDocument,
-  ),
+  fc
+    .dictionary(fc.constantFrom("a", "b", "c"), fc.oneof(scalars, comparisons), { maxKeys: 2 })
+    .map((fields) => new Map(Object.entries(fields)) as BsonDocument),
 );
 const joined = (parts: fc.Arbitrary<BsonDocument>): fc.Arbitrary<BsonDocument> => {
   const operators = fc.constantFrom("$or", "$or", "$and", "$and", "$nor");
   const list = fc.array(parts, { minLength: 1, maxLength: 3 });
-  return fc.oneof(parts, fc.tuple(operators, list).map((field) => new Map([field])));
+  return fc.oneof(
+    parts,
+    fc.tuple(operators, list).map((field) => new Map([field])),
+  );
 };
 const filters = joined(joined(conditions));
 
@@ -129,7 +134,7 @@ test("queries with indexes have the results of a plain scan, in order", async ()
       const add = (): void => {
         for (const index of wanted) {
           try {
-            void engine.documents.createIndexes(session, "b", [index]);
+            void engine.documents.createIndexes(session.context, "b", [index]);
           } catch (error) {
             // Two arrays in one index, a partial filter beside "sparse", the same key twice.
             if (!isRefused(error) && !isCronosError(error, "ALREADY_EXISTS")) throw error;
@@ -140,12 +145,16 @@ test("queries with indexes have the results of a plain scan, in order", async ()
       const rows = given.map((fields, at) => {
         return encodeDocument(new Map([["_id", at], ...Object.entries(fields)]) as BsonDocument);
       });
-      await engine.documents.insert(session, { bucket: "b", documents: rows, isOrdered: false });
+      await engine.documents.insert(session.context, {
+        bucket: "b",
+        documents: rows,
+        isOrdered: false,
+      });
       if (!isIndexedFirst) add();
       for (const { sort, path, ...query } of queries) {
         const read = async (hint?: BsonDocument): Promise<readonly Buffer[]> => {
           const request = { bucket: "b", ...query, sort, hint };
-          const cursor = await engine.documents.find(session, request);
+          const cursor = await engine.documents.find(session.context, request);
           return await cursor.next(1_000, 1_000_000);
         };
         const expected = await read(documentOf({ $natural: 1 })).catch((error: unknown) => {
@@ -166,11 +175,13 @@ test("queries with indexes have the results of a plain scan, in order", async ()
         const isWhole = query.limit === undefined && query.skip === 0;
         if (isWhole) assert.deepEqual(idsOf(found), idsOf(expected));
         else assert.equal(found.length, expected.length);
-        const count = await engine.documents.count(session, { bucket: "b", ...query });
+        const count = await engine.documents.count(session.context, { bucket: "b", ...query });
         assert.equal(count, expected.length);
         const distinct = async (hint?: BsonDocument): Promise<readonly string[]> => {
           const request = { bucket: "b", filter: query.filter, path, hint };
-          return (await engine.documents.distinct(session, request)).map(orderedKey).toSorted();
+          return (await engine.documents.distinct(session.context, request))
+            .map(orderedKey)
+            .toSorted();
         };
         assert.deepEqual(await distinct(), await distinct(documentOf({ $natural: 1 })));
       }

@@ -5,13 +5,13 @@ import { documentsDatabase, isCode, numbered } from "../../../test/support/docum
 
 test("find() has all documents when an index is dropped before it can begin", async () => {
   const { engine, documents, session, insert, cursor: cursorOf } = await documentsDatabase();
-  await documents.createIndexes(session, "b", [{ key: documentOf({ a: 1 }) }]);
+  await documents.createIndexes(session.context, "b", [{ key: documentOf({ a: 1 }) }]);
   await insert(...numbered(20, () => ({ a: 1 })));
   await session.settled();
   void insert({ _id: 20, a: 1 });
   const cursor = cursorOf({ filter: documentOf({ a: 1 }) });
   const reading = cursor.next(5, 1_000_000);
-  documents.dropIndexes(engine.openSession(), "b", "a_1");
+  documents.dropIndexes(engine.openSession().context, "b", "a_1");
   assert.equal((await reading).length + (await allOf(cursor)).length, 21);
   await engine.close();
 });
@@ -20,12 +20,12 @@ test("count() and distinct() follow filter, skip and limit", async () => {
   const { engine, documents, session, insert } = await documentsDatabase();
   await insert(...numbered(10, (id) => ({ a: [id % 3, "x"], n: id })));
   const filter = documentOf({ n: { $gte: 2 } });
-  const count = (more: object) => documents.count(session, { bucket: "b", ...more });
+  const count = (more: object) => documents.count(session.context, { bucket: "b", ...more });
   assert.equal(await count({}), 10);
   assert.equal(await count({ filter }), 8);
   assert.equal(await count({ filter, skip: 3, limit: 4 }), 4);
   assert.equal(await count({ skip: 20 }), 0);
-  const distinct = await documents.distinct(session, { bucket: "b", path: "a", filter });
+  const distinct = await documents.distinct(session.context, { bucket: "b", path: "a", filter });
   assert.deepEqual(distinct, [2, "x", 0, 1]);
   await engine.close();
 });
@@ -34,7 +34,7 @@ test("distinct() refuses more values than a document could have", async () => {
   const { engine, documents, session, insert } = await documentsDatabase();
   const text = "x".repeat(1_000_000);
   for (let id = 0; id < 17; id++) await insert({ _id: id, a: `${id}${text}` });
-  const distinct = async () => documents.distinct(session, { bucket: "b", path: "a" });
+  const distinct = async () => documents.distinct(session.context, { bucket: "b", path: "a" });
   await assert.rejects(distinct, isCode(17_217));
   await engine.close();
 });

@@ -19,7 +19,7 @@ import { checkBucket } from "../../models/documents/check-bucket.ts";
 import type { BucketCheck } from "../../models/documents/check-bucket.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { ReadView } from "../../store/base-tree.ts";
-import type { Session } from "../sessions/session.ts";
+import type { CallContext } from "../sessions/call-context.ts";
 import type { Buckets } from "./buckets.ts";
 import { DirectCursor } from "./direct-cursor.ts";
 import { StepCursor } from "./document-cursor.ts";
@@ -39,23 +39,27 @@ export interface ReadParts extends QueryParts {
 /** A request, compiled for the bucket as the session sees it. */
 export interface Compiled {
   readonly bucket: Bucket | undefined;
-  readonly context: QueryContext;
+  readonly environment: QueryContext;
   readonly selection: Selection;
   /** Nothing can have changed since it was compiled. */
   readonly isOfNow: () => boolean;
 }
 
-export function compileRead(parts: ReadParts, session: Session, request: FindRequest): Compiled {
-  const bucket = parts.buckets.find(session.view(), session, request.bucket);
-  const context = queryContext(parts, bucket, request);
-  const selection = new Selection(bucket, request, context);
-  return { bucket, context, selection, isOfNow: unchangedSince(parts.shard, session) };
+export function compileRead(
+  parts: ReadParts,
+  context: CallContext,
+  request: FindRequest,
+): Compiled {
+  const bucket = parts.buckets.find(context.view(), context, request.bucket);
+  const environment = queryContext(parts, bucket, request);
+  const selection = new Selection(bucket, request, environment);
+  return { bucket, environment, selection, isOfNow: unchangedSince(parts.shard, context) };
 }
 
 /** Tells whether what the session sees is surely still the same. */
-function unchangedSince(shard: Shard, session: Session): () => boolean {
+function unchangedSince(shard: Shard, context: CallContext): () => boolean {
   const { written, durableIndex } = shard;
-  const isAlone = !session.isAtomic && session.transaction === undefined;
+  const isAlone = context.isAutocommit;
   return () => isAlone && shard.written === written && shard.durableIndex === durableIndex;
 }
 
@@ -79,29 +83,29 @@ function selections(
 
 export function findDocuments(
   parts: ReadParts,
-  session: Session,
+  context: CallContext,
   request: FindRequest,
 ): DocumentCursor {
-  return findDirectly(parts, session, request) ?? findWithFilter(parts, session, request);
+  return findDirectly(parts, context, request) ?? findWithFilter(parts, context, request);
 }
 
 function findWithFilter(
   given: ReadParts,
-  session: Session,
+  context: CallContext,
   request: FindRequest,
 ): DocumentCursor {
   // Only a sort holds memory between two batches.
   const memory = request.sort && given.use?.memoryOfCursor(request.allowDiskUse);
   const parts = memory === undefined ? given : { ...given, memory };
-  const compiled = compileRead(parts, session, request);
-  const { context, selection } = compiled;
+  const compiled = compileRead(parts, context, request);
+  const { environment, selection } = compiled;
   const selectionIn = selections(parts, request, compiled);
   const { projection: spec, maxTimeMs, limit } = request;
   const hasProjection = spec !== undefined && spec.size > 0;
   const projection = hasProjection
-    ? compileProjection(spec, { ...context, filter: selection.filter })
+    ? compileProjection(spec, { ...environment, filter: selection.filter })
     : undefined;
-  const few = projection?.hasExpressions === true ? undefined : findFew(session, request, compiled);
+  const few = projection?.hasExpressions === true ? undefined : findFew(context, request, compiled);
   if (few !== undefined) {
     parts.use?.returned(few.length);
     return new ListedCursor(projection ? few.map((document) => projection.apply(document)) : few);
@@ -111,53 +115,54 @@ function findWithFilter(
     return projection === undefined ? documents : projected(documents, projection);
   };
   const { use } = parts;
-  const reader = new StepReader<Buffer>({ ...parts, session, open, maxTimeMs });
+  const reader = new StepReader<Buffer>({ ...parts, context, open, maxTimeMs });
   return new StepCursor(reader, { limit, use, memory });
 }
 
 /** The cursor of a transaction shows its later writes, and records what it reads as a query. */
 function findFew(
-  session: Session,
+  context: CallContext,
   { skip, limit, hint, sort }: FindRequest,
-  { bucket, context, selection }: Compiled,
+  { bucket, environment, selection }: Compiled,
 ): readonly Buffer[] | undefined {
-  const isInside = session.isAtomic || session.transaction !== undefined;
+  const isInside = !context.isAutocommit;
   if (bucket === undefined || isInside) return undefined;
-  if (skip || sort?.size || hint !== undefined || context.collation !== undefined) return undefined;
-  return fewDocuments(session.view(), bucket, selection)?.slice(0, limit);
+  if (skip || sort?.size || hint !== undefined || environment.collation !== undefined)
+    return undefined;
+  return fewDocuments(context.view(), bucket, selection)?.slice(0, limit);
 }
 
 /** For most requests of programs one index is the answer: undefined if it is not. */
 function findDirectly(
   parts: ReadParts,
-  session: Session,
+  context: CallContext,
   request: FindRequest,
 ): DocumentCursor | undefined {
   const { skip, maxTimeMs, collation, projection: spec, limit } = request;
   if (skip || maxTimeMs || collation !== undefined) return undefined;
-  const bucket = parts.buckets.find(session.view(), session, request.bucket);
+  const bucket = parts.buckets.find(context.view(), context, request.bucket);
   const plan = bucket && directPlan(bucket, request);
   if (bucket === undefined || plan === undefined) return undefined;
   const projection = spec && spec.size > 0 ? projectionOf(parts, bucket, request) : undefined;
   // A direct cursor cannot pause inside of a document.
   if (projection?.hasExpressions === true) return undefined;
   const { shard, clock, use } = parts;
-  const isUnchanged = unchangedSince(shard, session);
+  const isUnchanged = unchangedSince(shard, context);
   return new DirectCursor({
     shard,
     clock,
-    session,
+    context,
     bucketId: bucket.id,
     plan,
     limit,
     use,
-    isInside: session.isAtomic || session.transaction !== undefined,
+    isInside: !context.isAutocommit,
     change: projection && ((document) => projection.apply(document)),
     isOfNow: () => {
       if (isUnchanged()) return true;
-      return bucket === parts.buckets.catalog.again(session.view(), bucket);
+      return bucket === parts.buckets.catalog.again(context.view(), bucket);
     },
-    findAgain: () => findWithFilter(parts, session, request),
+    findAgain: () => findWithFilter(parts, context, request),
   });
 }
 
@@ -166,8 +171,11 @@ function projectionOf(
   bucket: Bucket,
   { projection = new Map(), filter = new Map(), ...request }: FindRequest,
 ): Projection | undefined {
-  const context = queryContext(parts, bucket, request);
-  return compileProjection(projection, { ...context, filter: compileFilter(filter, context) });
+  const environment = queryContext(parts, bucket, request);
+  return compileProjection(projection, {
+    ...environment,
+    filter: compileFilter(filter, environment),
+  });
 }
 
 function projected(documents: Steps<Buffer>, projection: Projection): Steps<Buffer> {
@@ -176,30 +184,33 @@ function projected(documents: Steps<Buffer>, projection: Projection): Steps<Buff
 
 export function countDocuments(
   parts: ReadParts,
-  session: Session,
+  context: CallContext,
   request: FindRequest,
 ): MaybePromise<number> {
-  const selectionIn = selections(parts, request, compileRead(parts, session, request));
+  const selectionIn = selections(parts, request, compileRead(parts, context, request));
   let count = 0;
-  return reduce<number, number>({ ...parts, session, maxTimeMs: request.maxTimeMs }, {
-    open: (view) => selectionIn(view).count(view),
-    add: (each) => (count = each),
-    clear: () => (count = 0),
-    result: () => count,
-  });
+  return reduce<number, number>(
+    { ...parts, context, maxTimeMs: request.maxTimeMs },
+    {
+      open: (view) => selectionIn(view).count(view),
+      add: (each) => (count = each),
+      clear: () => (count = 0),
+      result: () => count,
+    },
+  );
 }
 
 export function distinctValues(
   parts: ReadParts,
-  session: Session,
+  context: CallContext,
   request: FindRequest & { readonly path: string },
 ): MaybePromise<BsonArray> {
-  const compiled = compileRead(parts, session, request);
+  const compiled = compileRead(parts, context, request);
   const selectionIn = selections(parts, request, compiled);
   const { path, maxTimeMs } = request;
   const open = (view: ReadView): Steps<Buffer> => selectionIn(view).withDistinct(view, path);
-  const { collation } = compiled.context;
-  return distinctIn({ ...parts, session, maxTimeMs }, open, { path, collation });
+  const { collation } = compiled.environment;
+  return distinctIn({ ...parts, context, maxTimeMs }, open, { path, collation });
 }
 
 /** The distinct values of any source of documents. */
@@ -220,17 +231,20 @@ export function distinctIn(
 /** Compares the documents of a bucket with its indexes and figures. */
 export function checkDocuments(
   parts: ReadParts,
-  session: Session,
+  context: CallContext,
   { bucket: name, maxTimeMs }: { readonly bucket: string; readonly maxTimeMs: number | undefined },
 ): MaybePromise<BucketCheck> {
-  parts.buckets.get(session.view(), session, name);
+  parts.buckets.get(context.view(), context, name);
   let result: BucketCheck | undefined;
-  return reduce<BucketCheck, BucketCheck>({ ...parts, session, maxTimeMs }, {
-    open: (view) => checkBucket(view, parts.buckets.get(view, session, name)),
-    add: (check) => (result = check),
-    clear: () => (result = undefined),
-    result: () => must(result),
-  });
+  return reduce<BucketCheck, BucketCheck>(
+    { ...parts, context, maxTimeMs },
+    {
+      open: (view) => checkBucket(view, parts.buckets.get(view, context, name)),
+      add: (check) => (result = check),
+      clear: () => (result = undefined),
+      result: () => must(result),
+    },
+  );
 }
 
 /** The values that documents have at a path, each once. */
@@ -267,7 +281,7 @@ class DistinctValues {
 }
 
 type ReduceParts = ReadParts & {
-  readonly session: Session;
+  readonly context: CallContext;
   readonly maxTimeMs: number | undefined;
 };
 

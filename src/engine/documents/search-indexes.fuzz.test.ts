@@ -19,7 +19,7 @@ const shops = [1, 2, "a", null, [1, 2], [], { n: 1 }];
 async function withIndexes(keys: readonly Fields[]): Promise<DocumentsDatabase> {
   const database = await documentsDatabase();
   const indexes = keys.map((key) => ({ key: documentOf(key) }));
-  await database.documents.createIndexes(database.session, bucket, indexes);
+  await database.documents.createIndexes(database.session.context, bucket, indexes);
   return database;
 }
 
@@ -29,7 +29,7 @@ async function compare({ documents, session }: DocumentsDatabase, filter: Fields
   const projection = documentOf({ _id: 1, ...(isNear && { d: { $meta: "geoNearDistance" } }) });
   const request = { bucket, filter: documentOf(filter), projection };
   const find = async (hint: Fields): Promise<readonly Fields[]> => {
-    const cursor = await documents.find(session, { ...request, hint: documentOf(hint) });
+    const cursor = await documents.find(session.context, { ...request, hint: documentOf(hint) });
     return (await allOf(cursor)) as readonly Fields[];
   };
   const [indexed, scanned] = [await find({}), await find({ $natural: 1 })];
@@ -37,7 +37,7 @@ async function compare({ documents, session }: DocumentsDatabase, filter: Fields
   const shown = JSON.stringify(filter);
   assert.deepEqual(idsOf(indexed), idsOf(scanned), shown);
   assert.deepEqual(indexed.map(({ d }) => d), scanned.map(({ d }) => d), shown);
-  assert.equal(await documents.count(session, request), scanned.length, shown);
+  assert.equal(await documents.count(session.context, request), scanned.length, shown);
 }
 
 for (const seed of seeds(3, 300)) {
@@ -96,7 +96,7 @@ test("searches read few documents, and explain names their index", async () => {
   ];
   for (const [stages, count, plan] of cases) {
     const request = { bucket, pipeline: bson(stages) as BsonArray, isRun: count > 0 };
-    const { winningPlan, ...counts } = await documents.explain(session, request);
+    const { winningPlan, ...counts } = await documents.explain(session.context, request);
     assert.match(JSON.stringify(plain(winningPlan)), plan);
     if (count === 0) continue;
     assert.equal(counts.documentsReturned, count);
@@ -104,7 +104,7 @@ test("searches read few documents, and explain names their index", async () => {
   }
   const filter = documentOf({ at: { $near: { $geometry } } });
   const nearest = { bucket, filter, limit: 5, isRun: true };
-  const { documentsExamined } = await documents.explain(session, nearest);
+  const { documentsExamined } = await documents.explain(session.context, nearest);
   assert.ok((documentsExamined as number) < 100, `${documentsExamined} documents`);
   await engine.close();
 });

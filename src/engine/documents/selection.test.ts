@@ -8,7 +8,7 @@ import type { BsonDocument } from "../../bson/types.ts";
 test("documents come in the order of the sort, the hint, or $natural", async () => {
   const { engine, documents, session, insert, cursor } = await documentsDatabase();
   await insert(...numbered(5, (id) => ({ a: (id * 3) % 5 })));
-  await documents.createIndexes(session, "b", [{ key: documentOf({ a: 1 }) }]);
+  await documents.createIndexes(session.context, "b", [{ key: documentOf({ a: 1 }) }]);
   const ids = async (request: Readonly<Record<string, unknown>>): Promise<string> => {
     const given = Object.entries(request).map(([name, value]) => [name, bson(value)]);
     const found = await allOf(cursor(Object.fromEntries(given)));
@@ -28,8 +28,8 @@ test("documents come in the order of the sort, the hint, or $natural", async () 
 test("texts are compared as the collation of the request or of the bucket says", async () => {
   const { engine, documents, session, insert, cursor } = await documentsDatabase();
   const collation: BsonDocument = documentOf({ locale: "en", strength: 2 });
-  documents.createBucket(session, "b", { collation });
-  await documents.createIndexes(session, "b", [{ key: documentOf({ a: 1 }) }]);
+  documents.createBucket(session.context, "b", { collation });
+  await documents.createIndexes(session.context, "b", [{ key: documentOf({ a: 1 }) }]);
   await insert({ _id: 1, a: "X" }, { _id: 2, a: "x" }, { _id: 3, a: "é" });
   const count = async (a: string, more: object = {}): Promise<number> => {
     return (await allOf(cursor({ filter: documentOf({ a }), ...more }))).length;

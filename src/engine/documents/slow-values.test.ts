@@ -14,7 +14,7 @@ test("a long `let`, upsert or projection pauses, and the write is done once", as
   const { engine, documents, session, find } = await documentsDatabase();
   t.after(() => engine.close());
   const n = sumTo({ $add: [{ $ifNull: ["$n", 0] }, "$$step"] });
-  const modified = documents.findAndModify(session, {
+  const modified = documents.findAndModify(session.context, {
     bucket: "b",
     filter: documentOf({ _id: 1 }),
     let: documentOf({ step: sumTo(50_000) }),
@@ -29,7 +29,7 @@ test("a long `let`, upsert or projection pauses, and the write is done once", as
   assert.deepEqual(await find(), [{ _id: 1, n: 50_000 }]);
   const filter = documentOf({ $expr: { $eq: ["$n", "$$n"] } });
   const variables = documentOf({ n: sumTo(50_000) });
-  const cursor = documents.find(session, { bucket: "b", filter, let: variables });
+  const cursor = documents.find(session.context, { bucket: "b", filter, let: variables });
   assert.ok(cursor instanceof Promise);
   assert.equal((await allOf(await cursor)).length, 1);
 });
@@ -39,5 +39,5 @@ test("maxTimeMs ends a `let` that would never end", async (t) => {
   t.after(() => engine.close());
   const endless = { $map: { input: { $range: [0, 1_000_000] }, in: sumTo("$$this") } };
   const request = { bucket: "b", pipeline: [], let: documentOf({ endless }), maxTimeMs: 20 };
-  await assert.rejects(async () => documents.aggregate(session, request), isCode(50));
+  await assert.rejects(async () => documents.aggregate(session.context, request), isCode(50));
 });

@@ -8,7 +8,7 @@ import { attempt, ATTEMPT_WORK, resumed, unfinished, withPauses } from "../../mq
 import type { SharedMemory } from "../../mql/query-context.ts";
 import type { Working } from "../../mql/steps.ts";
 import type { Clock } from "../../ports/clock.ts";
-import type { Session } from "../sessions/session.ts";
+import type { CallContext } from "../sessions/call-context.ts";
 import type { MaybePromise } from "./documents-api.ts";
 import { SLICE_MS } from "./step-reader.ts";
 
@@ -64,13 +64,13 @@ export class SlowValues {
   }
 
   /** `deadline` is in monotonic time. */
-  run<T>(session: Session, request: () => MaybePromise<T>, deadline?: number): MaybePromise<T> {
+  run<T>(context: CallContext, request: () => MaybePromise<T>, deadline?: number): MaybePromise<T> {
     const again = async (error: unknown): Promise<T> => {
       if (!(error instanceof Postponed)) throw error;
-      await session.interruptions.during((check) => {
+      await context.interruptions.during((check) => {
         return inTurns(error.steps, this.#parts, { check, deadline });
       });
-      return this.run(session, request, deadline);
+      return this.run(context, request, deadline);
     };
     this.#runs++;
     try {
@@ -87,20 +87,17 @@ export class SlowValues {
 export function withTurns<T>(
   steps: Working<T>,
   parts: PausingParts,
-  { session, deadline }: { readonly session: Session; readonly deadline: number | undefined },
+  { context, deadline }: { readonly context: CallContext; readonly deadline: number | undefined },
 ): MaybePromise<T> {
   const until = parts.clock.monotonic() + SLICE_MS;
   do {
     const step = withPauses(parts.memory, () => steps.next());
     if (step.done === true) return step.value;
   } while (parts.clock.monotonic() < until);
-  const { transaction } = session;
-  return session.interruptions.during((checkInterrupt) => {
+  return context.interruptions.during((checkInterrupt) => {
     const check = (): void => {
       checkInterrupt();
-      // The write that follows must not happen outside of its transaction.
-      if (session.transaction === transaction) return;
-      throw mqlError("Interrupted", "Transaction has ended");
+      context.throwIfEnded();
     };
     return inTurns(steps, parts, { check, deadline });
   });

@@ -16,7 +16,7 @@ import type { Clock } from "../../ports/clock.ts";
 import { within } from "../../ports/sleep.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { ReadView, Snapshot } from "../../store/base-tree.ts";
-import type { Session } from "../sessions/session.ts";
+import type { CallContext } from "../sessions/call-context.ts";
 import type { MaybePromise } from "./documents-api.ts";
 import { MovingView } from "./moving-view.ts";
 
@@ -41,7 +41,7 @@ export interface Taker<T> {
 export interface StepReaderParts {
   readonly shard: Shard;
   readonly clock: Clock;
-  readonly session: Session;
+  readonly context: CallContext;
   /** Called again if reading has to begin again. */
   readonly open: (view: ReadView) => Steps<unknown>;
   /** What large intermediate values of expressions count against. */
@@ -77,12 +77,12 @@ export class StepReader<T> {
   #isDone = false;
 
   constructor(parts: StepReaderParts) {
-    const { session, clock, maxTimeMs } = parts;
+    const { context, clock, maxTimeMs } = parts;
     this.#parts = parts;
     const hasLimit = maxTimeMs !== undefined && maxTimeMs > 0;
     this.#deadline = hasLimit ? clock.monotonic() + maxTimeMs : Number.POSITIVE_INFINITY;
-    this.#view = new MovingView(session.view(), this.#newer);
-    this.#isInside = session.isAtomic || session.transaction !== undefined;
+    this.#view = new MovingView(context.view(), this.#newer);
+    this.#isInside = !context.isAutocommit;
     this.#isLasting = this.#isInside || parts.inputs !== undefined;
   }
 
@@ -94,12 +94,12 @@ export class StepReader<T> {
   /** Hands over what comes next until that is enough, or nothing is left. */
   read(taker: Taker<T>): MaybePromise<void> {
     if (this.#isDone) return undefined;
-    const { session } = this.#parts;
+    const { context } = this.#parts;
     try {
       // Writes of the transaction since the last call must be seen.
-      if (this.#isInside || this.#steps === undefined) this.#view.moveTo(session.view());
-      if (this.#steps === undefined) this.#seesTip = !this.#isLasting && session.pending;
-      const isOver = this.#slice(taker, session.isAtomic);
+      if (this.#isInside || this.#steps === undefined) this.#view.moveTo(context.view());
+      if (this.#steps === undefined) this.#seesTip = !this.#isLasting && context.pending;
+      const isOver = this.#slice(taker, context.isAtomic);
       if (isOver && this.#isDone) return undefined;
       if (!this.#isLasting && !this.#seesTip) this.#holdState();
       if (isOver && this.#isLasting) return undefined;
@@ -107,12 +107,11 @@ export class StepReader<T> {
       this.close();
       throw error;
     }
-    return session.interruptions.during((check) => this.#readOn(taker, check));
+    return context.interruptions.during((check) => this.#readOn(taker, check));
   }
 
   async #readOn(taker: Taker<T>, checkInterrupt: () => void): Promise<void> {
-    const { session, shard, isOfWrite = false } = this.#parts;
-    const { resets } = session;
+    const { context, shard, isOfWrite = false } = this.#parts;
     try {
       if (this.#seesTip) await this.#beginAgain(taker);
       else await this.#turn();
@@ -120,7 +119,8 @@ export class StepReader<T> {
         await this.#turn();
         shard.longWrites.checkTime();
         checkInterrupt();
-        if (!isOfWrite && session.resets !== resets) throw clientGone();
+        context.throwIfEnded();
+        if (!isOfWrite && context.isAbandoned) throw clientGone();
       }
     } catch (error) {
       this.close();
@@ -135,7 +135,7 @@ export class StepReader<T> {
   }
 
   async #beginAgain(taker: Taker<T>): Promise<void> {
-    await this.#parts.session.settled();
+    await this.#parts.context.settled();
     // Closed meanwhile: nobody would release a snapshot.
     if (this.#isDone) return;
     this.#steps?.return?.();

@@ -38,7 +38,12 @@ test("a loop over the documents of the library gives others turns", async () => 
   await insert(...numbered(2_500, () => ({})));
   await session.settled();
   const use = new DocumentsInUse();
-  const source = new LocalDocuments({ documents, session, use, writes: callWrites });
+  const source = new LocalDocuments({
+    documents,
+    context: session.context,
+    use,
+    writes: callWrites,
+  });
   const args = encoded({ filter: {}, options: {} });
   const happened: (number | string)[] = [];
   for await (const batch of source.read({ bucket: "b", operation: "find", args })) {

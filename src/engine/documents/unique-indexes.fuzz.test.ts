@@ -27,17 +27,23 @@ test("no two documents have the same value in a unique index", async () => {
   const property = fc.asyncProperty(steps, async (given) => {
     const { engine, documents, session: reader, find } = await documentsDatabase();
     const index = { key: documentOf({ a: 1 }), isUnique: true };
-    if (given.length % 2 === 0) await documents.createIndexes(reader, "b", [index]);
+    if (given.length % 2 === 0) await documents.createIndexes(reader.context, "b", [index]);
     const sessions = [0, 1, 2].map(() => engine.openSession());
     const run = async (session: Session, { kind, id, a }: Step): Promise<void> => {
       const { transaction } = session;
       const request = { bucket: "b", filter: documentOf({ _id: id }), isMulti: false };
       if (kind === "insert") {
-        await documents.insert(session, { bucket: "b", documents: [encoded({ _id: id, a })] });
+        await documents.insert(session.context, {
+          bucket: "b",
+          documents: [encoded({ _id: id, a })],
+        });
       } else if (kind === "update") {
-        await documents.update(session, { ...request, update: documentOf({ $set: { a } }) });
-      } else if (kind === "delete") await documents.delete(session, request);
-      else if (kind === "index") await documents.createIndexes(session, "b", [index]);
+        await documents.update(session.context, {
+          ...request,
+          update: documentOf({ $set: { a } }),
+        });
+      } else if (kind === "delete") await documents.delete(session.context, request);
+      else if (kind === "index") await documents.createIndexes(session.context, "b", [index]);
       else if (kind === "commit") {
         if (transaction !== undefined) await session.commit(transaction);
       } else if (transaction === undefined) {
@@ -52,8 +58,8 @@ test("no two documents have the same value in a unique index", async () => {
     }
     for (const session of sessions) await session.settled();
     const values = (await find()).map((each) => (each as { a: number }).a);
-    const hasIndex = documents.findBucket(reader, "b") !== undefined;
-    const isUnique = hasIndex && documents.listIndexes(reader, "b").length > 0;
+    const hasIndex = documents.findBucket(reader.context, "b") !== undefined;
+    const isUnique = hasIndex && documents.listIndexes(reader.context, "b").length > 0;
     if (isUnique) assert.deepEqual(values.toSorted(), [...new Set(values)].toSorted());
     await engine.close();
   });

@@ -1,16 +1,16 @@
 /** The time of the oldest change on other shards that was too new for a session's queries. */
-import type { Session } from "../sessions/session.ts";
+import type { CallContext } from "../sessions/call-context.ts";
 
-const times = new WeakMap<Session, number>();
+const times = new WeakMap<object, number>();
 
-export function noteUnseen(session: Session, time: number): void {
-  times.set(session, Math.min(time, times.get(session) ?? time));
+export function noteUnseen({ sessionKey }: CallContext, time: number): void {
+  times.set(sessionKey, Math.min(time, times.get(sessionKey) ?? time));
 }
 
 /** Since the last call. Infinity: there was none. */
-export function takeUnseen(session: Session): number {
-  const time = times.get(session);
+export function takeUnseen({ sessionKey }: CallContext): number {
+  const time = times.get(sessionKey);
   if (time === undefined) return Number.POSITIVE_INFINITY;
-  times.delete(session);
+  times.delete(sessionKey);
   return time;
 }

@@ -14,8 +14,8 @@ test("upserts insert what the filter says, once", async () => {
     isMulti: false,
     isUpsert: true,
   };
-  assert.equal((await documents.update(session, request)).upsertedId, 5);
-  assert.equal((await documents.update(session, request)).upsertedId, undefined);
+  assert.equal((await documents.update(session.context, request)).upsertedId, 5);
+  assert.equal((await documents.update(session.context, request)).upsertedId, undefined);
   assert.deepEqual(await find(), [{ _id: 5, a: "x", n: 2 }]);
   await engine.close();
 });
@@ -26,19 +26,22 @@ test("upserts at the same time make one document, though they have to look long"
   const change = { filter: documentOf({ a: 1 }), update: documentOf({ $inc: { n: 1 } }) };
   const request = { bucket: "b", ...change, isMulti: false, isUpsert: true };
   const unique = { key: documentOf({ a: 1 }), isUnique: true, isSparse: true };
-  await documents.createIndexes(engine.openSession(), "b", [unique]);
+  await documents.createIndexes(engine.openSession().context, "b", [unique]);
   // Reads all documents.
   const slow = { ...request, hint: documentOf({ $natural: 1 }) };
   const results = await Promise.all(
     [0, 1, 2, 3].map(async () => {
       const own = engine.openSession();
-      const result = await documents.update(own, slow);
+      const result = await documents.update(own.context, slow);
       await own.settled();
       return result;
     }),
   );
   assert.equal(results.filter(({ upsertedId }) => upsertedId !== undefined).length, 1);
-  assert.deepEqual((await find({ a: 1 })).map((each) => (each as { n: number }).n), [4]);
+  assert.deepEqual(
+    (await find({ a: 1 })).map((each) => (each as { n: number }).n),
+    [4],
+  );
   await engine.close();
 });
 
@@ -49,14 +52,17 @@ test("findAndModify() returns the document of before or after, the first of its 
   const update = documentOf({ $set: { b: 1 } });
   const modify = async (more: object) => {
     const request = { bucket: "b", filter: documentOf({ a: { $lt: 3 } }), sort, ...more };
-    return documents.findAndModify(session, request);
+    return documents.findAndModify(session.context, request);
   };
   assert.deepEqual((await modify({ update })).document, encoded({ _id: 2, a: 2 }));
   const projection = documentOf({ b: 1 });
   const after = await modify({ update, returnsNew: true, projection });
   assert.deepEqual(after.document, encoded({ _id: 2, b: 1 }));
   assert.deepEqual((await modify({})).document, encoded({ _id: 2, a: 2, b: 1 }));
-  assert.deepEqual(await find(), [{ _id: 1, a: 1 }, { _id: 3, a: 3 }]);
+  assert.deepEqual(await find(), [
+    { _id: 1, a: 1 },
+    { _id: 3, a: 3 },
+  ]);
   const none = await modify({ filter: documentOf({ _id: 9 }), update, isUpsert: true });
   assert.deepEqual([none.document, none.matched, none.upsertedId], [undefined, 0, 9]);
   await engine.close();
@@ -71,8 +77,11 @@ test("transactions change documents together, or conflict", async () => {
   await session.begin();
   await update({ _id: 1 }, { $inc: { a: 1 } });
   assert.deepEqual(await find(), [{ _id: 1, a: 2 }]);
-  assert.equal(await documents.count(other, { bucket: "b", filter: documentOf({ a: 2 }) }), 0);
-  await documents.update(other, { bucket: "b", ...change, isMulti: false });
+  assert.equal(
+    await documents.count(other.context, { bucket: "b", filter: documentOf({ a: 2 }) }),
+    0,
+  );
+  await documents.update(other.context, { bucket: "b", ...change, isMulti: false });
   await other.settled();
   const commit = session.commit(session.transaction ?? assert.fail());
   await assert.rejects(commit, (error) => {
@@ -91,7 +100,10 @@ test("faults of a request show even if there is nothing to change", async () => 
 
 test("a whole document replaces one, never many", async () => {
   const { engine, insert, find, update } = await documentsDatabase();
-  const rows = [{ _id: 1, a: 1 }, { _id: 2, a: 2 }];
+  const rows = [
+    { _id: 1, a: 1 },
+    { _id: 2, a: 2 },
+  ];
   await insert(...rows);
   for (const document of [{ b: 1 }, {}]) {
     await assert.rejects(update({}, document), (error) => {
@@ -101,6 +113,9 @@ test("a whole document replaces one, never many", async () => {
   }
   assert.deepEqual(await find(), rows);
   await update({}, { b: 1 }, false);
-  assert.deepEqual(await find(), [{ _id: 1, b: 1 }, { _id: 2, a: 2 }]);
+  assert.deepEqual(await find(), [
+    { _id: 1, b: 1 },
+    { _id: 2, a: 2 },
+  ]);
   await engine.close();
 });

@@ -12,7 +12,7 @@ import { validatorOf } from "../../models/documents/bucket-rules.ts";
 import { withId } from "../../models/documents/bucket-writer.ts";
 import type { Receipt, Written } from "../../models/documents/receipts.ts";
 import type { Transaction } from "../../shard/transaction.ts";
-import type { Session } from "../sessions/session.ts";
+import type { CallContext } from "../sessions/call-context.ts";
 import { idOf } from "./buckets.ts";
 import { Locked } from "./document-locks.ts";
 import type { DeleteRequest } from "./documents-api.ts";
@@ -32,15 +32,15 @@ const UPSERT_TRIES = 5;
 
 export function updateDocuments(
   parts: UpdateParts,
-  session: Session,
+  context: CallContext,
   request: UpdateRequest,
 ): MaybePromise<UpdateResult> {
   checkMulti(request);
-  const receipt = parts.receipts.find(session, "update", request.once);
+  const receipt = parts.receipts.find(context, "update", request.once);
   if (receipt !== undefined) return repeatedUpdate(receipt);
   const changedIds: BsonValue[] = [];
   let modified = 0;
-  const modify = new Modify(parts, session, request);
+  const modify = new Modify(parts, context, request);
   const matched = modify.run((writer, document, changed) => {
     if (changed === undefined) return nothing;
     writer.replace(document, changed.document, changed.description);
@@ -66,10 +66,7 @@ function repeatedUpdate({ kind, id }: Receipt): UpdateResult {
 }
 
 /** Throws for several documents that would all become the same one. */
-export function checkMulti({
-  update,
-  isMulti,
-}: Pick<UpdateRequest, "update" | "isMulti">): void {
+export function checkMulti({ update, isMulti }: Pick<UpdateRequest, "update" | "isMulti">): void {
   if (!isMulti || !isReplacement(update)) return;
   const text = "multi update is not supported for replacement-style update";
   throw mqlError("FailedToParse", text);
@@ -77,13 +74,13 @@ export function checkMulti({
 
 export function deleteDocuments(
   parts: UpdateParts,
-  session: Session,
+  context: CallContext,
   request: DeleteRequest,
 ): MaybePromise<DeleteResult> {
-  const receipt = parts.receipts.find(session, "delete", request.once);
+  const receipt = parts.receipts.find(context, "delete", request.once);
   if (receipt !== undefined) return { deletedIds: [receipt.id as BsonValue], isRepeated: true };
   const deletedIds: BsonValue[] = [];
-  const modify = new Modify(parts, session, request);
+  const modify = new Modify(parts, context, request);
   const deleted = modify.run((writer, document) => {
     writer.delete(document);
     return () => {
@@ -96,14 +93,14 @@ export function deleteDocuments(
 
 export function findAndModify(
   parts: UpdateParts,
-  session: Session,
+  context: CallContext,
   request: FindAndModifyRequest,
 ): MaybePromise<FindAndModifyResult> {
-  const receipt = parts.receipts.find(session, "findAndModify", request.once);
+  const receipt = parts.receipts.find(context, "findAndModify", request.once);
   if (receipt !== undefined) return repeatedFindAndModify(receipt);
   let answer: Buffer | undefined;
   const { returnsNew = false, projection } = request;
-  const modify = new Modify(parts, session, { ...request, isMulti: false });
+  const modify = new Modify(parts, context, { ...request, isMulti: false });
   modify.answerOf = (document) => {
     if (returnsNew) answer = modify.project(document, projection);
     return answer ?? null;
@@ -150,13 +147,13 @@ class Modify {
   /** What the answer has of a document that an upsert has inserted; absent: it has no place. */
   answerOf: ((upserted: Buffer) => Buffer | null) | undefined;
   readonly #parts: UpdateParts;
-  readonly #session: Session;
+  readonly #context: CallContext;
   readonly #request: ModifyRequest;
   #prepared: { readonly bucket: Bucket | undefined; readonly compiled: Compiled } | undefined;
 
-  constructor(parts: UpdateParts, session: Session, request: ModifyRequest) {
+  constructor(parts: UpdateParts, context: CallContext, request: ModifyRequest) {
     this.#parts = parts;
-    this.#session = session;
+    this.#context = context;
     this.#request = request;
   }
 
@@ -164,14 +161,14 @@ class Modify {
   run(change: Change, isUpsert = this.#request.isUpsert === true): MaybePromise<number> {
     const { buckets } = this.#parts;
     const { bucket, isMulti, maxTimeMs, once } = this.#request;
-    const session = this.#session;
-    const namespace = isUpsert ? buckets.namespaceToWrite(session) : buckets.namespaceOf(session);
+    const context = this.#context;
+    const namespace = isUpsert ? buckets.namespaceToWrite(context) : buckets.namespaceOf(context);
     // Faults of the request show even if there is nothing to change.
-    const known = namespace && buckets.findIn(session.view(), namespace, bucket);
+    const known = namespace && buckets.findIn(context.view(), namespace, bucket);
     const { selection: selected } = this.#compile(known);
     if (isUpsert) checkUpsertFilter(selected.filter.node);
     if (namespace === undefined) return 0;
-    const found = modifyDocuments(this.#parts, session, {
+    const found = modifyDocuments(this.#parts, context, {
       namespace,
       bucket,
       isMulti,
@@ -220,8 +217,8 @@ class Modify {
   #upsert(): void {
     const { buckets } = this.#parts;
     const { bucket: name, bypassValidation: skipsValidator, once } = this.#request;
-    const namespace = buckets.namespaceToWrite(this.#session);
-    this.upserted = buckets.locks.write(this.#session, (tx) => {
+    const namespace = buckets.namespaceToWrite(this.#context);
+    this.upserted = buckets.locks.write(this.#context, (tx) => {
       const bucket = buckets.findOrCreate(tx, namespace, name);
       const { update } = this.#compile(bucket);
       const newId = buckets.idsOf(bucket);
@@ -242,8 +239,8 @@ class Modify {
 
   project(document: Buffer, projection: BsonDocument | undefined): Buffer {
     if (projection === undefined || projection.size === 0) return document;
-    const { context, selection } = this.#compile(this.#prepared?.bucket);
-    const apply = compileProjection(projection, { ...context, filter: selection.filter });
+    const { environment, selection } = this.#compile(this.#prepared?.bucket);
+    const apply = compileProjection(projection, { ...environment, filter: selection.filter });
     const compute = (): Buffer => apply?.apply(document) ?? document;
     return this.#parts.slowValues?.of("projection", compute, document) ?? compute();
   }
@@ -257,22 +254,23 @@ class Modify {
 }
 
 interface Compiled {
-  readonly context: QueryContext;
+  readonly environment: QueryContext;
   readonly selection: Selection;
   readonly update: Update | undefined;
 }
 
 function compile(parts: UpdateParts, bucket: Bucket | undefined, request: ModifyRequest): Compiled {
-  const context = queryContext(parts, bucket, request);
+  const environment = queryContext(parts, bucket, request);
   const { isMulti, ids, update } = request;
   const limit = isMulti ? undefined : 1;
   const filter = ids === undefined ? request.filter : withIds(request.filter, ids);
-  const selection = new Selection(bucket, { ...request, filter, limit }, context);
+  const selection = new Selection(bucket, { ...request, filter, limit }, environment);
   const { arrayFilters } = request;
   return {
-    context,
+    environment,
     selection,
-    update: update && compileUpdate(update, { ...context, filter: selection.filter, arrayFilters }),
+    update:
+      update && compileUpdate(update, { ...environment, filter: selection.filter, arrayFilters }),
   };
 }
 

@@ -18,21 +18,28 @@ test("vectors in memory are those of the rows, whatever is written", async () =>
   const vector = () => Array.from({ length: 4 }, () => random.below(2_000) / 1_000 - 1.0001);
   const bucket = "b";
   const some = Array.from({ length: 2_000 }, (_, n) => encoded({ n, e: vector() }));
-  await documents.createIndexes(writer, bucket, [index]);
+  await documents.createIndexes(writer.context, bucket, [index]);
   for (let round = 0; round < 60; round++) {
     const n = random.below(2_500);
     const filter = new Map([["n", n]]);
-    if (round === 0) await documents.insert(writer, { bucket, documents: some });
-    else if (round % 3 === 0) await documents.delete(writer, { bucket, filter, isMulti: true });
+    if (round === 0) await documents.insert(writer.context, { bucket, documents: some });
+    else if (round % 3 === 0)
+      await documents.delete(writer.context, { bucket, filter, isMulti: true });
     else {
       const update = new Map([["$set", new Map([["e", vector()]])]]);
-      await documents.update(writer, { bucket, filter, update, isMulti: false, isUpsert: true });
+      await documents.update(writer.context, {
+        bucket,
+        filter,
+        update,
+        isMulti: false,
+        isUpsert: true,
+      });
     }
     const request = { bucket, field: "e", vector: Float32Array.from(vector()), count: 20 };
     await writer.settled();
-    const inImage = await documents.searchVectors(reader, request);
+    const inImage = await documents.searchVectors(reader.context, request);
     reader.begin();
-    const inRows = await documents.searchVectors(reader, request);
+    const inRows = await documents.searchVectors(reader.context, request);
     reader.rollback(reader.transaction ?? assert.fail());
     const shown = (found: typeof inRows) => {
       return found.map(({ score, document }) => [score, readField(document, "n")]);

@@ -43,12 +43,19 @@ test("maxTimeMS ends an expression wherever it stands", async () => {
   const [filter, isMulti] = [documentOf({ $expr: endless }), false];
   const first = async (cursor: ReturnType<typeof documents.find>) => (await cursor).next(9, 999);
   const runs = [
-    () => first(documents.aggregate(session, { ...request, pipeline })),
-    () => first(documents.find(session, { ...request, projection: documentOf({ endless }) })),
-    () => first(documents.find(session, { ...request, filter })),
-    () => documents.count(session, { ...request, filter }),
-    () => documents.update(session, { ...request, filter: new Map(), update: pipeline, isMulti }),
-    () => documents.delete(session, { ...request, filter, isMulti }),
+    () => first(documents.aggregate(session.context, { ...request, pipeline })),
+    () =>
+      first(documents.find(session.context, { ...request, projection: documentOf({ endless }) })),
+    () => first(documents.find(session.context, { ...request, filter })),
+    () => documents.count(session.context, { ...request, filter }),
+    () =>
+      documents.update(session.context, {
+        ...request,
+        filter: new Map(),
+        update: pipeline,
+        isMulti,
+      }),
+    () => documents.delete(session.context, { ...request, filter, isMulti }),
   ];
   for (const run of runs) await assert.rejects(async () => run(), isCode(50), String(run));
   await engine.close();
@@ -68,7 +75,7 @@ test("an update with long expressions pauses, and loses no write of others", asy
   // It never has the document to itself for long enough, and ends all the same.
   for (; increments < 500; increments++) {
     if (!isRunning) break;
-    await documents.update(other, { bucket: "b", ...increment, isMulti: false });
+    await documents.update(other.context, { bucket: "b", ...increment, isMulti: false });
     await new Promise<void>((resolve) => clock.soon(resolve));
   }
   assert.equal((await ended).modified, 2);
@@ -83,13 +90,17 @@ test("an update with long expressions pauses, and loses no write of others", asy
 /** 50 ms. */
 const TURN_WORK_MAX = 1_000_000;
 
-for (const [count, n] of [[1, 20_000], [150, 150]] as const) {
+for (const [count, n] of [
+  [1, 20_000],
+  [150, 150],
+] as const) {
   test(`a validator pauses on every write path, with ${count} documents`, async () => {
     const clock = new WorkClock();
     const database = await documentsDatabase(clock);
     const { engine, documents, session, insert, update, find, aggregate } = database;
     const validator = documentOf({ $expr: { $gt: [long(100), "$floor"] } });
-    for (const name of ["b", "out", "merged"]) documents.createBucket(session, name, { validator });
+    for (const name of ["b", "out", "merged"])
+      documents.createBucket(session.context, name, { validator });
     const before = workMeter.done;
     assert.equal((await insert(...numbered(count, () => ({ n, floor: 0 })))).inserted, count);
     assert.ok(workMeter.done - before > TURN_WORK_MAX);
@@ -98,7 +109,12 @@ for (const [count, n] of [[1, 20_000], [150, 150]] as const) {
     assert.equal((await update({}, { $inc: { floor: 1 } })).modified, count + 1);
     await assert.rejects(update({}, { $set: { floor: 1e9 } }), isCode(121));
     const upsert = { filter: documentOf({ _id: -1 }), update: documentOf({ n, floor: 1 }) };
-    await documents.update(session, { bucket: "b", ...upsert, isMulti: false, isUpsert: true });
+    await documents.update(session.context, {
+      bucket: "b",
+      ...upsert,
+      isMulti: false,
+      isUpsert: true,
+    });
     await aggregate({ $out: "out" });
     await aggregate({ $merge: "merged" });
     const whenMatched = [{ $set: { given: "$$sum", own: long(100) } }];
@@ -120,11 +136,11 @@ test("maxTimeMS ends a validator and the expressions of $merge", async () => {
   const endless = long(100_000);
   const $merge = { into: "b", let: { endless }, whenMatched: [{ $set: { a: "$$endless" } }] };
   const pipeline = bson([{ $merge }]) as BsonArray;
-  const merge = async () => documents.aggregate(session, { ...request, pipeline });
+  const merge = async () => documents.aggregate(session.context, { ...request, pipeline });
   await assert.rejects(merge, isCode(50));
-  documents.changeBucket(session, "b", { validator: documentOf({ $expr: endless }) });
+  documents.changeBucket(session.context, "b", { validator: documentOf({ $expr: endless }) });
   const inserted = { ...request, documents: [encoded({ n: 100_000 })] };
-  await assert.rejects(async () => documents.insert(session, inserted), isCode(50));
+  await assert.rejects(async () => documents.insert(session.context, inserted), isCode(50));
   assert.deepEqual(await find(), [{ _id: 1, n: 100_000 }]);
   await engine.close();
 });
@@ -139,7 +155,9 @@ test("expressions that cannot pause have their limit", async () => {
   const request = { bucket: "b", filter: new Map(), isMulti: false };
   const pipeline = bson([{ $set: { size } }]) as BsonArray;
   assert.throws(() => {
-    return session.atomically(() => documents.update(session, { ...request, update: pipeline }));
+    return session.atomically(() =>
+      documents.update(session.context, { ...request, update: pipeline }),
+    );
   }, /needs more than 10000000 steps/);
   await engine.close();
 });

@@ -15,7 +15,7 @@ function createView(
   { on, stages }: { readonly on: string; readonly stages: readonly Fields[] },
 ): void {
   const others = documentOf({ viewOn: on, pipeline: stages });
-  documents.createBucket(session, name, { others });
+  documents.createBucket(session.context, name, { others });
 }
 
 /** "large" has the documents of "b" from a: 2 on, with a sum; "named" is a view on it. */
@@ -35,16 +35,16 @@ test("a view answers reads with its pipeline", async () => {
   assert.deepEqual(await find({ a: 3 }, "named"), [{ _id: 3, a: 3, sum: 13, name: "n" }]);
   const request = { bucket: "large", sort: documentOf({ sum: -1 }), limit: 1 };
   const projection = documentOf({ sum: 1 });
-  const found = await allOf(await documents.find(session, { ...request, projection }));
+  const found = await allOf(await documents.find(session.context, { ...request, projection }));
   assert.deepEqual(found, [{ _id: 3, sum: 13 }]);
   const all = { bucket: "large" };
   const some = { ...all, filter: documentOf({ sum: 12 }) };
-  assert.deepEqual([await documents.count(session, all), await documents.count(session, some)], [
-    2,
-    1,
-  ]);
-  assert.deepEqual(await documents.distinct(session, { ...all, path: "tags" }), ["x", "y"]);
-  const { documentsReturned } = await documents.explain(session, { ...all, isRun: true });
+  assert.deepEqual(
+    [await documents.count(session.context, all), await documents.count(session.context, some)],
+    [2, 1],
+  );
+  assert.deepEqual(await documents.distinct(session.context, { ...all, path: "tags" }), ["x", "y"]);
+  const { documentsReturned } = await documents.explain(session.context, { ...all, isRun: true });
   assert.equal(documentsReturned, 2);
   await database.engine.close();
 });
@@ -54,10 +54,14 @@ test("a view is a source for stages of other pipelines", async () => {
   const join = { from: "named", localField: "a", foreignField: "_id", as: "same" };
   const names = { names: "$same.name" };
   const joined = await database.aggregate({ $lookup: join }, { $project: names });
-  assert.deepEqual(joined, [{ _id: 1, names: [] }, { _id: 2, names: ["n"] }, {
-    _id: 3,
-    names: ["n"],
-  }]);
+  assert.deepEqual(joined, [
+    { _id: 1, names: [] },
+    { _id: 2, names: ["n"] },
+    {
+      _id: 3,
+      names: ["n"],
+    },
+  ]);
   const first = { $match: { _id: 1 } };
   assert.equal((await database.aggregate(first, { $unionWith: "large" })).length, 3);
   await database.engine.close();
@@ -67,36 +71,42 @@ test("a view refuses what only buckets with documents can do", async () => {
   const database = await databaseWithViews();
   const { documents, session } = database;
   const bucket = "large";
-  const inserted = await documents.insert(session, { bucket, documents: [encoded({ a: 9 })] });
+  const inserted = await documents.insert(session.context, {
+    bucket,
+    documents: [encoded({ a: 9 })],
+  });
   assert.ok(isCode(166)(inserted.failed[0]?.error));
   const filter = documentOf({});
   const calls: readonly (() => unknown)[] = [
-    () => documents.update(session, { bucket, filter, update: filter, isMulti: false }),
-    () => documents.delete(session, { bucket, filter, isMulti: true }),
-    () => documents.findAndModify(session, { bucket, filter }),
-    () => documents.createIndexes(session, bucket, [{ key: documentOf({ a: 1 }) }]),
-    () => documents.listIndexes(session, bucket),
-    () => documents.changeBucket(session, bucket, { validator: documentOf({ a: 1 }) }),
-    () => documents.renameBucket(session, bucket, {
-      namespace: "global",
-      bucket: "other",
-      dropsTarget: false,
-    }),
+    () => documents.update(session.context, { bucket, filter, update: filter, isMulti: false }),
+    () => documents.delete(session.context, { bucket, filter, isMulti: true }),
+    () => documents.findAndModify(session.context, { bucket, filter }),
+    () => documents.createIndexes(session.context, bucket, [{ key: documentOf({ a: 1 }) }]),
+    () => documents.listIndexes(session.context, bucket),
+    () => documents.changeBucket(session.context, bucket, { validator: documentOf({ a: 1 }) }),
+    () =>
+      documents.renameBucket(session.context, bucket, {
+        namespace: "global",
+        bucket: "other",
+        dropsTarget: false,
+      }),
   ];
   for (const call of calls) assert.throws(call, isCode(166), String(call));
   await assert.rejects(database.aggregate({ $out: bucket }), isCode(166));
   const collation = documentOf({ locale: "en" });
-  assert.throws(() => documents.count(session, { bucket, collation }), isCode(167));
-  assert.equal(documents.dropBucket(session, bucket), true);
+  assert.throws(() => documents.count(session.context, { bucket, collation }), isCode(167));
+  assert.equal(documents.dropBucket(session.context, bucket), true);
   assert.deepEqual(await database.find({ a: 3 }, "named"), []);
   await database.engine.close();
 });
 
 test("a view is only made with a pipeline that can be one", async () => {
   const database = await databaseWithViews();
-  const create = (name: string, on: string, ...stages: readonly Fields[]) => () => {
-    createView(database, name, { on, stages });
-  };
+  const create =
+    (name: string, on: string, ...stages: readonly Fields[]) =>
+    () => {
+      createView(database, name, { on, stages });
+    };
   assert.throws(create("v", "b", { $nothing: 1 }), isCode(40324));
   assert.throws(create("v", "b", { $out: "c" }), isCode(167));
   assert.throws(create("v", "v"), isCode(5));
@@ -121,7 +131,10 @@ test("distinct on a view can pause inside of a large value", async (t) => {
     [last, most] = [workMeter.done, Math.max(most, workMeter.done - last)];
     return monotonic();
   });
-  const values = await database.documents.distinct(database.session, { bucket: "all", path: "v" });
+  const values = await database.documents.distinct(database.session.context, {
+    bucket: "all",
+    path: "v",
+  });
   clock.monotonic();
   assert.equal(values.length, 1);
   assert.ok(most < ATTEMPT_WORK, `${most} units`);

@@ -19,32 +19,38 @@ test("an update that is named twice is done once, and has one result", async () 
   const { engine, documents, session, insert, find } = await documentsDatabase();
   await insert({ _id: 1, a: 0 });
   const request = { ...increase, filter: documentOf({ _id: 1 }) };
-  const first = await documents.update(session, request);
+  const first = await documents.update(session.context, request);
   assert.deepEqual(first, { matched: 1, modified: 1, upsertedId: undefined, changedIds: [1] });
-  assert.deepEqual(await documents.update(session, request), { ...first, isRepeated: true });
+  assert.deepEqual(await documents.update(session.context, request), {
+    ...first,
+    isRepeated: true,
+  });
   assert.deepEqual(await find(), [{ _id: 1, a: 1 }]);
   // Another number is another write, and the end of this one.
-  await documents.update(session, { ...request, once: { ...once, number: 2n } });
+  await documents.update(session.context, { ...request, once: { ...once, number: 2n } });
   assert.deepEqual(await find(), [{ _id: 1, a: 2 }]);
-  assert.throws(() => documents.update(session, request), isCode(225));
+  assert.throws(() => documents.update(session.context, request), isCode(225));
   const other = { bucket, filter: request.filter, isMulti: false, once: { ...once, number: 2n } };
-  assert.throws(() => documents.delete(session, other), isCode(72));
+  assert.throws(() => documents.delete(session.context, other), isCode(72));
   await engine.close();
 });
 
 test("an upsert and a delete, too; what did nothing is tried again", async () => {
   const { engine, documents, session, insert, find } = await documentsDatabase();
   const request = { ...increase, filter: documentOf({ a: 5 }), isUpsert: true };
-  const first = await documents.update(session, request);
-  const again = await documents.update(session, request);
+  const first = await documents.update(session.context, request);
+  const again = await documents.update(session.context, request);
   assert.deepEqual(again, { ...first, isRepeated: true });
   assert.equal((await find()).length, 1);
   const remove = { bucket, filter: documentOf({ b: 1 }), isMulti: false };
   const next = { ...remove, once: { ...once, number: 2n } };
-  assert.deepEqual(await documents.delete(session, next), { deletedIds: [] });
+  assert.deepEqual(await documents.delete(session.context, next), { deletedIds: [] });
   await insert({ _id: 1, b: 1 }, { _id: 2, b: 1 });
-  assert.deepEqual(await documents.delete(session, next), { deletedIds: [1] });
-  assert.deepEqual(await documents.delete(session, next), { deletedIds: [1], isRepeated: true });
+  assert.deepEqual(await documents.delete(session.context, next), { deletedIds: [1] });
+  assert.deepEqual(await documents.delete(session.context, next), {
+    deletedIds: [1],
+    isRepeated: true,
+  });
   await engine.close();
 });
 
@@ -55,8 +61,8 @@ test("findAndModify() has the document of the first time again", async () => {
   const twice = async (request: object): Promise<readonly unknown[]> => {
     const named = { ...increase, filter: documentOf({ _id: 1 }), ...request };
     const name = { ...once, number: ++number };
-    const first = await documents.findAndModify(session, { ...named, once: name });
-    const { isRepeated, ...again } = await documents.findAndModify(session, {
+    const first = await documents.findAndModify(session.context, { ...named, once: name });
+    const { isRepeated, ...again } = await documents.findAndModify(session.context, {
       ...named,
       once: name,
     });
@@ -79,9 +85,9 @@ test("findAndModify() of a document that fills the operation has it again, too",
   const rest = encoded({ _id: 1, a: 0, text: "" }).length;
   await insert({ _id: 1, a: 0, text: "x".repeat(DOCUMENT_BYTES_MAX - rest) });
   const request = { ...increase, filter: documentOf({ _id: 1 }) };
-  const { document } = await documents.findAndModify(session, request);
+  const { document } = await documents.findAndModify(session.context, request);
   const before = Buffer.from(document ?? assert.fail());
-  const again = await documents.findAndModify(session, request);
+  const again = await documents.findAndModify(session.context, request);
   assert.equal(again.isRepeated, true);
   assert.ok(again.document?.equals(before));
   await engine.close();
@@ -91,10 +97,10 @@ test("an update that looks for its document in many turns is done once", async (
   const { engine, documents, session, insert, find } = await documentsDatabase(new TickingClock());
   await insert(...numbered(3_000, (id) => ({ b: id, a: 0 })));
   const request = { ...increase, filter: documentOf({ b: 2_999 }) };
-  const first = documents.update(session, request);
+  const first = documents.update(session.context, request);
   assert.ok(first instanceof Promise);
   assert.deepEqual((await first).changedIds, [2_999]);
-  assert.equal((await documents.update(session, request)).isRepeated, true);
+  assert.equal((await documents.update(session.context, request)).isRepeated, true);
   assert.deepEqual(await find({ b: 2_999 }), [{ _id: 2_999, b: 2_999, a: 1 }]);
   await engine.close();
 });
@@ -103,12 +109,21 @@ test("an insert goes on where it was, and tries again what has failed", async ()
   const { engine, documents, session, find, remove } = await documentsDatabase();
   const rows = [0, 1, 1, 2, 3].map((_id) => encoded({ _id }));
   const request = { bucket, documents: rows, once, isOrdered: false };
-  const first = await documents.insert(session, { ...request, documents: rows.slice(0, 4) });
+  const first = await documents.insert(session.context, {
+    ...request,
+    documents: rows.slice(0, 4),
+  });
   assert.deepEqual([first.inserted, first.failed.map(({ index }) => index)], [3, [2]]);
   await remove({ _id: 0 });
-  const again = await documents.insert(session, request);
+  const again = await documents.insert(session.context, request);
   assert.deepEqual([again.inserted, again.failed.map(({ index }) => index)], [4, [2]]);
-  assert.deepEqual([again.ids, again.repeated], [[0, 1, 2, 3], [0, 1, 3]]);
+  assert.deepEqual(
+    [again.ids, again.repeated],
+    [
+      [0, 1, 2, 3],
+      [0, 1, 3],
+    ],
+  );
   assert.deepEqual(await find(), [{ _id: 1 }, { _id: 2 }, { _id: 3 }]);
   await engine.close();
 });
@@ -117,7 +132,7 @@ test("what was done is forgotten with its session, or half an hour later", async
   const clock = new SimulatedClock();
   const { engine, documents, session } = await documentsDatabase(clock);
   const request = { bucket, documents: [encoded({})], once };
-  const write = (): unknown => documents.insert(session, request);
+  const write = (): unknown => documents.insert(session.context, request);
   const view = (): boolean => hasReceipts(engine.openSession().view());
   await write();
   await session.settled();

@@ -13,7 +13,7 @@ import type { Receipt, WriteName, Written } from "../../models/documents/receipt
 import type { Shard } from "../../shard/shard.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
-import type { Session } from "../sessions/session.ts";
+import type { CallContext } from "../sessions/call-context.ts";
 import type { InsertRequest, Once } from "./documents-api.ts";
 
 /** Sessions that are forgotten in one operation. */
@@ -42,18 +42,18 @@ export class WriteReceipts {
   }
 
   /** What a change of one document did; undefined: it is to be done. */
-  find(session: Session, what: Change, once: Once | undefined): Receipt | undefined {
+  find(context: CallContext, what: Change, once: Once | undefined): Receipt | undefined {
     if (once?.mayBeDone !== true) return undefined;
-    const receipt = session.write((tx) => findReceipt(tx, once));
+    const receipt = context.write((tx) => findReceipt(tx, once));
     if (receipt !== undefined && changeOf(receipt) !== what) throw otherWrite(once);
     return receipt;
   }
 
   /** What an insert has done before: how many documents, by the place of the first. */
-  inserted(session: Session, request: InsertRequest): ReadonlyMap<number, number> {
+  inserted(context: CallContext, request: InsertRequest): ReadonlyMap<number, number> {
     const { once, documents, positions } = request;
     if (once?.mayBeDone !== true) return nothing;
-    const found = session.write((tx) => {
+    const found = context.write((tx) => {
       const first = findReceipt(tx, once);
       if (first !== undefined && changeOf(first) !== "insert") throw otherWrite(once);
       return findInserted(tx, once, (positions?.at(-1) ?? documents.length - 1) + 1);

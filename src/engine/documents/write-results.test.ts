@@ -7,20 +7,28 @@ import type { DocumentsDatabase } from "../../../test/support/documents-database
 import { TickingClock } from "../../../test/support/ticking-clock.ts";
 
 function namesIn({ documents, session }: DocumentsDatabase): readonly string[] {
-  return documents.listBuckets(session).map(({ name }) => name);
+  return documents.listBuckets(session.context).map(({ name }) => name);
 }
 
 test("$out replaces a collection and keeps its indexes, $merge adds to it", async () => {
   const database = await documentsDatabase();
   const { engine, documents, session, insert, find, aggregate } = database;
   await insert({ _id: 1, a: 1 }, { _id: 2, a: 2 });
-  await documents.createIndexes(session, "out", [{ key: documentOf({ a: 1 }), isUnique: true }]);
+  await documents.createIndexes(session.context, "out", [
+    { key: documentOf({ a: 1 }), isUnique: true },
+  ]);
   await aggregate({ $match: { a: 1 } }, { $out: "out" });
   assert.deepEqual(await find({ a: 1 }, "out"), [{ _id: 1, a: 1 }]);
   await aggregate({ $set: { b: 1 } }, { $merge: { into: "out" } });
-  assert.deepEqual(await find({}, "out"), [{ _id: 1, a: 1, b: 1 }, { _id: 2, a: 2, b: 1 }]);
+  assert.deepEqual(await find({}, "out"), [
+    { _id: 1, a: 1, b: 1 },
+    { _id: 2, a: 2, b: 1 },
+  ]);
   assert.deepEqual(namesIn(database), ["b", "out"]);
-  assert.deepEqual(documents.listIndexes(session, "out").map(({ name }) => name), ["a_1"]);
+  assert.deepEqual(
+    documents.listIndexes(session.context, "out").map(({ name }) => name),
+    ["a_1"],
+  );
   checkDocumentRows(session.view());
   await engine.close();
 });
@@ -29,7 +37,9 @@ test("$out that fails leaves everything as it was", async () => {
   const database = await documentsDatabase();
   const { engine, documents, session, insert, find, aggregate } = database;
   await insert({ _id: 1, a: 1 }, { _id: 2, a: 1 });
-  await documents.createIndexes(session, "out", [{ key: documentOf({ a: 1 }), isUnique: true }]);
+  await documents.createIndexes(session.context, "out", [
+    { key: documentOf({ a: 1 }), isUnique: true },
+  ]);
   await assert.rejects(aggregate({ $out: "out" }), isCode(11_000));
   assert.deepEqual(await find({}, "out"), []);
   assert.deepEqual(namesIn(database), ["b", "out"]);
@@ -39,13 +49,16 @@ test("$out that fails leaves everything as it was", async () => {
 test("$out is a change of its collection for those who watch", async () => {
   const { engine, documents, session, insert, aggregate } = await documentsDatabase();
   await insert({ _id: 1 });
-  await documents.createBucket(session, "out");
-  const feed = documents.watch(session, {});
+  await documents.createBucket(session.context, "out");
+  const feed = documents.watch(session.context, {});
   await aggregate({ $out: "out" });
   await session.settled();
   const changes = await feed.next(10, 1_000);
   const told = changes.map(({ kind, bucket, to }) => [kind, to?.bucket ?? bucket]);
-  assert.deepEqual(told.slice(-2), [["drop", "out"], ["rename", "out"]]);
+  assert.deepEqual(told.slice(-2), [
+    ["drop", "out"],
+    ["rename", "out"],
+  ]);
   assert.equal(told[0]?.[0], "insert");
   await engine.close();
 });
@@ -55,9 +68,9 @@ test("$out gives indexes that are being built to the new collection, ready", asy
     new TickingClock(),
   );
   await insert(...numbered(1_000));
-  documents.beginIndexes(session, "b", [{ key: documentOf({ a: 1 }) }]);
+  documents.beginIndexes(session.context, "b", [{ key: documentOf({ a: 1 }) }]);
   await aggregate({ $limit: 3 }, { $out: "b" });
-  assert.equal(documents.listIndexes(session, "b")[0]?.state, "ready");
+  assert.equal(documents.listIndexes(session.context, "b")[0]?.state, "ready");
   checkDocumentRows(session.view());
   await engine.close();
 });
@@ -88,7 +101,9 @@ test("$merge does what whenMatched and whenNotMatched say", async () => {
 test("$merge finds documents by a unique index, and keeps their _id", async () => {
   const { engine, documents, session, insert, find, aggregate } = await documentsDatabase();
   await insert({ _id: 1, a: 1, b: 1 });
-  await documents.createIndexes(session, "t", [{ key: documentOf({ a: 1 }), isUnique: true }]);
+  await documents.createIndexes(session.context, "t", [
+    { key: documentOf({ a: 1 }), isUnique: true },
+  ]);
   const merge = { $merge: { into: "t", on: "a" } };
   await aggregate(merge);
   await aggregate({ $project: { _id: 0, a: 1, c: { $literal: 2 } } }, merge);

@@ -27,7 +27,7 @@ import { defaultSettings, takeId } from "../../models/documents/catalog.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import type { SessionNamespace } from "../common/session-namespace.ts";
-import type { Session } from "../sessions/session.ts";
+import type { CallContext } from "../sessions/call-context.ts";
 import type { DocumentCursor } from "./documents-api.ts";
 import { Selection } from "./selection.ts";
 import { withTurns } from "./slow-values.ts";
@@ -42,7 +42,7 @@ const PART_BYTES = 1024 * 1024;
 export interface Results {
   readonly reader: StepReader<Buffer>;
   readonly end: PipelineEnd;
-  readonly context: QueryContext;
+  readonly environment: QueryContext;
   readonly skipsValidator: boolean | undefined;
   /** In monotonic time. */
   readonly deadline: number | undefined;
@@ -52,10 +52,10 @@ const noDocuments: DocumentCursor = { isExhausted: true, next: () => [], close: 
 
 export async function writeResults(
   parts: UpdateParts,
-  session: Session,
-  { reader, end, context, skipsValidator, deadline }: Results,
+  context: CallContext,
+  { reader, end, environment, skipsValidator, deadline }: Results,
 ): Promise<DocumentCursor> {
-  if (session.isAtomic || session.transaction !== undefined) {
+  if (!context.isAutocommit) {
     reader.close();
     throw mqlError(
       "OperationNotSupportedInTransaction",
@@ -63,8 +63,8 @@ export async function writeResults(
     );
   }
   return parts.shard.longWrites.run(async () => {
-    const namespace = parts.buckets.namespaceToWrite(session, end.into.database);
-    const target = { parts, session, namespace, context, skipsValidator, deadline };
+    const namespace = parts.buckets.namespaceToWrite(context, end.into.database);
+    const target = { parts, context, namespace, environment, skipsValidator, deadline };
     const writer = end.stage === "$out" ? new OutWriter(target, end) : new MergeWriter(target, end);
     try {
       await writeAll(parts, reader, writer);
@@ -111,9 +111,9 @@ async function writeAll(
   writer.end();
 }
 
-interface Target extends Pick<Results, "context" | "skipsValidator" | "deadline"> {
+interface Target extends Pick<Results, "environment" | "skipsValidator" | "deadline"> {
   readonly parts: UpdateParts;
-  readonly session: Session;
+  readonly context: CallContext;
   readonly namespace: SessionNamespace;
 }
 
@@ -152,9 +152,9 @@ class OutWriter implements ResultWriter {
   }
 
   begin(): void {
-    const { parts, session, namespace } = this.#target;
+    const { parts, context, namespace } = this.#target;
     const { buckets } = parts;
-    session.write((tx) => {
+    context.write((tx) => {
       const old = buckets.findIn(tx, namespace, this.#name);
       if (old?.placement?.key !== undefined) {
         throw mqlError(28769, `$out cannot replace the divided bucket '${old.name}': use $merge`);
@@ -175,11 +175,11 @@ class OutWriter implements ResultWriter {
   }
 
   async write(given: readonly Buffer[]): Promise<void> {
-    const { parts, session, namespace, skipsValidator } = this.#target;
+    const { parts, context, namespace, skipsValidator } = this.#target;
     const { buckets } = parts;
     const documents = given.map((document) => withId(document, buckets.newId));
     await withTurns(this.#validating(documents), parts, this.#target);
-    session.write((tx) => {
+    context.write((tx) => {
       const bucket = this.#find(tx);
       buckets.write(tx, { namespace, bucket, skipsValidator }, (writer) => {
         for (const document of documents) writer.insert(document);
@@ -195,9 +195,9 @@ class OutWriter implements ResultWriter {
   }
 
   end(): void {
-    const { parts, session, namespace } = this.#target;
+    const { parts, context, namespace } = this.#target;
     const { buckets } = parts;
-    session.write((tx) => {
+    context.write((tx) => {
       const old = buckets.findIn(tx, namespace, this.#name);
       if (old !== undefined) buckets.drop(tx, namespace, old);
       const filled = this.#find(tx);
@@ -207,9 +207,9 @@ class OutWriter implements ResultWriter {
   }
 
   abort(): void {
-    const { parts, session, namespace } = this.#target;
+    const { parts, context, namespace } = this.#target;
     try {
-      session.write((tx) => parts.buckets.drop(tx, namespace, this.#find(tx)));
+      context.write((tx) => parts.buckets.drop(tx, namespace, this.#find(tx)));
     } catch {
       // The first error matters more, and dropUnfinished() does it later.
     }
@@ -238,8 +238,8 @@ class MergeWriter implements ResultWriter {
   }
 
   begin(): void {
-    const { parts, session, namespace } = this.#target;
-    const bucket = parts.buckets.findIn(session.view(), namespace, this.#name);
+    const { parts, context, namespace } = this.#target;
+    const bucket = parts.buckets.findIn(context.view(), namespace, this.#name);
     if (this.#on.length === 1 && this.#on[0] === "_id") return;
     const index = bucket?.indexes.find((each) => {
       const { isUnique, fields, partialFilter, state, isRebuilding } = each;
@@ -254,19 +254,19 @@ class MergeWriter implements ResultWriter {
   }
 
   async write(documents: readonly Buffer[]): Promise<void> {
-    const { parts, session, deadline, namespace } = this.#target;
+    const { parts, context, deadline, namespace } = this.#target;
     const newId = parts.buckets.idsOf(parts.buckets.findIn(parts.shard.tip, namespace, this.#name));
     const left = documents.map((given): Source => {
       const document = withId(given, newId);
       return { given, document, verdicts: new Verdicts(parts, deadline) };
     });
-    await session.interruptions.during(async (checkInterrupt) => {
+    await context.interruptions.during(async (checkInterrupt) => {
       const check = (): void => {
         parts.shard.longWrites.checkTime();
         checkInterrupt();
       };
       for (;;) {
-        left.splice(0, session.write((tx) => this.#mergeSome(tx, left)));
+        left.splice(0, context.write((tx) => this.#mergeSome(tx, left)));
         const [next] = left;
         if (next === undefined) return;
         await next.verdicts.finish(check);
@@ -297,9 +297,9 @@ class MergeWriter implements ResultWriter {
 
   /** False: the document waits for its verdict. */
   #merge(tx: Transaction, source: Source, { bucket, writer }: Destination): boolean {
-    const { context, skipsValidator } = this.#target;
+    const { environment, skipsValidator } = this.#target;
     const filter = this.#filterFor(source.document);
-    const selection = new Selection(bucket, { filter, limit: 1 }, context);
+    const selection = new Selection(bucket, { filter, limit: 1 }, environment);
     let old: Buffer | undefined;
     for (const each of selection.documents(tx)) if (each !== undefined) old = each;
     // "fail" is an insert, which finds that there is a document already.
@@ -345,11 +345,11 @@ class MergeWriter implements ResultWriter {
     if (action === "fail") return { document };
     const id = fieldOf(old, "_id") as BsonValue;
     if (isArray(action)) {
-      const { context } = this.#target;
+      const { environment } = this.#target;
       const own = { ...this.#variables(document), new: valuesOf(document) };
-      const variables = new Map([...(context.variables ?? []), ...Object.entries(own)]);
+      const variables = new Map([...(environment.variables ?? []), ...Object.entries(own)]);
       const update = compileUpdate(action as BsonArray, {
-        ...context,
+        ...environment,
         variables,
         filter: selection.filter,
       });
@@ -369,7 +369,7 @@ class MergeWriter implements ResultWriter {
     if (!isDocument(given)) return {};
     const values: Record<string, BsonValue> = {};
     for (const [name, expression] of given) {
-      const value = compileExpression(expression, this.#target.context).evaluate(document);
+      const value = compileExpression(expression, this.#target.environment).evaluate(document);
       if (value !== undefined) values[name] = value;
     }
     return values;

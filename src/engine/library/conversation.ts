@@ -108,7 +108,7 @@ export class Conversation {
   /** Rolls back what is open. */
   close(): void {
     this.#parts.spread?.close();
-    this.#parts.session.reset();
+    this.#parts.session.close();
   }
 
   namespace(name: string): { readonly keys: KeysApi; readonly zmap: ZMapApi } {
@@ -131,12 +131,12 @@ export class Conversation {
     };
   }
 
-  /** The documents of a namespace, to be used before another one is entered. */
+  /** The documents of a namespace, bound to the transaction that is open now. */
   documentsIn(name: string): DocumentSource {
-    const session = this.#sessionIn(name);
+    const { context } = this.#sessionIn(name);
     const { documents } = this.#parts;
     const use = new DocumentsInUse();
-    return new LocalDocuments({ documents, session, use, writes: callWrites });
+    return new LocalDocuments({ documents, context, use, writes: callWrites });
   }
 
   /** The events of a namespace. Each call must have resolved before the commit. */
@@ -147,7 +147,7 @@ export class Conversation {
       atCommit: (change, heldBytes) => {
         const session = this.#sessionIn(name);
         const { id } = session.namespace;
-        session.blindly((tx) => {
+        session.writeAtCommit((tx) => {
           if (spread?.changeEvents === undefined) applyChange(eventsIn(tx, id), change);
         }, heldBytes);
         spread?.changeEvents?.(id, change);

@@ -12,5 +12,5 @@ export function writeAtCommit(
   request: WriteLines,
 ): void {
   const write = series.prepare(request);
-  session.blindly((tx) => refuseDropped(write(tx)), WRITE_BYTES + request.lines.length);
+  session.writeAtCommit((tx) => refuseDropped(write(tx)), WRITE_BYTES + request.lines.length);
 }

@@ -124,18 +124,14 @@ function queuedDocuments(target: Target): DocumentSource {
 }
 
 async function* queuedItems<T>(
-  { conversation, namespace, enqueue }: Target,
+  { enqueue }: Target,
   name: string,
   open: () => AsyncIterator<T>,
 ): AsyncGenerator<T, undefined> {
   let items: AsyncIterator<T> | undefined;
   try {
     for (;;) {
-      const next = await enqueue(name, () => {
-        // A call between two items may have entered another namespace.
-        conversation.documentsIn(namespace);
-        return (items ??= open()).next();
-      });
+      const next = await enqueue(name, () => (items ??= open()).next());
       if (next.done === true) return undefined;
       yield next.value;
     }

@@ -98,7 +98,7 @@ test("a binding that writes documents does not spin while its namespace is full"
   await engine.limits.set(team, { storageBytes: 1 });
   const session = engine.openSession();
   session.useNamespace("team");
-  engine.documentBindings.put(session, { name: "b", bucket: "b", topic: "t" });
+  engine.documentBindings.put(session.context, { name: "b", bucket: "b", topic: "t" });
   await clock.advance(3_000);
   assert.ok(limit().refused > 0 && limit().refused <= 31, String(limit().refused));
   assert.equal(refusals().length, 1);

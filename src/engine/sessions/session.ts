@@ -1,29 +1,20 @@
 /**
- * One conversation with the database, whatever the protocol: what it sees, where its writes go, and
- * what its answers must wait for.
+ * The state of one client, whatever its protocol: its namespace, its open transaction, and the keys
+ * that it watches.
  *
- * A session reads
- *   inside a transaction        the transaction: a snapshot plus its own writes
- *   with own writes in flight   the tip, which shows them; the answers then wait for the tip
- *   after a conflict            the same, until what was in the way is durable
- *   otherwise                   the durable state, which may be shown at once
- *
- * Invariant: whatever a session saw or wrote is durable once the promise of settled(), called after
- * it in the same turn, resolves. One promise serves any number of operations.
+ * Reads and writes go through a CallContext. A call that can pause takes `context` once, when it
+ * starts. Synchronous calls can use the methods of the same names here, which delegate to it.
  */
 import { CronosError, isCronosError } from "../../base/errors.ts";
-import type { ErrorCode } from "../../base/errors.ts";
 import type { WallTimeMs } from "../../base/ids.ts";
 import type { Key } from "../../base/key.ts";
 import { findOutcome, rememberDone, settleOutcome } from "../../models/commits/commit-tokens.ts";
 import { TOKEN_ROWS_BYTES } from "../../models/commits/commit-tokens.ts";
 import type { CommitOutcome } from "../../models/commits/commit-tokens.ts";
-import { baseId, basePath } from "../../models/namespaces/databases.ts";
 import { namespacesBelow } from "../../models/namespaces/namespaces.ts";
 import { ZSpace } from "../../models/zmap/rows.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Random } from "../../ports/random.ts";
-import type { Pending } from "../../shard/batch.ts";
 import type { CommitPlace, CommitRunner } from "../../shard/interactive-host.ts";
 import type { InteractiveTransaction } from "../../shard/interactive.ts";
 import type { Shard } from "../../shard/shard.ts";
@@ -42,7 +33,9 @@ import { rowName } from "../common/row-name.ts";
 import { SessionKeys } from "../keys/session-keys.ts";
 import { globalNamespace } from "../common/session-namespace.ts";
 import type { SessionNamespace } from "../common/session-namespace.ts";
-import { Interruptions } from "./interruptions.ts";
+import { CallContext } from "./call-context.ts";
+import { NamespaceLookup } from "./namespace-lookup.ts";
+import { SessionState } from "./session-state.ts";
 import { SessionWatches } from "./session-watches.ts";
 import type { ZMapWatch, ZMapWatches } from "../keys/zmap-watches.ts";
 
@@ -50,17 +43,6 @@ import type { ZMapWatch, ZMapWatches } from "../keys/zmap-watches.ts";
 const WATCH_WAITS_MAX = 3;
 /** A turn after a WATCH that failed ends after so long without a command: others wait for it. */
 const WATCH_IDLE_MS_MAX = 100;
-
-/** Errors of an operation that can depend on what it has read. */
-const revealing: ReadonlySet<ErrorCode> = new Set([
-  "ALREADY_EXISTS",
-  "NOT_FOUND",
-  "INVALID_ARGUMENT",
-  "OUT_OF_RANGE",
-]);
-
-/** Of a namespace that was not looked up yet. */
-const UNKNOWN_ID = -1;
 
 /** What a session needs from the engine. */
 export interface SessionHost {
@@ -77,7 +59,7 @@ export interface SessionHost {
 export type Transactions = Pick<Session, "begin" | "commit" | "rollback" | "outcomeOf">;
 
 export class Session {
-  readonly interruptions = new Interruptions();
+  readonly #state: SessionState;
   readonly #shard: Shard;
   readonly #clock: Clock;
   readonly #keys: SessionKeys;
@@ -90,37 +72,17 @@ export class Session {
   owner = "A session";
   /** With several shards: throws unless the ordered map of the namespace can be used here. */
   checkMap: ((namespaceId: number) => void) | undefined;
-  /** With several shards: counts in the place of the tree. */
-  assumed: AssumedNamespace | undefined;
-  /** Of those that the transaction has worked in, by id. */
-  readonly assumedPaths = new Map<number, string>();
-  #namespace: SessionNamespace = globalNamespace;
-  /** What was known about namespaces, and the transaction, when it was last looked up. */
-  #namespaceVersion = 0;
-  #namespaceCheckedIn: InteractiveTransaction | undefined;
-  /** Names of those that the transaction has worked in. */
-  readonly #namespaceNames = new Map<number, string>();
+  #namespace: NamespaceLookup;
+  #context: CallContext;
+  #isClosed = false;
   #zmap = new ZSpace(globalNamespace.id);
-  /**
-   * While it is set, reads and writes go there, also when it has ended automatically: they throw
-   * why, so that nothing which was meant to be part of it happens alone.
-   */
-  transaction: InteractiveTransaction | undefined;
   /** What the last transaction read and wrote, if it failed because of others. */
   #failed: Footprint | undefined;
   /** The last EXEC did nothing because of others. */
   #watchFailed = false;
   #watchTurn: Turn | undefined;
-  #resets = 0;
   readonly #watches: SessionWatches;
-  #inside: Transaction | undefined;
-  #frozenTime: WallTimeMs | undefined;
   #random: Random | undefined;
-  #waiting: Pending | undefined;
-  /** settled() has returned the promise of `#waiting`: it reports a loss. */
-  #told = false;
-  /** What a transaction that failed has shown: later reads must not show less. */
-  #shown: Pending | undefined;
 
   constructor(host: SessionHost) {
     const { shard, clock, keys, namespaces, zmapWatches, metrics } = host;
@@ -131,22 +93,54 @@ export class Session {
     this.#watches = new SessionWatches(shard);
     this.#clock = clock;
     this.namespaces = namespaces;
-    this.#keys = new SessionKeys(keys, this.#namespace);
+    this.#keys = new SessionKeys(keys, globalNamespace);
+    this.#state = new SessionState(shard, namespaces);
+    this.#namespace = new NamespaceLookup(this.#state, globalNamespace.name);
+    this.#context = this.#contextFor(undefined);
+  }
+
+  /** The context for a call that starts now. */
+  get context(): CallContext {
+    return this.#context;
   }
 
   /**
-   * Where the session works now. Throws NOT_FOUND when the namespace was moved or removed
-   * meanwhile.
+   * The transaction that the client has begun. If it ends for another reason than the client's
+   * commit or rollback, it stays set, so that the client's remaining commands fail.
    */
+  get transaction(): InteractiveTransaction | undefined {
+    return this.#context.transaction;
+  }
+
+  /** Calls that start from now on belong to this transaction, or to none. */
+  useTransaction(transaction: InteractiveTransaction | undefined): void {
+    this.#context = this.#contextFor(transaction);
+  }
+
+  #contextFor(transaction: InteractiveTransaction | undefined): CallContext {
+    return new CallContext(this.#state, {
+      namespace: this.#namespace,
+      transaction,
+      resets: this.#state.resets,
+      isClosed: this.#isClosed,
+    });
+  }
+
+  /** See SessionState.assumed. */
+  get assumed(): AssumedNamespace | undefined {
+    return this.#state.assumed;
+  }
+
+  set assumed(namespace: AssumedNamespace | undefined) {
+    this.#state.assumed = namespace;
+  }
+
+  get assumedPaths(): Map<number, string> {
+    return this.#state.assumedPaths;
+  }
+
   get namespace(): SessionNamespace {
-    if (this.#namespace === globalNamespace) return globalNamespace;
-    if (this.assumed?.name === this.#namespace.name) {
-      const live = liveNamespace(this.assumed);
-      this.assumedPaths.set(baseId(live.id), basePath(live.name));
-      return live;
-    }
-    this.#checkNamespace();
-    return this.#namespace;
+    return this.#context.namespace;
   }
 
   /** The name of the namespace that is used, even if it no longer exists. */
@@ -156,9 +150,8 @@ export class Session {
 
   /** Works in this namespace from now on. Throws NOT_FOUND and INVALID_ARGUMENT. */
   useNamespace(name: string): void {
-    this.#namespace = this.namespaces.find(this.#newestView(), name);
-    this.#namespaceVersion = this.#knownVersion;
-    this.#namespaceCheckedIn = undefined;
+    this.#namespace = NamespaceLookup.existing(this.#state, name);
+    this.#context = this.#contextFor(this.transaction);
   }
 
   /** Throws as useNamespace() does. */
@@ -169,15 +162,13 @@ export class Session {
 
   /** As useNamespace(), but it is looked up when it is needed: it may be made later. */
   enterNamespace(name: string): void {
-    if (name === globalNamespace.name) this.#namespace = globalNamespace;
-    else this.#namespace = { id: UNKNOWN_ID, name };
-    this.#namespaceVersion = 0;
-    this.#namespaceCheckedIn = undefined;
+    this.#namespace = new NamespaceLookup(this.#state, name);
+    this.#context = this.#contextFor(this.transaction);
   }
 
   /** Full names of the namespaces below one, as they are now. */
   namespacesBelow(path: string): Iterable<string> {
-    return namespacesBelow(this.#newestView(), path);
+    return namespacesBelow(this.#state.newestView(), path);
   }
 
   /** Rows of the ordered map of the namespace. */
@@ -205,45 +196,23 @@ export class Session {
 
   /** Wall-clock Unix ms: what expiry is compared with. */
   get now(): WallTimeMs {
-    return this.#frozenTime ?? this.#clock.now();
+    return this.#state.scriptTime ?? this.#clock.now();
   }
 
   get random(): Random {
     return this.#random ?? this.#keys.watcher.random;
   }
 
-  /** The state that the session sees now. Read it within this turn of the event loop. */
   view(): ReadView {
-    return this.#inside ?? this.transaction ?? this.#viewApart();
+    return this.#context.view();
   }
 
-  #viewApart(): ReadView {
-    const seesTip = this.#waiting?.state === "pending" || this.#shown?.state === "pending";
-    if (!seesTip) return this.#shard.current;
-    this.#waitForTip();
-    return this.#shard.tip;
-  }
-
-  /**
-   * The newest state, with the writes of all sessions: what follows from it waits until it is
-   * durable.
-   */
-  #newestView(): ReadView {
-    if (this.#inside !== undefined) return this.#inside;
-    this.#waitForTip();
-    return this.#shard.tip;
-  }
-
-  /** Something that the session saw or wrote is not durable yet, or was lost and not reported. */
   get pending(): boolean {
-    const waiting = this.#waiting;
-    if (waiting === undefined) return false;
-    return waiting.state === "pending" || (waiting.state === "lost" && !this.#told);
+    return this.#state.visibility.pending;
   }
 
-  /** What others have written until now is seen from now on, and answers wait for it. */
   seeNewest(): void {
-    this.#waitForTip();
+    this.#state.visibility.seeNewest();
   }
 
   /** Runs an operation that only reads. */
@@ -251,99 +220,67 @@ export class Session {
     return operation(this.view());
   }
 
-  /**
-   * Runs an operation in the transaction, or at once as a transaction of its own. A throw undoes
-   * it, and nothing else of the transaction.
-   * Throws READ_ONLY, DISK_FULL, OVERLOADED or TOO_LARGE as Shard.run() does.
-   */
   write<T>(operation: (tx: Transaction) => T): T {
-    const transaction = this.#inside ?? this.transaction;
-    if (transaction !== undefined) return transaction.savepoint(() => operation(transaction));
-    return this.#run(operation);
+    return this.#context.write(operation);
   }
 
-  #run<T>(operation: (tx: Transaction) => T): T {
-    try {
-      const result = this.#shard.run(operation, { mayRead: this.#frozenTime !== undefined });
-      this.#waitForTip();
-      return result;
-    } catch (error) {
-      // "Duplicate key" reveals another's write: the client's next read must find it.
-      if (isCronosError(error) && revealing.has(error.code)) this.#waitForTip();
-      throw error;
-    }
-  }
-
-  /** Reads what is not part of an open transaction, such as the tree of namespaces. */
+  /** Reads data that interactive transactions do not cover, such as the namespace tree. */
   readApart<T>(operation: (view: ReadView) => T): T {
-    return operation(this.#inside ?? this.#viewApart());
+    return operation(this.#state.operation ?? this.#state.visibility.view());
   }
 
-  /** Writes it: at once, unless atomically() is running, whatever transaction is open. */
   writeApart<T>(operation: (tx: Transaction) => T): T {
-    const inside = this.#inside;
-    if (inside !== undefined) return inside.savepoint(() => operation(inside));
-    return this.#run(operation);
+    return this.#context.writeApart(operation);
   }
 
-  /** Whether atomically() is running. */
+  writeAtCommit<T>(operation: (tx: Transaction) => T, heldBytes?: number): T | undefined {
+    return this.#context.writeAtCommit(operation, heldBytes);
+  }
+
   get isAtomic(): boolean {
-    return this.#inside !== undefined;
+    return this.#state.operation !== undefined;
   }
 
   get isInScript(): boolean {
-    return this.#frozenTime !== undefined;
+    return this.#state.scriptTime !== undefined;
   }
 
-  /** Everything that `run` reads and writes through this session is one operation. */
   atomically<T>(run: () => T): T {
-    return this.write((tx) => this.within(tx, run));
+    return this.#context.atomically(run);
   }
 
-  /** The same, but no key expires, the namespace is restored, and a read-only shard can read. */
+  within<T>(tx: Transaction, run: () => T): T {
+    return this.#context.within(tx, run);
+  }
+
+  /**
+   * Like atomically(), but no key expires meanwhile, the namespace is restored afterwards, and it
+   * also runs on a read-only shard until it writes.
+   */
   asScript<T>(run: () => T): T {
     const { name } = this.#namespace;
-    this.#frozenTime = this.#clock.now();
+    this.#state.scriptTime = this.#clock.now();
     try {
       return this.atomically(run);
     } finally {
-      this.#frozenTime = undefined;
+      this.#state.scriptTime = undefined;
       if (this.#namespace.name !== name) this.enterNamespace(name);
     }
   }
 
-  /** The same in an operation that is running already, such as the function of db.transact(). */
-  within<T>(tx: Transaction, run: () => T): T {
-    const outer = this.#inside;
-    this.#inside = tx;
-    try {
-      return run();
-    } finally {
-      this.#inside = outer;
-    }
-  }
-
-  /** As within(), for a run that can be repeated: nothing of it reaches the open transaction. */
+  /** Like within(), for a run that can be repeated: nothing of it reaches the open transaction. */
   asTrial<T>(tx: Transaction, fixed: Pick<Session, "now" | "random">, run: () => T): T {
     const { transaction } = this;
-    [this.transaction, this.#frozenTime, this.#random] = [undefined, fixed.now, fixed.random];
+    this.useTransaction(undefined);
+    this.#state.scriptTime = fixed.now;
+    this.#random = fixed.random;
     try {
       return this.within(tx, run);
     } finally {
-      [this.transaction, this.#frozenTime, this.#random] = [transaction, undefined, undefined];
+      this.useTransaction(transaction);
+      this.#state.scriptTime = undefined;
+      this.#random = undefined;
     }
-  }
-
-  /**
-   * Runs an operation that needs nothing of what it changes to be read in the transaction: at
-   * commit, where it causes no conflict, and undefined is returned; without a transaction at once.
-   * `heldBytes` is about what it will write.
-   */
-  blindly<T>(operation: (tx: Transaction) => T, heldBytes?: number): T | undefined {
-    const { transaction } = this;
-    if (transaction === undefined) return this.write(operation);
-    transaction.atCommit((tx) => void operation(tx), heldBytes);
-    return undefined;
   }
 
   /**
@@ -360,7 +297,7 @@ export class Session {
    * is exclusive, no other session writes.
    */
   begin(isExclusive = false): Promise<void> | undefined {
-    this.#namespaceNames.clear();
+    this.#state.namespaceNames.clear();
     const failed = isExclusive ? everything : this.#failed;
     this.#failed = undefined;
     const turn = failed === undefined ? undefined : this.#shard.turns.take(failed);
@@ -369,7 +306,7 @@ export class Session {
     if (isExclusive) {
       throw new CronosError("OVERLOADED", "Transaction cannot be exclusive: too many are waiting");
     }
-    this.transaction = this.#shard.begin({ onTimeout: this.#tellTimeout });
+    this.useTransaction(this.#shard.begin({ onTimeout: this.#tellTimeout }));
     return undefined;
   }
 
@@ -385,14 +322,14 @@ export class Session {
   }
 
   async #beginInTurn(turn: Turn): Promise<void> {
-    const resets = this.#resets;
+    const { context } = this;
     await turn.begun;
     // Writers that waited for space come first.
     await new Promise<void>((resolve) => this.#clock.soon(resolve));
     try {
       // Otherwise the transaction of a client that has gone would stay open.
-      if (resets !== this.#resets) turn.end();
-      else this.transaction = this.#shard.begin({ turn, onTimeout: this.#tellTimeout });
+      if (context.isAbandoned) turn.end();
+      else this.useTransaction(this.#shard.begin({ turn, onTimeout: this.#tellTimeout }));
     } catch (error) {
       turn.end();
       throw error;
@@ -409,7 +346,7 @@ export class Session {
     token?: Key,
     through?: CommitRunner,
   ): Promise<CommitPlace | undefined> {
-    this.transaction = undefined;
+    this.useTransaction(undefined);
     try {
       if (token !== undefined && transaction.hasWrites) {
         transaction.atCommit((tx) => void rememberDone(tx, token), TOKEN_ROWS_BYTES);
@@ -420,10 +357,11 @@ export class Session {
       if (!isCronosError(error, "CONFLICT")) throw error;
       this.#metrics.count("transactionConflicts");
       this.#failed = transaction.failed;
-      this.#keepShowing(this.#shard.pending);
+      this.#state.visibility.reveal();
       const { key } = error.details;
       if (typeof key !== "string") throw error;
-      const name = rowName(key, (id) => this.#namespaceNames.get(id) ?? this.namespaces.pathOf(id));
+      const { namespaceNames } = this.#state;
+      const name = rowName(key, (id) => namespaceNames.get(id) ?? this.namespaces.pathOf(id));
       throw new CronosError("CONFLICT", `Modified by another transaction: ${name}`, {
         cause: error,
         details: { ...error.details, name, isOnlyRead: transaction.hasReadConflict },
@@ -444,17 +382,9 @@ export class Session {
 
   /** Ends the transaction without a trace. What it has read is answered when it is durable. */
   rollback(transaction: InteractiveTransaction): void {
-    this.transaction = undefined;
-    if (transaction.pending?.state === "pending") this.#waitForTip();
+    this.useTransaction(undefined);
+    if (transaction.pending?.state === "pending") this.seeNewest();
     transaction.rollback();
-  }
-
-  #keepShowing(pending: Pending | undefined): void {
-    this.#shown = pending;
-    const forget = (): void => {
-      if (this.#shown === pending) this.#shown = undefined;
-    };
-    pending?.settled.then(forget, forget);
   }
 
   /** Index of the newest record that the transaction, or a read outside of one, sees. */
@@ -489,9 +419,9 @@ export class Session {
         this.#watches.footprint(this.keys(), keys),
         WATCH_IDLE_MS_MAX,
       );
-      const resets = this.#resets;
+      const { context } = this;
       await turn?.begun;
-      if (resets !== this.#resets) return turn?.end();
+      if (context.isAbandoned) return turn?.end();
       this.#watchTurn = turn;
     }
     for (let n = 0; n < WATCH_WAITS_MAX && this.#watches.isInFlight(this.keys(), keys); n++) {
@@ -502,7 +432,7 @@ export class Session {
   /** Watches keys from now on. */
   watch(keys: readonly Key[]): void {
     // With a write of these keys in flight, the reply and all reads before it wait for the tip.
-    if (this.#watches.isInFlight(this.keys(), keys)) this.#waitForTip();
+    if (this.#watches.isInFlight(this.keys(), keys)) this.seeNewest();
     this.#watches.add(this.keys(), keys);
   }
 
@@ -527,74 +457,32 @@ export class Session {
     this.#watchTurn = undefined;
   }
 
-  /** What to wait for before the next write() when the log or the tree cannot keep up. */
   room(): Promise<void> | undefined {
-    return this.transaction === undefined ? this.#shard.room() : undefined;
+    return this.#context.room();
   }
 
-  /**
-   * What answers given now must wait for: resolves when all that the session saw and wrote is
-   * durable, rejects when some of it was lost. Undefined: nothing is in flight.
-   */
   settled(): Promise<void> | undefined {
-    const waiting = this.#waiting;
-    if (waiting === undefined) return undefined;
-    if (!this.pending) {
-      this.#waiting = undefined;
-      return undefined;
-    }
-    this.#told = true;
-    return waiting.settled;
+    return this.#state.visibility.settled();
   }
 
-  /** How often it was reset: what was begun before is not wanted any more. */
-  get resets(): number {
-    return this.#resets;
-  }
-
-  /** Rolls back what is open and forgets the namespace. The session can be used again. */
+  /** Rolls back the transaction and leaves the namespace. The session can be used again. */
   reset(): void {
-    this.#resets++;
+    this.#state.resets++;
     this.#failed = undefined;
     this.#watchFailed = false;
     this.transaction?.rollback();
-    this.transaction = undefined;
     this.unwatch();
     this.assumed = undefined;
-    this.#namespace = globalNamespace;
+    this.#namespace = new NamespaceLookup(this.#state, globalNamespace.name);
+    this.useTransaction(undefined);
   }
 
-  /** What is looked up in atomically() may be undone with it: it is looked up again later. */
-  get #knownVersion(): number {
-    return this.#inside === undefined ? this.namespaces.version : 0;
-  }
-
-  /** Looks it up again if namespaces have changed, and once for each transaction. */
-  #checkNamespace(): void {
-    const { version } = this.namespaces;
-    if (version !== this.#namespaceVersion) {
-      const found = this.namespaces.find(this.#newestView(), this.#namespace.name);
-      if (found.id !== this.#namespace.id) this.#namespace = found;
-      this.#namespaceVersion = this.#knownVersion;
-    }
-    const { transaction } = this;
-    if (transaction === undefined || transaction === this.#namespaceCheckedIn) return;
-    const { id, name } = this.#namespace;
-    this.#namespaceNames.set(id, name);
-    // Otherwise the write could come after a purge, and its rows would be orphaned.
-    transaction.checkAtCommit((view) => this.namespaces.check(view, { id, name }));
-    this.#namespaceCheckedIn = transaction;
-  }
-
-  #waitForTip(): void {
-    const newest = this.#shard.pending;
-    // A loss that was not reported stays: later answers depend on what was lost.
-    if (newest === this.#waiting || this.#untoldLoss) return;
-    this.#waiting = newest;
-    this.#told = false;
-  }
-
-  get #untoldLoss(): boolean {
-    return this.#waiting?.state === "lost" && !this.#told;
+  /**
+   * Resets the session for good. A command that was still waiting to start can no longer write,
+   * because it would do so outside of its transaction and namespace.
+   */
+  close(): void {
+    this.#isClosed = true;
+    this.reset();
   }
 }

@@ -11,9 +11,9 @@ test("a batch does not add the entries of documents that changed after it read t
   const database = await documentsDatabase(new TickingClock());
   const { engine, documents, session, insert, update, remove } = database;
   await insert(...numbered(1_000, (a) => ({ a })));
-  const building = documents.createIndexes(session, "b", [{ key: documentOf({ a: 1 }) }]);
+  const building = documents.createIndexes(session.context, "b", [{ key: documentOf({ a: 1 }) }]);
   const isAhead = (): boolean => {
-    const [index] = documents.listIndexes(session, "b");
+    const [index] = documents.listIndexes(session.context, "b");
     const view = session.view();
     const reached = index && reachedBy(view, index);
     return reached !== undefined && (readByBatch(view, index?.id ?? 0) ?? "") > reached;

@@ -25,10 +25,10 @@ test("a write conflicts with a query only if it can change the result", async (t
     const { engine, documents, update } = await plannedBucket(t, [{ a: 1 }], rows);
     const inside = engine.openSession();
     await inside.begin();
-    await documents.insert(inside, { bucket: "b", documents: [encoded({ _id: 9, a: 9 })] });
+    await documents.insert(inside.context, { bucket: "b", documents: [encoded({ _id: 9, a: 9 })] });
     const request = { bucket: "b", filter: documentOf(filter) };
-    if (kind === "count") await documents.count(inside, request);
-    else await allOf(await documents.find(inside, request));
+    if (kind === "count") await documents.count(inside.context, request);
+    else await allOf(await documents.find(inside.context, request));
     await update({ _id: 0 }, { $set });
     const committed = inside.commit(inside.transaction ?? assert.fail());
     const outcome = await committed.then(() => "commits", (error) => error.code);
@@ -42,7 +42,7 @@ test("arrays that two transactions bring into different indexes are both noted",
   for (const [_id, writer] of writers.entries()) {
     await writer.begin();
     const row = { _id, [_id === 0 ? "a" : "b"]: [1, 9] };
-    await documents.insert(writer, { bucket: "b", documents: [encoded(row)] });
+    await documents.insert(writer.context, { bucket: "b", documents: [encoded(row)] });
   }
   for (const writer of writers) await writer.commit(writer.transaction ?? assert.fail());
   await session.settled();

@@ -207,9 +207,9 @@ async function backend({ hasWorkflows = false } = {}) {
   const documents = new HttpDocuments({ engine, clock: new RealClock(), random: new RealRandom() });
   const place = documents.open();
   const rows = [1, 2].map((id) => encoded({ _id: id, n: id }));
-  await engine.documents.insert(place.session, { bucket: "b", documents: rows });
+  await engine.documents.insert(place.context, { bucket: "b", documents: rows });
   const key = new Map([["n", 1]]);
-  await engine.documents.createIndexes(place.session, "b", [{ key }]);
+  await engine.documents.createIndexes(place.context, "b", [{ key }]);
   const notReady = () => undefined;
   const transfer = async () => "n2";
   const verify = async () => ({ rows: 1, differing: ["n2"], notCompared: [], next: "0:ff" });

@@ -21,5 +21,5 @@ export function admitCall(
   const amounts = { requests: 1, bytes: call.args.bytes };
   // Drivers give a cursor up at an error: a long result could never be read.
   if (name === "getMore") limits.charge(place, amounts);
-  else limits.admit({ ...place, amounts, slot, batch: call.session.transaction });
+  else limits.admit({ ...place, amounts, slot, batch: call.context.transaction });
 }

@@ -3,6 +3,7 @@ import type { Denial } from "../../engine/auth/access-request.ts";
 import { isOpen } from "../../engine/auth/users.ts";
 import type { Account, UserChange } from "../../engine/auth/users.ts";
 import { ConnectionSlot } from "../../engine/limits/connection-slot.ts";
+import type { CallContext } from "../../engine/sessions/call-context.ts";
 import type { Session } from "../../engine/sessions/session.ts";
 import type { Timer } from "../../ports/clock.ts";
 import type { InteractiveTransaction } from "../../shard/interactive.ts";
@@ -52,7 +53,7 @@ export class MongoClient implements Client {
   /** Of the last command outside of a transaction. */
   session: Session;
   /** Of the last command. */
-  callSession: Session | undefined;
+  callContext: CallContext | undefined;
   /** The command that has no answer yet. */
   running: RunningCommand | undefined;
   /** By database: to enter another namespace costs a wait for the disk while others write. */
@@ -128,7 +129,7 @@ export class MongoClient implements Client {
   }
 
   get interrupt(): (() => void) | undefined {
-    const interruptions = this.connection.isWaiting ? this.callSession?.interruptions : undefined;
+    const interruptions = this.connection.isWaiting ? this.callContext?.interruptions : undefined;
     return interruptions?.hasOperations === true ? () => interruptions.interrupt() : undefined;
   }
 

@@ -5,7 +5,7 @@
 import type { Timestamp } from "../../bson/types.ts";
 import type { MaybePromise, Once } from "../../engine/documents/documents-api.ts";
 import type { Arguments, Operation, Place } from "../../engine/operations/operation.ts";
-import type { Session } from "../../engine/sessions/session.ts";
+import type { CallContext } from "../../engine/sessions/call-context.ts";
 import type { MongoClient } from "./client.ts";
 import type { Answer } from "./request/answer.ts";
 import type { CommandArguments } from "./request/arguments.ts";
@@ -16,7 +16,7 @@ export interface Call {
   readonly client: MongoClient;
   readonly args: CommandArguments;
   /** In the command's database, and in its transaction if it has one. */
-  readonly session: Session;
+  readonly context: CallContext;
   /** The client's session, if the command is part of a transaction. */
   readonly transaction: ClientSession | undefined;
   /** The write may be sent again. Each of its statements is named by its place: statementOnce(). */

@@ -10,6 +10,7 @@ import { readDocument } from "../../bson/read.ts";
 import { encodeDocument } from "../../bson/write.ts";
 import type { MaybePromise } from "../../engine/documents/documents-api.ts";
 import { changesFollowed } from "../../engine/operations/pipeline-needs.ts";
+import type { CallContext } from "../../engine/sessions/call-context.ts";
 import type { Session } from "../../engine/sessions/session.ts";
 import { mqlError } from "../../mql/mql-error.ts";
 import { afterwards } from "../../engine/documents/soon.ts";
@@ -76,8 +77,8 @@ export function dispatch(
       );
     }
     const done = begin(asked, command);
-    const reply = afterwards(done, ({ document, session, isCut }) => {
-      return { document, settled: session.settled(), instead: failed, isCut };
+    const reply = afterwards(done, ({ document, context, isCut }) => {
+      return { document, settled: context.settled(), instead: failed, isCut };
     });
     return reply instanceof Promise ? reply.catch(fail) : reply;
   } catch (error) {
@@ -103,7 +104,7 @@ function resumable(error: unknown, args: CommandArguments): unknown {
 interface Done {
   readonly document: Buffer;
   /** What it saw and wrote. */
-  readonly session: Session;
+  readonly context: CallContext;
   readonly isCut?: boolean | undefined;
 }
 
@@ -176,7 +177,8 @@ function start(asked: Asked, command: MongoCommand): MaybePromise<Done> {
     const goOn = (): MaybePromise<Done> => start(asked, command);
     return unseen.then(goOn, goOn);
   }
-  const call: Call = { client, args, commands: asked.commands, session, transaction: undefined };
+  const context = command.operations === "login" ? session.context : bind(session, args);
+  const call: Call = { client, args, commands: asked.commands, context, transaction: undefined };
   const isSnapshot = args.document("readConcern")?.get("level") === "snapshot";
   if (isSnapshot && args.flag("autocommit") !== false) return readSnapshot(call, command);
   if (!args.has("txnNumber")) return perform(call, command);
@@ -206,9 +208,13 @@ function readSnapshot(call: Call, command: MongoCommand): MaybePromise<Done> {
   const at = args.document("readConcern")?.get("atClusterTime");
   const { snapshots, documents } = client.server;
   const { time: snapshotTime, transaction, begun } = snapshots.use(at, documents);
-  const read = (): MaybePromise<Done> => transaction.run(() => {
-    return perform({ ...call, session: transaction.session, transaction, snapshotTime }, command);
-  });
+  const read = (): MaybePromise<Done> =>
+    transaction.run(() => {
+      // This throws if the snapshot was dropped while the command waited.
+      snapshots.use(snapshotTime);
+      const context = bind(transaction.session, args);
+      return perform({ ...call, context, transaction, snapshotTime }, command);
+    });
   const done = begun === undefined ? read() : begun.then(read);
   return done instanceof Promise ? done.catch((error) => Promise.reject(ofSnapshot(error))) : done;
 }
@@ -232,19 +238,20 @@ function runInTransaction(
   const { server } = call.client;
   const isFirst = args.flag("startTransaction") === true;
   const begun = isFirst ? transaction.begin(number, server.documents) : undefined;
-  const next = (): MaybePromise<Done> => transaction.run(() => {
-    transaction.check(number);
-    const { session } = transaction;
-    try {
-      if (isFirst && server.isolation === "snapshot") {
-        server.documents.useSnapshotIsolation(session);
+  const next = (): MaybePromise<Done> =>
+    transaction.run(() => {
+      transaction.check(number);
+      const context = bind(transaction.session, args);
+      try {
+        if (isFirst && server.isolation === "snapshot") {
+          server.documents.useSnapshotIsolation(context);
+        }
+        const done = perform({ ...call, context }, command);
+        return done instanceof Promise ? done.catch(abort) : done;
+      } catch (error) {
+        return abort(error);
       }
-      const done = perform({ ...call, session }, command);
-      return done instanceof Promise ? done.catch(abort) : done;
-    } catch (error) {
-      return abort(error);
-    }
-  });
+    });
   const abort = (error: unknown): never => {
     transaction.abort();
     throw error;
@@ -262,7 +269,7 @@ interface WritePlace {
  * done have the same result again, the others are done now.
  */
 function writeOnce(call: Call, command: MongoCommand, place: WritePlace): MaybePromise<Done> {
-  const { client, args, commands, session: own } = call;
+  const { client, args, commands, context } = call;
   const { session, number } = place;
   if (command.isRetryable !== true) {
     throw mqlError(
@@ -277,16 +284,15 @@ function writeOnce(call: Call, command: MongoCommand, place: WritePlace): MaybeP
   const { writing } = session;
   if (writing !== undefined) return writing.then(() => writeOnce(call, command, place));
   const once = { session: session.key, number, mayBeDone };
-  const onceCall = { client, args, commands, session: own, transaction: undefined, once };
+  const onceCall = { client, args, commands, context, transaction: undefined, once };
   const done = perform(onceCall, command);
   if (done instanceof Promise) session.waitFor(done);
   return done;
 }
 
 function perform(call: Call, command: MongoCommand): MaybePromise<Done> {
-  const { client, args, session, transaction } = call;
+  const { client, args, context, transaction } = call;
   const { server } = client;
-  if (command.operations !== "login") enterDatabase(session, args.database);
   const operations = operationsOf(call, command);
   const writes = writesAny(operations);
   checkAccess(call, command.name, operations);
@@ -296,13 +302,13 @@ function perform(call: Call, command: MongoCommand): MaybePromise<Done> {
   client.running = { name, database, collection, writes, since: server.clock.monotonic() };
   const { limits } = server.engine;
   if (limits?.isOn === true) admitCall(call, { command, operations }, limits);
-  const admitted = server.clients.pause.holds(writes) ?? (writes ? session.room() : undefined);
+  const admitted = server.clients.pause.holds(writes) ?? (writes ? context.room() : undefined);
   const isWrite = writes || command.endsTransaction === true;
   let begunAt: number | undefined;
   const run = (): MaybePromise<Answer> => {
     // A getMore may wait for changes, and its time is not before them.
     if (command.name !== "getMore") begunAt = server.time.of(isWrite ? "write" : "read");
-    call.client.callSession = session;
+    call.client.callContext = context;
     return command.run(call);
   };
   return afterwards(admitted === undefined ? run() : admitted.then(run), (fields) => {
@@ -311,24 +317,26 @@ function perform(call: Call, command: MongoCommand): MaybePromise<Done> {
     const hasConcern = isWrite && args.has("writeConcern");
     const unmet = hasConcern ? writeConcernError(args, server.nodeCount) : undefined;
     const answer = unmet === undefined ? fields : withField(fields, ["writeConcernError", unmet]);
-    const unseenSince = takeUnseen(session);
+    const unseenSince = takeUnseen(context);
     const at = isWrite ? begunAt : begunAt && Math.min(begunAt, unseenSince);
-    return { document: encodeAnswer(answer, server.time.fields(at)), session };
+    return { document: encodeAnswer(answer, server.time.fields(at)), context };
   });
 }
 
-/** A database is a namespace. While there is none of this name it is empty. */
-function enterDatabase(session: Session, name: string): void {
-  if (session.namespaceName === name) return;
-  checkDatabaseName(name);
-  session.enterNamespace(name);
+/** Returns the context of a command. A database is empty until its namespace exists. */
+function bind(session: Session, { database }: CommandArguments): CallContext {
+  if (session.namespaceName !== database) {
+    checkDatabaseName(database);
+    session.enterNamespace(database);
+  }
+  return session.context;
 }
 
 /** A command for which a fail point is set. */
 async function runFailing(asked: Asked, command: MongoCommand, failure: Failure): Promise<Done> {
   await failure.delay;
-  const { session } = asked.client;
-  if (failure.closesConnection) return { document: Buffer.alloc(0), session, isCut: true };
+  const { context } = asked.client.session;
+  if (failure.closesConnection) return { document: Buffer.alloc(0), context, isCut: true };
   if (failure.error !== undefined) throw failure.error;
   const done = await start(asked, command);
   if (failure.closesAfterwards === true) return { ...done, isCut: true };

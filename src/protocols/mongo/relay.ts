@@ -8,14 +8,14 @@
  *   transactions, change streams, definitions, the rest   in the process of the meta shard
  */
 import { must } from "../../base/assert.ts";
-import { CronosError } from "../../base/errors.ts";
 import { getOrCreate, memoize } from "../../base/maps.ts";
 import { isDocument } from "../../bson/types.ts";
 import { encodeDocument } from "../../bson/write.ts";
 import { byProcess } from "../../cluster/links.ts";
 import { META, SHARDS_MAX } from "../../cluster/slot-map.ts";
-import type { Session } from "../../engine/sessions/session.ts";
-import { sessionIn } from "../../sharding/documents/documents-host.ts";
+import { connectionClosed } from "../../engine/sessions/call-context.ts";
+import type { CallContext } from "../../engine/sessions/call-context.ts";
+import { contextIn } from "../../sharding/documents/documents-host.ts";
 import { MongoClient } from "./client.ts";
 import type { Call, MongoCommand } from "./command.ts";
 import { ownOperations } from "./commands/operations.ts";
@@ -49,14 +49,14 @@ export class Relay {
   readonly #link: RelayLink;
   /** The clients of other processes, by process and id. */
   readonly #guests = byProcess(() => new Map<number, MongoClient>());
-  readonly #sessionIn: (database: string) => Session;
+  readonly #contextIn: (database: string) => CallContext;
 
   constructor(server: MongoServer, link: RelayLink, dispatch: Dispatch) {
     this.#link = link;
     relays.set(server, this);
-    this.#sessionIn = memoize(DATABASES_MAX, (database) => {
+    this.#contextIn = memoize(DATABASES_MAX, (database) => {
       checkDatabaseName(database);
-      return sessionIn(server.engine, database);
+      return contextIn(server.engine, database);
     });
     link.serve({
       run: (from, command) => dispatch(this.#guestFor(server, from, command), command.message),
@@ -88,8 +88,8 @@ export class Relay {
     // This process reports that the cursor of one that has ended is gone.
     if (named !== undefined) return links.to(named) === undefined ? links.own : named;
     if (!onDocuments.has(name) || needsMeta(args)) return META;
-    const [bucket, session] = [args.value(args.name), this.#sessionIn(args.database)];
-    const found = typeof bucket === "string" && client.server.documents.findBucket(session, bucket);
+    const [bucket, context] = [args.value(args.name), this.#contextIn(args.database)];
+    const found = typeof bucket === "string" && client.server.documents.findBucket(context, bucket);
     if (!found) return META;
     const [shard = META, other] = found.layout.shards;
     // Each statement would be a round trip.
@@ -103,10 +103,10 @@ export class Relay {
     const { limits } = server.engine;
     // The other process counts the request, and this one the connection.
     if (limits?.isOn) limits.admit({ account, namespaces: [args.database], amounts: {}, slot });
-    const { resets } = client.session;
-    await client.session.settled();
+    const { context } = client.session;
+    await context.settled();
     await links.whenUp(process);
-    if (client.session.resets !== resets) throw new CronosError("CLOSED", "Connection is closed");
+    if (context.isAbandoned) throw connectionClosed();
     const ends = { remoteAddress, localAddress, reachedAt };
     client.hasWaited = args.name === "getMore";
     if (client.hasWaited) client.cancelWait = () => service.tell(process, "cancel", id);
@@ -114,8 +114,8 @@ export class Relay {
     const { name, database } = args;
     const [collection, since] = [collectionOf(args), server.clock.monotonic()];
     client.running = { name, database, collection, since, writes: !onlyReads.has(name) };
-    client.callSession = client.session;
-    return client.session.interruptions
+    client.callContext = context;
+    return context.interruptions
       .elsewhere(answer, () => service.tell(process, "interrupt", id))
       .finally(() => (client.cancelWait = undefined));
   }

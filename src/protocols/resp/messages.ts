@@ -38,7 +38,7 @@ function publishInside(client: RespClient, message: Message): number {
   const { session, server } = client;
   const { transaction } = session;
   if (transaction !== undefined) hold(transaction, message);
-  session.blindly((tx) => {
+  session.writeAtCommit((tx) => {
     tx.onDurable(() => void send(client, message));
     waiting.add(client);
   });

@@ -82,5 +82,6 @@ export class ListeningServer implements RespServer {
   remove(client: RespClient): void {
     this.clients.remove(client);
     client.reset();
+    client.session.close();
   }
 }

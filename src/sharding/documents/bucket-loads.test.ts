@@ -9,13 +9,17 @@ async function overloaded(t: TestContext) {
   const db = await BucketShards.start(t, { delayMsMax: 2 });
   const engine = db.all.engine(1);
   const session = engine.openSession();
-  for (const [bucket, calls] of [["a", 7_000], ["b", 5_000]] as const) {
+  for (const [bucket, calls] of [
+    ["a", 7_000],
+    ["b", 5_000],
+  ] as const) {
     await db.run({ insert: bucket, documents: numbered(5) });
     await db.move(bucket, 1);
-    for (let left = calls; left > 0; left--) await engine.documents.stats(session, bucket);
+    for (let left = calls; left > 0; left--) await engine.documents.stats(session.context, bucket);
   }
   await db.all.time.advance(ROUND_MS - 200 - db.all.time.monotonic());
-  const shards = () => engine.documents.listBuckets(session).flatMap(({ layout }) => layout.shards);
+  const shards = () =>
+    engine.documents.listBuckets(session.context).flatMap(({ layout }) => layout.shards);
   return { db, shards };
 }
 

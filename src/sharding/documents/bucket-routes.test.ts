@@ -32,7 +32,11 @@ test("a transaction conflicts with a move of its bucket", async (t) => {
 test("the library's transactions and bindings write on other shards", async (t) => {
   const db = await BucketShards.divided(t, 0);
   const engine = db.all.engine(0);
-  engine.documentBindings.put(engine.openSession(), { name: "in", topic: "t", bucket: "b" });
+  engine.documentBindings.put(engine.openSession().context, {
+    name: "in",
+    topic: "t",
+    bucket: "b",
+  });
   const done = engine.transactAsync(async (tx) => {
     await tx.bucket("b").insertMany(numbered(6));
     await assert.rejects(tx.bucket("b").insertMany(numbered(20, 5)), { code: "ALREADY_EXISTS" });
@@ -62,7 +66,11 @@ test("a binding writes many events in one transaction, and skips those that fail
   const db = await BucketShards.divided(t, 0);
   await db.move("b", 1);
   const [engine, at] = [db.all.engine(0), db.all.time.now() + 100];
-  engine.documentBindings.put(engine.openSession(), { name: "in", topic: "t", bucket: "b" });
+  engine.documentBindings.put(engine.openSession().context, {
+    name: "in",
+    topic: "t",
+    bucket: "b",
+  });
   const published = [...numbered(300), { _id: 0 }, ...numbered(100, 300)].map((each, n) => {
     return engine.events.publish({ topic: "t", id: `e${n}`, at, payload: JSON.stringify(each) });
   });

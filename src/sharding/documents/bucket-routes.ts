@@ -3,20 +3,21 @@
  * shard has refused is routed again; in a transaction the refusal is a conflict.
  */
 import { must } from "../../base/assert.ts";
-import { CronosError, isCronosError, toCronosError } from "../../base/errors.ts";
+import { isCronosError, toCronosError } from "../../base/errors.ts";
 import { lostAnswer } from "../../cluster/link.ts";
 import { RESTART_MS_MAX } from "../../cluster/links.ts";
 import { META } from "../../cluster/slot-map.ts";
 import { allEnded } from "../../engine/common/all-ended.ts";
 import type { MaybePromise } from "../../engine/documents/documents-api.ts";
-import type { Session } from "../../engine/sessions/session.ts";
+import { connectionClosed } from "../../engine/sessions/call-context.ts";
+import type { CallContext } from "../../engine/sessions/call-context.ts";
 import type { Bucket } from "../../models/documents/bucket.ts";
 import { bucketAway, isBucketAway, isHeld, isOnlyOn } from "../../models/documents/placement.ts";
 import { placementOf } from "../../models/documents/placement.ts";
 import { sleep } from "../../ports/sleep.ts";
 import { bucketMoved, voided } from "../links/own-shard.ts";
 import { isAnswerLost, notDone } from "../transactions/coordinator.ts";
-import { callOn, isWriteCall, sessionIn } from "./documents-host.ts";
+import { callOn, isWriteCall, contextIn } from "./documents-host.ts";
 import type { CallName, ResultOf } from "./documents-host.ts";
 import { currentBucket, PartServer, unseenEvents } from "./part-server.ts";
 import type { AddressedCall, PartCall, PartsHost } from "./part-server.ts";
@@ -27,7 +28,7 @@ const CONFLICT_MS_MAX = 250;
 
 /** A bucket as it was when a call was routed. */
 export interface Target {
-  readonly session: Session;
+  readonly context: CallContext;
   readonly namespace: string;
   readonly bucket: Bucket;
 }
@@ -45,17 +46,17 @@ export class BucketRoutes {
 
   /** Runs a call on the shard of a whole bucket, or else as `divided` says. */
   route<Name extends CallName>(
-    session: Session,
+    context: CallContext,
     call: PartCall<Name>,
     divided: (target: Target) => MaybePromise<ResultOf<Name>>,
   ): MaybePromise<ResultOf<Name>> {
     const { links, traffic, calls } = this.host;
     const name = call.request.bucket;
-    return this.retrying(session, name, () => {
-      const target = this.find(session, name);
-      if (target === undefined && links.own !== META) return this.onMeta(session, call);
+    return this.retrying(context, name, () => {
+      const target = this.find(context, name);
+      if (target === undefined && links.own !== META) return this.onMeta(context, call);
       let result: MaybePromise<ResultOf<Name>>;
-      if (target === undefined) result = callOn(calls, session, call);
+      if (target === undefined) result = callOn(calls, context, call);
       else {
         const { shards } = placementOf(target.bucket);
         result = shards.length > 1 ? divided(target) : this.on(target, shards[0] as number, call);
@@ -65,23 +66,23 @@ export class BucketRoutes {
   }
 
   /** Undefined: there is none, or only the meta shard knows it. Throws bucketAway(). */
-  find(session: Session, name: string): Target | undefined {
+  find(context: CallContext, name: string): Target | undefined {
     if (!this.host.catalog.isCurrent) throw bucketAway(name);
-    const bucket = currentBucket(this.host, session, name);
+    const bucket = currentBucket(this.host, context, name);
     if (bucket !== undefined && isHeld(bucket)) throw bucketAway(name);
-    if (session.isAtomic && !isOnlyOn(bucket ?? {}, this.host.links.own)) throw bucketAway(name);
-    if (bucket && session.transaction !== undefined) this.host.traffic.transacted(bucket.id);
-    return bucket && { session, namespace: session.namespaceName, bucket };
+    if (context.isAtomic && !isOnlyOn(bucket ?? {}, this.host.links.own)) throw bucketAway(name);
+    if (bucket && context.transaction !== undefined) this.host.traffic.transacted(bucket.id);
+    return bucket && { context, namespace: context.namespaceName, bucket };
   }
 
   /** Repeats an attempt while it throws bucketAway(). */
-  retrying<T>(session: Session, name: string, attempt: () => MaybePromise<T>): MaybePromise<T> {
-    if (session.isAtomic) return attempt();
-    const [{ transaction }, unsynced] = [session, this.host.batches.unsynced(session)];
-    if (unsynced !== undefined) return unsynced.then(() => this.retrying(session, name, attempt));
+  retrying<T>(context: CallContext, name: string, attempt: () => MaybePromise<T>): MaybePromise<T> {
+    if (context.isAtomic) return attempt();
+    const [{ transaction }, unsynced] = [context, this.host.batches.unsynced(context)];
+    if (unsynced !== undefined) return unsynced.then(() => this.retrying(context, name, attempt));
     const again = (error: unknown): Promise<T> => {
       if (!isBucketAway(error)) throw error;
-      return transaction ? this.#conflict(session, name) : this.#repeat(session, attempt);
+      return transaction ? this.#conflict(context, name) : this.#repeat(context, attempt);
     };
     try {
       const result = attempt();
@@ -91,9 +92,12 @@ export class BucketRoutes {
     }
   }
 
-  onMeta<Name extends CallName>(session: Session, call: PartCall<Name>): Promise<ResultOf<Name>> {
-    if (session.transaction !== undefined) throw bucketAway(call.request.bucket);
-    return this.#server.call(META, { ...call, namespace: session.namespaceName }, session);
+  onMeta<Name extends CallName>(
+    context: CallContext,
+    call: PartCall<Name>,
+  ): Promise<ResultOf<Name>> {
+    if (context.transaction !== undefined) throw bucketAway(call.request.bucket);
+    return this.#server.call(META, { ...call, namespace: context.namespaceName }, context);
   }
 
   /** As send(), in the turn in which the target was found: an own part needs no promise then. */
@@ -102,13 +106,13 @@ export class BucketRoutes {
     shard: number,
     call: PartCall<Name>,
   ): MaybePromise<ResultOf<Name>> {
-    const [{ links, held, calls, traffic }, { session, bucket }] = [this.host, target];
-    const isDirect = session.transaction === undefined ? held.isEmpty : isOnlyOn(bucket, META);
+    const [{ links, held, calls, traffic }, { context, bucket }] = [this.host, target];
+    const isDirect = context.transaction === undefined ? held.isEmpty : isOnlyOn(bucket, META);
     if (shard !== links.own || !isDirect || call.mode) return this.send(target, shard, call);
-    if (this.host.batches.of(session)?.links.size) return this.send(target, shard, call);
-    if (unseenEvents(this.host, session, bucket.name) !== undefined) session.seeNewest();
+    if (this.host.batches.of(context)?.links.size) return this.send(target, shard, call);
+    if (unseenEvents(this.host, context, bucket.name) !== undefined) context.seeNewest();
     traffic.count(bucket.id);
-    return callOn(calls, session, call);
+    return callOn(calls, context, call);
   }
 
   /** Runs a call on one part. Rejects with bucketAway() if the target is out of date. */
@@ -117,19 +121,19 @@ export class BucketRoutes {
     shard: number,
     { name, request, mode }: PartCall<Name>,
   ): Promise<ResultOf<Name>> {
-    const [{ links, clock, batches }, { session, namespace, bucket }] = [this.host, target];
-    const batch = batches.of(session);
+    const [{ links, clock, batches }, { context, namespace, bucket }] = [this.host, target];
+    const batch = batches.of(context);
     const call = { name, request, mode, namespace, bucketId: bucket.id, batch: batch?.id };
-    if (session.transaction !== undefined) return this.#inTransaction(session, shard, call);
+    if (context.transaction !== undefined) return this.#inTransaction(context, shard, call);
     // The part must see the session's earlier writes, and the definition that the session saw.
-    if (session.pending) await session.settled();
+    if (context.pending) await context.settled();
     if (batch !== undefined) await batches.turnTo(batch, shard);
     for (const since = clock.monotonic(); ; await sleep(clock, AGAIN_MS)) {
       const starting = links.whenUp(shard);
       if (starting !== undefined) await starting;
       if (batch !== undefined) batches.use(batch, shard);
       try {
-        return await this.#server.call(shard, call, session);
+        return await this.#server.call(shard, call, context);
       } catch (error) {
         const isLostRead = isAnswerLost(error) && !isWriteCall(name) && mode === undefined;
         const isBehind = isBucketAway(error) && this.#isCurrent(bucket);
@@ -139,16 +143,16 @@ export class BucketRoutes {
   }
 
   /** The results of writes on several parts. After a failure, some of them may be done. */
-  async together<T>({ session }: Target, writes: () => Promise<T>[]): Promise<T[]> {
-    if (session.transaction !== undefined) return this.orEnd(session, () => allEnded(writes()));
+  async together<T>({ context }: Target, writes: () => Promise<T>[]): Promise<T[]> {
+    if (context.transaction !== undefined) return this.orEnd(context, () => allEnded(writes()));
     return allEnded(writes()).catch((error: unknown) => {
       throw isCronosError(error, "UNAVAILABLE") ? lostAnswer() : error;
     });
   }
 
-  /** Ends the session's transaction if the work fails when a part of it is done. */
-  async orEnd<T>(session: Session, work: () => MaybePromise<T>): Promise<T> {
-    const transaction = must(session.transaction);
+  /** Ends the call's transaction if the work fails when a part of it is done. */
+  async orEnd<T>(context: CallContext, work: () => MaybePromise<T>): Promise<T> {
+    const transaction = must(context.transaction);
     const before = this.#writes.get(transaction);
     try {
       return await work();
@@ -159,12 +163,12 @@ export class BucketRoutes {
   }
 
   async #inTransaction<Name extends CallName>(
-    session: Session,
+    context: CallContext,
     shard: number,
     call: AddressedCall<Name>,
   ): Promise<ResultOf<Name>> {
-    const [{ branches, parts }, own] = [this.host, must(session.transaction)];
-    const address = branches.addressOf(session);
+    const [{ branches, parts }, own] = [this.host, must(context.transaction)];
+    const address = branches.addressOf(context);
     // It began when all buckets were on the meta shard.
     if (address === undefined) throw bucketAway(call.request.bucket);
     const isWrite = isWriteCall(call.name) && call.mode !== "trial" && call.mode !== "receipt";
@@ -173,7 +177,7 @@ export class BucketRoutes {
       // After a handover, the coordinator may reach the shard before this process does.
       if (this.host.links.to(shard) === undefined) await this.host.links.whenUp(shard);
       const transaction = { ...address, isIsolated: parts.buckets.locks.isIsolated(own) };
-      const result = await this.#server.call(shard, { ...call, transaction }, session);
+      const result = await this.#server.call(shard, { ...call, transaction }, context);
       if (isWrite) this.#writes.set(own, (this.#writes.get(own) ?? 0) + 1);
       return result;
     } catch (thrown) {
@@ -185,12 +189,11 @@ export class BucketRoutes {
     }
   }
 
-  async #repeat<T>(session: Session, attempt: () => MaybePromise<T>): Promise<T> {
-    const [{ clock }, { resets }] = [this.host, session];
-    for (const since = clock.monotonic(); ; ) {
+  async #repeat<T>(context: CallContext, attempt: () => MaybePromise<T>): Promise<T> {
+    const { clock } = this.host;
+    for (const since = clock.monotonic(); ;) {
       await sleep(clock, AGAIN_MS);
-      // The session is in another namespace then.
-      if (session.resets !== resets) throw new CronosError("CLOSED", "The connection was closed");
+      if (context.isAbandoned) throw connectionClosed();
       try {
         return await attempt();
       } catch (error) {
@@ -199,10 +202,10 @@ export class BucketRoutes {
     }
   }
 
-  async #conflict(session: Session, name: string): Promise<never> {
+  async #conflict(context: CallContext, name: string): Promise<never> {
     const error = voided(bucketMoved);
-    const outside = sessionIn(this.host, session.namespaceName);
-    session.transaction?.end(error);
+    const outside = contextIn(this.host, context.namespaceName);
+    context.transaction?.end(error);
     for (let ms = 0; ms < CONFLICT_MS_MAX; ms += AGAIN_MS) {
       await sleep(this.host.clock, AGAIN_MS);
       if (this.host.links.isClosed || !isHeld(currentBucket(this.host, outside, name) ?? {})) break;

@@ -7,7 +7,7 @@ import type { Links } from "../../cluster/links.ts";
 import { META } from "../../cluster/slot-map.ts";
 import type { Engine } from "../../engine/engine.ts";
 import { viewOf } from "../../engine/documents/view-definition.ts";
-import type { Session } from "../../engine/sessions/session.ts";
+import type { CallContext } from "../../engine/sessions/call-context.ts";
 import { placementOf } from "../../models/documents/placement.ts";
 import { followsError } from "../../shard/following-shard.ts";
 import { HeldRows } from "../transactions/held-rows.ts";
@@ -49,9 +49,9 @@ export class CopiedDocuments {
   }
 
   /** On the meta shard: whether the node stores the shards of this bucket, or of all buckets. */
-  has(session: Session, name: string | undefined): boolean {
+  has(context: CallContext, name: string | undefined): boolean {
     const { documents, parts, shard, links } = this.#host;
-    const found = name === undefined ? undefined : documents.findBucket(session, name);
+    const found = name === undefined ? undefined : documents.findBucket(context, name);
     const isOne = found !== undefined && viewOf(found.options) === undefined;
     const all = () => Array.from(parts.buckets.catalog.list(shard.tip), placementOf);
     return (isOne ? [found.layout] : all()).every(({ shards }) => {

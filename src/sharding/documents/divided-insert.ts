@@ -88,7 +88,7 @@ class DividedInsert {
     const [{ isAtomic = false, isOrdered = true }, target] = [this.#request, this.#target];
     if (isOrdered && !isAtomic) return this.#inOrder();
     const groups = this.#groups(0, this.#owners.length);
-    if (isAtomic && target.session.transaction === undefined) {
+    if (isAtomic && target.context.transaction === undefined) {
       return joined(await this.#transact(groups));
     }
     // The client's transaction continues after a duplicate, so that must leave nothing behind.
@@ -118,7 +118,7 @@ class DividedInsert {
   }
 
   #isUncertain(error: unknown): boolean {
-    return this.#target.session.transaction === undefined && isCronosError(error, "UNAVAILABLE");
+    return this.#target.context.transaction === undefined && isCronosError(error, "UNAVAILABLE");
   }
 
   /**
@@ -127,9 +127,9 @@ class DividedInsert {
    */
   #stepEnd(start: number, limit: number): number {
     const [owners, { documents }] = [this.#owners, this.#request];
-    const { session, namespace, bucket } = this.#target;
+    const { context, namespace, bucket } = this.#target;
     const history = this.#routes.host.parts.changes.kept(scopeOf(namespace, bucket.name));
-    const isOnOne = session.transaction !== undefined || history !== undefined;
+    const isOnOne = context.transaction !== undefined || history !== undefined;
     let [end, bytes] = [start + 1, must(documents[start]).length];
     for (; end < limit && end - start < STEP_DOCUMENTS; end++) {
       bytes += must(documents[end]).length;
@@ -139,8 +139,8 @@ class DividedInsert {
   }
 
   #transact(groups: Groups): Promise<Outcome[]> {
-    return transact(this.#routes.host, this.#target.session, async (session) => {
-      const outcomes = await allEnded(this.#send({ ...this.#target, session }, groups));
+    return transact(this.#routes.host, this.#target.context, async (context) => {
+      const outcomes = await allEnded(this.#send({ ...this.#target, context }, groups));
       const [failed] = joined(outcomes).failed;
       if (failed !== undefined) throw new Stopped(failed);
       return outcomes;

@@ -55,8 +55,8 @@ export class DividedReads {
   find(target: Target, request: FindRequest): MaybePromise<DocumentCursor> {
     const [first, other] = this.shardsOf(target, request);
     if (other === undefined) return this.#routes.on(target, must(first), { name: "find", request });
-    const context = queryContext(this.#routes.host.parts, target.bucket, request);
-    const { part, merge } = splitFind(request, context);
+    const environment = queryContext(this.#routes.host.parts, target.bucket, request);
+    const { part, merge } = splitFind(request, environment);
     const cursors = this.scatter(target, "find", { ...request, ...part, skip: undefined });
     return this.#merged(target, cursors, { ...request, merge });
   }
@@ -73,13 +73,13 @@ export class DividedReads {
   }
 
   async distinct(target: Target, request: DistinctRequest): Promise<BsonArray> {
-    const [{ parts }, { session, bucket }] = [this.#routes.host, target];
+    const [{ parts }, { context, bucket }] = [this.#routes.host, target];
     const lists = await allEnded(this.scatter(target, "distinct", request));
     function* open(): Steps<Buffer> {
       for (const value of lists.flat()) yield encodeDocument(documentOf({ values: [value] }));
     }
     const { collation } = queryContext(parts, bucket, request);
-    const reading = { ...parts, session, maxTimeMs: request.maxTimeMs };
+    const reading = { ...parts, context, maxTimeMs: request.maxTimeMs };
     return distinctIn(reading, open, { path: "values", collation });
   }
 
@@ -98,8 +98,8 @@ export class DividedReads {
 
   /** As in MongoDB, the plan lists the shards that the query runs on, each with its own plan. */
   async explain(target: Target, request: ExplainRequest): Promise<Explanation> {
-    const context = queryContext(this.#routes.host.parts, target.bucket, request);
-    const split = "pipeline" in request ? splitPipeline(request.pipeline, context) : undefined;
+    const environment = queryContext(this.#routes.host.parts, target.bucket, request);
+    const split = "pipeline" in request ? splitPipeline(request.pipeline, environment) : undefined;
     const numbers = this.shardsOf(target, { ...request, ...(split && { node: split.filter }) });
     const call = { name: "explain", request } as const;
     const all = await allEnded(numbers.map((shard) => this.#routes.send(target, shard, call)));
@@ -112,13 +112,13 @@ export class DividedReads {
   }
 
   async #merged(
-    { session }: Target,
+    { context }: Target,
     cursors: readonly Promise<DocumentCursor>[],
     { merge, limit, maxTimeMs }: FindRequest & Pick<SplitFind, "merge">,
   ): Promise<DocumentCursor> {
     const inputs = new ShardInputs();
     const documents = merge(await inputs.open(cursors));
-    const reading = { session, inputs, maxTimeMs, open: () => documents };
+    const reading = { context, inputs, maxTimeMs, open: () => documents };
     return new StepCursor(new StepReader({ ...this.#routes.host.parts, ...reading }), { limit });
   }
 }

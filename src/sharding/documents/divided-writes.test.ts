@@ -44,8 +44,12 @@ test("a sorted write does not take a document that another has moved in the orde
 test("a write that is interrupted while it looks for its document writes nothing", async (t) => {
   const db = await BucketShards.divided(t, 9);
   const [{ documents }, session] = [db.all.engine(0), db.all.engine(0).openSession()];
-  const deleted = documents.delete(session, { bucket: "b", filter: new Map(), isMulti: false });
-  session.interruptions.interrupt();
+  const deleted = documents.delete(session.context, {
+    bucket: "b",
+    filter: new Map(),
+    isMulti: false,
+  });
+  session.context.interruptions.interrupt();
   await assert.rejects(db.all.until(Promise.resolve(deleted)), /interrupted/);
   assert.deepEqual(await db.find("b"), numbered(9));
 });

@@ -12,7 +12,7 @@ import type { DeleteRequest, DeleteResult } from "../../engine/documents/documen
 import type { ModifyRequest, UpdateRequest } from "../../engine/documents/documents-api.ts";
 import type { UpdateResult } from "../../engine/documents/documents-api.ts";
 import { withIds } from "../../engine/documents/update-documents.ts";
-import type { Session } from "../../engine/sessions/session.ts";
+import type { CallContext } from "../../engine/sessions/call-context.ts";
 import { placementOf, shardOfDocument, shardOfSlot } from "../../models/documents/placement.ts";
 import type { BucketRoutes, Target } from "./bucket-routes.ts";
 import { sumOf } from "./divided-reads.ts";
@@ -64,7 +64,7 @@ export class DividedWrites {
     shards = this.#shardsOf(target, call.request),
   ): Promise<ResultOf<Name>> {
     if (shards.length === 1) return this.#upsert(target, shards, call);
-    return target.session.interruptions.during((checkInterrupt) => {
+    return target.context.interruptions.during((checkInterrupt) => {
       return this.#first(target, call, { shards, checkInterrupt });
     });
   }
@@ -104,9 +104,9 @@ export class DividedWrites {
   }
 
   /** Writes that compete for the first document would take quadratic work if they ran together. */
-  #inTurn<T>({ bucket: { id }, session }: Target, write: () => Promise<T>): Promise<T> {
+  #inTurn<T>({ bucket: { id }, context }: Target, write: () => Promise<T>): Promise<T> {
     // An earlier write may be waiting for this transaction's locks.
-    if (session.transaction !== undefined) return write();
+    if (context.transaction !== undefined) return write();
     const turn = this.#lastTurns.get(id)?.then(write, write) ?? write();
     this.#lastTurns.set(id, turn);
     return turn.finally(() => this.#lastTurns.get(id) === turn && this.#lastTurns.delete(id));
@@ -131,15 +131,15 @@ export class DividedWrites {
 
   /** An update of one document that changes its shard key is repeated as a transaction. */
   async #send<Name extends SingleName>(target: Target, shard: number, call: PartCall<Name>) {
-    const [routes, { session, bucket }] = [this.#routes, target];
+    const [routes, { context, bucket }] = [this.#routes, target];
     try {
       return await routes.send(target, shard, call);
     } catch (error) {
       const isMulti = "isMulti" in call.request && call.request.isMulti;
       if (isMulti || !isCronosError(error) || error.details["changesKey"] !== true) throw error;
     }
-    const move = async (own: Session): Promise<ResultOf<Name>> => {
-      const inside = { ...target, session: own };
+    const move = async (own: CallContext): Promise<ResultOf<Name>> => {
+      const inside = { ...target, context: own };
       const left: unknown = await routes.send(inside, shard, { ...call, mode: "leave" });
       const { result, document } = left as Left<ResultOf<Name>>;
       if (document === undefined) return result;
@@ -148,8 +148,8 @@ export class DividedWrites {
       await routes.send(inside, owner, { name: "insert", request, mode: "arrive" });
       return result;
     };
-    if (session.transaction === undefined) return transact(routes.host, session, move);
-    return routes.orEnd(session, () => move(session));
+    if (context.transaction === undefined) return transact(routes.host, context, move);
+    return routes.orEnd(context, () => move(context));
   }
 
   #onAll<Name extends SingleName>(target: Target, shards: readonly number[], call: PartCall<Name>) {

@@ -2,11 +2,11 @@
 import { isCronosError } from "../../base/errors.ts";
 import { META } from "../../cluster/slot-map.ts";
 import type { AtomicWork } from "../../engine/documents/document-calls.ts";
+import type { CallContext } from "../../engine/sessions/call-context.ts";
 import type { Session, Transactions } from "../../engine/sessions/session.ts";
 import type { Timer } from "../../ports/clock.ts";
 import { notRun, processGone, voided } from "../links/own-shard.ts";
 import { Coordinator } from "../transactions/coordinator.ts";
-import { sessionIn } from "./documents-host.ts";
 import type { DocumentsHost } from "./documents-host.ts";
 
 /** Each try fails only because another client has succeeded, or a bucket has moved. */
@@ -69,17 +69,18 @@ function keepForRetry({ clock }: DocumentsHost, session: Session, coordinator: C
 /** Runs work as a transaction of its own, again after conflicts. */
 export async function transact<T>(
   host: DocumentsHost,
-  outer: Session,
+  outer: CallContext,
   work: AtomicWork<T>,
 ): Promise<T> {
-  const session = sessionIn(host, outer.namespaceName);
+  const session = host.openSession();
+  session.enterNamespace(outer.namespaceName);
   await outer.settled();
   const coordinator = new Coordinator(host, session);
   try {
     for (let tries = 1; ; tries++) {
       try {
         await coordinator.begin(false, false);
-        const result = await work(session);
+        const result = await work(session.context);
         await coordinator.end();
         return result;
       } catch (error) {

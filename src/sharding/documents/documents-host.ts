@@ -2,7 +2,7 @@
 import type { DocumentCalls } from "../../engine/documents/document-calls.ts";
 import type { MaybePromise } from "../../engine/documents/documents-api.ts";
 import type { Documents } from "../../engine/documents/documents.ts";
-import type { Session } from "../../engine/sessions/session.ts";
+import type { CallContext } from "../../engine/sessions/call-context.ts";
 import type { CoordinatorHost } from "../transactions/coordinator.ts";
 
 export interface DocumentsHost extends CoordinatorHost {
@@ -18,10 +18,10 @@ export type ResultOf<Name extends CallName> = Awaited<ReturnType<DocumentCalls[N
 
 export function callOn<Name extends CallName>(
   calls: DocumentCalls,
-  session: Session,
+  context: CallContext,
   { name, request }: { readonly name: Name; readonly request: RequestOf<Name> },
 ): MaybePromise<ResultOf<Name>> {
-  return calls[name](session, request as never) as MaybePromise<ResultOf<Name>>;
+  return calls[name](context, request as never) as MaybePromise<ResultOf<Name>>;
 }
 
 export function isWriteCall(name: CallName): boolean {
@@ -29,8 +29,9 @@ export function isWriteCall(name: CallName): boolean {
   return name === "insert" || name === "update" || name === "delete" || name === "findAndModify";
 }
 
-export function sessionIn(host: Pick<DocumentsHost, "openSession">, namespace: string): Session {
-  const session = host.openSession();
-  session.enterNamespace(namespace);
-  return session;
+export function contextIn(
+  host: Pick<DocumentsHost, "openSession">,
+  namespace: string,
+): CallContext {
+  return host.openSession().context.inNamespace(namespace);
 }

@@ -5,7 +5,7 @@
  */
 import { must } from "../../base/assert.ts";
 import type { InsertRequest, MaybePromise } from "../../engine/documents/documents-api.ts";
-import type { Session } from "../../engine/sessions/session.ts";
+import type { CallContext } from "../../engine/sessions/call-context.ts";
 import type { BucketWriter } from "../../models/documents/bucket-writer.ts";
 import type { DocumentsHost } from "./documents-host.ts";
 
@@ -16,12 +16,12 @@ export interface Left<Result> {
 }
 
 interface Place extends Pick<DocumentsHost["parts"], "buckets"> {
-  readonly session: Session;
+  readonly context: CallContext;
   readonly bucket: string;
 }
 
 export async function leave<T>(place: Place, update: () => MaybePromise<T>): Promise<Left<T>> {
-  const [{ rekeying }, transaction] = [place.buckets, must(place.session.transaction)];
+  const [{ rekeying }, transaction] = [place.buckets, must(place.context.transaction)];
   try {
     rekeying.set(transaction, {});
     const result = await update();
@@ -37,9 +37,9 @@ export function arrive(place: Place, { documents }: InsertRequest): void {
   write(place, (writer) => documents.forEach((document) => writer.insert(document)));
 }
 
-function write({ buckets, session, bucket }: Place, work: (writer: BucketWriter) => void): void {
-  session.write((tx) => {
-    const target = { namespace: session.namespace, bucket: buckets.get(tx, session, bucket) };
+function write({ buckets, context, bucket }: Place, work: (writer: BucketWriter) => void): void {
+  context.write((tx) => {
+    const target = { namespace: context.namespace, bucket: buckets.get(tx, context, bucket) };
     buckets.write(tx, { ...target, skipsValidator: true, isMove: true }, work);
   });
 }

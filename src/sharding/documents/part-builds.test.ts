@@ -8,7 +8,8 @@ test("the progress of an index build covers all shards", async (t) => {
   const { builder } = db.all.engine(2).documents.shardParts.parts;
   const [{ opened, open }, build, engine] = [latch(), builder.build, db.all.engine(0)];
   t.mock.method(builder, "build", (id: number) => opened.then(() => build.call(builder, id)));
-  const progress = () => engine.documents.listIndexes(engine.openSession(), "b")[0]?.progress;
+  const progress = () =>
+    engine.documents.listIndexes(engine.openSession().context, "b")[0]?.progress;
   const created = db.send({ createIndexes: "b", indexes: [{ key: { k: 1 }, name: "k" }] });
   await db.all.time.advance(1_000);
   assert.equal(progress(), 1 / 3);

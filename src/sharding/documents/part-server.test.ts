@@ -30,8 +30,8 @@ test("with a batchSize of 0, no shard reads before getMore", async (t) => {
 test("a query fails if it is interrupted while its shards answer", async (t) => {
   const db = await BucketShards.divided(t, 9);
   const [{ documents }, session] = [db.all.engine(0), db.all.engine(0).openSession()];
-  const found = documents.find(session, { bucket: "b" });
-  session.interruptions.interrupt();
+  const found = documents.find(session.context, { bucket: "b" });
+  session.context.interruptions.interrupt();
   await assert.rejects(db.all.until(Promise.resolve(found)), /interrupted/);
 });
 

@@ -12,7 +12,7 @@ import type { DocumentCursor, MaybePromise } from "../../engine/documents/docume
 import { atOnce } from "../../engine/documents/soon.ts";
 import { noteUnseen } from "../../engine/documents/unseen-changes.ts";
 import { Interruptions } from "../../engine/sessions/interruptions.ts";
-import type { Session } from "../../engine/sessions/session.ts";
+import type { CallContext } from "../../engine/sessions/call-context.ts";
 import type { Bucket } from "../../models/documents/bucket.ts";
 import { scopeOf } from "../../models/documents/change-scope.ts";
 import { bucketAway } from "../../models/documents/placement.ts";
@@ -23,7 +23,7 @@ import type { BranchAddress } from "../transactions/branches.ts";
 import { RowFootprint } from "../transactions/row-footprint.ts";
 import type { BucketTraffic } from "./bucket-traffic.ts";
 import type { CatalogCopy } from "./catalog-copy.ts";
-import { callOn, isWriteCall, sessionIn } from "./documents-host.ts";
+import { callOn, isWriteCall, contextIn } from "./documents-host.ts";
 import type { CallName, DocumentsHost, RequestOf, ResultOf } from "./documents-host.ts";
 import { arrive, leave } from "./key-change.ts";
 import { PartCursor } from "./part-cursor.ts";
@@ -79,14 +79,14 @@ export class PartServer {
   /** By process. It limits and expires them, as it does its own cursors. */
   readonly #cursors = byProcess(() => new Map<number, DocumentCursor>());
   /** By namespace: a new session would wait for all writes in flight when it looks that up. */
-  readonly #readerIn: (namespace: string) => Session;
+  readonly #readerIn: (namespace: string) => CallContext;
   /** The calls in progress, by process. */
   readonly #running = byProcess(() => new Map<number, Interruptions>());
   #lastId = 0;
 
   constructor(host: PartsHost) {
     this.#host = host;
-    this.#readerIn = memoize(READERS_MAX, (namespace) => sessionIn(host, namespace));
+    this.#readerIn = memoize(READERS_MAX, (namespace) => contextIn(host, namespace));
     this.#service = host.links.offer<Calls>("documents", {
       run: (from, id, call) => wireAnswer(this.#serve(from, id, fromWire(call) as AddressedCall)),
       more: (from, cursor) => wireAnswer(this.#read(from, cursor, BATCH_DOCUMENTS)),
@@ -102,9 +102,9 @@ export class PartServer {
   async call<Name extends CallName>(
     shard: number,
     call: AddressedCall<Name>,
-    session: Session,
+    context: CallContext,
   ): Promise<ResultOf<Name>> {
-    const [{ links }, service, { interruptions }] = [this.#host, this.#service, session];
+    const [{ links }, service, { interruptions }] = [this.#host, this.#service, context];
     const [link, id, isOwn] = [links.to(shard), ++this.#lastId, shard === links.own];
     let isInterrupted = false;
     const interrupt = (): void => {
@@ -118,7 +118,7 @@ export class PartServer {
     const result = isOwn ? answer : readAnswer(answer);
     if (!hasCursor(call)) return result as ResultOf<Name>;
     const { unseenSince } = result as PartBatch;
-    if (unseenSince !== undefined) noteUnseen(session, unseenSince);
+    if (unseenSince !== undefined) noteUnseen(context, unseenSince);
     const cursor: DocumentCursor = new PartCursor(result as PartBatch, {
       more: async () => {
         if (links.to(shard) !== link) throw cursorLost(shard);
@@ -136,12 +136,12 @@ export class PartServer {
   async #serve(from: number, id: number, call: AddressedCall): Promise<unknown> {
     const { links, traffic } = this.#host;
     const isWrite = isWriteCall(call.name) || call.mode === "merge";
-    const [link, session] = [links.to(from), this.#sessionOf(from, call, isWrite)];
-    const room = isWrite ? session.room() : unseenEvents(this.#host, session, call.request.bucket);
+    const [link, context] = [links.to(from), this.#contextOf(from, call, isWrite)];
+    const room = isWrite ? context.room() : unseenEvents(this.#host, context, call.request.bucket);
     if (room !== undefined) await room;
     const unseenSince = this.#host.parts.changes.pendingSince;
     try {
-      const running = this.#interruptible(from, id, () => this.#run(session, call));
+      const running = this.#interruptible(from, id, () => this.#run(context, call));
       if (isWrite && call.bucketId !== undefined) traffic.writing(call.request.bucket, running);
       const result = running instanceof Promise ? await running : running;
       if (!hasCursor(call)) return result;
@@ -155,7 +155,7 @@ export class PartServer {
       const first = await this.#read(from, id, FIRST_DOCUMENTS);
       return unseenSince === undefined ? first : { ...first, unseenSince };
     } finally {
-      if (!call.transaction && !call.batch && session.pending) await session.settled();
+      if (!call.transaction && !call.batch && context.pending) await context.settled();
     }
   }
 
@@ -167,36 +167,35 @@ export class PartServer {
     return result.finally(() => this.#running[from]?.delete(id));
   }
 
-  #sessionOf(from: number, call: AddressedCall, isWrite: boolean): Session {
+  #contextOf(from: number, call: AddressedCall, isWrite: boolean): CallContext {
     const { name, namespace, transaction, batch } = call;
-    if (batch !== undefined) return this.#host.batches.sessionOf(from, batch, namespace);
+    if (batch !== undefined) return this.#host.batches.contextOf(from, batch, namespace);
     const isRead = !isWrite && name !== "aggregate";
     if (transaction === undefined && isRead) return this.#readerIn(namespace);
-    // The branch's own session must stay in the namespace of the client's other commands.
-    const session = sessionIn(this.#host, namespace);
-    if (transaction === undefined) return session;
-    session.transaction = this.#host.branches.transactionAt(transaction);
-    if (transaction.isIsolated) this.#host.documents.useSnapshotIsolation(session);
-    return session;
+    const alone = contextIn(this.#host, namespace);
+    if (transaction === undefined) return alone;
+    const context = alone.inTransaction(this.#host.branches.transactionAt(transaction));
+    if (transaction.isIsolated) this.#host.documents.useSnapshotIsolation(context);
+    return context;
   }
 
-  #run(session: Session, call: AddressedCall): MaybePromise<unknown> {
+  #run(context: CallContext, call: AddressedCall): MaybePromise<unknown> {
     const { catalog, held, documents } = this.#host;
     if (call.bucketId === undefined) {
-      return documents[call.name as "find"](session, call.request);
+      return documents[call.name as "find"](context, call.request);
     }
     if (!catalog.isCurrent) throw bucketAway(call.request.bucket);
-    const bucket = currentBucket(this.#host, session, call.request.bucket);
+    const bucket = currentBucket(this.#host, context, call.request.bucket);
     const isFenced = bucket?.placement?.move?.phase === "fenced";
     if (bucket?.id !== call.bucketId || isFenced) throw bucketAway(call.request.bucket);
     // An insert waits by itself, and only for the rows that it writes.
-    if (!held.isEmpty && session.transaction === undefined && call.name !== "insert") {
+    if (!held.isEmpty && context.transaction === undefined && call.name !== "insert") {
       const [rows, { start, end }] = [new RowFootprint(), rangeOf(documentsHead(bucket.id))];
       rows.reads.deleteRange(start, end);
-      if (!held.isFree(rows)) return held.whenFree(rows, () => this.#run(session, call));
+      if (!held.isFree(rows)) return held.whenFree(rows, () => this.#run(context, call));
     }
     this.#host.traffic.count(bucket.id);
-    return runInMode(this.#host, session, call);
+    return runInMode(this.#host, context, call);
   }
 
   async #read(from: number, id: number, count: number): Promise<PartBatch> {
@@ -222,44 +221,48 @@ export class PartServer {
 /** The newest definition, or that of the transaction. The session's reads agree with it. */
 export function currentBucket(
   { parts: { buckets }, shard }: DocumentsHost,
-  session: Session,
+  context: CallContext,
   name: string,
 ): Bucket | undefined {
-  const namespace = buckets.namespaceOf(session);
+  const namespace = buckets.namespaceOf(context);
   if (namespace === undefined) return undefined;
-  const seen = buckets.catalog.find(session.view(), namespace.id, name);
-  if (session.isAtomic || session.transaction !== undefined || !shard.pending) return seen;
+  const seen = buckets.catalog.find(context.view(), namespace.id, name);
+  if (!context.isAutocommit || !shard.pending) return seen;
   const newest = buckets.catalog.find(shard.tip, namespace.id, name);
-  if (newest !== seen && (newest?.placement ?? seen?.placement)) session.seeNewest();
+  if (newest !== seen && (newest?.placement ?? seen?.placement)) context.seeNewest();
   return newest;
 }
 
 /** What a read must wait for: a client that has received a change expects to find it. */
 export function unseenEvents(
   { traffic: { announced }, parts }: PartsHost,
-  session: Session,
+  context: CallContext,
   bucket: string,
 ): Promise<void> | undefined {
-  if (announced === undefined || session.transaction !== undefined) return undefined;
-  return parts.changes.kept(scopeOf(session.namespaceName, bucket)) && announced;
+  if (announced === undefined || context.transaction !== undefined) return undefined;
+  return parts.changes.kept(scopeOf(context.namespaceName, bucket)) && announced;
 }
 
-function runInMode(host: DocumentsHost, session: Session, call: PartCall): MaybePromise<unknown> {
+function runInMode(
+  host: DocumentsHost,
+  context: CallContext,
+  call: PartCall,
+): MaybePromise<unknown> {
   const [{ calls, parts }, { mode, request }] = [host, call];
-  if (mode === undefined) return callOn(calls, session, call);
-  const place = { buckets: parts.buckets, session, bucket: request.bucket };
-  if (mode === "leave") return leave(place, () => callOn(calls, session, call));
+  if (mode === undefined) return callOn(calls, context, call);
+  const place = { buckets: parts.buckets, context, bucket: request.bucket };
+  if (mode === "leave") return leave(place, () => callOn(calls, context, call));
   if (mode === "arrive") return arrive(place, request as RequestOf<"insert">);
   if (mode === "merge") {
-    return calls.aggregate(session, { ...(request as AggregateRequest), bucket: "" });
+    return calls.aggregate(context, { ...(request as AggregateRequest), bucket: "" });
   }
   if (mode === "receipt") {
     const once = must((request as DeleteRequest).once);
-    return { isRepeated: session.write((tx) => findReceipt(tx, once)) !== undefined };
+    return { isRepeated: context.write((tx) => findReceipt(tx, once)) !== undefined };
   }
   try {
-    return session.atomically(() => {
-      atOnce(callOn(calls, session, call));
+    return context.atomically(() => {
+      atOnce(callOn(calls, context, call));
       throw undo;
     });
   } catch (error) {

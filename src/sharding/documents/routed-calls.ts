@@ -6,7 +6,7 @@ import type { DocumentCalls } from "../../engine/documents/document-calls.ts";
 import type { MaybePromise } from "../../engine/documents/documents-api.ts";
 import { distinctIn } from "../../engine/documents/read-documents.ts";
 import { afterwards } from "../../engine/documents/soon.ts";
-import type { Session } from "../../engine/sessions/session.ts";
+import type { CallContext } from "../../engine/sessions/call-context.ts";
 import { bucketAway, isOnlyOn } from "../../models/documents/placement.ts";
 import type { BucketRoutes, Target } from "./bucket-routes.ts";
 import { insertDivided } from "./divided-insert.ts";
@@ -19,7 +19,7 @@ import { routePipeline, usesOtherShards } from "./spread-pipeline.ts";
 /** `beforeInsert` can create a bucket that is missing, on another shard. */
 export function routedCalls(
   routes: BucketRoutes,
-  beforeInsert: (session: Session, bucket: string) => void,
+  beforeInsert: (context: CallContext, bucket: string) => void,
 ): DocumentCalls {
   const reads = new DividedReads(routes);
   const writes = new DividedWrites(routes, reads);
@@ -27,11 +27,11 @@ export function routedCalls(
     name: Name,
     divided: (target: Target, request: RequestOf<Name>) => MaybePromise<ResultOf<Name>>,
   ) => {
-    return (session: Session, request: RequestOf<Name>) => {
+    return (context: CallContext, request: RequestOf<Name>) => {
       if (name === "insert" || ("isUpsert" in request && request.isUpsert === true)) {
-        beforeInsert(session, request.bucket);
+        beforeInsert(context, request.bucket);
       }
-      return routes.route(session, { name, request }, (target) => divided(target, request));
+      return routes.route(context, { name, request }, (target) => divided(target, request));
     };
   };
   const calls: DocumentCalls = {
@@ -52,25 +52,25 @@ export function routedCalls(
     fillIndexes: routed("fillIndexes", async (target, request) => {
       await routes.together(target, () => reads.scatter(target, "fillIndexes", request));
     }),
-    aggregate: (session, request) => routePipeline({ routes, reads, calls }, session, request),
-    distinctResults: (session, request) => {
+    aggregate: (context, request) => routePipeline({ routes, reads, calls }, context, request),
+    distinctResults: (context, request) => {
       const [{ host }, { path, maxTimeMs }] = [routes, request];
-      if (!usesOtherShards(host, session, request)) {
-        return host.calls.distinctResults(session, request);
+      if (!usesOtherShards(host, context, request)) {
+        return host.calls.distinctResults(context, request);
       }
-      if (session.isAtomic) throw bucketAway(request.bucket);
-      const { collation } = compileAggregate(host.parts, session, request).context;
-      const parts = { ...host.parts, session, maxTimeMs, inputs: new ShardInputs() };
-      const open = () => parts.inputs.lazily(() => calls.aggregate(session, request));
+      if (context.isAtomic) throw bucketAway(request.bucket);
+      const { collation } = compileAggregate(host.parts, context, request).environment;
+      const parts = { ...host.parts, context, maxTimeMs, inputs: new ShardInputs() };
+      const open = () => parts.inputs.lazily(() => calls.aggregate(context, request));
       return distinctIn(parts, open, { path, collation });
     },
-    changeIndex: (session, request) => {
-      const checked = routes.retrying(session, request.bucket, () => {
-        const target = request.isUnique === true ? routes.find(session, request.bucket) : undefined;
+    changeIndex: (context, request) => {
+      const checked = routes.retrying(context, request.bucket, () => {
+        const target = request.isUnique === true ? routes.find(context, request.bucket) : undefined;
         if (target === undefined || isOnlyOn(target.bucket, META)) return undefined;
         return allEnded(reads.scatter(target, "changeIndex", { ...request, isDryRun: true }));
       });
-      return afterwards(checked, () => routes.host.calls.changeIndex(session, request));
+      return afterwards(checked, () => routes.host.calls.changeIndex(context, request));
     },
   };
   return calls;

@@ -7,6 +7,7 @@ import type { AtomicWork, DocumentCalls } from "../../engine/documents/document-
 import type { BatchWork, DocumentRouter } from "../../engine/documents/document-calls.ts";
 import type { MaybePromise } from "../../engine/documents/documents-api.ts";
 import { atOnce } from "../../engine/documents/soon.ts";
+import type { CallContext } from "../../engine/sessions/call-context.ts";
 import type { Session, Transactions } from "../../engine/sessions/session.ts";
 import type { Bucket } from "../../models/documents/bucket.ts";
 import { containsScope, scopeOf } from "../../models/documents/change-scope.ts";
@@ -70,8 +71,8 @@ export class SpreadDocuments implements DocumentRouter {
     this.#firstWatch = new FirstWatch(host, this.#outbox);
     this.#builds = new PartBuilds(host);
     this.#loads = new BucketLoads(host, () => must(this.placer));
-    this.calls = routedCalls(this.#routes, (session, name) => {
-      if (this.#placesNew(session, name)) documents.createBucket(session, name);
+    this.calls = routedCalls(this.#routes, (context, name) => {
+      if (this.#placesNew(context, name)) documents.createBucket(context, name);
     });
     this.#service = links.offer<Calls>("bucket work", {
       cursors: () => documents.counts().documentCursors,
@@ -114,15 +115,15 @@ export class SpreadDocuments implements DocumentRouter {
     return (this.placer === undefined ? this.#outbox : this.#host.catalog).copying(operation);
   }
 
-  atomically<T>(session: Session, name: string, work: AtomicWork<T>): MaybePromise<T> {
-    return this.#routes.retrying(session, name, () => {
-      const { bucket = {} } = this.#routes.find(session, name) ?? {};
+  atomically<T>(context: CallContext, name: string, work: AtomicWork<T>): MaybePromise<T> {
+    return this.#routes.retrying(context, name, () => {
+      const { bucket = {} } = this.#routes.find(context, name) ?? {};
       const { links, held } = this.#host;
-      const isFree = links.own === META || (session.transaction === undefined && held.isEmpty);
+      const isFree = links.own === META || (context.transaction === undefined && held.isEmpty);
       const isHere = isFree && isOnlyOn(bucket, links.own);
-      if (isHere) return session.atomically(() => atOnce(work(session)));
-      if (session.transaction === undefined) return transact(this.#host, session, work);
-      return this.#routes.orEnd(session, () => work(session));
+      if (isHere) return context.atomically(() => atOnce(work(context)));
+      if (context.transaction === undefined) return transact(this.#host, context, work);
+      return this.#routes.orEnd(context, () => work(context));
     });
   }
 
@@ -135,21 +136,21 @@ export class SpreadDocuments implements DocumentRouter {
     return catalog.isCurrent ? undefined : catalog.whenCurrent();
   }
 
-  batching<T>(session: Session, work: BatchWork<T>): MaybePromise<T> {
-    return this.#host.batches.run(session, work);
+  batching<T>(context: CallContext, work: BatchWork<T>): MaybePromise<T> {
+    return this.#host.batches.run(context, work);
   }
 
   transactionsOf(session: Session): Transactions {
     return this.hasAway ? coordinatedTransaction(this.#host, session) : session;
   }
 
-  creating<T>(session: Session, name: string, create: () => T): T {
-    if (!this.#placesNew(session, name)) return create();
+  creating<T>(context: CallContext, name: string, create: () => T): T {
+    if (!this.#placesNew(context, name)) return create();
     const placement = this.newLayout();
     const result = create();
-    const bucket = currentBucket(this.#host, session, name);
+    const bucket = currentBucket(this.#host, context, name);
     if (placement !== undefined && bucket !== undefined && isMovable(bucket)) {
-      session.write((tx) => this.#host.parts.buckets.catalog.save(tx, { ...bucket, placement }));
+      context.write((tx) => this.#host.parts.buckets.catalog.save(tx, { ...bucket, placement }));
     }
     return result;
   }
@@ -182,9 +183,9 @@ export class SpreadDocuments implements DocumentRouter {
   }
 
   /** A bucket that a transaction creates stays here: no other shard knows it before the commit. */
-  #placesNew(session: Session, name: string): boolean {
-    if (!this.placer || session.isAtomic || session.transaction !== undefined) return false;
-    return currentBucket(this.#host, session, name) === undefined && !this.#host.loadBalancer.isOff;
+  #placesNew(context: CallContext, name: string): boolean {
+    if (!this.placer || !context.isAutocommit) return false;
+    return currentBucket(this.#host, context, name) === undefined && !this.#host.loadBalancer.isOff;
   }
 
   #isSpread(scope: WatchedScope): boolean {

@@ -22,7 +22,7 @@ import { viewOf } from "../../engine/documents/view-definition.ts";
 import { sourceOf, tooDeep, VIEW_DEPTH_MAX } from "../../engine/documents/views.ts";
 import { writeResults } from "../../engine/documents/write-results.ts";
 import { bucketsInPipeline } from "../../engine/operations/pipeline-needs.ts";
-import type { Session } from "../../engine/sessions/session.ts";
+import type { CallContext } from "../../engine/sessions/call-context.ts";
 import { bucketAway, isBucketAway, placementOf } from "../../models/documents/placement.ts";
 import { shardKeyOf, shardOfSlot } from "../../models/documents/placement.ts";
 import type { Layout } from "../../models/documents/placement.ts";
@@ -42,7 +42,7 @@ import type { BucketRoutes } from "./bucket-routes.ts";
 import { isAway } from "./catalog-copy.ts";
 import { ownerOfNew } from "./divided-insert.ts";
 import type { DividedReads } from "./divided-reads.ts";
-import { sessionIn } from "./documents-host.ts";
+import { contextIn } from "./documents-host.ts";
 import type { DocumentsHost } from "./documents-host.ts";
 import { currentBucket } from "./part-server.ts";
 import type { PartCall } from "./part-server.ts";
@@ -66,33 +66,37 @@ type Request = AggregateRequest & { readonly depth?: number };
 
 export function routePipeline(
   host: PipelineHost,
-  session: Session,
+  context: CallContext,
   request: Request,
 ): MaybePromise<DocumentCursor> {
   const [{ routes }, call] = [host, { name: "aggregate", request } as const];
   const { links, calls, traffic, catalog } = routes.host;
   const named = bucketsInPipeline(request.pipeline);
-  return routes.retrying(session, request.bucket, () => {
-    const target = routes.find(session, request.bucket);
+  return routes.retrying(context, request.bucket, () => {
+    const target = routes.find(context, request.bucket);
     if (target !== undefined && named.length === 0 && !viewOf(target.bucket.settings)) {
       const [shard, other] = placementOf(target.bucket).shards;
       if (other === undefined) return routes.on(target, must(shard), call);
-    } else if (links.own !== META) return routes.onMeta(session, call);
-    else if (!catalog.hasAway || !usesOtherShards(routes.host, session, request)) {
+    } else if (links.own !== META) return routes.onMeta(context, call);
+    else if (!catalog.hasAway || !usesOtherShards(routes.host, context, request)) {
       const written = named.find(({ isWritten }) => isWritten);
-      const result = calls.aggregate(session, request);
+      const result = calls.aggregate(context, request);
       return written === undefined ? result : traffic.writing(written.bucket, result);
     }
-    if (session.isAtomic) throw bucketAway(request.bucket);
-    return new SpreadPipeline(host, session, request).run();
+    if (context.isAtomic) throw bucketAway(request.bucket);
+    return new SpreadPipeline(host, context, request).run();
   });
 }
 
-export function usesOtherShards(host: DocumentsHost, session: Session, request: Request): boolean {
+export function usesOtherShards(
+  host: DocumentsHost,
+  context: CallContext,
+  request: Request,
+): boolean {
   const seen = new Set<number>();
-  const uses = (own: Session, bucket: string, pipeline: BsonArray): boolean => {
+  const uses = (own: CallContext, bucket: string, pipeline: BsonArray): boolean => {
     return [{ namespace: undefined, bucket }, ...bucketsInPipeline(pipeline)].some((each) => {
-      const there = each.namespace === undefined ? own : sessionIn(host, each.namespace);
+      const there = each.namespace === undefined ? own : contextIn(host, each.namespace);
       const found = currentBucket(host, there, each.bucket);
       if (found === undefined || seen.has(found.id)) return false;
       seen.add(found.id);
@@ -100,62 +104,66 @@ export function usesOtherShards(host: DocumentsHost, session: Session, request: 
       return view === undefined ? isAway(found) : uses(there, view.viewOn, view.pipeline);
     });
   };
-  return uses(session, request.bucket, request.pipeline);
+  return uses(context, request.bucket, request.pipeline);
 }
 
 class SpreadPipeline implements PipelineSources {
   readonly #host: PipelineHost;
-  readonly #session: Session;
+  readonly #context: CallContext;
   /** For other buckets. The client's session may be elsewhere when the cursor is read. */
-  readonly #reader: Session;
+  readonly #reader: CallContext;
   readonly #parts;
   readonly #compiled: CompiledAggregate;
   readonly #depth: number;
   readonly #inputs = new ShardInputs();
 
-  constructor(host: PipelineHost, session: Session, request: Request) {
+  constructor(host: PipelineHost, context: CallContext, request: Request) {
     const { parts } = host.routes.host;
-    [this.#host, this.#session, this.#depth] = [host, session, request.depth ?? 0];
-    const { transaction, namespaceName } = session;
-    this.#reader = transaction ? session : sessionIn(host.routes.host, namespaceName);
+    [this.#host, this.#context, this.#depth] = [host, context, request.depth ?? 0];
+    const { transaction, namespaceName } = context;
+    this.#reader = transaction ? context : contextIn(host.routes.host, namespaceName);
     this.#parts = { ...parts, memory: parts.use.memoryOfCursor(request.allowDiskUse) };
-    this.#compiled = compileAggregate(this.#parts, session, request);
+    this.#compiled = compileAggregate(this.#parts, context, request);
   }
 
   async run(): Promise<DocumentCursor> {
-    const [parts, session, inputs] = [this.#parts, this.#session, this.#inputs];
-    const { asked, context, pipeline: { end } } = this.#compiled;
+    const [parts, context, inputs] = [this.#parts, this.#context, this.#inputs];
+    const {
+      asked,
+      environment,
+      pipeline: { end },
+    } = this.#compiled;
     const { maxTimeMs, bypassValidation: skipsValidator } = asked;
     const documents = await this.#open();
     const open = (): Steps<Buffer> => documents;
-    const reader = new StepReader<Buffer>({ ...parts, session, inputs, maxTimeMs, open });
+    const reader = new StepReader<Buffer>({ ...parts, context, inputs, maxTimeMs, open });
     if (end === undefined) return new StepCursor(reader, parts);
-    if (end.stage === "$merge" && session.transaction === undefined) {
+    if (end.stage === "$merge" && context.transaction === undefined) {
       return this.#mergeAll(new StepCursor(reader), end);
     }
     const deadline = parts.buckets.locks.deadlineOf(maxTimeMs);
-    const results = { reader, end, context, skipsValidator, deadline };
-    return writeResults(parts, session, results).finally(() => reader.close());
+    const results = { reader, end, environment, skipsValidator, deadline };
+    return writeResults(parts, context, results).finally(() => reader.close());
   }
 
   find(from: CollectionName, node: FilterNode = { kind: "always" }): Steps<Buffer> {
-    const [{ calls }, { context }] = [this.#host, this.#compiled];
-    const { session, source } = this.#sourceOf(from);
+    const [{ calls }, { environment }] = [this.#host, this.#compiled];
+    const { context, source } = this.#sourceOf(from);
     const request = { ...this.#options, bucket: source?.bucket?.name ?? "" };
     if (source?.pipeline === undefined) {
-      return this.#inputs.lazily(() => calls.scan(session, { ...request, node }));
+      return this.#inputs.lazily(() => calls.scan(context, { ...request, node }));
     }
     if (this.#depth === VIEW_DEPTH_MAX) throw tooDeep();
     const ofView = { ...request, pipeline: source.pipeline, depth: this.#depth + 1 };
-    const all = this.#inputs.lazily(() => routePipeline(this.#host, session, ofView));
-    return eachBytes(matching(all, filterOf(node, context)));
+    const all = this.#inputs.lazily(() => routePipeline(this.#host, context, ofView));
+    return eachBytes(matching(all, filterOf(node, environment)));
   }
 
   *searchVectors(from: CollectionName, query: VectorQuery): Steps<BsonDocument> {
-    const { session, source } = this.#sourceOf(from);
+    const { context, source } = this.#sourceOf(from);
     if (source?.bucket === undefined || source.pipeline !== undefined) return;
     const request = { ...this.#options, ...query, bucket: from.collection };
-    const found = yield* this.#inputs.wait(() => this.#host.calls.searchVectors(session, request));
+    const found = yield* this.#inputs.wait(() => this.#host.calls.searchVectors(context, request));
     for (const { score, document } of found) yield scoredDocument(score, document);
   }
 
@@ -170,18 +178,21 @@ class SpreadPipeline implements PipelineSources {
   #sourceOf({ database, collection: name }: CollectionName) {
     const { buckets } = this.#parts;
     const isOwn = database === undefined || database === this.#reader.namespaceName;
-    const session = isOwn ? this.#reader : sessionIn(this.#host.routes.host, database);
-    const namespace = buckets.namespaceOf(session);
-    return { session, source: namespace && sourceOf(buckets, session.view(), { namespace, name }) };
+    const context = isOwn ? this.#reader : contextIn(this.#host.routes.host, database);
+    const namespace = buckets.namespaceOf(context);
+    return { context, source: namespace && sourceOf(buckets, context.view(), { namespace, name }) };
   }
 
   async #open(): Promise<Steps<Buffer>> {
-    const [{ routes, reads }, { asked, bucket, context, pipeline }] = [this.#host, this.#compiled];
-    const target = bucket && routes.find(this.#session, bucket.name);
+    const [{ routes, reads }, { asked, bucket, environment, pipeline }] = [
+      this.#host,
+      this.#compiled,
+    ];
+    const target = bucket && routes.find(this.#context, bucket.name);
     if (target === undefined || pipeline.start.kind === "none") {
       return eachBytes(pipeline.run([], this));
     }
-    const split = splitPipeline(asked.pipeline, context);
+    const split = splitPipeline(asked.pipeline, environment);
     const { part = { pipeline: asked.pipeline.slice(0, 1) } } = split ?? {};
     const { pipeline: _, ...options } = { ...asked, bucket: target.bucket.name };
     const shards = reads.shardsOf(target, { ...options, ...(split && { node: split.filter }) });
@@ -192,11 +203,11 @@ class SpreadPipeline implements PipelineSources {
   }
 
   async #mergeAll(results: DocumentCursor, end: PipelineEnd): Promise<DocumentCursor> {
-    const { session } = this.#sourceOf(end.into);
+    const { context } = this.#sourceOf(end.into);
     try {
-      do await this.#merge(session, end, await results.next(MERGE_DOCUMENTS, MERGE_BYTES));
+      do await this.#merge(context, end, await results.next(MERGE_DOCUMENTS, MERGE_BYTES));
       while (!results.isExhausted);
-      await session.settled();
+      await context.settled();
       return results;
     } catch (error) {
       // It must not be run again from its start.
@@ -207,7 +218,11 @@ class SpreadPipeline implements PipelineSources {
   }
 
   /** Each shard runs the $merge stage on its share of the documents. */
-  async #merge(session: Session, end: PipelineEnd, documents: readonly Buffer[]): Promise<void> {
+  async #merge(
+    context: CallContext,
+    end: PipelineEnd,
+    documents: readonly Buffer[],
+  ): Promise<void> {
     const [{ routes }, { asked }] = [this.#host, this.#compiled];
     const callFor = (share: readonly Buffer[]): PartCall<"aggregate"> => {
       const $documents = documentOf({ $literal: share.map((each) => readDocument(each)) });
@@ -215,7 +230,7 @@ class SpreadPipeline implements PipelineSources {
       const own = { bucket: end.into.collection, bypassValidation: asked.bypassValidation };
       return { name: "aggregate", mode: "merge", request: { ...this.#options, ...own, pipeline } };
     };
-    await routes.route(session, callFor(documents), async (target) => {
+    await routes.route(context, callFor(documents), async (target) => {
       const layout = placementOf(target.bucket);
       checkMergeFields(layout, end);
       const any = shardOfSlot(layout, this.#parts.random.below(SLOTS));

@@ -10,7 +10,7 @@ import type { Service } from "../../cluster/links.ts";
 import { allEnded } from "../../engine/common/all-ended.ts";
 import type { BatchWork } from "../../engine/documents/document-calls.ts";
 import type { MaybePromise } from "../../engine/documents/documents-api.ts";
-import type { Session } from "../../engine/sessions/session.ts";
+import type { CallContext } from "../../engine/sessions/call-context.ts";
 import type { BucketTraffic } from "./bucket-traffic.ts";
 import type { DocumentsHost } from "./documents-host.ts";
 
@@ -33,52 +33,52 @@ export interface Batch {
 export class WriteBatches {
   readonly #host: BatchesHost;
   readonly #service: Service<Calls>;
-  readonly #open = new Map<Session, Batch>();
+  readonly #open = new Map<object, Batch>();
   /** The ends of batches whose clients have not waited for them. */
-  readonly #unsynced = new Map<Session, Promise<void>>();
+  readonly #unsynced = new Map<object, Promise<void>>();
   /** By process and batch. */
-  readonly #served = byProcess(() => new Map<number, Session>());
+  readonly #served = byProcess(() => new Map<number, CallContext>());
   #lastId = 0;
 
   constructor(host: BatchesHost) {
     this.#host = host;
     this.#service = host.links.offer<Calls>("write batches", {
       sync: (from, batch, isLast) => {
-        const session = this.#served[from]?.get(batch);
+        const context = this.#served[from]?.get(batch);
         if (isLast) this.#served[from]?.delete(batch);
-        return session?.settled();
+        return context?.settled();
       },
     });
     host.links.onDown((other) => this.#served[other]?.clear());
   }
 
   /** See Documents.batching(). */
-  run<T>(session: Session, { run, isAcknowledged }: BatchWork<T>): MaybePromise<T> {
+  run<T>(context: CallContext, { run, isAcknowledged }: BatchWork<T>): MaybePromise<T> {
     const batch = { id: ++this.#lastId, links: new Map(), lastShard: undefined, synced: undefined };
     let result: MaybePromise<T> | undefined;
-    this.#open.set(session, batch);
+    this.#open.set(context.sessionKey, batch);
     try {
       result = run();
     } finally {
-      if (!(result instanceof Promise)) this.#open.delete(session);
+      if (!(result instanceof Promise)) this.#open.delete(context.sessionKey);
     }
     if (!(result instanceof Promise)) return result;
     return result.finally(() => {
-      this.#open.delete(session);
+      this.#open.delete(context.sessionKey);
       const ends = [...batch.links.keys()].map((shard) => this.#sync(batch, shard, true));
       const ended = allEnded([...ends, Promise.resolve(batch.synced)]);
-      return isAcknowledged ? ended : this.#endLater(session, ended);
+      return isAcknowledged ? ended : this.#endLater(context, ended);
     });
   }
 
-  of(session: Session): Batch | undefined {
-    return this.#open.size === 0 ? undefined : this.#open.get(session);
+  of(context: CallContext): Batch | undefined {
+    return this.#open.size === 0 ? undefined : this.#open.get(context.sessionKey);
   }
 
   /** What a call must wait for to see the session's earlier writes. */
-  unsynced(session: Session): Promise<void> | undefined {
-    if (this.#unsynced.size === 0 || this.#open.has(session)) return undefined;
-    return this.#unsynced.get(session);
+  unsynced(context: CallContext): Promise<void> | undefined {
+    if (this.#unsynced.size === 0 || this.#open.has(context.sessionKey)) return undefined;
+    return this.#unsynced.get(context.sessionKey);
   }
 
   /**
@@ -105,12 +105,12 @@ export class WriteBatches {
   }
 
   /** On the shard that runs the statements. */
-  sessionOf(from: number, batch: number, namespace: string): Session {
-    const session = getOrCreate(must(this.#served[from]), batch, () => this.#host.openSession());
-    if (session.namespaceName !== namespace) session.enterNamespace(namespace);
+  contextOf(from: number, batch: number, namespace: string): CallContext {
+    const open = () => this.#host.openSession().context;
+    const context = getOrCreate(must(this.#served[from]), batch, open).inNamespace(namespace);
     // An earlier batch of the same client may not be durable yet.
-    session.seeNewest();
-    return session;
+    context.seeNewest();
+    return context;
   }
 
   async #sync(batch: Batch, shard: number, isLast = false): Promise<void> {
@@ -119,10 +119,15 @@ export class WriteBatches {
     await this.#host.traffic.writing("", this.#service.call(shard, "sync", batch.id, isLast));
   }
 
-  #endLater(session: Session, ended: Promise<unknown>): void {
-    const all = Promise.allSettled([this.#unsynced.get(session), ended]).then((): void => {
-      return void (this.#unsynced.get(session) === all && this.#unsynced.delete(session));
-    });
-    this.#unsynced.set(session, all);
+  #endLater(context: CallContext, ended: Promise<unknown>): void {
+    const all = Promise.allSettled([this.#unsynced.get(context.sessionKey), ended]).then(
+      (): void => {
+        return void (
+          this.#unsynced.get(context.sessionKey) === all &&
+          this.#unsynced.delete(context.sessionKey)
+        );
+      },
+    );
+    this.#unsynced.set(context.sessionKey, all);
   }
 }

@@ -263,8 +263,9 @@ export class Branch {
     if (request.lock === undefined || request.isExclusive === true) {
       await this.#beginInteractive(open);
     } else {
-      this.session.transaction = shard.begin();
-      this.session.transaction.earlyStamp = () => (open.stamp ??= shard.stamps.next());
+      const transaction = shard.begin();
+      this.session.useTransaction(transaction);
+      transaction.earlyStamp = () => (open.stamp ??= shard.stamps.next());
     }
     return open.purpose === "exec" && this.session.watchedChanged();
   }

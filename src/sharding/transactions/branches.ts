@@ -4,6 +4,7 @@ import type { Key } from "../../base/key.ts";
 import { byProcess } from "../../cluster/links.ts";
 import { namespaceIn } from "../../engine/keys/assumed-namespace.ts";
 import type { AssumedNamespace } from "../../engine/keys/assumed-namespace.ts";
+import type { CallContext } from "../../engine/sessions/call-context.ts";
 import type { Session } from "../../engine/sessions/session.ts";
 import type { InteractiveTransaction } from "../../shard/interactive.ts";
 import { Branch } from "./branch.ts";
@@ -119,12 +120,15 @@ export class Branches {
     branch.onMoved = (id) => this.service.tell(process, "moved", id);
     this.#all[process]?.set(client, branch);
     this.#clients.set(branch.session.keysContext, [process, client]);
+    this.#clients.set(branch.session.context.sessionKey, [process, client]);
     return branch;
   }
 
-  /** Undefined: the session is in no transaction that has a coordinator. */
-  addressOf(session: Session): BranchAddress | undefined {
-    const [process = -1, client = -1] = this.clientOf(session.keysContext) ?? [];
+  /** Returns undefined if the call's transaction has no coordinator. Throws if it has ended. */
+  addressOf(context: CallContext): BranchAddress | undefined {
+    // Otherwise the result would name the client's next transaction.
+    context.throwIfEnded();
+    const [process = -1, client = -1] = this.clientOf(context.sessionKey) ?? [];
     const id = this.find(process, client)?.transactionId;
     return id === undefined ? undefined : { process, client, id };
   }
@@ -146,7 +150,7 @@ export class Branches {
     this.#all[process]?.delete(client);
     branch.rollback();
     branch.onClose?.();
-    if (process !== this.#host.links.own) branch.session.reset();
+    if (process !== this.#host.links.own) branch.session.close();
   }
 }
 

@@ -21,14 +21,14 @@ function on(all: SimulatedShards, shard: number, session = all.engine(shard).ope
     documents,
     session,
     insert: (...rows: Fields[]) => {
-      return settled(calls.insert(session, { ...own, documents: rows.map(encoded) }));
+      return settled(calls.insert(session.context, { ...own, documents: rows.map(encoded) }));
     },
     add: (_id: number, n: number) => {
       const [filter, update] = [documentOf({ _id }), documentOf({ $inc: { n } })];
-      return settled(calls.update(session, { ...own, filter, update, isMulti: false }));
+      return settled(calls.update(session.context, { ...own, filter, update, isMulti: false }));
     },
     find: async (fields: Fields = {}) => {
-      return allOf(await calls.find(session, { ...own, filter: documentOf(fields) }));
+      return allOf(await calls.find(session.context, { ...own, filter: documentOf(fields) }));
     },
   };
 }
@@ -64,7 +64,10 @@ async function inDoubt(all: SimulatedShards) {
   await at(2).find({ _id: 2 });
   await at(2).insert({ _id: 4, name: "new" });
   all.lives[1]?.clock.pause();
-  const committed = commit().then(() => true, () => false);
+  const committed = commit().then(
+    () => true,
+    () => false,
+  );
   await all.settle();
   return { committed };
 }
@@ -72,7 +75,7 @@ async function inDoubt(all: SimulatedShards) {
 for (const isRestarted of [false, true]) {
   test(`a prepared transaction holds only its documents; restart: ${isRestarted}`, async (t) => {
     const all = await start(t);
-    const feed = on(all, 0).documents.watch(on(all, 0).session, { bucket });
+    const feed = on(all, 0).documents.watch(on(all, 0).session.context, { bucket });
     const after = feed.token;
     feed.close();
     await all.settle();
@@ -88,10 +91,13 @@ for (const isRestarted of [false, true]) {
     assert.match(String((await duplicate).failed[0]?.error), /duplicate key/);
     const { documents, session, find } = on(all, 2);
     assert.deepEqual(await find({ name: "n1" }), [{ _id: 1, name: "n1", n: 6 }]);
-    assert.equal((await documents.stats(session, bucket)).documents, 5);
-    const resumed = on(all, 0).documents.watch(on(all, 0).session, { bucket, after });
+    assert.equal((await documents.stats(session.context, bucket)).documents, 5);
+    const resumed = on(all, 0).documents.watch(on(all, 0).session.context, { bucket, after });
     const changes = await all.until(resumed.next(100, 0));
-    assert.deepEqual(changes.map(({ id }) => id), [3, 5, 1, 4, 1, 2]);
+    assert.deepEqual(
+      changes.map(({ id }) => id),
+      [3, 5, 1, 4, 1, 2],
+    );
   });
 }
 
@@ -103,7 +109,7 @@ test("an aborted transaction leaves no documents, counts or locks", async (t) =>
   const { documents, session, insert, find } = on(all, 2);
   assert.equal((await all.until(insert({ _id: 6, name: "new" }))).inserted, 1);
   assert.deepEqual(await find({ n: 5 }), []);
-  assert.equal((await documents.stats(session, bucket)).documents, 4);
+  assert.equal((await documents.stats(session.context, bucket)).documents, 4);
 });
 
 test("a feed that starts in the past has the unwatched writes of a prepared one", async (t) => {
@@ -114,8 +120,16 @@ test("a feed that starts in the past has the unwatched writes of a prepared one"
   all.lives[1]?.clock.resume();
   assert.ok(await all.until(committed));
   const { documents, session } = on(all, 2);
-  const changes = await all.until(documents.watch(session, { bucket, from }).next(100, 100));
-  assert.deepEqual(changes.map(({ kind, id }) => [kind, id]), [["update", 1], ["insert", 4]]);
+  const changes = await all.until(
+    documents.watch(session.context, { bucket, from }).next(100, 100),
+  );
+  assert.deepEqual(
+    changes.map(({ kind, id }) => [kind, id]),
+    [
+      ["update", 1],
+      ["insert", 4],
+    ],
+  );
 });
 
 test("a transaction that has read held documents conflicts when they change", async (t) => {
@@ -133,12 +147,15 @@ test("a transaction that has read held documents conflicts when they change", as
 test("a move cannot fence a bucket under a prepared write, also of a snapshot", async (t) => {
   const all = await start(t);
   const { at, commit } = await all.until(begin(all));
-  at(2).documents.useSnapshotIsolation(at(2).session);
+  at(2).documents.useSnapshotIsolation(at(2).session.context);
   for (const shard of [1, 2]) await at(shard).add(1, 5);
   all.lives[1]?.clock.pause();
   const committed = commit();
   await all.settle();
-  const { shard, buckets: { catalog } } = all.engine(2).documents.shardParts.parts;
+  const {
+    shard,
+    buckets: { catalog },
+  } = all.engine(2).documents.shardParts.parts;
   const definition = must(catalog.find(shard.tip, on(all, 2).session.namespace.id, bucket));
   assert.throws(() => shard.run((tx) => catalog.save(tx, definition)), /locked by a cross-shard/);
   all.lives[1]?.clock.resume();
@@ -158,14 +175,20 @@ for (const seed of seeds(2)) {
       return (rows as { n: number }[]).reduce((sum, { n }) => sum + n, 0);
     };
     const client = async (isReader: boolean): Promise<void> => {
-      for (let done = 0; done < 10; ) {
+      for (let done = 0; done < 10;) {
         const { at, commit } = await begin(all);
         let sum = 0;
-        for (const [shard, n] of [[1, -1], [2, 1]] as const) {
+        for (const [shard, n] of [
+          [1, -1],
+          [2, 1],
+        ] as const) {
           if (isReader) sum += sumOf(await at(shard, false).find());
           else await at(shard).add(1 + all.random.below(3), n);
         }
-        const error = await commit().then(() => undefined, (thrown: unknown) => thrown);
+        const error = await commit().then(
+          () => undefined,
+          (thrown: unknown) => thrown,
+        );
         if (isCronosError(error, "CONFLICT")) continue;
         assert.deepEqual([error, sum], [undefined, 0]);
         done++;

@@ -19,6 +19,7 @@ import type { Transaction } from "../../../shard/transaction.ts";
 import { RareWarnings } from "../../common/rare-warnings.ts";
 import { BoundMember } from "../../events/binding-runner.ts";
 import type { BoundMemberOptions } from "../../events/binding-runner.ts";
+import type { CallContext } from "../../sessions/call-context.ts";
 import type { Session } from "../../sessions/session.ts";
 import type { Documents } from "../documents.ts";
 import { failureText } from "./failure-text.ts";
@@ -74,7 +75,7 @@ export class BoundTopic {
   async stop(): Promise<void> {
     this.#isStopped = true;
     // Ends a transaction, and with it what #run() waits for.
-    this.#options.session.reset();
+    this.#options.session.close();
     await this.#running;
     await this.#member.leave();
     // Leaving does not return the delivery that was in progress.
@@ -140,7 +141,7 @@ export class BoundTopic {
     const event = decodeEvent(source);
     try {
       session.atomically(() => {
-        write(session, event);
+        write(session.context, event);
         session.write((tx) => this.#acknowledge(tx, delivery));
       });
     } catch (error) {
@@ -183,7 +184,7 @@ export class BoundTopic {
       const { transaction } = session;
       if (transaction === undefined) throw new CronosError("CLOSED", "Transaction has ended");
       try {
-        const written = await this.#writeFirst(count);
+        const written = await this.#writeFirst(session.context, count);
         await transactions.commit(transaction);
         for (const each of written) if (each !== first) this.#written.add(each);
         return;
@@ -194,17 +195,14 @@ export class BoundTopic {
     }
   }
 
-  /** In the session's transaction. */
-  async #writeFirst(count: number): Promise<Delivery[]> {
-    const { session, write, clock } = this.#options;
+  async #writeFirst(context: CallContext, count: number): Promise<Delivery[]> {
+    const { write, clock } = this.#options;
     const [written, began]: [Delivery[], number] = [[], clock.monotonic()];
     for (const delivery of this.#waiting) {
       const [source] = delivery.events;
       if (source === undefined || !delivery.isOut) break;
-      await write(session, decodeEvent(source));
-      // Without its transaction, the session would acknowledge the event at once.
-      if (this.#isStopped) throw new CronosError("CLOSED", "Transaction has ended");
-      session.blindly((tx) => this.#acknowledge(tx, delivery));
+      await write(context, decodeEvent(source));
+      context.writeAtCommit((tx) => this.#acknowledge(tx, delivery));
       written.push(delivery);
       if (written.length === count || clock.monotonic() - began > TOGETHER_MS_MAX) break;
     }

@@ -13,7 +13,7 @@ async function fixture() {
   const session = engine.openSession();
   await engine.events.configureTopic("t", { maxAttempts: 2, retryBackoffMs: 1, partitions: 1 });
   const bind = async (request: Omit<BindingRequest, "name" | "bucket">, name = "b") => {
-    const info = engine.documentBindings.put(session, { name, bucket: "b", ...request });
+    const info = engine.documentBindings.put(session.context, { name, bucket: "b", ...request });
     await session.settled();
     return info;
   };
@@ -23,17 +23,21 @@ async function fixture() {
     await engine.events.publish(event);
   };
   const found = async (bucket = "b") => {
-    return allOf(await engine.documents.find(session, { bucket, sort: documentOf({ _id: 1 }) }));
+    return allOf(
+      await engine.documents.find(session.context, { bucket, sort: documentOf({ _id: 1 }) }),
+    );
   };
   /** Waits until there are so many documents. */
-  const written = (count: number) => until(async () => {
-    const documents = await found();
-    return documents.length >= count && documents;
-  });
-  const deadLetters = (count: number) => until(async () => {
-    const { items } = await engine.events.listDeadLetters({ topic: "t" });
-    return items.length >= count && items;
-  });
+  const written = (count: number) =>
+    until(async () => {
+      const documents = await found();
+      return documents.length >= count && documents;
+    });
+  const deadLetters = (count: number) =>
+    until(async () => {
+      const { items } = await engine.events.listDeadLetters({ topic: "t" });
+      return items.length >= count && items;
+    });
   return { engine, session, bind, publish, found, written, deadLetters };
 }
 
@@ -87,13 +91,13 @@ test("due events change documents by their values", async () => {
 test("updates that have to look at many documents let others go on", async () => {
   const { engine, session, bind, publish } = await fixture();
   const rows = Array.from({ length: 60_000 }, (_, at) => encoded({ _id: at, a: at }));
-  await engine.documents.insert(session, { bucket: "b", documents: rows });
+  await engine.documents.insert(session.context, { bucket: "b", documents: rows });
   const filter = documentOf({ a: "$$event.payload.a" });
   await bind({ topic: "t", filter, update: documentOf({ $inc: { n: 1 } }) });
   for (let n = 0; n < 5; n++) await publish(`e${n}`, { a: 59_999 });
   const counted = async (): Promise<unknown> => {
     const request = { bucket: "b", filter: documentOf({ n: 5 }) };
-    return (await allOf(await engine.documents.find(session, request))).length;
+    return (await allOf(await engine.documents.find(session.context, request))).length;
   };
   await untilEqual(counted, 1);
   const { items } = await engine.events.listDeadLetters({ topic: "t" });
@@ -123,7 +127,7 @@ test("a binding that is replaced goes on where it was", async () => {
   // Long before the time to acknowledge is over.
   await until(async () => (await sum()) >= count);
   assert.equal(await sum(), count);
-  engine.documentBindings.delete(session, "b");
+  engine.documentBindings.delete(session.context, "b");
   await engine.close();
 });
 
@@ -134,12 +138,12 @@ test("a pattern takes the events of all topics that match, also of new ones", as
   await publish("2", { _id: 2 }, "in.b");
   await publish("3", { _id: 3 }, "out.b");
   assert.deepEqual(await written(2), [{ _id: 1 }, { _id: 2 }]);
-  assert.equal(engine.documentBindings.delete(session, "b"), true);
+  assert.equal(engine.documentBindings.delete(session.context, "b"), true);
   await session.settled();
   await publish("4", { _id: 4 }, "in.b");
-  assert.deepEqual(engine.documentBindings.list(session), []);
+  assert.deepEqual(engine.documentBindings.list(session.context), []);
   // A binding that was still running would have had the event before this later one.
-  engine.documentBindings.put(session, { name: "later", bucket: "later", topic: "in.b" });
+  engine.documentBindings.put(session.context, { name: "later", bucket: "later", topic: "in.b" });
   await session.settled();
   await until(async () => (await found("later")).length === 2);
   assert.equal((await found()).length, 2);

@@ -18,6 +18,7 @@ import type { Users } from "../../auth/users.ts";
 import { shownName } from "../../auth/binary.ts";
 import { BindingRunner } from "../../events/binding-runner.ts";
 import { documentBindingGroup } from "../../events/bound-groups.ts";
+import type { CallContext } from "../../sessions/call-context.ts";
 import type { Session } from "../../sessions/session.ts";
 import type { Documents } from "../documents.ts";
 import { BoundTopic } from "./bound-topic.ts";
@@ -34,7 +35,7 @@ export interface BindingRequest {
   readonly topic?: string | undefined;
   readonly pattern?: string | undefined;
   readonly bucket: string;
-  /** That of the bucket; default: that of the session. */
+  /** That of the bucket; default: that of the context. */
   readonly namespace?: string | undefined;
   /** Absent: the payload is inserted. */
   readonly filter?: BsonDocument | undefined;
@@ -104,17 +105,17 @@ export class DocumentBindings {
   }
 
   /** Those of the session's namespace. */
-  list(session: Session): readonly BindingInfo[] {
-    const { id } = session.namespace;
-    return bindingsIn(session.view(), id).map((binding) => this.#infoOf(binding));
+  list(context: CallContext): readonly BindingInfo[] {
+    const { id } = context.namespace;
+    return bindingsIn(context.view(), id).map((binding) => this.#infoOf(binding));
   }
 
   /** Adds a binding, or replaces the one with this name. */
-  put(session: Session, request: BindingRequest): BindingInfo {
-    const { id: namespaceId } = session.namespace;
-    const binding = session.write((tx) => {
-      const target = request.namespace ?? session.namespaceName;
-      const { id } = session.namespaces.find(tx, target);
+  put(context: CallContext, request: BindingRequest): BindingInfo {
+    const { id: namespaceId } = context.namespace;
+    const binding = context.write((tx) => {
+      const target = request.namespace ?? context.namespaceName;
+      const { id } = context.namespaces.find(tx, target);
       const made = bindingOf(request, namespaceId, id);
       const isNew = findBinding(tx, namespaceId, made.name) === undefined;
       if (isNew && bindingsIn(tx).length >= BINDINGS_MAX) {
@@ -128,9 +129,9 @@ export class DocumentBindings {
   }
 
   /** False: there was none. */
-  delete(session: Session, name: string): boolean {
-    const { id } = session.namespace;
-    return session.write((tx) => {
+  delete(context: CallContext, name: string): boolean {
+    const { id } = context.namespace;
+    return context.write((tx) => {
       tx.onApplied(() => this.#lookSoon());
       return deleteBinding(tx, id, name);
     });

@@ -3,7 +3,7 @@ import { CronosError } from "../../../base/errors.ts";
 import { encodeDocument } from "../../../bson/write.ts";
 import type { Binding } from "../../../models/documents/bindings.ts";
 import type { DecodedEvent } from "../../../models/events/messages/stored-event.ts";
-import type { Session } from "../../sessions/session.ts";
+import type { CallContext } from "../../sessions/call-context.ts";
 import type { MaybePromise } from "../documents-api.ts";
 import type { Documents } from "../documents.ts";
 import { eventVariable, filterFor, payloadDocument, updateFor, valuesOf } from "./event-values.ts";
@@ -12,7 +12,7 @@ import { eventVariable, filterFor, payloadDocument, updateFor, valuesOf } from "
  * Runs in the operation or the transaction of the session. Throws why nothing can be written; in an
  * operation also MaxTimeMSExpired, if an update looks too long for its documents.
  */
-export type WriteEvent = (session: Session, event: DecodedEvent) => MaybePromise<unknown>;
+export type WriteEvent = (context: CallContext, event: DecodedEvent) => MaybePromise<unknown>;
 
 /** An operation holds up everybody else. */
 const OPERATION_MS_MAX = 20;
@@ -30,26 +30,26 @@ export function eventWriter(
   { target, update: bound }: Binding,
 ): WriteEvent {
   const { bucket } = target;
-  return (session, event) => {
+  return (outer, event) => {
     const namespace = namespaceName(target.namespaceId);
     if (namespace === undefined) {
       throw new CronosError("NOT_FOUND", `Namespace of bucket ${bucket} does not exist any more`);
     }
-    if (session.namespaceName !== namespace) session.enterNamespace(namespace);
+    const context = outer.inNamespace(namespace);
     if (bound === undefined) {
       const document = encodeDocument(payloadDocument(event));
-      return documents.insert(session, { bucket, documents: [document], isAtomic: true });
+      return documents.insert(context, { bucket, documents: [document], isAtomic: true });
     }
     const variable = eventVariable(event);
     const values = valuesOf(variable);
-    return documents.update(session, {
+    return documents.update(context, {
       bucket,
       filter: filterFor(bound.filter, values),
       update: updateFor(bound.update, values),
       isMulti: bound.isMulti,
       isUpsert: bound.isUpsert,
       let: new Map([["event", variable]]),
-      maxTimeMs: session.isAtomic ? OPERATION_MS_MAX : TRANSACTION_MS_MAX,
+      maxTimeMs: context.isAtomic ? OPERATION_MS_MAX : TRANSACTION_MS_MAX,
     });
   };
 }

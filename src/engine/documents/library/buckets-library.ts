@@ -1,6 +1,7 @@
 /** db.bucket() and its relatives: buckets of an open database for users of the library. */
 import { getOrCreate } from "../../../base/maps.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
+import type { CallContext } from "../../sessions/call-context.ts";
 import type { Session } from "../../sessions/session.ts";
 import type { Documents } from "../documents.ts";
 import type { BucketApi, BucketScope } from "./bucket-api.ts";
@@ -23,7 +24,7 @@ const SESSIONS_MAX = 1_000;
 export class BucketsLibrary {
   readonly #parts: BucketsLibraryParts;
   /** By namespace: what a program has written, it sees in its next call. */
-  readonly #sessions = new Map<string, Session>();
+  readonly #contexts = new Map<string, CallContext>();
   readonly #use: DocumentsInUse;
 
   constructor(parts: BucketsLibraryParts) {
@@ -33,16 +34,16 @@ export class BucketsLibrary {
 
   bucket<T extends object>(namespace: string, name: string): BucketApi<T> {
     this.#parts.checkOutside();
-    const session = getOrCreate(this.#sessions, namespace, () => {
-      if (this.#sessions.size >= SESSIONS_MAX) this.#sessions.clear();
-      return this.#sessionIn(namespace);
+    const context = getOrCreate(this.#contexts, namespace, () => {
+      if (this.#contexts.size >= SESSIONS_MAX) this.#contexts.clear();
+      return this.#contextIn(namespace);
     });
-    return bucketApi<T>(this.#sourceOf(session), name);
+    return bucketApi<T>(this.#sourceOf(context), name);
   }
 
   /** The documents of a namespace for one client, who sees what is durable and its own writes. */
   sourceIn(namespace: string): DocumentSource {
-    return this.#sourceOf(this.#sessionIn(namespace));
+    return this.#sourceOf(this.#contextIn(namespace));
   }
 
   /** The same in a running transaction. Throws NOT_FOUND if there is no such namespace. */
@@ -50,23 +51,21 @@ export class BucketsLibrary {
     tx: Transaction,
     { namespace, name }: { readonly namespace: string; readonly name: string },
   ): BucketScope<T> {
-    const session = this.#sessionIn(namespace);
-    session.within(tx, () => void session.namespace);
-    return bucketScope<T>(new DocumentsInTransaction({ ...this.#parts, session }, tx), name);
+    const context = this.#contextIn(namespace);
+    context.within(tx, () => void context.namespace);
+    return bucketScope<T>(new DocumentsInTransaction({ ...this.#parts, context }, tx), name);
   }
 
   close(): void {
     this.#use.close();
   }
 
-  #sessionIn(namespace: string): Session {
-    const session = this.#parts.openSession();
-    session.enterNamespace(namespace);
-    return session;
+  #contextIn(namespace: string): CallContext {
+    return this.#parts.openSession().context.inNamespace(namespace);
   }
 
-  #sourceOf(session: Session): DocumentSource {
+  #sourceOf(context: CallContext): DocumentSource {
     const { documents, writes } = this.#parts;
-    return new LocalDocuments({ documents, writes, session, use: this.#use });
+    return new LocalDocuments({ documents, writes, context, use: this.#use });
   }
 }

@@ -41,7 +41,7 @@ test("a session reads nothing behind close()", async (t) => {
   await engine.bucket("b").insert({ a: 1 });
   await engine.close();
   const { documents } = engine;
-  assert.throws(() => documents.count(session, { bucket: "b" }), hasCode("CLOSED"));
-  assert.throws(() => documents.find(session, { bucket: "b" }), hasCode("CLOSED"));
-  assert.throws(() => documents.listBuckets(session), hasCode("CLOSED"));
+  assert.throws(() => documents.count(session.context, { bucket: "b" }), hasCode("CLOSED"));
+  assert.throws(() => documents.find(session.context, { bucket: "b" }), hasCode("CLOSED"));
+  assert.throws(() => documents.listBuckets(session.context), hasCode("CLOSED"));
 });

@@ -29,36 +29,36 @@ export class LocalDocuments implements DocumentSource {
   }
 
   async call(call: BucketCall<CallName>): Promise<Buffer | undefined> {
-    const { session, use } = this.#parts;
+    const { context, use } = this.#parts;
     const refused = use.refusal();
     if (refused !== undefined) return refused;
-    const room = this.#parts.writes(call) ? session.room() : undefined;
+    const room = this.#parts.writes(call) ? context.room() : undefined;
     if (room !== undefined) await room;
     checkNamespace(this.#parts);
     try {
       const answer = await runCall(this.#parts, call);
-      await session.settled();
+      await context.settled();
       return answer;
     } catch (error) {
-      await session.settled();
+      await context.settled();
       throw use.errorOf(error);
     }
   }
 
   async *read(call: ReadingCall): AsyncGenerator<DocumentBatch, undefined> {
-    const { session, use } = this.#parts;
+    const { context, use } = this.#parts;
     await use.refusal();
-    if (this.#parts.writes(call)) await session.room();
+    if (this.#parts.writes(call)) await context.room();
     checkNamespace(this.#parts);
     let cursor: DocumentCursor | undefined;
     try {
-      cursor = this.#parts.documents.withTurns(session, await openCursor(this.#parts, call));
+      cursor = this.#parts.documents.withTurns(context, await openCursor(this.#parts, call));
       while (!cursor.isExhausted) {
         const documents = await cursor.next(BATCH_DOCUMENTS, BATCH_BYTES);
-        await session.settled();
+        await context.settled();
         if (documents.length > 0) yield { documents, isLast: cursor.isExhausted };
       }
-      await session.settled();
+      await context.settled();
       return undefined;
     } catch (error) {
       throw use.errorOf(error);
@@ -107,15 +107,15 @@ class ChangeReader implements AsyncIterator<ChangeBatch, undefined> {
   }
 
   async #open(): Promise<IteratorResult<ChangeBatch, undefined>> {
-    const { session, use } = this.#parts;
+    const { context, use } = this.#parts;
     const refused = use.refusal();
     if (refused !== undefined) return refused;
     checkNamespace(this.#parts);
-    const feed = this.#parts.documents.watch(session, this.#request);
+    const feed = this.#parts.documents.watch(context, this.#request);
     this.#feed = feed;
     use.add(feed);
     const { token } = feed;
-    await session.settled();
+    await context.settled();
     return { done: false, value: { token, changes: [] } };
   }
 
@@ -157,11 +157,11 @@ export class DocumentsInTransaction implements DocumentScope {
   }
 
   #within<T>(run: () => MaybePromise<T>): T {
-    return this.#target.session.within(this.#tx, () => atOnce(run()));
+    return this.#target.context.within(this.#tx, () => atOnce(run()));
   }
 }
 
-/** Throws NOT_FOUND while the session's namespace does not exist: writes would create it. */
-function checkNamespace({ session }: CallTarget): void {
-  void session.namespace;
+/** Throws NOT_FOUND while the call's namespace does not exist: writes would create it. */
+function checkNamespace({ context }: CallTarget): void {
+  void context.namespace;
 }

@@ -9,7 +9,7 @@ import { BsonDate, bsonTypes } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { encodeDocument, written } from "../../../bson/write.ts";
 import { defaultName } from "../../../models/documents/define-index.ts";
-import type { Session } from "../../sessions/session.ts";
+import type { CallContext } from "../../sessions/call-context.ts";
 import type { BucketRequest } from "../documents-api.ts";
 import type { DocumentChange, DocumentCursor } from "../documents-api.ts";
 import type { FindRequest, IndexInfo, MaybePromise, UpdateResult } from "../documents-api.ts";
@@ -22,7 +22,7 @@ import { searchVectorsCall, withVectorDefaults } from "./vector-call.ts";
 /** What a call works on. */
 export interface CallTarget {
   readonly documents: Documents;
-  readonly session: Session;
+  readonly context: CallContext;
 }
 
 interface Running extends CallTarget {
@@ -42,17 +42,17 @@ export function runCall(
   call: BucketCall<CallName>,
 ): MaybePromise<Buffer | undefined> {
   const { bucket, operation, args: bytes } = call;
-  const { documents, session } = target;
+  const { documents, context } = target;
   const args = CallArguments.read(operation, bytes);
-  return calls[operation]({ documents, session, bucket, args, bytes });
+  return calls[operation]({ documents, context, bucket, args, bytes });
 }
 
 const calls: Readonly<Record<CallName, Run>> = {
   insert,
   insertMany: insert,
   findOne: (call) => {
-    const { documents, session } = call;
-    return afterwards(documents.find(session, findRequest(call, 1)), (cursor) => {
+    const { documents, context } = call;
+    return afterwards(documents.find(context, findRequest(call, 1)), (cursor) => {
       return afterwards(cursor.next(1, 0), ([document]) => {
         cursor.close();
         return document;
@@ -60,13 +60,13 @@ const calls: Readonly<Record<CallName, Run>> = {
     });
   },
   count: (call) => {
-    const { documents, session } = call;
-    return afterwards(documents.count(session, findRequest(call)), (count) => answer({ count }));
+    const { documents, context } = call;
+    return afterwards(documents.count(context, findRequest(call)), (count) => answer({ count }));
   },
   distinct: (call) => {
-    const { documents, session } = call;
+    const { documents, context } = call;
     const request = { ...findRequest(call), path: call.args.text("field") ?? "" };
-    return afterwards(documents.distinct(session, request), (values) => answer({ values }));
+    return afterwards(documents.distinct(context, request), (values) => answer({ values }));
   },
   updateOne: (call) => update(call, { change: "update", isMulti: false }),
   updateMany: (call) => update(call, { change: "update", isMulti: true }),
@@ -76,10 +76,10 @@ const calls: Readonly<Record<CallName, Run>> = {
   findOneAndUpdate: (call) => findAndModify(call, call.args.change("update")),
   findOneAndReplace: (call) => findAndModify(call, call.args.change("document")),
   findOneAndDelete: (call) => findAndModify(call, undefined),
-  searchVectors: ({ documents, session, ...call }) => {
-    return searchVectorsCall({ documents, session }, call.args, bucketRequest(call));
+  searchVectors: ({ documents, context, ...call }) => {
+    return searchVectorsCall({ documents, context }, call.args, bucketRequest(call));
   },
-  createIndex: ({ documents, session, bucket, args }) => {
+  createIndex: ({ documents, context, bucket, args }) => {
     const key = args.document("key") ?? nothing;
     const { options } = args;
     const name = options.text("name") ?? defaultName(key);
@@ -94,20 +94,20 @@ const calls: Readonly<Record<CallName, Run>> = {
       collation: options.document("collation"),
       others: withVectorDefaults(key, searchOptionsIn(args.document("options"))),
     };
-    const created = documents.createIndexes(session, bucket, [index]);
+    const created = documents.createIndexes(context, bucket, [index]);
     return afterwards(created, () => answer({ name }));
   },
-  listIndexes: ({ documents, session, bucket }) => {
-    const isThere = documents.findBucket(session, bucket) !== undefined;
-    const indexes = isThere ? documents.listIndexes(session, bucket).map(indexDocument) : [];
+  listIndexes: ({ documents, context, bucket }) => {
+    const isThere = documents.findBucket(context, bucket) !== undefined;
+    const indexes = isThere ? documents.listIndexes(context, bucket).map(indexDocument) : [];
     return answer({ indexes });
   },
-  dropIndex: ({ documents, session, bucket, args }) => {
-    documents.dropIndexes(session, bucket, args.textOrDocument("index") ?? nothing);
+  dropIndex: ({ documents, context, bucket, args }) => {
+    documents.dropIndexes(context, bucket, args.textOrDocument("index") ?? nothing);
     return undefined;
   },
-  drop: ({ documents, session, bucket }) => {
-    return answer({ existed: documents.dropBucket(session, bucket) });
+  drop: ({ documents, context, bucket }) => {
+    return answer({ existed: documents.dropBucket(context, bucket) });
   },
 };
 
@@ -168,13 +168,13 @@ function findRequest({ bucket, args }: Asked, limit?: number): FindRequest {
   };
 }
 
-function insert({ documents, session, bucket, bytes }: Running): MaybePromise<Buffer> {
+function insert({ documents, context, bucket, bytes }: Running): MaybePromise<Buffer> {
   const request = { bucket, documents: documentsIn(bytes), isAtomic: true };
-  return afterwards(documents.insert(session, request), ({ ids }) => answer({ ids }));
+  return afterwards(documents.insert(context, request), ({ ids }) => answer({ ids }));
 }
 
 function update(
-  { documents, session, bucket, args }: Running,
+  { documents, context, bucket, args }: Running,
   { change, isMulti }: { readonly change: string; readonly isMulti: boolean },
 ): MaybePromise<Buffer> {
   const { options } = args;
@@ -191,23 +191,23 @@ function update(
     hint: options.textOrDocument("hint"),
     maxTimeMs: options.amount("maxTimeMs"),
   };
-  return afterwards(documents.update(session, request), outcomeOf);
+  return afterwards(documents.update(context, request), outcomeOf);
 }
 
 function outcomeOf({ matched, modified, upsertedId }: UpdateResult): Buffer {
   return answer({ matched, modified, ...(upsertedId === undefined ? {} : { upsertedId }) });
 }
 
-function remove({ documents, session, ...call }: Running, isMulti: boolean): MaybePromise<Buffer> {
+function remove({ documents, context, ...call }: Running, isMulti: boolean): MaybePromise<Buffer> {
   const filter = call.args.document("filter") ?? nothing;
   const request = { ...bucketRequest(call), filter, isMulti };
-  return afterwards(documents.delete(session, request), ({ deletedIds }) => {
+  return afterwards(documents.delete(context, request), ({ deletedIds }) => {
     return answer({ deleted: deletedIds.length });
   });
 }
 
 function findAndModify(
-  { documents, session, ...call }: Running,
+  { documents, context, ...call }: Running,
   change: ReturnType<CallArguments["change"]> | undefined,
 ): MaybePromise<Buffer | undefined> {
   const { options } = call.args;
@@ -221,7 +221,7 @@ function findAndModify(
     arrayFilters: options.array("arrayFilters"),
     returnsNew: options.text("returnDocument") === "after",
   };
-  return afterwards(documents.findAndModify(session, request), ({ document }) => document);
+  return afterwards(documents.findAndModify(context, request), ({ document }) => document);
 }
 
 const searchOptions =
@@ -251,12 +251,12 @@ function indexDocument(index: IndexInfo): BsonDocument {
 
 /** A cursor with what the call finds. */
 export function openCursor(target: CallTarget, call: ReadingCall): MaybePromise<DocumentCursor> {
-  const { documents, session } = target;
+  const { documents, context } = target;
   const { bucket, operation } = call;
   const args = CallArguments.read(operation, call.args);
-  if (operation === "find") return documents.find(session, findRequest({ bucket, args }));
+  if (operation === "find") return documents.find(context, findRequest({ bucket, args }));
   const pipeline = args.array("pipeline") ?? [];
-  return documents.aggregate(session, { ...bucketRequest({ bucket, args }), pipeline });
+  return documents.aggregate(context, { ...bucketRequest({ bucket, args }), pipeline });
 }
 
 /** A change in BSON, with its documents as they are. */

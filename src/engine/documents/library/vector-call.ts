@@ -6,7 +6,7 @@ import { written } from "../../../bson/write.ts";
 import { vectorKind } from "../../../models/documents/vector/vector-index.ts";
 import { VECTOR_RESULTS_MAX } from "../../../mql/pipeline/stages/vector-search.ts";
 import { vectorOfValue } from "../../../mql/vector-value.ts";
-import type { Session } from "../../sessions/session.ts";
+import type { CallContext } from "../../sessions/call-context.ts";
 import type { BucketRequest, MaybePromise } from "../documents-api.ts";
 import type { Documents } from "../documents.ts";
 import { afterwards } from "../soon.ts";
@@ -15,7 +15,7 @@ import type { CallArguments } from "./call-arguments.ts";
 const LIMIT = 10;
 
 export function searchVectorsCall(
-  { documents, session }: { readonly documents: Documents; readonly session: Session },
+  { documents, context }: { readonly documents: Documents; readonly context: CallContext },
   args: CallArguments,
   request: BucketRequest,
 ): MaybePromise<Buffer> {
@@ -29,7 +29,7 @@ export function searchVectorsCall(
     const expected = `at most ${VECTOR_RESULTS_MAX}`;
     throw invalidArgument("bucket.searchVectors() options.limit", count, expected);
   }
-  const found = documents.searchVectors(session, {
+  const found = documents.searchVectors(context, {
     ...request,
     field: args.text("field") ?? "",
     vector,

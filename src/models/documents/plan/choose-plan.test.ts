@@ -26,7 +26,7 @@ function shown(read: ReadPlan): string {
 async function fixture(keys: readonly object[]) {
   const { engine, documents, session, insert } = await documentsDatabase();
   const wanted = keys.map((key) => ({ key: documentOf({ ...key }) }));
-  await documents.createIndexes(session, "b", wanted);
+  await documents.createIndexes(session.context, "b", wanted);
   await insert(...numbered(4, (id) => ({ a: id, b: id, c: id, list: [id, id + 1] })));
   await session.settled();
   const plan = (filter: object, sort?: object, limit?: number): string => {

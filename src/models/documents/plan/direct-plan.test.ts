@@ -16,7 +16,7 @@ test("directPlan() is for one field whose index says everything", async () => {
     { key: documentOf({ part: 1 }), partialFilter: documentOf({ a: 1 }) },
     { key: documentOf({ folded: 1 }), collation: documentOf({ locale: "en", strength: 2 }) },
   ];
-  await documents.createIndexes(session, "b", indexes);
+  await documents.createIndexes(session.context, "b", indexes);
   await insert(...numbered(2, (id) => ({ a: id, list: [id] })));
   const plan = (filter: object, sort?: object, hint?: string): string | undefined => {
     const [bucket] = new BucketCatalog().list(session.view());

@@ -10,8 +10,8 @@ test("distinct() reads one document for each value of an indexed field", async (
   const cases = [["a", {}, 10], ["b", { a: 3 }, 5], ["a", { a: { $gt: 6 } }, 3]] as const;
   for (const [path, filter, count] of cases) {
     const request = { bucket: "b", filter: documentOf(filter), path, distinctPath: path };
-    assert.equal((await documents.distinct(session, request)).length, count);
-    const result = await documents.explain(session, { ...request, isRun: true });
+    assert.equal((await documents.distinct(session.context, request)).length, count);
+    const result = await documents.explain(session.context, { ...request, isRun: true });
     assert.equal(result.documentsExamined, count);
     assert.ok((result.keysExamined ?? Infinity) <= 10 * count);
   }
@@ -19,7 +19,7 @@ test("distinct() reads one document for each value of an indexed field", async (
 
 test("distinct() through an index has null only if a document has it", async (t) => {
   const { documents, session, insert } = await plannedBucket(t, [{ a: 1 }], [{ _id: 0 }]);
-  const distinct = () => documents.distinct(session, { bucket: "b", path: "a" });
+  const distinct = () => documents.distinct(session.context, { bucket: "b", path: "a" });
   assert.deepEqual(await distinct(), []);
   await insert({ _id: 1, a: null }, { _id: 2, a: 5n });
   assert.deepEqual(await distinct(), [null, 5n]);

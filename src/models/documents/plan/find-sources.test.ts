@@ -9,7 +9,14 @@ import { choosePlan } from "./choose-plan.ts";
 
 test("each branch of an $or is planned with the conditions around it", async (t) => {
   const rows = numbered(600, (id) => ({ tenant: id % 3, name: id % 50, mail: id % 100 }));
-  const { cost } = await plannedBucket(t, [{ tenant: 1, name: 1 }, { tenant: 1, mail: 1 }], rows);
+  const { cost } = await plannedBucket(
+    t,
+    [
+      { tenant: 1, name: 1 },
+      { tenant: 1, mail: 1 },
+    ],
+    rows,
+  );
   const two = await cost({ tenant: 1, $or: [{ name: 7 }, { mail: 8 }] });
   assert.deepEqual([two.returned, two.documents], [6, 6]);
   const pairs = numbered(300, () => ({})).map((_, at) => ({ tenant: 0, mail: at + 90 }));
@@ -38,7 +45,9 @@ test("a partial index that begins with the sort is a source without bounds", asy
   const rows = numbered(600, (id) => ({ a: id, ...(id % 20 === 0 ? { rare: id } : {}) }));
   const { cost, documents, session } = await plannedBucket(t, [{ a: 1 }], rows);
   const partialFilter = documentOf({ rare: { $exists: true } });
-  await documents.createIndexes(session, "b", [{ key: documentOf({ a: 1, b: 1 }), partialFilter }]);
+  await documents.createIndexes(session.context, "b", [
+    { key: documentOf({ a: 1, b: 1 }), partialFilter },
+  ]);
   await session.settled();
   const found = await cost({ rare: { $gte: 500 } }, { a: 1 }, 10);
   assert.deepEqual([found.returned, found.documents], [5, 30]);

@@ -9,7 +9,7 @@ async function fixture() {
   const database = await documentsDatabase();
   const keys = ["half", "tenth", "name", "mail", "time"].map((name) => ({ [name]: 1 }));
   const indexes = [...keys, { group: 1, at: 1 }].map((key) => ({ key: documentOf(key) }));
-  await database.documents.createIndexes(database.session, "b", indexes);
+  await database.documents.createIndexes(database.session.context, "b", indexes);
   await database.insert(...numbered(COUNT, (id) => ({
     half: id % 2,
     tenth: Math.floor(id / 7) % 10,
@@ -43,7 +43,7 @@ test("a query reads about as many documents as its best source has", async () =>
   ] as const;
   for (const [filter, sort, limit, found, readMax] of cases) {
     const request = { bucket: "b", filter: documentOf(filter), sort: documentOf(sort), limit };
-    const result = await documents.explain(session, { ...request, isRun: true });
+    const result = await documents.explain(session.context, { ...request, isRun: true });
     const shown = `${JSON.stringify(filter).slice(0, 80)} read ${result.documentsExamined}`;
     assert.equal(result.documentsReturned, found, shown);
     assert.ok((result.documentsExamined ?? COUNT) <= readMax, shown);

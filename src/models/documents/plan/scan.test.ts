@@ -9,7 +9,7 @@ import { documentsOf, idKeysOf } from "./scan.ts";
 
 test("scans pause, and have each document once", async () => {
   const { engine, documents, session, insert } = await documentsDatabase();
-  await documents.createIndexes(session, "b", [{ key: documentOf({ a: 1 }) }]);
+  await documents.createIndexes(session.context, "b", [{ key: documentOf({ a: 1 }) }]);
   await insert(...numbered(1_000, (id) => ({ a: [id, id + 1, id + 2] })));
   await session.settled();
   const view = session.view();

@@ -6,20 +6,34 @@ import { islands, polygon } from "../../../../test/support/large-shapes.ts";
 import { workMeter } from "../../../base/work-meter.ts";
 
 const square = (size: number) => {
-  return { type: "Polygon", coordinates: [[[0, 0], [size, 0], [size, size], [0, size], [0, 0]]] };
+  return {
+    type: "Polygon",
+    coordinates: [
+      [
+        [0, 0],
+        [size, 0],
+        [size, size],
+        [0, size],
+        [0, 0],
+      ],
+    ],
+  };
 };
 
 test("a point finds the larger shapes around it, in each geo field of an index", async () => {
   const { engine, documents, session, insert, find } = await documentsDatabase();
   const key = documentOf({ from: "2dsphere", to: "2dsphere" });
-  await documents.createIndexes(session, "b", [{ key, isUnique: true }]);
+  await documents.createIndexes(session.context, "b", [{ key, isUnique: true }]);
   await insert({ _id: 1, from: square(40), to: [9, 9] }, { _id: 2, to: square(1e-6) });
   const at = (x: number) => {
     return { $geoIntersects: { $geometry: { type: "Point", coordinates: [x, x] } } };
   };
   const counts = [{ from: at(9) }, { to: at(9) }, { to: at(5e-7) }, { to: at(8) }];
   const found = await Promise.all(counts.map((filter) => find(filter)));
-  assert.deepEqual(found.map(({ length }) => length), [1, 1, 1, 0]);
+  assert.deepEqual(
+    found.map(({ length }) => length),
+    [1, 1, 1, 0],
+  );
   await engine.close();
 });
 
@@ -27,14 +41,17 @@ test("a new geo index is refused if a document has no valid place", async () => 
   const { engine, documents, session, insert } = await documentsDatabase();
   await insert({ at: "nowhere" });
   const index = { key: documentOf({ at: "2dsphere" }) };
-  await assert.rejects(async () => documents.createIndexes(session, "b", [index]), isCode(16755));
-  assert.deepEqual(documents.listIndexes(session, "b"), []);
+  await assert.rejects(
+    async () => documents.createIndexes(session.context, "b", [index]),
+    isCode(16755),
+  );
+  assert.deepEqual(documents.listIndexes(session.context, "b"), []);
   await engine.close();
 });
 
 test("a document with many shapes is indexed with little work, and found", async () => {
   const { engine, documents, session, insert, find } = await documentsDatabase();
-  await documents.createIndexes(session, "b", [{ key: documentOf({ at: "2dsphere" }) }]);
+  await documents.createIndexes(session.context, "b", [{ key: documentOf({ at: "2dsphere" }) }]);
   const rings = islands(500);
   const before = workMeter.done;
   await insert({ at: rings.map((ring) => polygon(ring)) });

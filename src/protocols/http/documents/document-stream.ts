@@ -33,7 +33,7 @@ export async function streamDocuments(
   found: DocumentCursor,
   form: DocumentForm,
 ): Promise<RouteAnswer> {
-  const cursor = place.documents.withTurns(place.session, found);
+  const cursor = place.documents.withTurns(place.context, found);
   const next = async (): Promise<readonly Buffer[]> => {
     return place.settled(cursor.next(STEP_DOCUMENTS, STEP_BYTES));
   };

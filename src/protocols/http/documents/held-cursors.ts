@@ -8,7 +8,7 @@
 import { CronosError } from "../../../base/errors.ts";
 import { invalid } from "../../../base/invalid-argument.ts";
 import type { DocumentCursor } from "../../../engine/documents/documents-api.ts";
-import type { Session } from "../../../engine/sessions/session.ts";
+import type { CallContext } from "../../../engine/sessions/call-context.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { Random } from "../../../ports/random.ts";
 import { CursorRegistry } from "../../cursors/cursor-registry.ts";
@@ -24,7 +24,7 @@ const PAGE_BYTES_MAX = 4 * 1024 * 1024;
 /** Who asks, and the session that the documents are read in. */
 export interface CursorPlace {
   readonly caller: Caller;
-  readonly session: Pick<Session, "settled">;
+  readonly context: Pick<CallContext, "settled">;
 }
 
 /** A query whose documents come in pages. */
@@ -88,7 +88,7 @@ export class HeldCursors {
           bytes += document.length;
         }
       }
-      await place.session.settled();
+      await place.context.settled();
       const isLast = cursor.isExhausted && documents.length <= pageSize;
       if (isLast) cursor.close();
       const count = isLast ? documents.length : Math.min(pageSize, documents.length - 1);

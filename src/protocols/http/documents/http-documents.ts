@@ -9,6 +9,7 @@ import type { DocumentBindings } from "../../../engine/documents/bindings/docume
 import type { MaybePromise } from "../../../engine/documents/documents-api.ts";
 import { globalNamespace } from "../../../engine/common/session-namespace.ts";
 import type { Documents } from "../../../engine/documents/documents.ts";
+import type { CallContext } from "../../../engine/sessions/call-context.ts";
 import type { Session } from "../../../engine/sessions/session.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { Random } from "../../../ports/random.ts";
@@ -42,7 +43,8 @@ export class HttpDocuments {
     const session = engine.openSession();
     session.owner = "A request over HTTP";
     session.useNamespace(caller.namespace);
-    return new CallersDocuments({ documents, clock, session, caller, cursors: this.cursors });
+    const { context } = session;
+    return new CallersDocuments({ documents, clock, context, caller, cursors: this.cursors });
   }
 
   /** Undefined: there are none. */
@@ -58,21 +60,21 @@ export class HttpDocuments {
 export interface CallersDocumentsParts {
   readonly documents: Documents;
   readonly clock: Clock;
-  readonly session: Session;
+  readonly context: CallContext;
   readonly caller: Caller;
   readonly cursors: HeldCursors;
 }
 
 export class CallersDocuments {
   readonly documents: Documents;
-  readonly session: Session;
+  readonly context: CallContext;
   readonly clock: Clock;
   readonly caller: Caller;
   readonly cursors: HeldCursors;
 
-  constructor({ documents, session, clock, caller, cursors }: CallersDocumentsParts) {
+  constructor({ documents, context, clock, caller, cursors }: CallersDocumentsParts) {
     this.documents = documents;
-    this.session = session;
+    this.context = context;
     this.clock = clock;
     this.caller = caller;
     this.cursors = cursors;
@@ -90,13 +92,13 @@ export class CallersDocuments {
     try {
       return await result;
     } finally {
-      await this.session.settled();
+      await this.context.settled();
     }
   }
 
   /** The same for one that writes, which waits for room first. */
   async written<T>(write: () => MaybePromise<T>): Promise<T> {
-    await this.session.room();
+    await this.context.room();
     // A write that fails may have seen what is not durable yet.
     return this.settled(new Promise<T>((resolve) => resolve(write())));
   }

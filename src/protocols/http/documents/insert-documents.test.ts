@@ -33,14 +33,14 @@ test("insertLines() reads no further than it has inserted", async () => {
     (async function* () {
       for (; made < count; made++) {
         if (made % 1000 === 0) {
-          const { documents: there } = await place.documents.stats(place.session, bucket);
+          const { documents: there } = await place.documents.stats(place.context, bucket);
           aheadMax = Math.max(aheadMax, made - there);
         }
         yield Buffer.from(`{"_id":${made},"text":"${"x".repeat(100)}"}\n`);
       }
     })(),
   );
-  place.documents.createBucket(place.session, bucket);
+  place.documents.createBucket(place.context, bucket);
   const { inserted, failed } = await insertLines(place, bucket, { body: lines, count: () => 0 });
   assert.deepEqual([inserted, failed], [count, 0]);
   assert.ok(aheadMax <= 3000, String(aheadMax));

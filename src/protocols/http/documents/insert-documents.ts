@@ -45,7 +45,7 @@ export async function insertOne(
 ): Promise<BsonValue> {
   const documents = [encodeDocument(parseExtendedDocument(plainText(body, "Body"), inBody))];
   const request = { bucket, documents, isAtomic: true };
-  const { ids } = await place.written(() => place.documents.insert(place.session, request));
+  const { ids } = await place.written(() => place.documents.insert(place.context, request));
   return ids[0] ?? null;
 }
 
@@ -167,7 +167,7 @@ class Inserting {
 
   async end(): Promise<InsertedDocuments> {
     await this.#insert();
-    await this.#place.session.settled();
+    await this.#place.context.settled();
     const errors = this.#errors.toSorted((a, b) => a.index - b.index);
     return { inserted: this.#inserted, failed: this.#failed, errors };
   }
@@ -176,10 +176,10 @@ class Inserting {
     const [documents, indexes] = [this.#documents, this.#indexes];
     [this.#documents, this.#indexes, this.#bytes] = [[], [], 0];
     if (documents.length === 0) return;
-    const { session, clock, documents: service } = this.#place;
-    await session.room();
+    const { context, clock, documents: service } = this.#place;
+    await context.room();
     const request = { bucket: this.#bucket, documents, isOrdered: false };
-    const { ids, inserted, failed } = await service.insert(session, request);
+    const { ids, inserted, failed } = await service.insert(context, request);
     this.#inserted += inserted;
     const refused = new Set(failed.map(({ index }) => index));
     for (const { index, error } of failed) this.#note(indexes[index] as number, error);

@@ -73,7 +73,7 @@ const listBindings = route({
   responses: { 200: json("In the order of their names", object({ bindings: array(Binding) })) },
   async handle(_request, backend) {
     const place = documentsOf(backend);
-    const bindings = await place.settled(bindingsOf(backend).list(place.session));
+    const bindings = await place.settled(bindingsOf(backend).list(place.context));
     return ok({ bindings: bindings.map(shown) });
   },
 });
@@ -99,13 +99,13 @@ const putBinding = route({
     };
     place.requireAll(bindingRequests(places));
     requireOld(place, bindings, name);
-    return ok(shown(await place.written(() => bindings.put(place.session, request))));
+    return ok(shown(await place.written(() => bindings.put(place.context, request))));
   },
 });
 
 /** To end or replace a binding takes the right to write to its bucket. False: there is none. */
 function requireOld(place: CallersDocuments, bindings: DocumentBindings, name: string): boolean {
-  const binding = bindings.list(place.session).find((each) => each.name === name);
+  const binding = bindings.list(place.context).find((each) => each.name === name);
   if (binding === undefined) return false;
   const { bucket, namespace = place.caller.namespace } = binding;
   place.requireAll(documentOperations.put.needs([], { namespace, bucket }));
@@ -136,7 +136,7 @@ const deleteBinding = route({
     const place = documentsOf(backend);
     const bindings = bindingsOf(backend);
     if (!requireOld(place, bindings, name)) return ok({ deleted: false });
-    return ok({ deleted: await place.settled(bindings.delete(place.session, name)) });
+    return ok({ deleted: await place.settled(bindings.delete(place.context, name)) });
   },
 });
 

@@ -62,7 +62,7 @@ const listBuckets = route({
   responses: { 200: json("In the order of their names", object({ buckets: array(Bucket) })) },
   async handle(_request, backend) {
     const place = documentsOf(backend);
-    const buckets = await place.settled(place.documents.listBuckets(place.session));
+    const buckets = await place.settled(place.documents.listBuckets(place.context));
     return ok({ buckets: buckets.filter(({ isRemoved }) => !isRemoved).map(shown) });
   },
 });
@@ -90,10 +90,10 @@ const getBucket = route({
   },
   async handle({ params: { bucket } }, backend) {
     const place = documentsOf(backend);
-    const { documents: service, session } = place;
-    const found = service.findBucket(session, bucket);
+    const { documents: service, context } = place;
+    const found = service.findBucket(context, bucket);
     if (found === undefined) throw noBucket(bucket);
-    const { documents, bytes } = await place.settled(service.stats(session, bucket));
+    const { documents, bytes } = await place.settled(service.stats(context, bucket));
     const { shards, key } = found.layout;
     const where = backend.shards !== undefined && { shards };
     return ok({ ...shown(found), documents, bytes, ...where, shardKey: key && [...key.keys()] });
@@ -118,13 +118,13 @@ const configureBucket = route({
   async handle({ params: { bucket }, body }, backend) {
     const place = documentsOf(backend);
     const options = optionsIn(RequestFields.ofBody(body, Object.keys(optionFields)));
-    const { documents, session } = place;
+    const { documents, context } = place;
     await place.written(() => {
-      const before = documents.findBucket(session, bucket);
-      if (before === undefined) documents.createBucket(session, bucket, options);
+      const before = documents.findBucket(context, bucket);
+      if (before === undefined) documents.createBucket(context, bucket, options);
       else change(before);
     });
-    return ok(shown(documents.findBucket(session, bucket) as BucketInfo));
+    return ok(shown(documents.findBucket(context, bucket) as BucketInfo));
 
     function change(before: BucketInfo): void {
       const { collation, ...others } = options;
@@ -133,7 +133,7 @@ const configureBucket = route({
         const expected = "the one that the bucket was created with";
         throw invalid("body.collation", plain(collation), expected);
       }
-      documents.changeBucket(session, bucket, others);
+      documents.changeBucket(context, bucket, others);
     }
   },
 });
@@ -167,7 +167,7 @@ const dropBucket = route({
   responses: { 200: json("Whether it existed", object({ deleted: boolean() })) },
   async handle({ params: { bucket } }, backend) {
     const place = documentsOf(backend);
-    return ok({ deleted: await place.settled(place.documents.dropBucket(place.session, bucket)) });
+    return ok({ deleted: await place.settled(place.documents.dropBucket(place.context, bucket)) });
   },
 });
 
@@ -180,7 +180,7 @@ const listIndexes = route({
   responses: { 200: json("Excludes the _id index", object({ indexes: array(IndexState) })) },
   async handle({ params: { bucket } }, backend) {
     const place = documentsOf(backend);
-    const indexes = await place.settled(place.documents.listIndexes(place.session, bucket));
+    const indexes = await place.settled(place.documents.listIndexes(place.context, bucket));
     return ok({ indexes: indexes.map(shownIndex) });
   },
 });
@@ -230,10 +230,10 @@ const createIndex = route({
   async handle({ params: { bucket }, query: { wait = true }, body }, backend) {
     const place = documentsOf(backend);
     const index = indexIn(RequestFields.ofBody(body, Object.keys(indexFields)));
-    const { documents, session } = place;
+    const { documents, context } = place;
     await place.written(async () => {
-      if (wait) await documents.createIndexes(session, bucket, [index]);
-      else await documents.beginIndexes(session, bucket, [index]);
+      if (wait) await documents.createIndexes(context, bucket, [index]);
+      else await documents.beginIndexes(context, bucket, [index]);
     });
     return { status: 201, body: { name: index.name ?? defaultName(index.key) } };
   },
@@ -263,7 +263,7 @@ const dropIndex = route({
     const place = documentsOf(backend);
     // "*" would be all of them.
     if (name === "*") throw invalid("path.name", name, "the name of one index");
-    await place.settled(place.documents.dropIndexes(place.session, bucket, name));
+    await place.settled(place.documents.dropIndexes(place.context, bucket, name));
     return ok({ deleted: true });
   },
 });

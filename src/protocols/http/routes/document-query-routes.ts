@@ -148,7 +148,7 @@ const find: Answering = async ({ bucket, fields, form, accept }, place) => {
     const query = place.cursors.take(after, place, bucket);
     return answerPage(place, { ...query, pageSize: pageSize ?? query.pageSize }, form);
   }
-  const cursor = await place.documents.find(place.session, findRequest(bucket, fields));
+  const cursor = await place.documents.find(place.context, findRequest(bucket, fields));
   if (pageSize !== undefined) {
     return answerPage(place, { bucket, cursor, place, pageSize, ahead: [] }, form);
   }
@@ -180,21 +180,21 @@ async function answerPage(
 
 const countAll: Answering = async ({ bucket, fields }, place) => {
   const request = findRequest(bucket, fields);
-  return ok({ count: await place.settled(place.documents.count(place.session, request)) });
+  return ok({ count: await place.settled(place.documents.count(place.context, request)) });
 };
 
 const distinctValues: Answering = async ({ bucket, fields, form }, place) => {
   const path = fields.needed("field", fields.text("field"));
   const request = { ...findRequest(bucket, fields), path };
-  const values = await place.settled(place.documents.distinct(place.session, request));
+  const values = await place.settled(place.documents.distinct(place.context, request));
   return answerWith({ values: { values }, ...styleOf(form) });
 };
 
 const aggregate: Answering = async ({ bucket, fields, form, accept }, place) => {
   const pipeline = fields.needed("pipeline", fields.array("pipeline"));
-  if (documentOperations.aggregate.writes([pipeline])) await place.session.room();
+  if (documentOperations.aggregate.writes([pipeline])) await place.context.room();
   const request = { bucket, pipeline, let: fields.document("let"), ...optionsIn(fields) };
-  const cursor = await place.documents.aggregate(place.session, request);
+  const cursor = await place.documents.aggregate(place.context, request);
   return streamDocuments(place, cursor, { isNdjson: isNdjson(form, accept), style: styleOf(form) });
 };
 
@@ -283,8 +283,8 @@ const updateMany = posted(`${bucketPath}/update`, {
       isUpsert: fields.flag("upsert"),
       arrayFilters: fields.array("arrayFilters"),
     };
-    const { documents, session } = place;
-    const result = await place.written(() => documents.update(session, request));
+    const { documents, context } = place;
+    const result = await place.written(() => documents.update(context, request));
     const { matched, modified, upsertedId } = result;
     return answerWith({ values: { upsertedId }, plain: { matched, modified }, ...styleOf(form) });
   },
@@ -323,7 +323,7 @@ const deleteMany = posted(`${bucketPath}/delete`, {
       filter: fields.needed("filter", fields.document("filter")),
       isMulti: fields.flag("multi") ?? true,
     };
-    const { deletedIds } = await place.settled(place.documents.delete(place.session, request));
+    const { deletedIds } = await place.settled(place.documents.delete(place.context, request));
     return ok({ deleted: deletedIds.length });
   },
 });

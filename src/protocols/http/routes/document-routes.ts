@@ -121,14 +121,14 @@ const getDocument = route({
 });
 
 async function firstOf(
-  { documents, session }: CallersDocuments,
+  { documents, context }: CallersDocuments,
   bucket: string,
   filter: BsonDocument,
 ): Promise<Buffer | undefined> {
-  const cursor = await documents.find(session, { bucket, filter, limit: 1 });
+  const cursor = await documents.find(context, { bucket, filter, limit: 1 });
   try {
     const [found] = await cursor.next(1, 1);
-    await session.settled();
+    await context.settled();
     return found;
   } finally {
     cursor.close();
@@ -161,7 +161,7 @@ const replaceDocument = route({
     }
     const filter = await withId(place, params);
     const request = { bucket, filter, update, isMulti: false, isUpsert: true };
-    const { matched } = await place.written(() => place.documents.update(place.session, request));
+    const { matched } = await place.written(() => place.documents.update(place.context, request));
     const created = matched === 0;
     return { status: created ? 201 : 200, body: { created } };
   },
@@ -200,7 +200,7 @@ const patchDocument = route({
     const change = { bucket, filter: await withId(place, params), returnsNew: true };
     const { document: changed } = await place.written(() => {
       if (!isOperators(update)) return merge(place, change, update);
-      return place.documents.findAndModify(place.session, { ...change, update });
+      return place.documents.findAndModify(place.context, { ...change, update });
     });
     if (changed === undefined) throw notFound(params);
     return answerDocument(changed, query);
@@ -209,12 +209,12 @@ const patchDocument = route({
 
 /** Reads the document and writes it as one operation. */
 function merge(
-  { documents, session }: CallersDocuments,
+  { documents, context }: CallersDocuments,
   change: FindAndModifyRequest,
   fields: BsonDocument,
 ): MaybePromise<{ readonly document: Buffer | undefined }> {
   const { bucket, filter } = change;
-  return documents.atomically(session, bucket, (own) => {
+  return documents.atomically(context, bucket, (own) => {
     const first = firstDocument(documents.find(own, { bucket, filter, limit: 1 }));
     return afterwards(first, (found) => {
       if (found === undefined) return { document: undefined };
@@ -235,7 +235,7 @@ const deleteDocument = route({
     const place = documentsOf(backend);
     const { bucket } = params;
     const request = { bucket, filter: await withId(place, params), isMulti: false };
-    const { deletedIds } = await place.settled(place.documents.delete(place.session, request));
+    const { deletedIds } = await place.settled(place.documents.delete(place.context, request));
     return ok({ deleted: deletedIds.length > 0 });
   },
 });

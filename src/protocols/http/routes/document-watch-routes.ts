@@ -46,10 +46,10 @@ const watchDocuments = route({
     const { format, after = lastEventId === "" ? undefined : lastEventId } = query;
     const isNdjson = format === undefined ? accept.includes(ndjson) : format === "ndjson";
     if (format === "json") throw invalid("query.format", format, "ndjson, or none for SSE");
-    const feed = place.documents.watch(place.session, { bucket, after });
+    const feed = place.documents.watch(place.context, { bucket, after });
     try {
       // The token counts only when it is durable that the bucket is watched.
-      await place.session.settled();
+      await place.context.settled();
     } catch (error) {
       feed.close();
       throw error;

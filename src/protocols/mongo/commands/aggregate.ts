@@ -67,7 +67,7 @@ function sourceOf(call: Call, request: AggregateRequest): MaybePromise<BatchSour
   const special = specialStages.get(name);
   if (special === undefined) {
     const { documents } = call.client.server;
-    return afterwards(documents.aggregate(call.session, request), (found) => {
+    return afterwards(documents.aggregate(call.context, request), (found) => {
       return new FoundDocuments(found);
     });
   }

@@ -5,7 +5,7 @@ import { encodeDocument } from "../../../bson/write.ts";
 import type { MaybePromise, Once } from "../../../engine/documents/documents-api.ts";
 import type { Documents } from "../../../engine/documents/documents.ts";
 import { documentOperations } from "../../../engine/operations/document-operations.ts";
-import type { Session } from "../../../engine/sessions/session.ts";
+import type { CallContext } from "../../../engine/sessions/call-context.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
 import { afterwards } from "../../../engine/documents/soon.ts";
 import type { Call, CommandRows, OperationCall } from "../command.ts";
@@ -98,23 +98,23 @@ interface Counts {
 
 interface Place {
   readonly documents: Documents;
-  readonly session: Session;
+  readonly context: CallContext;
   readonly args: Call["args"];
   readonly once: Once | undefined;
 }
 
-function runStatement(place: Place, statement: Statement): MaybePromise<Outcome> {
-  place.session.enterNamespace(statement.database);
+function runStatement(outer: Place, statement: Statement): MaybePromise<Outcome> {
+  const place = { ...outer, context: outer.context.inNamespace(statement.database) };
   if (statement.kind === "insert") return runInsert(place, statement);
   return statement.kind === "update" ? runUpdate(place, statement) : runDelete(place, statement);
 }
 
 function runInsert(place: Place, statement: Statement): MaybePromise<Outcome> {
-  const { documents, session, args, once } = place;
+  const { documents, context, args, once } = place;
   const { collection: bucket, fields } = statement;
   const bypassValidation = args.flag("bypassDocumentValidation");
   const request = { bucket, documents: [fields.bytes("document")], bypassValidation, once };
-  const result = documents.insert(session, { ...request, maxTimeMs: maxTimeIn(args) });
+  const result = documents.insert(context, { ...request, maxTimeMs: maxTimeIn(args) });
   return afterwards(result, ({ failed, repeated }) => {
     const [failure] = failed;
     if (failure !== undefined) throw failure.error;
@@ -123,12 +123,12 @@ function runInsert(place: Place, statement: Statement): MaybePromise<Outcome> {
 }
 
 function runUpdate(place: Place, statement: Statement): MaybePromise<Outcome> {
-  const { documents, session, args, once } = place;
+  const { documents, context, args, once } = place;
   const { collection: bucket, fields } = statement;
   const update = updateIn(fields, "updateMods");
   const isMulti = fields.flag("multi") === true;
   const isUpsert = fields.flag("upsert");
-  const result = documents.update(session, {
+  const result = documents.update(context, {
     bucket,
     filter: fields.neededDocument("filter"),
     update,
@@ -155,9 +155,9 @@ function runUpdate(place: Place, statement: Statement): MaybePromise<Outcome> {
 }
 
 function runDelete(place: Place, statement: Statement): MaybePromise<Outcome> {
-  const { documents, session, args, once } = place;
+  const { documents, context, args, once } = place;
   const { collection: bucket, fields } = statement;
-  const result = documents.delete(session, {
+  const result = documents.delete(context, {
     bucket,
     filter: fields.neededDocument("filter"),
     isMulti: fields.flag("multi") === true,
@@ -173,7 +173,7 @@ function runDelete(place: Place, statement: Statement): MaybePromise<Outcome> {
 }
 
 function bulkWrite(call: Call): MaybePromise<Answer> {
-  const { args, session, client } = call;
+  const { args, context, client } = call;
   const targets = targetsOf(call);
   const statements = args.documents("ops").map((bytes) => statementOf(bytes, targets));
   checkCount(statements.length);
@@ -189,7 +189,7 @@ function bulkWrite(call: Call): MaybePromise<Answer> {
       const statement = statements[idx] as Statement;
       const isMulti = statement.fields.flag("multi") === true;
       const once = statementOnce(call, idx, isMulti ? "multi=true" : undefined);
-      return afterwards(runStatement({ documents, session, args, once }, statement), (outcome) => {
+      return afterwards(runStatement({ documents, context, args, once }, statement), (outcome) => {
         for (const [name, count] of Object.entries(outcome.counted)) {
           counts[name as keyof Counts] += count;
         }

@@ -47,13 +47,19 @@ test("an index whose build has failed is not listed, and validate says why", asy
   });
   const { documents } = fixture.engine;
   const session = fixture.engine.openSession();
-  await documents.insert(session, { bucket: "b", documents: [{ a: 1 }, { a: 1 }].map(encoded) });
-  documents.beginIndexes(session, "b", [{ key: documentOf({ a: 1 }), isUnique: true }]);
+  await documents.insert(session.context, {
+    bucket: "b",
+    documents: [{ a: 1 }, { a: 1 }].map(encoded),
+  });
+  documents.beginIndexes(session.context, "b", [{ key: documentOf({ a: 1 }), isUnique: true }]);
   await session.settled();
-  await until(() => documents.listIndexes(session, "b")[0]?.state === "failed");
+  await until(() => documents.listIndexes(session.context, "b")[0]?.state === "failed");
   const listed = await socket.ask({ listIndexes: "b", $db: "global" });
   const { firstBatch } = plain(listed?.["cursor"]) as { firstBatch: { name: string }[] };
-  assert.deepEqual(firstBatch.map(({ name }) => name), ["_id_"]);
+  assert.deepEqual(
+    firstBatch.map(({ name }) => name),
+    ["_id_"],
+  );
   const validated = await socket.ask({ validate: "b", $db: "global" });
   assert.match(String(validated?.["warnings"]), /'a_1' was not checked: .*duplicate key/);
 });

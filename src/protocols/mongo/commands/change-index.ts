@@ -12,7 +12,7 @@ import { Fields } from "../request/fields.ts";
 const options = ["expireAfterSeconds", "hidden", "unique", "prepareUnique", "forceNonUnique"];
 
 export function changeIndex(
-  { args, client, session }: Call,
+  { args, client, context }: Call,
   bucket: string,
   spec: BsonDocument,
 ): MaybePromise<BsonDocument> {
@@ -23,10 +23,10 @@ export function changeIndex(
   }
   const { documents } = client.server;
   const { index } = change;
-  const before = documents.listIndexes(session, bucket).find(({ name, key }) => {
+  const before = documents.listIndexes(context, bucket).find(({ name, key }) => {
     return name === index || (isDocument(index) && areEqual(key, index));
   });
-  return afterwards(documents.changeIndex(session, bucket, change), () => {
+  return afterwards(documents.changeIndex(context, bucket, change), () => {
     return change.isDryRun ? new Map() : answerOf(change, before);
   });
 }

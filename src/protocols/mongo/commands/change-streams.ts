@@ -33,7 +33,7 @@ export function openChangeStream(
   request: AggregateRequest,
   argument: BsonValue,
 ): MaybePromise<BatchSource> {
-  const { session, args } = call;
+  const { context, args } = call;
   const { clock, documents } = call.client.server;
   if (!isDocument(argument)) {
     throw mqlError(50808, "$changeStream stage expects a document as argument");
@@ -47,10 +47,10 @@ export function openChangeStream(
     const text = "A $changeStream with 'allChangesForCluster: true' may only be opened on the";
     throw mqlError("InvalidOptions", `${text} 'admin' database, and with no collection name`);
   }
-  const info = request.bucket === "" ? undefined : documents.findBucket(session, request.bucket);
+  const info = request.bucket === "" ? undefined : documents.findBucket(context, request.bucket);
   if (info !== undefined && isViewInfo(info)) throw isView(`${args.database}.${request.bucket}`);
   const shown = { ...shownDocuments(fields), hasImages: imagesOf(call) };
-  const opened = documents.watchWithRecent(session, {
+  const opened = documents.watchWithRecent(context, {
     bucket: request.bucket === "" ? undefined : request.bucket,
     isEverywhere,
     after: resumeToken(fields),
@@ -104,11 +104,10 @@ function tokenIn(id: BsonValue | undefined): BsonValue | undefined {
 /** Which collections have images, by what is set now. */
 function imagesOf({ client }: Call): ShownDocuments["hasImages"] {
   const { documents, engine } = client.server;
-  const session = engine.openSession();
+  const { context } = engine.openSession();
   return ({ namespace, bucket }) => {
-    session.enterNamespace(namespace);
     const images = documents
-      .findBucket(session, bucket)
+      .findBucket(context.inNamespace(namespace), bucket)
       ?.options.others?.get("changeStreamPreAndPostImages");
     return isDocument(images) && images.get("enabled") === true;
   };

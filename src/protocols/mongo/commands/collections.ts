@@ -77,7 +77,7 @@ function clusteredIndexOf(args: Fields): BsonDocument {
   return documentOf({ v: 2, key, name: fields.text("name") ?? "_id_", unique });
 }
 
-function create({ args, client, session }: Call): MaybePromise<Answer> {
+function create({ args, client, context }: Call): MaybePromise<Answer> {
   const bucket = collectionIn(args);
   const { options: expiring, expiry } = expiringOptions(args);
   for (const kind of missingKinds) {
@@ -95,20 +95,20 @@ function create({ args, client, session }: Call): MaybePromise<Answer> {
   if (clustered !== undefined) others.set(clusteredIndex, clusteredIndexOf(args));
   const options = { ...optionsIn(args), ...(others.size === 0 ? {} : { others }) };
   const { documents } = client.server;
-  documents.createBucket(session, bucket, options);
+  documents.createBucket(context, bucket, options);
   if (expiry === undefined || view !== undefined) return new Map();
-  return afterwards(documents.createIndexes(session, bucket, [expiry]), () => new Map());
+  return afterwards(documents.createIndexes(context, bucket, [expiry]), () => new Map());
 }
 
-function drop({ args, client, session }: Call): BsonDocument {
+function drop({ args, client, context }: Call): BsonDocument {
   const bucket = collectionIn(args);
   const { documents } = client.server;
-  const info = documents.findBucket(session, bucket);
+  const info = documents.findBucket(context, bucket);
   if (info === undefined) return new Map();
   const nIndexesWas = isViewInfo(info)
     ? undefined
-    : documents.listIndexes(session, bucket).length + 1;
-  documents.dropBucket(session, bucket);
+    : documents.listIndexes(context, bucket).length + 1;
+  documents.dropBucket(context, bucket);
   return documentOf({ nIndexesWas, ns: `${args.database}.${bucket}` });
 }
 
@@ -131,28 +131,28 @@ function renameOperations(call: Call): readonly OperationCall[] {
 
 function rename(call: Call): BsonDocument {
   requireAdmin(call);
-  const { args, client, session } = call;
+  const { args, client } = call;
   const { from, to } = renamingOf(call);
   const [namespace, bucket] = to;
   const dropsTarget = args.flag("dropTarget") === true;
   if (from.join(".") === to.join(".")) {
     throw mqlError("IllegalOperation", "Can't rename a collection to itself");
   }
-  session.enterNamespace(from[0]);
+  const context = call.context.inNamespace(from[0]);
   const { documents } = client.server;
-  if (documents.findBucket(session, from[1]) === undefined) {
+  if (documents.findBucket(context, from[1]) === undefined) {
     const text = `Source collection ${from.join(".")} does not exist`;
     throw mqlError("NamespaceNotFound", text);
   }
-  documents.renameBucket(session, from[1], { namespace, bucket, dropsTarget });
+  documents.renameBucket(context, from[1], { namespace, bucket, dropsTarget });
   return new Map();
 }
 
 function collMod(call: Call): MaybePromise<Answer> {
-  const { args, client, session } = call;
+  const { args, client, context } = call;
   const bucket = collectionIn(args);
   const { documents } = client.server;
-  const info = documents.findBucket(session, bucket);
+  const info = documents.findBucket(context, bucket);
   if (info === undefined) throw mqlError("NamespaceNotFound", "ns does not exist");
   const options = { ...optionsIn(args), others: changedOthers(info, args) };
   const change = args.document("index");
@@ -163,7 +163,7 @@ function collMod(call: Call): MaybePromise<Answer> {
   const changed = change === undefined ? new Map() : changeIndex(call, bucket, change);
   return afterwards(changed, (answer) => {
     if (hasOptions || (change === undefined && !isViewInfo(info))) {
-      documents.changeBucket(session, bucket, options);
+      documents.changeBucket(context, bucket, options);
     }
     return answer;
   });
@@ -177,13 +177,13 @@ function changedOthers({ options }: BucketInfo, args: Fields): BsonDocument | un
 }
 
 function listCollections(call: Call): MaybePromise<Answer> {
-  const { args, client, session } = call;
+  const { args, client, context } = call;
   const isNameOnly = args.flag("nameOnly") === true;
   const matches = matcher(args.document("filter"));
   const { access } = client.account;
   const needs = documentOperations.list.needs([], { namespace: args.database });
   const seesAll = access.isUnrestricted || needs.every((each) => access.roles.allows(each));
-  const found = client.server.documents.listBuckets(session).filter(({ name, isRemoved }) => {
+  const found = client.server.documents.listBuckets(context).filter(({ name, isRemoved }) => {
     if (isRemoved) return false;
     const key = Buffer.from(name, "utf8").toString("latin1");
     return seesAll || access.mayUse({ key, reads: true, writes: false });

@@ -41,10 +41,10 @@ function getMore(call: Call): MaybePromise<Answer> {
   let batch: MaybePromise<Batch>;
   try {
     if (cursor.collection !== undefined) {
-      checkCollection(client.server.documents, call.session, cursor.collection);
+      checkCollection(client.server.documents, call.context, cursor.collection);
     }
     const count = batchSize === 0 ? Number.POSITIVE_INFINITY : batchSize;
-    batch = call.session.interruptions.claiming(() => source.next(count, wait));
+    batch = call.context.interruptions.claiming(() => source.next(count, wait));
   } catch (error) {
     return fail(call, cursor, error);
   }

@@ -24,8 +24,8 @@ export function requireAdmin({ args }: Call): void {
 }
 
 /** Databases that MongoDB's clients can name, and that the user may use. */
-function databasesFor({ client, session }: Call): readonly string[] {
-  const names = client.server.documents.listNamespaces(session).filter((name) => {
+function databasesFor({ client, context }: Call): readonly string[] {
+  const names = client.server.documents.listNamespaces(context).filter((name) => {
     try {
       checkDatabaseName(name);
       return true;
@@ -42,14 +42,14 @@ function databasesFor({ client, session }: Call): readonly string[] {
 
 async function listDatabases(call: Call): Promise<BsonDocument> {
   requireAdmin(call);
-  const { args, session } = call;
+  const { args, context } = call;
   const matches = matcher(args.document("filter"));
   const isNameOnly = args.flag("nameOnly") === true;
   let total = 0;
   const databases = await mapInOrder(databasesFor(call), async (name) => {
     if (isNameOnly) return documentOf({ name });
-    session.enterNamespace(name);
-    const { bytes, indexBytes } = await databaseFigures(call);
+    const inDatabase = { ...call, context: context.inNamespace(name) };
+    const { bytes, indexBytes } = await databaseFigures(inDatabase);
     const sizeOnDisk = bytes + indexBytes;
     total += sizeOnDisk;
     return documentOf({ name, sizeOnDisk: wholeNumber(sizeOnDisk), empty: false });
@@ -78,8 +78,8 @@ export const databaseCommands: CommandRows = {
   dropDatabase: {
     takes: [],
     operations: onDatabase(documentOperations.dropAll),
-    run({ client, session }) {
-      client.server.documents.dropAll(session);
+    run({ client, context }) {
+      client.server.documents.dropAll(context);
       return new Map();
     },
   },

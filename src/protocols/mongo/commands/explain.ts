@@ -69,14 +69,14 @@ interface ExplainOptions {
 }
 
 export function explained(
-  { args, client, session }: Call,
+  { args, client, context }: Call,
   request: ExplainRequest,
   { command, verbosity = "queryPlanner" }: ExplainOptions = {},
 ): MaybePromise<Answer> {
   const isRun = verbosity !== "queryPlanner";
   const namespace = `${args.database}.${request.bucket}`;
   const filter = "filter" in request ? request.filter : undefined;
-  const explanation = client.server.documents.explain(session, { ...request, isRun });
+  const explanation = client.server.documents.explain(context, { ...request, isRun });
   return afterwards(explanation, (found) => documentOf({
     explainVersion: "1",
     queryPlanner: documentOf({

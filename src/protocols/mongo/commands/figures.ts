@@ -20,10 +20,10 @@ const nothing: BucketStats = { documents: 0, bytes: 0, indexes: [] };
 /** Documents lie in the order of their ids: that index takes no space of its own. */
 const idIndex = { name: "_id_", bytes: 0 };
 
-function statsOf({ client, session }: Call, bucket: string): MaybePromise<BucketStats> {
+function statsOf({ client, context }: Call, bucket: string): MaybePromise<BucketStats> {
   const { documents } = client.server;
-  if (documents.findBucket(session, bucket) === undefined) return nothing;
-  return afterwards(documents.stats(session, bucket), (stats) => {
+  if (documents.findBucket(context, bucket) === undefined) return nothing;
+  return afterwards(documents.stats(context, bucket), (stats) => {
     return { ...stats, indexes: [idIndex, ...stats.indexes] };
   });
 }
@@ -45,7 +45,7 @@ export async function collectionFigures(
   bucket: string,
   scale: number,
 ): Promise<BsonDocument> {
-  const info = call.client.server.documents.findBucket(call.session, bucket);
+  const info = call.client.server.documents.findBucket(call.context, bucket);
   if (info !== undefined && isViewInfo(info)) throw isView(`${call.args.database}.${bucket}`);
   const { documents, bytes, indexes } = await statsOf(call, bucket);
   const limits = info && cappedLimits(info.options);
@@ -80,8 +80,8 @@ export interface DatabaseFigures {
 
 /** Of the session's database. */
 export async function databaseFigures(call: Call): Promise<DatabaseFigures> {
-  const { client, session } = call;
-  const all = client.server.documents.listBuckets(session).filter((each) => !each.isRemoved);
+  const { client, context } = call;
+  const all = client.server.documents.listBuckets(context).filter((each) => !each.isRemoved);
   const buckets = all.filter((each) => !isViewInfo(each));
   const stats = await mapInOrder(buckets, ({ name }) => statsOf(call, name));
   const indexes = stats.flatMap((each) => each.indexes);
@@ -114,10 +114,10 @@ async function dbStats(call: Call): Promise<BsonDocument> {
 }
 
 async function dataSize(call: Call): Promise<BsonDocument> {
-  const { args, session, client } = call;
+  const { args, context, client } = call;
   const [database, collection] = splitNamespace(args.text(args.name) ?? "");
-  if (database !== args.database) session.enterNamespace(database);
-  const { documents, bytes } = await statsOf(call, collection);
+  const inDatabase = { ...call, context: context.inNamespace(database) };
+  const { documents, bytes } = await statsOf(inDatabase, collection);
   const millis = Math.max(0, client.server.clock.now() - client.server.time.now);
   return documentOf({
     size: wholeNumber(bytes),
@@ -129,18 +129,18 @@ async function dataSize(call: Call): Promise<BsonDocument> {
 
 /** Reads everything: what an operator does who does not trust an index. */
 function validate(call: Call): MaybePromise<BsonDocument> {
-  const { args, client, session } = call;
+  const { args, client, context } = call;
   const bucket = collectionIn(args);
   const ns = `${args.database}.${bucket}`;
-  const info = client.server.documents.findBucket(session, bucket);
+  const info = client.server.documents.findBucket(context, bucket);
   if (info === undefined) {
     throw mqlError("NamespaceNotFound", `Collection '${ns}' does not exist to validate.`);
   }
   if (isViewInfo(info)) throw isView(ns);
-  const skipped = client.server.documents.listIndexes(session, bucket)
+  const skipped = client.server.documents.listIndexes(context, bucket)
     .filter(({ state }) => state !== "ready")
     .map(({ name, error = "it is being built" }) => `Index '${name}' was not checked: ${error}`);
-  return afterwards(client.server.documents.check(session, bucket, maxTimeIn(args)), (check) => {
+  return afterwards(client.server.documents.check(context, bucket, maxTimeIn(args)), (check) => {
     const fields = checkFields(check, skipped);
     return new Map([["ns", ns], ["uuid", new Binary(4, info.uuid)], ...fields]);
   });

@@ -17,15 +17,15 @@ function chunksOf({ args }: Call): string {
 }
 
 async function fileDigest(call: Call): Promise<Answer> {
-  const { args, session, client } = call;
+  const { args, context, client } = call;
   const id = args.value(args.name) ?? null;
   const bucket = chunksOf(call);
   const filter = documentOf({ files_id: id });
   const sort = documentOf({ files_id: 1, n: 1 });
   const { documents } = client.server;
-  const cursor = await documents.find(session, { bucket, filter, sort });
+  const cursor = await documents.find(context, { bucket, filter, sort });
   try {
-    return await digestOf(documents.withTurns(session, cursor));
+    return await digestOf(documents.withTurns(context, cursor));
   } finally {
     cursor.close();
   }

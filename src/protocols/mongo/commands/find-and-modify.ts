@@ -101,10 +101,10 @@ export const findAndModifyCommands: CommandRows = {
     inTransaction: true,
     isRetryable: true,
     run(call) {
-      const { args, session, client } = call;
+      const { args, context, client } = call;
       const request = { ...requestOf(args), once: statementOnce(call, 0) };
       try {
-        const result = client.server.documents.findAndModify(session, request);
+        const result = client.server.documents.findAndModify(context, request);
         const answer = afterwards(result, (found) => answerOf(request, found));
         if (!(answer instanceof Promise)) return answer;
         return answer.catch((error: unknown) => {

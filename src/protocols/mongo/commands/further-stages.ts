@@ -19,6 +19,6 @@ export function furtherStages(
   const literal = new Map([["$literal", found]]);
   const pipeline = [new Map([["$documents", literal]]), ...rest];
   const { documents } = call.client.server;
-  const result = documents.aggregate(call.session, { ...request, bucket: "", pipeline });
+  const result = documents.aggregate(call.context, { ...request, bucket: "", pipeline });
   return afterwards(result, (cursor) => new FoundDocuments(cursor));
 }

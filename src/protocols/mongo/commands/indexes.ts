@@ -72,7 +72,7 @@ function indexRequest(spec: BsonDocument, ignoresUnknown: boolean): IndexRequest
   };
 }
 
-function createIndexes({ args, client, session }: Call): MaybePromise<Answer> {
+function createIndexes({ args, client, context }: Call): MaybePromise<Answer> {
   const bucket = collectionIn(args);
   const ignoresUnknown = args.flag("ignoreUnknownIndexOptions") === true;
   const specs = args.array("indexes") ?? args.missing("indexes");
@@ -82,7 +82,7 @@ function createIndexes({ args, client, session }: Call): MaybePromise<Answer> {
     throw mqlError("TypeMismatch", "The elements of the 'indexes' array must be objects");
   });
   const request = { bucket, indexes: requests, maxTimeMs: maxTimeIn(args) };
-  const made = client.server.documents.createIndexesWithin(session, request);
+  const made = client.server.documents.createIndexesWithin(context, request);
   return afterwards(made, ({ before, after, isNewBucket }) => documentOf({
     numIndexesBefore: before,
     numIndexesAfter: after,
@@ -93,11 +93,11 @@ function createIndexes({ args, client, session }: Call): MaybePromise<Answer> {
 }
 
 function listIndexes(call: Call): MaybePromise<Answer> {
-  const { args, client, session } = call;
+  const { args, client, context } = call;
   const bucket = collectionIn(args);
   const ns = `${args.database}.${bucket}`;
   const { documents } = client.server;
-  const info = documents.findBucket(session, bucket);
+  const info = documents.findBucket(context, bucket);
   if (info === undefined) {
     throw mqlError("NamespaceNotFound", `ns does not exist: ${ns}`, { kind: "NOT_FOUND" });
   }
@@ -113,10 +113,10 @@ function listIndexes(call: Call): MaybePromise<Answer> {
 
 /** Those of a collection as clients know them, with that of _id. */
 export function allIndexes(
-  { client, session }: Call,
+  { client, context }: Call,
   { name, options }: BucketInfo,
 ): readonly BsonDocument[] {
-  const all = client.server.documents.listIndexes(session, name);
+  const all = client.server.documents.listIndexes(context, name);
   // MongoDB has no such state: whoever finds a unique index here relies on it.
   const others = all
     .filter(({ state }) => state !== "failed")
@@ -125,10 +125,10 @@ export function allIndexes(
   return isTimeseries(options) ? others : [describeIdIndex(options), ...others];
 }
 
-function dropIndexes({ args, client, session }: Call): BsonDocument {
+function dropIndexes({ args, client, context }: Call): BsonDocument {
   const bucket = collectionIn(args);
   const { documents } = client.server;
-  if (documents.findBucket(session, bucket) === undefined) {
+  if (documents.findBucket(context, bucket) === undefined) {
     const text = `ns not found ${args.database}.${bucket}`;
     throw mqlError("NamespaceNotFound", text, { kind: "NOT_FOUND" });
   }
@@ -139,7 +139,7 @@ function dropIndexes({ args, client, session }: Call): BsonDocument {
     if (typeof each !== "string" && !isDocument(each)) {
       throw mqlError("TypeMismatch", "BSON field 'dropIndexes.index' must be a name or a key");
     }
-    const before = documents.dropIndexes(session, bucket, each);
+    const before = documents.dropIndexes(context, bucket, each);
     nIndexesWas ??= before;
   }
   const msg = index === "*" ? "non-_id indexes dropped for collection" : undefined;

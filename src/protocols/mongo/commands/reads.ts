@@ -30,24 +30,24 @@ const AWAIT_MS = 1000;
 /** Values that are written between two looks at the clock. */
 const STEP_VALUES = 2048;
 
-async function tail({ client, session }: Call, request: FindRequest): Promise<BatchSource> {
+async function tail({ client, context }: Call, request: FindRequest): Promise<BatchSource> {
   const { clock, documents } = client.server;
   const { bucket, filter, projection, collation } = request;
-  const info = documents.findBucket(session, bucket);
+  const info = documents.findBucket(context, bucket);
   // As in MongoDB, such a cursor is at its end at once: there is no document to wait behind.
-  if (info === undefined || (await documents.stats(session, bucket)).documents === 0) {
+  if (info === undefined || (await documents.stats(context, bucket)).documents === 0) {
     return new ListedDocuments([]);
   }
   if (cappedLimits(info.options) === undefined) {
     const text = "tailable cursor requested on non capped collection";
     throw mqlError("BadValue", `error processing query: ${text}`);
   }
-  const context = { now: clock.now(), collation: collation && makeCollation(collation) };
-  const wanted = compileFilter(filter ?? new Map<string, BsonValue>(), context);
-  const shown = projection && compileProjection(projection, { ...context, filter: wanted });
+  const environment = { now: clock.now(), collation: collation && makeCollation(collation) };
+  const wanted = compileFilter(filter ?? new Map<string, BsonValue>(), environment);
+  const shown = projection && compileProjection(projection, { ...environment, filter: wanted });
   // The feed comes first: after it the session sees all that is written so far.
-  const feed = documents.watch(session, { bucket });
-  const found = documents.find(session, { ...request, hint: new Map([["$natural", 1]]) });
+  const feed = documents.watch(context, { bucket });
+  const found = documents.find(context, { ...request, hint: new Map([["$natural", 1]]) });
   return afterwards(found, (cursor) => new TailingDocuments({
     found: new FoundDocuments(cursor),
     feed,
@@ -64,7 +64,7 @@ const find: CommandRow = {
   inTransaction: true,
   readsSnapshots: true,
   run(call) {
-    const { args, session, client } = call;
+    const { args, context, client } = call;
     const request = findRequest(args);
     const batchSize = args.count("batchSize");
     const isSingleBatch = args.flag("singleBatch");
@@ -76,7 +76,7 @@ const find: CommandRow = {
       });
     }
     const asked = batchSize === 0 ? { ...request, isLazy: true } : request;
-    return afterwards(client.server.documents.find(session, asked), (cursor) => {
+    return afterwards(client.server.documents.find(context, asked), (cursor) => {
       const source = new FoundDocuments(cursor, request.limit);
       const { bucket } = request;
       return answerWithCursor(call, { ns, source, batchSize, isSingleBatch, bucket });
@@ -87,10 +87,10 @@ const find: CommandRow = {
 const count: CommandRow = {
   takes: ["query", "limit", "skip", "fields", ...queryArguments],
   operations: onCollection(documentOperations.count),
-  run({ args, session, client }) {
+  run({ args, context, client }) {
     const { documents } = client.server;
     const request = { ...countRequest(args), ...countedPart(args) };
-    return afterwards(documents.count(session, request), (n) => documentOf({ n: wholeNumber(n) }));
+    return afterwards(documents.count(context, request), (n) => documentOf({ n: wholeNumber(n) }));
   },
 };
 
@@ -99,11 +99,11 @@ const distinct: CommandRow = {
   operations: onCollection(documentOperations.distinct),
   inTransaction: true,
   readsSnapshots: true,
-  run({ args, session, client, snapshotTime }) {
+  run({ args, context, client, snapshotTime }) {
     const path = args.text("key") ?? args.missing("key");
     const request = { ...countRequest(args), path };
     const { documents, clock } = client.server;
-    const found = documents.distinct(session, request);
+    const found = documents.distinct(context, request);
     const encoded = afterwards(found, (values) => soonDone(sortedArray(values), clock));
     return afterwards(encoded, (bytes) => (writer: BsonWriter) => {
       writer.rawField("values", { bytes, type: bsonTypes.array, at: 0, end: bytes.length });

@@ -19,10 +19,10 @@ const TYPE = "vectorSearch";
 const ID_BYTES = 12;
 
 function searchIndexesOf(call: Call, bucket: string): readonly SearchIndex<IndexInfo>[] {
-  const { client, session } = call;
+  const { client, context } = call;
   const { documents } = client.server;
-  if (documents.findBucket(session, bucket) === undefined) return [];
-  return searchIndexesIn(documents.listIndexes(session, bucket));
+  if (documents.findBucket(context, bucket) === undefined) return [];
+  return searchIndexesIn(documents.listIndexes(context, bucket));
 }
 
 /** The same after an update, which replaces the parts. */
@@ -37,7 +37,7 @@ function isNamed(fields: Pick<Fields, "text">): (index: { readonly name: string 
 }
 
 async function createSearchIndexes(call: Call): Promise<BsonDocument> {
-  const { args, client, session } = call;
+  const { args, client, context } = call;
   const bucket = collectionIn(args);
   const known = new Map(searchIndexesOf(call, bucket).map((each) => [each.name, each.definition]));
   const specs = (args.array("indexes") ?? args.missing("indexes")).map(parseSpec);
@@ -50,7 +50,7 @@ async function createSearchIndexes(call: Call): Promise<BsonDocument> {
       kind: "ALREADY_EXISTS",
     });
   });
-  if (parts.length > 0) await client.server.documents.beginIndexes(session, bucket, parts);
+  if (parts.length > 0) await client.server.documents.beginIndexes(context, bucket, parts);
   const indexesCreated = specs.map(({ name }) => documentOf({ id: idOf(name), name }));
   return documentOf({ indexesCreated });
 }
@@ -76,18 +76,18 @@ function namedIndex(call: Call, bucket: string): SearchIndex<IndexInfo> {
   if (found !== undefined) return found;
   const text = `Search index '${wanted}' not found in ${args.database}.${bucket}`;
   // Drivers ignore NamespaceNotFound when they drop a search index.
-  const hasBucket = call.client.server.documents.findBucket(call.session, bucket) !== undefined;
+  const hasBucket = call.client.server.documents.findBucket(call.context, bucket) !== undefined;
   throw mqlError(hasBucket ? "IndexNotFound" : "NamespaceNotFound", text, { kind: "NOT_FOUND" });
 }
 
 async function updateSearchIndex(call: Call): Promise<BsonDocument> {
-  const { args, client, session } = call;
+  const { args, client, context } = call;
   const bucket = collectionIn(args);
   const { name, definition: before } = namedIndex(call, bucket);
   const definition = args.document("definition") ?? args.missing("definition");
   if (!areEqual(before, definition)) {
     const parts = partsOfSearchIndex(name, definition);
-    await client.server.documents.beginIndexes(session, bucket, parts);
+    await client.server.documents.beginIndexes(context, bucket, parts);
   }
   return new Map();
 }
@@ -95,7 +95,7 @@ async function updateSearchIndex(call: Call): Promise<BsonDocument> {
 function dropSearchIndex(call: Call): BsonDocument {
   const bucket = collectionIn(call.args);
   const [first] = namedIndex(call, bucket).parts;
-  call.client.server.documents.dropIndexes(call.session, bucket, first?.name ?? "");
+  call.client.server.documents.dropIndexes(call.context, bucket, first?.name ?? "");
   return new Map();
 }
 

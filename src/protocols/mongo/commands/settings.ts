@@ -42,8 +42,8 @@ function fsync({ args }: Call): BsonDocument {
   throw mqlError("CommandNotSupported", text);
 }
 
-function compact({ args, client, session }: Call): BsonDocument {
-  const info = client.server.documents.findBucket(session, collectionIn(args));
+function compact({ args, client, context }: Call): BsonDocument {
+  const info = client.server.documents.findBucket(context, collectionIn(args));
   if (info === undefined) throw mqlError("NamespaceNotFound", "collection does not exist");
   return documentOf({ bytesFreed: 0 });
 }

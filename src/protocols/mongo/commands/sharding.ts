@@ -14,15 +14,15 @@ function collectionOf({ args }: Call): { readonly namespace: string; readonly bu
 
 async function shardCollection(call: Call): Promise<BsonDocument> {
   requireAdmin(call);
-  const [{ args, client, session }, { namespace, bucket }] = [call, collectionOf(call)];
+  const [{ args, client }, { namespace, bucket }] = [call, collectionOf(call)];
   const [{ documents }, key] = [client.server, args.neededDocument("key")];
   const { paths } = new ShardKey(key);
-  session.enterNamespace(namespace);
+  const context = call.context.inNamespace(namespace);
   if (args.flag("unique") === true && !key.has("_id")) {
     const index = { key: new Map(paths.map((path) => [path, 1])), isUnique: true };
-    await documents.createIndexes(session, bucket, [index]);
+    await documents.createIndexes(context, bucket, [index]);
   }
-  await documents.divide(session, bucket, key);
+  await documents.divide(context, bucket, key);
   return documentOf({ collectionsharded: `${namespace}.${bucket}` });
 }
 

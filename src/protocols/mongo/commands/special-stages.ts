@@ -40,9 +40,9 @@ async function collStats(call: Call, bucket: string, argument: BsonValue): Promi
 
 /** How often an index was used is not counted. */
 function indexStats(call: Call, bucket: string): readonly BsonDocument[] {
-  const { client, session } = call;
+  const { client, context } = call;
   const { documents, clock } = client.server;
-  const info = documents.findBucket(session, bucket);
+  const info = documents.findBucket(context, bucket);
   if (info === undefined) return [];
   const accesses = documentOf({ ops: 0n, since: new BsonDate(clock.now()) });
   const host = client.server.publicAddress ?? client.connection.reachedAt;

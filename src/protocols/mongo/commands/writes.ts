@@ -28,7 +28,7 @@ const insert: CommandRow = {
   inTransaction: true,
   isRetryable: true,
   run(call) {
-    const { args, session, client } = call;
+    const { args, context, client } = call;
     const bucket = collectionIn(args);
     const documents = args.documents("documents");
     checkCount(documents.length);
@@ -42,7 +42,7 @@ const insert: CommandRow = {
       maxTimeMs: maxTimeIn(args),
       once: statementOnce(call, 0),
     };
-    const result = batched(call, 1, () => client.server.documents.insert(session, request));
+    const result = batched(call, 1, () => client.server.documents.insert(context, request));
     const answer = ({ inserted, failed, repeated }: InsertResult): Answer => {
       const errors = failed.map(({ index, error }) => statementError(index, error));
       return writeAnswer({ n: inserted, retriedStmtIds: repeated }, errors);
@@ -120,7 +120,7 @@ const update: CommandRow = {
   inTransaction: true,
   isRetryable: true,
   run(call) {
-    const { args, session, client } = call;
+    const { args, context, client } = call;
     const bucket = collectionIn(args);
     const statements = args.documents("updates");
     checkCount(statements.length);
@@ -136,7 +136,7 @@ const update: CommandRow = {
       run: (index) => {
         const request = requests[index] as Omit<UpdateRequest, "bucket">;
         const once = statementOnce(call, index, request.isMulti ? "multi=true" : undefined);
-        return afterwards(documents.update(session, { bucket, ...request, once }), (result) => {
+        return afterwards(documents.update(context, { bucket, ...request, once }), (result) => {
           const { matched, modified, upsertedId, isRepeated } = result;
           if (isRepeated === true) repeated.push(index);
           n += matched + (upsertedId === undefined ? 0 : 1);
@@ -177,7 +177,7 @@ const remove: CommandRow = {
   inTransaction: true,
   isRetryable: true,
   run(call) {
-    const { args, session, client } = call;
+    const { args, context, client } = call;
     const bucket = collectionIn(args);
     const statements = args.documents("deletes");
     checkCount(statements.length);
@@ -192,7 +192,7 @@ const remove: CommandRow = {
       run: (index) => {
         const request = requests[index] as Omit<DeleteRequest, "bucket">;
         const once = statementOnce(call, index, request.isMulti ? "limit=0" : undefined);
-        return afterwards(documents.delete(session, { bucket, ...request, once }), (result) => {
+        return afterwards(documents.delete(context, { bucket, ...request, once }), (result) => {
           n += result.deletedIds.length;
           if (result.isRepeated === true) repeated.push(index);
         });

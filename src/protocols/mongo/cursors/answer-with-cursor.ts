@@ -49,7 +49,7 @@ export function answerWithCursor(call: Call, request: CursorRequest): MaybePromi
     const mayStay = first instanceof Promise || !(first.isLast || isSingleBatch);
     // A transaction sees the collection until its end, and so does a snapshot.
     if (mayStay && request.bucket !== undefined && call.transaction === undefined) {
-      collection = readCollection(call.client.server.documents, call.session, request.bucket);
+      collection = readCollection(call.client.server.documents, call.context, request.bucket);
     }
     const answer = afterwards(first, finish);
     if (answer instanceof Promise) {

@@ -9,7 +9,7 @@ import type { Statements } from "./statements.ts";
 export function batched<T>(call: Call, count: number, run: () => MaybePromise<T>): MaybePromise<T> {
   const isAcknowledged = call.args.document("writeConcern")?.get("w") !== 0;
   if (count === 1 && isAcknowledged) return run();
-  return call.client.server.documents.batching(call.session, { run, isAcknowledged });
+  return call.client.server.documents.batching(call.context, { run, isAcknowledged });
 }
 
 /** As runStatements(), with one wait for the disk. */

@@ -210,7 +210,7 @@ function settleInside(
   { ids, outcome }: Answer,
   reply: ReplyWriter,
 ): void {
-  const count = session.blindly((tx) => {
+  const count = session.writeAtCommit((tx) => {
     const events = server.engine.eventsIn(tx, globalNamespace.id);
     try {
       for (const id of ids) settleIn(events, id, outcome);

@@ -89,7 +89,7 @@ function publish(client: RespClient, args: readonly Buffer[], reply: ReplyWriter
   }
   const { id: namespaceId } = client.session.namespace;
   const expected = expectedOf(client, { topic, id, namespaceId });
-  const receipt = client.session.blindly((tx) => {
+  const receipt = client.session.writeAtCommit((tx) => {
     const published = engine.eventsIn(tx, namespaceId).publish(event, options);
     if (expected !== undefined && !replace) checkExpected(expected, published.duplicate, event);
     return published;
@@ -193,7 +193,7 @@ function change(
     });
   }
   expectChange(client, selector);
-  const count = session.blindly((tx) => {
+  const count = session.writeAtCommit((tx) => {
     const events = engine.eventsIn(tx, id);
     const changed = at === undefined ? events.cancel(selector) : events.reschedule(selector, at);
     tx.onDurable(() => note(changed));

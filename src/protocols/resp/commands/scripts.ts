@@ -100,7 +100,8 @@ function evaluate(
   const { session, server, router } = client;
   const { name, script, keys, args, isReadOnly, reruns = 0 } = evaluation;
   const host = new ScriptCommands(client, keys, isReadOnly);
-  const [{ length }, { resets }] = [reply, session];
+  const { length } = reply;
+  const { context } = session;
   const convert = (result: Value, version: RespVersion) => writeResult(result, reply, version);
   try {
     const hasFailed = server.engine.scripts.run(session, { script, keys, args, host, convert });
@@ -116,7 +117,7 @@ function evaluate(
       return router.spreadScript(evaluation, whole).then((all) => reply.raw(all));
     }
     return error.rerun(async () => {
-      if (session.resets !== resets) throw error;
+      if (context.isAbandoned) throw error;
       return evaluate(client, { ...evaluation, reruns: reruns + 1 }, reply);
     });
   }

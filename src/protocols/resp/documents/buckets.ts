@@ -71,7 +71,7 @@ function afterShards(args: readonly Buffer[], from: number): number {
 export function create(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
   const { collation, indexes, isOptional } = newBucketIn(args);
   const name = nameIn(argumentAt(args, 0));
-  const { session } = client;
+  const { context } = client.session;
   const documents = documentsOf(client);
   if (findBucket(client, name) !== undefined) {
     if (!isOptional) throw new ReplyError(`BUCKETALREADYEXISTS Bucket already exists: ${name}`);
@@ -79,10 +79,10 @@ export function create(client: RespClient, args: readonly Buffer[], reply: Reply
     return;
   }
   const define = (): void => {
-    documents.createBucket(session, name, { collation });
-    if (indexes.length > 0) atOnce(documents.beginIndexes(session, name, indexes));
+    documents.createBucket(context, name, { collation });
+    if (indexes.length > 0) atOnce(documents.beginIndexes(context, name, indexes));
   };
-  inBucket(name, () => documents.creating(session, name, () => session.atomically(define)));
+  inBucket(name, () => documents.creating(context, name, () => context.atomically(define)));
   reply.ok();
 }
 
@@ -93,11 +93,11 @@ export function divide(
 ): Promise<void> {
   const { name, documents } = openBucket(client, argumentAt(args, 0));
   const key = hashedKey(args.length === 1 ? ["_id"] : args.slice(1).map(String));
-  return documents.divide(client.session, name, key).then(() => reply.ok());
+  return documents.divide(client.session.context, name, key).then(() => reply.ok());
 }
 
 export function list(client: RespClient, _args: readonly Buffer[], reply: ReplyWriter): void {
-  const buckets = documentsOf(client).listBuckets(client.session);
+  const buckets = documentsOf(client).listBuckets(client.session.context);
   reply.value(buckets.filter(({ isRemoved }) => !isRemoved).map(({ name }) => name));
 }
 
@@ -110,17 +110,17 @@ export function locate(client: RespClient, args: readonly Buffer[], reply: Reply
 
 export function remove(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
   const { name, documents } = openBucket(client, argumentAt(args, 0));
-  inBucket(name, () => documents.removeBucket(client.session, name));
+  inBucket(name, () => documents.removeBucket(client.session.context, name));
   reply.ok();
 }
 
 export function purge(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
   const name = nameIn(argumentAt(args, 0));
   const documents = documentsOf(client);
-  const found = documents.findBucket(client.session, name);
+  const found = documents.findBucket(client.session.context, name);
   if (found === undefined) throw noSuchBucket(name);
   if (!found.isRemoved) throw new ReplyError(`ERR Bucket '${name}' is not removed`);
-  inBucket(name, () => documents.purgeBucket(client.session, name));
+  inBucket(name, () => documents.purgeBucket(client.session.context, name));
   reply.ok();
 }
 
@@ -144,7 +144,7 @@ export function insert(
   const documents = args.slice(2).map(newDocumentIn);
   const request = { bucket: name, documents, isAtomic: true };
   return afterwards(
-    inBucket(name, () => documentsOf(client).insert(client.session, request)),
+    inBucket(name, () => documentsOf(client).insert(client.session.context, request)),
     ({ ids }) => writeIds(reply, client.attributes, ids),
   );
 }

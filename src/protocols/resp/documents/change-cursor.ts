@@ -6,7 +6,7 @@ import { readField } from "../../../bson/read.ts";
 import type { BsonValue } from "../../../bson/types.ts";
 import type { AtomicWork } from "../../../engine/documents/document-calls.ts";
 import type { MaybePromise } from "../../../engine/documents/documents-api.ts";
-import type { Session } from "../../../engine/sessions/session.ts";
+import type { CallContext } from "../../../engine/sessions/call-context.ts";
 import { AheadCursor } from "./ahead-cursor.ts";
 import type { Batch, BucketCursor } from "./bucket-cursors.ts";
 import { inBucket } from "./bucket-errors.ts";
@@ -20,11 +20,12 @@ import type { DocumentsCursorOptions } from "./find.ts";
  * Documents.atomically(): all are changed, or none.
  */
 export type ChangeDocuments = (
-  session: Session,
+  context: CallContext,
   documents: readonly Buffer[],
 ) => MaybePromise<readonly BsonValue[]>;
 
 export interface ChangeCursorOptions extends Omit<DocumentsCursorOptions, "shape"> {
+  readonly context: CallContext;
   /** All batches are one answer. */
   readonly isAll: boolean;
   readonly change: ChangeDocuments;
@@ -51,9 +52,9 @@ export class ChangeCursor implements BucketCursor {
   }
 
   next(): MaybePromise<Batch> {
-    const { client, isAll } = this.#options;
+    const { context, isAll } = this.#options;
     if (!isAll) return afterwards(this.#change(), (ids) => this.#batch(ids));
-    if (!client.session.isAtomic) return this.#changeAll();
+    if (!context.isAtomic) return this.#changeAll();
     const ids: BsonValue[] = [];
     do for (const id of atOnce(this.#change())) ids.push(id);
     while (!this.#found.isExhausted);
@@ -74,15 +75,15 @@ export class ChangeCursor implements BucketCursor {
 
   /** Changes a batch; returns the ids. */
   #change(): MaybePromise<readonly BsonValue[]> {
-    const { client, limit, bucket, change, onNone } = this.#options;
+    const { client, context, limit, bucket, change, onNone } = this.#options;
     const isFirst = this.#isFirst;
     this.#isFirst = false;
     return inBucket(bucket, () => {
       return afterwards(this.#found.next(limit), (documents) => {
         const insert = isFirst && documents.length === 0 ? onNone : undefined;
         if (documents.length === 0 && insert === undefined) return [];
-        const run = insert ?? ((session: Session) => change(session, documents));
-        return client.server.engine.documents.atomically(client.session, bucket, run);
+        const run = insert ?? ((inner: CallContext) => change(inner, documents));
+        return client.server.engine.documents.atomically(context, bucket, run);
       });
     });
   }

@@ -32,7 +32,7 @@ export function explain(
   const { isAnalyzed: isRun, isCount } = options;
   const request = { ...findRequest(client, { bucket, asked, options }), isRun, isCount };
   return afterwards(
-    inBucket(bucket.name, () => bucket.documents.explain(client.session, request)),
+    inBucket(bucket.name, () => bucket.documents.explain(bucket.context, request)),
     (explanation) => {
       const plan = new PlanFacts().of(explanation.winningPlan, node);
       // Plans are made for each query: there is no cache.

@@ -67,13 +67,13 @@ export interface Asked {
 
 /** Throws unless an index has the field. Returns the one to read if there is no filter. */
 export function indexForSort(
-  { session }: RespClient,
+  { session: { context } }: RespClient,
   { name, documents }: OpenBucket,
   { sortBy, hint }: BucketOptions,
 ): string | undefined {
   if (sortBy === undefined || sortBy.field === "_id") return undefined;
   const { field } = sortBy;
-  const indexes = documents.listIndexes(session, name).filter(({ key }) => key.has(field));
+  const indexes = documents.listIndexes(context, name).filter(({ key }) => key.has(field));
   if (indexes.length === 0) {
     throw new ReplyError(
       `ERR query cannot be executed: SORTBY '${field}' requires an index that provides natural ` +

@@ -74,8 +74,8 @@ function create(
   const { name, documents } = openBucket(client, argumentAt(args, 0));
   const collation = findBucket(client, name)?.options.collation;
   const indexes = indexRequestsIn(argumentAt(args, 1), collation);
-  checkNew(documents.listIndexes(client.session, name), indexes);
-  const begun = inBucket(name, () => documents.beginIndexes(client.session, name, indexes));
+  checkNew(documents.listIndexes(client.session.context, name), indexes);
+  const begun = inBucket(name, () => documents.beginIndexes(client.session.context, name, indexes));
   return afterwards(begun, () => reply.ok());
 }
 
@@ -102,13 +102,18 @@ function checkNew(known: readonly IndexInfo[], indexes: readonly RequestedIndex[
 function isSameKey(a: BsonDocument, b: BsonDocument): boolean {
   const [fields, others] = [[...a.keys()], [...b.keys()]];
   const [kind, other] = [a, b].map((key) => typeof key.get(fields[0] ?? ""));
-  return fields.length === others.length && kind === other &&
-    fields.every((field, at) => field === others[at]);
+  return (
+    fields.length === others.length &&
+    kind === other &&
+    fields.every((field, at) => field === others[at])
+  );
 }
 
 function list(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
   const { name, documents } = openBucket(client, argumentAt(args, 0));
-  const names = documents.listIndexes(client.session, name).map((index) => bucketName(index.name));
+  const names = documents
+    .listIndexes(client.session.context, name)
+    .map((index) => bucketName(index.name));
   reply.value([primaryIndex, ...names]);
 }
 
@@ -120,7 +125,9 @@ function indexAt(
 ): IndexInfo | undefined {
   const wanted = argumentAt(args, 1).toString("utf8");
   if (wanted === primaryIndex) return undefined;
-  const found = documents.listIndexes(client.session, name).find((each) => each.name === wanted);
+  const found = documents
+    .listIndexes(client.session.context, name)
+    .find((each) => each.name === wanted);
   if (found === undefined) throw noSuchIndex(wanted);
   return found;
 }
@@ -133,7 +140,7 @@ function describe(
   const bucket = openBucket(client, argumentAt(args, 0));
   const index = indexAt(client, bucket, args);
   const facts = index === undefined ? primary : factsOf(index);
-  return afterwards(bucket.documents.stats(client.session, bucket.name), ({ documents }) => {
+  return afterwards(bucket.documents.stats(bucket.context, bucket.name), ({ documents }) => {
     reply.value({ ...facts, statistics: { cardinality: documents } });
   });
 }
@@ -182,9 +189,7 @@ const collationNames = [
 
 function collationFacts(collation: BsonDocument | undefined): ReplyFields {
   const options = collation && makeCollation(collation)?.options;
-  return Object.fromEntries(
-    collationNames.map(([name, own]) => [name, plain(options?.get(own))]),
-  );
+  return Object.fromEntries(collationNames.map(([name, own]) => [name, plain(options?.get(own))]));
 }
 
 /** The index of _id. */
@@ -208,7 +213,7 @@ function drop(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): 
   const index = indexAt(client, bucket, args);
   if (index === undefined) throw new ReplyError("ERR Cannot drop the primary index");
   inBucket(bucket.name, () => {
-    bucket.documents.dropIndexes(client.session, bucket.name, index.name);
+    bucket.documents.dropIndexes(bucket.context, bucket.name, index.name);
   });
   reply.ok();
 }

@@ -4,7 +4,7 @@ import type { BsonArray, BsonDocument } from "../../../bson/types.ts";
 import { firstDocument } from "../../../engine/documents/document-cursor.ts";
 import type { FindRequest, MaybePromise } from "../../../engine/documents/documents-api.ts";
 import { documentOperations } from "../../../engine/operations/document-operations.ts";
-import type { Session } from "../../../engine/sessions/session.ts";
+import type { CallContext } from "../../../engine/sessions/call-context.ts";
 import { checkNeeds } from "../access.ts";
 import type { RespClient } from "../command.ts";
 import { argumentAt, isWord } from "../commands/arguments.ts";
@@ -40,7 +40,7 @@ export function count(
   const bucket = openBucket(client, argumentAt(args, 0));
   const request = findRequest(client, { bucket, asked: queryAt(args, 1), options });
   return afterwards(
-    inBucket(bucket.name, () => bucket.documents.count(client.session, request)),
+    inBucket(bucket.name, () => bucket.documents.count(bucket.context, request)),
     (found) => reply.integer(found),
   );
 }
@@ -56,7 +56,7 @@ export function distinct(
   const asked = queryAt(args, 2);
   const request = { ...findRequest(client, { bucket, asked, options }), path };
   return afterwards(
-    inBucket(bucket.name, () => bucket.documents.distinct(client.session, request)),
+    inBucket(bucket.name, () => bucket.documents.distinct(bucket.context, request)),
     (values) => {
       reply.array(values.length);
       for (const value of values) writeValue(reply, client.attributes, value);
@@ -77,7 +77,7 @@ export function aggregate(
   const place = { namespace: client.session.namespaceName, bucket: bucket.name };
   checkNeeds(client, documentOperations.aggregate.needs([pipeline], place));
   return afterwards(
-    inBucket(bucket.name, () => bucket.documents.aggregate(client.session, request)),
+    inBucket(bucket.name, () => bucket.documents.aggregate(bucket.context, request)),
     (found) => {
       const cursor = new DocumentsCursor({
         client,
@@ -114,11 +114,11 @@ export function findAndModify(
   const projection = bucketProjection(options.projection, { filter, collation });
   const modified = inBucket(bucket.name, () => {
     const request = { ...findRequest(client, { bucket, asked, options }), filter };
-    return bucket.documents.atomically(client.session, bucket.name, (session) => {
-      if (given === undefined) return bucket.documents.findAndModify(session, request);
-      const first = firstDocument(bucket.documents.find(session, { ...request, limit: 1 }));
+    return bucket.documents.atomically(bucket.context, bucket.name, (context) => {
+      if (given === undefined) return bucket.documents.findAndModify(context, request);
+      const first = firstDocument(bucket.documents.find(context, { ...request, limit: 1 }));
       const modification = { bucket, request, given, options };
-      return afterwards(first, (found) => modifyOne(session, found, modification));
+      return afterwards(first, (found) => modifyOne(context, found, modification));
     });
   });
   return afterwards(modified, ({ document }) => {
@@ -145,7 +145,7 @@ interface Modification {
 }
 
 function modifyOne(
-  session: Session,
+  context: CallContext,
   found: Buffer | undefined,
   { bucket, request, given, options }: Modification,
 ): MaybePromise<{ readonly document: Buffer | undefined }> {
@@ -158,7 +158,7 @@ function modifyOne(
     const { update, arrayFilters } = given;
     const filters = arrayFilters.length === 0 ? undefined : arrayFilters;
     const inserting = { ...request, update, arrayFilters: filters, isUpsert: true, returnsNew };
-    return documents.findAndModify(session, inserting);
+    return documents.findAndModify(context, inserting);
   }
   const [group] = updatesFor([found], given, { filter, collation });
   // Nothing of the update applies to this document.
@@ -166,7 +166,7 @@ function modifyOne(
   const { ids, ...changes } = group;
   const only: BsonDocument = new Map([["_id", new Map([["$in", ids]])]]);
   const own = { ...request, filter: new Map([["$and", [only, filter]]]), ...changes, returnsNew };
-  return documents.findAndModify(session, own);
+  return documents.findAndModify(context, own);
 }
 
 function pipelineIn(args: readonly Buffer[]): BsonArray {

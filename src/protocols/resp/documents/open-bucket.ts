@@ -2,6 +2,7 @@
 import type { BsonDocument } from "../../../bson/types.ts";
 import type { BucketInfo } from "../../../engine/documents/documents-api.ts";
 import type { Documents } from "../../../engine/documents/documents.ts";
+import type { CallContext } from "../../../engine/sessions/call-context.ts";
 import type { RespClient } from "../command.ts";
 import { ReplyError } from "../reply-error.ts";
 import { beingRemoved, noSuchBucket } from "./bucket-errors.ts";
@@ -12,6 +13,8 @@ export interface OpenBucket {
   /** How its strings are compared, if a query does not say it. */
   readonly collation: BsonDocument | undefined;
   readonly documents: Documents;
+  /** The transaction and namespace in which the command has started. */
+  readonly context: CallContext;
 }
 
 export function documentsOf(client: RespClient): Documents {
@@ -26,7 +29,7 @@ export function nameIn(argument: Buffer): string {
 
 /** Undefined: there is no such bucket. Throws for one that is being removed. */
 export function findBucket(client: RespClient, name: string): BucketInfo | undefined {
-  const found = documentsOf(client).findBucket(client.session, name);
+  const found = documentsOf(client).findBucket(client.session.context, name);
   if (found?.isRemoved === true) throw beingRemoved(name);
   return found;
 }
@@ -36,5 +39,6 @@ export function openBucket(client: RespClient, argument: Buffer): OpenBucket {
   const name = nameIn(argument);
   const found = findBucket(client, name);
   if (found === undefined) throw noSuchBucket(name);
-  return { name, collation: found.options.collation, documents: documentsOf(client) };
+  const { context } = client.session;
+  return { name, collation: found.options.collation, documents: documentsOf(client), context };
 }

@@ -2,7 +2,7 @@
 import type { BsonValue } from "../../../bson/types.ts";
 import type { AtomicWork } from "../../../engine/documents/document-calls.ts";
 import type { MaybePromise } from "../../../engine/documents/documents-api.ts";
-import type { Session } from "../../../engine/sessions/session.ts";
+import type { CallContext } from "../../../engine/sessions/call-context.ts";
 import type { RespClient } from "../command.ts";
 import { argumentAt, wordAt } from "../commands/arguments.ts";
 import { arityError, notAnInteger, ReplyError } from "../reply-error.ts";
@@ -81,7 +81,7 @@ export function query(
     projection: sorted === undefined ? projection.spec : undefined,
   };
   return afterwards(
-    inBucket(bucket.name, () => bucket.documents.find(client.session, request)),
+    inBucket(bucket.name, () => bucket.documents.find(bucket.context, request)),
     (found) => {
       const cursor = new DocumentsCursor({
         client,
@@ -110,10 +110,11 @@ function changeInBatches(client: RespClient, work: Change, reply: ReplyWriter): 
   const { bucket, asked, options, change, onNone } = work;
   const request = findRequest(client, { bucket, asked, options });
   return afterwards(
-    inBucket(bucket.name, () => bucket.documents.find(client.session, request)),
+    inBucket(bucket.name, () => bucket.documents.find(bucket.context, request)),
     (found) => {
       const cursor = new ChangeCursor({
         client,
+        context: bucket.context,
         bucket: bucket.name,
         query: asked,
         found,
@@ -138,10 +139,10 @@ export function remove(
   const asked = queryIn(argumentAt(args, 1));
   const { name, documents } = bucket;
   const { collation } = options;
-  const change: ChangeDocuments = (session, found) => {
+  const change: ChangeDocuments = (context, found) => {
     const ids = idsOf(found);
     const request = { bucket: name, filter: asked.filter, ids, collation, isMulti: true };
-    return afterwards(documents.delete(session, request), ({ deletedIds }) => deletedIds);
+    return afterwards(documents.delete(context, request), ({ deletedIds }) => deletedIds);
   };
   return changeInBatches(client, { kind: "DELETE", bucket, asked, options, change }, reply);
 }
@@ -168,8 +169,8 @@ export function update(
       bucket,
       asked,
       options,
-      change: (session, found) => changeThose(session, updating, found),
-      onNone: isUpsert ? (session) => upsert(session, updating) : undefined,
+      change: (context, found) => changeThose(context, updating, found),
+      onNone: isUpsert ? (context) => upsert(context, updating) : undefined,
     },
     reply,
   );
@@ -180,7 +181,7 @@ interface Updating extends Asked {
 }
 
 function changeThose(
-  session: Session,
+  context: CallContext,
   { bucket, asked, options, given }: Updating,
   found: readonly Buffer[],
 ): MaybePromise<readonly BsonValue[]> {
@@ -190,18 +191,18 @@ function changeThose(
     const request = { bucket: bucket.name, filter, collation: options.collation, ...group };
     // A whole document can only replace one; the engine refuses it for many.
     const isMulti = group.ids.length > 1;
-    return bucket.documents.update(session, { ...request, isMulti });
+    return bucket.documents.update(context, { ...request, isMulti });
   });
   return afterwards(results, (all) => all.flatMap(({ changedIds }) => changedIds));
 }
 
 function upsert(
-  session: Session,
+  context: CallContext,
   { bucket, asked, options, given }: Updating,
 ): MaybePromise<readonly BsonValue[]> {
   const { filter } = asked;
   const { update: changes, arrayFilters } = given;
-  const result = bucket.documents.update(session, {
+  const result = bucket.documents.update(context, {
     bucket: bucket.name,
     filter,
     update: changes,

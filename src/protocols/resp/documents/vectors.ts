@@ -135,7 +135,7 @@ export function search(
   };
   const found = inBucket(bucket.name, () => {
     try {
-      return bucket.documents.searchVectors(client.session, request);
+      return bucket.documents.searchVectors(bucket.context, request);
     } catch (error) {
       throw isCronosError(error, "UNAVAILABLE")
         ? new ReplyError(`VECTORINDEXNOTREADY ${error.message}`)

@@ -40,9 +40,10 @@ export async function watch(
   const argument = argumentAt(args, 0);
   const isAll = argument.toString("latin1") === "*";
   const bucket = isAll ? undefined : openBucket(client, argument).name;
-  await client.session.settled();
+  const { context } = client.session;
+  await context.settled();
   const feed = await inBucket(bucket ?? "*", () => {
-    return documentsOf(client).watch(client.session, { bucket, after });
+    return documentsOf(client).watch(context, { bucket, after });
   });
   let ended: WaitEnd | undefined;
   client.cancelWait = (why) => {

@@ -38,7 +38,7 @@ export class BucketPlaces {
       return { shard: cursorShard(parts, command), isNarrow: spec.name === "BUCKET.CLOSE" };
     }
     const bucket = String(args[0]);
-    const found = orUndefined(() => server.engine.documents.findBucket(session, bucket));
+    const found = orUndefined(() => server.engine.documents.findBucket(session.context, bucket));
     const [first = META, other] = found?.layout.shards ?? [];
     const shard = other === undefined ? first : META;
     const isWrite = spec.flags.includes("write");

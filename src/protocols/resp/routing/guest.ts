@@ -147,6 +147,7 @@ export class Guest implements ClientConnection, Here {
   destroy(): void {
     this.#isGone = true;
     this.client.reset();
+    this.client.session.close();
     this.#deputy?.reset();
     this.#parts.output.abort();
     for (const tell of this.#curious.splice(0)) tell(false);

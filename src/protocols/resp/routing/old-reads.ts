@@ -80,7 +80,7 @@ export class CopyReads implements OldReads {
     if (spec.keys === undefined) return true;
     this.#refresh();
     const bucket = spec.name === "BUCKET.AGGREGATE" ? undefined : String(args[0]);
-    return this.#copies.documents.has(client.session, bucket);
+    return this.#copies.documents.has(client.session.context, bucket);
   }
 
   run(client: RespClient, command: CountedCommand, reply: ReplyWriter): void | Promise<void> {

@@ -99,14 +99,14 @@ export class SpreadExec {
   async run(reply: ReplyWriter, watches: Pick<Watches, "areLost">): Promise<void> {
     const { client, forwarder, found } = this.#parts;
     if (found !== undefined && this.#usesBuckets) found.usesBuckets = found.usesMeta = true;
-    const { namespaceName, resets } = client.session;
+    const { namespaceName, context } = client.session;
     this.#parts.changesTree = !this.#parts.coordinator.isOpen && this.#commands.some(changesTree);
     try {
       await this.#run(reply, watches);
     } catch (error) {
       // Otherwise the client would send it again, and go on, in one that it has only passed.
       const hasLeft = client.session.namespaceName !== namespaceName;
-      if (hasLeft && client.session.resets === resets) client.session.enterNamespace(namespaceName);
+      if (hasLeft && !context.isAbandoned) client.session.enterNamespace(namespaceName);
       throw error;
     } finally {
       this.#parts.changesTree = false;

@@ -1,0 +1,196 @@
+/**
+ * Where one call reads and writes: a namespace, and either one transaction or autocommit. A
+ * protocol takes the context from its session when the call starts. Code that can pause or wait for
+ * another shard receives the context and not the session.
+ *
+ * Invariant: a context never changes. If its transaction ends while the call is paused, each
+ * further step throws the reason. No step is committed alone, joins the session's next transaction,
+ * or runs in the namespace that the session has entered since.
+ */
+import { CronosError, isCronosError } from "../../base/errors.ts";
+import type { ErrorCode } from "../../base/errors.ts";
+import type { InteractiveTransaction } from "../../shard/interactive.ts";
+import type { Transaction } from "../../shard/transaction.ts";
+import type { ReadView } from "../../store/base-tree.ts";
+import type { SessionNamespace } from "../common/session-namespace.ts";
+import type { NamespacesService } from "../keys/namespaces-service.ts";
+import type { Interruptions } from "./interruptions.ts";
+import { NamespaceLookup } from "./namespace-lookup.ts";
+import type { SessionState } from "./session-state.ts";
+
+/** The errors of an operation that can depend on what it has read. */
+const revealing: ReadonlySet<ErrorCode> = new Set([
+  "ALREADY_EXISTS",
+  "NOT_FOUND",
+  "INVALID_ARGUMENT",
+  "OUT_OF_RANGE",
+]);
+
+export interface Binding {
+  readonly namespace: NamespaceLookup;
+  readonly transaction: InteractiveTransaction | undefined;
+  /** The value of SessionState.resets when the call started. */
+  readonly resets: number;
+  /** The call started after its session was closed, so it must not write. */
+  readonly isClosed: boolean;
+}
+
+export class CallContext {
+  /** If this is undefined, each write is committed by itself. The transaction may have ended. */
+  readonly transaction: InteractiveTransaction | undefined;
+  readonly #state: SessionState;
+  readonly #binding: Binding;
+  /** The last result of inNamespace(), so that a loop resolves its namespace only once. */
+  #sibling: CallContext | undefined;
+
+  constructor(state: SessionState, binding: Binding) {
+    this.transaction = binding.transaction;
+    this.#state = state;
+    this.#binding = binding;
+  }
+
+  /** Throws NOT_FOUND if the namespace does not exist, or was moved or removed. */
+  get namespace(): SessionNamespace {
+    return this.#binding.namespace.resolve(this.transaction);
+  }
+
+  /** The name of the namespace, whether or not it exists. */
+  get namespaceName(): string {
+    return this.#binding.namespace.name;
+  }
+
+  /** The context for a part of the call that uses another namespace, which need not exist. */
+  inNamespace(name: string): CallContext {
+    if (name === this.namespaceName) return this;
+    if (this.#sibling?.namespaceName === name) return this.#sibling;
+    const namespace = new NamespaceLookup(this.#state, name);
+    this.#sibling = new CallContext(this.#state, { ...this.#binding, namespace });
+    return this.#sibling;
+  }
+
+  /** The context for a call that another process has forwarded as a part of this transaction. */
+  inTransaction(transaction: InteractiveTransaction): CallContext {
+    return new CallContext(this.#state, { ...this.#binding, transaction });
+  }
+
+  /** Changes of the namespace tree are made in writeApart(). */
+  get namespaces(): NamespacesService {
+    return this.#state.namespaces;
+  }
+
+  get interruptions(): Interruptions {
+    return this.#state.interruptions;
+  }
+
+  /** The same object for all calls of a session, for use as a map key. */
+  get sessionKey(): object {
+    return this.#state;
+  }
+
+  /** Whether the client has disconnected or reset its session since the call started. */
+  get isAbandoned(): boolean {
+    return this.#binding.resets !== this.#state.resets;
+  }
+
+  /** Whether atomically() is running, in which case the call cannot pause. */
+  get isAtomic(): boolean {
+    return this.#state.operation !== undefined;
+  }
+
+  /** Whether each write is committed by itself. */
+  get isAutocommit(): boolean {
+    return this.transaction === undefined && this.#state.operation === undefined;
+  }
+
+  /** Throws the reason if the call's transaction has ended. Reads and writes do that themselves. */
+  throwIfEnded(): void {
+    const reason = this.transaction?.endedBy;
+    if (reason !== undefined) throw reason;
+  }
+
+  /** The state that the call sees. It is valid only in this tick of the event loop. */
+  view(): ReadView {
+    return this.#state.operation ?? this.transaction ?? this.#state.visibility.view();
+  }
+
+  /**
+   * Runs an operation in the transaction, or at once as a transaction of its own. If it throws, it
+   * is undone, and the rest of the transaction is kept. Throws READ_ONLY, DISK_FULL, OVERLOADED or
+   * TOO_LARGE as Shard.run() does.
+   */
+  write<T>(operation: (tx: Transaction) => T): T {
+    const transaction = this.#state.operation ?? this.transaction;
+    if (transaction !== undefined) return transaction.savepoint(() => operation(transaction));
+    return this.#commitAlone(operation);
+  }
+
+  /** Writes data that interactive transactions do not cover, such as the namespace tree. */
+  writeApart<T>(operation: (tx: Transaction) => T): T {
+    return this.isAtomic ? this.write(operation) : this.#commitAlone(operation);
+  }
+
+  /**
+   * Runs an operation whose result the transaction does not need. In a transaction it runs at
+   * commit, where it causes no conflict, and undefined is returned. `heldBytes` estimates its size.
+   */
+  writeAtCommit<T>(operation: (tx: Transaction) => T, heldBytes?: number): T | undefined {
+    if (this.transaction === undefined) return this.write(operation);
+    this.transaction.atCommit((tx) => void operation(tx), heldBytes);
+    return undefined;
+  }
+
+  /** Makes everything that `run` reads and writes through the session one operation. */
+  atomically<T>(run: () => T): T {
+    return this.write((tx) => this.within(tx, run));
+  }
+
+  /** Like atomically(), in an operation that is already running, such as db.transact(). */
+  within<T>(tx: Transaction, run: () => T): T {
+    const state = this.#state;
+    const outer = state.operation;
+    state.operation = tx;
+    try {
+      return run();
+    } finally {
+      state.operation = outer;
+    }
+  }
+
+  /** Backpressure: the promise to await before the next write(), if the shard cannot keep up. */
+  room(): Promise<void> | undefined {
+    return this.transaction === undefined ? this.#state.shard.room() : undefined;
+  }
+
+  /** See Visibility.pending. */
+  get pending(): boolean {
+    return this.#state.visibility.pending;
+  }
+
+  /** See Visibility.seeNewest(). */
+  seeNewest(): void {
+    this.#state.visibility.seeNewest();
+  }
+
+  /** See Visibility.settled(). */
+  settled(): Promise<void> | undefined {
+    return this.#state.visibility.settled();
+  }
+
+  #commitAlone<T>(operation: (tx: Transaction) => T): T {
+    if (this.#binding.isClosed) throw connectionClosed();
+    const { shard, visibility, scriptTime } = this.#state;
+    try {
+      const result = shard.run(operation, { mayRead: scriptTime !== undefined });
+      visibility.seeNewest();
+      return result;
+    } catch (error) {
+      // "Duplicate key" reveals another client's write, so the next read must find that write.
+      if (isCronosError(error) && revealing.has(error.code)) visibility.seeNewest();
+      throw error;
+    }
+  }
+}
+
+export function connectionClosed(): CronosError {
+  return new CronosError("CLOSED", "The connection was closed");
+}

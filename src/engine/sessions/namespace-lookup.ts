@@ -1,0 +1,67 @@
+/** Resolves the name of a namespace to its id, and caches the result until namespaces change. */
+import { baseId, basePath } from "../../models/namespaces/databases.ts";
+import type { InteractiveTransaction } from "../../shard/interactive.ts";
+import { globalNamespace } from "../common/session-namespace.ts";
+import type { SessionNamespace } from "../common/session-namespace.ts";
+import { liveNamespace } from "../keys/assumed-namespace.ts";
+import type { SessionState } from "./session-state.ts";
+
+/** Placeholder id of a namespace that has not been resolved yet. */
+const UNKNOWN_ID = -1;
+
+export class NamespaceLookup {
+  readonly #state: SessionState;
+  #namespace: SessionNamespace;
+  /** The version of the namespace tree in which `#namespace` was found. */
+  #version = 0;
+  /** The transaction whose commit already checks that the namespace still exists. */
+  #checkedIn: InteractiveTransaction | undefined;
+
+  /** The namespace need not exist yet. */
+  constructor(state: SessionState, name: string) {
+    this.#state = state;
+    this.#namespace = name === globalNamespace.name ? globalNamespace : { id: UNKNOWN_ID, name };
+  }
+
+  /** Resolves the name at once. Throws NOT_FOUND and INVALID_ARGUMENT. */
+  static existing(state: SessionState, name: string): NamespaceLookup {
+    const lookup = new NamespaceLookup(state, name);
+    lookup.#refresh();
+    return lookup;
+  }
+
+  get name(): string {
+    return this.#namespace.name;
+  }
+
+  /** Throws NOT_FOUND if the namespace does not exist, or was moved or removed. */
+  resolve(transaction: InteractiveTransaction | undefined): SessionNamespace {
+    if (this.#namespace === globalNamespace) return globalNamespace;
+    const state = this.#state;
+    if (state.assumed?.name === this.#namespace.name) {
+      const live = liveNamespace(state.assumed);
+      state.assumedPaths.set(baseId(live.id), basePath(live.name));
+      return live;
+    }
+    if (state.namespaces.version !== this.#version) this.#refresh();
+    if (transaction !== undefined && transaction !== this.#checkedIn) this.#checkIn(transaction);
+    return this.#namespace;
+  }
+
+  #refresh(): void {
+    const state = this.#state;
+    const found = state.namespaces.find(state.newestView(), this.#namespace.name);
+    if (found.id !== this.#namespace.id) this.#namespace = found;
+    // A running operation may have created the namespace, and may still be undone.
+    this.#version = state.operation === undefined ? state.namespaces.version : 0;
+  }
+
+  /** Without this check, a commit after a purge of the namespace would leave orphaned rows. */
+  #checkIn(transaction: InteractiveTransaction): void {
+    const { namespaces, namespaceNames } = this.#state;
+    const { id, name } = this.#namespace;
+    namespaceNames.set(id, name);
+    transaction.checkAtCommit((view) => namespaces.check(view, { id, name }));
+    this.#checkedIn = transaction;
+  }
+}

@@ -1,0 +1,42 @@
+/**
+ * The state that all calls of a session share. The session's transaction and namespace are
+ * deliberately absent: each call has its own, in its CallContext.
+ */
+import type { WallTimeMs } from "../../base/ids.ts";
+import type { Shard } from "../../shard/shard.ts";
+import type { Transaction } from "../../shard/transaction.ts";
+import type { ReadView } from "../../store/base-tree.ts";
+import type { AssumedNamespace } from "../keys/assumed-namespace.ts";
+import type { NamespacesService } from "../keys/namespaces-service.ts";
+import { Interruptions } from "./interruptions.ts";
+import { Visibility } from "./visibility.ts";
+
+export class SessionState {
+  readonly shard: Shard;
+  readonly namespaces: NamespacesService;
+  readonly visibility: Visibility;
+  readonly interruptions = new Interruptions();
+  /** The atomic operation that is running. It is synchronous, so no other call can see it. */
+  operation: Transaction | undefined;
+  /** The time at which the running script began. */
+  scriptTime: WallTimeMs | undefined;
+  /** With several shards, this namespace is used instead of a lookup in the local store. */
+  assumed: AssumedNamespace | undefined;
+  /** The paths of the assumed namespaces that the transaction has used, by id. */
+  readonly assumedPaths = new Map<number, string>();
+  /** The names of the namespaces that the transaction has used, for messages about conflicts. */
+  readonly namespaceNames = new Map<number, string>();
+  /** How often the session was reset or closed. */
+  resets = 0;
+
+  constructor(shard: Shard, namespaces: NamespacesService) {
+    this.shard = shard;
+    this.namespaces = namespaces;
+    this.visibility = new Visibility(shard);
+  }
+
+  /** The state with the writes of all sessions, including those of the running operation. */
+  newestView(): ReadView {
+    return this.operation ?? this.visibility.newestView();
+  }
+}

@@ -1,0 +1,82 @@
+/**
+ * Which state a session reads outside of a transaction, and what its replies must wait for.
+ *
+ *   with own writes in flight   the tip, which contains them; replies then wait for the tip
+ *   after a conflict            the tip, until the conflicting write is durable
+ *   otherwise                   the durable state, which can be returned at once
+ *
+ * Invariant: everything that a session has read or written is durable when the promise of
+ * settled() resolves, if settled() was called afterwards in the same tick of the event loop.
+ */
+import type { Pending } from "../../shard/batch.ts";
+import type { Shard } from "../../shard/shard.ts";
+import type { ReadView } from "../../store/base-tree.ts";
+
+export class Visibility {
+  readonly #shard: Shard;
+  /** The newest record that the session's replies depend on. */
+  #awaited: Pending | undefined;
+  /** Whether settled() has returned the promise of `#awaited`, which reports a failed write. */
+  #isReported = false;
+  /** The record that a conflict has revealed. Later reads must not show an older state. */
+  #revealed: Pending | undefined;
+
+  constructor(shard: Shard) {
+    this.#shard = shard;
+  }
+
+  /** The state that the session sees. It is valid only in this tick of the event loop. */
+  view(): ReadView {
+    const seesTip = this.#awaited?.state === "pending" || this.#revealed?.state === "pending";
+    return seesTip ? this.newestView() : this.#shard.current;
+  }
+
+  /** The state with the writes of all sessions. Replies wait until it is durable. */
+  newestView(): ReadView {
+    this.seeNewest();
+    return this.#shard.tip;
+  }
+
+  /** Makes all writes so far visible to the session, and makes its replies wait for them. */
+  seeNewest(): void {
+    const newest = this.#shard.pending;
+    // A failed write is kept until it is reported, because later replies depend on it.
+    if (newest === this.#awaited || this.#hasUnreportedLoss) return;
+    this.#awaited = newest;
+    this.#isReported = false;
+  }
+
+  /** Makes all writes so far visible to later reads, without delaying the current reply. */
+  reveal(): void {
+    const { pending } = this.#shard;
+    this.#revealed = pending;
+    const forget = (): void => {
+      if (this.#revealed === pending) this.#revealed = undefined;
+    };
+    pending?.settled.then(forget, forget);
+  }
+
+  /** Whether settled() has something to wait for, or a failure to report. */
+  get pending(): boolean {
+    return this.#awaited?.state === "pending" || this.#hasUnreportedLoss;
+  }
+
+  /**
+   * Resolves when everything that the session has read and written is durable, and rejects if some
+   * of it was lost. Returns undefined if nothing is in flight.
+   */
+  settled(): Promise<void> | undefined {
+    const awaited = this.#awaited;
+    if (awaited === undefined) return undefined;
+    if (!this.pending) {
+      this.#awaited = undefined;
+      return undefined;
+    }
+    this.#isReported = true;
+    return awaited.settled;
+  }
+
+  get #hasUnreportedLoss(): boolean {
+    return this.#awaited?.state === "lost" && !this.#isReported;
+  }
+}
