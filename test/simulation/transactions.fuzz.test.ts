@@ -88,9 +88,10 @@ class Run {
     const space = this.#copy(name);
     const answer = await this.#client.call("EXEC");
     if (answer === undefined || typeof answer === "string") {
-      assert.match(String(answer), excusable);
+      if (!tooLarge.test(String(answer))) assert.match(String(answer), excusable);
       return undefined;
     }
+    assert.doesNotMatch(String(answer), tooLarge);
     for (const [at, command] of commands.entries()) this.#follow(space, command, answer[at]);
     return space;
   }
@@ -102,6 +103,10 @@ class Run {
     for (const command of commands) {
       if (this.#random.below(5) === 0) await this.#fixture.advance(this.#random.below(500));
       const answer = await this.#client.call(...command.words);
+      if (tooLarge.test(String(answer))) {
+        assert.match(String(await this.#client.call("COMMIT")), tooLarge);
+        return undefined;
+      }
       const isLater = answer === "QUEUED" || answer === "DUPLICATE";
       if (command.kind === "event" && isLater) later.push(command);
       else this.#follow(space, command, answer);

@@ -109,6 +109,7 @@ export const tierByPath: ByPath<Tier> = {
     "src/mql/expression/compile-expression.fuzz.test.ts",
     "src/protocols/resp/routing/deferred-command.test.ts",
     "src/protocols/resp/routing/router.fuzz.test.ts",
+    "src/protocols/resp/transaction-failure.test.ts",
   ], "integration"),
   ...all(["bench/", ...Object.keys(longParts)], "long"),
 };

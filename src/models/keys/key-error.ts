@@ -7,6 +7,9 @@ export class KeyError extends Error {
   override readonly name = "KeyError";
 }
 
+/** A limit that is lower than in Redis, where the command would have succeeded. */
+export class KeyLimitError extends KeyError {}
+
 /** The library's message also names the two types. */
 export class WrongTypeError extends KeyError {
   readonly found: string;
@@ -35,3 +38,5 @@ export const noSuchKey = "ERR no such key";
 
 /** Longest string, in bytes: what one record of the log holds with room to spare. */
 export const STRING_BYTES_MAX = 16 * 1024 * 1024;
+/** The default of proto-max-bulk-len in Redis. */
+export const REDIS_STRING_BYTES_MAX = 512 * 1024 * 1024;

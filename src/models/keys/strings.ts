@@ -9,6 +9,8 @@ import type { ReadView } from "../../store/base-tree.ts";
 import { headerExpiry, headerType, keyTypes, stringValue } from "./header.ts";
 import {
   KeyError,
+  KeyLimitError,
+  REDIS_STRING_BYTES_MAX,
   STRING_BYTES_MAX,
   incrementOverflow,
   offsetOutOfRange,
@@ -295,7 +297,8 @@ function store(
 }
 
 function checkLength(length: number): void {
-  if (length > STRING_BYTES_MAX) throw new KeyError(stringTooLong);
+  if (length > REDIS_STRING_BYTES_MAX) throw new KeyError(stringTooLong);
+  if (length > STRING_BYTES_MAX) throw new KeyLimitError(stringTooLong);
 }
 
 const noBytes = Buffer.alloc(0);

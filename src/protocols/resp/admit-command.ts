@@ -46,21 +46,15 @@ export function admitCommand(client: RespClient, limits: Limits, command: SentCo
   if (batch !== undefined) batches.set(client, batch);
   let current = session.namespaceName;
   let namespaces = [current];
-  try {
-    for (const each of queue !== undefined && name === "exec" ? queue.commands : [command]) {
-      const used = selectedNamespace(each, current);
-      if (used !== undefined) {
-        // In MULTI the commands behind it run, whether it fails or its namespace is made before it.
-        if (queue !== undefined && exists(session, used)) current = used;
-        namespaces = [current, used];
-      } else if (!freeGroups.has(each.spec.group) && !freeNames.has(each.spec.name)) {
-        limits.admit({ account, namespaces, amounts: amountsOf(each), slot, batch });
-      }
+  for (const each of queue !== undefined && name === "exec" ? queue.commands : [command]) {
+    const used = selectedNamespace(each, current);
+    if (used !== undefined) {
+      // In MULTI the commands behind it run, whether it fails or its namespace is made before it.
+      if (queue !== undefined && exists(session, used)) current = used;
+      namespaces = [current, used];
+    } else if (!freeGroups.has(each.spec.group) && !freeNames.has(each.spec.name)) {
+      limits.admit({ account, namespaces, amounts: amountsOf(each), slot, batch });
     }
-  } catch (error) {
-    // Or a COMMIT that is on its way already would keep the rest.
-    if (isCronosError(error)) transaction?.end(error);
-    throw error;
   }
 }
 

@@ -8,7 +8,7 @@ export function stateOf(client: ConnectedClient) {
   const isInTransaction = (client.queue ?? client.transaction) !== undefined || watched > 0;
   const isListening = client.isSubscribed || client.tracking !== undefined || client.hasFeeds;
   if (isInTransaction || isListening || client.consumes.size > 0) return undefined;
-  if (client.server.clients.monitors.has(client)) return undefined;
+  if (client.hasFailedBegin || client.server.clients.monitors.has(client)) return undefined;
   const { noEvict, noTouch, readsOld } = client;
   return {
     user: client.authenticated ? client.userName : undefined,

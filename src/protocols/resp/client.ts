@@ -63,6 +63,7 @@ export class ConnectedClient implements RespClient {
   account: Account;
   /** Set while commands are queued instead of done. */
   queue: CommandQueue | undefined;
+  hasFailedBegin = false;
   readonly attributes: SessionAttributes;
   readonly slot = new ConnectionSlot();
   readonly subscriptions: Subscriptions;
@@ -213,6 +214,7 @@ export class ConnectedClient implements RespClient {
     this.cancelWait?.("gone");
     this.slot.leave();
     this.queue = undefined;
+    this.hasFailedBegin = false;
     this.router?.reset?.();
     this.session.reset();
     this.subscriptions.clear();

@@ -406,6 +406,8 @@ export interface RespClient extends Client {
   router: CommandRouter | undefined;
   /** Set while commands are queued instead of done. */
   queue: CommandQueue | undefined;
+  /** Commands on data are rejected until BEGIN, COMMIT or ROLLBACK: they would commit alone. */
+  hasFailedBegin?: boolean;
   /** Set while a command waits for others: ends that. */
   cancelWait: ((why: WaitEnd) => void) | undefined;
   /** Switches to this user, in the user's home namespace. */

@@ -366,7 +366,8 @@ export class Connection implements ClientConnection {
     } catch (error) {
       this.#isPassedOn = false;
       this.#refuse(error);
-      if (this.#server.isClosing) this.closeSoon();
+      // The rest of a transaction could reach the leader without its MULTI, BEGIN or WATCH.
+      if (this.#server.isClosing || this.#known?.group === "transactions") this.closeSoon();
       return;
     }
     // Nothing is done here any more.

@@ -6,17 +6,19 @@
  */
 import { isCronosError } from "../../base/errors.ts";
 import { tooManyItems } from "../../engine/operations/item-limit.ts";
+import type { InteractiveTransaction } from "../../shard/interactive.ts";
 import { isAnswerLost } from "../../sharding/transactions/coordinator.ts";
 import { accessDenial, checkAccess } from "./access.ts";
 import { admitCommand } from "./admit-command.ts";
 import { countItems } from "./command-keys.ts";
-import { checkInTransaction } from "./in-transaction.ts";
+import { checkInTransaction, endQueue, noteFailure } from "./in-transaction.ts";
 import type { CommandCounts } from "./command-stats.ts";
 import type { CommandSpec, CountedCommand, RespClient } from "./command.ts";
 import { arityError, errorText, isReply, ReplyError } from "./reply-error.ts";
 import type { ReplyWriter } from "./reply-writer.ts";
 import { runCommand } from "./run-command.ts";
 import { checkSubcommand, withSecondWord } from "./subcommands.ts";
+import { endIfFailed } from "./transaction-failure.ts";
 
 /** A request: the command's name as received, its command, and its arguments. */
 export interface Request {
@@ -39,6 +41,7 @@ export function dispatch(
   reply: ReplyWriter,
 ): void | Promise<void> {
   const before = reply.length;
+  const { transaction } = client.session;
   client.ran = undefined;
   // Clients that wait for what the last command has written come before this one.
   if (!client.session.isAtomic) client.session.waiters.serve();
@@ -57,9 +60,11 @@ export function dispatch(
         : ready.then(() => queueOrRun(client, request, reply));
     if (done === undefined) return undefined;
     // Earlier replies have left the writer when a promise settles, so its own begins at 0.
-    return done.catch((error: unknown) => fail(client, { request, reply, before: 0 }, error));
+    return done.catch((error: unknown) => {
+      fail(client, { request, reply, before: 0, transaction }, error);
+    });
   } catch (error) {
-    fail(client, { request, reply, before }, error);
+    fail(client, { request, reply, before, transaction }, error);
     return undefined;
   }
 }
@@ -82,10 +87,14 @@ interface Failing {
   readonly reply: ReplyWriter;
   /** Length of the replies before this one. */
   readonly before: number;
+  /** The transaction that was open when the command began. */
+  readonly transaction: InteractiveTransaction | undefined;
 }
 
-function fail(client: RespClient, { request, reply, before }: Failing, error: unknown): void {
+function fail(client: RespClient, failing: Failing, error: unknown): void {
+  const { request, reply, before, transaction } = failing;
   request.failure = error;
+  if (request.spec !== undefined) noteFailure(client, { spec: request.spec, transaction, error });
   // No error can say that the outcome of a write on the bucket's shard is unknown.
   if (request.spec?.group === "document" && isAnswerLost(error)) client.connection.destroy();
   reply.rewind(before);
@@ -113,9 +122,8 @@ function checked(client: RespClient, { name, spec, args }: Request): CommandSpec
     }
     if (spec?.name !== "exec") throw error;
     // An EXEC that is rejected ends the transaction, if there is one.
-    client.queue = undefined;
-    client.session.unwatch();
-    client.router?.unwatch?.();
+    endQueue(client);
+    endIfFailed(client.session.transaction, error);
     const reason = errorText(error).replace(/^[A-Z]+ /, "");
     throw new ReplyError(`EXECABORT Transaction discarded because of: ${reason}`, { cause: error });
   }

@@ -1,6 +1,6 @@
 /**
  * How each command behaves inside a transaction. If a command is rejected while MULTI queues, EXEC
- * returns EXECABORT; inside BEGIN the transaction stays open.
+ * returns EXECABORT; inside BEGIN the transaction stays open, except as in transaction-failure.ts.
  *
  *   role       between MULTI and EXEC   between BEGIN and COMMIT
  *   part       queued                   reads and writes in the transaction
@@ -11,9 +11,11 @@
  *
  * Commands on keys, ordered maps and documents are "part" unless they are listed below.
  */
+import type { InteractiveTransaction } from "../../shard/interactive.ts";
 import type { CommandSpec, RespClient } from "./command.ts";
 import { ReplyError } from "./reply-error.ts";
 import { findSubcommand } from "./subcommands.ts";
+import { endIfFailed, failsTransaction } from "./transaction-failure.ts";
 
 export type TransactionRole = "part" | "apart" | "own" | "open" | "refused";
 
@@ -74,10 +76,13 @@ function commitWord(second: Buffer | undefined): string | undefined {
 
 /** Throws if the command is not allowed in the client's open transaction. */
 export function checkInTransaction(
-  { queue, session }: RespClient,
+  { queue, session, hasFailedBegin }: RespClient,
   spec: CommandSpec,
   [second]: readonly Buffer[],
 ): void {
+  if (hasFailedBegin === true && transactionRole(spec.name) === "part") {
+    throw new ReplyError("TRANSACTION BEGIN has failed: send BEGIN again, or ROLLBACK");
+  }
   if (queue === undefined && session.transaction === undefined) return;
   const word = spec.name === "COMMIT" ? commitWord(second) : subcommandOf(spec, second);
   const role = transactionRole(spec.name, word);
@@ -88,4 +93,25 @@ export function checkInTransaction(
   // The only one of these commands that Redis has, too.
   if (name === "SAVE") throw new ReplyError("ERR Command not allowed inside a transaction");
   throw new ReplyError(`ERR ${name} inside MULTI is not allowed`);
+}
+
+interface Failure {
+  readonly spec: CommandSpec;
+  readonly transaction: InteractiveTransaction | undefined;
+  readonly error: unknown;
+}
+
+/** Prevents the commands that follow in a pipeline from committing a part of a transaction. */
+export function noteFailure(client: RespClient, { spec, transaction, error }: Failure): void {
+  if (!failsTransaction(error)) return;
+  endIfFailed(transaction, error);
+  if (spec.name === "BEGIN") client.hasFailedBegin = true;
+  else if (spec.name !== "exec") client.queue?.refused();
+  else if (client.queue !== undefined) endQueue(client);
+}
+
+export function endQueue(client: RespClient): void {
+  client.queue = undefined;
+  client.session.unwatch();
+  client.router?.unwatch?.();
 }

@@ -3,7 +3,7 @@
  * durable, and not at all if it fails. Messages of one connection keep their order.
  */
 import type { RespClient } from "./command.ts";
-import { ReplyError } from "./reply-error.ts";
+import { TransactionError } from "./reply-error.ts";
 
 /** Most bytes of messages that a transaction holds. */
 const HELD_BYTES_MAX = 64 * 1024 * 1024;
@@ -49,7 +49,7 @@ function hold(transaction: object, { channel, payload }: Message): void {
   const before = held.get(transaction) ?? 0;
   const bytes = before + channel.length + payload.length + MESSAGE_OVERHEAD_BYTES;
   if (bytes > HELD_BYTES_MAX) {
-    throw new ReplyError(`ERR Transaction must publish at most ${HELD_BYTES_MAX} bytes`);
+    throw new TransactionError(`ERR Transaction must publish at most ${HELD_BYTES_MAX} bytes`);
   }
   held.set(transaction, bytes);
 }

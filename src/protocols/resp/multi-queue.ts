@@ -2,16 +2,17 @@
  * The commands between MULTI and EXEC.
  *
  * As in Redis, a command that fails at EXEC does not undo the others; if a command is rejected
- * while it is queued, EXEC rejects them all. A TransactionError or a quota undoes them all.
+ * while it is queued, EXEC rejects them all. A failure that Redis could not have had undoes them
+ * all: see transaction-failure.ts.
  */
-import { isCronosError } from "../../base/errors.ts";
 import { checkAccess } from "./access.ts";
 import { mayWrite } from "./command-writes.ts";
 import type { CommandQueue, CountedCommand, RespClient } from "./command.ts";
 import { transactionRole } from "./in-transaction.ts";
-import { errorText, ReplyError, TransactionError } from "./reply-error.ts";
+import { errorText, TransactionError } from "./reply-error.ts";
 import type { ReplyWriter } from "./reply-writer.ts";
 import { noteTime, runCommand } from "./run-command.ts";
+import { failsTransaction } from "./transaction-failure.ts";
 
 /** Most commands, and most bytes of their arguments, that are queued. */
 const COMMANDS_MAX = 100_000;
@@ -37,7 +38,7 @@ export class MultiQueue implements CommandQueue {
     for (const arg of args) this.#bytes += arg.length;
     if (this.#commands.length >= COMMANDS_MAX || this.#bytes > BYTES_MAX) {
       this.#isRefused = true;
-      throw new ReplyError(
+      throw new TransactionError(
         `ERR MULTI must have at most ${COMMANDS_MAX} commands of ${BYTES_MAX} bytes`,
       );
     }
@@ -81,12 +82,10 @@ export function runQueued(client: RespClient, request: CountedCommand, reply: Re
     if (done !== undefined) {
       // No client is left to get the reply.
       done.catch(() => undefined);
-      throw new ReplyError(`ERR ${spec.name} must not wait inside MULTI`);
+      throw new TransactionError(`ERR ${spec.name} must not wait inside MULTI`);
     }
   } catch (error) {
-    if (error instanceof TransactionError) throw error;
-    if (isCronosError(error, "LIMIT_EXCEEDED")) throw error;
-    if (isCronosError(error) && error.details["isMoving"] === true) throw error;
+    if (failsTransaction(error)) throw error;
     reply.rewind(before);
     reply.error(errorText(error));
   }

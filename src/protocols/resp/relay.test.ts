@@ -78,3 +78,14 @@ test("SELECT on a follower holds for stale reads and at the leader", async (t) =
   client.ask("AUTH secret", "SELECT 2", "AUTH secret", "READONLY", "GET k", "READWRITE", "GET k");
   await client.expect(`${"+OK\r\n".repeat(4)}$3\r\nold\r\n+OK\r\n$3\r\nnew\r\n`);
 });
+
+test("a transaction whose first command cannot reach the leader ends its connection", async (t) => {
+  const { connect, loseLeader } = await followingServer(t);
+  await loseLeader();
+  for (const first of ["MULTI", "BEGIN"]) {
+    const client = await connect();
+    client.ask(first, "SET k 1");
+    await client.expect("-TRYAGAIN No node leads\r\n");
+    await client.expectEnd();
+  }
+});

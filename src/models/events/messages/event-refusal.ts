@@ -90,6 +90,13 @@ const rules: Readonly<Record<number, Rule>> = {
   },
 };
 
+/** These sizes are reported as INVALID_ARGUMENT, but fail a RESP transaction as other limits do. */
+const limits: ReadonlySet<number> = new Set([
+  eventError.idTooLong,
+  eventError.topicTooLong,
+  eventError.metaTooLarge,
+]);
+
 /** The error for an event whose fields have the right types; `error` is its error number. */
 export function eventRefusal(
   error: number,
@@ -101,6 +108,6 @@ export function eventRefusal(
   const { field, verb, expected } = rule;
   const value = rule.got(event);
   return new CronosError(code, `Event ${field} must ${verb} ${expected}: got ${value}`, {
-    details: { field, value, expected },
+    details: { field, value, expected, ...(limits.has(error) && { isLimit: true }) },
   });
 }

@@ -7,7 +7,7 @@ import type { Key } from "../../../base/key.ts";
 import { listKeys } from "../../../models/keys/generic.ts";
 import type { RespClient } from "../command.ts";
 import { knownShards, nodeId } from "../known-nodes.ts";
-import { ReplyError } from "../reply-error.ts";
+import { ReplyError, TransactionError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
 import { withSubcommands } from "../subcommands.ts";
 import type { Subcommands } from "../subcommands.ts";
@@ -134,7 +134,8 @@ function keysInSlot({ session }: RespClient, slot: number, countMax: number): re
   const page = { from: "", limit: SLOT_SCAN_KEYS_MAX };
   const { keys, next } = listKeys(session.view(), session.keys(), page);
   if (next !== undefined) {
-    throw new ReplyError(`ERR Slots cannot be listed with more than ${SLOT_SCAN_KEYS_MAX} keys`);
+    const text = `ERR Slots cannot be listed with more than ${SLOT_SCAN_KEYS_MAX} keys`;
+    throw new TransactionError(text);
   }
   const found: Key[] = [];
   for (const { key } of keys) {

@@ -4,7 +4,7 @@ import { keyTypes } from "../../../models/keys/header.ts";
 import { findMatches, lcsTable, subsequence } from "../../../models/keys/lcs.ts";
 import { getString } from "../../../models/keys/strings.ts";
 import type { RespClient } from "../command.ts";
-import { ReplyError, syntaxError } from "../reply-error.ts";
+import { ReplyError, syntaxError, TransactionError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
 import { integerAt, keyAt, wordAt } from "./arguments.ts";
 
@@ -22,7 +22,7 @@ export function lcs({ session }: RespClient, args: readonly Buffer[], reply: Rep
   }) as [Buffer, Buffer];
   const options = lcsOptions(args);
   if ((first.length + 1) * (second.length + 1) > CELLS_MAX) {
-    throw new ReplyError(
+    throw new TransactionError(
       "ERR Insufficient memory, transient memory for LCS exceeds proto-max-bulk-len",
     );
   }

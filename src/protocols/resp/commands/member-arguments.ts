@@ -1,7 +1,7 @@
 /** Arguments that the commands on hashes, lists, sets and sorted sets share. */
 import { INT64_MAX } from "../../../base/bigints.ts";
 import type { Key } from "../../../base/key.ts";
-import { ReplyError, syntaxError } from "../reply-error.ts";
+import { ReplyError, syntaxError, TransactionError } from "../reply-error.ts";
 import { int64At, integerFrom, isWord, keysFrom, outOfRange } from "./arguments.ts";
 
 /** Most items of one reply when they may repeat. */
@@ -44,7 +44,7 @@ export function sampleCount(args: readonly Buffer[], option: string): number {
 
 /** The same count, for a key that exists. */
 export function boundedSample(count: number): number {
-  if (count < -REPEATED_MAX) throw new ReplyError("ERR value is out of range");
+  if (count < -REPEATED_MAX) throw new TransactionError("ERR value is out of range");
   return count;
 }
 

@@ -120,6 +120,7 @@ function begin(
     throw new ReplyError("TRANSACTION there is already a transaction in progress.");
   }
   const begun = transactionsOf(client).begin(isExclusive(args));
+  client.hasFailedBegin = false;
   if (begun !== undefined) return begun.then(() => reply.ok());
   reply.ok();
   return undefined;
@@ -149,6 +150,7 @@ function commit(
     replyPlace(reply, returning, stamp);
     return undefined;
   }
+  client.hasFailedBegin = false;
   if (transaction !== undefined) {
     return transactionsOf(client).commit(transaction, token).then(
       (place) => replyPlace(reply, returning, place?.stamp),
@@ -193,8 +195,9 @@ function replyPlace(
 
 function rollback(client: RespClient, _args: readonly Buffer[], reply: ReplyWriter): void {
   const { session } = client;
-  if (session.transaction === undefined) throw new ReplyError(none);
-  transactionsOf(client).rollback(session.transaction);
+  if (session.transaction !== undefined) transactionsOf(client).rollback(session.transaction);
+  else if (client.hasFailedBegin !== true) throw new ReplyError(none);
+  client.hasFailedBegin = false;
   reply.ok();
 }
 

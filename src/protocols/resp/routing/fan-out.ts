@@ -2,13 +2,14 @@
 import { globPrefix } from "../../../base/glob.ts";
 import type { Key } from "../../../base/key.ts";
 import { META } from "../../../cluster/slot-map.ts";
+import { allEnded } from "../../../engine/common/all-ended.ts";
 import type { ListedSlice } from "../../../sharding/transactions/key-operations.ts";
 import { KeyPlan, sliceOver } from "../../../sharding/keys/several-keys.ts";
 import { keyTypes } from "../../../models/keys/header.ts";
 import type { RespClient, SentCommand } from "../command.ts";
 import { isWanted, scanRequest } from "../commands/scan.ts";
-import { ReplyError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
+import { errorOfReply } from "../transaction-failure.ts";
 import { mergeInfo } from "./merge-info.ts";
 import type { Parts } from "./parts.ts";
 import { isWrite, nameOf } from "./places.ts";
@@ -80,13 +81,12 @@ export async function onKeyspace(
   plan.isWrite = isWrite(command);
   const replies = await plan.atomically(async () => {
     for (const shard of plan.shards) coordinator.use(shard, plan.isWrite);
-    const all = await Promise.all(plan.shards.map((shard) => parts.part(shard, command)));
+    // A part that is still waiting at the rollback would run outside of the transaction.
+    const all = await allEnded(plan.shards.map((shard) => parts.part(shard, command)));
     const failed = all.filter((each) => firstError([each]) !== undefined);
-    // In MULTI or BEGIN, the parts of the other shards would still be committed. After TRYAGAIN the
-    // client repeats the whole transaction.
-    const endsTransaction = failed.length < all.length || String(failed[0]).startsWith("-TRYAGAIN");
-    if (plan.isWrite && failed.length > 0 && endsTransaction) {
-      coordinator.fail(errorOf(failed[0] as Buffer));
+    // In MULTI or BEGIN, the parts of the other shards would still be committed.
+    if (plan.isWrite && failed.length > 0 && failed.length < all.length) {
+      coordinator.fail(errorOfReply(failed[0] as Buffer));
     }
     throwIfError(all);
     return all;
@@ -155,9 +155,5 @@ async function scan(parts: Parts, args: readonly Buffer[], reply: ReplyWriter): 
 
 function throwIfError(replies: readonly Buffer[]): void {
   const error = firstError(replies);
-  if (error !== undefined) throw errorOf(error);
-}
-
-function errorOf(reply: Buffer): ReplyError {
-  return new ReplyError(reply.toString("utf8", 1, reply.length - 2));
+  if (error !== undefined) throw errorOfReply(error);
 }

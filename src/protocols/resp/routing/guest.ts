@@ -24,6 +24,7 @@ import type { ReplySlab } from "../reply-writer.ts";
 import type { ListeningServer } from "../resp-server.ts";
 import { noteTime, runCommand, TIMED_EVERY } from "../run-command.ts";
 import { withSecondWord } from "../subcommands.ts";
+import { endIfFailed } from "../transaction-failure.ts";
 import { admitted, contextOf, enterContext, errorReply, isCalm, runAtCommit } from "./run-here.ts";
 import type { ClientContext, Here } from "./run-here.ts";
 import { fetchTopics } from "./topic-places.ts";
@@ -266,7 +267,9 @@ export class Guest implements ClientConnection, Here {
   #part(command: CountedCommand): void | Promise<void> {
     const reply = this.#reply;
     let before = reply.length;
+    const { transaction } = this.client.session;
     const fail = (error: unknown): void => {
+      endIfFailed(transaction, error);
       reply.rewind(before);
       reply.error(errorText(error));
     };

@@ -6,6 +6,7 @@ import type { FoundLocks } from "../../../sharding/keys/found-locks.ts";
 import type { Coordinator } from "../../../sharding/transactions/coordinator.ts";
 import type { Shards } from "../../../sharding/shards.ts";
 import type { RespClient, SentCommand } from "../command.ts";
+import { endIfFailed } from "../transaction-failure.ts";
 import { Forwarder } from "./forwarder.ts";
 import type { ForwarderHost } from "./forwarder.ts";
 import { keyArguments } from "./places.ts";
@@ -85,11 +86,13 @@ export class Parts implements Here {
   async part(shard: number, command: SentCommand): Promise<Buffer> {
     if (shard !== this.links.own) return this.forwarder.ask(shard, command, "parts");
     const { client } = this;
+    const { transaction } = client.session;
     try {
       return await replyOf(client, (reply) => {
         return admitted(this, command, () => command.spec.handler(client, command.args, reply));
       });
     } catch (error) {
+      endIfFailed(transaction, error);
       return errorReply(error);
     }
   }

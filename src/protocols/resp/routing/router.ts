@@ -56,6 +56,8 @@ type Spread = (parts: Parts, command: CountedCommand, reply: ReplyWriter) => Pro
 
 /** Each try fails only because another client has succeeded. */
 const EXEC_TRIES_MAX = 100;
+/** These use no data. They decide which of the next commands belong to a transaction. */
+const neverRefused: ReadonlySet<string> = new Set(["multi", "discard", "ROLLBACK"]);
 const multi = { name: Buffer.from("multi"), args: [] };
 const exec = { name: Buffer.from("exec"), args: [] };
 const otherShardReply = Buffer.from(`-${onOtherShard}\r\n`);
@@ -111,7 +113,7 @@ export class Router implements CommandRouter {
 
   run(command: CountedCommand, reply: ReplyWriter): Done {
     const { behind, routes, links } = this.#host.shards;
-    if (behind !== undefined) throw behind;
+    if (behind !== undefined && !neverRefused.has(command.spec.name)) throw behind;
     checkKnownToAll(links, command);
     if (command.spec.group === "event") return this.#onEvents(command, reply);
     if (command.spec.group === "document") return this.#onDocuments(command, reply);

@@ -15,10 +15,9 @@ import { RemoteGuest } from "./remote-guest.ts";
 import { Router } from "./router.ts";
 import type { RouterHost } from "./router.ts";
 import { SharedClients } from "./shared-clients.ts";
-import { CronosError, toCronosError } from "../../../base/errors.ts";
 import { byProcess } from "../../../cluster/links.ts";
 import type { ShardPort } from "../command.ts";
-import { isReply } from "../reply-error.ts";
+import { portableError } from "../transaction-failure.ts";
 
 /** `client` is the number of its coordinator. */
 interface Calls {
@@ -65,7 +64,7 @@ export class Routing implements RespRouting, RouterHost {
       push: (from, client, bytes) => this.#remotes[from]?.get(client)?.push(bytes),
       consumes: (from, client, all) => this.#remotes[from]?.get(client)?.consumes(all),
     });
-    links.describe = describe;
+    links.describe = portableError;
     links.onDown((shard) => {
       const lost = [...must(this.#remotes[shard]).values()];
       this.#remotes[shard]?.clear();
@@ -145,12 +144,4 @@ export class Routing implements RespRouting, RouterHost {
   close(): void {
     this.#server.isClosing = true;
   }
-}
-
-/** An error that keeps its reply on the way to another process. */
-function describe(error: unknown): CronosError {
-  if (!isReply(error)) return toCronosError(error);
-  const [word, ...rest] = error.message.split(" ");
-  const details = { word, reply: rest.join(" ") };
-  return new CronosError("INVALID_ARGUMENT", error.message, { details });
 }

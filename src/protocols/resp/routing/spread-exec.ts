@@ -20,9 +20,9 @@ import { KeyPlan } from "../../../sharding/keys/several-keys.ts";
 import { checkAccess } from "../access.ts";
 import type { CountedCommand } from "../command.ts";
 import { otherDatabases, selectedNamespace } from "../database-arguments.ts";
-import { ReplyError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
 import { runCommand } from "../run-command.ts";
+import { errorOfReply, failsTransaction } from "../transaction-failure.ts";
 import { cursorShard } from "./bucket-places.ts";
 import { DeferredCommand } from "./deferred-command.ts";
 import { inAllProcesses, onKeyspace } from "./fan-out.ts";
@@ -145,6 +145,8 @@ export class SpreadExec {
       }
       await Promise.all(replies);
     } catch (error) {
+      // A command that is still waiting at the rollback would run outside of the transaction.
+      await Promise.allSettled(replies);
       if (!isOwn) coordinator.fail(error);
       coordinator.rollback();
       throw notRun(notDone(error));
@@ -181,9 +183,15 @@ export class SpreadExec {
         return runCommand(client, { ...command, run: () => spread(parts, command, reply) }, reply);
       });
     } catch (error) {
-      if (coordinator.failure !== undefined) throw error;
+      if (this.#failsExec(error)) throw error;
       return errorReply(error);
     }
+  }
+
+  /** The commands that run after the commit cannot undo it. */
+  #failsExec(error: unknown): boolean {
+    const { coordinator } = this.#parts;
+    return coordinator.isOpen && (coordinator.failure !== undefined || failsTransaction(error));
   }
 
   /** The function returns its reply after the commit. */
@@ -202,7 +210,7 @@ export class SpreadExec {
       const queued = reply.take();
       return replyTo ?? (() => must(queued));
     } catch (error) {
-      if (coordinator.failure !== undefined) throw error;
+      if (this.#failsExec(error)) throw error;
       return () => errorReply(error);
     }
   }
@@ -220,7 +228,7 @@ export class SpreadExec {
     }
     const answer = await parts.forwarder.ask(META, command, "commit");
     if (firstError([answer]) === undefined) return answer;
-    throw new ReplyError(answer.toString("utf8", 1, answer.length - 2));
+    throw errorOfReply(answer);
   }
 
   /** The commands from here on run as if the tree were changed already. */

@@ -19,12 +19,13 @@ import type { Outcome, SpreadWork } from "../../../sharding/keys/spread-work.ts"
 import { locksNeeded, voided } from "../../../sharding/links/own-shard.ts";
 import { notDone } from "../../../sharding/transactions/coordinator.ts";
 import type { CountedCommand, WholeScript } from "../command.ts";
-import { isReply, ReplyError, TransactionError } from "../reply-error.ts";
+import { TransactionError } from "../reply-error.ts";
 import type { ReplyWriter, RespVersion } from "../reply-writer.ts";
 import { runCommand } from "../run-command.ts";
 import { writeResult } from "../scripts/evaluation.ts";
 import { replyToLua } from "../scripts/reply-to-lua.ts";
-import { isCatchable, ScriptCommands } from "../scripts/script-commands.ts";
+import { ScriptCommands } from "../scripts/script-commands.ts";
+import { errorOfReply, failsTransaction } from "../transaction-failure.ts";
 import { DeferredCommand } from "./deferred-command.ts";
 import { onKeyspace } from "./fan-out.ts";
 import { ignoresReceipts } from "./ignored-receipts.ts";
@@ -37,8 +38,6 @@ import { isDeferred } from "./topic-places.ts";
 const RUNS_MAX = 5_000;
 /** A run guesses so many commands, and twice those it has done: guessing costs linear time. */
 const GUESSES_MIN = 16;
-/** Replies of other shards that undo the script, as their errors do on one shard. */
-const fatalReply = /^(?:TRYAGAIN|NOT_COMMITTED|MISCONF|BUSY|OOM) /;
 const endOfRun = new Error("The script needs another process");
 
 /** Resolves with the reply. */
@@ -176,7 +175,7 @@ class SpreadScript implements ScriptHost {
       if (command) void replyOf(client, (reply) => runCommand(client, { ...command, run }, reply));
       bytes = valueOf(outcome);
     } catch (error) {
-      if (!isCatchable(error) || (isReply(error) && fatalReply.test(error.message))) throw error;
+      if (failsTransaction(error)) throw error;
       bytes = errorReply(error);
       client.server.clients.stats.error(bytes.toString("utf8", 1));
     }
@@ -195,8 +194,7 @@ class SpreadScript implements ScriptHost {
     forwarder.context++;
     try {
       const value = await this.#send(this.#next.command);
-      const text = firstError([value])?.toString("utf8", 1, value.length - 2);
-      this.#record(text === undefined ? { value } : { error: new ReplyError(text) });
+      this.#record(firstError([value]) === undefined ? { value } : { error: errorOfReply(value) });
     } finally {
       client.version = own;
     }
@@ -221,7 +219,7 @@ class SpreadScript implements ScriptHost {
       await this.#work.flush();
       const reply = Promise.resolve(replyOf(client, (own) => onKeyspace(parts, command, own)));
       return reply.catch((error: unknown) => {
-        if (isCatchable(error) && coordinator.failure === undefined) return errorReply(error);
+        if (!failsTransaction(error) && coordinator.failure === undefined) return errorReply(error);
         throw error;
       });
     }
@@ -245,7 +243,7 @@ class SpreadScript implements ScriptHost {
         return isOfMeta && coordinator.isLocked ? deferred.foresee(reply) : deferred.queue(reply);
       });
     } catch (error) {
-      if (isCatchable(error) && coordinator.failure === undefined) return errorReply(error);
+      if (!failsTransaction(error) && coordinator.failure === undefined) return errorReply(error);
       throw error;
     }
   }

@@ -4,7 +4,6 @@
  */
 import { must } from "../../../base/assert.ts";
 import { bufferView } from "../../../base/buffer-view.ts";
-import { isCronosError } from "../../../base/errors.ts";
 import { tooManyItems } from "../../../engine/operations/item-limit.ts";
 import type { ScriptHost } from "../../../engine/scripts/redis-library.ts";
 import type { Value } from "../../../lua/runtime/values.ts";
@@ -15,13 +14,14 @@ import { mayWrite } from "../command-writes.ts";
 import type { CommandSpec, CountedCommand, RespClient } from "../command.ts";
 import { findReadOption } from "../commands/streams/reads.ts";
 import { transactionRole } from "../in-transaction.ts";
-import { errorText, isReply, ReplyError, TransactionError } from "../reply-error.ts";
+import { errorText, ReplyError, TransactionError } from "../reply-error.ts";
 import { ReplyWriter } from "../reply-writer.ts";
 import type { RespVersion } from "../reply-writer.ts";
 import { checkIsLocal } from "../routing/script-places.ts";
 import type { Declared } from "../routing/script-places.ts";
 import { runCommand } from "../run-command.ts";
 import { withSecondWord } from "../subcommands.ts";
+import { failsTransaction } from "../transaction-failure.ts";
 import { replyToLua } from "./reply-to-lua.ts";
 
 /** Up to this length, a loop is faster than a call out of the VM. */
@@ -61,7 +61,7 @@ export class ScriptCommands implements ScriptHost {
       this.#execute(this.checked(words), writer);
     } catch (error) {
       writer.rewind(0);
-      if (!isCatchable(error)) throw error;
+      if (failsTransaction(error)) throw error;
       writer.error(errorText(error));
     }
     return replyToLua(must(writer.take()));
@@ -160,13 +160,6 @@ export function isAllowedInScripts({ name, flags }: CommandSpec): boolean {
     allowedByName.set(name, (isAllowed = isOfData || harmless.has(name)));
   }
   return isAllowed;
-}
-
-/** Whether the script gets it as an error reply. Limits and failures of the server undo it. */
-export function isCatchable(error: unknown): boolean {
-  if (isReply(error)) return !(error instanceof TransactionError);
-  if (!isCronosError(error) || error.kind !== "request") return false;
-  return error.code !== "TOO_LARGE";
 }
 
 function bytesOf(word: string): Buffer {
