@@ -24,6 +24,8 @@ export interface Pending {
   readonly state: "pending" | "durable" | "lost";
   /** Settles when it is durable; rejects when it is lost. */
   readonly settled: Promise<void>;
+  /** While it is pending: the hooks run when it is durable, after those of its operations. */
+  addHooks(hooks: readonly (() => void)[]): void;
 }
 
 export class Batch implements Pending {

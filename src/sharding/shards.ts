@@ -57,6 +57,7 @@ import { shardLocator } from "./placement/locator.ts";
 import { Routes } from "./placement/routes.ts";
 import { mapKey, placementIn } from "../engine/layout/rows.ts";
 import { ShardHealth } from "./links/shard-health.ts";
+import { NotificationHolds } from "./links/notification-holds.ts";
 import { SharedChanges } from "./links/shared-changes.ts";
 import { SharedChannels } from "./links/shared-channels.ts";
 import { SharedLimits } from "./links/shared-limits.ts";
@@ -123,6 +124,7 @@ export class Shards implements OtherShards {
   readonly routes: Routes;
   readonly branches: Branches;
   readonly changes: SharedChanges;
+  readonly holds: NotificationHolds;
   readonly allKeys: AllKeys;
   readonly waits: SpreadWaits;
   readonly topics: SpreadTopics;
@@ -180,9 +182,8 @@ export class Shards implements OtherShards {
     const meta = (this.#meta = new MetaCopy(own, engine));
     this.#ends = options.isNode === true ? undefined : new LogEnds(own);
     this.changes = new SharedChanges(links, engine.keyspaceEvents.tracking, branches);
-    void new SharedChannels(links, engine.pubsub);
-    void new SharedLimits(own, engine.limits);
-    shareScripts(links, engine.scripts);
+    this.holds = new NotificationHolds(own);
+    shareServices(own, engine);
     this.health = new ShardHealth(own);
     this.readBack = new ReadBack(own);
     this.allKeys = new AllKeys(this.#alone);
@@ -252,12 +253,14 @@ export class Shards implements OtherShards {
     return routedKeys(this.#alone, namespace, { clock: this.#own.clock, until: this.#untilKey });
   }
 
-  readonly #untilKey: KeyWaits["until"] = ({ namespace, key, type, timeoutMs, signal }) => {
+  readonly #untilKey: KeyWaits["until"] = async ({ namespace, key, type, timeoutMs, signal }) => {
     const session = this.#own.openSession();
     session.enterNamespace(namespace);
     const awaited = { space: () => session.keys().space, keys: [key], type, timeoutMs };
     const caller = { session, otherKeys: [], isWrite: false, hasTriedHere: false };
-    return endOf(this.waits.wait({ ...awaited, attempt: () => true }, caller), signal);
+    const wait = this.waits.wait({ ...awaited, attempt: () => true }, caller);
+    if ((await endOf(wait, signal)) === undefined) return;
+    await this.holds.released({ namespaceId: session.namespace.id, keys: [key] });
   };
 
   zmapOf(namespace: string, run = this.#alone): ZMapApi {
@@ -332,4 +335,11 @@ type Copying = (() => Promise<void>) | undefined;
 function both(first: Copying, second: Copying): Copying {
   if (first === undefined || second === undefined) return first ?? second;
   return async () => void (await Promise.all([first(), second()]));
+}
+
+/** Makes channels, limits and scripts common to all processes. */
+function shareServices(own: OwnShard, engine: ShardEngine): void {
+  void new SharedChannels(own.links, engine.pubsub);
+  void new SharedLimits(own, engine.limits);
+  shareScripts(own.links, engine.scripts);
 }

@@ -138,6 +138,12 @@ export class KeyTracking {
     this.#makeRoom();
   }
 
+  /** Whether the tracker has read the key since its last invalidation. */
+  isReadBy({ id }: KeyTracker, namespaceId: number, key: Key): boolean {
+    const readers = this.#readers.get(joinKey(keyU32(namespaceId), key));
+    return typeof readers === "object" ? readers.has(id) : readers === id;
+  }
+
   /** A key has changed, and readers see it. */
   changed(change: ChangedKey): void {
     this.others?.changed(change);

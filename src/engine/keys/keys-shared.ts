@@ -40,6 +40,8 @@ export class KeysShared implements KeyWatcher {
   readonly waiters: KeyWaiters;
   readonly reads: KeyReads;
   readonly newId: () => Key;
+  /** With several shards: what the notifications of a key must wait for. */
+  heldUntil: ((namespaceId: number, key: Key) => Promise<unknown> | undefined) | undefined;
   readonly #events: KeyspaceEvents;
   readonly #runner: ExpiryRunner;
   readonly #current: NonNullable<KeysSharedOptions["current"]>;
@@ -93,7 +95,13 @@ export class KeysShared implements KeyWatcher {
     this.#events.expiredKeys++;
   }
 
-  changed({ namespaceId, event, key, by }: KeyChange): void {
+  changed(change: KeyChange): void {
+    const held = this.heldUntil?.(change.namespaceId, change.key);
+    if (held === undefined) this.#notify(change);
+    else void held.then(() => this.#notify(change));
+  }
+
+  #notify({ namespaceId, event, key, by }: KeyChange): void {
     const known = this.#spaces.get(namespaceId)?.namespace;
     const namespace = this.#namespaceOf(namespaceId, known);
     const { tracking } = this.#events;

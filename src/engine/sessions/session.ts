@@ -15,6 +15,7 @@ import { namespacesBelow } from "../../models/namespaces/namespaces.ts";
 import { ZSpace } from "../../models/zmap/rows.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Random } from "../../ports/random.ts";
+import type { Pending } from "../../shard/batch.ts";
 import type { CommitPlace, CommitRunner } from "../../shard/interactive-host.ts";
 import type { InteractiveTransaction } from "../../shard/interactive.ts";
 import type { Shard } from "../../shard/shard.ts";
@@ -209,6 +210,10 @@ export class Session {
 
   get pending(): boolean {
     return this.#state.visibility.pending;
+  }
+
+  get awaited(): Pending | undefined {
+    return this.#state.visibility.awaited;
   }
 
   seeNewest(): void {

@@ -61,6 +61,11 @@ export class Visibility {
     return this.#awaited?.state === "pending" || this.#hasUnreportedLoss;
   }
 
+  /** The record that settled() would wait for. Unlike settled(), this reports no failure. */
+  get awaited(): Pending | undefined {
+    return this.pending ? this.#awaited : undefined;
+  }
+
   /**
    * Resolves when everything that the session has read and written is durable, and rejects if some
    * of it was lost. Returns undefined if nothing is in flight.

@@ -84,6 +84,15 @@ export class ClientTracking implements KeyTracker, Tracking {
     };
   }
 
+  invalidateOwn(namespaceId: number, keys: readonly Key[]): void {
+    const { prefixes, skipsOwn } = this.#options;
+    const cached = keys.filter((key) => {
+      if (prefixes === undefined) return this.#keys.isReadBy(this, namespaceId, key);
+      return prefixes.some((prefix) => key.startsWith(prefix));
+    });
+    if (cached.length > 0 && !skipsOwn) this.forget(cached);
+  }
+
   mayKnow(about: ToldKey): boolean {
     return mayKnow(this.#client.account.access, about);
   }

@@ -167,6 +167,8 @@ export interface CommandRouter {
   readonly waits: Shards["waits"];
   /** Absent where only stale reads are served. */
   readonly shards?: Shards;
+  /** Sends a message after the client's commands on other shards. False: there are none. */
+  deferMessage?(bytes: number, send: () => void): boolean;
   /** Throws if MULTI must not queue it. */
   checkQueued?(command: SentCommand): void;
   readonly transactions?: Transactions;
@@ -334,11 +336,23 @@ export interface Tracking {
    * result is to be called when they are done.
    */
   willRun(commands: readonly SentCommand[], namespaceIds?: readonly number[]): () => void;
+  /** For a write whose invalidations are delayed: the client must not read its own old values. */
+  invalidateOwn(namespaceId: number, keys: readonly Key[]): void;
   end(): void;
+}
+
+/** A message of PUBLISH or SPUBLISH. */
+export interface Message {
+  readonly kind: "channel" | "shard";
+  /** A binary string. */
+  readonly channel: string;
+  readonly payload: Buffer;
 }
 
 /** The connection under a client. */
 export interface ClientConnection {
+  /** Passes a message to the client's process, which sends all in order. False: it cannot. */
+  relayMessage?(message: Message): boolean;
   /** Sends bytes that answer nothing, behind what was sent or waits. */
   push(bytes: Buffer): void;
   /**

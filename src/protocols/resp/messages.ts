@@ -1,61 +1,58 @@
 /**
- * PUBLISH and SPUBLISH: messages to subscribers. Those of a transaction are sent when it is
- * durable, and not at all if it fails. Messages of one connection keep their order.
+ * PUBLISH and SPUBLISH. Other clients read only what is durable, so a message is sent when the
+ * earlier writes of its connection are durable, and not at all if they are lost or its transaction
+ * fails. The connection continues meanwhile, so that the writes of a pipeline share a sync.
+ * Messages of one connection keep their order.
  */
-import type { RespClient } from "./command.ts";
+import type { PubSub } from "../../engine/keys/pubsub.ts";
+import type { Message, RespClient } from "./command.ts";
 import { TransactionError } from "./reply-error.ts";
 
 /** Most bytes of messages that a transaction holds. */
 const HELD_BYTES_MAX = 64 * 1024 * 1024;
+/** Bytes of messages that wait for one record, above which their connections wait, too. */
+const DEFERRED_BYTES_MAX = 8 * 1024 * 1024;
 const MESSAGE_OVERHEAD_BYTES = 160;
 
-export interface Message {
-  readonly kind: "channel" | "shard";
-  /** A binary string. */
-  readonly channel: string;
-  readonly payload: Buffer;
-}
-
-/** Clients of which messages may wait for their transaction to become durable. */
-const waiting = new WeakSet<RespClient>();
-/** Bytes of messages by the transaction, begun with BEGIN, that holds them. */
+/** Bytes of messages by the interactive transaction, or the record, that they wait for. */
 const held = new WeakMap<object, number>();
 
-/** Sends the message, now or with the open transaction; returns how many are listening now. */
+/** Sends the message, now or later; returns how many are listening now. */
 export function publish(client: RespClient, message: Message): number | Promise<number> {
-  const { session } = client;
-  if (session.isAtomic || session.transaction !== undefined) return publishInside(client, message);
-  if (!waiting.has(client)) return send(client, message);
-  const settled = session.settled();
-  const sendNow = (): number => {
-    waiting.delete(client);
-    return send(client, message);
-  };
-  return settled === undefined ? sendNow() : settled.then(sendNow, sendNow);
-}
-
-function publishInside(client: RespClient, message: Message): number {
-  const { session, server } = client;
-  const { transaction } = session;
-  if (transaction !== undefined) hold(transaction, message);
-  session.writeAtCommit((tx) => {
-    tx.onDurable(() => void send(client, message));
-    waiting.add(client);
-  });
+  const { session, router, server } = client;
+  const { transaction, awaited } = session;
+  const send = (): void => sendMessage(client, message);
+  if (session.isAtomic || transaction !== undefined) {
+    if (transaction !== undefined && hold(transaction, message) > HELD_BYTES_MAX) {
+      throw new TransactionError(`ERR Transaction must publish at most ${HELD_BYTES_MAX} bytes`);
+    }
+    session.writeAtCommit((tx) => tx.onDurable(send));
+  } else if (router?.deferMessage?.(sizeOf(message), send) !== true) {
+    if (awaited === undefined) return deliver(server.engine.pubsub, message);
+    if (hold(awaited, message) > DEFERRED_BYTES_MAX) {
+      return awaited.settled.then(() => deliver(server.engine.pubsub, message));
+    }
+    if (awaited.state === "pending") awaited.addHooks([send]);
+  }
   return server.engine.pubsub.listeners(message.kind, message.channel);
 }
 
-function hold(transaction: object, { channel, payload }: Message): void {
-  const before = held.get(transaction) ?? 0;
-  const bytes = before + channel.length + payload.length + MESSAGE_OVERHEAD_BYTES;
-  if (bytes > HELD_BYTES_MAX) {
-    throw new TransactionError(`ERR Transaction must publish at most ${HELD_BYTES_MAX} bytes`);
-  }
-  held.set(transaction, bytes);
+export function sendMessage({ connection, server }: RespClient, message: Message): void {
+  if (connection.relayMessage?.(message) !== true) deliver(server.engine.pubsub, message);
 }
 
-function send({ server }: RespClient, { kind, channel, payload }: Message): number {
-  const { pubsub } = server.engine;
+export function deliver(pubsub: PubSub, { kind, channel, payload }: Message): number {
   if (kind === "shard") return pubsub.publishShard(channel, payload);
   return pubsub.publish(channel, payload);
+}
+
+/** Counts a message; returns the bytes of all messages of the holder. */
+function hold(holder: object, message: Message): number {
+  const bytes = (held.get(holder) ?? 0) + sizeOf(message);
+  held.set(holder, bytes);
+  return bytes;
+}
+
+function sizeOf({ channel, payload }: Message): number {
+  return channel.length + payload.length + MESSAGE_OVERHEAD_BYTES;
 }

@@ -8,7 +8,7 @@ import { orUndefined } from "../../../base/or-undefined.ts";
 import type { Script } from "../../../engine/scripts/script.ts";
 import type { CommandLookup, RespClient, SentCommand } from "../command.ts";
 import { keyAt } from "../commands/arguments.ts";
-import { placeOf } from "./places.ts";
+import { isPublish, placeOf } from "./places.ts";
 
 const declared = String.raw`KEYS\[[\w +*-]{1,40}\]`;
 const commandCall = new RegExp(
@@ -48,6 +48,8 @@ export function isConfined(source: string, table: CommandLookup): boolean {
   return [...source.matchAll(commandCall)].every(([, name = "", first = "", next]) => {
     const spec = table.find(Buffer.from(name));
     if (spec === undefined || spec.readsOtherKeys !== undefined) return false;
+    // A message must follow the earlier writes on all shards.
+    if (isPublish(spec)) return false;
     const place = placeOf({ spec, args: [] });
     if (place === "here") return spec.subcommands === undefined;
     const hasOneKey = next === ")" || (spec.keys?.last === 1 && spec.findKeys === undefined);

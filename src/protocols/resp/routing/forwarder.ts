@@ -6,6 +6,7 @@ import { shardDown } from "../../../cluster/links.ts";
 import type { Coordinator } from "../../../sharding/transactions/coordinator.ts";
 import type { Shards } from "../../../sharding/shards.ts";
 import type { ExpectedReplies, RespClient, SentCommand } from "../command.ts";
+import { CommandOrder } from "./command-order.ts";
 import type { BatchKind } from "./guest.ts";
 import type { RemoteGuest, Sending, Waiter } from "./remote-guest.ts";
 import { processGone } from "../../../sharding/links/own-shard.ts";
@@ -36,6 +37,10 @@ export class Forwarder {
   /** That of the last command. */
   #run: Run | undefined;
   #idle: { readonly promise: Promise<void>; readonly resolve: () => void } | undefined;
+  readonly #order = new CommandOrder();
+  #chunkAnswered: Promise<void> | undefined;
+  /** The outcome of a write is unknown, so the connection was closed. */
+  #hasLostWrite = false;
 
   constructor(client: RespClient, host: ForwarderHost) {
     this.#client = client;
@@ -65,6 +70,41 @@ export class Forwarder {
   /** As idle(), but commands for this shard may be without a reply: it keeps their order. */
   idleBeside(shard: number): Promise<void> | undefined {
     return this.#onlyShard === shard ? undefined : this.idle();
+  }
+
+  /** Whether a command for this shard could take effect before an earlier command. */
+  mayOvertake(shard: number): boolean {
+    if (this.#count > 0 && this.#onlyShard !== shard) return true;
+    return shard !== this.#host.shards.links.own && this.#client.session.pending;
+  }
+
+  /** Resolves when the commands up to the end of this tick are answered and durable. */
+  chunkAnswered(): Promise<void> {
+    return (this.#chunkAnswered ??= Promise.resolve().then(() => {
+      this.#chunkAnswered = undefined;
+      return new Promise<void>((resolve) => this.#afterEarlier(resolve));
+    }));
+  }
+
+  /** See CommandRouter.deferMessage(). Until then it counts as a command without a reply. */
+  deferMessage(bytes: number, send: () => void): boolean {
+    if (this.#count === 0) return false;
+    const { awaited } = this.#client.session;
+    this.#onlyShard = undefined;
+    this.#count++;
+    this.#bytes += bytes;
+    this.#afterEarlier(() => {
+      if (!this.#hasLostWrite && awaited?.state !== "lost") send();
+      this.#completed(1);
+    });
+    return true;
+  }
+
+  #afterEarlier(run: () => void): void {
+    // Later commands must not extend the last run.
+    this.#run = undefined;
+    this.#order.add({ record: this.#client.session.awaited, run });
+    this.#order.advance();
   }
 
   /** The same object for as long as the shard has all that the client has sent there. */
@@ -131,19 +171,28 @@ export class Forwarder {
     const run = new Run(guest, expected, this.#answered);
     routes.enter();
     guest.expect(run);
+    this.#order.add(run);
     return (this.#run = run);
   }
 
   readonly #answered = (run: Run, count: number, isLost: boolean): void => {
     // No error could say that nobody knows; a server of one shard would be gone, too.
-    if (isLost && run.mayHaveRun) this.#client.connection.destroy();
+    if (isLost && run.mayHaveRun) {
+      this.#hasLostWrite = true;
+      this.#client.connection.destroy();
+    }
     if (run.left === 0) this.#host.shards.routes.leave();
+    this.#order.advance();
+    this.#completed(count);
+  };
+
+  #completed(count: number): void {
     this.#count -= count;
     if (this.#count > 0) return;
     this.#bytes = 0;
     this.#idle?.resolve();
     this.#idle = undefined;
-  };
+  }
 }
 
 /** Commands for one shard that follow each other. */

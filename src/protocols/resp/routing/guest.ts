@@ -14,7 +14,7 @@ import type { WaitEnd } from "../../clients.ts";
 import { ConnectedClient } from "../client.ts";
 import { needsRoom } from "../command-writes.ts";
 import type { ClientConnection, CommandSpec, CountedCommand, WholeScript } from "../command.ts";
-import type { CommandRouter, NamedConsumption, RespClient } from "../command.ts";
+import type { CommandRouter, Message, NamedConsumption, RespClient } from "../command.ts";
 import { dispatch } from "../dispatch.ts";
 import { MultiQueue } from "../multi-queue.ts";
 import { RequestParser, requestLimits } from "../parser.ts";
@@ -22,10 +22,12 @@ import { errorText } from "../reply-error.ts";
 import { ReplyWriter } from "../reply-writer.ts";
 import type { ReplySlab } from "../reply-writer.ts";
 import type { ListeningServer } from "../resp-server.ts";
-import { noteTime, runCommand, TIMED_EVERY } from "../run-command.ts";
+import { noteTime, TIMED_EVERY } from "../run-command.ts";
 import { withSecondWord } from "../subcommands.ts";
 import { endIfFailed } from "../transaction-failure.ts";
+import { runAfterHolds } from "./run-after-holds.ts";
 import { admitted, contextOf, enterContext, errorReply, isCalm, runAtCommit } from "./run-here.ts";
+import { clientGone, ownWritesSettled } from "./run-here.ts";
 import type { ClientContext, Here } from "./run-here.ts";
 import { fetchTopics } from "./topic-places.ts";
 
@@ -44,6 +46,8 @@ export interface GuestIdentity {
   readonly id: number;
   readonly remoteAddress: string;
   readonly localAddress: string;
+  /** The client's process accepts GuestOutput.publish(). Release 0.2.0 does not. */
+  readonly relaysMessages?: boolean;
 }
 
 /** The context is given when it is not that of the batch before. */
@@ -59,6 +63,7 @@ export interface GuestOutput {
   /** `ends`: where each of them ends. */
   replies(bytes: Buffer, ends: readonly number[]): void;
   push(bytes: Buffer): void;
+  publish(message: Message): void;
   consumes(all: readonly NamedConsumption[]): void;
   /** Closes the client's connection: the outcome of a write is unknown. */
   abort(): void;
@@ -80,6 +85,7 @@ export class Guest implements ClientConnection, Here {
   readonly branch: Branch;
   version = 0;
   readonly #parts: GuestParts;
+  readonly #relaysMessages: boolean;
   readonly #batches = new Fifo<Batch>();
   readonly #parser = new RequestParser(batchLimits);
   readonly #reply: ReplyWriter;
@@ -104,6 +110,7 @@ export class Guest implements ClientConnection, Here {
   constructor(parts: GuestParts, identity: GuestIdentity) {
     const { server, branch, output } = parts;
     this.#parts = parts;
+    this.#relaysMessages = identity.relaysMessages === true;
     this.branch = branch;
     this.#reply = new ReplyWriter(parts.slab);
     this.#reply.onError = server.clients.stats.error;
@@ -121,8 +128,8 @@ export class Guest implements ClientConnection, Here {
       spreadScript: (call, whole) => this.#spreadScript(call, whole),
       run: (command, reply) => {
         if (this.#isGone) return undefined;
-        if (isCalm(this, command)) return runCommand(this.client, command, reply);
-        const run = () => (this.#isGone ? undefined : runCommand(this.client, command, reply));
+        if (isCalm(this, command)) return runAfterHolds(this.client, command, reply);
+        const run = () => (this.#isGone ? undefined : runAfterHolds(this.client, command, reply));
         return admitted(this, command, run);
       },
     };
@@ -169,6 +176,12 @@ export class Guest implements ClientConnection, Here {
     if (!this.#isWorking) this.#sendPushes();
   }
 
+  relayMessage(message: Message): boolean {
+    if (!this.#relaysMessages || this.#isGone) return false;
+    this.#parts.output.publish(message);
+    return true;
+  }
+
   whenSent(tell: (isSent: boolean) => void): void {
     if (this.#isGone) tell(false);
     else this.#curious.push(tell);
@@ -178,7 +191,9 @@ export class Guest implements ClientConnection, Here {
     for (const tell of this.#curious.splice(0)) tell(true);
   }
 
-  #spreadScript(call: ScriptCall, whole: WholeScript | undefined): Promise<Buffer> {
+  async #spreadScript(call: ScriptCall, whole: WholeScript | undefined): Promise<Buffer> {
+    await ownWritesSettled(this.client);
+    if (this.#isGone) throw clientGone();
     const { server, routerFor } = this.#parts;
     const { id, remoteAddress, localAddress, connectedAt } = this.client;
     const about = { id, remoteAddress, localAddress, connectedAt, encoder: server.encoder };

@@ -100,6 +100,10 @@ export function entriesOf({ spec, args }: SentCommand): Entries {
   return isStamped ? "all" : [keyAt(args, 0)];
 }
 
+export function isPublish({ name }: CommandSpec): boolean {
+  return name === "publish" || name === "spublish";
+}
+
 /** BUCKET.ADVANCE writes if its cursor does, which is not known here. */
 export function isWrite(command: SentCommand): boolean {
   return mayWrite(command) || command.spec.name === "BUCKET.ADVANCE";

@@ -5,7 +5,8 @@
 import { Fifo } from "../../../base/fifo.ts";
 import { lostAnswer } from "../../../cluster/link.ts";
 import type { WaitEnd } from "../../clients.ts";
-import type { NamedConsumption, RespClient, SentCommand } from "../command.ts";
+import type { Message, NamedConsumption, RespClient, SentCommand } from "../command.ts";
+import { sendMessage } from "../messages.ts";
 import { ReplyWriter } from "../reply-writer.ts";
 import type { ReplySlab } from "../reply-writer.ts";
 import type { Batch, BatchKind, GuestOutput } from "./guest.ts";
@@ -122,6 +123,10 @@ export class RemoteGuest implements GuestOutput {
     this.#arrived(bytes.length);
   }
 
+  publish(message: Message): void {
+    sendMessage(this.#client, message);
+  }
+
   consumes(all: readonly NamedConsumption[]): void {
     const { consumes } = this.#client;
     consumes.clear();
@@ -156,7 +161,8 @@ export class RemoteGuest implements GuestOutput {
   #describe(): Batch[3] {
     const { id, remoteAddress, localAddress, tracking } = this.#client;
     const isTracking = tracking !== undefined;
-    return { ...contextOf(this.#client), id, remoteAddress, localAddress, isTracking };
+    const identity = { id, remoteAddress, localAddress, relaysMessages: true };
+    return { ...contextOf(this.#client), ...identity, isTracking };
   }
 
   #arrived(bytes: number): void {

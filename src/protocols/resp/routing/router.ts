@@ -5,6 +5,8 @@
  * order, and so do the replies. Those on the ordered map do the same among themselves, as do those
  * on topics, on single buckets and on other data. Any other change of places waits until all before
  * it is answered. So does a change of shards before or after a script that may use undeclared keys.
+ * PUBLISH and the notifications of keys are delayed instead: see messages.ts and
+ * hold-if-overtaking.ts.
  */
 import { CronosError, isCronosError } from "../../../base/errors.ts";
 import { META } from "../../../cluster/slot-map.ts";
@@ -32,13 +34,15 @@ import { mayUseOtherKeys } from "./confined-scripts.ts";
 import { DeferredCommand } from "./deferred-command.ts";
 import { inAllProcesses, onKeyspace } from "./fan-out.ts";
 import { processEnded } from "./forwarder.ts";
+import { holdIfOvertaking } from "./hold-if-overtaking.ts";
 import { checkKnownToAll } from "./new-commands.ts";
 import { Parts, SEVERAL } from "./parts.ts";
 import type { PartsHost } from "./parts.ts";
-import { isWrite, nameOf, placeOf } from "./places.ts";
+import { isPublish, isWrite, nameOf, placeOf } from "./places.ts";
 import type { Place } from "./places.ts";
 import { checkSlots, routesItself } from "./redirects.ts";
-import { admitted, isCalm } from "./run-here.ts";
+import { runAfterHolds } from "./run-after-holds.ts";
+import { admitted, clientGone, isCalm, ownWritesSettled } from "./run-here.ts";
 import { OnOtherShard, onOtherShard } from "./script-places.ts";
 import { runSplit } from "./split-commands.ts";
 import { runBlocking } from "./spread-blocking.ts";
@@ -97,7 +101,7 @@ export class Router implements CommandRouter {
     // It was routed already, and a change of the map may be waiting for it.
     routes.enter();
     try {
-      await this.#unlessGone(parts.forwarder.idle() ?? Promise.resolve());
+      await this.#unlessGone(Promise.all([parts.forwarder.idle(), ownWritesSettled(this.#client)]));
       const done = whole ? sendScript(parts, call, whole) : spreadScript(parts, call);
       return await this.#orClose(done, !call.isReadOnly);
     } finally {
@@ -117,9 +121,15 @@ export class Router implements CommandRouter {
     checkKnownToAll(links, command);
     if (command.spec.group === "event") return this.#onEvents(command, reply);
     if (command.spec.group === "document") return this.#onDocuments(command, reply);
+    if (isPublish(command.spec) && this.#made?.parts.forwarder.isFull !== true) {
+      return runCommand(this.#client, command, reply);
+    }
     const place = placeOf(command);
     const isOfData = place === "keys" || place === "map" || place === "meta";
-    const ready = this.#ready(place) ?? (isOfData ? routes.held : undefined);
+    const ready =
+      this.#ready(place) ??
+      (this.#leavesOwnShard(place, command) ? ownWritesSettled(this.#client) : undefined) ??
+      (isOfData ? routes.held : undefined);
     if (ready !== undefined) return this.#unlessGone(ready).then(() => this.run(command, reply));
     if (place === "keys") return this.#onKeys(command, reply);
     if (place === "map") return this.#onShard(this.#state.parts.ownerOfMap, command, reply);
@@ -131,6 +141,10 @@ export class Router implements CommandRouter {
     const isOwn = command.spec.name === "info" && routesItself(this.#client);
     if (isOwn) return runCommand(this.#client, command, reply);
     return this.#spread(command, reply, inAllProcesses);
+  }
+
+  deferMessage(bytes: number, send: () => void): boolean {
+    return this.#made?.parts.forwarder.deferMessage(bytes, send) === true;
   }
 
   get watchedCount(): number {
@@ -159,13 +173,18 @@ export class Router implements CommandRouter {
     const idle = forwarder?.idle();
     if (idle !== undefined || place === "here") return idle;
     if (place !== "keyspace" && place !== "all" && place !== "shared") this.#lastData = place;
-    const { session } = this.#client;
-    // The replies before it report a loss.
-    return session.pending ? session.settled()?.catch(() => {}) : undefined;
+    return ownWritesSettled(this.#client);
+  }
+
+  /** These can go to another shard than the command before them without a change of places. */
+  #leavesOwnShard(place: Place, { spec }: SentCommand): boolean {
+    if (!this.#client.session.pending) return false;
+    if (place !== "map") return spec.name === "BEGIN";
+    return this.#state.parts.ownerOfMap !== this.#host.shards.links.own;
   }
 
   /** What was waiting must not run for a client that has been forgotten, with its user. */
-  async #unlessGone(wait: Promise<void>): Promise<void> {
+  async #unlessGone(wait: Promise<unknown>): Promise<void> {
     const made = this.#made;
     await wait;
     if (this.#made !== made) throw clientGone();
@@ -213,8 +232,9 @@ export class Router implements CommandRouter {
     if (idle !== undefined) return this.#unlessGone(idle).then(() => this.run(command, reply));
     const mayWait = command.spec.flags.includes("blocking") && !parts.coordinator.isOpen;
     if (mayWait) return this.#blocking(shard, command, reply);
-    if (shard !== SEVERAL) return this.#onShard(shard, command, reply);
-    return this.#routed(() => this.#spread(command, reply, runSplit));
+    if (shard === SEVERAL) return this.#routed(() => this.#spread(command, reply, runSplit));
+    holdIfOvertaking(parts, shard, command);
+    return this.#onShard(shard, command, reply);
   }
 
   /** What a command on keys must wait for. Earlier commands must not run inside its transaction. */
@@ -222,7 +242,13 @@ export class Router implements CommandRouter {
     const { forwarder } = this.#state.parts;
     if (shard === SEVERAL) return forwarder.idle();
     this.#awaitsScript &&= !forwarder.isIdle;
-    this.#awaitsScript ||= mayUseOtherKeys(this.#client, command);
+    const usesOtherKeys = mayUseOtherKeys(this.#client, command);
+    this.#awaitsScript ||= usesOtherKeys;
+    // Holds cover neither undeclared keys, nor what a blocking command writes when it wakes up.
+    if (usesOtherKeys || command.spec.flags.includes("blocking")) {
+      if (!forwarder.mayOvertake(shard)) return undefined;
+      return forwarder.idleBeside(shard) ?? ownWritesSettled(this.#client);
+    }
     return this.#awaitsScript ? forwarder.idleBeside(shard) : undefined;
   }
 
@@ -265,11 +291,11 @@ export class Router implements CommandRouter {
   #local(command: CountedCommand, reply: ReplyWriter): Done {
     const client = this.#client;
     const { parts } = this.#state;
-    if (isCalm(parts, command)) return runCommand(client, command, reply);
+    if (isCalm(parts, command)) return runAfterHolds(client, command, reply);
     const made = this.#made;
     const done = admitted(parts, command, () => {
       if (this.#made !== made) throw clientGone();
-      return runCommand(client, command, reply);
+      return runAfterHolds(client, command, reply);
     });
     if (done === undefined || command.spec.flags.includes("blocking")) return done;
     const { routes } = this.#host.shards;
@@ -351,6 +377,8 @@ export class Router implements CommandRouter {
       return runCommand(client, command, reply);
     }
     client.cursorHome ??= META;
+    // A command on events or documents that follows must wait for the writes of this EXEC.
+    this.#lastData = "keys";
     const spread = new SpreadExec(parts, queue.commands);
     watches.addTo(spread.plan);
     const [shard = parts.links.own, other] = spread.plan.shards;
@@ -438,8 +466,9 @@ export class Router implements CommandRouter {
     const endTracking = client.tracking?.willRun([command]);
     const mayWrite = isWrite(command) || command.spec.name === "exec";
     const run = async (): Promise<void> => {
+      const earlier = mayWrite ? ownWritesSettled(client) : undefined;
       // An asynchronous command writes nothing before earlier replies have left the writer.
-      await Promise.resolve();
+      await (earlier && this.#unlessGone(earlier));
       await this.#orClose(spread(parts, command, reply), mayWrite);
     };
     const done = Promise.resolve(runCommand(client, { ...command, run }, reply));
@@ -483,8 +512,4 @@ function unlessElsewhere(run: () => Done, instead: () => Done): Done {
   } catch (error) {
     return recover(error);
   }
-}
-
-function clientGone(): ReplyError {
-  return new ReplyError("ERR Connection is closed");
 }

@@ -16,7 +16,8 @@ import { Router } from "./router.ts";
 import type { RouterHost } from "./router.ts";
 import { SharedClients } from "./shared-clients.ts";
 import { byProcess } from "../../../cluster/links.ts";
-import type { ShardPort } from "../command.ts";
+import type { Message, ShardPort } from "../command.ts";
+import { deliver } from "../messages.ts";
 import { portableError } from "../transaction-failure.ts";
 
 /** `client` is the number of its coordinator. */
@@ -27,6 +28,7 @@ interface Calls {
   sent(client: number): void;
   replies(client: number, bytes: Buffer, ends: readonly number[]): void;
   abort(client: number): void;
+  publish(client: number, message: Message): void;
   push(client: number, bytes: Buffer): void;
   consumes(client: number, all: readonly NamedConsumption[]): void;
 }
@@ -61,6 +63,11 @@ export class Routing implements RespRouting, RouterHost {
         this.#remotes[from]?.get(client)?.replies(bytes, ends);
       },
       abort: (from, client) => this.#remotes[from]?.get(client)?.abort(),
+      publish: (from, client, message) => {
+        const remote = this.#remotes[from]?.get(client);
+        if (remote === undefined) deliver(options.engine.pubsub, message);
+        else remote.publish(message);
+      },
       push: (from, client, bytes) => this.#remotes[from]?.get(client)?.push(bytes),
       consumes: (from, client, all) => this.#remotes[from]?.get(client)?.consumes(all),
     });
@@ -94,7 +101,10 @@ export class Routing implements RespRouting, RouterHost {
     const remote = new RemoteGuest(
       client,
       {
-        take: (batch) => service.tell(shard, "take", number, batch),
+        take: (batch) => {
+          this.shards.holds.flush(shard);
+          service.tell(shard, "take", number, batch);
+        },
         read: (bytes) => service.tell(shard, "read", number, bytes),
         cancel: (why) => service.tell(shard, "cancel", number, why),
         sent: () => service.tell(shard, "sent", number),
@@ -123,6 +133,7 @@ export class Routing implements RespRouting, RouterHost {
         if (isThere()) service.tell(from, "replies", client, bytes, ends);
       },
       abort: (): void => void (isThere() && service.tell(from, "abort", client)),
+      publish: (message: Message): void => service.tell(from, "publish", client, message),
       push: (bytes: Buffer): void => void (isThere() && service.tell(from, "push", client, bytes)),
       consumes: (all: readonly NamedConsumption[]): void => {
         if (isThere()) service.tell(from, "consumes", client, all);

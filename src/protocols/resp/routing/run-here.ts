@@ -7,7 +7,7 @@ import type { Branch, KeyNeed } from "../../../sharding/transactions/branch.ts";
 import type { CountedCommand, RespClient, SentCommand } from "../command.ts";
 import { otherDatabases } from "../database-arguments.ts";
 import { runQueued } from "../multi-queue.ts";
-import { errorText } from "../reply-error.ts";
+import { errorText, ReplyError } from "../reply-error.ts";
 import { ReplySlab, ReplyWriter } from "../reply-writer.ts";
 import type { RespVersion } from "../reply-writer.ts";
 import type { SessionAttributes } from "../session-attributes.ts";
@@ -115,6 +115,19 @@ function needOf(commands: readonly SentCommand[], version: number): KeyNeed {
   const entries = used.includes("all") ? "all" : used.length > 0 ? used.flat() : undefined;
   const writes = [...onKeys, ...onAll, ...onMap].some(isWrite);
   return { keys, databases: onKeys.flatMap(otherDatabases), entries, isWrite: writes, version };
+}
+
+/**
+ * What a command on other shards waits for, so that it takes effect after the client's writes on
+ * this shard. It does not reject: the replies of those writes report a loss.
+ */
+export function ownWritesSettled({ session }: RespClient): Promise<void> | undefined {
+  const { awaited } = session;
+  return awaited?.state === "pending" ? awaited.settled.catch(() => {}) : undefined;
+}
+
+export function clientGone(): ReplyError {
+  return new ReplyError("ERR Connection is closed");
 }
 
 type Recipient = Pick<RespClient, "version" | "server">;

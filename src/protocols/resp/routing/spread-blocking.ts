@@ -7,6 +7,7 @@ import type { SentCommand } from "../command.ts";
 import { deferWait, startWait } from "../commands/blocking.ts";
 import { ReplyError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
+import { holdsReleased } from "./run-after-holds.ts";
 import type { Parts } from "./parts.ts";
 import { keyNames } from "./places.ts";
 import { hasNamespace, writerFor } from "./run-here.ts";
@@ -40,5 +41,7 @@ export async function runBlocking(
     if (ended.why !== undefined) client.cancelWait(ended.why);
     await answered;
   }
-  reply.raw(must(writer.take()));
+  const bytes = must(writer.take());
+  await holdsReleased(client, command);
+  reply.raw(bytes);
 }

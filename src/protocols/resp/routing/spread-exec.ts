@@ -30,7 +30,7 @@ import { changesTree, foreseeNamespaces, isUse } from "./foresee-namespaces.ts";
 import type { Foreseen } from "./foresee-namespaces.ts";
 import { SEVERAL } from "./parts.ts";
 import type { Parts } from "./parts.ts";
-import { entriesOf, isWrite, keyNames, placeOf } from "./places.ts";
+import { entriesOf, isPublish, isWrite, keyNames, placeOf } from "./places.ts";
 import type { Place } from "./places.ts";
 import { firstError } from "./read-reply.ts";
 import { routesItself } from "./redirects.ts";
@@ -274,7 +274,7 @@ export class SpreadExec {
 
   #isLater(command: CountedCommand): boolean {
     if (!this.#parts.coordinator.isLocked) return false;
-    return placeOf(command) === "all" || /^s?publish$/.test(command.spec.name);
+    return placeOf(command) === "all" || isPublish(command.spec);
   }
 
   #placeOf(command: CountedCommand): Place {

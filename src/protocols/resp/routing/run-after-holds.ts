@@ -1,0 +1,37 @@
+/** The replies of blocking commands wait for the holds of notification-holds.ts. */
+import { must } from "../../../base/assert.ts";
+import type { CountedCommand, RespClient, SentCommand } from "../command.ts";
+import type { ReplyWriter } from "../reply-writer.ts";
+import { runCommand } from "../run-command.ts";
+import { keyNames, placeOf } from "./places.ts";
+import { hasNamespace, writerFor } from "./run-here.ts";
+
+/** As runCommand(), but the reply of a blocking command waits for the holds on its keys. */
+export function runAfterHolds(
+  client: RespClient,
+  command: CountedCommand,
+  reply: ReplyWriter,
+): void | Promise<void> {
+  const isBlocking = command.spec.flags.includes("blocking") && placeOf(command) === "keys";
+  if (!isBlocking) return runCommand(client, command, reply);
+  const writer = writerFor(client);
+  const write = (): void | Promise<void> => {
+    const bytes = must(writer.take());
+    const released = holdsReleased(client, command);
+    return released === undefined ? reply.raw(bytes) : released.then(() => reply.raw(bytes));
+  };
+  const done = runCommand(client, command, writer);
+  return done === undefined ? write() : done.then(write);
+}
+
+/** What the reply of a blocking command must wait for. Rejects if the command's write is lost. */
+export function holdsReleased(
+  client: RespClient,
+  command: SentCommand,
+): Promise<unknown> | undefined {
+  const { session, router } = client;
+  if (session.transaction !== undefined || !hasNamespace(client)) return undefined;
+  const namespaceId = session.namespace.id;
+  const released = router?.shards?.holds.released({ namespaceId, keys: keyNames(command) });
+  return released && Promise.all([released, session.awaited?.settled]);
+}

@@ -1,0 +1,131 @@
+/**
+ * Delays the notifications of a key until the writes that preceded its change are visible.
+ *
+ * The commands of a pipeline run on their shards in parallel, so a write can become durable before
+ * an earlier one. The client's process therefore places a *hold* on the keys of such a write before
+ * it sends the write, and releases the hold when the earlier commands are answered. Meanwhile the
+ * keys' notifications and invalidations wait in order, as do the replies of blocking commands.
+ */
+import { keySlot } from "../../base/crc16.ts";
+import { keyToBytes } from "../../base/key.ts";
+import type { Key } from "../../base/key.ts";
+import { getOrCreate, pushTo } from "../../base/maps.ts";
+import { byProcess } from "../../cluster/links.ts";
+import type { Service } from "../../cluster/links.ts";
+import { baseId } from "../../models/namespaces/databases.ts";
+import { within } from "../../ports/sleep.ts";
+import type { OwnShard } from "./own-shard.ts";
+
+/** A client that does not read its replies must not delay the notifications of others for ever. */
+const HOLD_MS_MAX = 10_000;
+
+interface Calls {
+  /** Ends with the hold. */
+  hold(id: number, names: readonly string[]): void;
+  release(id: number): void;
+  released(names: readonly string[]): void;
+}
+
+export interface HeldKeys {
+  readonly namespaceId: number;
+  readonly keys: readonly Key[];
+}
+
+export class NotificationHolds {
+  readonly #own: OwnShard;
+  readonly #service: Service<Calls>;
+  /** By name: resolves when all holds that were placed on the key so far have ended. */
+  readonly #held = new Map<string, Promise<unknown>>();
+  readonly #releases = byProcess(() => new Map<number, () => void>());
+  /** The names that are not sent yet, by the promise that releases them. */
+  readonly #unsent = byProcess(() => new Map<Promise<void>, string[]>());
+  /** Links that have rejected a call: they are closed, or lead to release 0.2.0. */
+  readonly #unsupported = new WeakSet<object>();
+  #lastId = 0;
+
+  constructor(own: OwnShard) {
+    this.#own = own;
+    this.#service = own.links.offer<Calls>("holds", {
+      hold: (from, id, names) => this.#hold(from, id, names),
+      release: (from, id) => this.#releases[from]?.get(id)?.(),
+      released: async (_from, names) => void (await this.#releasedHere(names)),
+    });
+    own.links.onDown((shard) => {
+      this.#releases[shard]?.forEach((release) => release());
+      // The next process of that number counts its holds from 1 again.
+      this.#releases[shard] = new Map();
+    });
+    own.keys.heldUntil = (namespaceId, key) => {
+      this.flush(own.links.own);
+      return this.#held.size === 0 ? undefined : this.#held.get(nameOf(namespaceId, key));
+    };
+  }
+
+  /** Holds keys of a shard until the promise resolves. */
+  add(shard: number, { namespaceId, keys }: HeldKeys, until: Promise<void>): void {
+    const unsent = this.#unsent[shard];
+    if (unsent === undefined) return;
+    if (unsent.size === 0) void Promise.resolve().then(() => this.flush(shard));
+    const names = getOrCreate(unsent, until, () => []);
+    for (const key of keys) names.push(nameOf(namespaceId, key));
+  }
+
+  /** Must be called before commands are sent to the shard, so that their holds arrive first. */
+  flush(shard: number): void {
+    const unsent = this.#unsent[shard];
+    if (unsent === undefined || unsent.size === 0) return;
+    for (const [until, names] of unsent) {
+      const id = ++this.#lastId;
+      void this.#ask(shard, () => this.#service.call(shard, "hold", id, names));
+      void until.then(() => this.#ask(shard, () => this.#service.call(shard, "release", id)));
+    }
+    unsent.clear();
+  }
+
+  /** Resolves when the current holds on the keys have ended. Undefined: there are none. */
+  released({ namespaceId, keys }: HeldKeys): Promise<unknown> | undefined {
+    const { links, routes, clock } = this.#own;
+    const byShard = new Map<number, string[]>();
+    for (const key of keys) {
+      pushTo(byShard, routes.map.ownerOf(keySlot(keyToBytes(key))), nameOf(namespaceId, key));
+    }
+    const waits = Array.from(byShard, ([shard, names]) => {
+      if (shard === links.own) return this.#releasedHere(names);
+      const asked = this.#ask(shard, () => this.#service.call(shard, "released", names));
+      return asked && within(clock, HOLD_MS_MAX, asked);
+    });
+    return allOf(waits);
+  }
+
+  #releasedHere(names: readonly string[]): Promise<unknown> | undefined {
+    this.flush(this.#own.links.own);
+    return allOf(names.map((name) => this.#held.get(name)));
+  }
+
+  async #hold(from: number, id: number, names: readonly string[]): Promise<void> {
+    const releases = this.#releases[from];
+    const released = new Promise<void>((resolve) => releases?.set(id, resolve));
+    const own = within(this.#own.clock, HOLD_MS_MAX, released);
+    // It ends after the earlier holds on its keys, which keeps the notifications of a key in order.
+    const ended = Promise.all(new Set([own, ...names.map((name) => this.#held.get(name))]));
+    for (const name of names) this.#held.set(name, ended);
+    await ended;
+    releases?.delete(id);
+    for (const name of names) if (this.#held.get(name) === ended) this.#held.delete(name);
+  }
+
+  #ask(shard: number, call: () => Promise<void>): Promise<void> | undefined {
+    const link = this.#own.links.to(shard);
+    if (link === undefined || this.#unsupported.has(link)) return undefined;
+    return call().catch(() => void this.#unsupported.add(link));
+  }
+}
+
+/** The numbered databases of a namespace share their names, because MOVE and COPY cross them. */
+function nameOf(namespaceId: number, key: Key): string {
+  return `${baseId(namespaceId)} ${key}`;
+}
+
+function allOf(waits: readonly (Promise<unknown> | undefined)[]): Promise<unknown> | undefined {
+  return waits.some((wait) => wait !== undefined) ? Promise.all(waits) : undefined;
+}
