@@ -6,7 +6,7 @@
  * VERSION `first`: PROJECT is the first release, which has less to write; `series`: definitions
  * of time series alone; `documents`, `searches` and `types`: those alone; `operator`: what
  * operators leave, and a backup beside it; `format-2`: everything, by servers
- * (server-directories.ts).
+ * (server-directories.ts); `format-3`: what that format added (format-3-contents.ts).
  */
 import { execFileSync, spawnSync } from "node:child_process";
 import { mkdtempSync, readdirSync, rmSync } from "node:fs";
@@ -16,6 +16,7 @@ import { fileURLToPath, pathToFileURL } from "node:url";
 import type { Engine } from "../../src/engine/engine.ts";
 import { write, writeLast, writeMore } from "./contents.ts";
 import { writeDocuments } from "./document-contents.ts";
+import { writeFormat3 } from "./format-3-contents.ts";
 import { writeOperator } from "./operator-contents.ts";
 import { writeSearches } from "./search-contents.ts";
 import { writeSeries } from "./series-contents.ts";
@@ -23,14 +24,18 @@ import { writeServerDirectories } from "./server-directories.ts";
 import { writeTypes } from "./type-contents.ts";
 
 const [project = "", archive = "", version = ""] = process.argv.slice(2);
-const { connect, open } = (await import(
-  pathToFileURL(resolve(project, "dist/src/index.js")).href
+const entry = version === "format-3" ? "dist/lib/index.js" : "dist/src/index.js";
+const release = (await import(
+  pathToFileURL(resolve(project, entry)).href
 )) as typeof import("../../src/index.ts");
+const { connect, open } = release;
 const directory = process.env["CRONOSDB_DIRECTORY"];
 
-if (version === "format-2") {
+if (version === "format-2" || version === "format-3") {
   const parent = mkdtempSync(join(tmpdir(), "cronosdb-"));
-  await writeServerDirectories(parent, { program: resolve(project, "bin/cronosdb.js"), connect });
+  const program = resolve(project, "bin/cronosdb.js");
+  if (version === "format-2") await writeServerDirectories(parent, { program, connect });
+  else await writeFormat3(parent, program, release);
   const owner = ["--owner=0", "--group=0"];
   execFileSync("tar", ["czSf", resolve(archive), ...owner, "-C", parent, ...readdirSync(parent)]);
   rmSync(parent, { recursive: true });

@@ -23,7 +23,9 @@ export const endToEnd: readonly string[] = [
   "test/http/http-api.test.ts",
   "test/mongo/driver.test.ts",
   "test/server/node-redis.test.ts",
-  "test/upgrade/",
+  "test/upgrade/format-2.test.ts",
+  "test/upgrade/shards.test.ts",
+  "test/upgrade/upgrade.test.ts",
 ];
 
 /** The long tier besides bench/: each part, and the folders in which a change makes CI run it. */
