@@ -4,7 +4,7 @@
  *   known? ─ logged in? ─ arguments known? ─ part of a transaction, or a write that came before? ─
  *   allowed? ─ within the limits? ─ room in the log? ─ the command
  */
-import { CronosError } from "../../base/errors.ts";
+import { CronosError, isCronosError } from "../../base/errors.ts";
 import { readDocument } from "../../bson/read.ts";
 
 import { encodeDocument } from "../../bson/write.ts";
@@ -253,7 +253,9 @@ function runInTransaction(
       }
     });
   const abort = (error: unknown): never => {
-    transaction.abort();
+    // If the transaction was aborted during the command, that is the cause.
+    if (isCronosError(error, "CLOSED")) transaction.check(number);
+    transaction.abort(number);
     throw error;
   };
   return begun === undefined ? next() : begun.then(next);
@@ -313,7 +315,8 @@ function perform(call: Call, command: MongoCommand): MaybePromise<Done> {
   };
   return afterwards(admitted === undefined ? run() : admitted.then(run), (fields) => {
     // As in MongoDB, a statement that fails ends its transaction.
-    if (typeof fields !== "function" && fields.has("writeErrors")) transaction?.abort();
+    const hasFailed = typeof fields !== "function" && fields.has("writeErrors");
+    if (hasFailed) transaction?.abort(transactionNumber(args));
     const hasConcern = isWrite && args.has("writeConcern");
     const unmet = hasConcern ? writeConcernError(args, server.nodeCount) : undefined;
     const answer = unmet === undefined ? fields : withField(fields, ["writeConcernError", unmet]);

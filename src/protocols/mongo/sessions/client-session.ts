@@ -36,7 +36,6 @@ export class ClientSession {
   #state: State = "none";
   #session: Session | undefined;
   #transactions: Transactions | undefined;
-  #committing: Promise<void> | undefined;
   /** The command of the transaction that runs now. */
   #running: Promise<void> | undefined;
 
@@ -84,13 +83,27 @@ export class ClientSession {
     }
     this.#next(number);
     this.#state = "open";
+    // Programs send further commands without waiting for the first one. A command of the previous
+    // transaction may still be running, too.
+    return this.run(() => this.#begin(number, documents)) as Promise<void> | undefined;
+  }
+
+  #begin(number: bigint, documents?: Pick<Documents, "transactionsOf">): Promise<void> | undefined {
+    if (!this.#isOpenAs(number)) return undefined;
     this.#transactions = documents?.transactionsOf(this.session) ?? this.session;
-    const begun = this.#transactions.begin()?.catch((error: unknown) => {
-      if (number === this.#number) this.abort();
-      throw error;
-    });
-    // Programs send further commands without waiting for the first one.
-    return begun && this.#block(begun);
+    return this.#transactions.begin()?.then(
+      () => {
+        if (!this.#isOpenAs(number)) this.#rollback();
+      },
+      (error: unknown) => {
+        this.abort(number);
+        throw error;
+      },
+    );
+  }
+
+  #isOpenAs(number: bigint): boolean {
+    return number === this.#number && this.#state === "open";
   }
 
   /** Throws unless the transaction of this number is open. */
@@ -124,16 +137,12 @@ export class ClientSession {
     return work;
   }
 
-  /** Throws WriteConflict and others; the transaction has ended then. */
+  /**
+   * Waits for a running statement, of which only a part would be committed otherwise, and for an
+   * earlier attempt of the same commit. The transaction has ended afterwards, also after an error.
+   */
   async commit(number: bigint): Promise<void> {
-    // The same again, from a client that did not wait for the answer.
-    while (number === this.#number && this.#committing !== undefined) await this.#committing;
-    const committing = this.#commit(number);
-    const ended = (): void => {
-      this.#committing = undefined;
-    };
-    this.#committing = committing.then(ended, ended);
-    return committing;
+    await this.run(() => this.#commit(number));
   }
 
   async #commit(number: bigint): Promise<void> {
@@ -150,19 +159,23 @@ export class ClientSession {
     if (transaction === undefined) return;
     try {
       await must(this.#transactions).commit(transaction, this.#token(number));
-      this.#state = "committed";
+      if (number === this.#number) this.#state = "committed";
     } catch (error) {
       // The log may have it all the same: whoever asks again is told by the mark.
-      if (!isCronosError(error, "CONFLICT")) this.#state = "none";
+      if (number === this.#number && !isCronosError(error, "CONFLICT")) this.#state = "none";
       throw error;
     }
   }
 
-  /** Ends the transaction without a trace, if one is open. */
-  abort(): void {
-    if (this.#state !== "open") return;
+  /** Rolls back the transaction with this number if it is open. A running statement then fails. */
+  abort(number = this.#number): void {
+    if (!this.#isOpenAs(number)) return;
     this.#state = "aborted";
     this.#endCursors();
+    this.#rollback();
+  }
+
+  #rollback(): void {
     const transaction = this.#session?.transaction;
     if (transaction !== undefined) this.#transactions?.rollback(transaction);
   }
@@ -200,6 +213,7 @@ export class ClientSession {
     if (stamp === undefined) {
       throw mqlError("NoSuchTransaction", `Transaction ${number} was not committed`);
     }
+    if (number < this.#number) return;
     this.#next(number);
     this.#state = "committed";
   }
