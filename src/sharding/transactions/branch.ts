@@ -158,6 +158,14 @@ export class Branch {
     return this.#open?.id;
   }
 
+  /**
+   * Throws if a forwarded call belongs to a transaction that has ended here. A rollback can
+   * overtake a call that waits, which would then be committed alone.
+   */
+  checkTransaction(id: string | undefined): void {
+    if (id !== undefined && id !== this.#open?.id) throw ended();
+  }
+
   /** This shard, and the map that the branch goes by. */
   get place(): { readonly own: number; readonly map: Placement } {
     const [open, { routes, links }] = [this.#open, this.#host];

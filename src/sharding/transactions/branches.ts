@@ -17,6 +17,8 @@ import { namespacesChanged, processGone, slotsMoved, voided } from "../links/own
 export interface OperationRequest extends KeyNeed {
   readonly namespace: string;
   readonly assumed: AssumedNamespace | undefined;
+  /** The id of the caller's transaction, if it has one. */
+  readonly transaction?: string | undefined;
   readonly name: KeyOperation;
   readonly args: readonly unknown[];
 }
@@ -166,6 +168,7 @@ async function operate(
   if (session.namespaceName !== namespace) session.enterNamespace(namespace);
   session.assumed = request.assumed;
   const result: unknown = await branch.admit(request, (): unknown => {
+    branch.checkTransaction(request.transaction);
     return Reflect.apply(keyOperations[name], undefined, [session, ...args]);
   });
   await session.settled();

@@ -131,6 +131,10 @@ export class Coordinator implements Transactions {
     return this.#open?.map ?? this.#host.routes.map;
   }
 
+  get transactionId(): string | undefined {
+    return this.#open?.id;
+  }
+
   get isOpen(): boolean {
     return this.#open !== undefined;
   }
@@ -220,7 +224,8 @@ export class Coordinator implements Transactions {
     if (starting !== undefined) await starting;
     this.use(shard, use.isWrite);
     const { assumed } = this.branch.session;
-    const request = { ...use, assumed, version: this.map.version, name, args };
+    const transaction = this.transactionId;
+    const request = { ...use, assumed, transaction, version: this.map.version, name, args };
     return (await this.#service.call(shard, "operate", this.client, request)) as ResultOf<Name>;
   }
 

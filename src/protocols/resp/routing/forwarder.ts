@@ -161,9 +161,11 @@ export class Forwarder {
   #how(kind: BatchKind): Sending {
     const { version: mapVersion } = this.coordinator.map;
     const { context } = this;
+    const transaction = this.coordinator.transactionId;
     const last = this.#sending;
     const isSame = last.kind === kind && last.mapVersion === mapVersion && last.context === context;
-    return isSame ? last : (this.#sending = { kind, mapVersion, context });
+    if (isSame && last.transaction === transaction) return last;
+    return (this.#sending = { kind, mapVersion, context, transaction });
   }
 
   #newRun(guest: RemoteGuest, expected: ExpectedReplies): Run {

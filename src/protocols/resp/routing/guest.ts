@@ -16,6 +16,7 @@ import { needsRoom } from "../command-writes.ts";
 import type { ClientConnection, CommandSpec, CountedCommand, WholeScript } from "../command.ts";
 import type { CommandRouter, Message, NamedConsumption, RespClient } from "../command.ts";
 import { dispatch } from "../dispatch.ts";
+import { transactionRole } from "../in-transaction.ts";
 import { MultiQueue } from "../multi-queue.ts";
 import { RequestParser, requestLimits } from "../parser.ts";
 import { errorText } from "../reply-error.ts";
@@ -55,7 +56,8 @@ export type Batch = readonly [
   kind: BatchKind,
   mapVersion: number,
   commands: Buffer,
-  context?: ClientContext & GuestIdentity & { readonly isTracking: boolean },
+  context?: (ClientContext & GuestIdentity & { readonly isTracking: boolean }) | undefined,
+  transaction?: string | undefined,
 ];
 
 /** What a guest sends to the process of its client. */
@@ -90,6 +92,8 @@ export class Guest implements ClientConnection, Here {
   readonly #parser = new RequestParser(batchLimits);
   readonly #reply: ReplyWriter;
   #kind: BatchKind = "commands";
+  /** The id of the transaction that the commands of the current batch belong to. */
+  #transaction: string | undefined;
   #knownName: Buffer | undefined;
   #known: CommandSpec | undefined;
   #ends: number[] = [];
@@ -128,11 +132,21 @@ export class Guest implements ClientConnection, Here {
       spreadScript: (call, whole) => this.#spreadScript(call, whole),
       run: (command, reply) => {
         if (this.#isGone) return undefined;
-        if (isCalm(this, command)) return runAfterHolds(this.client, command, reply);
-        const run = () => (this.#isGone ? undefined : runAfterHolds(this.client, command, reply));
-        return admitted(this, command, run);
+        if (isCalm(this, command)) return this.#run(command, reply);
+        return admitted(this, command, () => this.#run(command, reply));
       },
     };
+  }
+
+  #run(command: CountedCommand, reply: ReplyWriter): void | Promise<void> {
+    if (this.#isGone) return undefined;
+    this.#checkTransaction(command);
+    return runAfterHolds(this.client, command, reply);
+  }
+
+  #checkTransaction({ spec }: CountedCommand): void {
+    if (this.#transaction === undefined || transactionRole(spec.name) !== "part") return;
+    this.branch.checkTransaction(this.#transaction);
   }
 
   take(batch: Batch): void {
@@ -221,7 +235,8 @@ export class Guest implements ClientConnection, Here {
   #nextBatch(): boolean {
     const batch = this.#batches.shift();
     if (batch === undefined) return false;
-    const [kind, version, commands, context] = batch;
+    const [kind, version, commands, context, transaction] = batch;
+    this.#transaction = transaction;
     this.#kind = kind;
     this.version = version;
     this.#parser.push(commands);
@@ -290,10 +305,14 @@ export class Guest implements ClientConnection, Here {
     };
     try {
       if (this.#kind === "commit") {
+        this.branch.checkTransaction(this.#transaction);
         runAtCommit(this, command);
         return fetchTopics(this.client, [command])?.then(() => reply.ok()) ?? reply.ok();
       }
-      const run = () => command.spec.handler(this.client, command.args, reply);
+      const run = (): void | Promise<void> => {
+        this.#checkTransaction(command);
+        return command.spec.handler(this.client, command.args, reply);
+      };
       const done = admitted(this, command, run);
       // Earlier replies have left the writer by then.
       before = 0;

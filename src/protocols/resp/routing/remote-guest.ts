@@ -42,6 +42,8 @@ export interface Sending {
   readonly mapVersion: number;
   /** Another number whenever the client's context may have changed. */
   readonly context: number;
+  /** The id of the client's transaction, if it has one. */
+  readonly transaction?: string | undefined;
 }
 
 export class RemoteGuest implements GuestOutput {
@@ -53,7 +55,7 @@ export class RemoteGuest implements GuestOutput {
   readonly #commands: ReplyWriter;
   readonly #waiters = new Fifo<Waiter>();
   /** Of the commands that are not sent yet. */
-  #batch: readonly [BatchKind, number, Batch[3]] | undefined;
+  #batch: { readonly sending: Sending; readonly context: Batch[3] } | undefined;
   #context = -1;
   #lastServed: Waiter | undefined;
   #unreadBytes = 0;
@@ -66,12 +68,13 @@ export class RemoteGuest implements GuestOutput {
   }
 
   /** Its reply is for the waiter that was added last. */
-  send({ name, args }: Omit<SentCommand, "spec">, { kind, mapVersion, context }: Sending): void {
+  send({ name, args }: Omit<SentCommand, "spec">, sending: Sending): void {
     const batch = this.#batch;
-    if (batch?.[0] !== kind || batch[1] !== mapVersion || context !== this.#context) {
+    if (batch?.sending !== sending) {
       this.#flush();
-      this.#batch = [kind, mapVersion, context === this.#context ? undefined : this.#describe()];
-      this.#context = context;
+      const context = sending.context === this.#context ? undefined : this.#describe();
+      this.#batch = { sending, context };
+      this.#context = sending.context;
       if (batch === undefined) void soon.then(this.#flush);
     }
     const commands = this.#commands;
@@ -154,8 +157,8 @@ export class RemoteGuest implements GuestOutput {
     const [batch, commands] = [this.#batch, this.#commands.take()];
     this.#batch = undefined;
     if (batch === undefined || commands === undefined || this.isLost) return;
-    const [kind, version, context] = batch;
-    this.#input.take(context ? [kind, version, commands, context] : [kind, version, commands]);
+    const { kind, mapVersion, transaction } = batch.sending;
+    this.#input.take([kind, mapVersion, commands, batch.context, transaction]);
   };
 
   #describe(): Batch[3] {
