@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
-import { createServer } from "node:http";
+import { Agent, createServer, request as openRequest } from "node:http";
 import { connect } from "node:net";
 import type { AddressInfo } from "node:net";
 import { test } from "node:test";
@@ -74,3 +74,32 @@ test("the last response of a leader that closes the connection arrives whole", a
     assert.equal(await response.text(), parts.join(""));
   }
 });
+
+for (const [method, path, runs] of [
+  ["POST", "/api/v1/schedules/s/run", 1],
+  ["DELETE", "/api/v1/topics/t", 1],
+  ["GET", "/query?q=DELETE+FROM+m", 1],
+  ["GET", "/query?q=SELECT+*+FROM+m", 2],
+  ["GET", "/api/v1/topics", 2],
+] as const) {
+  test(`after a lost reply, ${method} ${path} is sent ${runs} times in all`, async (t) => {
+    const meta = await named(t, "meta");
+    const front = await named(t, "front");
+    const route = { connect: async () => connect(meta.port), takesPoints: () => true };
+    frontRequests(front.server, { ...route, isAwake: async () => true }, undefined);
+    let received = 0;
+    meta.server.prependListener("request", (request) => {
+      if (request.url === path && ++received === 1) request.url = "/gone";
+    });
+    const agent = new Agent({ keepAlive: true, maxSockets: 1 });
+    const statusOf = async (options: { method: string; path: string }) => {
+      const sent = openRequest({ ...options, agent, host: "127.0.0.1", port: front.port }).end();
+      const [response] = await once(sent, "response");
+      await response.toArray();
+      return response.statusCode;
+    };
+    await statusOf({ method: "GET", path: "/first" });
+    assert.equal(await statusOf({ method, path }), runs === 1 ? 503 : 200);
+    assert.equal(received, runs);
+  });
+}

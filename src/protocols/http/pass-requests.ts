@@ -8,6 +8,7 @@ import type { Server, ServerResponse } from "node:http";
 import type { Duplex } from "node:stream";
 import { TLSSocket } from "node:tls";
 import { CronosError, isCronosError } from "../../base/errors.ts";
+import { queryWrites } from "../../engine/operations/series-operations.ts";
 import type { MetaRoute } from "../leader-route.ts";
 import { readOnlyHeader } from "./console/visits.ts";
 import { withoutPrefix } from "./console/web-settings.ts";
@@ -116,13 +117,22 @@ function forward(exchange: Exchange, isAgain = false): void {
     // The connection broke after the answer, which is still being passed on.
     if (received?.complete === true) return;
     if (response.headersSent || response.destroyed) return void response.destroy();
-    // The other server has closed an idle connection just then.
-    const isUnread = forwarded.reusedSocket && !hasBody && !isAgain;
-    if (isUnread) forward(exchange, true);
+    // The other server may have closed an idle connection just then, or died after it ran the
+    // request. The two cannot be told apart, so only a read is repeated.
+    const mayRepeat = forwarded.reusedSocket && !hasBody && !isAgain && onlyReads(method, path);
+    if (mayRepeat) forward(exchange, true);
     else fail(exchange, error);
   });
   if (hasBody) request.pipe(forwarded);
   else forwarded.end();
+}
+
+/** GET and HEAD are safe methods, but InfluxDB's protocol accepts any statement with GET. */
+function onlyReads(method: string, url: string): boolean {
+  if (method !== "GET" && method !== "HEAD") return false;
+  const parameters = new URLSearchParams(url.slice(url.indexOf("?") + 1));
+  const query = parameters.get("q");
+  return query === null || (!parameters.has("params") && !queryWrites(query));
 }
 
 function passedOn(rawHeaders: readonly string[]): string[] {
