@@ -5,14 +5,18 @@ import type { Call, MongoCommand, OperationCall } from "./command.ts";
 /** They end the use of something. */
 const freeNames: ReadonlySet<string> = new Set(["killCursors", "endSessions", "killSessions"]);
 
-/** Throws LIMIT_EXCEEDED. Handshakes, logins and pings are never refused. */
+/** Limits never refuse handshakes, logins, pings, or the end of work that was admitted. */
+export function isUnlimited({ name, operations, endsTransaction }: MongoCommand): boolean {
+  return operations === "login" || endsTransaction === true || freeNames.has(name);
+}
+
+/** Throws LIMIT_EXCEEDED. */
 export function admitCall(
   call: Call,
   { command, operations }: { command: MongoCommand; operations: readonly OperationCall[] },
   limits: Limits,
 ): void {
-  const { name, endsTransaction = false } = command;
-  if (command.operations === "login" || endsTransaction || freeNames.has(name)) return;
+  if (isUnlimited(command)) return;
   const { account, isGuest } = call.client;
   const slot = isGuest ? undefined : call.client.slot;
   // bulkWrite is sent to "admin", and names its databases.
@@ -20,6 +24,6 @@ export function admitCall(
   const place = { account, namespaces: named.size === 0 ? [call.args.database] : [...named] };
   const amounts = { requests: 1, bytes: call.args.bytes };
   // Drivers give a cursor up at an error: a long result could never be read.
-  if (name === "getMore") limits.charge(place, amounts);
+  if (command.name === "getMore") limits.charge(place, amounts);
   else limits.admit({ ...place, amounts, slot, batch: call.context.transaction });
 }

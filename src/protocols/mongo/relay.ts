@@ -16,6 +16,7 @@ import { META, SHARDS_MAX } from "../../cluster/slot-map.ts";
 import { connectionClosed } from "../../engine/sessions/call-context.ts";
 import type { CallContext } from "../../engine/sessions/call-context.ts";
 import { contextIn } from "../../sharding/documents/documents-host.ts";
+import { isUnlimited } from "./admit-call.ts";
 import { MongoClient } from "./client.ts";
 import type { Call, MongoCommand } from "./command.ts";
 import { ownOperations } from "./commands/operations.ts";
@@ -78,7 +79,9 @@ export class Relay {
   pass(asked: Asked, command: MongoCommand, message: Message): Promise<Buffer> | undefined {
     if (asked.client.isGuest || command.operations === "login") return undefined;
     const process = this.#processOf(asked, command);
-    return process === this.#link.links.own ? undefined : this.#send(process, asked, message);
+    if (process === this.#link.links.own) return undefined;
+    if (!isUnlimited(command) && command.name !== "getMore") admitConnection(asked);
+    return this.#send(process, asked, message);
   }
 
   #processOf({ client, args }: Asked, { name }: MongoCommand): number {
@@ -98,11 +101,8 @@ export class Relay {
   }
 
   async #send(process: number, { client, args }: Asked, message: Message): Promise<Buffer> {
-    const [{ links, service }, { id, account, slot, server }] = [this.#link, client];
+    const [{ links, service }, { id, account, server }] = [this.#link, client];
     const { remoteAddress, localAddress, reachedAt } = client.connection;
-    const { limits } = server.engine;
-    // The other process counts the request, and this one the connection.
-    if (limits?.isOn) limits.admit({ account, namespaces: [args.database], amounts: {}, slot });
     const { context } = client.session;
     await context.settled();
     await links.whenUp(process);
@@ -135,6 +135,12 @@ export class Relay {
     this.#guests[from]?.get(client)?.reset();
     this.#guests[from]?.delete(client);
   }
+}
+
+/** The other process counts the request against the limits, and this one the connection. */
+function admitConnection({ client: { account, slot, server }, args }: Asked): void {
+  const { limits } = server.engine;
+  if (limits?.isOn) limits.admit({ account, namespaces: [args.database], amounts: {}, slot });
 }
 
 function namedProcess(name: string, args: CommandArguments): number | undefined {
