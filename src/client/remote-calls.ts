@@ -11,6 +11,7 @@ import type {
   StatusObject,
 } from "@grpc/grpc-js";
 import { CronosError } from "../base/errors.ts";
+import { wasNotRun } from "../base/outcome.ts";
 import type { Located, ShardLocations } from "../engine/parts/shard-locations.ts";
 import type { Clock } from "../ports/clock.ts";
 import { RealClock } from "../ports/real-clock.ts";
@@ -287,7 +288,7 @@ export class RemoteCalls {
       const isSafe = isRepeatable || !wasSent || isRefusal(error, name, request);
       const isLost = error.code === "UNAVAILABLE";
       const isDropped = channel.isClosed && ended.code === status.CANCELLED;
-      const isUnanswered = (isLost || isDropped) && wasSent && error.details["wasRun"] !== false;
+      const isUnanswered = (isLost || isDropped) && wasSent && !wasNotRun(error);
       mayHaveRun ||= isUnanswered && !isReading(name, request);
       if (isDropped && mayHaveRun) throw closedWithoutAnswer(name, address);
       // A connection may have been made again, to a node of an earlier release.

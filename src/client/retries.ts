@@ -6,6 +6,7 @@
 import { status } from "@grpc/grpc-js";
 import { isError } from "../base/any-realm.ts";
 import type { CronosError, ErrorCode } from "../base/errors.ts";
+import { wasNotRun } from "../base/outcome.ts";
 import { fieldOf } from "../engine/operations/operation.ts";
 import type { Clock } from "../ports/clock.ts";
 import { operationOfRpc } from "../protocols/grpc/messages/rpc-operations.ts";
@@ -31,7 +32,7 @@ const refusals: ReadonlySet<ErrorCode> = new Set(["READ_ONLY", "FENCED", "CLOSED
  * may have several, of which the last one was refused.
  */
 export function isRefusal(error: CronosError, rpc: string, request: object): boolean {
-  const isSaid = error.details["wasRun"] === false || refusals.has(error.code);
+  const isSaid = wasNotRun(error) || refusals.has(error.code);
   return isSaid && rpc === "Call" && !String(fieldOf(request, "operation")).startsWith("events.");
 }
 

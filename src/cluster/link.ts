@@ -14,6 +14,7 @@ import { DefaultDeserializer, DefaultSerializer } from "node:v8";
 import { isBytes } from "../base/any-realm.ts";
 import { CronosError } from "../base/errors.ts";
 import type { ErrorCode } from "../base/errors.ts";
+import { unknownOutcomeError } from "../base/outcome.ts";
 import type { Clock } from "../ports/clock.ts";
 import type { Channel } from "../ports/network.ts";
 
@@ -179,5 +180,5 @@ function isPlain(value: unknown): boolean {
 
 export function lostAnswer(): CronosError {
   const text = "A database process does not respond: the request may or may not have been applied";
-  return new CronosError("UNAVAILABLE", text, { details: { isAnswerLost: true } });
+  return unknownOutcomeError(text);
 }

@@ -7,6 +7,7 @@
  */
 import { must } from "../base/assert.ts";
 import { CronosError, toCronosError } from "../base/errors.ts";
+import { notRunError } from "../base/outcome.ts";
 import type { Clock, Timer } from "../ports/clock.ts";
 import type { Channel, Listening, Network } from "../ports/network.ts";
 import { within } from "../ports/sleep.ts";
@@ -299,5 +300,5 @@ export function byProcess<T>(make: () => T): T[] {
 
 export function shardDown(shard: number): CronosError {
   const text = `Shard ${shard} is not running: it is still starting, or see the server's log`;
-  return new CronosError("UNAVAILABLE", text, { details: { shard, wasRun: false } });
+  return notRunError(text, { shard });
 }

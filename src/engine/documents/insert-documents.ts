@@ -4,6 +4,7 @@
  */
 import { isCronosError, toCronosError } from "../../base/errors.ts";
 import type { CronosError } from "../../base/errors.ts";
+import { partlyApplied } from "../../base/outcome.ts";
 import { findElement, readValue } from "../../bson/read.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import { validatorOf } from "../../models/documents/bucket-rules.ts";
@@ -50,7 +51,7 @@ export function insertDocuments(
     if (request.isAtomic === true) {
       return parts.buckets.locks.retrying(() => insert.all(), insert.deadline);
     }
-    return insert.run() ? insert.result : parts.shard.longWrites.run(() => insert.runOn());
+    return insert.inSlices();
   });
 }
 
@@ -127,8 +128,20 @@ class Insert {
     return this.result;
   }
 
+  inSlices(): MaybePromise<InsertResult> {
+    const fail = (error: unknown): never => {
+      throw this.#inserted > 0 && this.#context.isAutocommit ? partlyApplied(error) : error;
+    };
+    try {
+      if (this.#run()) return this.result;
+    } catch (error) {
+      fail(error);
+    }
+    return this.#parts.shard.longWrites.run(() => this.#runOn()).catch(fail);
+  }
+
   /** Inserts for a while; false: there is more to do. */
-  run(): boolean {
+  #run(): boolean {
     const { clock } = this.#parts;
     const deadline = clock.monotonic() + SLICE_MS;
     const isLate = (): boolean => !this.#context.isAtomic && clock.monotonic() > deadline;
@@ -145,14 +158,14 @@ class Insert {
     return true;
   }
 
-  async runOn(): Promise<InsertResult> {
+  async #runOn(): Promise<InsertResult> {
     const pace = new WritePace(this.#parts);
     do {
       await pace.next();
       if (this.#locked) await this.#parts.buckets.locks.released(this.#locked, this.deadline);
       this.#locked = undefined;
       await this.#context.room();
-    } while (!this.run());
+    } while (!this.#run());
     return this.result;
   }
 

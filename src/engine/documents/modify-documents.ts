@@ -6,6 +6,7 @@
 import type { Key } from "../../base/key.ts";
 import { isCronosError, toCronosError } from "../../base/errors.ts";
 import { workMeter } from "../../base/work-meter.ts";
+import { partlyApplied } from "../../base/outcome.ts";
 import { mongoCodeOf, mqlError } from "../../mql/mql-error.ts";
 import { attempt, unfinished, withPauses } from "../../mql/pauses.ts";
 import type { Steps } from "../../mql/steps.ts";
@@ -229,7 +230,9 @@ class LongModification {
   async inParts(): Promise<number> {
     const { isMulti } = this.#modification;
     for (let tries = 0; tries < TRIES_MAX; tries++) {
-      await this.#once();
+      await this.#once().catch((error: unknown) => {
+        throw this.#found > 0 ? partlyApplied(error) : error;
+      });
       if (isMulti || this.#found > 0 || !this.#hadCandidates) break;
     }
     return this.#found;

@@ -5,6 +5,7 @@
  */
 import { toCronosError } from "../../base/errors.ts";
 import { workMeter } from "../../base/work-meter.ts";
+import { partlyApplied } from "../../base/outcome.ts";
 import { areEqual } from "../../bson/compare.ts";
 import { isArray, isDocument } from "../../bson/types.ts";
 import type { BsonArray, BsonDocument, BsonValue } from "../../bson/types.ts";
@@ -65,12 +66,13 @@ export async function writeResults(
   return parts.shard.longWrites.run(async () => {
     const namespace = parts.buckets.namespaceToWrite(context, end.into.database);
     const target = { parts, context, namespace, environment, skipsValidator, deadline };
-    const writer = end.stage === "$out" ? new OutWriter(target, end) : new MergeWriter(target, end);
+    const writer: ResultWriter =
+      end.stage === "$out" ? new OutWriter(target, end) : new MergeWriter(target, end);
     try {
       await writeAll(parts, reader, writer);
     } catch (error) {
       writer.abort();
-      throw error;
+      throw writer.hasCommitted === true ? partlyApplied(error) : error;
     } finally {
       reader.close();
     }
@@ -79,6 +81,8 @@ export async function writeResults(
 }
 
 interface ResultWriter {
+  /** Whether it has written results that abort() cannot take back. */
+  readonly hasCommitted?: boolean;
   begin(): void;
   write(documents: readonly Buffer[]): Promise<void>;
   end(): void;
@@ -224,6 +228,7 @@ class OutWriter implements ResultWriter {
 }
 
 class MergeWriter implements ResultWriter {
+  hasCommitted = false;
   readonly #target: Target;
   readonly #name: string;
   readonly #argument: BsonDocument;
@@ -266,7 +271,9 @@ class MergeWriter implements ResultWriter {
         checkInterrupt();
       };
       for (;;) {
-        left.splice(0, context.write((tx) => this.#mergeSome(tx, left)));
+        const merged = context.write((tx) => this.#mergeSome(tx, left));
+        this.hasCommitted ||= merged > 0;
+        left.splice(0, merged);
         const [next] = left;
         if (next === undefined) return;
         await next.verdicts.finish(check);

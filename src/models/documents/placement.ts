@@ -3,8 +3,10 @@
  * and a bucket without a placement is whole on shard 0. See docs/design/buckets.md.
  */
 import { must } from "../../base/assert.ts";
-import { CronosError, isCronosError } from "../../base/errors.ts";
+import type { CronosError} from "../../base/errors.ts";
+import { isCronosError } from "../../base/errors.ts";
 import { getOrCreate } from "../../base/maps.ts";
+import { movedError } from "../../base/outcome.ts";
 import { documentOf } from "../../bson/types.ts";
 import type { BsonDocument } from "../../bson/types.ts";
 import { ShardKey } from "../../mql/divided/shard-key.ts";
@@ -82,8 +84,7 @@ export function decodePlacement(row: BsonDocument): BucketPlacement {
 /** Nothing was done, and the caller can look up the bucket again. */
 export function bucketAway(name: string): CronosError {
   const text = `Bucket '${name}' is moving, or is on another shard: send the request again`;
-  const details = { wasRun: false, isMoving: true, isBucketAway: true };
-  return new CronosError("UNAVAILABLE", text, { details });
+  return movedError(text, { isBucketAway: true });
 }
 
 export function isBucketAway(error: unknown): boolean {

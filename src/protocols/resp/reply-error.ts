@@ -3,6 +3,7 @@
  */
 import { toCronosError } from "../../base/errors.ts";
 import type { ErrorCode } from "../../base/errors.ts";
+import { isPartlyApplied } from "../../base/outcome.ts";
 import { isQuotaRefusal } from "../../engine/limits/subject.ts";
 import { KeyError } from "../../models/keys/key-error.ts";
 
@@ -42,6 +43,8 @@ export function errorText(thrown: unknown): string {
   const { code, message, details } = error;
   // As Redis says when it holds as much as it may.
   if (isQuotaRefusal(error)) return `OOM ${message}`;
+  // Cluster clients repeat a command after TRYAGAIN.
+  if (isPartlyApplied(error) && words[code] === "TRYAGAIN") return `ERR ${message}`;
   const word = typeof details["word"] === "string" ? details["word"] : words[code];
   const text = typeof details["reply"] === "string" ? details["reply"] : message;
   return `${word ?? "ERR"} ${text}`;

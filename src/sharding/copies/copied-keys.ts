@@ -1,8 +1,9 @@
 /** Old reads of keys and ordered maps, each from the copy that this node has of their shard. */
 import { keySlot } from "../../base/crc16.ts";
-import { CronosError } from "../../base/errors.ts";
+import type { CronosError } from "../../base/errors.ts";
 import { keyToBytes } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
+import { notRunError } from "../../base/outcome.ts";
 import type { Links, Service } from "../../cluster/links.ts";
 import { followsError } from "../../shard/following-shard.ts";
 import type { Session } from "../../engine/sessions/session.ts";
@@ -91,5 +92,5 @@ export class CopiedKeys implements KeyCalls {
 
 function notInCopy(): CronosError {
   const text = "Slots are moving, so this node cannot serve stale reads: send it again";
-  return new CronosError("UNAVAILABLE", text, { details: { wasRun: false } });
+  return notRunError(text);
 }

@@ -11,6 +11,7 @@ import { isCronosError } from "../../base/errors.ts";
 import { keyToBytes } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
 import { pushTo } from "../../base/maps.ts";
+import { wasNotRun } from "../../base/outcome.ts";
 import { byProcess } from "../../cluster/links.ts";
 import type { Service } from "../../cluster/links.ts";
 import type { KeyWait, WaitRequest } from "../../engine/keys/key-waiters.ts";
@@ -178,8 +179,7 @@ export class SpreadWaits {
       const result = await routes.pass(() => this.#attempt(wait, key));
       if (result !== undefined) this.#end(wait).resolve(result);
     } catch (error) {
-      const wasNotRun = isCronosError(error, "UNAVAILABLE") && error.details["wasRun"] === false;
-      if (wasNotRun && !links.isClosed) {
+      if (wasNotRun(error) && !links.isClosed) {
         clock.after(RETRY_MS, () => this.#service.tell(links.own, "offer", wait.id, key));
       } else if (error !== cancelled) this.#end(wait).reject(error);
     }

@@ -9,6 +9,7 @@ import { must } from "../../base/assert.ts";
 import { CronosError, toCronosError } from "../../base/errors.ts";
 import { keyAfterPrefix, readKeyU32 } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
+import { notRunError } from "../../base/outcome.ts";
 import type { Service } from "../../cluster/links.ts";
 import { META } from "../../cluster/slot-map.ts";
 import { jsonValue } from "../../models/events/topics/rows.ts";
@@ -216,7 +217,7 @@ export class MetaCopy {
     const reason = cause === undefined ? "" : `: ${toCronosError(cause).message}`;
     const text = `Shard ${links.own} cannot store the newest users and namespaces${reason}`;
     const isNew = this.behind === undefined;
-    this.behind = new CronosError("UNAVAILABLE", text, { details: { wasRun: false } });
+    this.behind = notRunError(text);
     if (isNew) clock.after(1_000, () => links.drop(META));
   }
 

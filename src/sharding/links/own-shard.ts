@@ -1,5 +1,6 @@
 /** What the parts of this folder know of the shard of their process. */
 import { CronosError, isCronosError } from "../../base/errors.ts";
+import { notRunError } from "../../base/outcome.ts";
 import type { Links } from "../../cluster/links.ts";
 import type { Log } from "../../log/log.ts";
 import { retry } from "../../ports/backoff.ts";
@@ -84,8 +85,7 @@ export function voided(reason: string): CronosError {
 export function notRun(error: unknown): unknown {
   const why = isCronosError(error, "CONFLICT") ? error.details["why"] : undefined;
   if (typeof why !== "string") return error;
-  const details = { wasRun: false, why };
-  return new CronosError("UNAVAILABLE", `Nothing was done, send it again: ${why}`, { details });
+  return notRunError(`Nothing was done, send it again: ${why}`, { why });
 }
 
 export const processGone = "a process of the database has ended or does not answer";

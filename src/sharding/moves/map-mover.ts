@@ -7,9 +7,10 @@
  *                the last changes, and for the row that records the arrival
  *   sweep        all shards drop the maps that they do not own
  */
-import { CronosError } from "../../base/errors.ts";
+import type { CronosError } from "../../base/errors.ts";
 import { keyU8 } from "../../base/key.ts";
 import { getOrCreate } from "../../base/maps.ts";
+import { notRunError } from "../../base/outcome.ts";
 import type { Service } from "../../cluster/links.ts";
 import { allEnded } from "../../engine/common/all-ended.ts";
 import { jsonValue, readJson } from "../../models/events/topics/rows.ts";
@@ -207,5 +208,5 @@ export function mapRows(isMoving: (namespaceId: number) => boolean): MovingRows 
 
 function interrupted(): CronosError {
   const text = "Nothing was done, send it again: the copying of ordered maps was interrupted";
-  return new CronosError("UNAVAILABLE", text, { details: { wasRun: false } });
+  return notRunError(text);
 }

@@ -13,7 +13,10 @@ test("hold() waits for what is on its way, and holds the next until the new map"
   await held;
   routes.adopt(routes.map.towards(routes.map.evenlyOver([0, 1])));
   assert.equal(await next, 1);
-  assert.throws(() => routes.check(0), { code: "UNAVAILABLE", details: { wasRun: false } });
+  assert.throws(() => routes.check(0), {
+    code: "UNAVAILABLE",
+    details: { isMapOutdated: true, wasRun: false },
+  });
 });
 
 test("neither a slow command nor a map that never comes holds for long", async () => {

@@ -5,7 +5,9 @@
  * hears of a change. To keep clients from seeing that, all processes *hold* new commands shortly
  * before it, until those on their way are done.
  */
-import { CronosError } from "../../base/errors.ts";
+import { isCronosError } from "../../base/errors.ts";
+import type { CronosError } from "../../base/errors.ts";
+import { notRunError } from "../../base/outcome.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Placement } from "../../engine/layout/placement.ts";
 import { within } from "../../ports/sleep.ts";
@@ -93,7 +95,7 @@ export class Routes {
   /** Throws UNAVAILABLE unless a request that was routed by this version may run. */
   check(version: number): void {
     if (version === this.map.version) return;
-    throw new CronosError("UNAVAILABLE", outdatedMap, { details: { wasRun: false } });
+    throw outdatedMapError();
   }
 
   #until(isSo: () => boolean, msMax: number): Promise<void> {
@@ -108,4 +110,13 @@ export class Routes {
       this.#listeners.add(look);
     });
   }
+}
+
+/** The refusal of a request that was routed by another version of the slot map. */
+export function outdatedMapError(): CronosError {
+  return notRunError(outdatedMap, { isMapOutdated: true });
+}
+
+export function isMapOutdated(error: unknown): boolean {
+  return isCronosError(error) && error.details["isMapOutdated"] === true;
 }

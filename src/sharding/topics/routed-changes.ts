@@ -6,9 +6,10 @@
  * on its keys. It begins again instead, and waits before it takes its locks (found-locks.ts).
  */
 import { must } from "../../base/assert.ts";
-import { CronosError, isCronosError } from "../../base/errors.ts";
+import { isCronosError } from "../../base/errors.ts";
 import type { Key } from "../../base/key.ts";
 import { pushTo } from "../../base/maps.ts";
+import { unknownOutcomeError } from "../../base/outcome.ts";
 import { RESTART_MS_MAX } from "../../cluster/links.ts";
 import type { Service } from "../../cluster/links.ts";
 import { META } from "../../cluster/slot-map.ts";
@@ -217,7 +218,7 @@ export class RoutedChanges implements Deferred {
     for (const { shard, link, heard } of this.#awaited) {
       if (await within(clock, links.to(shard) === link ? RESTART_MS_MAX : 0, heard)) continue;
       const text = `Transaction was committed, but shard ${shard} did not send its results`;
-      throw new CronosError("UNAVAILABLE", text, { details: { isAnswerLost: true } });
+      throw unknownOutcomeError(text);
     }
   }
 

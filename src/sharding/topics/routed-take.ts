@@ -1,5 +1,5 @@
 /** Takes events of a topic on any shards. */
-import { isCronosError } from "../../base/errors.ts";
+import { outcomeOf } from "../../base/outcome.ts";
 import type { EncodedDelivery } from "../../engine/events/encoded-events.ts";
 import { TAKE_BYTES } from "../../engine/events/event-take.ts";
 import type { EncodedTake, TakeOptions } from "../../engine/events/event-take.ts";
@@ -108,7 +108,7 @@ class RoutedTake implements EncodedTake {
     } catch (error) {
       // A move does not wait for a take, and may overtake it on another link.
       const isHeld = routes.held(places.find(namespaceId, options.topic)?.id ?? 0) !== undefined;
-      const isRefused = isCronosError(error) && error.details["isMoving"] === true;
+      const isRefused = outcomeOf(error) === "moved";
       if (isRefused && (isHeld || places.version !== version)) return undefined;
       const isUnknown = places.find(namespaceId, options.topic) === undefined;
       const ref = topicRef(namespaceId, options.topic);

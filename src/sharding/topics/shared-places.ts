@@ -4,7 +4,7 @@
  *
  * A process that has missed something is refused by the shard that it asks: see movedAway().
  */
-import { isCronosError } from "../../base/errors.ts";
+import { outcomeOf } from "../../base/outcome.ts";
 import type { Service } from "../../cluster/links.ts";
 import { META } from "../../cluster/slot-map.ts";
 import { nameOf, namespaceOf, topicRef } from "../../models/events/messages/topic-ref.ts";
@@ -128,7 +128,7 @@ export class SharedPlaces {
 
   /** Whether a call on an unknown topic was refused because that was created on another shard. */
   async wasCreated(ref: TopicRef, error: unknown): Promise<boolean> {
-    const isRefused = isCronosError(error) && error.details["isMoving"] === true;
+    const isRefused = outcomeOf(error) === "moved";
     if (!isRefused || this.isUpgrading) return false;
     await this.#service.call(META, "announced", ref);
     return this.find(namespaceOf(ref), nameOf(ref)) !== undefined;

@@ -19,6 +19,7 @@ import { isCronosError, toCronosError } from "../../base/errors.ts";
 import { keyToBytes } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
 import { orUndefined } from "../../base/or-undefined.ts";
+import { outcomeOf } from "../../base/outcome.ts";
 import { shardDown } from "../../cluster/links.ts";
 import type { Service } from "../../cluster/links.ts";
 import { META } from "../../cluster/slot-map.ts";
@@ -530,7 +531,7 @@ export class Coordinator implements Transactions {
 }
 
 export function isAnswerLost(error: unknown): boolean {
-  return isCronosError(error) && error.details["isAnswerLost"] === true;
+  return outcomeOf(error) === "unknown";
 }
 
 /** Before the decision, a lost answer is one of a transaction that will not commit. */

@@ -6,7 +6,8 @@
  * Whoever waits has a *claim*. Later transactions wait behind it, so nobody starves. Transactions
  * prepare from the highest shard down, so nobody waits in a circle.
  */
-import { CronosError } from "../../base/errors.ts";
+import type { CronosError } from "../../base/errors.ts";
+import { notRunError } from "../../base/outcome.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Operation } from "../../shard/operation.ts";
 import { RowsLocked } from "../../shard/spread.ts";
@@ -165,5 +166,5 @@ export function conflicts(a: Footprint, b: Footprint): boolean {
 
 function undecided(): CronosError {
   const text = "Data is locked by a cross-shard transaction that waits for another shard";
-  return new CronosError("UNAVAILABLE", text, { details: { wasRun: false } });
+  return notRunError(text);
 }

@@ -7,9 +7,10 @@
  * A round is repeated until all shards have it; they know what they have applied. Readers wait for
  * drained(), so an entry counts from its commit on.
  */
-import { CronosError, isCronosError } from "../../../base/errors.ts";
+import { CronosError } from "../../../base/errors.ts";
 import { keyU32, keyU48 } from "../../../base/key.ts";
 import type { Key } from "../../../base/key.ts";
+import { outcomeOf } from "../../../base/outcome.ts";
 import { outboxPrefix, rangeOf } from "../../../models/series/catalog/rows.ts";
 import { decodeEntry, encodeEntry } from "../../../models/series/points/outbox-entry.ts";
 import type { OutboxEntry } from "../../../models/series/points/outbox-entry.ts";
@@ -138,7 +139,7 @@ export class Outbox {
           return await this.#round(deliver);
         } catch (error) {
           // The next try waits for the process that comes in its place.
-          const isLost = isCronosError(error) && error.details["isAnswerLost"] === true;
+          const isLost = outcomeOf(error) === "unknown";
           if (!isLost) this.#reject(error);
           await sleep(this.#clock, RETRY_MS);
         }

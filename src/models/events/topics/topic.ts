@@ -6,6 +6,7 @@
  * priority: those of its k-th priority are n·k to n·k + n - 1.
  */
 import { CronosError } from "../../../base/errors.ts";
+import { movedError } from "../../../base/outcome.ts";
 import type { Retry } from "../messages/retry-policy.ts";
 import { Partition } from "./partition.ts";
 import { nameOf, namespaceOf, topicRef } from "../messages/topic-ref.ts";
@@ -269,5 +270,5 @@ export class Topic {
 export function movedAway(name: string): CronosError {
   const topic = name === "" ? "A topic" : `Topic ${name}`;
   const text = `${topic} is moving between shards: nothing was done, send it again`;
-  return new CronosError("UNAVAILABLE", text, { details: { wasRun: false, isMoving: true } });
+  return movedError(text);
 }

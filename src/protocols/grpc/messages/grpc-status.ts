@@ -7,6 +7,7 @@ import type { ServiceError, StatusObject } from "@grpc/grpc-js";
 import { isError } from "../../../base/any-realm.ts";
 import { CronosError, errorCodes, toCronosError } from "../../../base/errors.ts";
 import type { ErrorCode } from "../../../base/errors.ts";
+import { isPartlyApplied, wasNotRun } from "../../../base/outcome.ts";
 
 const codeTrailer = "cronos-code";
 /** There if the error says that nothing was run: `wasRun` of its details is false. */
@@ -62,8 +63,10 @@ const codeOfStatus: Partial<Record<status, ErrorCode>> = {
 export function statusOf(thrown: unknown): StatusObject {
   const error = toCronosError(thrown);
   const metadata = new Metadata();
-  metadata.set(codeTrailer, error.code);
-  if (error.details["wasRun"] === false) metadata.set(notRunTrailer, "1");
+  // Clients repeat a call after FENCED, CLOSED and similar codes, but not after UNAVAILABLE.
+  const mustNotRepeat = isPartlyApplied(error) && statusOfCode[error.code] === status.UNAVAILABLE;
+  metadata.set(codeTrailer, mustNotRepeat ? "UNAVAILABLE" : error.code);
+  if (wasNotRun(error)) metadata.set(notRunTrailer, "1");
   const { retryAfterMs: ms } = error;
   if (ms !== undefined) for (const name of retryTrailers) metadata.set(name, String(ms));
   return { code: statusOfCode[error.code], details: error.message, metadata };

@@ -4,6 +4,7 @@
  */
 import type { CronosError, ErrorCode } from "../../../base/errors.ts";
 import { isCronosError, toCronosError } from "../../../base/errors.ts";
+import { isPartlyApplied } from "../../../base/outcome.ts";
 import { documentOf, isArray, isDocument } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { encodeDocument } from "../../../bson/write.ts";
@@ -130,9 +131,16 @@ export function failureAnswer(error: unknown, place: FailurePlace = {}): BsonDoc
   });
 }
 
-/** A rate has ended the transaction, so it is not the command that can be sent again. */
+/** The labels of a limit's error where the command must not simply be sent again. */
 function limitLabels(error: unknown, place: FailurePlace): readonly string[] | undefined {
-  if (place.isInTransaction !== true || !isCronosError(error, "LIMIT_EXCEEDED")) return undefined;
+  if (place.isInTransaction !== true) {
+    const isOverload = codeOf(error) === mongoCodes.IngressRequestRateLimitExceeded;
+    const wouldRepeat = isPartlyApplied(error) && place.isRetryable !== true;
+    return isOverload && wouldRepeat ? ["SystemOverloadedError"] : undefined;
+  }
+  // An earlier attempt of a commit may have succeeded, so the transaction must not run again.
+  if (place.isEnd === true || !isCronosError(error, "LIMIT_EXCEEDED")) return undefined;
+  // The limit has ended the transaction.
   return isQuotaRefusal(error) ? [] : ["SystemOverloadedError", "TransientTransactionError"];
 }
 

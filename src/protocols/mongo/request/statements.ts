@@ -1,4 +1,5 @@
 /** Statements of one command, done one after the other; those that fail are in its answer. */
+import { partlyApplied } from "../../../base/outcome.ts";
 import type { BsonDocument } from "../../../bson/types.ts";
 import type { MaybePromise } from "../../../engine/documents/documents-api.ts";
 import { mongoCodes, mqlError } from "../../../mql/mql-error.ts";
@@ -19,7 +20,10 @@ const fatal: ReadonlySet<number> = new Set([
 
 /** The error of a statement as the answer has it. Throws it if the whole command has failed. */
 export function statementError(index: number, error: unknown): BsonDocument {
-  if (fatal.has(codeOf(error))) throw error;
+  const code = codeOf(error);
+  // Drivers send any command again after this code, which would repeat the earlier statements.
+  const invitesRetry = code === mongoCodes.IngressRequestRateLimitExceeded;
+  if (fatal.has(code)) throw invitesRetry && index > 0 ? partlyApplied(error) : error;
   return writeError(index, error);
 }
 

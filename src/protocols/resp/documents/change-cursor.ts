@@ -2,6 +2,8 @@
  * BUCKET.UPDATE and BUCKET.DELETE in batches. The documents are found in one state of the database;
  * each batch changes those that still match.
  */
+import { toCronosError } from "../../../base/errors.ts";
+import { partlyApplied } from "../../../base/outcome.ts";
 import { readField } from "../../../bson/read.ts";
 import type { BsonValue } from "../../../bson/types.ts";
 import type { AtomicWork } from "../../../engine/documents/document-calls.ts";
@@ -63,13 +65,20 @@ export class ChangeCursor implements BucketCursor {
 
   /** Yields to other clients after each batch. */
   async #changeAll(): Promise<Batch> {
-    const { client } = this.#options;
+    const { client, context } = this.#options;
     const ids: BsonValue[] = [];
-    for (;;) {
-      for (const id of await this.#change()) ids.push(id);
-      if (this.#found.isExhausted) return this.#batch(ids);
-      await new Promise<void>((resolve) => client.server.clock.soon(resolve));
-      await writeAdmission(client);
+    try {
+      for (;;) {
+        for (const id of await this.#change()) ids.push(id);
+        if (this.#found.isExhausted) return this.#batch(ids);
+        await new Promise<void>((resolve) => client.server.clock.soon(resolve));
+        await writeAdmission(client);
+      }
+    } catch (error) {
+      if (ids.length === 0) throw error;
+      // The earlier batches cannot be undone without the rest of the transaction.
+      context.transaction?.end(toCronosError(error));
+      throw context.isAutocommit ? partlyApplied(error) : error;
     }
   }
 

@@ -8,14 +8,18 @@
  * PUBLISH and the notifications of keys are delayed instead: see messages.ts and
  * hold-if-overtaking.ts.
  */
-import { CronosError, isCronosError } from "../../../base/errors.ts";
+import { isCronosError } from "../../../base/errors.ts";
 import { META } from "../../../cluster/slot-map.ts";
 import { isAnswerLost } from "../../../sharding/transactions/coordinator.ts";
 import type { Transactions } from "../../../engine/sessions/session.ts";
 import type { ScriptCall } from "../../../engine/scripts/scripts.ts";
 import { FoundLocks } from "../../../sharding/keys/found-locks.ts";
 import type { SpreadWaits } from "../../../sharding/keys/spread-waits.ts";
-import { outdatedMap } from "../../../sharding/placement/routes.ts";
+import {
+  isMapOutdated,
+  outdatedMap,
+  outdatedMapError,
+} from "../../../sharding/placement/routes.ts";
 import { namespacesChanged } from "../../../sharding/links/own-shard.ts";
 import type {
   CommandRouter,
@@ -258,7 +262,7 @@ export class Router implements CommandRouter {
     const [{ routes }, made] = [this.#host.shards, this.#made];
     const { version } = routes.map;
     return this.#onShard(shard, command, reply)?.catch(async (error: unknown) => {
-      if (!isCronosError(error) || error.message !== outdatedMap) throw error;
+      if (!isMapOutdated(error)) throw error;
       await routes.reached(version + 1);
       if (this.#made !== made || routes.map.version === version) throw error;
       return this.run(command, reply);
@@ -313,7 +317,7 @@ export class Router implements CommandRouter {
       const asked = forwarder.ask(shard, command, "commands");
       if (isBlocking && client.connection.isEnding === true) guest.cancel("timeout");
       const answer = await this.#orClose(asked, isWrite(command));
-      if (answer.equals(outdatedReply)) throw new CronosError("UNAVAILABLE", outdatedMap);
+      if (answer.equals(outdatedReply)) throw outdatedMapError();
       reply.raw(answer);
       if (isBlocking) client.connection.whenSent((isSent) => isSent && guest.sent());
     } finally {
@@ -401,7 +405,10 @@ export class Router implements CommandRouter {
     return ending(end, () => {
       if (routesItself(client)) checkSlots(client, queue.commands);
       if (isOne && shard === parts.links.own && !spread.needsSteps) {
-        return unlessElsewhere(() => this.#local(command, reply), () => through(() => inSteps()));
+        return unlessElsewhere(
+          () => this.#local(command, reply),
+          () => through(() => inSteps()),
+        );
       }
       return through(async () => {
         if (!isOne || !spread.isOfData) return inSteps(spread);

@@ -1,0 +1,63 @@
+/**
+ * What a failed call means for its sender. Every hop between processes, and every client, decides
+ * by this classification whether to send a call again.
+ *
+ *   done      It ran, and the error is its result.                  Return the error.
+ *   not run   It was refused before it changed anything.            It may be sent again.
+ *   moved     It was not run, because its data has a new owner.     Route it again.
+ *   unknown   The reply was lost.                                   Repeat only a read, or a write
+ *                                                                   with a receipt.
+ *
+ * The outcome is in the error's details. Their names are part of the protocol between nodes.
+ */
+import { CronosError, isCronosError } from "./errors.ts";
+
+export type Outcome = "done" | "not run" | "moved" | "unknown";
+
+type Details = CronosError["details"];
+
+export function outcomeOf(error: unknown): Outcome {
+  if (!isCronosError(error)) return "done";
+  const { isAnswerLost, isMoving, wasRun } = error.details;
+  if (isAnswerLost === true) return "unknown";
+  if (isMoving === true) return "moved";
+  return wasRun === false ? "not run" : "done";
+}
+
+/** Whether the call has provably changed nothing, so that it may be sent again. */
+export function wasNotRun(error: unknown): boolean {
+  const outcome = outcomeOf(error);
+  return outcome === "not run" || outcome === "moved";
+}
+
+export function notRunError(message: string, details: Details = {}): CronosError {
+  return new CronosError("UNAVAILABLE", message, { details: { ...details, wasRun: false } });
+}
+
+export function movedError(message: string, details: Details = {}): CronosError {
+  return notRunError(message, { ...details, isMoving: true });
+}
+
+export function unknownOutcomeError(message: string): CronosError {
+  return new CronosError("UNAVAILABLE", message, { details: { isAnswerLost: true } });
+}
+
+/**
+ * The error of a call that has committed some of its steps before one failed. The refusal of that
+ * step must not look like a refusal of the call, or the sender would repeat the earlier steps.
+ */
+export function partlyApplied(error: unknown): unknown {
+  if (!isCronosError(error) || isPartlyApplied(error) || outcomeOf(error) === "unknown")
+    return error;
+  if (error.kind !== "retry" && error.kind !== "closed") return error;
+  const prefix = "The request was applied only in part";
+  // The message of a refusal says that nothing was done.
+  const isRefusal = wasNotRun(error);
+  const reason = isRefusal ? "a shard became unavailable" : error.message;
+  const details = { ...(!isRefusal && error.details), isPartlyApplied: true };
+  return new CronosError(error.code, `${prefix}: ${reason}`, { cause: error, details });
+}
+
+export function isPartlyApplied(error: unknown): boolean {
+  return isCronosError(error) && error.details["isPartlyApplied"] === true;
+}
