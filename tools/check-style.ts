@@ -109,7 +109,6 @@ const untested: Readonly<Record<string, string>> = {
   "src/engine/keys/zmap-scope.ts": "zmap-service.test.ts",
   "src/protocols/mongo/commands/": "test/mongo, with the official driver",
   "src/protocols/mongo/request/fields.ts": "arguments.test.ts",
-  "src/protocols/mongo/sessions/client-session.ts": "client-sessions.test.ts",
   "src/protocols/mongo/client.ts": "connection.test.ts and test/mongo",
   "src/protocols/mongo/dispatch.ts": "connection.test.ts and test/mongo",
   "src/protocols/mongo/mongo-server.ts": "connection.test.ts",

@@ -15,7 +15,6 @@ import type { TopicPlacer } from "./topics/topic-placer.ts";
 import type { PointMover } from "./points/point-mover.ts";
 import type { MapMover } from "./moves/map-mover.ts";
 import type { Mover } from "./moves/mover.ts";
-import { retryUntilDone } from "./links/own-shard.ts";
 import type { OwnShard } from "./links/own-shard.ts";
 import { planIn } from "./placement/plan.ts";
 import type { Plan } from "./placement/plan.ts";
@@ -119,7 +118,7 @@ export class Balancer {
   }
 
   async #work(): Promise<void> {
-    await retryUntilDone(this.#own, () => {
+    await this.#own.tasks.retryUntilDone("Moving slots", () => {
       return this.#move(this.plan.map).catch((error: unknown) => {
         this.problem = toCronosError(error).message;
         const isTold = ++this.failures % QUIET_TRIES === 0;

@@ -34,6 +34,8 @@ export interface ShardStatus {
   readonly diskBytes?: number | undefined;
   /** Why it takes no writes, if so. */
   readonly notWritable?: string | undefined;
+  /** The errors of background tasks that are failing, if there are any. */
+  readonly problems?: readonly string[] | undefined;
   /** In a cluster: names of nodes. */
   readonly leader?: string | undefined;
   readonly pinnedTo?: string | undefined;
@@ -101,6 +103,7 @@ export class ShardControl {
         keys: figures?.keys,
         diskBytes: figures?.diskBytes,
         notWritable: figures?.notWritable,
+        ...(figures?.problems?.length && { problems: figures.problems }),
         leader: leaderAmong(replicas, shard)?.node,
         pinnedTo: new Map(pinned).get(shard),
         followers: following.map(({ node }) => node).sort(),

@@ -44,7 +44,6 @@ import { MetaCopy } from "./links/meta-copy.ts";
 import type { MetaParts } from "./links/meta-copy.ts";
 import { Mover } from "./moves/mover.ts";
 import type { OwnShard, ShardParts } from "./links/own-shard.ts";
-import { retryUntilDone } from "./links/own-shard.ts";
 import { processesNeeded, spreadOver } from "./placement/plan.ts";
 import { transactionsHost } from "./transactions/transactions-host.ts";
 import { ReadBack } from "./links/read-back.ts";
@@ -58,6 +57,7 @@ import { Routes } from "./placement/routes.ts";
 import { mapKey, placementIn } from "../engine/layout/rows.ts";
 import { ShardHealth } from "./links/shard-health.ts";
 import { NotificationHolds } from "./links/notification-holds.ts";
+import { BackgroundTasks } from "./links/background-tasks.ts";
 import { SharedChanges } from "./links/shared-changes.ts";
 import { SharedChannels } from "./links/shared-channels.ts";
 import { SharedLimits } from "./links/shared-limits.ts";
@@ -96,6 +96,8 @@ export interface ShardFigures {
   readonly prepared: number;
   /** Why it cannot write, if so. */
   readonly notWritable: string | undefined;
+  /** The errors of background tasks that are failing. Nodes of 0.2.0 do not report them. */
+  readonly problems?: readonly string[];
 }
 
 export interface ShardReport {
@@ -151,7 +153,8 @@ export class Shards implements OtherShards {
     const links = new Links({ ...options, clock, time: shard });
     const routes = new Routes(placementIn(shard.tip.get(mapKey)), clock);
     const [locks, held] = [new KeyLocks(), new HeldRows(clock)];
-    const own: OwnShard = { ...engine.shardParts, links, routes, locks, held };
+    const tasks = new BackgroundTasks({ ...engine.shardParts, links, onFault: options.onFault });
+    const own: OwnShard = { ...engine.shardParts, links, routes, locks, held, tasks };
     const [{ documents }, maps] = [engine, new MapMover(own)];
     const run = Buffer.from(random.bytes(9)).toString("base64");
     const { prepared, branches, snapshots } = (this.#host = transactionsHost(own, {
@@ -199,7 +202,7 @@ export class Shards implements OtherShards {
         const { logBytes, storeBytesOnDisk } = await engine.stats();
         const sizes = { keys: countAllKeys(shard.tip), diskBytes: logBytes + storeBytesOnDisk };
         const notWritable = (meta.behind ?? shard.cause)?.message;
-        return { ...sizes, prepared: prepared.ids.length, notWritable };
+        return { ...sizes, prepared: prepared.ids.length, notWritable, problems: tasks.problems };
       },
     });
     shard.spread = {
@@ -233,7 +236,9 @@ export class Shards implements OtherShards {
 
   /** On the meta shard: see balancer.ts. */
   async spreadOver(count: number): Promise<void> {
-    await retryUntilDone(this.#own, () => this.balancer.change((plan) => spreadOver(plan, count)));
+    await this.#own.tasks.retryUntilDone("Storing the plan", () =>
+      this.balancer.change((plan) => spreadOver(plan, count)),
+    );
     await this.balancer.reached();
   }
 
@@ -315,6 +320,7 @@ export class Shards implements OtherShards {
     this.loadBalancer.close();
     this.topics.close();
     this.links.close();
+    this.#own.tasks.resume();
   }
 
   readonly #alone: WithCoordinator = (work) => {

@@ -78,6 +78,9 @@ export function shownShards(status: ShardsStatus): string {
     ...(zones.length > 0 ? [`Zones: ${places.join(", ")}`] : []),
     ...(drainedNodes.length > 0 ? [`Drained: ${drainedNodes.join(", ")}`] : []),
     ...(isMoving ? [problem === undefined ? "Moving" : `Move is blocked: ${problem}`] : []),
+    ...shards.flatMap(({ shard, problems = [] }) => {
+      return problems.map((text) => `Shard ${shard}: ${text}`);
+    }),
   ];
   return [tableOf(rows), ...notes].join("\n");
 }

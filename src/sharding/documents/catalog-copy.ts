@@ -22,7 +22,7 @@ import { bucketKey, bucketsOf, readBucketKey, watchedKey } from "../../models/do
 import { sleep } from "../../ports/sleep.ts";
 import type { Operation } from "../../shard/operation.ts";
 import type { Transaction } from "../../shard/transaction.ts";
-import { executeWithoutQuotas, retryUntilDone, withoutQuotas } from "../links/own-shard.ts";
+import { executeWithoutQuotas, withoutQuotas } from "../links/own-shard.ts";
 import type { DocumentsHost } from "./documents-host.ts";
 
 /** How long the meta shard waits for a process, and with it all its writes. */
@@ -165,7 +165,9 @@ export class CatalogCopy {
       withoutQuotas(shard, () => shard.run(this.#store));
     } catch {
       this.#isStoring = true;
-      void retryUntilDone(this.#host, () => executeWithoutQuotas(shard, this.#store));
+      void this.#host.tasks.retryUntilDone("Storing definitions of buckets", () =>
+        executeWithoutQuotas(shard, this.#store),
+      );
     }
   }
 

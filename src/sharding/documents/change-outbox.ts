@@ -15,7 +15,6 @@ import { changeKey, collectedKey, readChangeKey } from "../../models/documents/r
 import { within } from "../../ports/sleep.ts";
 import type { Operation } from "../../shard/operation.ts";
 import type { Transaction } from "../../shard/transaction.ts";
-import { retryUntilDone } from "../links/own-shard.ts";
 import type { PartsHost } from "./part-server.ts";
 
 const BATCH_BYTES = 1024 * 1024;
@@ -68,7 +67,7 @@ export class ChangeOutbox {
     if (this.#host.links.own === META) return;
     // The other operations of the same record join the batch.
     await Promise.resolve();
-    for (const end = this.#logged; this.#sent < end; ) {
+    for (const end = this.#logged; this.#sent < end;) {
       await (this.#sending ??= this.#sendBatch().finally(() => (this.#sending = undefined)));
     }
   }
@@ -83,7 +82,9 @@ export class ChangeOutbox {
     return this.send().catch(() => {
       if (this.#isRetrying) return;
       this.#isRetrying = true;
-      void retryUntilDone(this.#host, () => this.send()).then(() => (this.#isRetrying = false));
+      void this.#host.tasks
+        .retryUntilDone("Sending changes to shard 0", () => this.send())
+        .then(() => (this.#isRetrying = false));
     });
   }
 
@@ -118,7 +119,10 @@ export class ChangeOutbox {
       const fresh = batch.filter((change) => positionOf(change) > last);
       if (fresh.length === 0) return;
       const decoded = fresh.map(([number, row]) => decodeChange(number, row));
-      parts.changes.add(tx, decoded.filter((change) => parts.changes.keeps(tx, change)));
+      parts.changes.add(
+        tx,
+        decoded.filter((change) => parts.changes.keeps(tx, change)),
+      );
       tx.put(collectedKey(from), keyToBytes(positionOf(must(fresh.at(-1)))));
     });
     return shard.tipDurable();

@@ -18,7 +18,7 @@ import type { BucketMove, Layout, MovePhase } from "../../models/documents/place
 import { sleep, within } from "../../ports/sleep.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
-import { executeWithoutQuotas, retryUntilDone } from "../links/own-shard.ts";
+import { executeWithoutQuotas } from "../links/own-shard.ts";
 import type { CopyProgress } from "../moves/row-sender.ts";
 import { runMove } from "../moves/run-move.ts";
 import type { MoveSteps } from "../moves/run-move.ts";
@@ -48,7 +48,7 @@ export async function moveBucket(host: MovesHost, bucket: Bucket, layout: Layout
 export function cancelMoves(host: DocumentsHost): Promise<void> {
   const { shard, parts: { buckets: { catalog } } } = host;
   const moving = (view: ReadView) => [...catalog.list(view)].filter((each) => each.placement?.move);
-  return retryUntilDone(host, async () => {
+  return host.tasks.retryUntilDone("Cancelling moves of buckets", async () => {
     if (moving(shard.tip).length === 0) return;
     await executeWithoutQuotas(shard, (tx) => {
       for (const bucket of moving(tx)) replace(host, tx, withMove(bucket, undefined));

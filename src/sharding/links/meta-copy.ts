@@ -27,7 +27,7 @@ import { databaseId } from "../../engine/common/database-id.ts";
 import type { Limits } from "../../engine/limits/limits.ts";
 import { limitsPrefix } from "../../engine/limits/subjects.ts";
 import { loadedScriptsPrefix } from "../../engine/scripts/script-rows.ts";
-import { retryUntilDone, withoutQuotas } from "./own-shard.ts";
+import { withoutQuotas } from "./own-shard.ts";
 import type { OwnShard } from "./own-shard.ts";
 import {
   identityKey,
@@ -222,14 +222,17 @@ export class MetaCopy {
   }
 
   #purgeMapsSoon(): void {
-    void retryUntilDone(this.#own, async () => this.behind ?? dropPurgedMaps(this.#own));
+    void this.#own.tasks.retryUntilDone(
+      "Purging ordered maps",
+      async () => this.behind ?? dropPurgedMaps(this.#own),
+    );
   }
 
   /** Removes the keys of namespaces that were purged. Their ids are never used again. */
   #purgeSoon(): void {
     const { shard } = this.#own;
     this.#purgeMapsSoon();
-    void retryUntilDone(this.#own, () => {
+    void this.#own.tasks.retryUntilDone("Purging keys", () => {
       return shard.execute((tx) => {
         const known = new Set(rowsOf(tx, childKind).map(([, row]) => decodeNamespace(row).id));
         const nextId = nextNamespaceId(tx);

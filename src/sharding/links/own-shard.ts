@@ -3,7 +3,6 @@ import { CronosError, isCronosError } from "../../base/errors.ts";
 import { notRunError } from "../../base/outcome.ts";
 import type { Links } from "../../cluster/links.ts";
 import type { Log } from "../../log/log.ts";
-import { retry } from "../../ports/backoff.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Shard } from "../../shard/shard.ts";
 import { RowsLocked } from "../../shard/spread.ts";
@@ -15,6 +14,7 @@ import type { Session } from "../../engine/sessions/session.ts";
 import type { HeldRows } from "../transactions/held-rows.ts";
 import type { KeyLocks } from "../transactions/key-locks.ts";
 import type { Routes } from "../placement/routes.ts";
+import type { BackgroundTasks } from "./background-tasks.ts";
 
 /** Of an open database. */
 export interface ShardParts {
@@ -33,19 +33,7 @@ export interface OwnShard extends ShardParts {
   readonly locks: KeyLocks;
   readonly held: HeldRows;
   readonly routes: Routes;
-}
-
-/** Errors are not logged: a process that is down and a full disk are reported elsewhere. */
-const UNTIL_DONE = { firstMs: 250, isTransient: () => true };
-
-/** Repeats `work` until it succeeds or the shard is closed. */
-export function retryUntilDone(
-  own: Pick<OwnShard, "clock" | "links">,
-  work: () => Promise<unknown>,
-): Promise<void> {
-  return retry(own.clock, UNTIL_DONE, async () => {
-    if (!own.links.isClosed) await work();
-  });
+  readonly tasks: BackgroundTasks;
 }
 
 /** Runs operations that no quota may refuse: they add nothing that was not allowed before. */

@@ -10,7 +10,7 @@ import { fieldKind, headerKind } from "../../models/keys/rows.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import type { Branch } from "../transactions/branch.ts";
-import { retryUntilDone, voided, withoutQuotas } from "../links/own-shard.ts";
+import { voided, withoutQuotas } from "../links/own-shard.ts";
 import type { OwnShard } from "../links/own-shard.ts";
 import { arrivingKind, rowsOf } from "../../engine/layout/rows.ts";
 
@@ -62,11 +62,14 @@ export class ArrivingFields {
       tx.delete(arrivingKind + name);
       tx.deleteRange(prefix, keyAfterPrefix(prefix));
     };
-    const removed = retryUntilDone(this.#own, async () => {
-      await lock.granted;
-      locks.as(lock, () => shard.run(remove));
-      await shard.tipDurable();
-    });
+    const removed = this.#own.tasks.retryUntilDone(
+      "Removing an incomplete copy of a key",
+      async () => {
+        await lock.granted;
+        locks.as(lock, () => shard.run(remove));
+        await shard.tipDurable();
+      },
+    );
     void removed.then(() => lock.release());
   }
 }

@@ -1,8 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { Links } from "../../cluster/links.ts";
 import { SimulatedClock } from "../../ports/simulated-clock.ts";
 import { runMove } from "./run-move.ts";
+import { notRunError } from "../../base/outcome.ts";
+import { BackgroundTasks } from "../links/background-tasks.ts";
 
 for (const [failing, expected, error] of [
   [[], "begin copy copy hold switch settle", undefined],
@@ -18,9 +19,11 @@ for (const [failing, expected, error] of [
     const ran: string[] = [];
     const step = async (name: string): Promise<void> => {
       ran.push(name);
-      if (failures.delete(name)) throw new Error(name);
+      if (failures.delete(name)) throw notRunError(name);
     };
-    const outcome = runMove({ clock, links: { isClosed: false } as Links }, {
+    const links = { isClosed: false, onUp: () => {} };
+    const tasks = new BackgroundTasks({ clock, links, warn: assert.fail, onFault: assert.ifError });
+    const outcome = runMove({ tasks }, {
       begin: () => step("begin"),
       copy: (round) => step("copy").then(() => round === 2),
       hold: () => step("hold"),

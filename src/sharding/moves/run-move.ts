@@ -5,7 +5,6 @@
  *   begin ─▶ copy and follow ─▶ hold calls ─▶ switch ─▶ drop the source's rows
  *     └─────────────┴───────────────┴─ on failure ────▶ drop the copy
  */
-import { retryUntilDone } from "../links/own-shard.ts";
 import type { OwnShard } from "../links/own-shard.ts";
 
 /** The parts of a move that depend on the model. `Placed` describes the new owner. */
@@ -23,7 +22,7 @@ export interface MoveSteps<Placed> {
 }
 
 export async function runMove<Placed>(
-  own: Pick<OwnShard, "clock" | "links">,
+  own: Pick<OwnShard, "tasks">,
   steps: MoveSteps<Placed>,
 ): Promise<void> {
   try {
@@ -32,7 +31,7 @@ export async function runMove<Placed>(
     while (!(await steps.copy(round))) round++;
     const placed = await steps.hold();
     // A failed write may still be in the log, so the move cannot be abandoned from here on.
-    await retryUntilDone(own, () => steps.switchTo(placed));
+    await own.tasks.retryUntilDone("Storing the new owner", () => steps.switchTo(placed));
   } catch (error) {
     // The first error is the cause. A shard that is down drops its copy when it is back.
     await steps.settle().catch(() => {});

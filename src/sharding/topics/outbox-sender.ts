@@ -14,7 +14,6 @@ import { outboxPrefix, prefixEnd, readJson } from "../../models/events/topics/ro
 import { within } from "../../ports/sleep.ts";
 import { FoundLocks } from "../keys/found-locks.ts";
 import { KeyPlan } from "../keys/several-keys.ts";
-import { retryUntilDone } from "../links/own-shard.ts";
 import { Coordinator } from "../transactions/coordinator.ts";
 import type { CoordinatorHost } from "../transactions/coordinator.ts";
 import { nameOfEvent } from "./held-topics.ts";
@@ -64,7 +63,11 @@ export class OutboxSender {
   /** The same for the shards that are running, as far as that is possible soon. */
   async catchUp(): Promise<void> {
     const { clock, links } = this.#parts;
-    await within(clock, CATCH_UP_MS_MAX, this.#flushOn(links.others).catch(() => {}));
+    await within(
+      clock,
+      CATCH_UP_MS_MAX,
+      this.#flushOn(links.others).catch(() => {}),
+    );
   }
 
   async #flushOn(shards: readonly number[]): Promise<void> {
@@ -79,7 +82,9 @@ export class OutboxSender {
     if (this.#isAwake || links.isClosed || lastOutboxKey(shard.tip) === undefined) return;
     this.#isAwake = true;
     const send = async (): Promise<void> => {
-      await retryUntilDone(this.#parts, () => this.#flush());
+      await this.#parts.host.tasks.retryUntilDone("Sending events to other shards", () =>
+        this.#flush(),
+      );
       this.#isAwake = false;
       this.#wake();
     };

@@ -37,7 +37,7 @@ import type { PlacementCalls, PlacerParts } from "./topic-placer.ts";
 import { TopicRoutes } from "./topic-routes.ts";
 
 type SpreadParts = PreparingParts &
-  Pick<OwnShard, "held"> &
+  Pick<OwnShard, "held" | "tasks"> &
   Pick<PlacerParts, "owners" | "loadBalancer"> &
   Pick<DirectParts, "checkCurrent">;
 

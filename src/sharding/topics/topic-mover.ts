@@ -15,7 +15,7 @@ import { deleteTopicRows } from "../../models/events/topics/catalog.ts";
 import type { Topic, TopicRow } from "../../models/events/topics/topic.ts";
 import { databaseId } from "../../engine/common/database-id.ts";
 import { within } from "../../ports/sleep.ts";
-import { retryUntilDone } from "../links/own-shard.ts";
+import type { BackgroundTasks } from "../links/background-tasks.ts";
 import { runMove } from "../moves/run-move.ts";
 import { isElsewhere } from "./shared-places.ts";
 import type { SharedPlaces } from "./shared-places.ts";
@@ -56,6 +56,7 @@ export interface MovedTopic {
 }
 
 export interface MoverParts extends TopicParts {
+  readonly tasks: BackgroundTasks;
   readonly routes: TopicRoutes;
   readonly places: SharedPlaces;
   readonly copies: TopicCopies;
@@ -85,7 +86,9 @@ export class TopicMover {
     model.onTopicRemoved = ({ id }) => {
       places.changed(id);
       if (!routes.placed.has(id)) return;
-      void retryUntilDone(parts, () => shard.tipDurable()).then(() => this.#removed(id));
+      void parts.tasks
+        .retryUntilDone("Removing a topic", () => shard.tipDurable())
+        .then(() => this.#removed(id));
     };
   }
 
@@ -121,7 +124,10 @@ export class TopicMover {
       });
       places.changed(topicId);
     };
-    routes.creating.set(topicId, create().finally(() => routes.creating.delete(topicId)));
+    routes.creating.set(
+      topicId,
+      create().finally(() => routes.creating.delete(topicId)),
+    );
   }
 
   #asNew({ ref, row }: Topic): NewTopic {
@@ -260,7 +266,9 @@ export class TopicMover {
       if (shardsOf(topic).includes(META)) copies.settle(topic, keptOn(topic.row, META));
       else shard.run((tx) => deleteTopicRows(tx, topicId));
     };
-    const tidied = tidy().catch(() => void retryUntilDone(this.#parts, tidy));
+    const tidied = tidy().catch(
+      () => void this.#parts.tasks.retryUntilDone("Cleaning up after a move", tidy),
+    );
     copies.end();
     await tidied;
   }
@@ -288,7 +296,9 @@ export class TopicMover {
       await copies.service.call(shard, "keep", whose, own, this.#moving);
       this.#complete.add(shard);
     };
-    await tell().catch(() => void retryUntilDone(this.#parts, tell));
+    await tell().catch(
+      () => void this.#parts.tasks.retryUntilDone("Sending the list of topics", tell),
+    );
   }
 }
 

@@ -8,7 +8,6 @@
 import { must } from "../../base/assert.ts";
 import type { Service } from "../../cluster/links.ts";
 import type { Transaction } from "../../shard/transaction.ts";
-import { retryUntilDone } from "../links/own-shard.ts";
 import type { OwnShard } from "../links/own-shard.ts";
 import { decisionKind, noBytes, rowsOf } from "../../engine/layout/rows.ts";
 
@@ -62,7 +61,7 @@ export class Decisions {
     if (this.#isSweeping) return;
     this.#isSweeping = true;
     this.#own.clock.after(SWEEP_MS, () => {
-      void retryUntilDone(this.#own, () => this.#forget());
+      void this.#own.tasks.retryUntilDone("Removing old commit decisions", () => this.#forget());
     });
   }
 

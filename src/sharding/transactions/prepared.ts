@@ -15,7 +15,7 @@ import type { Transaction } from "../../shard/transaction.ts";
 import type { Decisions } from "./decisions.ts";
 import type { Hold } from "./held-rows.ts";
 import type { KeyLock } from "./key-locks.ts";
-import { retryUntilDone, withoutQuotas } from "../links/own-shard.ts";
+import { withoutQuotas } from "../links/own-shard.ts";
 import type { OwnShard } from "../links/own-shard.ts";
 import { applyPrepared, encodePrepared, preparedHead, Trials } from "./prepared-writes.ts";
 import { RowFootprint } from "./row-footprint.ts";
@@ -136,7 +136,9 @@ export class Prepared {
     assert(entry.isCommitted === isCommitted, () => `The decision on ${id} must not change`);
     assert(this.#own.locks.isHeld(entry.lock), "A prepared transaction must hold its lock");
     entry.finishing ??= this.#finish(entry, isCommitted).catch(() => {
-      void retryUntilDone(this.#own, () => this.#finish(entry, isCommitted));
+      void this.#own.tasks.retryUntilDone("Finishing a prepared transaction", () =>
+        this.#finish(entry, isCommitted),
+      );
     });
     return entry.finishing;
   }
@@ -152,11 +154,10 @@ export class Prepared {
   async #ask(entry: Entry): Promise<void> {
     const { id, decider } = entry;
     let isCommitted: boolean | undefined;
-    await retryUntilDone(this.#own, async () => {
+    await this.#own.tasks.retryUntilDone("Asking for the outcome of a transaction", async () => {
       if (entry.finishing !== undefined || !this.#entries.has(id)) return;
       isCommitted = await this.#decisions.outcomeOf(id, decider);
     });
-    // Outside of retryUntilDone(), which would hide a failed assertion.
     if (isCommitted !== undefined) await this.finish(id, isCommitted);
   }
 

@@ -35,6 +35,7 @@ const Shards = object(
         keys: optional(integer()),
         diskBytes: optional(integer()),
         notWritable: optional(string({ description: "Why it rejects writes" })),
+        problems: optional(array(string({ description: "A background task that is failing" }))),
         leader: optional(string({ description: "In a cluster: its leader" })),
         pinnedTo: optional(string({ description: "The node that it was moved to" })),
         followers: array(string()),

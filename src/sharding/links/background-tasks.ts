@@ -1,0 +1,87 @@
+/**
+ * Runs work that must eventually be done, such as finishing a prepared transaction. The work must
+ * be safe to repeat. What happens after a failure depends on the error:
+ *
+ *   not run, moved, unknown, a conflict   It is retried. These are normal while processes restart.
+ *   a bug, corrupt data                   It is reported as a fault, and suspended.
+ *   any other, such as a full disk        It is logged, and retried, since an operator can fix it.
+ *
+ * Errors of the last two kinds are shown in the shard's status until the work succeeds. Suspended
+ * work is tried once more when a link comes up, because the error may have come from a process that
+ * has been restarted or upgraded since.
+ */
+import { toCronosError } from "../../base/errors.ts";
+import { outcomeOf } from "../../base/outcome.ts";
+import type { Links } from "../../cluster/links.ts";
+import { RareWarnings } from "../../engine/common/rare-warnings.ts";
+import type { Clock } from "../../ports/clock.ts";
+import { sleep } from "../../ports/sleep.ts";
+
+const RETRY_MS = 250;
+
+export interface BackgroundTasksParts {
+  readonly clock: Clock;
+  readonly links: Pick<Links, "isClosed" | "onUp">;
+  readonly warn: (message: string) => void;
+  readonly onFault: (fault: unknown) => void;
+}
+
+export class BackgroundTasks {
+  readonly #parts: BackgroundTasksParts;
+  readonly #warnings: RareWarnings;
+  /** The last error of each task that is failing. */
+  readonly #problems = new Map<symbol, string>();
+  readonly #suspended: (() => void)[] = [];
+
+  constructor(parts: BackgroundTasksParts) {
+    this.#parts = parts;
+    this.#warnings = new RareWarnings(parts);
+    parts.links.onUp(() => this.resume());
+  }
+
+  /** One message for each distinct failure that has not been resolved. */
+  get problems(): readonly string[] {
+    return [...new Set(this.#problems.values())];
+  }
+
+  /**
+   * Resolves when `work` has succeeded or the shard is closed, and never rejects. `name` is a
+   * constant that begins the messages, such as "Moving slots".
+   */
+  async retryUntilDone(name: string, work: () => Promise<unknown>): Promise<void> {
+    const task = Symbol(name);
+    while (!this.#parts.links.isClosed) {
+      try {
+        await work();
+        break;
+      } catch (error) {
+        if (!this.#parts.links.isClosed) await this.#afterFailure(task, name, error);
+      }
+    }
+    this.#problems.delete(task);
+  }
+
+  /** Lets suspended tasks try again, or end if the shard is closed. */
+  resume(): void {
+    for (const resume of this.#suspended.splice(0)) resume();
+  }
+
+  #afterFailure(task: symbol, name: string, error: unknown): Promise<void> {
+    const { clock, warn, onFault } = this.#parts;
+    const { code, message } = toCronosError(error);
+    if (code === "INTERNAL" || code === "CORRUPTION") {
+      const problem = `${name} is suspended until a process restarts: ${message}`;
+      this.#problems.set(task, problem);
+      warn(problem);
+      onFault(error);
+      return new Promise((resolve) => this.#suspended.push(resolve));
+    }
+    if (outcomeOf(error) !== "done" || code === "CONFLICT") this.#problems.delete(task);
+    else {
+      const problem = `${name} has failed and is retried: ${message}`;
+      this.#problems.set(task, problem);
+      this.#warnings.tell(name, problem);
+    }
+    return sleep(clock, RETRY_MS);
+  }
+}
