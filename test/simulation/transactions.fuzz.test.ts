@@ -103,10 +103,6 @@ class Run {
     for (const command of commands) {
       if (this.#random.below(5) === 0) await this.#fixture.advance(this.#random.below(500));
       const answer = await this.#client.call(...command.words);
-      if (tooLarge.test(String(answer))) {
-        assert.match(String(await this.#client.call("COMMIT")), tooLarge);
-        return undefined;
-      }
       const isLater = answer === "QUEUED" || answer === "DUPLICATE";
       if (command.kind === "event" && isLater) later.push(command);
       else this.#follow(space, command, answer);

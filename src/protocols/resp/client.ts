@@ -64,6 +64,7 @@ export class ConnectedClient implements RespClient {
   /** Set while commands are queued instead of done. */
   queue: CommandQueue | undefined;
   hasFailedBegin = false;
+  isInForwardedExec = false;
   readonly attributes: SessionAttributes;
   readonly slot = new ConnectionSlot();
   readonly subscriptions: Subscriptions;

@@ -422,6 +422,8 @@ export interface RespClient extends Client {
   queue: CommandQueue | undefined;
   /** Commands on data are rejected until BEGIN, COMMIT or ROLLBACK: they would commit alone. */
   hasFailedBegin?: boolean;
+  /** The current command belongs to an EXEC that another process coordinates. */
+  isInForwardedExec?: boolean;
   /** Set while a command waits for others: ends that. */
   cancelWait: ((why: WaitEnd) => void) | undefined;
   /** Switches to this user, in the user's home namespace. */

@@ -15,7 +15,7 @@ import type { InteractiveTransaction } from "../../shard/interactive.ts";
 import type { CommandSpec, RespClient } from "./command.ts";
 import { ReplyError } from "./reply-error.ts";
 import { findSubcommand } from "./subcommands.ts";
-import { endIfFailed, failsTransaction } from "./transaction-failure.ts";
+import { endIfFailed, failsTransaction, isSizeLimit } from "./transaction-failure.ts";
 
 export type TransactionRole = "part" | "apart" | "own" | "open" | "refused";
 
@@ -104,7 +104,9 @@ interface Failure {
 /** Prevents the commands that follow in a pipeline from committing a part of a transaction. */
 export function noteFailure(client: RespClient, { spec, transaction, error }: Failure): void {
   if (!failsTransaction(error)) return;
-  endIfFailed(transaction, error);
+  // After BEGIN, a client may write until a command is refused for its size, and then commit.
+  const isSingle = spec.name !== "exec" && spec.group !== "scripting" && !client.isInForwardedExec;
+  if (!isSingle || !isSizeLimit(error)) endIfFailed(transaction, error);
   if (spec.name === "BEGIN") client.hasFailedBegin = true;
   else if (spec.name !== "exec") client.queue?.refused();
   else if (client.queue !== undefined) endQueue(client);

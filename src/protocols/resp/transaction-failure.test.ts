@@ -48,7 +48,6 @@ const scripts = (commands: readonly Words[]): Words[] => {
 
 const forms: Readonly<Record<string, (commands: readonly Words[]) => Words[]>> = {
   MULTI: multi,
-  BEGIN: begin,
   "MULTI in BEGIN": (commands) => begin([...commands.slice(0, 1), ...multi(commands.slice(1))]),
   "redis.pcall": (commands) => [script(commands, "redis.pcall(")],
   pcall: (commands) => [script(commands, "pcall(redis.call,")],
@@ -82,7 +81,12 @@ async function start(t: TestContext) {
 }
 
 /** The shards of the client, of the command that fails, and of the two other writes. */
-const layouts = [[0, 0, 0, 0], [1, 0, 0, 0], [0, 0, 1, 2], [1, 2, 0, 1]] as const;
+const layouts = [
+  [0, 0, 0, 0],
+  [1, 0, 0, 0],
+  [0, 0, 1, 2],
+  [1, 2, 0, 1],
+] as const;
 
 for (const [name, wrap] of Object.entries(forms)) {
   test(`${name}: a limit undoes everything, and an error in a command does not`, async (t) => {
@@ -113,10 +117,21 @@ test("large events and documents, and too many items, fail their transaction", a
     ["DEL", ..."k".repeat(51)],
   ];
   for (const words of commands) {
-    for (const wrap of [multi, begin]) {
-      const replies = await client.pipeline(...wrap([["SET", key, "1"], words]));
-      assert.match(String(replies.at(-1)), /^-(?:ERR .*(?:at most|too large)|EXECABORT)/);
-      assert.equal(await other.call(`GET ${key}`), undefined);
+    const replies = await client.pipeline(...multi([["SET", key, "1"], words]));
+    assert.match(String(replies.at(-1)), /^-(?:ERR .*(?:at most|too large)|EXECABORT)/);
+    assert.equal(await other.call(`GET ${key}`), undefined);
+  }
+});
+
+test("BEGIN: a command that exceeds a size limit fails alone", async (t) => {
+  const { all, other } = await start(t);
+  for (const [gateway, failing, first] of layouts) {
+    const client = all.connect(gateway);
+    const key = all.keyOn(first, "a");
+    for (const [words, error] of failures(all.keyOn(failing), all.keyOn(failing, "set"))) {
+      const [, , refusal, commit] = await client.pipeline(...begin([["SET", key, "1"], words]));
+      assert.match(String(refusal), error ?? /^-/);
+      assert.deepEqual([commit, await other.call(`DEL ${key}`)], ["OK", "1"]);
     }
   }
 });
@@ -137,7 +152,12 @@ test("a transaction that needs a stopped shard stores nothing", async (t) => {
   const { all, other } = await start(t);
   const [a, , c] = all.keys();
   all.kill(2);
-  const requests = Object.values(forms).map((wrap) => wrap([["SET", a, "1"], ["SET", c, "1"]]));
+  const requests = [begin, ...Object.values(forms)].map((wrap) =>
+    wrap([
+      ["SET", a, "1"],
+      ["SET", c, "1"],
+    ]),
+  );
   for (const sent of [...requests, [["MSET", a, "1", c, "1"]]]) {
     const replies = await all.until(all.connect(1).pipeline(...sent), 500);
     assert.match(String(replies.at(-1)), /^-/);

@@ -3,8 +3,8 @@
  *
  * Redis continues an EXEC or a script after an error in a command, such as WRONGTYPE. It never
  * fails in the middle because of a size, a quota, a disk or another process, so its clients do not
- * look for such errors among the replies. These errors therefore undo the EXEC or the script, and
- * end a transaction that began with BEGIN, whose COMMIT may have been sent already.
+ * look for such errors among the replies. These errors therefore undo the EXEC or the script.
+ * They also end a transaction that began with BEGIN, unless a single command was too large.
  */
 import { CronosError, isCronosError, toCronosError } from "../../base/errors.ts";
 import { KeyLimitError } from "../../models/keys/key-error.ts";
@@ -39,6 +39,12 @@ export function failsTransaction(error: unknown): boolean {
   if (!isCronosError(error) || error.kind !== "request" || error.code === "TOO_LARGE") return true;
   if (error.details["failsTransaction"] === true) return true;
   return error.details["isLimit"] === true || documentLimits.has(mongoCodeOf(error));
+}
+
+/** For an error that failsTransaction(): whether its cause is the command and not the server. */
+export function isSizeLimit(error: unknown): boolean {
+  if (isReply(error)) return !failureCodes.has(error.message.split(" ", 1)[0]);
+  return isCronosError(error) && error.kind === "request";
 }
 
 /** Rolls the transaction back if the error fails it. Its later commands then return the error. */

@@ -140,7 +140,7 @@ const tooLarge = /^-ERR Transaction must write at most 33554432 bytes: it writes
 const largeHash = ["HSET", "new", ...Array.from("abcdefghij", (name) => [name, mebibyte]).flat()];
 
 for (const [begin, end] of [["MULTI", "EXEC"], ["BEGIN", "COMMIT"]] as const) {
-  scenario(`${begin}: a command that is refused for its size fails all others`, async (a) => {
+  scenario(`${begin}: a command that is refused for its size leaves nothing`, async (a) => {
     await a.check("HSET hash f 1", ":1\r\n");
     await a.check(begin, ok);
     const commands = [
@@ -156,11 +156,20 @@ for (const [begin, end] of [["MULTI", "EXEC"], ["BEGIN", "COMMIT"]] as const) {
       answers.push(await a.line());
     }
     a.ask(end);
-    assert.match(await a.line(), tooLarge);
-    const refused = answers.filter((answer) => tooLarge.test(answer));
-    assert.equal(refused.length, begin === "BEGIN" ? 3 : 0);
-    await a.check("DBSIZE", ":1\r\n");
+    if (begin === "MULTI") {
+      assert.match(await a.line(), tooLarge);
+      await a.check("DBSIZE", ":1\r\n");
+      await a.check("HGET hash f", "$1\r\n1\r\n");
+      return;
+    }
+    assert.equal(await a.line(), "+OK");
+    const [first, second, third = "", fourth = "", last] = answers;
+    assert.deepEqual([first, second, last], ["+OK", "+OK", "+OK"]);
+    assert.match(third, tooLarge);
+    assert.match(fourth, tooLarge);
+    await a.check("DBSIZE", ":4\r\n");
     await a.check("HGET hash f", "$1\r\n1\r\n");
+    await a.check("HSET new a 1", ":1\r\n");
   });
 }
 

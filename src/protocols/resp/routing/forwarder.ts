@@ -141,6 +141,12 @@ export class Forwarder {
     return this.guestOn(shard).ask(command, this.#how(kind));
   }
 
+  /** Like ask(), for one of the commands of an EXEC over several shards. */
+  askInExec(shard: number, command: SentCommand): Promise<Buffer> {
+    this.#run = undefined;
+    return this.guestOn(shard).ask(command, this.#how("commands", true));
+  }
+
   /** Sends a command for the EXEC that follows. */
   queue(shard: number, command: Omit<SentCommand, "spec">): void {
     this.guestOn(shard).send(command, this.#how("queued"));
@@ -158,14 +164,14 @@ export class Forwarder {
     else void idle.then(close);
   }
 
-  #how(kind: BatchKind): Sending {
+  #how(kind: BatchKind, isInExec = false): Sending {
     const { version: mapVersion } = this.coordinator.map;
     const { context } = this;
     const transaction = this.coordinator.transactionId;
     const last = this.#sending;
     const isSame = last.kind === kind && last.mapVersion === mapVersion && last.context === context;
-    if (isSame && last.transaction === transaction) return last;
-    return (this.#sending = { kind, mapVersion, context, transaction });
+    if (isSame && last.transaction === transaction && last.isInExec === isInExec) return last;
+    return (this.#sending = { kind, mapVersion, context, transaction, isInExec });
   }
 
   #newRun(guest: RemoteGuest, expected: ExpectedReplies): Run {

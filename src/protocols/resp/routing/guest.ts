@@ -58,6 +58,7 @@ export type Batch = readonly [
   commands: Buffer,
   context?: (ClientContext & GuestIdentity & { readonly isTracking: boolean }) | undefined,
   transaction?: string | undefined,
+  isInExec?: boolean,
 ];
 
 /** What a guest sends to the process of its client. */
@@ -235,7 +236,8 @@ export class Guest implements ClientConnection, Here {
   #nextBatch(): boolean {
     const batch = this.#batches.shift();
     if (batch === undefined) return false;
-    const [kind, version, commands, context, transaction] = batch;
+    const [kind, version, commands, context, transaction, isInExec = false] = batch;
+    this.client.isInForwardedExec = isInExec;
     this.#transaction = transaction;
     this.#kind = kind;
     this.version = version;

@@ -44,6 +44,7 @@ export interface Sending {
   readonly context: number;
   /** The id of the client's transaction, if it has one. */
   readonly transaction?: string | undefined;
+  readonly isInExec?: boolean;
 }
 
 export class RemoteGuest implements GuestOutput {
@@ -157,8 +158,8 @@ export class RemoteGuest implements GuestOutput {
     const [batch, commands] = [this.#batch, this.#commands.take()];
     this.#batch = undefined;
     if (batch === undefined || commands === undefined || this.isLost) return;
-    const { kind, mapVersion, transaction } = batch.sending;
-    this.#input.take([kind, mapVersion, commands, batch.context, transaction]);
+    const { kind, mapVersion, transaction, isInExec = false } = batch.sending;
+    this.#input.take([kind, mapVersion, commands, batch.context, transaction, isInExec]);
   };
 
   #describe(): Batch[3] {

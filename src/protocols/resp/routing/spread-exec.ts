@@ -171,7 +171,7 @@ export class SpreadExec {
     const shard = this.#shardOf(command);
     if (shard !== undefined && shard !== SEVERAL) coordinator.use(shard, isWrite(command));
     if (shard !== undefined && shard !== SEVERAL && shard !== links.own) {
-      return forwarder.ask(shard, command, "commands");
+      return forwarder.askInExec(shard, command);
     }
     if (shard === undefined) forwarder.context++;
     const spread = place === "keys" ? runSplit : place === "all" ? inAllProcesses : onKeyspace;
