@@ -23,44 +23,41 @@ export function repairCommand(): Command {
 
 /** Without `acceptLoss`, repairs that lose data are only reported. */
 export async function repairDirectory(dataDir: string, acceptLoss: boolean): Promise<RepairReport> {
-  const [{ repairData }, node, { openFileTree }, verify, rebuild, ports] = await Promise.all([
+  const [{ repairData }, node, { realParts }] = await Promise.all([
     import("./repair/repair-data.ts"),
     import("./repair/repair-node.ts"),
-    import("../engine/open/open-file-tree.ts"),
-    import("../store/lmdb/verify-lmdb-tree.ts"),
-    import("../store/lmdb/rebuild-lmdb-tree.ts"),
-    Promise.all([
-      import("../ports/real-disk.ts"),
-      import("../ports/real-clock.ts"),
-      import("../ports/real-random.ts"),
-    ]),
+    import("./repair/real-parts.ts"),
   ]);
-  const [{ RealDisk }, { RealClock }, { RealRandom }] = ports;
-  const [disk, clock, random] = [new RealDisk(), new RealClock(), new RealRandom()];
-  const warn = (message: string): void => void process.stderr.write(`cronosdb: ${message}\n`);
-  const openStore = (directory: string) => openFileTree(disk, directory, { warn });
-  const store = { verifyStore: verify.verifyLmdbTree, rebuildStore: rebuild.rebuildLmdbTree };
-  const parts = { disk, clock, random, openStore, ...store };
-  const run = (await isShardedNode(disk, dataDir)) ? node.repairNode : repairData;
+  const parts = realParts();
+  const run = (await isShardedNode(parts.disk, dataDir)) ? node.repairNode : repairData;
   return run(dataDir, parts, { acceptLoss });
 }
 
 async function repair(dataDir: string, acceptLoss: boolean): Promise<number> {
   try {
     const report = await repairDirectory(dataDir, acceptLoss);
-    process.stdout.write(reportText(report, acceptLoss));
-    return report.lost.length > 0 && !acceptLoss ? exitCodes.fault : exitCodes.ok;
+    // This is printed first, because a damaged shard can make the next step fail.
+    let lines = print(report, acceptLoss);
+    if (report.lost.length > 0 && !acceptLoss) return exitCodes.fault;
+    const { repairDuplicateIds } = await import("./repair/repair-duplicate-ids.ts");
+    const { realParts } = await import("./repair/real-parts.ts");
+    const repaired = await repairDuplicateIds(dataDir, realParts());
+    lines += print({ repaired, lost: [] }, acceptLoss);
+    if (lines === 0) process.stdout.write("Nothing to repair\n");
+    return exitCodes.ok;
   } catch (error) {
     return reportDataError(error, dataDir, `repair ${dataDir}`);
   }
 }
 
-function reportText({ repaired, lost }: RepairReport, acceptLoss: boolean): string {
+/** Returns the number of lines. */
+function print({ repaired, lost }: RepairReport, acceptLoss: boolean): number {
   const lines = repaired.map((problem) => `REPAIRED ${problem}`);
   const verb = acceptLoss ? "LOST" : "WOULD BE LOST";
   lines.push(...lost.map((loss) => `${verb} ${loss}`));
   if (lost.length > 0 && !acceptLoss) {
     lines.push("Nothing was changed here. `cronosdb repair --yes` accepts the loss");
   }
-  return `${lines.length === 0 ? "Nothing to repair" : lines.join("\n")}\n`;
+  for (const line of lines) process.stdout.write(`${line}\n`);
+  return lines.length;
 }

@@ -5,21 +5,18 @@ import { cpSync, existsSync, mkdirSync, mkdtempSync, renameSync, rmSync } from "
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
+import { runShards } from "../../test/support/linked-shards.ts";
 import { scenarioPause } from "../../test/support/scenario-pause.ts";
 import { until } from "../../test/support/until.ts";
 import { must } from "../base/assert.ts";
-import { LocalNetwork } from "../ports/local-network.ts";
 import { RealClock } from "../ports/real-clock.ts";
 import { RealDisk } from "../ports/real-disk.ts";
 import { RealRandom } from "../ports/real-random.ts";
 import type { Database } from "../engine/library/database-api.ts";
-import type { Engine } from "../engine/engine.ts";
 import { openEmbedded as open } from "./open-embedded.ts";
 import { openFileTree } from "../engine/open/open-file-tree.ts";
 import { open as openEngine, openDirectory } from "../engine/open/open.ts";
-import { shardDirectory } from "../engine/layout/directories.ts";
 import { gatherShards } from "./gather-shards.ts";
-import { Shards } from "./shards.ts";
 
 const keys = Array.from({ length: 600 }, (_, n) => `key:${n}`);
 const namespaces = ["a", "b", "c", "d", "e", "f"];
@@ -40,29 +37,6 @@ function copy(): string {
   return path;
 }
 
-/** Runs three shards as a server does, and stops them in order. */
-async function run(
-  path: string,
-  work: (meta: Engine, shards: Shards) => Promise<void>,
-): Promise<void> {
-  const clock = new RealClock();
-  const [network, alive] = [new LocalNetwork(clock), clock.keepAlive()];
-  const [engines, all]: [Engine[], Shards[]] = [[], []];
-  for (const own of [0, 1, 2]) {
-    const engine = await openEngine(shardDirectory(path, own), { isShard: true });
-    engines.push(engine);
-    all.push(new Shards(engine, { own, network, addressOf: String, onFault: assert.ifError }));
-    await all[own]?.start();
-  }
-  try {
-    await work(must(engines[0]), must(all[0]));
-    for (const shards of all) await shards.tellEnd();
-  } finally {
-    await Promise.all(engines.map((engine) => engine.close()));
-    alive.cancel();
-  }
-}
-
 async function fill(path: string): Promise<void> {
   const db = await open(path);
   await Promise.all(keys.map((key) => db.keys.set(key, key)));
@@ -78,7 +52,7 @@ async function fill(path: string): Promise<void> {
     await db.events.publishBatch(ids.map((id) => ({ topic, id, payload: id })));
   }
   await db.close();
-  await run(path, async (meta, shards) => {
+  await runShards(path, async (meta, shards) => {
     await shards.spreadOver(3);
     shards.moveTopic({ namespace: "global", topic: "moved", shard: 1 });
     shards.moveTopic({ namespace: "global", topic: "divided", shard: 1, partitions: [2, 3, 4] });
@@ -156,8 +130,8 @@ test("open() goes on after kills, and keeps its process alive until it is done",
 
 test("open() refuses shards that are missing, foreign, older or in use", async () => {
   const [path, other] = [copy(), join(folder, "other")];
-  await run(path, async (meta) => void (await meta.keys.set("key:0", "key:0")));
-  await run(other, (_meta, shards) => shards.spreadOver(3));
+  await runShards(path, async (meta) => void (await meta.keys.set("key:0", "key:0")));
+  await runShards(other, (_meta, shards) => shards.spreadOver(3));
   const [own, away] = [join(path, "shards/2"), join(folder, "away")];
   const holder = await openEngine(own, { isShard: true });
   await assert.rejects(open(path, quiet), { code: "LOCKED" }).finally(() => holder.close());

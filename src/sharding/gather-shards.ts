@@ -23,8 +23,9 @@ import {
   removeDrained,
 } from "../engine/open/own-directories.ts";
 import { within } from "../ports/sleep.ts";
+import { duplicateIdsError, findSettledDuplicates } from "./documents/settled-duplicates.ts";
 import { spreadOver, withoutCluster } from "./placement/plan.ts";
-import { checkWhole, storedShards } from "../engine/layout/rows.ts";
+import { checkWhole, preparedKind, rowsOf, storedShards } from "../engine/layout/rows.ts";
 import { Shards } from "./shards.ts";
 
 /** Looks are counted instead of time: a process that was suspended has not waited in vain. */
@@ -37,7 +38,10 @@ const FAILURES_MAX = 20;
 
 type OpenShard = (path: string, options: ShardOpenOptions) => Promise<Engine>;
 
-/** Rejects with LOCKED, CORRUPTION if the shards do not belong together, DISK_FULL, UNAVAILABLE. */
+/**
+ * Rejects with LOCKED, DISK_FULL or UNAVAILABLE, with CORRUPTION if the shards do not belong
+ * together, and with ALREADY_EXISTS if a divided bucket has duplicate ids.
+ */
 export async function gatherShards(
   dataDir: string,
   options: OpenOptions,
@@ -105,6 +109,8 @@ class Gathering {
     const isLinked = () => this.#all.every(({ links }) => links.others.length === length - 1);
     await this.#watch(Promise.all(this.#all.map((shards) => shards.start())));
     while (!isLinked()) await this.#look(new Promise(() => {}));
+    while (this.#hasPrepared()) await this.#look(new Promise(() => {}));
+    this.#refuseDuplicateIds();
     warn(
       `Database in ${this.#dataDir} has ${length} shards, but open() needs one: their data moves ` +
         `to shard 0 now. \`cronosdb serve --processes ${length}\` spreads it again`,
@@ -112,6 +118,21 @@ class Gathering {
     const { balancer } = must(this.#all[META]);
     await this.#watch(balancer.change((plan) => spreadOver(withoutCluster(plan), 1)));
     await this.#watch(balancer.reached());
+  }
+
+  #hasPrepared(): boolean {
+    return [...this.#engines.values()].some(({ shardParts }) => {
+      return [...rowsOf(shardParts.shard.tip, preparedKind)].length > 0;
+    });
+  }
+
+  /** A move would report the duplicates of only one bucket, and after other data has moved. */
+  #refuseDuplicateIds(): void {
+    const viewOf = (shard: number) => must(this.#engines.get(shard)).shardParts.shard.tip;
+    const duplicates = findSettledDuplicates(viewOf);
+    if (duplicates.length === 0) return;
+    const advice = `\`cronosdb repair ${this.#dataDir}\` sets the extra documents aside`;
+    throw this.#cannotMerge(duplicateIdsError(duplicates, advice));
   }
 
   async #watch(work: Promise<unknown>): Promise<void> {
@@ -124,8 +145,12 @@ class Gathering {
     if (await within(this.#meta.shardParts.clock, LOOK_MS, done)) return true;
     const problem = this.#problem();
     if (problem === undefined) return false;
+    throw this.#cannotMerge(problem);
+  }
+
+  #cannotMerge(problem: CronosError): CronosError {
     const text = `Cannot merge the shards in ${this.#dataDir} into one: ${problem.message}`;
-    throw new CronosError(problem.code, text, { cause: problem, details: problem.details });
+    return new CronosError(problem.code, text, { cause: problem, details: problem.details });
   }
 
   #problem(): CronosError | undefined {

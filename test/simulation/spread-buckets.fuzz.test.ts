@@ -6,13 +6,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { must } from "../../src/base/assert.ts";
-import { mongoCodes } from "../../src/mql/mql-error.ts";
 import { sleep, within } from "../../src/ports/sleep.ts";
 import { batchOf, BucketShards, cursorIdOf } from "../support/spread-buckets.ts";
 import { numbered, retryable } from "../support/spread-buckets.ts";
 import type { Plain } from "../support/spread-buckets.ts";
 import { seeds } from "../support/torture.ts";
 import { ShardFaults } from "./shard-faults.ts";
+import { SimulatedDriver } from "./simulated-driver.ts";
 
 const ACCOUNTS = 12;
 const FAULTS = 20;
@@ -23,9 +23,11 @@ class Clients {
   readonly balances = Array.from({ length: ACCOUNTS }, () => 0);
   readonly logged: Plain[] = [];
   readonly #db: BucketShards;
+  readonly #driver: SimulatedDriver;
 
   constructor(db: BucketShards) {
     this.#db = db;
+    this.#driver = new SimulatedDriver(db);
   }
 
   async repeat(step: (number: number) => Promise<void>): Promise<void> {
@@ -53,11 +55,11 @@ class Clients {
   async log(number: number): Promise<void> {
     const documents = numbered(4, 4 * number);
     const insert = { insert: "log", documents, ordered: number % 2 === 0 };
-    const inserted = await this.#retried({ ...insert, ...retryable(9, 2 * number) });
+    const inserted = await this.#driver.retried({ ...insert, ...retryable(9, 2 * number) });
     assert.equal(inserted["errmsg"] ?? inserted["writeErrors"] ?? inserted["n"], 4);
     const updates = documents.map(({ _id }) => ({ q: { _id }, u: { $inc: { n: 1 } } }));
     const update = { update: "log", updates, ...retryable(9, 2 * number + 1) };
-    const updated = await this.#retried(update);
+    const updated = await this.#driver.retried(update);
     assert.equal(updated["errmsg"] ?? updated["writeErrors"] ?? updated["n"], 4);
     this.logged.push(...documents.map((each) => ({ ...each, n: 1 })));
   }
@@ -74,31 +76,12 @@ class Clients {
   /** The answer of the command, if its transaction is committed. */
   async #transact(command: Plain, session: Plain, beforeCommit?: (answer: Plain) => void) {
     const inside = { ...session, autocommit: false };
-    const answer = await this.#send({ ...command, ...inside, startTransaction: true });
+    const answer = await this.#driver.send({ ...command, ...inside, startTransaction: true });
     if (answer["code"] !== undefined) return undefined;
     assert.equal(answer["writeErrors"], undefined);
     beforeCommit?.(answer);
-    const end = await this.#retried({ commitTransaction: 1, ...inside, $db: "admin" });
+    const end = await this.#driver.retried({ commitTransaction: 1, ...inside, $db: "admin" });
     return end["code"] === undefined ? answer : undefined;
-  }
-
-  async #retried(command: Plain): Promise<Plain> {
-    for (; ; await sleep(this.#db.all.time, 20)) {
-      const answer = await this.#send(command);
-      const isLost = answer["code"] === mongoCodes.HostUnreachable;
-      if (!isLost && !String(answer["errorLabels"]).includes("RetryableWrite")) return answer;
-    }
-  }
-
-  async #send(command: Plain): Promise<Plain> {
-    const { random, lives, time } = this.#db.all;
-    const process = random.below(3);
-    const [life, sent] = [lives[process], this.#db.send(command, process)];
-    for (;;) {
-      const answer = await within(time, 50, sent);
-      if (lives[process] !== life) return { code: mongoCodes.HostUnreachable };
-      if (answer !== undefined) return answer;
-    }
   }
 }
 

@@ -5,6 +5,10 @@ import { must } from "../../src/base/assert.ts";
 import { getOrCreate } from "../../src/base/maps.ts";
 import { readDocument } from "../../src/bson/read.ts";
 import { Binary } from "../../src/bson/types.ts";
+import type { Engine } from "../../src/engine/engine.ts";
+import { BucketWriter } from "../../src/models/documents/bucket-writer.ts";
+import { BucketCatalog } from "../../src/models/documents/catalog.ts";
+import { shardOfDocument } from "../../src/models/documents/placement.ts";
 import { documentsHead, rangeOf } from "../../src/models/documents/rows.ts";
 import { globalId } from "../../src/models/namespaces/rows.ts";
 import { mongoCodes } from "../../src/mql/mql-error.ts";
@@ -134,6 +138,31 @@ export class BucketShards {
       return server;
     });
   }
+}
+
+/** Stores a document with each of the ids on every shard of a bucket that is divided by "k". */
+export async function plantDuplicates(
+  engines: readonly Engine[],
+  name: string,
+  ids: readonly number[],
+): Promise<void> {
+  const catalog = new BucketCatalog();
+  for (const [shard, { shardParts }] of engines.entries()) {
+    await shardParts.shard.execute((tx) => {
+      const bucket = must(catalog.find(tx, globalId, name));
+      const writer = new BucketWriter({ tx, catalog, bucket, fullName: name });
+      for (const _id of ids) writer.insert(encoded({ _id, k: keyOn(shard) }));
+      writer.finish();
+    });
+  }
+}
+
+/** A value of the shard key "k" that belongs on this one of three shards. */
+export function keyOn(shard: number): number {
+  const layout = { shards: [0, 1, 2], key: documentOf({ k: 1 }) };
+  let k = 0;
+  while (shardOfDocument(layout, encoded({ k })) !== shard) k++;
+  return k;
 }
 
 export function numbered(count: number, from = 0): Plain[] {

@@ -13,28 +13,25 @@
  */
 import { nodeFile } from "../../cluster/node-file.ts";
 import { CronosError, isCronosError } from "../../base/errors.ts";
-import { epoch } from "../../base/ids.ts";
-import { engineSettings } from "../../engine/common/settings.ts";
 import { cutLog, planCut } from "../../log/segments/cut-log.ts";
 import type { LogCut } from "../../log/segments/cut-log.ts";
 import { refuseUnfinishedCopy } from "../../engine/backup/unfinished-copy.ts";
 import { acceptLogEnd, ownLogIn } from "../../sharding/links/log-ends.ts";
 import { readIdentity, storedShards } from "../../engine/layout/rows.ts";
 import { findLogDirectory, openLogDirectory } from "../../log/segments/log-directory.ts";
-import { openSegmentLog } from "../../log/segments/segment-log.ts";
 import { findKeysFaults } from "../../models/keys/check-keys.ts";
 import { collectionIds } from "../../models/keys/collection-ids.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Disk } from "../../ports/disk.ts";
 import type { Random } from "../../ports/random.ts";
-import { Shard } from "../../shard/shard.ts";
+import type { Shard } from "../../shard/shard.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import { arrivingPrefixes } from "../../sharding/moves/arriving-fields.ts";
 import type { BaseTree } from "../../store/base-tree.ts";
 import type { LmdbTreeReport } from "../../store/lmdb/verify-lmdb-tree.ts";
 import { mendRuns } from "../../store/runs/mend-runs.ts";
 import { findRows, repairRows } from "./plan-rows.ts";
-import { RewoundTree } from "./rewound-tree.ts";
+import { withStoppedShard } from "./stopped-shard.ts";
 
 export interface RepairParts {
   readonly disk: Disk;
@@ -111,30 +108,13 @@ class DataRepair implements RepairReport {
     const isRebuilt = await this.#rebuildStore(store);
     // Writes made while lookups missed rows are correct in the log.
     const isRewound = isRunCut || isRebuilt;
-    const log = await openSegmentLog(directory, this.#parts);
-    try {
-      const tree = await this.#parts.openStore(`${this.#dataDir}/store`);
-      const base = isRewound ? new RewoundTree(tree, log.first) : tree;
-      try {
-        const { memtableBytes: memtableBytesMax } = engineSettings({});
-        const { clock } = this.#parts;
-        const settings = { epoch: epoch(log.headEpoch), groupCommit: true, memtableBytesMax };
-        const shard = await Shard.open({ log, base, clock, ...settings });
-        try {
-          const rows = await findRows(store?.damaged ?? [], log);
-          if (await this.#repairRows(shard, rows)) await this.#repairKeys(shard);
-          if (this.#amend !== undefined) await shard.execute(this.#amend);
-          await this.#acceptLogEnd(shard);
-          if (isRewound) await shard.flush();
-        } finally {
-          await shard.close();
-        }
-      } finally {
-        await base.close();
-      }
-    } finally {
-      await log.close();
-    }
+    await withStoppedShard(this.#dataDir, { ...this.#parts, isRewound }, async (shard, log) => {
+      const rows = await findRows(store?.damaged ?? [], log);
+      if (await this.#repairRows(shard, rows)) await this.#repairKeys(shard);
+      if (this.#amend !== undefined) await shard.execute(this.#amend);
+      await this.#acceptLogEnd(shard);
+      if (isRewound) await shard.flush();
+    });
     return this;
   }
 

@@ -7,7 +7,7 @@ import { encodeDocument } from "../../bson/write.ts";
 import { checkOwner } from "../../models/documents/placement-rules.ts";
 import { shardOfDocument } from "../../models/documents/placement.ts";
 import { mqlError } from "../../mql/mql-error.ts";
-import { BucketCatalog } from "../../models/documents/catalog.ts";
+import { BucketCatalog, newUuid } from "../../models/documents/catalog.ts";
 import type { Bucket, Index } from "../../models/documents/bucket.ts";
 import { BucketWriter, idName } from "../../models/documents/bucket-writer.ts";
 import type { WrittenDocument } from "../../models/documents/bucket-writer.ts";
@@ -40,8 +40,6 @@ export interface BucketsParts {
   /** Only what frees space can be written. */
   readonly isDiskFull: () => boolean;
 }
-
-const UUID_BYTES = 16;
 
 export class Buckets {
   /** The number of this shard. Only shard 0 creates buckets; the others have copies. */
@@ -138,9 +136,7 @@ export class Buckets {
     { name, settings }: { readonly name: string; readonly settings?: Bucket["settings"] },
   ): Bucket {
     if (this.shard !== 0) throw noBucket(`${namespace.name}.${name}`);
-    const uuid = Buffer.from(this.#parts.random.bytes(UUID_BYTES));
-    uuid[6] = ((uuid[6] as number) & 0x0f) | 0x40;
-    uuid[8] = ((uuid[8] as number) & 0x3f) | 0x80;
+    const uuid = newUuid(this.#parts.random);
     const bucket = this.catalog.create(tx, { namespaceId: namespace.id, name, uuid }, settings);
     this.noteDefinition(tx, { namespace, bucket }, { kind: "create", is: {} });
     return bucket;

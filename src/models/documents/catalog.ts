@@ -6,6 +6,7 @@
 import { asBuffer } from "../../base/as-buffer.ts";
 import type { Key } from "../../base/key.ts";
 import { mqlError } from "../../mql/mql-error.ts";
+import type { Random } from "../../ports/random.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import { decodeBucket, encodeBucket, withShapeOf } from "./bucket.ts";
@@ -19,7 +20,8 @@ import { batchKey, nextIdKey, rangeOf, readBucketKey, removedHead, vectorsHead }
 import { orderHead, positionsHead } from "./rows.ts";
 
 const FIRST_ID = 1;
-const NAME_BYTES_MAX = 255;
+const UUID_BYTES = 16;
+export const NAME_BYTES_MAX = 255;
 /** Definitions that are kept decoded. */
 const KNOWN_MAX = 10_000;
 
@@ -173,6 +175,14 @@ export function takeId(tx: Transaction): number {
   const id = bytes === undefined ? FIRST_ID : asBuffer(bytes).readUInt32LE(0);
   tx.reserve(nextIdKey, 4).writeUInt32LE(id + 1, 0);
   return id;
+}
+
+/** Returns a UUID of version 4 for a new bucket. */
+export function newUuid(random: Random): Buffer {
+  const uuid = Buffer.from(random.bytes(UUID_BYTES));
+  uuid[6] = ((uuid[6] as number) & 0x0f) | 0x40;
+  uuid[8] = ((uuid[8] as number) & 0x3f) | 0x80;
+  return uuid;
 }
 
 function checkName(name: string): void {

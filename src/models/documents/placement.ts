@@ -50,6 +50,11 @@ export function isOnlyOn(bucket: Placed, shard: number): boolean {
   return shards.length === 1 && shards[0] === shard;
 }
 
+/** Whether the bucket is divided by another key than _id, so that an _id can be on any shard. */
+export function hasScatteredIds({ placement }: Placed): boolean {
+  return placement !== undefined && placement.shards.length > 1 && !placement.key?.has("_id");
+}
+
 export function isHeld({ placement }: Placed): boolean {
   return placement?.move !== undefined && placement.move.phase !== "copying";
 }

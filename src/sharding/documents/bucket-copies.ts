@@ -8,20 +8,19 @@ import { must } from "../../base/assert.ts";
 import { CronosError } from "../../base/errors.ts";
 import type { Service } from "../../cluster/links.ts";
 import { META } from "../../cluster/slot-map.ts";
-import { idOf } from "../../engine/documents/buckets.ts";
-import { BucketWriter, documentAt } from "../../models/documents/bucket-writer.ts";
 import { encodeBucket } from "../../models/documents/bucket.ts";
 import type { Bucket } from "../../models/documents/bucket.ts";
 import { movedBucket } from "../../models/documents/placement-rules.ts";
-import { placementOf, shardOfDocument } from "../../models/documents/placement.ts";
+import { shardOfDocument } from "../../models/documents/placement.ts";
 import type { MovePhase } from "../../models/documents/placement.ts";
 import { documentsHead, HEAD_BYTES, rangeOf, receiptKind } from "../../models/documents/rows.ts";
-import { showValue } from "../../mql/show-value.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import { RowMover } from "../moves/row-mover.ts";
 import type { Copy } from "../moves/row-mover.ts";
 import type { CopyProgress, MovingRows, Piece } from "../moves/row-sender.ts";
 import type { ChangeOutbox } from "./change-outbox.ts";
+import { CopyWriter } from "./copy-writer.ts";
+import type { CopiedDocument } from "./copy-writer.ts";
 import type { PartsHost } from "./part-server.ts";
 
 /** A target indexes a piece in one operation, while its other clients wait. */
@@ -45,8 +44,8 @@ export interface CopyCalls {
 export class BucketCopies {
   readonly service: Service<CopyCalls>;
   readonly #host: PartsHost;
-  /** The definition of the copy on this target. */
-  #copy: Bucket | undefined;
+  /** Set while this shard is a target. */
+  #writer: CopyWriter | undefined;
 
   constructor(host: PartsHost, outbox: ChangeOutbox) {
     this.#host = host;
@@ -58,10 +57,15 @@ export class BucketCopies {
       lastWrite: () => host.shard.tipDurable().then(() => outbox.send()),
       apply: (tx, piece, copy) => this.#apply(tx, piece, copy),
     });
+    const end = (): void => {
+      rows.end();
+      this.#writer = undefined;
+    };
     this.service = host.links.offer<CopyCalls>("bucket moves", {
       reach: (_from, move, phase) => this.#reach(move, phase),
       begin: async (_from, move, source) => {
-        this.#copy = withoutRules(must(movedBucket(this.#find(move))));
+        const namespace = host.namespaces.pathOf(move.namespaceId) ?? String(move.namespaceId);
+        this.#writer = new CopyWriter(namespace, this.#find(move));
         // Each attempt has new ids, so there is nothing to clear.
         await rows.begin(source, move, async () => {});
       },
@@ -72,12 +76,13 @@ export class BucketCopies {
       },
       finish: async (_from, move) => {
         await host.log.sync();
-        if (this.#copy?.id !== move.id) throw moveInterrupted();
-        return encodeBucket(this.#copy);
+        const writer = this.#writerOf(move);
+        writer.checkComplete();
+        return encodeBucket(writer.copy);
       },
-      end: () => rows.end(),
+      end,
     });
-    host.links.onDown((other) => void (other === META && rows.end()));
+    host.links.onDown((other) => void (other === META && end()));
   }
 
   async #reach(move: MoveName, phase: MovePhase): Promise<void> {
@@ -95,25 +100,19 @@ export class BucketCopies {
   }
 
   #apply(tx: Transaction, { rows }: Piece, { what, source }: Copy<MoveName>): void {
-    const [layout, bucket] = [placementOf(this.#find(what)), must(this.#copy)];
-    const save = (_: Transaction, shaped: Bucket): void => void (this.#copy = shaped);
-    const options = { tx, bucket, fullName: what.name, skipsValidator: true };
-    const writer = new BucketWriter({ ...options, catalog: { save, saveShape: save } });
+    this.#find(what);
+    const documents: CopiedDocument[] = [];
     for (const [key, value] of rows) {
       const row = value && asBuffer(value);
-      if (key.startsWith(receiptKind)) {
-        if (row !== undefined) this.#host.parts.receipts.adopt(tx, key, row);
-        continue;
-      }
-      const old = documentAt(tx, bucket.id, key.slice(HEAD_BYTES));
-      if (old === undefined) {
-        if (row !== undefined) writer.insert(row, { hasNewId: true });
-      } else if (shardOfDocument(layout, old) !== source) {
-        if (row !== undefined) throw sameId(what.name, row);
-      } else if (row === undefined) writer.delete(old);
-      else writer.replace(old, row);
+      if (!key.startsWith(receiptKind)) documents.push([key.slice(HEAD_BYTES), row]);
+      else if (row !== undefined) this.#host.parts.receipts.adopt(tx, key, row);
     }
-    writer.finish();
+    this.#writerOf(what).write(tx, source, documents);
+  }
+
+  #writerOf(move: MoveName): CopyWriter {
+    if (this.#writer?.copy.id !== move.id) throw moveInterrupted();
+    return this.#writer;
   }
 }
 
@@ -129,18 +128,6 @@ function rowsFor(bucket: Bucket, target: number): MovingRows {
     // Only dropping the bucket deletes a range, and that cancels the move.
     partsOf: () => [],
   };
-}
-
-/** Documents arrive in any order, so two can have the same unique key for a moment. */
-function withoutRules(bucket: Bucket): Bucket {
-  const relaxed = { isUnique: false, preparesUnique: false };
-  return { ...bucket, indexes: bucket.indexes.map((index) => ({ ...index, ...relaxed })) };
-}
-
-/** It can pass: the document may have been deleted on one shard and inserted on the other. */
-function sameId(name: string, document: Buffer): CronosError {
-  const text = `Two shards have a document of '${name}' with _id ${showValue(idOf(document))}`;
-  return new CronosError("UNAVAILABLE", `${text}: delete one of them`);
 }
 
 export function moveInterrupted(): CronosError {

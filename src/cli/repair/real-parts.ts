@@ -1,0 +1,21 @@
+/** What a repair needs to work on real files. */
+import { openFileTree } from "../../engine/open/open-file-tree.ts";
+import { RealClock } from "../../ports/real-clock.ts";
+import { RealDisk } from "../../ports/real-disk.ts";
+import { RealRandom } from "../../ports/real-random.ts";
+import { rebuildLmdbTree } from "../../store/lmdb/rebuild-lmdb-tree.ts";
+import { verifyLmdbTree } from "../../store/lmdb/verify-lmdb-tree.ts";
+import type { RepairParts } from "./repair-data.ts";
+
+export function realParts(): RepairParts {
+  const disk = new RealDisk();
+  const warn = (message: string): void => void process.stderr.write(`cronosdb: ${message}\n`);
+  return {
+    disk,
+    clock: new RealClock(),
+    random: new RealRandom(),
+    openStore: (directory) => openFileTree(disk, directory, { warn }),
+    verifyStore: verifyLmdbTree,
+    rebuildStore: rebuildLmdbTree,
+  };
+}

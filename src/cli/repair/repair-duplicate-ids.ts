@@ -1,0 +1,140 @@
+/**
+ * Sets aside the documents of divided buckets whose _id is also on a lower shard. They move,
+ * unchanged, to the bucket NAME.duplicates.1 on shard 0, or to the next one in which the _id is
+ * free. A copy is durable before its original is deleted, so an interrupted repair loses nothing
+ * and can be run again.
+ */
+import { must } from "../../base/assert.ts";
+import { CronosError, isCronosError } from "../../base/errors.ts";
+import { META } from "../../cluster/slot-map.ts";
+import { allEnded } from "../../engine/common/all-ended.ts";
+import { furtherShards, shardDirectory } from "../../engine/layout/directories.ts";
+import { storedShards } from "../../engine/layout/rows.ts";
+import { checkShardsThere } from "../../engine/open/own-directories.ts";
+import { BucketWriter, documentAt, idKeyOf } from "../../models/documents/bucket-writer.ts";
+import type { Bucket } from "../../models/documents/bucket.ts";
+import { BucketCatalog, NAME_BYTES_MAX, newUuid } from "../../models/documents/catalog.ts";
+import { bucketsWithScatteredIds } from "../../models/documents/duplicate-ids.ts";
+import type { DuplicateId } from "../../models/documents/duplicate-ids.ts";
+import { isMovable } from "../../models/documents/placement-rules.ts";
+import { isOnlyOn, placementOf } from "../../models/documents/placement.ts";
+import type { Shard } from "../../shard/shard.ts";
+import type { Transaction } from "../../shard/transaction.ts";
+import { findSettledDuplicates } from "../../sharding/documents/settled-duplicates.ts";
+import type { RepairParts } from "./repair-data.ts";
+import { withStoppedShard } from "./stopped-shard.ts";
+
+/** So many documents share one sync to disk. */
+const BATCH_DOCUMENTS = 32;
+
+/** Returns a line for each document that was set aside. */
+export async function repairDuplicateIds(dataDir: string, parts: RepairParts): Promise<string[]> {
+  if ((await furtherShards(parts.disk, dataDir)).length === 0) return [];
+  return new DuplicatesRepair(dataDir, parts).run();
+}
+
+class DuplicatesRepair {
+  readonly #dataDir: string;
+  readonly #parts: RepairParts;
+  readonly #shards = new Map<number, Shard>();
+  readonly #catalog = new BucketCatalog();
+
+  constructor(dataDir: string, parts: RepairParts) {
+    this.#dataDir = dataDir;
+    this.#parts = parts;
+  }
+
+  run(): Promise<string[]> {
+    return this.#withShards([META], async () => {
+      const { tip } = this.#shard(META);
+      const used = bucketsWithScatteredIds(tip).flatMap((bucket) => placementOf(bucket).shards);
+      if (used.length === 0) return [];
+      await checkShardsThere(this.#parts.disk, this.#dataDir, storedShards(tip));
+      const others = [...new Set(used)].filter((shard) => shard !== META);
+      return this.#withShards(others, () => this.#setAllAside()).catch(withAdvice);
+    });
+  }
+
+  async #withShards<T>([first, ...rest]: readonly number[], work: () => Promise<T>): Promise<T> {
+    if (first === undefined) return work();
+    const path = shardDirectory(this.#dataDir, first);
+    const unlock = await this.#parts.disk.lockDirectory(path);
+    return withStoppedShard(path, this.#parts, (shard) => {
+      this.#shards.set(first, shard);
+      return this.#withShards(rest, work);
+    }).finally(unlock);
+  }
+
+  async #setAllAside(): Promise<string[]> {
+    const extras = findSettledDuplicates((shard) => this.#shard(shard).tip).flatMap((duplicate) => {
+      return duplicate.shards.slice(1).map((shard) => ({ duplicate, shard }));
+    });
+    const lines: string[] = [];
+    for (let at = 0; at < extras.length; at += BATCH_DOCUMENTS) {
+      const batch = extras.slice(at, at + BATCH_DOCUMENTS);
+      const moved = batch.map(({ duplicate, shard }) => this.#setAside(duplicate, shard));
+      lines.push(...(await allEnded(moved)));
+    }
+    return lines;
+  }
+
+  async #setAside({ namespace, bucket, idKey, id }: DuplicateId, from: number): Promise<string> {
+    const source = this.#shard(from);
+    const document = Buffer.from(must(documentAt(source.tip, bucket.id, idKey)));
+    const aside = await this.#shard(META).execute((tx) => this.#storeCopy(tx, bucket, document));
+    await source.execute((tx) => {
+      // The shard's own definition has the state of its indexes, unless it has missed a move.
+      const own = [...this.#catalog.list(tx)].find((each) => each.id === bucket.id);
+      const writer = this.#writerOf(tx, own ?? bucket);
+      writer.delete(document);
+      writer.finish();
+    });
+    const problem = `Duplicate _id ${id} in '${namespace}.${bucket.name}'`;
+    return `${problem}: the document of shard ${from} is now in '${namespace}.${aside}'`;
+  }
+
+  /** Returns the name of the bucket that has the copy. */
+  #storeCopy(tx: Transaction, original: Bucket, document: Buffer): string {
+    const { namespaceId } = original;
+    for (let number = 1; ; number++) {
+      const name = asideName(original, number);
+      const bucket =
+        this.#catalog.find(tx, namespaceId, name) ??
+        this.#catalog.create(tx, { namespaceId, name, uuid: newUuid(this.#parts.random) });
+      if (!canKeepCopies(bucket)) continue;
+      const present = documentAt(tx, bucket.id, idKeyOf(document));
+      if (present?.equals(document) === true) return name;
+      if (present !== undefined) continue;
+      const writer = this.#writerOf(tx, bucket);
+      writer.insert(document);
+      writer.finish();
+      return name;
+    }
+  }
+
+  #writerOf(tx: Transaction, bucket: Bucket): BucketWriter {
+    const catalog = this.#catalog;
+    return new BucketWriter({ tx, catalog, bucket, fullName: bucket.name, skipsValidator: true });
+  }
+
+  #shard(number: number): Shard {
+    return must(this.#shards.get(number));
+  }
+}
+
+function asideName({ name, id }: Bucket, number: number): string {
+  const suffix = `.duplicates.${number}`;
+  return Buffer.byteLength(name + suffix) <= NAME_BYTES_MAX ? name + suffix : `${id}${suffix}`;
+}
+
+/** A user may have created or changed a bucket of this name, so that it would drop documents. */
+function canKeepCopies(bucket: Bucket): boolean {
+  const isPlain = isMovable(bucket) && bucket.indexes.length === 0;
+  return isPlain && !bucket.isRemoved && isOnlyOn(bucket, META);
+}
+
+function withAdvice(error: unknown): never {
+  if (!isCronosError(error, "CORRUPTION")) throw error;
+  const text = "Cannot look for duplicate ids: repair the directories in shards/ first";
+  throw new CronosError(error.code, `${text}. ${error.message}`, { cause: error });
+}

@@ -1,0 +1,48 @@
+/** Opens the shard of a stopped database without an engine, so that no background work runs. */
+import { epoch } from "../../base/ids.ts";
+import { engineSettings } from "../../engine/common/settings.ts";
+import { openLogDirectory } from "../../log/segments/log-directory.ts";
+import { openSegmentLog } from "../../log/segments/segment-log.ts";
+import type { Log } from "../../log/log.ts";
+import type { Clock } from "../../ports/clock.ts";
+import type { Disk } from "../../ports/disk.ts";
+import type { Random } from "../../ports/random.ts";
+import { Shard } from "../../shard/shard.ts";
+import type { BaseTree } from "../../store/base-tree.ts";
+import { RewoundTree } from "./rewound-tree.ts";
+
+interface StoppedShardOptions {
+  readonly disk: Disk;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly openStore: (directory: string) => Promise<BaseTree>;
+  /** The whole log is replayed, including the records that the store already has. */
+  readonly isRewound?: boolean;
+}
+
+/** The caller must hold the lock of the directory. */
+export async function withStoppedShard<T>(
+  dataDir: string,
+  options: StoppedShardOptions,
+  work: (shard: Shard, log: Log) => Promise<T>,
+): Promise<T> {
+  const log = await openSegmentLog(await openLogDirectory(options.disk, dataDir), options);
+  try {
+    const tree = await options.openStore(`${dataDir}/store`);
+    const base = options.isRewound === true ? new RewoundTree(tree, log.first) : tree;
+    try {
+      const { memtableBytes: memtableBytesMax } = engineSettings({});
+      const settings = { epoch: epoch(log.headEpoch), groupCommit: true, memtableBytesMax };
+      const shard = await Shard.open({ log, base, clock: options.clock, ...settings });
+      try {
+        return await work(shard, log);
+      } finally {
+        await shard.close();
+      }
+    } finally {
+      await base.close();
+    }
+  } finally {
+    await log.close();
+  }
+}

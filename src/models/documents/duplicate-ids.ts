@@ -1,0 +1,67 @@
+/**
+ * Finds the _ids that several parts of a divided bucket have. Release 0.2.0 accepted them if the
+ * shard key was not _id. A shard that loses acknowledged writes can also cause them.
+ */
+import { must } from "../../base/assert.ts";
+import type { Key } from "../../base/key.ts";
+import { readField } from "../../bson/read.ts";
+import { showValue } from "../../mql/show-value.ts";
+import type { ReadView } from "../../store/base-tree.ts";
+import { namespacePaths } from "../namespaces/namespaces.ts";
+import { documentAt } from "./bucket-writer.ts";
+import type { Bucket } from "./bucket.ts";
+import { BucketCatalog } from "./catalog.ts";
+import { hasScatteredIds, placementOf } from "./placement.ts";
+import { documentsHead, HEAD_BYTES, rangeOf } from "./rows.ts";
+
+export interface DuplicateId {
+  readonly namespace: string;
+  readonly bucket: Bucket;
+  readonly idKey: Key;
+  /** The _id as it is shown in messages. */
+  readonly id: string;
+  /** The shards that have a document with this _id, in ascending order. */
+  readonly shards: readonly number[];
+}
+
+export function findDuplicateIds(viewOf: (shard: number) => ReadView): DuplicateId[] {
+  const paths = namespacePaths(viewOf(0));
+  return bucketsWithScatteredIds(viewOf(0)).flatMap((bucket) => {
+    const namespace = paths.get(bucket.namespaceId) ?? String(bucket.namespaceId);
+    return Array.from(sharedIdKeys(bucket, viewOf), ([idKey, shards]) => {
+      const document = must(documentAt(viewOf(must(shards[0])), bucket.id, idKey));
+      return { namespace, bucket, idKey, id: showId(document), shards };
+    });
+  });
+}
+
+export function bucketsWithScatteredIds(meta: ReadView): Bucket[] {
+  return [...new BucketCatalog().list(meta)].filter(hasScatteredIds);
+}
+
+export function showId(document: Buffer): string {
+  return showValue(readField(document, "_id") ?? null);
+}
+
+/** Merges the parts, which are sorted by id key, so that memory does not grow with the bucket. */
+function* sharedIdKeys(
+  bucket: Bucket,
+  viewOf: (shard: number) => ReadView,
+): Iterable<[idKey: Key, shards: number[]]> {
+  const parts = placementOf(bucket).shards.map((shard) => {
+    const rest = idKeysIn(viewOf(shard), bucket);
+    return { shard, rest, idKey: rest.next().value };
+  });
+  for (;;) {
+    const [lowest] = parts.flatMap(({ idKey }) => idKey ?? []).sort();
+    if (lowest === undefined) return;
+    const holders = parts.filter(({ idKey }) => idKey === lowest);
+    if (holders.length > 1) yield [lowest, holders.map(({ shard }) => shard)];
+    for (const part of holders) part.idKey = part.rest.next().value;
+  }
+}
+
+function* idKeysIn(view: ReadView, bucket: Bucket): Generator<Key, undefined> {
+  const { start, end } = rangeOf(documentsHead(bucket.id));
+  for (const [row] of view.range(start, end)) yield row.slice(HEAD_BYTES);
+}

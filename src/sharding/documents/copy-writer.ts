@@ -1,0 +1,100 @@
+/**
+ * Stores the documents that a target of a move receives from its sources.
+ *
+ * Each source is copied at its own pace. So when a document changes its shard during the move, the
+ * new version can arrive before the deletion of the old one. It then waits in memory. A document
+ * that still waits at the end of the move has a duplicate _id.
+ */
+import { assert, must } from "../../base/assert.ts";
+import type { Key } from "../../base/key.ts";
+import { getOrCreate } from "../../base/maps.ts";
+import { BucketWriter, documentAt } from "../../models/documents/bucket-writer.ts";
+import type { Bucket } from "../../models/documents/bucket.ts";
+import { showId } from "../../models/documents/duplicate-ids.ts";
+import { movedBucket } from "../../models/documents/placement-rules.ts";
+import { placementOf, shardOfDocument } from "../../models/documents/placement.ts";
+import type { Layout } from "../../models/documents/placement.ts";
+import type { Transaction } from "../../shard/transaction.ts";
+import { duplicateIdsError } from "./settled-duplicates.ts";
+
+const WAITING_BYTES_MAX = 64 * 1024 * 1024;
+
+/** A document of undefined means that the source no longer has it. */
+export type CopiedDocument = readonly [idKey: Key, document: Buffer | undefined];
+
+export class CopyWriter {
+  /** The definition of the copy, with the arrays that its indexes have met. */
+  copy: Bucket;
+  readonly #namespace: string;
+  readonly #sources: Layout;
+  /** By id key and source. */
+  readonly #waiting = new Map<Key, Map<number, Buffer>>();
+  #waitingBytes = 0;
+
+  constructor(namespace: string, moving: Bucket) {
+    this.copy = withoutRules(must(movedBucket(moving)));
+    this.#namespace = namespace;
+    this.#sources = placementOf(moving);
+  }
+
+  write(tx: Transaction, source: number, documents: readonly CopiedDocument[]): void {
+    assert(this.#sources.shards.includes(source), "A source must be a shard of the bucket");
+    const save = (_: Transaction, shaped: Bucket): void => void (this.copy = shaped);
+    const options = { tx, bucket: this.copy, fullName: this.copy.name, skipsValidator: true };
+    const writer = new BucketWriter({ ...options, catalog: { save, saveShape: save } });
+    for (const [idKey, document] of documents) {
+      const old = documentAt(tx, this.copy.id, idKey);
+      if (old === undefined) {
+        if (document !== undefined) writer.insert(document, { hasNewId: true });
+      } else if (shardOfDocument(this.#sources, old) !== source) {
+        this.#changeWaiting(tx, source, [idKey, document]);
+      } else {
+        const next = document ?? this.#takeWaiting(tx, idKey);
+        if (next === undefined) writer.delete(old);
+        else writer.replace(old, next);
+      }
+    }
+    writer.finish();
+    if (this.#waitingBytes > WAITING_BYTES_MAX) this.checkComplete();
+  }
+
+  /** Throws if a document could not be stored because another one has its _id. */
+  checkComplete(): void {
+    if (this.#waiting.size === 0) return;
+    const duplicates = Array.from(this.#waiting.values(), (bySource) => {
+      const [document] = bySource.values();
+      return { namespace: this.#namespace, bucket: this.copy, id: showId(must(document)) };
+    });
+    const advice = "Delete the extra documents, or stop the server and run `cronosdb repair`";
+    throw duplicateIdsError(duplicates, advice);
+  }
+
+  #takeWaiting(tx: Transaction, idKey: Key): Buffer | undefined {
+    const [first] = this.#waiting.get(idKey) ?? [];
+    if (first === undefined) return undefined;
+    const [source, document] = first;
+    this.#changeWaiting(tx, source, [idKey, undefined]);
+    return document;
+  }
+
+  /** The operation is undone and repeated if a prepared transaction holds one of its rows. */
+  #changeWaiting(tx: Transaction, source: number, [idKey, document]: CopiedDocument): void {
+    const before = this.#waiting.get(idKey)?.get(source);
+    tx.onUndone(() => this.#setWaiting(idKey, source, before));
+    this.#setWaiting(idKey, source, document);
+  }
+
+  #setWaiting(idKey: Key, source: number, document: Buffer | undefined): void {
+    const bySource = getOrCreate(this.#waiting, idKey, () => new Map<number, Buffer>());
+    this.#waitingBytes += (document?.length ?? 0) - (bySource.get(source)?.length ?? 0);
+    if (document === undefined) bySource.delete(source);
+    else bySource.set(source, Buffer.from(document));
+    if (bySource.size === 0) this.#waiting.delete(idKey);
+  }
+}
+
+/** Documents arrive in any order, so two can have the same unique key for a moment. */
+function withoutRules(bucket: Bucket): Bucket {
+  const relaxed = { isUnique: false, preparesUnique: false };
+  return { ...bucket, indexes: bucket.indexes.map((index) => ({ ...index, ...relaxed })) };
+}

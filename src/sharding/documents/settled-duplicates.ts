@@ -1,0 +1,48 @@
+/** The duplicate _ids of a database whose shards are all open in this process. */
+import { CronosError } from "../../base/errors.ts";
+import { getOrCreate, pushTo } from "../../base/maps.ts";
+import { preparedKind, rowsOf } from "../../engine/layout/rows.ts";
+import { findDuplicateIds } from "../../models/documents/duplicate-ids.ts";
+import type { DuplicateId } from "../../models/documents/duplicate-ids.ts";
+import { documentsHead } from "../../models/documents/rows.ts";
+import { Area } from "../../shard/turns.ts";
+import type { ReadView } from "../../store/base-tree.ts";
+import { preparedHead } from "../transactions/prepared-writes.ts";
+
+/** The message of the error lists so many ids of each bucket. Its details have all of them. */
+const LISTED_MAX = 1_000;
+
+/**
+ * Leaves out documents that a prepared transaction writes. A key change that was interrupted after
+ * its decision has the document on both shards, until the old shard finishes it.
+ */
+export function findSettledDuplicates(viewOf: (shard: number) => ReadView): DuplicateId[] {
+  const prepared = new Map<number, Area[]>();
+  const preparedOn = (shard: number): Area[] => {
+    return getOrCreate(prepared, shard, () => {
+      const rows = rowsOf(viewOf(shard), preparedKind);
+      return Array.from(rows, ([, row]) => new Area(preparedHead(row).held?.writes));
+    });
+  };
+  return findDuplicateIds(viewOf).filter(({ bucket, idKey, shards }) => {
+    const row = new Area({ keys: [documentsHead(bucket.id) + idKey], ranges: [] });
+    return !shards.some((shard) => preparedOn(shard).some((writes) => writes.overlaps(row)));
+  });
+}
+
+export function duplicateIdsError(
+  duplicates: readonly Pick<DuplicateId, "namespace" | "bucket" | "id">[],
+  advice: string,
+): CronosError {
+  const byBucket = new Map<string, string[]>();
+  for (const { namespace, bucket, id } of duplicates) {
+    pushTo(byBucket, `${namespace}.${bucket.name}`, id);
+  }
+  const lists = Array.from(byBucket, ([name, ids]) => {
+    const rest = ids.length > LISTED_MAX ? ` and ${ids.length - LISTED_MAX} more` : "";
+    return `'${name}' with _id ${ids.slice(0, LISTED_MAX).join(", ")}${rest}`;
+  });
+  const text = `Several shards have a document of ${lists.join("; and of ")}. ${advice}`;
+  const details = { duplicateIds: Object.fromEntries(byBucket) };
+  return new CronosError("ALREADY_EXISTS", text, { details });
+}

@@ -1,0 +1,33 @@
+/** Sends MongoDB commands to random processes of simulated shards, and retries as a driver does. */
+import { mongoCodes } from "../../src/mql/mql-error.ts";
+import { sleep, within } from "../../src/ports/sleep.ts";
+import type { BucketShards, Plain } from "../support/spread-buckets.ts";
+
+export class SimulatedDriver {
+  readonly #db: BucketShards;
+
+  constructor(db: BucketShards) {
+    this.#db = db;
+  }
+
+  /** Repeats a retryable write or a commit until its outcome is known. */
+  async retried(command: Plain): Promise<Plain> {
+    for (; ; await sleep(this.#db.all.time, 20)) {
+      const answer = await this.send(command);
+      const isLost = answer["code"] === mongoCodes.HostUnreachable;
+      if (!isLost && !String(answer["errorLabels"]).includes("RetryableWrite")) return answer;
+    }
+  }
+
+  async send(command: Plain): Promise<Plain> {
+    const { random, lives, time } = this.#db.all;
+    const process = random.below(3);
+    const life = lives[process];
+    const sent = this.#db.send(command, process);
+    for (;;) {
+      const answer = await within(time, 50, sent);
+      if (lives[process] !== life) return { code: mongoCodes.HostUnreachable };
+      if (answer !== undefined) return answer;
+    }
+  }
+}

@@ -1,0 +1,32 @@
+/** Real shards in one process. */
+import assert from "node:assert/strict";
+import { must } from "../../src/base/assert.ts";
+import type { Engine } from "../../src/engine/engine.ts";
+import { shardDirectory } from "../../src/engine/layout/directories.ts";
+import { open as openEngine } from "../../src/engine/open/open.ts";
+import { LocalNetwork } from "../../src/ports/local-network.ts";
+import { RealClock } from "../../src/ports/real-clock.ts";
+import { Shards } from "../../src/sharding/shards.ts";
+
+/** Runs three shards as a server does, and stops them in order. */
+export async function runShards(
+  path: string,
+  work: (meta: Engine, shards: Shards, engines: readonly Engine[]) => Promise<void>,
+): Promise<void> {
+  const clock = new RealClock();
+  const [network, alive] = [new LocalNetwork(clock), clock.keepAlive()];
+  const [engines, all]: [Engine[], Shards[]] = [[], []];
+  for (const own of [0, 1, 2]) {
+    const engine = await openEngine(shardDirectory(path, own), { isShard: true });
+    engines.push(engine);
+    all.push(new Shards(engine, { own, network, addressOf: String, onFault: assert.ifError }));
+    await all[own]?.start();
+  }
+  try {
+    await work(must(engines[0]), must(all[0]), engines);
+    for (const shards of all) await shards.tellEnd();
+  } finally {
+    await Promise.all(engines.map((engine) => engine.close()));
+    alive.cancel();
+  }
+}
