@@ -50,3 +50,12 @@ test("requests wait for a process that starts again, but not for ever", async ()
   await waiting;
   assert.deepEqual([first.links.whenUp(1), first.links.to(1)], [undefined, undefined]);
 });
+
+test("lacks() is true for a service that a linked process has not announced", async () => {
+  const { clock, start } = processes();
+  const { links } = await start(0);
+  assert.equal(links.lacks(1, "newer"), false);
+  await start(1);
+  await clock.advance(100);
+  assert.deepEqual([links.lacks(1, "test"), links.lacks(1, "newer")], [false, true]);
+});

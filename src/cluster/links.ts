@@ -92,6 +92,9 @@ export class Links {
   readonly #waiting = new Set<Link>();
   readonly #gaps: (Gap | undefined)[] = [];
   readonly #handlers = new Map<string, Handler>([["ping", () => {}]]);
+  readonly #services: string[] = [];
+  /** The services that the other end of each link has announced. */
+  readonly #announced: ReadonlySet<string>[] = [];
   readonly #ups: ((shard: number) => void)[] = [];
   readonly #downs: ((shard: number) => void)[] = [];
   readonly #redials: Timer[] = [];
@@ -128,8 +131,17 @@ export class Links {
     throw new CronosError("INVALID_ARGUMENT", text);
   }
 
+  /**
+   * Whether the linked process does not announce a service, and so must not be called. It is only
+   * for services that are newer than release 0.2.0, which announces none.
+   */
+  lacks(shard: number, service: string): boolean {
+    return this.#links[shard] !== undefined && this.#announced[shard]?.has(service) !== true;
+  }
+
   /** To be called for all services before there are links. */
   offer<Calls>(service: string, handlers: Handlers<Calls>): Service<Calls> {
+    this.#services.push(service);
     const names = new Map<string, string>();
     for (const [name, handler] of Object.entries(handlers)) {
       names.set(name, `${service}.${name}`);
@@ -224,7 +236,9 @@ export class Links {
   #open(channel: Channel, dialled?: number): void {
     if (this.#isClosed) return channel.close();
     let shard = dialled ?? -1;
-    const hello = (): void => link.tell("hello", [this.own, this.doorman?.greeting(shard)]);
+    const hello = (): void => {
+      link.tell("hello", [this.own, this.doorman?.greeting(shard), this.#services]);
+    };
     const link: Link = new Link(channel, {
       ...this.#parts,
       describe: (error) => withShard(this.describe(error), this.own),
@@ -233,7 +247,10 @@ export class Links {
         if (this.#links[shard] === link) return this.#serve(shard, name, args);
         shard = args[0] as number;
         if (dialled === undefined) hello();
-        if (this.doorman?.admits(shard, args[1]) !== false) return this.#up(shard, link);
+        if (this.doorman?.admits(shard, args[1]) !== false) {
+          this.#announced[shard] = new Set(args[2] as readonly string[] | undefined);
+          return this.#up(shard, link);
+        }
         // Who has dialled must hear the answer, and ends the link then.
         return dialled === undefined ? undefined : link.close();
       },
