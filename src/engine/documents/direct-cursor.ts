@@ -82,7 +82,7 @@ export class DirectCursor implements DocumentCursor, UnreadCursor {
     try {
       const isFull = this.#read(this.#snapshot ?? context.view(), room);
       if (room.batch.length === this.#left) return this.#end(room);
-      if (!this.#isDone && !isInside && this.#snapshot === undefined) {
+      if (!this.#isDone && !isInside && !context.hasSnapshot && this.#snapshot === undefined) {
         if (context.pending) return this.#findAgain(count, bytesMax);
         this.#snapshot = shard.snapshot();
       }

@@ -98,7 +98,8 @@ interface ImageUser {
 /** To be called when reading begins: an image has the durable state of this moment. */
 function withImage(search: VectorSearch, { images, context }: ImageUser): VectorSearch {
   const hasOwnView = !context.isAutocommit || context.pending;
-  if (hasOwnView || !search.hasRows) return search;
+  const isTooNew = images !== undefined && context.readsBefore(images.changedAt);
+  if (hasOwnView || isTooNew || !search.hasRows) return search;
   return { ...search, blocks: images?.blocksOf(search.indexId, search.definition.dimensions) };
 }
 

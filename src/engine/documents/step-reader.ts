@@ -83,7 +83,7 @@ export class StepReader<T> {
     this.#deadline = hasLimit ? clock.monotonic() + maxTimeMs : Number.POSITIVE_INFINITY;
     this.#view = new MovingView(context.view(), this.#newer);
     this.#isInside = !context.isAutocommit;
-    this.#isLasting = this.#isInside || parts.inputs !== undefined;
+    this.#isLasting = this.#isInside || context.hasSnapshot || parts.inputs !== undefined;
   }
 
   /** Nothing is left. */

@@ -39,6 +39,8 @@ export interface VectorImagesParts {
 }
 
 export class VectorImages {
+  /** No image has a change of a later log record than this one. */
+  changedAt = 0;
   readonly #parts: VectorImagesParts;
   readonly #entries = new Map<number, Entry>();
   readonly #loads = new Set<Promise<void>>();
@@ -86,6 +88,7 @@ export class VectorImages {
 
   /** To be called when the changes are durable, in their order. */
   changed(changes: readonly VectorChange[]): void {
+    this.changedAt = this.#parts.shard.lastIndex;
     for (const change of changes) {
       const entry = this.#entries.get(change.indexId);
       if (entry?.changes !== undefined) entry.changes.push(change);

@@ -26,9 +26,16 @@ const revealing: ReadonlySet<ErrorCode> = new Set([
   "OUT_OF_RANGE",
 ]);
 
+export interface DurableState {
+  readonly view: ReadView;
+  /** The last log record that the view contains. */
+  readonly index: number;
+}
+
 export interface Binding {
   readonly namespace: NamespaceLookup;
   readonly transaction: InteractiveTransaction | undefined;
+  readonly snapshot?: DurableState;
   /** The value of SessionState.resets when the call started. */
   readonly resets: number;
   /** The call started after its session was closed, so it must not write. */
@@ -73,6 +80,21 @@ export class CallContext {
     return new CallContext(this.#state, { ...this.#binding, transaction });
   }
 
+  /** The context for a read of an earlier durable state. The caller releases the snapshot. */
+  atSnapshot(snapshot: DurableState): CallContext {
+    return new CallContext(this.#state, { ...this.#binding, snapshot });
+  }
+
+  /** Whether view() always returns the snapshot that was given to atSnapshot(). */
+  get hasSnapshot(): boolean {
+    return this.#binding.snapshot !== undefined;
+  }
+
+  /** Whether the call reads a snapshot that lacks this log record. */
+  readsBefore(index: number): boolean {
+    return (this.#binding.snapshot?.index ?? index) < index;
+  }
+
   /** Changes of the namespace tree are made in writeApart(). */
   get namespaces(): NamespacesService {
     return this.#state.namespaces;
@@ -110,7 +132,8 @@ export class CallContext {
 
   /** The state that the call sees. It is valid only in this tick of the event loop. */
   view(): ReadView {
-    return this.#state.operation ?? this.transaction ?? this.#state.visibility.view();
+    const { operation, visibility } = this.#state;
+    return operation ?? this.transaction ?? this.#binding.snapshot?.view ?? visibility.view();
   }
 
   /**
