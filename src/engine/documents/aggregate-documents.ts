@@ -55,6 +55,7 @@ export function aggregate(
     end,
     environment,
     skipsValidator: request.bypassValidation,
+    newIds: request.newIds,
     deadline: parts.buckets.locks.deadlineOf(maxTimeMs),
   });
 }

@@ -87,7 +87,22 @@ export class DocumentLocks {
     if (transaction === undefined && !this.#canWait) return;
     const row = documentsHead(bucket.id) + idKeyOf((after ?? before) as Buffer);
     if (transaction?.isOutdated(row) === true) throw writeConflict();
-    for (const key of [row, ...uniqueKeysOf(bucket, after)]) {
+    this.#acquire([row, ...uniqueKeysOf(bucket, after)], transaction);
+  }
+
+  /** Locks the rows of documents that an isolated transaction inserts on another shard. */
+  lockRows(transaction: InteractiveTransaction, rows: readonly Key[]): void {
+    if (rows.some((row) => transaction.isOutdated(row))) throw writeConflict();
+    this.#acquire(rows, transaction);
+  }
+
+  /** Makes other writes of the row wait for a serializable transaction, unless it is locked. */
+  tryLock(transaction: InteractiveTransaction, row: Key): void {
+    if (!this.#locks.has(row)) this.#lock(row, transaction);
+  }
+
+  #acquire(keys: readonly Key[], transaction: InteractiveTransaction | undefined): void {
+    for (const key of keys) {
       const lock = this.#locks.get(key);
       if (lock === undefined) {
         if (transaction !== undefined) this.#lock(key, transaction);

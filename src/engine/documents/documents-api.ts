@@ -58,6 +58,17 @@ export interface IndexInfo extends IndexRequest {
   readonly error?: string | undefined;
 }
 
+/** Keeps _id unique over the parts of a bucket that is divided by another key. */
+export interface NewIds {
+  /** Asks the other shards about many documents at once, so that check() rarely has to wait. */
+  expect(documents: readonly Buffer[]): MaybePromise<void>;
+  /**
+   * Must be called in the operation that inserts the document. Throws DuplicateKey, or Locked if
+   * the other shards must be asked first. `isGenerated` means that this call has made the _id.
+   */
+  check(document: Buffer, isGenerated: boolean): void;
+}
+
 /** What all requests have. */
 export interface BucketRequest {
   readonly bucket: string;
@@ -72,6 +83,8 @@ export interface BucketRequest {
   readonly allowDiskUse?: boolean | undefined;
   /** Another shard is to open the cursor without reading its first documents. */
   readonly isLazy?: boolean | undefined;
+  /** The shard of a part sets this for upserts and $merge. */
+  readonly newIds?: NewIds | undefined;
 }
 
 export interface FindRequest extends BucketRequest {
@@ -115,8 +128,7 @@ export interface Once extends WriteName {
   readonly mayBeDone: boolean;
 }
 
-export interface InsertRequest {
-  readonly bucket: string;
+export interface InsertRequest extends Pick<BucketRequest, "bucket" | "newIds"> {
   readonly documents: readonly Buffer[];
   /** Each document counts as a statement. */
   readonly once?: Once | undefined;
@@ -151,7 +163,12 @@ export interface UpdateRequest extends DeleteRequest {
   readonly bypassValidation?: boolean | undefined;
 }
 
-export interface UpdateResult {
+interface ListedResult {
+  /** With `isListed`: the ids for which this shard has no document. */
+  readonly missingIds?: readonly BsonValue[];
+}
+
+export interface UpdateResult extends ListedResult {
   readonly matched: number;
   readonly modified: number;
   /** Undefined: nothing was inserted. */
@@ -163,6 +180,8 @@ export interface UpdateResult {
 }
 
 export interface DeleteRequest extends BucketRequest {
+  /** The caller has found `ids` with the filter. They are compared without the collation. */
+  readonly isListed?: boolean | undefined;
   readonly filter: BsonDocument;
   readonly isMulti: boolean;
   /** Only documents with these ids. */
@@ -170,7 +189,7 @@ export interface DeleteRequest extends BucketRequest {
   readonly once?: Once | undefined;
 }
 
-export interface DeleteResult {
+export interface DeleteResult extends ListedResult {
   readonly deletedIds: readonly BsonValue[];
   /** It was done before. */
   readonly isRepeated?: boolean | undefined;

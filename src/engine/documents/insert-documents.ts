@@ -234,6 +234,7 @@ class Insert {
 
   #write(start: number, end: number): void {
     const { bucket: name, documents, bypassValidation: skipsValidator, once } = this.#request;
+    const { newIds } = this.#request;
     const { buckets, receipts } = this.#parts;
     const namespace = this.#namespace;
     const ids = buckets.locks.write(this.#context, (tx) => {
@@ -244,12 +245,15 @@ class Insert {
           const given = this.#validated[at] ?? (documents[at] as Buffer);
           if (findElement(given, 0, idName) === undefined) {
             const id = buckets.idsOf(bucket)();
-            writer.insert(withNewId(given, id), { hasNewId: true });
+            const document = withNewId(given, id);
+            writer.insert(document, { hasNewId: true });
+            newIds?.check(document, true);
             written.push(id);
             continue;
           }
           const document = withId(given, buckets.newId);
           writer.insert(document);
+          newIds?.check(document, findElement(documents[at] as Buffer, 0, idName) === undefined);
           if (this.#request.omitsIds !== true) written.push(idOf(document));
         }
         return written;

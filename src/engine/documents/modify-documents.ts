@@ -7,12 +7,15 @@ import type { Key } from "../../base/key.ts";
 import { isCronosError, toCronosError } from "../../base/errors.ts";
 import { workMeter } from "../../base/work-meter.ts";
 import { partlyApplied } from "../../base/outcome.ts";
+import { orderedKey } from "../../bson/ordered-key.ts";
+import type { BsonValue } from "../../bson/types.ts";
 import { mongoCodeOf, mqlError } from "../../mql/mql-error.ts";
 import { attempt, unfinished, withPauses } from "../../mql/pauses.ts";
 import type { Steps } from "../../mql/steps.ts";
 import type { Bucket } from "../../models/documents/bucket.ts";
 import { documentAt, idKeyOf } from "../../models/documents/bucket-writer.ts";
 import type { BucketWriter } from "../../models/documents/bucket-writer.ts";
+import { ID_KEY_BYTES_MAX, shortKey } from "../../models/documents/rows.ts";
 import type { ChangedDocument } from "../../mql/update/update.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
@@ -32,7 +35,15 @@ const PART_BYTES = 1024 * 1024;
 /** How often a single document is looked for again that others have changed meanwhile. */
 const TRIES_MAX = 10;
 
+/** The documents to change, if the caller has already found them. */
+export interface ListedIds {
+  readonly ids: readonly BsonValue[];
+  /** Receives the ids for which there is no document. */
+  readonly missingIds: BsonValue[];
+}
+
 export interface Modification {
+  readonly listed?: ListedIds | undefined;
   readonly namespace: SessionNamespace;
   readonly bucket: string;
   readonly isMulti: boolean;
@@ -71,6 +82,13 @@ export function modifyDocuments(
   context: CallContext,
   modification: Modification,
 ): MaybePromise<number> {
+  const { listed } = modification;
+  if (listed !== undefined) {
+    return context.interruptions.during((checkInterrupt) => {
+      const long = new LongModification(parts, context, { ...modification, checkInterrupt });
+      return parts.shard.longWrites.run(() => long.ofListed(listed));
+    });
+  }
   const { locks } = parts.buckets;
   const deadline = locks.deadlineOf(modification.maxTimeMs);
   return locks.retrying(() => modifyUnlocked(parts, context, modification), deadline);
@@ -187,6 +205,8 @@ class LongModification {
   /** Throws when the operation must end. */
   readonly #check: () => void;
   #found = 0;
+  /** The listed keys that had no document when they were last read. */
+  #missing: Set<Key> | undefined;
   /** What the next documents wait for. */
   #locked: Locked | undefined;
 
@@ -251,16 +271,30 @@ class LongModification {
         const keys: Key[] = [];
         await reader.read(this.#taker(keys, PART_DOCUMENTS));
         this.#hadCandidates ||= keys.length > 0;
-        for (let at = 0; at < keys.length; ) {
-          await pace.next();
-          if (this.#locked) await this.#parts.buckets.locks.released(this.#locked, this.#deadline);
-          this.#locked = undefined;
-          at = this.#writeFrom(keys, at);
-          if (this.#verdicts.isWaiting) await this.#verdicts.finish(this.#check);
-        }
+        await this.#writeAll(keys, pace);
       }
     } finally {
       reader.close();
+    }
+  }
+
+  async ofListed({ ids, missingIds }: ListedIds): Promise<number> {
+    const keys = ids.map((id) => shortKey(orderedKey(id), ID_KEY_BYTES_MAX));
+    const missing = (this.#missing = new Set());
+    await this.#writeAll(keys, new WritePace(this.#parts)).catch((error: unknown) => {
+      throw this.#found > 0 ? partlyApplied(error) : error;
+    });
+    missingIds.push(...ids.filter((_, at) => missing.has(keys[at] as Key)));
+    return this.#found;
+  }
+
+  async #writeAll(keys: readonly Key[], pace: WritePace): Promise<void> {
+    for (let at = 0; at < keys.length; ) {
+      await pace.next();
+      if (this.#locked) await this.#parts.buckets.locks.released(this.#locked, this.#deadline);
+      this.#locked = undefined;
+      at = this.#writeFrom(keys, at);
+      if (this.#verdicts.isWaiting) await this.#verdicts.finish(this.#check);
     }
   }
 
@@ -344,7 +378,11 @@ class LongModification {
       let bytes = 0;
       for (const [at, key] of keys.entries()) {
         const document = documentAt(tx, bucket.id, key);
-        if (document === undefined) continue;
+        if (document === undefined) {
+          this.#missing?.add(key);
+          continue;
+        }
+        this.#missing?.delete(key);
         const isFull = bytes + document.length > bytesMax && matches.length > 0;
         const isOver = isFull || workMeter.done > workMax;
         const match = isOver ? unfinished : this.#verdicts.of(document, judge);

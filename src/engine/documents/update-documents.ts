@@ -1,5 +1,6 @@
 /** Updates, deletes, and both with the document as an answer. */
 import { isCronosError } from "../../base/errors.ts";
+import { areEqual } from "../../bson/compare.ts";
 import type { BsonDocument, BsonValue } from "../../bson/types.ts";
 import { compileProjection } from "../../mql/compile-projection.ts";
 import type { QueryContext } from "../../mql/query-context.ts";
@@ -21,7 +22,7 @@ import type { FindAndModifyRequest, FindAndModifyResult, MaybePromise } from "./
 import type { UpdateRequest, UpdateResult } from "./documents-api.ts";
 import type { WriteParts } from "./insert-documents.ts";
 import { modifyDocuments } from "./modify-documents.ts";
-import type { PreparedModification } from "./modify-documents.ts";
+import type { ListedIds, PreparedModification } from "./modify-documents.ts";
 import { queryContext, Selection } from "./selection.ts";
 import type { QueryParts } from "./selection.ts";
 
@@ -52,7 +53,7 @@ export function updateDocuments(
   });
   const result = (count: number): UpdateResult => {
     const upsertedId = modify.upserted && idOf(modify.upserted);
-    return { matched: count, modified, upsertedId, changedIds };
+    return { matched: count, modified, upsertedId, changedIds, ...modify.listedResult };
   };
   return typeof matched === "number" ? result(matched) : matched.then(result);
 }
@@ -88,7 +89,8 @@ export function deleteDocuments(
       modify.written = { kind: "delete", of: document };
     };
   });
-  return typeof deleted === "number" ? { deletedIds } : deleted.then(() => ({ deletedIds }));
+  const result = (): DeleteResult => ({ deletedIds, ...modify.listedResult });
+  return typeof deleted === "number" ? result() : deleted.then(result);
 }
 
 export function findAndModify(
@@ -149,12 +151,18 @@ class Modify {
   readonly #parts: UpdateParts;
   readonly #context: CallContext;
   readonly #request: ModifyRequest;
+  readonly #listed: ListedIds | undefined;
   #prepared: { readonly bucket: Bucket | undefined; readonly compiled: Compiled } | undefined;
 
   constructor(parts: UpdateParts, context: CallContext, request: ModifyRequest) {
     this.#parts = parts;
     this.#context = context;
     this.#request = request;
+    this.#listed = request.isListed ? { ids: request.ids ?? [], missingIds: [] } : undefined;
+  }
+
+  get listedResult(): Pick<UpdateResult, "missingIds"> | undefined {
+    return this.#listed && { missingIds: this.#listed.missingIds };
   }
 
   /** Returns how many documents matched. */
@@ -173,6 +181,7 @@ class Modify {
       bucket,
       isMulti,
       maxTimeMs,
+      listed: this.#listed,
       isDeletion: this.#request.update === undefined,
       skipsValidator: this.#request.bypassValidation,
       prepare: (current): PreparedModification => {
@@ -220,17 +229,26 @@ class Modify {
     const namespace = buckets.namespaceToWrite(this.#context);
     this.upserted = buckets.locks.write(this.#context, (tx) => {
       const bucket = buckets.findOrCreate(tx, namespace, name);
-      const { update } = this.#compile(bucket);
-      const newId = buckets.idsOf(bucket);
-      const compute = (): Buffer => withId((update as Update).insert(newId), newId);
-      const document = this.#parts.slowValues?.of("upsert", compute) ?? compute();
+      const compiled = this.#compile(bucket);
+      const { document, isGenerated } = (compiled.inserted ??= this.#newDocument(bucket));
       const validator = validatorOf(bucket, skipsValidator);
       if (validator) this.#parts.slowValues?.of("validator", () => validator.prepare(document));
       buckets.write(tx, { namespace, bucket, skipsValidator }, (writer) => writer.insert(document));
+      this.#request.newIds?.check(document, isGenerated);
       this.written = { kind: "upsert", of: document, answer: this.answerOf?.(document) };
       if (once !== undefined) this.#putReceipt(tx, once);
       return document;
     });
+  }
+
+  #newDocument(bucket: Bucket): NewDocument {
+    const { update } = this.#compile(bucket);
+    let generated: BsonValue | undefined;
+    const newId = (): BsonValue => (generated = this.#parts.buckets.idsOf(bucket)());
+    const compute = (): Buffer => withId((update as Update).insert(newId), newId);
+    const document = this.#parts.slowValues?.of("upsert", compute) ?? compute();
+    const isGenerated = generated !== undefined && areEqual(idOf(document), generated);
+    return { document, isGenerated };
   }
 
   #putReceipt(tx: Transaction, once: Once): void {
@@ -253,7 +271,14 @@ class Modify {
   }
 }
 
+interface NewDocument {
+  readonly document: Buffer;
+  readonly isGenerated: boolean;
+}
+
 interface Compiled {
+  /** An upsert keeps its document while it waits, because it may have a random _id. */
+  inserted?: NewDocument;
   readonly environment: QueryContext;
   readonly selection: Selection;
   readonly update: Update | undefined;
@@ -261,9 +286,9 @@ interface Compiled {
 
 function compile(parts: UpdateParts, bucket: Bucket | undefined, request: ModifyRequest): Compiled {
   const environment = queryContext(parts, bucket, request);
-  const { isMulti, ids, update } = request;
+  const { isMulti, ids, isListed, update } = request;
   const limit = isMulti ? undefined : 1;
-  const filter = ids === undefined ? request.filter : withIds(request.filter, ids);
+  const filter = ids === undefined || isListed ? request.filter : withIds(request.filter, ids);
   const selection = new Selection(bucket, { ...request, filter, limit }, environment);
   const { arrayFilters } = request;
   return {

@@ -29,7 +29,7 @@ import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import type { SessionNamespace } from "../common/session-namespace.ts";
 import type { CallContext } from "../sessions/call-context.ts";
-import type { DocumentCursor } from "./documents-api.ts";
+import type { DocumentCursor, NewIds } from "./documents-api.ts";
 import { Selection } from "./selection.ts";
 import { withTurns } from "./slow-values.ts";
 import type { StepReader } from "./step-reader.ts";
@@ -45,6 +45,7 @@ export interface Results {
   readonly end: PipelineEnd;
   readonly environment: QueryContext;
   readonly skipsValidator: boolean | undefined;
+  readonly newIds?: NewIds | undefined;
   /** In monotonic time. */
   readonly deadline: number | undefined;
 }
@@ -54,7 +55,7 @@ const noDocuments: DocumentCursor = { isExhausted: true, next: () => [], close: 
 export async function writeResults(
   parts: UpdateParts,
   context: CallContext,
-  { reader, end, environment, skipsValidator, deadline }: Results,
+  { reader, end, environment, skipsValidator, deadline, newIds }: Results,
 ): Promise<DocumentCursor> {
   if (!context.isAutocommit) {
     reader.close();
@@ -65,7 +66,7 @@ export async function writeResults(
   }
   return parts.shard.longWrites.run(async () => {
     const namespace = parts.buckets.namespaceToWrite(context, end.into.database);
-    const target = { parts, context, namespace, environment, skipsValidator, deadline };
+    const target = { parts, context, namespace, environment, skipsValidator, deadline, newIds };
     const writer: ResultWriter =
       end.stage === "$out" ? new OutWriter(target, end) : new MergeWriter(target, end);
     try {
@@ -115,7 +116,7 @@ async function writeAll(
   writer.end();
 }
 
-interface Target extends Pick<Results, "environment" | "skipsValidator" | "deadline"> {
+interface Target extends Omit<Results, "reader" | "end"> {
   readonly parts: UpdateParts;
   readonly context: CallContext;
   readonly namespace: SessionNamespace;
@@ -265,13 +266,16 @@ class MergeWriter implements ResultWriter {
       const document = withId(given, newId);
       return { given, document, verdicts: new Verdicts(parts, deadline) };
     });
+    const { locks } = parts.buckets;
+    const mergeSome = (): number => locks.write(context, (tx) => this.#mergeSome(tx, left));
+    await this.#target.newIds?.expect(documents);
     await context.interruptions.during(async (checkInterrupt) => {
       const check = (): void => {
         parts.shard.longWrites.checkTime();
         checkInterrupt();
       };
       for (;;) {
-        const merged = context.write((tx) => this.#mergeSome(tx, left));
+        const merged = await locks.retrying(mergeSome, deadline);
         this.hasCommitted ||= merged > 0;
         left.splice(0, merged);
         const [next] = left;
@@ -318,8 +322,10 @@ class MergeWriter implements ResultWriter {
     });
     if (merged === unfinished) return false;
     if (merged === undefined) return true;
-    if (replaced === undefined) writer.insert(merged.document);
-    else writer.replace(replaced, merged.document, merged.description);
+    if (replaced === undefined) {
+      writer.insert(merged.document);
+      this.#target.newIds?.check(merged.document, fieldOf(source.given, "_id") === undefined);
+    } else writer.replace(replaced, merged.document, merged.description);
     return true;
   }
 

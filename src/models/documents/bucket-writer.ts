@@ -96,14 +96,7 @@ export class BucketWriter {
     this.#check(document);
     const idKey = idKeyOf(document);
     const row = this.#head + idKey;
-    if (!hasNewId && tx.get(row) !== undefined) {
-      const value = readValue(findElement(document, 0, idName) as never);
-      throw duplicateKey(this.#options.fullName, {
-        index: "_id_",
-        pattern: idPattern,
-        values: [value],
-      });
-    }
+    if (!hasNewId && tx.get(row) !== undefined) throw duplicateId(this.#options.fullName, document);
     for (const index of this.#rules.withEntries) {
       this.#change(index, { idKey, document, before: undefined });
     }
@@ -345,6 +338,16 @@ const idPattern: BsonDocument = new Map([["_id", 1]]);
 /** The id key of a document that has an _id. */
 export function idKeyOf(document: Buffer): Key {
   return shortKey(orderedKeyOf(findElement(document, 0, idName) as never), ID_KEY_BYTES_MAX);
+}
+
+/** The key of the row that stores a document which has an _id. */
+export function rowOf({ id }: Bucket, document: Buffer): Key {
+  return joinKey(documentsHead(id), idKeyOf(document));
+}
+
+export function duplicateId(fullName: string, document: Buffer): CronosError {
+  const values = [readValue(findElement(document, 0, idName) as never)];
+  return duplicateKey(fullName, { index: "_id_", pattern: idPattern, values });
 }
 
 /** Types that an _id cannot have. */

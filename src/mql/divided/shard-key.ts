@@ -44,6 +44,12 @@ export class ShardKey {
 
   /** The slots that can have matching documents; undefined: all. */
   slotsOf(filter: FilterNode, collation?: Collation): ReadonlySet<number> | undefined {
+    const keys = this.valuesOf(filter, collation);
+    return keys && new Set(keys.map(slotOfKey));
+  }
+
+  /** The values of the key that matching documents can have. Returns undefined for any value. */
+  valuesOf(filter: FilterNode, collation?: Collation): readonly Key[] | undefined {
     let keys: readonly Key[] = [""];
     for (const path of this.paths) {
       const values = allowedValues(filter, path);
@@ -55,7 +61,7 @@ export class ShardKey {
       for (const key of keys) for (const part of parts) longer.push(key + part);
       keys = longer;
     }
-    return new Set(keys.map(slotOfKey));
+    return keys;
   }
 
   /** Throws unless all documents with the same key in this unique index are in the same slot. */
