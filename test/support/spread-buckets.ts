@@ -16,6 +16,7 @@ import { MongoClient } from "../../src/protocols/mongo/client.ts";
 import { mongoCommands } from "../../src/protocols/mongo/commands.ts";
 import { dispatch, startRelay } from "../../src/protocols/mongo/dispatch.ts";
 import { MongoServer } from "../../src/protocols/mongo/mongo-server.ts";
+import type { MongoIsolation } from "../../src/protocols/mongo/sessions/isolation.ts";
 import { documentOf, encoded, plain } from "./documents-fixture.ts";
 import { latch } from "./library-database.ts";
 import type { Life, ShardsPlan } from "./simulated-shards.ts";
@@ -29,19 +30,23 @@ export interface PlainCursor {
   readonly nextBatch?: Plain[];
 }
 
+type Plan = Partial<ShardsPlan> & { readonly isolation?: MongoIsolation };
+
 const ends = { remoteAddress: "127.0.0.1:1", localAddress: "127.0.0.1:2", reachedAt: "here:2" };
 const connection = { ...ends, isWaiting: false, destroy: () => {}, closeSoon: () => {} };
 
 export class BucketShards {
   readonly all: SimulatedShards;
+  readonly #isolation: MongoIsolation;
   readonly #servers = new WeakMap<Life, MongoServer>();
 
-  private constructor(all: SimulatedShards) {
+  private constructor(all: SimulatedShards, isolation: MongoIsolation = "serializable") {
     this.all = all;
+    this.#isolation = isolation;
   }
 
-  static async start(t: TestContext, plan: Partial<ShardsPlan> = {}): Promise<BucketShards> {
-    return new BucketShards(await SimulatedShards.start(t, { count: 3, ...plan }));
+  static async start(t: TestContext, { isolation, ...plan }: Plan = {}): Promise<BucketShards> {
+    return new BucketShards(await SimulatedShards.start(t, { count: 3, ...plan }), isolation);
   }
 
   /** With the bucket "b" of numbered() documents, divided by a key. */
@@ -100,6 +105,21 @@ export class BucketShards {
     return this.all.until(this.beginMove(bucket, to));
   }
 
+  /** A MongoDB transaction, which begins with its first command. */
+  transaction(session: number) {
+    const inside = { ...retryable(session, 1), autocommit: false };
+    let start: Plain = { startTransaction: true };
+    return {
+      ask: (command: Plain): Promise<Plain> => {
+        const answer = this.ask({ ...command, ...inside, ...start });
+        start = {};
+        return answer;
+      },
+      commit: () => this.run({ commitTransaction: 1, ...inside, $db: "admin" }),
+      abort: () => this.run({ abortTransaction: 1, ...inside, $db: "admin" }),
+    };
+  }
+
   /** How many rows of documents, or of another kind, each shard has. */
   stored(head = documentsHead(0)): number[] {
     const { start, end } = rangeOf(head.slice(0, 2));
@@ -132,7 +152,7 @@ export class BucketShards {
       const [engine, relayLink, { random }] = [must(life.engine), must(life.relayLink), this.all];
       const { lives, faults } = this.all;
       const onFault = (fault: unknown) => lives.includes(life) && faults.push(fault);
-      const parts = { engine, relayLink, random, clock: life.clock };
+      const parts = { engine, relayLink, random, clock: life.clock, isolation: this.#isolation };
       const server = new MongoServer({ ...parts, onFault, memoryBytes: () => 0 });
       startRelay(server, mongoCommands);
       return server;
@@ -176,6 +196,16 @@ export function batchOf(answer: Plain): Plain[] {
 
 export function cursorIdOf(answer: Plain): bigint {
   return (answer["cursor"] as PlainCursor).id;
+}
+
+/** The code of a command's error, or of its first failed statement. */
+export function errorCodeOf(answer: Plain): unknown {
+  return answer["code"] ?? (answer["writeErrors"] as Plain[] | undefined)?.[0]?.["code"];
+}
+
+/** An update command for the bucket "b". */
+export function updateOf(q: Plain, u: unknown, options: Plain = {}): Plain {
+  return { update: "b", updates: [{ q, u, ...options }] };
 }
 
 /** The fields of a retryable write. */

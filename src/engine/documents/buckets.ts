@@ -1,17 +1,19 @@
 /** Buckets as sessions see them, and the writers of their documents. */
 import { isCronosError } from "../../base/errors.ts";
+import type { Key } from "../../base/key.ts";
 import { findElement, readValue } from "../../bson/read.ts";
 import { documentOf, ObjectId } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import { encodeDocument } from "../../bson/write.ts";
 import { checkOwner } from "../../models/documents/placement-rules.ts";
-import { shardOfDocument } from "../../models/documents/placement.ts";
+import { hasScatteredIds, shardOfDocument } from "../../models/documents/placement.ts";
 import { mqlError } from "../../mql/mql-error.ts";
 import { BucketCatalog, newUuid } from "../../models/documents/catalog.ts";
 import type { Bucket, Index } from "../../models/documents/bucket.ts";
 import { BucketWriter, idName } from "../../models/documents/bucket-writer.ts";
 import type { WrittenDocument } from "../../models/documents/bucket-writer.ts";
 import type { ChangeLog } from "../../models/documents/change-log.ts";
+import { bytesOfChange, withinRoom } from "../../models/documents/changes.ts";
 import type { DefinitionKind, ChangedPlace, StoredChange } from "../../models/documents/changes.ts";
 import { UnwatchedWrites } from "../../models/documents/recent-changes.ts";
 import type { Clock } from "../../ports/clock.ts";
@@ -24,6 +26,7 @@ import type { CallContext } from "../sessions/call-context.ts";
 import type { DocumentRouter } from "./document-calls.ts";
 import { DocumentLocks } from "./document-locks.ts";
 import type { DocumentUse } from "./document-use.ts";
+import { rowOfChange, UncommittedChanges } from "./uncommitted-changes.ts";
 import type { VectorImages } from "./vector-images.ts";
 import { isView, viewOf } from "./view-definition.ts";
 
@@ -50,6 +53,7 @@ export class Buckets {
   readonly locks: DocumentLocks;
   /** The transactions whose running update may change a shard key, and its new document. */
   readonly rekeying = new WeakMap<Transaction, { document?: Buffer | undefined }>();
+  readonly uncommitted = new UncommittedChanges();
   readonly #parts: BucketsParts;
   readonly #ids: ObjectIds;
 
@@ -188,16 +192,20 @@ export class Buckets {
     work: (writer: BucketWriter) => T,
   ): T {
     const { changes } = this.#parts;
-    const noted: StoredChange[] = [];
+    const kept: WrittenDocument[] = [];
+    const isScattered = hasScatteredIds(bucket);
+    const deleted: Key[] = [];
     const vectors: VectorChange[] = [];
     const place = placeOf({ namespace, bucket });
     const unwatched = new UnwatchedWrites();
     const isKept = changes.keeps(tx, place, unwatched);
     const note = (written: WrittenDocument): void => {
-      if (bucket.placement !== undefined) this.#checkOwner(tx, bucket, written);
+      // A key change waits for the lock here, because its transaction could not.
       this.locks.onWritten(tx, bucket, written);
+      if (bucket.placement !== undefined) this.#checkOwner(tx, bucket, written);
+      if (isScattered && written.kind === "delete") deleted.push(rowOfChange(bucket, written));
       if (isMove) return;
-      if (isKept) noted.push(this.#storedChange(place, written));
+      if (isKept) kept.push(written);
       else unwatched.add(written);
     };
     const writer = new BucketWriter({
@@ -213,7 +221,10 @@ export class Buckets {
     if (tx.forQuery !== undefined) this.catalog.find(tx, bucket.namespaceId, bucket.name);
     const result = work(writer);
     writer.finish();
-    if (isKept) changes.add(tx, noted);
+    if (deleted.length > 0) tx.onApplied(() => this.router?.noteDeleted(deleted));
+    if (isScattered && tx.forQuery !== undefined && unwatched.fits) {
+      this.#addUncommitted(tx, { namespace, bucket }, isKept ? kept : unwatched.written);
+    } else if (isKept) changes.add(tx, this.#storedChanges(place, kept));
     else if (unwatched.count > 0) tx.atCommit((own) => this.#addAtCommit(own, place, unwatched), 0);
     tx.onDurable(() => {
       if (!isMove) this.#count(writer.counts);
@@ -223,11 +234,43 @@ export class Buckets {
     return result;
   }
 
+  /** Takes over changes that the transaction has made on another shard. */
+  adoptChanges(tx: Transaction, target: WriteTarget, changed: readonly WrittenDocument[]): void {
+    checked(tx, () => {
+      for (const row of changed.map((change) => rowOfChange(target.bucket, change))) {
+        // The next writer of the _id must wait for this shard, even if the insert here fails.
+        if (tx.get(row) === undefined) tx.delete(row);
+      }
+      this.#addUncommitted(tx, target, changed);
+    });
+  }
+
+  #addUncommitted(tx: Transaction, target: WriteTarget, changed: readonly WrittenDocument[]): void {
+    if (changed.length === 0) return;
+    const { changes } = this.#parts;
+    const place = placeOf(target);
+    const remaining = this.uncommitted.add(tx, target.bucket, changed);
+    const stored = changes.keeps(tx, place) ? this.#storedChanges(place, changed) : [];
+    const bytes = stored.reduce((sum, change) => sum + bytesOfChange(withinRoom(change)), 0);
+    const add = (own: Transaction): void => {
+      const left = remaining();
+      if (changes.keeps(own, place)) return changes.add(own, this.#storedChanges(place, left));
+      const writes = new UnwatchedWrites();
+      for (const written of left) writes.add(written);
+      changes.addUnwatched(own, place, writes);
+    };
+    tx.atCommit(add, bytes);
+  }
+
   /** The bucket was not watched at the time of the writes, but it may be now. */
   #addAtCommit(tx: Transaction, place: ChangedPlace, writes: UnwatchedWrites): void {
     const { changes } = this.#parts;
     if (!changes.keeps(tx, place)) return changes.addUnwatched(tx, place, writes);
-    changes.add(tx, writes.written.map((written) => this.#storedChange(place, written)));
+    changes.add(tx, this.#storedChanges(place, writes.written));
+  }
+
+  #storedChanges(place: ChangedPlace, changed: readonly WrittenDocument[]): StoredChange[] {
+    return changed.map((written) => this.#storedChange(place, written));
   }
 
   #storedChange(place: ChangedPlace, written: WrittenDocument): StoredChange {

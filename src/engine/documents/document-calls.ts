@@ -1,4 +1,5 @@
 /** The calls that need the documents of a bucket, and so run on the shards that have them. */
+import type { Key } from "../../base/key.ts";
 import type { BsonArray, BsonDocument } from "../../bson/types.ts";
 import type { Bucket } from "../../models/documents/bucket.ts";
 import type { WatchedScope } from "../../models/documents/change-scope.ts";
@@ -68,5 +69,7 @@ export interface DocumentRouter {
   build(bucket: Bucket, indexId: number): Promise<void>;
   /** Meanwhile: the sum of their shares that are done, each from 0 to 1. */
   progressOf(indexId: number): number;
+  /** Called with the rows that were deleted from a bucket whose shard key is not _id. */
+  noteDeleted(rows: readonly Key[]): void;
   cursorsElsewhere(): Promise<number>;
 }

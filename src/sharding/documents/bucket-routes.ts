@@ -19,8 +19,10 @@ import { bucketMoved, voided } from "../links/own-shard.ts";
 import { isAnswerLost, notDone } from "../transactions/coordinator.ts";
 import { callOn, isWriteCall, contextIn } from "./documents-host.ts";
 import type { CallName, ResultOf } from "./documents-host.ts";
+import { runOnPart } from "./part-call.ts";
+import type { PartCall } from "./part-call.ts";
 import { currentBucket, PartServer, unseenEvents } from "./part-server.ts";
-import type { AddressedCall, PartCall, PartsHost } from "./part-server.ts";
+import type { AddressedCall, PartsHost } from "./part-server.ts";
 
 const AGAIN_MS = 5;
 /** A transaction waits so long before its conflict: its retries would be used up otherwise. */
@@ -106,24 +108,35 @@ export class BucketRoutes {
     shard: number,
     call: PartCall<Name>,
   ): MaybePromise<ResultOf<Name>> {
-    const [{ links, held, calls, traffic }, { context, bucket }] = [this.host, target];
+    const [{ links, held, traffic }, { context, bucket }] = [this.host, target];
     const isDirect = context.transaction === undefined ? held.isEmpty : isOnlyOn(bucket, META);
     if (shard !== links.own || !isDirect || call.mode) return this.send(target, shard, call);
     if (this.host.batches.of(context)?.links.size) return this.send(target, shard, call);
     if (unseenEvents(this.host, context, bucket.name) !== undefined) context.seeNewest();
     traffic.count(bucket.id);
-    return callOn(calls, context, call);
+    const part = { context, bucket, address: undefined };
+    return runOnPart(this.host, part, call) as MaybePromise<ResultOf<Name>>;
   }
 
   /** Runs a call on one part. Rejects with bucketAway() if the target is out of date. */
   async send<Name extends CallName>(
     target: Target,
     shard: number,
-    { name, request, mode }: PartCall<Name>,
+    { name, request, mode, snapshot, staysOnShard, locksNewest }: PartCall<Name>,
   ): Promise<ResultOf<Name>> {
     const [{ links, clock, batches }, { context, namespace, bucket }] = [this.host, target];
     const batch = batches.of(context);
-    const call = { name, request, mode, namespace, bucketId: bucket.id, batch: batch?.id };
+    const call = {
+      name,
+      request,
+      mode,
+      snapshot,
+      staysOnShard,
+      locksNewest,
+      namespace,
+      bucketId: bucket.id,
+      batch: batch?.id,
+    };
     if (context.transaction !== undefined) return this.#inTransaction(context, shard, call);
     // The part must see the session's earlier writes, and the definition that the session saw.
     if (context.pending) await context.settled();

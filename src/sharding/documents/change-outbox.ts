@@ -15,12 +15,14 @@ import { changeKey, collectedKey, readChangeKey } from "../../models/documents/r
 import { within } from "../../ports/sleep.ts";
 import type { Operation } from "../../shard/operation.ts";
 import type { Transaction } from "../../shard/transaction.ts";
-import type { PartsHost } from "./part-server.ts";
+import type { BucketTraffic } from "./bucket-traffic.ts";
+import type { DocumentsHost } from "./documents-host.ts";
 
 const BATCH_BYTES = 1024 * 1024;
 /** After this time a write is acknowledged anyway, and its changes follow later. */
 const WAIT_MS_MAX = 2_000;
 
+type Host = DocumentsHost & { readonly traffic: BucketTraffic };
 type Change = readonly [number: number, row: Buffer];
 
 interface Calls {
@@ -30,7 +32,7 @@ interface Calls {
 export class ChangeOutbox {
   /** Set during an operation that may store changes although nothing is watched yet. */
   isBeginning = false;
-  readonly #host: PartsHost;
+  readonly #host: Host;
   readonly #service: Service<Calls>;
   /** The changes before these numbers are in this shard's log, and on the meta shard. */
   #logged: number;
@@ -40,7 +42,7 @@ export class ChangeOutbox {
   /** On the meta shard: what arriving changes wait for. */
   readonly #earlier = new Set<Promise<unknown>>();
 
-  constructor(host: PartsHost) {
+  constructor(host: Host) {
     this.#host = host;
     this.#logged = nextNumber(host.shard.tip);
     this.#service = host.links.offer<Calls>("document changes", {
@@ -70,6 +72,15 @@ export class ChangeOutbox {
     for (const end = this.#logged; this.#sent < end;) {
       await (this.#sending ??= this.#sendBatch().finally(() => (this.#sending = undefined)));
     }
+  }
+
+  /** What to wait for if writes were acknowledged although the meta shard lacks their changes. */
+  catchUp(): Promise<void> | undefined {
+    const { links, parts, shard } = this.#host;
+    if (links.own === META || !parts.changes.isKeeping) return undefined;
+    if (this.#sent >= Math.min(this.#logged, nextNumber(shard.durable))) return undefined;
+    const starting = links.to(META) === undefined ? links.whenUp(META) : undefined;
+    return starting?.then(() => this.send()) ?? this.send();
   }
 
   /** On the meta shard: changes that arrive from now on are stored after this work. */

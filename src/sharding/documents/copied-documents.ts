@@ -14,7 +14,8 @@ import { HeldRows } from "../transactions/held-rows.ts";
 import { BucketRoutes } from "./bucket-routes.ts";
 import { BucketTraffic } from "./bucket-traffic.ts";
 import { isWriteCall } from "./documents-host.ts";
-import type { PartCall, PartsHost } from "./part-server.ts";
+import type { PartCall } from "./part-call.ts";
+import type { PartsHost } from "./part-server.ts";
 import { routedCalls } from "./routed-calls.ts";
 import { WriteBatches } from "./write-batches.ts";
 

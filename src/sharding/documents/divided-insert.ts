@@ -7,6 +7,7 @@ import { must } from "../../base/assert.ts";
 import { crc16, SLOTS } from "../../base/crc16.ts";
 import { isCronosError } from "../../base/errors.ts";
 import { keyToBytes } from "../../base/key.ts";
+import type { Key } from "../../base/key.ts";
 import { pushTo } from "../../base/maps.ts";
 import { findElement } from "../../bson/read.ts";
 import type { BsonValue } from "../../bson/types.ts";
@@ -15,9 +16,10 @@ import { allEnded } from "../../engine/common/all-ended.ts";
 import type { FailedStatement, InsertRequest } from "../../engine/documents/documents-api.ts";
 import type { InsertResult, MaybePromise } from "../../engine/documents/documents-api.ts";
 import { isOfDocument } from "../../engine/documents/insert-documents.ts";
-import { idName } from "../../models/documents/bucket-writer.ts";
+import { idKeyOf, idName } from "../../models/documents/bucket-writer.ts";
 import { scopeOf } from "../../models/documents/change-scope.ts";
-import { placementOf, shardOfDocument, shardOfSlot } from "../../models/documents/placement.ts";
+import { hasScatteredIds, placementOf } from "../../models/documents/placement.ts";
+import { shardOfDocument, shardOfSlot } from "../../models/documents/placement.ts";
 import type { Layout } from "../../models/documents/placement.ts";
 import type { BucketRoutes, Target } from "./bucket-routes.ts";
 import { sumOf } from "./divided-reads.ts";
@@ -56,7 +58,26 @@ export function insertDivided(
   if (owners.every((owner) => owner === first)) {
     return routes.on(target, first, { name: "insert", request });
   }
-  return new DividedInsert(routes, target, { request, owners }).run();
+  const repeats = hasScatteredIds(target.bucket) ? repeatedIds(documents) : new Map();
+  if (request.isOrdered !== false || request.isAtomic === true) {
+    // A repeated _id ends such an insert, and the shard of the earlier document reports it.
+    for (const [at, earlier] of repeats) owners[at] = must(owners[earlier]);
+  }
+  return new DividedInsert(routes, target, { request, owners }).run(repeats);
+}
+
+/** Maps the position of a document to that of the previous one with the same _id, if any. */
+function repeatedIds(documents: readonly Buffer[]): Map<number, number> {
+  const last = new Map<Key, number>();
+  const repeats = new Map<number, number>();
+  for (const [at, document] of documents.entries()) {
+    if (findElement(document, 0, idName) === undefined) continue;
+    const idKey = idKeyOf(document);
+    const earlier = last.get(idKey);
+    if (earlier !== undefined) repeats.set(at, earlier);
+    last.set(idKey, at);
+  }
+  return repeats;
 }
 
 /** Undefined: any shard will do, because it makes the _id that is the key, or refuses the key. */
@@ -84,9 +105,13 @@ class DividedInsert {
     [this.#routes, this.#target, this.#request, this.#owners] = [routes, target, request, owners];
   }
 
-  async run(): Promise<InsertResult> {
+  async run(repeats: ReadonlyMap<number, number>): Promise<InsertResult> {
     const [{ isAtomic = false, isOrdered = true }, target] = [this.#request, this.#target];
     if (isOrdered && !isAtomic) return this.#inOrder();
+    if (!isAtomic && repeats.size > 0) {
+      const outcomes = await this.#routes.together(target, () => [this.#inRounds(repeats)]);
+      return joined(outcomes.flat());
+    }
     const groups = this.#groups(0, this.#owners.length);
     if (isAtomic && target.context.transaction === undefined) {
       return joined(await this.#transact(groups));
@@ -94,6 +119,23 @@ class DividedInsert {
     // The client's transaction continues after a duplicate, so that must leave nothing behind.
     if (isAtomic) await allEnded(this.#send(target, groups, "trial"));
     return joined(await this.#routes.together(target, () => this.#send(target, groups)));
+  }
+
+  /** Of the documents with the same _id, the first valid one is stored, as on one shard. */
+  async #inRounds(repeats: ReadonlyMap<number, number>): Promise<Outcome[]> {
+    const rounds: Map<number, number[]>[] = [];
+    const roundOf: number[] = [];
+    for (const [at, owner] of this.#owners.entries()) {
+      const earlier = repeats.get(at) ?? at;
+      const round = (roundOf[earlier] ?? 0) + (this.#owners[earlier] === owner ? 0 : 1);
+      roundOf.push(round);
+      pushTo((rounds[round] ??= new Map()), owner, at);
+    }
+    const outcomes: Outcome[] = [];
+    for (const groups of rounds) {
+      outcomes.push(...(await allEnded(this.#send(this.#target, groups))));
+    }
+    return outcomes;
   }
 
   async #inOrder(): Promise<InsertResult> {

@@ -10,6 +10,7 @@ import type { BucketRequest, BucketStats } from "../../engine/documents/document
 import type { DocumentCursor, ExplainRequest } from "../../engine/documents/documents-api.ts";
 import type { Explanation, FindRequest } from "../../engine/documents/documents-api.ts";
 import type { MaybePromise, VectorRequest } from "../../engine/documents/documents-api.ts";
+import { ListedCursor } from "../../engine/documents/few-documents.ts";
 import { distinctIn } from "../../engine/documents/read-documents.ts";
 import { collationOf, queryContext } from "../../engine/documents/selection.ts";
 import { StepReader } from "../../engine/documents/step-reader.ts";
@@ -17,6 +18,7 @@ import type { BucketCheck } from "../../models/documents/check-bucket.ts";
 import { placementOf, shardKeyOf, shardOfSlot } from "../../models/documents/placement.ts";
 import type { VectorMatch } from "../../models/documents/vector/search-vectors.ts";
 import { mergeParts } from "../../mql/divided/merge-parts.ts";
+import { ShardKey } from "../../mql/divided/shard-key.ts";
 import { splitFind } from "../../mql/divided/split-find.ts";
 import type { SplitFind } from "../../mql/divided/split-find.ts";
 import { splitPipeline } from "../../mql/divided/split-pipeline.ts";
@@ -24,7 +26,13 @@ import { parseFilter } from "../../mql/filter/parse-filter.ts";
 import type { Steps } from "../../mql/steps.ts";
 import type { BucketRoutes, Target } from "./bucket-routes.ts";
 import type { CallName, RequestOf } from "./documents-host.ts";
+import type { PartCall } from "./part-call.ts";
 import { ShardInputs } from "./shard-inputs.ts";
+import { needsSnapshots, readEach, readParts } from "./snapshot-reads.ts";
+
+type Merging = FindRequest & Pick<SplitFind, "merge">;
+
+const byId = new ShardKey(documentOf({ _id: 1 }));
 
 export class DividedReads {
   readonly #routes: BucketRoutes;
@@ -46,7 +54,14 @@ export class DividedReads {
     return shards.size === 0 ? layout.shards.slice(0, 1) : [...shards];
   }
 
-  /** Sends a call to each of these shards. */
+  /** Whether the filter allows only one _id. */
+  isById({ bucket }: Target, request: FindRequest & Partial<ScanRequest>): boolean {
+    const spec = request.collation ?? bucket.settings.collation;
+    const node = request.node ?? (request.filter && parseFilter(request.filter));
+    return node !== undefined && byId.valuesOf(node, spec && collationOf(spec))?.length === 1;
+  }
+
+  /** Sends a call to each shard of shardsOf(). */
   scatter<Name extends CallName>(target: Target, name: Name, request: RequestOf<Name>) {
     const shards = this.shardsOf(target, request);
     return shards.map((shard) => this.#routes.send(target, shard, { name, request }));
@@ -57,24 +72,24 @@ export class DividedReads {
     if (other === undefined) return this.#routes.on(target, must(first), { name: "find", request });
     const environment = queryContext(this.#routes.host.parts, target.bucket, request);
     const { part, merge } = splitFind(request, environment);
-    const cursors = this.scatter(target, "find", { ...request, ...part, skip: undefined });
-    return this.#merged(target, cursors, { ...request, merge });
+    const call = { name: "find", request: { ...request, ...part, skip: undefined } } as const;
+    return this.#open(target, call, { ...request, merge });
   }
 
   scan(target: Target, request: ScanRequest): Promise<DocumentCursor> {
     const merge: SplitFind["merge"] = (parts) => mergeParts(parts, {});
-    return this.#merged(target, this.scatter(target, "scan", request), { ...request, merge });
+    return this.#open(target, { name: "scan", request }, { ...request, merge });
   }
 
   async count(target: Target, { skip = 0, limit, ...rest }: FindRequest): Promise<number> {
-    const counts = this.scatter(target, "count", { ...rest, limit: limit && limit + skip });
-    const count = sumOf(await allEnded(counts), (each) => each);
+    const counts = this.#read(target, "count", { ...rest, limit: limit && limit + skip });
+    const count = sumOf(await counts, (each) => each);
     return Math.min(Math.max(0, count - skip), limit || Infinity);
   }
 
   async distinct(target: Target, request: DistinctRequest): Promise<BsonArray> {
     const [{ parts }, { context, bucket }] = [this.#routes.host, target];
-    const lists = await allEnded(this.scatter(target, "distinct", request));
+    const lists = await this.#read(target, "distinct", request);
     function* open(): Steps<Buffer> {
       for (const value of lists.flat()) yield encodeDocument(documentOf({ values: [value] }));
     }
@@ -84,16 +99,16 @@ export class DividedReads {
   }
 
   async searchVectors(target: Target, request: VectorRequest): Promise<readonly VectorMatch[]> {
-    const all = await allEnded(this.scatter(target, "searchVectors", request));
+    const all = await this.#read(target, "searchVectors", request);
     return all.flat().sort((a, b) => b.score - a.score).slice(0, request.count);
   }
 
   async stats(target: Target, request: BucketRequest): Promise<BucketStats> {
-    return (await allEnded(this.scatter(target, "stats", request))).reduce(added);
+    return (await this.#read(target, "stats", request)).reduce(added);
   }
 
   async check(target: Target, request: BucketRequest): Promise<BucketCheck> {
-    return (await allEnded(this.scatter(target, "check", request))).reduce(added);
+    return (await this.#read(target, "check", request)).reduce(added);
   }
 
   /** As in MongoDB, the plan lists the shards that the query runs on, each with its own plan. */
@@ -111,10 +126,28 @@ export class DividedReads {
     return { ...all.reduce(added), winningPlan: plan, rejectedPlans: [] };
   }
 
+  #read<Name extends CallName>(target: Target, name: Name, request: RequestOf<Name>) {
+    const shards = this.shardsOf(target, request);
+    return readParts(this.#routes, target, { shards, call: { name, request } });
+  }
+
+  async #open(target: Target, call: PartCall<"find" | "scan">, merging: Merging) {
+    const routes = this.#routes;
+    const read = { shards: this.shardsOf(target, call.request), call };
+    if (needsSnapshots(routes, target) && !merging.skip && this.isById(target, call.request)) {
+      // A key change can hide or double the document, so a single result needs no snapshots.
+      const cursor = await this.#merged(target, await readEach(routes, target, read), merging);
+      const found = await cursor.next(2, Number.POSITIVE_INFINITY);
+      cursor.close();
+      if (found.length === 1) return new ListedCursor(found);
+    }
+    return this.#merged(target, await readParts(routes, target, read), merging);
+  }
+
   async #merged(
     { context }: Target,
-    cursors: readonly Promise<DocumentCursor>[],
-    { merge, limit, maxTimeMs }: FindRequest & Pick<SplitFind, "merge">,
+    cursors: readonly DocumentCursor[],
+    { merge, limit, maxTimeMs }: Merging,
   ): Promise<DocumentCursor> {
     const inputs = new ShardInputs();
     const documents = merge(await inputs.open(cursors));

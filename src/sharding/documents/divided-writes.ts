@@ -1,4 +1,5 @@
 /** Updates and deletes in a divided bucket. */
+import { assert } from "../../base/assert.ts";
 import { crc16 } from "../../base/crc16.ts";
 import { CronosError, isCronosError } from "../../base/errors.ts";
 import { readField } from "../../bson/read.ts";
@@ -20,12 +21,15 @@ import type { DividedReads } from "./divided-reads.ts";
 import { transact } from "./document-transactions.ts";
 import type { ResultOf } from "./documents-host.ts";
 import type { Left } from "./key-change.ts";
-import type { PartCall } from "./part-server.ts";
+import { ListedWrite } from "./listed-writes.ts";
+import type { PartCall } from "./part-call.ts";
+import { needsSnapshots } from "./snapshot-reads.ts";
 
 /** How often a single document is looked for again that others have changed meanwhile. */
 const TRIES_MAX = 1_000;
 
-type SingleName = "update" | "delete" | "findAndModify";
+type ManyName = "update" | "delete";
+type SingleName = ManyName | "findAndModify";
 type Single = Omit<ModifyRequest, "isMulti">;
 
 export class DividedWrites {
@@ -44,6 +48,9 @@ export class DividedWrites {
     if (!request.isMulti || shards.length === 1) return this.one(target, call, shards);
     const all = await this.#onAll(target, shards, withoutUpsert(call));
     const matched = sumOf(all, (each) => each.matched);
+    if (matched === 0 && this.#upsertNeedsTransaction(target, request)) {
+      return this.#transact(target, (inside) => this.update(inside, request));
+    }
     if (matched === 0 && request.isUpsert === true) return this.#upsert(target, shards, call);
     const changedIds = all.flatMap((each) => each.changedIds);
     return { matched, modified: changedIds.length, changedIds, upsertedId: undefined };
@@ -75,18 +82,19 @@ export class DividedWrites {
     { shards, checkInterrupt }: { shards: readonly number[]; checkInterrupt: () => void },
   ): Promise<ResultOf<Name>> {
     const [routes, request]: [BucketRoutes, Single] = [this.#routes, call.request];
-    if (request.once?.mayBeDone === true) {
-      const asked = shards.map((shard) => routes.send(target, shard, { ...call, mode: "receipt" }));
-      const done = shards[(await allEnded(asked)).findIndex(({ isRepeated }) => isRepeated)];
-      if (done !== undefined) return routes.send(target, done, call);
-    }
     const { bucket, sort, collation, hint, maxTimeMs } = request;
     const options = { bucket, sort, collation, hint, maxTimeMs, let: request.let, limit: 1 };
     const isSorted = sort !== undefined && sort.size > 0;
     const attempt = async (tries: number): Promise<ResultOf<Name>> => {
       const cursor = this.#reads.find(target, { ...options, ...selected(request) });
       const found = await firstDocument(cursor);
+      // This follows the search, because an earlier attempt may still be moving the document.
+      const done = await this.#doneOn(target, shards, call);
+      if (done !== undefined) return routes.send(target, done, call);
       checkInterrupt();
+      if (found === undefined && this.#upsertNeedsTransaction(target, request)) {
+        return this.#transact(target, (inside) => this.one(inside, call, shards));
+      }
       if (found === undefined) return this.#upsert(target, shards, call);
       const owner = shardOfDocument(placementOf(target.bucket), found);
       // If another client takes this document, the next in the order may be on another shard.
@@ -96,8 +104,7 @@ export class DividedWrites {
       if (hasMatched(result)) return result;
       if (isSorted && tries === 1) return this.#inTurn(target, () => attempt(2));
       if (tries < TRIES_MAX) return attempt(tries + 1);
-      const text = `Other clients changed the matching document of '${bucket}' ${TRIES_MAX} times`;
-      throw new CronosError("CONFLICT", `${text}: add the shard key to the filter`);
+      throw keptChanging(bucket);
     };
     const isContended = isSorted && this.#lastTurns.has(target.bucket.id);
     return isContended ? this.#inTurn(target, () => attempt(2)) : attempt(1);
@@ -112,21 +119,49 @@ export class DividedWrites {
     return turn.finally(() => this.#lastTurns.get(id) === turn && this.#lastTurns.delete(id));
   }
 
-  /** Equal filters choose the same shard, so two such upserts cannot both insert. */
+  /** Returns the shard on which an earlier attempt of a retryable write was done, if any. */
+  async #doneOn(target: Target, shards: readonly number[], call: PartCall<SingleName>) {
+    if (call.request.once?.mayBeDone !== true) return undefined;
+    const ask = (shard: number) => this.#routes.send(target, shard, { ...call, mode: "receipt" });
+    return shards[(await allEnded(shards.map(ask))).findIndex(({ isRepeated }) => isRepeated)];
+  }
+
+  /**
+   * Two upserts that have found nothing could insert documents with different shard keys. If their
+   * filter has the _id, the second one meets the first. Otherwise only a transaction notices it.
+   */
+  #upsertNeedsTransaction(target: Target, request: Single): boolean {
+    if (request.isUpsert !== true || !needsSnapshots(this.#routes, target)) return false;
+    return !this.#reads.isById(target, request);
+  }
+
+  #transact<T>(target: Target, write: (inside: Target) => Promise<T>): Promise<T> {
+    return transact(this.#routes.host, target.context, (context) => write({ ...target, context }));
+  }
+
+  /** Equal filters begin on the same shard, so two such upserts cannot both insert there. */
   async #upsert<Name extends SingleName>(
     target: Target,
     shards: readonly number[],
     call: PartCall<Name>,
   ): Promise<ResultOf<Name>> {
     const hash = shards.length === 1 ? 0 : crc16(encodeDocument(call.request.filter));
-    try {
-      return await this.#send(target, shardOfSlot({ shards }, hash), call);
-    } catch (error) {
-      // The update has set the shard key of the new document.
-      const owner = isCronosError(error) ? error.details["owner"] : undefined;
-      if (typeof owner !== "number") throw error;
-      return await this.#send(target, owner, call);
+    const { isUpsert = false, bucket }: Single = call.request;
+    let shard = shardOfSlot({ shards }, hash);
+    for (let tries = 0; tries < TRIES_MAX; tries++) {
+      try {
+        return await this.#send(target, shard, call);
+      } catch (error) {
+        if (!isUpsert || !isCronosError(error)) throw error;
+        // The new document belongs on `owner`. `holder` has its _id, in a document that may match.
+        const { owner, holder } = error.details;
+        const next = owner ?? shards.find((each) => each === holder);
+        if (typeof next !== "number") throw error;
+        assert(next !== shard, "A shard must not redirect an upsert to itself");
+        shard = next;
+      }
     }
+    throw keptChanging(bucket);
   }
 
   /** An update of one document that changes its shard key is repeated as a transaction. */
@@ -138,22 +173,27 @@ export class DividedWrites {
       const isMulti = "isMulti" in call.request && call.request.isMulti;
       if (isMulti || !isCronosError(error) || error.details["changesKey"] !== true) throw error;
     }
-    const move = async (own: CallContext): Promise<ResultOf<Name>> => {
+    const move = async (own: CallContext, keepsSnapshot = true): Promise<ResultOf<Name>> => {
       const inside = { ...target, context: own };
-      const left: unknown = await routes.send(inside, shard, { ...call, mode: "leave" });
+      const leaving = { ...call, mode: "leave", locksNewest: !keepsSnapshot } as const;
+      const left: unknown = await routes.send(inside, shard, leaving);
       const { result, document } = left as Left<ResultOf<Name>>;
       if (document === undefined) return result;
       const request = { bucket: bucket.name, documents: [document] };
       const owner = shardOfDocument(placementOf(bucket), document);
-      await routes.send(inside, owner, { name: "insert", request, mode: "arrive" });
+      const staysOnShard = owner === shard;
+      await routes.send(inside, owner, { name: "insert", request, mode: "arrive", staysOnShard });
       return result;
     };
     if (context.transaction === undefined) return transact(routes.host, context, move);
     return routes.orEnd(context, () => move(context));
   }
 
-  #onAll<Name extends SingleName>(target: Target, shards: readonly number[], call: PartCall<Name>) {
+  #onAll<Name extends ManyName>(target: Target, shards: readonly number[], call: PartCall<Name>) {
     const routes = this.#routes;
+    if (needsSnapshots(routes, target)) {
+      return new ListedWrite(routes, target, { shards, call }).run();
+    }
     return routes.together(target, () => shards.map((shard) => routes.send(target, shard, call)));
   }
 
@@ -177,6 +217,11 @@ function stillSorted({ filter, sort }: Single, document: Buffer): BsonDocument {
 
 function withoutUpsert<Name extends SingleName>(call: PartCall<Name>): PartCall<Name> {
   return { ...call, request: { ...call.request, isUpsert: false } };
+}
+
+function keptChanging(bucket: string): CronosError {
+  const text = `Other clients changed the matching document of '${bucket}' ${TRIES_MAX} times`;
+  return new CronosError("CONFLICT", `${text}: add the shard key to the filter`);
 }
 
 function hasMatched(result: ResultOf<SingleName>): boolean {

@@ -1,7 +1,7 @@
 /** Transactions over shards for sessions that use only documents, and so have no coordinator. */
 import { isCronosError } from "../../base/errors.ts";
 import { META } from "../../cluster/slot-map.ts";
-import type { AtomicWork } from "../../engine/documents/document-calls.ts";
+import type { MaybePromise } from "../../engine/documents/documents-api.ts";
 import type { CallContext } from "../../engine/sessions/call-context.ts";
 import type { Session, Transactions } from "../../engine/sessions/session.ts";
 import type { Timer } from "../../ports/clock.ts";
@@ -70,22 +70,27 @@ function keepForRetry({ clock }: DocumentsHost, session: Session, coordinator: C
 export async function transact<T>(
   host: DocumentsHost,
   outer: CallContext,
-  work: AtomicWork<T>,
+  work: (context: CallContext, isAligned: boolean) => MaybePromise<T>,
 ): Promise<T> {
   const session = host.openSession();
   session.enterNamespace(outer.namespaceName);
   await outer.settled();
   const coordinator = new Coordinator(host, session);
+  let aligns = false;
   try {
     for (let tries = 1; ; tries++) {
       try {
-        await coordinator.begin(false, false);
-        const result = await work(session.context);
+        await coordinator.begin(false, aligns);
+        const result = await work(session.context, coordinator.isAligned);
         await coordinator.end();
         return result;
       } catch (error) {
+        // Separate snapshots can show a document both before and after it has changed its shard.
+        const isDoubtful = isCronosError(error, "ALREADY_EXISTS") && !coordinator.isAligned;
+        aligns ||= isDoubtful;
         coordinator.rollback();
-        if (!isCronosError(error, "CONFLICT") || tries === TRIES_MAX) throw notRun(error);
+        const mayPass = isDoubtful || isCronosError(error, "CONFLICT");
+        if (!mayPass || tries === TRIES_MAX) throw notRun(error);
       }
     }
   } finally {

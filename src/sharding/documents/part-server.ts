@@ -3,31 +3,33 @@
  * the bucket, which each move changes, so one that was routed by an old definition is refused.
  */
 import { must } from "../../base/assert.ts";
-import { CronosError } from "../../base/errors.ts";
+import type { CronosError } from "../../base/errors.ts";
 import { memoize } from "../../base/maps.ts";
 import { byProcess } from "../../cluster/links.ts";
 import type { Service } from "../../cluster/links.ts";
-import type { AggregateRequest, DeleteRequest } from "../../engine/documents/documents-api.ts";
+import type { AggregateRequest } from "../../engine/documents/documents-api.ts";
 import type { DocumentCursor, MaybePromise } from "../../engine/documents/documents-api.ts";
-import { atOnce } from "../../engine/documents/soon.ts";
 import { noteUnseen } from "../../engine/documents/unseen-changes.ts";
 import { Interruptions } from "../../engine/sessions/interruptions.ts";
 import type { CallContext } from "../../engine/sessions/call-context.ts";
 import type { Bucket } from "../../models/documents/bucket.ts";
 import { scopeOf } from "../../models/documents/change-scope.ts";
 import { bucketAway } from "../../models/documents/placement.ts";
-import { findReceipt } from "../../models/documents/receipts.ts";
 import { documentsHead, rangeOf } from "../../models/documents/rows.ts";
 import { mqlError } from "../../mql/mql-error.ts";
-import type { BranchAddress } from "../transactions/branches.ts";
+import type { Snapshot } from "../../store/base-tree.ts";
 import { RowFootprint } from "../transactions/row-footprint.ts";
 import type { BucketTraffic } from "./bucket-traffic.ts";
 import type { CatalogCopy } from "./catalog-copy.ts";
-import { callOn, isWriteCall, contextIn } from "./documents-host.ts";
-import type { CallName, DocumentsHost, RequestOf, ResultOf } from "./documents-host.ts";
-import { arrive, leave } from "./key-change.ts";
+import { isWriteCall, contextIn } from "./documents-host.ts";
+import type { CallName, DocumentsHost, ResultOf } from "./documents-host.ts";
+import type { TransactionAddress } from "./id-lookups.ts";
+import { runOnPart } from "./part-call.ts";
+import type { PartCall } from "./part-call.ts";
 import { PartCursor } from "./part-cursor.ts";
 import type { PartBatch } from "./part-cursor.ts";
+import type { PartSnapshots } from "./part-snapshots.ts";
+import type { UniqueIds } from "./unique-ids.ts";
 import { fromWire, readAnswer, toWire, wireAnswer } from "./wire.ts";
 import type { WriteBatches } from "./write-batches.ts";
 
@@ -37,24 +39,13 @@ const BATCH_DOCUMENTS = 5_000;
 const BATCH_BYTES = 1024 * 1024;
 const READERS_MAX = 1_000;
 
-export interface PartCall<Name extends CallName = CallName> {
-  readonly name: Name;
-  readonly request: RequestOf<Name>;
-  /**
-   * "trial": the write is undone. "receipt": the result is only whether the write was done before.
-   * "merge": a pipeline that writes to `bucket` and reads nothing.
-   * "leave" and "arrive": see key-change.ts.
-   */
-  readonly mode?: "trial" | "receipt" | "merge" | "leave" | "arrive" | undefined;
-}
-
 export interface AddressedCall<Name extends CallName = CallName> extends PartCall<Name> {
   readonly namespace: string;
   /** Absent: the meta shard is to route it. */
   readonly bucketId?: number | undefined;
   /** See write-batches.ts. */
   readonly batch?: number | undefined;
-  readonly transaction?: (BranchAddress & { readonly isIsolated: boolean }) | undefined;
+  readonly transaction?: TransactionAddress | undefined;
 }
 
 /** The caller numbers its calls, and a cursor has the number of the call that has opened it. */
@@ -69,15 +60,21 @@ export interface PartsHost extends DocumentsHost {
   readonly catalog: CatalogCopy;
   readonly traffic: BucketTraffic;
   readonly batches: WriteBatches;
+  /** The copies of shards that serve stale reads have neither of these. */
+  readonly uniqueIds?: UniqueIds;
+  readonly partSnapshots?: PartSnapshots;
 }
 
-const undo = new CronosError("CONFLICT", "It was only a trial");
+interface OpenCursor {
+  readonly cursor: DocumentCursor;
+  readonly snapshot: Snapshot | undefined;
+}
 
 export class PartServer {
   readonly #host: PartsHost;
   readonly #service: Service<Calls>;
   /** By process. It limits and expires them, as it does its own cursors. */
-  readonly #cursors = byProcess(() => new Map<number, DocumentCursor>());
+  readonly #cursors = byProcess(() => new Map<number, OpenCursor>());
   /** By namespace: a new session would wait for all writes in flight when it looks that up. */
   readonly #readerIn: (namespace: string) => CallContext;
   /** The calls in progress, by process. */
@@ -136,12 +133,17 @@ export class PartServer {
   async #serve(from: number, id: number, call: AddressedCall): Promise<unknown> {
     const { links, traffic } = this.#host;
     const isWrite = isWriteCall(call.name) || call.mode === "merge";
-    const [link, context] = [links.to(from), this.#contextOf(from, call, isWrite)];
-    const room = isWrite ? context.room() : unseenEvents(this.#host, context, call.request.bucket);
+    const link = links.to(from);
+    const base = this.#contextOf(from, call, isWrite);
+    const room = isWrite ? base.room() : unseenEvents(this.#host, base, call.request.bucket);
     if (room !== undefined) await room;
-    const unseenSince = this.#host.parts.changes.pendingSince;
+    const taken = call.mode === undefined ? call.snapshot : undefined;
+    const snapshot = taken && must(this.#host.partSnapshots).use(taken.id);
+    const context = snapshot === undefined ? base : base.atSnapshot(snapshot);
+    const unseenSince = snapshot?.unseenSince ?? this.#host.parts.changes.pendingSince;
+    let hasOpenedCursor = false;
     try {
-      const running = this.#interruptible(from, id, () => this.#run(context, call));
+      const running = this.#interruptible(from, id, () => this.#run(from, context, call));
       if (isWrite && call.bucketId !== undefined) traffic.writing(call.request.bucket, running);
       const result = running instanceof Promise ? await running : running;
       if (!hasCursor(call)) return result;
@@ -149,12 +151,14 @@ export class PartServer {
         (result as DocumentCursor).close();
         throw cursorLost(links.own);
       }
-      this.#cursors[from]?.set(id, result as DocumentCursor);
+      this.#cursors[from]?.set(id, { cursor: result as DocumentCursor, snapshot: snapshot?.view });
+      hasOpenedCursor = true;
       const { isLazy = false } = call.request as AggregateRequest;
       if (isLazy) return { documents: [], isOpen: true, unseenSince };
       const first = await this.#read(from, id, FIRST_DOCUMENTS);
       return unseenSince === undefined ? first : { ...first, unseenSince };
     } finally {
+      if (!hasOpenedCursor) snapshot?.view.release();
       if (!call.transaction && !call.batch && context.pending) await context.settled();
     }
   }
@@ -175,11 +179,14 @@ export class PartServer {
     const alone = contextIn(this.#host, namespace);
     if (transaction === undefined) return alone;
     const context = alone.inTransaction(this.#host.branches.transactionAt(transaction));
+    if (call.locksNewest === true) {
+      this.#host.branches.find(transaction.process, transaction.client)?.renewSnapshot();
+    }
     if (transaction.isIsolated) this.#host.documents.useSnapshotIsolation(context);
     return context;
   }
 
-  #run(context: CallContext, call: AddressedCall): MaybePromise<unknown> {
+  #run(from: number, context: CallContext, call: AddressedCall): MaybePromise<unknown> {
     const { catalog, held, documents } = this.#host;
     if (call.bucketId === undefined) {
       return documents[call.name as "find"](context, call.request);
@@ -189,17 +196,23 @@ export class PartServer {
     const isFenced = bucket?.placement?.move?.phase === "fenced";
     if (bucket?.id !== call.bucketId || isFenced) throw bucketAway(call.request.bucket);
     // An insert waits by itself, and only for the rows that it writes.
-    if (!held.isEmpty && context.transaction === undefined && call.name !== "insert") {
+    const readsNewest = context.transaction === undefined && !context.hasSnapshot;
+    if (!held.isEmpty && readsNewest && call.name !== "insert") {
       const [rows, { start, end }] = [new RowFootprint(), rangeOf(documentsHead(bucket.id))];
       rows.reads.deleteRange(start, end);
-      if (!held.isFree(rows)) return held.whenFree(rows, () => this.#run(context, call));
+      if (!held.isFree(rows)) return held.whenFree(rows, () => this.#run(from, context, call));
+    }
+    if (call.mode === "snapshot") {
+      const take = () => must(this.#host.partSnapshots).take(from, bucket.id, must(call.snapshot));
+      // A snapshot has only durable writes, and must have the earlier ones of its batch.
+      return context.settled()?.then(take) ?? take();
     }
     this.#host.traffic.count(bucket.id);
-    return runInMode(this.#host, context, call);
+    return runOnPart(this.#host, { context, bucket, address: call.transaction }, call);
   }
 
   async #read(from: number, id: number, count: number): Promise<PartBatch> {
-    const cursor = this.#cursors[from]?.get(id);
+    const cursor = this.#cursors[from]?.get(id)?.cursor;
     if (cursor === undefined) throw cursorLost(this.#host.links.own);
     let isOpen = false;
     try {
@@ -208,12 +221,14 @@ export class PartServer {
       return { documents, isOpen };
     } finally {
       // A caller that has restarted uses the same numbers again.
-      if (!isOpen && this.#cursors[from]?.get(id) === cursor) this.#close(from, id);
+      if (!isOpen && this.#cursors[from]?.get(id)?.cursor === cursor) this.#close(from, id);
     }
   }
 
   #close(from: number, id: number): void {
-    this.#cursors[from]?.get(id)?.close();
+    const open = this.#cursors[from]?.get(id);
+    open?.cursor.close();
+    open?.snapshot?.release();
     this.#cursors[from]?.delete(id);
   }
 }
@@ -227,7 +242,7 @@ export function currentBucket(
   const namespace = buckets.namespaceOf(context);
   if (namespace === undefined) return undefined;
   const seen = buckets.catalog.find(context.view(), namespace.id, name);
-  if (!context.isAutocommit || !shard.pending) return seen;
+  if (!context.isAutocommit || context.hasSnapshot || !shard.pending) return seen;
   const newest = buckets.catalog.find(shard.tip, namespace.id, name);
   if (newest !== seen && (newest?.placement ?? seen?.placement)) context.seeNewest();
   return newest;
@@ -241,34 +256,6 @@ export function unseenEvents(
 ): Promise<void> | undefined {
   if (announced === undefined || context.transaction !== undefined) return undefined;
   return parts.changes.kept(scopeOf(context.namespaceName, bucket)) && announced;
-}
-
-function runInMode(
-  host: DocumentsHost,
-  context: CallContext,
-  call: PartCall,
-): MaybePromise<unknown> {
-  const [{ calls, parts }, { mode, request }] = [host, call];
-  if (mode === undefined) return callOn(calls, context, call);
-  const place = { buckets: parts.buckets, context, bucket: request.bucket };
-  if (mode === "leave") return leave(place, () => callOn(calls, context, call));
-  if (mode === "arrive") return arrive(place, request as RequestOf<"insert">);
-  if (mode === "merge") {
-    return calls.aggregate(context, { ...(request as AggregateRequest), bucket: "" });
-  }
-  if (mode === "receipt") {
-    const once = must((request as DeleteRequest).once);
-    return { isRepeated: context.write((tx) => findReceipt(tx, once)) !== undefined };
-  }
-  try {
-    return context.atomically(() => {
-      atOnce(callOn(calls, context, call));
-      throw undo;
-    });
-  } catch (error) {
-    if (error !== undo) throw error;
-    return undefined;
-  }
 }
 
 function hasCursor({ name }: PartCall): boolean {

@@ -1,5 +1,6 @@
 /** The documents of all shards, as one process uses them. See docs/design/buckets.md. */
 import { must } from "../../base/assert.ts";
+import type { Key } from "../../base/key.ts";
 import type { BsonDocument } from "../../bson/types.ts";
 import type { Service } from "../../cluster/links.ts";
 import { META } from "../../cluster/slot-map.ts";
@@ -29,10 +30,13 @@ import { sumOf } from "./divided-reads.ts";
 import { coordinatedTransaction, transact } from "./document-transactions.ts";
 import type { DocumentsHost } from "./documents-host.ts";
 import { FirstWatch } from "./first-watch.ts";
+import { IdLookups } from "./id-lookups.ts";
 import { PartBuilds } from "./part-builds.ts";
 import { currentBucket } from "./part-server.ts";
 import type { PartsHost } from "./part-server.ts";
+import { PartSnapshots } from "./part-snapshots.ts";
 import { routedCalls } from "./routed-calls.ts";
+import { UniqueIds } from "./unique-ids.ts";
 import { WriteBatches } from "./write-batches.ts";
 
 /** A process that does not answer in this time is left out of the metrics. */
@@ -56,6 +60,7 @@ export class SpreadDocuments implements DocumentRouter {
   readonly #host: PartsHost & PlacerParts;
   readonly #routes: BucketRoutes;
   readonly #outbox: ChangeOutbox;
+  readonly #lookups: IdLookups;
   readonly #firstWatch: FirstWatch;
   readonly #builds: PartBuilds;
   readonly #loads: BucketLoads;
@@ -66,8 +71,11 @@ export class SpreadDocuments implements DocumentRouter {
     const host = { ...own, catalog: new CatalogCopy(own), batches: new WriteBatches(own) };
     const { links, parts, documents } = (this.#host = host);
     parts.buckets.shard = links.own;
-    this.#routes = new BucketRoutes(host);
     this.#outbox = new ChangeOutbox(host);
+    const partSnapshots = new PartSnapshots(host);
+    this.#lookups = new IdLookups({ ...host, partSnapshots }, this.#outbox);
+    const uniqueIds = new UniqueIds(host, this.#lookups);
+    this.#routes = new BucketRoutes({ ...host, partSnapshots, uniqueIds });
     this.#firstWatch = new FirstWatch(host, this.#outbox);
     this.#builds = new PartBuilds(host);
     this.#loads = new BucketLoads(host, () => must(this.placer));
@@ -172,6 +180,10 @@ export class SpreadDocuments implements DocumentRouter {
 
   progressOf(indexId: number): number {
     return this.#builds.progress.get(indexId) ?? 0;
+  }
+
+  noteDeleted(rows: readonly Key[]): void {
+    this.#lookups.noteDeleted(rows);
   }
 
   async cursorsElsewhere(): Promise<number> {

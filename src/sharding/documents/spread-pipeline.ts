@@ -45,8 +45,9 @@ import type { DividedReads } from "./divided-reads.ts";
 import { contextIn } from "./documents-host.ts";
 import type { DocumentsHost } from "./documents-host.ts";
 import { currentBucket } from "./part-server.ts";
-import type { PartCall } from "./part-server.ts";
+import type { PartCall } from "./part-call.ts";
 import { ShardInputs } from "./shard-inputs.ts";
+import { readParts } from "./snapshot-reads.ts";
 
 /** Of one write of $merge. */
 const MERGE_DOCUMENTS = 500;
@@ -198,7 +199,7 @@ class SpreadPipeline implements PipelineSources {
     const shards = reads.shardsOf(target, { ...options, ...(split && { node: split.filter }) });
     const name = "pipeline" in part ? "aggregate" : "find";
     const call = { name, request: { ...options, ...part } } as const;
-    const parts = await this.#inputs.open(shards.map((shard) => routes.send(target, shard, call)));
+    const parts = await this.#inputs.open(await readParts(routes, target, { shards, call }));
     return split?.merge(parts, this) ?? eachBytes(pipeline.run(mergeParts(parts, {}), this));
   }
 

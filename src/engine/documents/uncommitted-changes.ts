@@ -1,0 +1,52 @@
+/**
+ * The changes that open transactions have made to documents which can change their shard. The
+ * shards of a transaction report their changes in any order. So when an _id goes to another shard,
+ * its changes go with it, and that shard reports all of them.
+ */
+import type { Key } from "../../base/key.ts";
+import { getOrCreate, pushTo } from "../../base/maps.ts";
+import { rowOf } from "../../models/documents/bucket-writer.ts";
+import type { WrittenDocument } from "../../models/documents/bucket-writer.ts";
+import type { Bucket } from "../../models/documents/bucket.ts";
+import type { Transaction } from "../../shard/transaction.ts";
+
+interface Entry {
+  readonly change: WrittenDocument;
+  /** False after the change was undone, or taken by another shard. */
+  isHere: boolean;
+}
+
+export class UncommittedChanges {
+  readonly #byTransaction = new WeakMap<Transaction, Map<Key, Entry[]>>();
+
+  /** The returned function lists those of the changes that this shard still has to report. */
+  add(tx: Transaction, bucket: Bucket, changes: readonly WrittenDocument[]) {
+    const byRow = getOrCreate(this.#byTransaction, tx, () => new Map<Key, Entry[]>());
+    const entries = changes.map((change): Entry => ({ change, isHere: true }));
+    for (const entry of entries) pushTo(byRow, rowOfChange(bucket, entry.change), entry);
+    tx.onUndone(() => remove(entries));
+    return (): WrittenDocument[] => changesHere(entries);
+  }
+
+  /** Removes and returns the changes of these rows. The changes of each row are in order. */
+  take(tx: Transaction, rows: readonly Key[]): WrittenDocument[] {
+    const byRow = this.#byTransaction.get(tx);
+    if (byRow === undefined) return [];
+    const entries = rows.flatMap((row) => byRow.get(row) ?? []);
+    const changes = changesHere(entries);
+    remove(entries);
+    return changes;
+  }
+}
+
+export function rowOfChange(bucket: Bucket, { before, after }: WrittenDocument): Key {
+  return rowOf(bucket, (after ?? before) as Buffer);
+}
+
+function changesHere(entries: readonly Entry[]): WrittenDocument[] {
+  return entries.filter(({ isHere }) => isHere).map(({ change }) => change);
+}
+
+function remove(entries: readonly Entry[]): void {
+  for (const entry of entries) entry.isHere = false;
+}

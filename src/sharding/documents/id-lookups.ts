@@ -1,0 +1,159 @@
+/** Answers the other shards' questions about the _ids that they insert. See unique-ids.ts. */
+import { must } from "../../base/assert.ts";
+import { CronosError } from "../../base/errors.ts";
+import type { Key } from "../../base/key.ts";
+import { getOrCreate } from "../../base/maps.ts";
+import type { MaybePromise } from "../../engine/documents/documents-api.ts";
+import type { WrittenDocument } from "../../models/documents/bucket-writer.ts";
+import type { InteractiveTransaction } from "../../shard/interactive.ts";
+import type { BranchAddress } from "../transactions/branches.ts";
+import { RowFootprint } from "../transactions/row-footprint.ts";
+import type { ChangeOutbox } from "./change-outbox.ts";
+import type { DocumentsHost } from "./documents-host.ts";
+import { IdReservations } from "./id-reservations.ts";
+import type { Reservation } from "./id-reservations.ts";
+import { arrivalName } from "./part-snapshots.ts";
+import type { PartSnapshots } from "./part-snapshots.ts";
+
+export interface TransactionAddress extends BranchAddress {
+  readonly isIsolated: boolean;
+}
+
+export interface TransactionLookup {
+  readonly address: TransactionAddress;
+  readonly bucketId: number;
+  readonly rows: readonly Key[];
+}
+
+export interface TransactionAnswer {
+  readonly taken: readonly Key[];
+  /** The transaction's changes of the other rows, which the asking shard now has to report. */
+  readonly changes: readonly WrittenDocument[];
+}
+
+type Host = DocumentsHost & { readonly partSnapshots: PartSnapshots };
+
+export class IdLookups {
+  readonly #host: Host;
+  readonly #outbox: ChangeOutbox;
+  readonly #autocommit = new IdReservations();
+  /** The statements of one transaction can run at the same time, and compete in the same way. */
+  readonly #byTransaction = new WeakMap<InteractiveTransaction, IdReservations>();
+  /** The ids that this shard has generated for open transactions. */
+  readonly #generated = new IdReservations();
+  readonly #generatedFor = new WeakMap<InteractiveTransaction, Reservation>();
+  /** The deleted rows that no other shard may insert before their promise has resolved. */
+  readonly #deleted = new Map<Key, Promise<void>>();
+
+  constructor(host: Host, outbox: ChangeOutbox) {
+    this.#host = host;
+    this.#outbox = outbox;
+  }
+
+  reservationsOf(transaction: InteractiveTransaction | undefined): IdReservations {
+    if (transaction === undefined) return this.#autocommit;
+    return getOrCreate(this.#byTransaction, transaction, () => new IdReservations());
+  }
+
+  /**
+   * No shard has an id that was just generated. But its client learns it before the commit, and
+   * could have it inserted elsewhere. The transaction then fails.
+   */
+  generatedFor(transaction: InteractiveTransaction): Reservation {
+    return getOrCreate(this.#generatedFor, transaction, () => {
+      const reservation = this.#generated.open();
+      transaction.onApplied(reservation.close);
+      transaction.onUndone(reservation.close);
+      transaction.checkAtCommit(() => {
+        if (reservation.undecided.length === 0) return;
+        throw new CronosError("CONFLICT", "Write conflict: another operation has inserted the _id");
+      });
+      return reservation;
+    });
+  }
+
+  /**
+   * A crash could undo a deletion that is not durable. A read that is still taking its snapshots
+   * could see both the deleted document and its successor on another shard.
+   */
+  noteDeleted(rows: readonly Key[]): void {
+    const { shard, partSnapshots } = this.#host;
+    const forget = (): void => {
+      for (const row of rows) if (this.#deleted.get(row) === settled) this.#deleted.delete(row);
+    };
+    const durable = shard.tipDurable();
+    const settled = durable.then(() => partSnapshots.whenComplete()).then(forget, forget);
+    for (const row of rows) this.#deleted.set(row, settled);
+  }
+
+  /** Returns the rows that this shard has. `from` may insert the others. */
+  find(from: number, rows: readonly Key[], hasYielded = false): MaybePromise<readonly Key[]> {
+    const { shard, held } = this.#host;
+    const again = () => this.find(from, rows, hasYielded);
+    const footprint = held.isEmpty ? undefined : footprintOf(rows, "reads");
+    if (footprint && !held.isFree(footprint)) return held.whenFree(footprint, again);
+    // Reading `current` fails if this process is no longer the leader.
+    const { current, tip } = shard;
+    const { taken, absent } = divide(rows, (row) => tip.get(row) !== undefined);
+    const rivals = hasYielded ? undefined : this.#rivals(from, this.#autocommit, absent);
+    if (rivals !== undefined) return rivals.then(() => this.find(from, rows, true));
+    const deleted = absent.find((row) => this.#deleted.has(row));
+    if (deleted !== undefined) return must(this.#deleted.get(deleted)).then(again);
+    this.#revoke(absent);
+    const isDurable = taken.every((row) => current.get(row) !== undefined);
+    const sent = this.#outbox.catchUp();
+    if (isDurable && sent === undefined) return taken;
+    return Promise.all([sent, isDurable || shard.tipDurable()]).then(() => taken);
+  }
+
+  /** Reads the rows in the transaction, so that its commit checks that they are still absent. */
+  async findInTransaction(from: number, lookup: TransactionLookup): Promise<TransactionAnswer> {
+    const { branches, parts } = this.#host;
+    const { address, bucketId, rows } = lookup;
+    const transaction = branches.transactionAt(address);
+    const reservations = this.reservationsOf(transaction);
+    if (parts.changes.isKeeping) {
+      // Earlier changes of these documents must be in the change log before the transaction's.
+      await transaction.pending?.settled;
+      await this.#outbox.catchUp();
+    }
+    await this.#rivals(from, reservations, rows);
+    const { taken, absent } = transaction.checked(() => {
+      return divide(rows, (row) => transaction.get(row) !== undefined);
+    });
+    if (address.isIsolated) parts.buckets.locks.lockRows(transaction, absent);
+    reservations.revoke(absent);
+    transaction.checkAtCommit(() => this.#revoke(absent));
+    this.announceArrival(address, bucketId);
+    return { taken, changes: parts.buckets.uncommitted.take(transaction, absent) };
+  }
+
+  /** Makes the transaction's commit wait while a read of the bucket takes its snapshots. */
+  announceArrival({ process, client, id }: BranchAddress, bucketId: number): void {
+    this.#host.branches.find(process, client)?.hold(arrivalName(bucketId, id));
+  }
+
+  /** The lower shard goes first, so that two shards cannot revoke each other's ids for ever. */
+  #rivals(from: number, reservations: IdReservations, rows: readonly Key[]) {
+    if (from < this.#host.links.own) return undefined;
+    const rivals = reservations.holding(rows);
+    if (rivals.size === 0) return undefined;
+    return Promise.all(Array.from(rivals, (rival) => rival.whenClosed()));
+  }
+
+  #revoke(rows: readonly Key[]): void {
+    this.#autocommit.revoke(rows);
+    this.#generated.revoke(rows);
+  }
+}
+
+export function footprintOf(rows: readonly Key[], use: "reads" | "writes"): RowFootprint {
+  return new RowFootprint({ [use]: { keys: rows, ranges: [] } });
+}
+
+function divide(rows: readonly Key[], exists: (row: Key) => boolean) {
+  const taken: Key[] = [];
+  const absent: Key[] = [];
+  for (const row of rows) (exists(row) ? taken : absent).push(row);
+  return { taken, absent };
+}

@@ -1,0 +1,100 @@
+/**
+ * The _ids that running calls want to insert on this shard, and what the other shards have answered
+ * about them. An id is named by the row of its document. See unique-ids.ts for the protocol.
+ *
+ *   undecided ── ask() ──▶ asking ── answer() ──▶ free, or taken by another shard
+ *       ▲────── revoke() ────┴──────────────────────┘ (only if it is free)
+ */
+import { assert } from "../../base/assert.ts";
+import type { Key } from "../../base/key.ts";
+import { pushTo } from "../../base/maps.ts";
+
+/** A number is the shard that has a document with the id. */
+export type IdState = "undecided" | "asking" | "free" | number;
+
+type ByRow = Map<Key, Reservation[]>;
+
+export class IdReservations {
+  readonly #byRow: ByRow = new Map();
+
+  open(): Reservation {
+    return new Reservation(this.#byRow);
+  }
+
+  /** The reservations that may still insert one of these rows without asking again. */
+  holding(rows: readonly Key[]): Set<Reservation> {
+    const found = new Set<Reservation>();
+    if (this.#byRow.size === 0) return found;
+    for (const row of rows) {
+      for (const each of this.#byRow.get(row) ?? []) if (each.holds(row)) found.add(each);
+    }
+    return found;
+  }
+
+  /** Makes all calls ask again before they insert these rows. */
+  revoke(rows: readonly Key[]): void {
+    if (this.#byRow.size === 0) return;
+    for (const row of rows) for (const each of this.#byRow.get(row) ?? []) each.revoke(row);
+  }
+}
+
+export class Reservation {
+  readonly #byRow: ByRow;
+  readonly #states = new Map<Key, IdState>();
+  readonly #waiters: (() => void)[] = [];
+  #isClosed = false;
+
+  constructor(byRow: ByRow) {
+    this.#byRow = byRow;
+  }
+
+  get undecided(): Key[] {
+    const rows: Key[] = [];
+    for (const [row, state] of this.#states) if (state === "undecided") rows.push(row);
+    return rows;
+  }
+
+  /** Returns the state of the row. A new row gets the state `initial`. */
+  add(row: Key, initial: IdState = "undecided"): IdState {
+    assert(!this.#isClosed, "A closed reservation must not be used, because it cannot be revoked");
+    const state = this.#states.get(row);
+    if (state !== undefined) return state;
+    this.#states.set(row, initial);
+    pushTo(this.#byRow, row, this);
+    return initial;
+  }
+
+  holds(row: Key): boolean {
+    const state = this.#states.get(row);
+    return state === "asking" || state === "free";
+  }
+
+  ask(rows: readonly Key[]): void {
+    for (const row of rows) this.#states.set(row, "asking");
+  }
+
+  /** `holders` has the rows that other shards have. */
+  answer(rows: readonly Key[], holders: ReadonlyMap<Key, number>): void {
+    for (const row of rows) if (this.#states.get(row) === "asking") this.#states.set(row, "free");
+    for (const [row, shard] of holders) this.#states.set(row, shard);
+  }
+
+  revoke(row: Key): void {
+    if (this.holds(row)) this.#states.set(row, "undecided");
+  }
+
+  whenClosed(): Promise<void> {
+    return new Promise((resolve) => (this.#isClosed ? resolve() : this.#waiters.push(resolve)));
+  }
+
+  readonly close = (): void => {
+    if (this.#isClosed) return;
+    this.#isClosed = true;
+    for (const row of this.#states.keys()) {
+      const all = this.#byRow.get(row) as Reservation[];
+      if (all.length === 1) this.#byRow.delete(row);
+      else all.splice(all.indexOf(this), 1);
+    }
+    for (const wake of this.#waiters) wake();
+  };
+}

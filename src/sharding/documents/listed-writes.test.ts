@@ -1,0 +1,38 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { BucketShards, errorCodeOf, keyOn } from "../../../test/support/spread-buckets.ts";
+import { numbered, updateOf } from "../../../test/support/spread-buckets.ts";
+import { mongoCodes } from "../../mql/mql-error.ts";
+
+const multi = { multi: true };
+
+test("a write of many follows a document that changes its shard while it waits", async (t) => {
+  const db = await BucketShards.start(t, { isolation: "snapshot" });
+  await db.divide("b", "k");
+  await db.run({ insert: "b", documents: numbered(9) });
+  const writes = [
+    updateOf({}, { $inc: { n: 1 } }, multi),
+    { delete: "b", deletes: [{ q: { n: 1 }, limit: 0 }] },
+  ];
+  await db.run(updateOf({ _id: 0 }, { $set: { k: keyOn(2) } }));
+  for (const [shard, write] of writes.entries()) {
+    const transaction = db.transaction(shard);
+    await transaction.ask(updateOf({ _id: 0 }, { $set: { k: keyOn(shard) } }));
+    const written = db.send(write);
+    assert.ok(await db.all.waits(written));
+    await transaction.commit();
+    assert.equal((await db.all.until(written))["n"], 9);
+  }
+  assert.deepEqual(db.stored(), [0, 0, 0]);
+});
+
+test("a write of many sees the earlier statements of its batch, with any _id", async (t) => {
+  const db = await BucketShards.divided(t, 0, "k");
+  const ids = ["a", "A", "x".repeat(2_000), { a: [1] }, null, 1.5];
+  const upserts = ids.map((_id, k) => ({ q: { _id, k }, u: { $set: { n: 0 } }, upsert: true }));
+  const all = { q: {}, u: { $inc: { n: 1 } }, ...multi, collation: { locale: "en", strength: 1 } };
+  await db.run({ update: "b", updates: [...upserts, all] });
+  assert.deepEqual((await db.find("b")).map(({ n }) => n), ids.map(() => 1));
+  const invalid = await db.ask(updateOf({ n: 7 }, { $wrong: { n: 1 } }, multi));
+  assert.equal(errorCodeOf(invalid), mongoCodes.FailedToParse);
+});

@@ -1,0 +1,121 @@
+/**
+ * An update or delete of many documents that can change their shard meanwhile. Like a long write on
+ * one shard, it lists the matches in a snapshot, and checks the filter again when it writes them.
+ * Each id goes to one shard at a time, so no document is written twice. The ids that a shard no
+ * longer has are looked for again, so no document is missed.
+ */
+import { assert, must } from "../../base/assert.ts";
+import { CronosError, isCronosError } from "../../base/errors.ts";
+import { partlyApplied } from "../../base/outcome.ts";
+import { orderedKey } from "../../bson/ordered-key.ts";
+import { documentOf } from "../../bson/types.ts";
+import type { BsonValue } from "../../bson/types.ts";
+import { lostAnswer } from "../../cluster/link.ts";
+import { allEnded } from "../../engine/common/all-ended.ts";
+import { idOf } from "../../engine/documents/buckets.ts";
+import type { DocumentCursor, FindRequest } from "../../engine/documents/documents-api.ts";
+import { withIds } from "../../engine/documents/update-documents.ts";
+import { mqlError } from "../../mql/mql-error.ts";
+import type { BucketRoutes, Target } from "./bucket-routes.ts";
+import type { ResultOf } from "./documents-host.ts";
+import { readParts } from "./snapshot-reads.ts";
+import type { PartsRead } from "./snapshot-reads.ts";
+
+/** The limits of the ids in one call. */
+const LIST_IDS = 5_000;
+const LIST_BYTES = 1024 * 1024;
+/** Each round is needed only because another client has moved one of the documents. */
+const ROUNDS_MAX = 1_000;
+
+const onlyId = documentOf({ _id: 1 });
+const simple = documentOf({ locale: "simple" });
+
+type IdList = readonly BsonValue[];
+
+export class ListedWrite<Name extends "update" | "delete"> {
+  readonly #routes: BucketRoutes;
+  readonly #target: Target;
+  readonly #write: PartsRead<Name>;
+  readonly #startedAt: number;
+  readonly #results: ResultOf<Name>[] = [];
+  #checkInterrupt = (): void => {};
+
+  constructor(routes: BucketRoutes, target: Target, write: PartsRead<Name>) {
+    this.#routes = routes;
+    this.#target = target;
+    this.#write = write;
+    this.#startedAt = routes.host.clock.monotonic();
+  }
+
+  /** Returns the results of all calls on the parts. After a failure, some of them may be done. */
+  run(): Promise<ResultOf<Name>[]> {
+    return this.#target.context.interruptions.during(async (checkInterrupt) => {
+      this.#checkInterrupt = checkInterrupt;
+      const { filter: given, ids, collation, hint, let: variables } = this.#write.call.request;
+      const filter = ids === undefined ? given : withIds(given, ids);
+      const lists = await this.#list({ filter, collation, hint, let: variables });
+      // An invalid update must fail even if nothing matches.
+      if (lists.flat().length === 0) must(lists[0]).push([]);
+      await this.#writeAll(lists, 1).catch((error: unknown) => {
+        if (isCronosError(error, "UNAVAILABLE")) throw lostAnswer();
+        throw this.#results.length > 0 ? partlyApplied(error) : error;
+      });
+      return this.#results;
+    });
+  }
+
+  /** Returns the ids of the matches on each shard. The snapshots end before anything is written. */
+  async #list(query: Omit<FindRequest, "bucket">): Promise<IdList[][]> {
+    const bucket = this.#target.bucket.name;
+    const request = { ...query, bucket, projection: onlyId, maxTimeMs: this.#timeLeft() };
+    const read = { shards: this.#write.shards, call: { name: "find", request } } as const;
+    const cursors = await readParts(this.#routes, this.#target, read);
+    return allEnded(cursors.map((cursor) => idListsOf(cursor).finally(() => cursor.close())));
+  }
+
+  async #writeAll(lists: readonly IdList[][], round: number): Promise<void> {
+    const writes = this.#write.shards.map(async (shard, at) => {
+      const missing: IdList[] = [];
+      for (const ids of must(lists[at])) missing.push(await this.#writeOn(shard, ids));
+      return missing.filter((ids) => ids.length > 0);
+    });
+    for (const ids of (await allEnded(writes)).flat()) {
+      if (round === ROUNDS_MAX) throw keptMoving(this.#target.bucket.name);
+      const found = await this.#list({ filter: withIds(new Map(), ids), collation: simple });
+      const wanted = new Set(ids.map(orderedKey));
+      const areWanted = found.flat(2).every((id) => wanted.has(orderedKey(id)));
+      assert(areWanted, "Only documents that were not written may be listed again");
+      await this.#writeAll(found, round + 1);
+    }
+  }
+
+  /** Returns the ids that the shard no longer has. */
+  async #writeOn(shard: number, ids: IdList): Promise<IdList> {
+    const { call } = this.#write;
+    const request = { ...call.request, ids, isListed: true, maxTimeMs: this.#timeLeft() };
+    const result = await this.#routes.send(this.#target, shard, { ...call, request });
+    this.#results.push(result);
+    return result.missingIds ?? [];
+  }
+
+  /** Throws if the write was interrupted, or its time is over. */
+  #timeLeft(): number | undefined {
+    this.#checkInterrupt();
+    const { maxTimeMs } = this.#write.call.request;
+    if (!maxTimeMs) return undefined;
+    const left = this.#startedAt + maxTimeMs - this.#routes.host.clock.monotonic();
+    if (left <= 0) throw mqlError("MaxTimeMSExpired", "operation exceeded time limit");
+    return Math.ceil(left);
+  }
+}
+
+async function idListsOf(cursor: DocumentCursor): Promise<IdList[]> {
+  const lists: IdList[] = [];
+  while (!cursor.isExhausted) lists.push((await cursor.next(LIST_IDS, LIST_BYTES)).map(idOf));
+  return lists;
+}
+
+function keptMoving(bucket: string): CronosError {
+  const text = `Other clients changed the shard key of a document of '${bucket}'`;
+  return new CronosError("CONFLICT", `${text} ${ROUNDS_MAX} times: the write is incomplete`);
+}

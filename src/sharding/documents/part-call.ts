@@ -1,0 +1,87 @@
+/** One call on this shard's part of a bucket, in each of the modes that the router uses. */
+import { must } from "../../base/assert.ts";
+import { CronosError } from "../../base/errors.ts";
+import type { AggregateRequest, DeleteRequest } from "../../engine/documents/documents-api.ts";
+import type { MaybePromise } from "../../engine/documents/documents-api.ts";
+import { atOnce } from "../../engine/documents/soon.ts";
+import type { CallContext } from "../../engine/sessions/call-context.ts";
+import { hasScatteredIds } from "../../models/documents/placement.ts";
+import { findReceipt } from "../../models/documents/receipts.ts";
+import { callOn } from "./documents-host.ts";
+import type { CallName, DocumentsHost, RequestOf } from "./documents-host.ts";
+import { arrive, leave } from "./key-change.ts";
+import type { SnapshotRequest } from "./part-snapshots.ts";
+import type { Inserting, UniqueIds } from "./unique-ids.ts";
+
+export interface PartCall<Name extends CallName = CallName> {
+  readonly name: Name;
+  readonly request: RequestOf<Name>;
+  /**
+   * "trial": the write is undone. "receipt": the result is only whether the write was done before.
+   * "merge": a pipeline that writes to `bucket` and reads nothing.
+   * "leave" and "arrive": see key-change.ts.
+   * "snapshot": only takes the snapshot for a later read.
+   */
+  readonly mode?: "trial" | "receipt" | "merge" | "leave" | "arrive" | "snapshot" | undefined;
+  /** See part-snapshots.ts. */
+  readonly snapshot?: SnapshotRequest | undefined;
+  /**
+   * The call begins a transaction that only changes a key. It reads the newest version of the
+   * document and locks it, because frequent updates would otherwise make every try conflict.
+   */
+  readonly locksNewest?: boolean | undefined;
+  /** The document arrives on the shard that it has just left, so its _id needs no check. */
+  readonly staysOnShard?: boolean | undefined;
+}
+
+const undo = new CronosError("CONFLICT", "It was only a trial");
+
+export function runOnPart(
+  host: DocumentsHost & { readonly uniqueIds?: UniqueIds },
+  part: Inserting,
+  call: PartCall,
+): MaybePromise<unknown> {
+  const { context, bucket } = part;
+  if (!hasScatteredIds(bucket) || !mayAddIds(call)) return runInMode(host, context, call);
+  return must(host.uniqueIds).checking(part, (newIds) => {
+    const request = { ...call.request, newIds };
+    const asked = "documents" in request ? newIds.expect(request.documents) : undefined;
+    const run = () => runInMode(host, context, { ...call, request });
+    // An exclusive transaction may have begun while the other shards were answering.
+    return asked instanceof Promise ? asked.then(() => context.room()).then(run) : run();
+  });
+}
+
+function mayAddIds({ name, mode, request, staysOnShard }: PartCall): boolean {
+  if (mode === "receipt" || staysOnShard === true) return false;
+  const isUpsert = "isUpsert" in request && request.isUpsert === true;
+  return isUpsert || name === "insert" || mode === "merge";
+}
+
+function runInMode(
+  host: DocumentsHost,
+  context: CallContext,
+  call: PartCall,
+): MaybePromise<unknown> {
+  const [{ calls, parts }, { mode, request }] = [host, call];
+  if (mode === undefined) return callOn(calls, context, call);
+  const place = { buckets: parts.buckets, context, bucket: request.bucket };
+  if (mode === "leave") return leave(place, () => callOn(calls, context, call), call.locksNewest);
+  if (mode === "arrive") return arrive(place, request as RequestOf<"insert">);
+  if (mode === "merge") {
+    return calls.aggregate(context, { ...(request as AggregateRequest), bucket: "" });
+  }
+  if (mode === "receipt") {
+    const once = must((request as DeleteRequest).once);
+    return { isRepeated: context.write((tx) => findReceipt(tx, once)) !== undefined };
+  }
+  try {
+    return context.atomically(() => {
+      atOnce(callOn(calls, context, call));
+      throw undo;
+    });
+  } catch (error) {
+    if (error !== undo) throw error;
+    return undefined;
+  }
+}

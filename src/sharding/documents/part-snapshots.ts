@@ -1,0 +1,150 @@
+/**
+ * This shard's snapshots for reads of a bucket whose documents can change their shard. Together,
+ * the snapshots of one read show each document exactly once (snapshot-reads.ts).
+ *
+ * A transaction that brings an _id to a shard has a branch on all shards of the bucket, and holds a
+ * name on each. A read first *pins* its highest shard, by claiming all of these names:
+ *
+ *   - That shard never decides such a transaction, so none is decided while the pin exists.
+ *   - Those that were decided earlier are finished or prepared on the other shards, and a snapshot
+ *     waits for prepared transactions.
+ *
+ * The pin ends when the read itself arrives, so a long query delays no writer.
+ */
+import { assert, must } from "../../base/assert.ts";
+import { isCronosError } from "../../base/errors.ts";
+import { keyU32 } from "../../base/key.ts";
+import type { Key } from "../../base/key.ts";
+import { notRunError } from "../../base/outcome.ts";
+import type { Service } from "../../cluster/links.ts";
+import { META } from "../../cluster/slot-map.ts";
+import type { DurableState } from "../../engine/sessions/call-context.ts";
+import { documentsPrefix, rangeOf } from "../../models/documents/rows.ts";
+import type { Timer } from "../../ports/clock.ts";
+import type { Snapshot } from "../../store/base-tree.ts";
+import type { Claim } from "../transactions/held-rows.ts";
+import { RowFootprint } from "../transactions/row-footprint.ts";
+import type { DocumentsHost } from "./documents-host.ts";
+
+const SERVICE = "part snapshots";
+/** A reader that hangs or has ended delays key changes for at most this time. */
+const UNUSED_MS_MAX = 2_000;
+
+export interface SnapshotRequest {
+  readonly id: string;
+  readonly pins?: boolean;
+}
+
+export interface PartSnapshot extends DurableState {
+  readonly view: Snapshot;
+  /** See unseen-changes.ts. */
+  readonly unseenSince: number | undefined;
+}
+
+interface Unused extends PartSnapshot {
+  readonly reader: number;
+  readonly takenAt: number;
+  readonly pin: Claim | undefined;
+  readonly timer: Timer;
+  readonly waiters: (() => void)[];
+}
+
+interface Calls {
+  drop(id: string): void;
+}
+
+export class PartSnapshots {
+  readonly #host: DocumentsHost;
+  readonly #service: Service<Calls>;
+  readonly #unused = new Map<string, Unused>();
+
+  constructor(host: DocumentsHost) {
+    this.#host = host;
+    this.#service = host.links.offer<Calls>(SERVICE, { drop: (_from, id) => this.#drop(id) });
+    host.links.onDown((other) => {
+      for (const [id, { reader }] of this.#unused) if (reader === other) this.#drop(id);
+    });
+  }
+
+  /** The caller must have waited for the prepared transactions that write to the bucket. */
+  async take(reader: number, bucketId: number, { id, pins }: SnapshotRequest): Promise<void> {
+    const { shard, clock, parts, links } = this.#host;
+    const link = links.to(reader);
+    const pin = pins === true ? this.#pin(bucketId) : undefined;
+    try {
+      await pin?.granted;
+      if (link === undefined || links.to(reader) !== link) throw snapshotLost();
+      assert(!this.#unused.has(id), "A read must take one snapshot on a shard");
+      this.#unused.set(id, {
+        view: shard.snapshot(),
+        unseenSince: parts.changes.pendingSince,
+        takenAt: shard.now,
+        index: shard.durableIndex,
+        timer: clock.after(UNUSED_MS_MAX, () => this.#drop(id)),
+        waiters: [],
+        reader,
+        pin,
+      });
+    } catch (error) {
+      pin?.release();
+      throw error;
+    }
+  }
+
+  /** Ends the pin. The caller must release the view. Throws if the snapshot was dropped. */
+  use(id: string): PartSnapshot {
+    if (!this.#unused.has(id)) throw snapshotLost();
+    const { view, unseenSince, takenAt, index } = this.#remove(id);
+    const isOutdated = this.#host.shard.durableIndex > index;
+    return { view, index, unseenSince: unseenSince ?? (isOutdated ? takenAt : undefined) };
+  }
+
+  /** In the reader's process: drops the snapshots of a read that has failed. */
+  dropOn(shards: readonly number[], id: string): void {
+    for (const shard of shards) {
+      if (!this.#host.links.lacks(shard, SERVICE)) this.#service.tell(shard, "drop", id);
+    }
+  }
+
+  /** Resolves when the reads that have a snapshot here have taken those of their other shards. */
+  whenComplete(): Promise<unknown> {
+    const ends = Array.from(this.#unused.values(), ({ waiters }) => {
+      return new Promise<void>((resolve) => waiters.push(resolve));
+    });
+    return Promise.all(ends);
+  }
+
+  #pin(bucketId: number): Claim {
+    const { held, links } = this.#host;
+    assert(links.own !== META, "A pin must be on a shard that prepares");
+    const ranges = [rangeOf(arrivalName(bucketId, ""))];
+    return held.claim(new RowFootprint({ reads: { keys: [], ranges } }));
+  }
+
+  #drop(id: string): void {
+    if (this.#unused.has(id)) this.#remove(id).view.release();
+  }
+
+  #remove(id: string): Unused {
+    const unused = must(this.#unused.get(id));
+    this.#unused.delete(id);
+    unused.timer.cancel();
+    unused.pin?.release();
+    for (const wake of unused.waiters) wake();
+    return unused;
+  }
+}
+
+/** No row has this name. It differs between transactions, so they do not wait for each other. */
+export function arrivalName(bucketId: number, transactionId: string): Key {
+  return `${documentsPrefix}\xff${keyU32(bucketId)}${transactionId}`;
+}
+
+function snapshotLost(): Error {
+  const text = "A shard was too slow or has restarted during the read: send the request again";
+  return notRunError(text, { isSnapshotLost: true });
+}
+
+export function isSnapshotLost(error: unknown): boolean {
+  return isCronosError(error) && error.details["isSnapshotLost"] === true;
+}

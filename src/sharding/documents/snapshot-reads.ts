@@ -1,0 +1,87 @@
+/** Runs a read on several parts of a bucket, so that it sees each document exactly once. */
+import { must } from "../../base/assert.ts";
+import { outcomeOf } from "../../base/outcome.ts";
+import { allEnded } from "../../engine/common/all-ended.ts";
+import { Interruptions } from "../../engine/sessions/interruptions.ts";
+import { hasScatteredIds } from "../../models/documents/placement.ts";
+import type { BucketRoutes, Target } from "./bucket-routes.ts";
+import type { CallName, ResultOf } from "./documents-host.ts";
+import { PartCursor } from "./part-cursor.ts";
+import type { PartCall } from "./part-call.ts";
+import { isSnapshotLost } from "./part-snapshots.ts";
+
+/** A try fails when a shard restarts or hangs. */
+const TRIES_MAX = 10;
+
+export interface PartsRead<Name extends CallName> {
+  readonly shards: readonly number[];
+  readonly call: PartCall<Name>;
+}
+
+/** A transaction has snapshots of its own, and a document never changes its _id. */
+export function needsSnapshots({ host }: BucketRoutes, { context, bucket }: Target): boolean {
+  if (context.transaction !== undefined || !hasScatteredIds(bucket)) return false;
+  return host.uniqueIds?.isSupported(bucket) === true;
+}
+
+/** Returns the results in the order of the shards. */
+export function readParts<Name extends CallName>(
+  routes: BucketRoutes,
+  target: Target,
+  read: PartsRead<Name>,
+): Promise<ResultOf<Name>[]> {
+  const { shards, call } = read;
+  if (shards.length === 1 || !needsSnapshots(routes, target)) return readEach(routes, target, read);
+  // Whoever can interrupt this call now must also reach the reads that start after a wait.
+  const interruptions = new Interruptions();
+  const run = async (checkInterrupt: () => void): Promise<ResultOf<Name>[]> => {
+    for (let tries = 1; ; tries++) {
+      const id = routes.host.newId();
+      try {
+        await takeSnapshots(routes, target, { shards, id });
+        checkInterrupt();
+        const atSnapshots = { shards, call: { ...call, snapshot: { id } } };
+        return await interruptions.claiming(() => readEach(routes, target, atSnapshots));
+      } catch (error) {
+        must(routes.host.partSnapshots).dropOn(shards, id);
+        const isLost = isSnapshotLost(error) || outcomeOf(error) === "unknown";
+        if (!isLost || tries === TRIES_MAX) throw error;
+      }
+    }
+  };
+  const results = interruptions.claiming(() => interruptions.during(run));
+  return target.context.interruptions.elsewhere(results, () => interruptions.interrupt());
+}
+
+/** Reads each part at its own moment. If one fails, the cursors of the others are closed. */
+export async function readEach<Name extends CallName>(
+  routes: BucketRoutes,
+  target: Target,
+  { shards, call }: PartsRead<Name>,
+): Promise<ResultOf<Name>[]> {
+  const reads = shards.map((shard) => routes.send(target, shard, call));
+  try {
+    return await allEnded(reads);
+  } catch (error) {
+    for (const read of await Promise.allSettled<unknown>(reads)) {
+      if (read.status === "fulfilled" && read.value instanceof PartCursor) read.value.close();
+    }
+    throw error;
+  }
+}
+
+/** See part-snapshots.ts. */
+async function takeSnapshots(
+  routes: BucketRoutes,
+  target: Target,
+  { shards, id }: { readonly shards: readonly number[]; readonly id: string },
+): Promise<void> {
+  const highest = Math.max(...shards);
+  const request = { bucket: target.bucket.name };
+  const take = (shard: number): Promise<unknown> => {
+    const snapshot = { id, pins: shard === highest };
+    return routes.send(target, shard, { name: "stats", mode: "snapshot", request, snapshot });
+  };
+  await take(highest);
+  await allEnded(shards.filter((shard) => shard !== highest).map(take));
+}

@@ -1,0 +1,210 @@
+/**
+ * Keeps _id unique in a bucket that is divided by another key. The shard of a new document:
+ *
+ *   1. reserves the id in its memory (id-reservations.ts);
+ *   2. asks the other shards of the bucket. One that lacks the id revokes its own reservations of
+ *      it before it answers (id-lookups.ts);
+ *   3. inserts the document if its reservation was not revoked, and otherwise asks again.
+ *
+ * Of two shards that insert an id, at least one is asked after it has reserved. It then either has
+ * the document, or loses its reservation. Nothing is stored, because a reservation and its write
+ * are lost together. In a transaction the question is a read, which the commit checks.
+ */
+import { assert, must } from "../../base/assert.ts";
+import { CronosError, isCronosError } from "../../base/errors.ts";
+import type { Key } from "../../base/key.ts";
+import { outcomeOf } from "../../base/outcome.ts";
+import { findElement } from "../../bson/read.ts";
+import { shardDown } from "../../cluster/links.ts";
+import type { Service } from "../../cluster/links.ts";
+import { allEnded } from "../../engine/common/all-ended.ts";
+import { Locked } from "../../engine/documents/document-locks.ts";
+import type { MaybePromise, NewIds } from "../../engine/documents/documents-api.ts";
+import type { CallContext } from "../../engine/sessions/call-context.ts";
+import { duplicateId, idName, rowOf } from "../../models/documents/bucket-writer.ts";
+import type { Bucket } from "../../models/documents/bucket.ts";
+import { placementOf } from "../../models/documents/placement.ts";
+import { isBug } from "../../shard/operation.ts";
+import { RowsLocked } from "../../shard/spread.ts";
+import { processGone, voided } from "../links/own-shard.ts";
+import type { DocumentsHost } from "./documents-host.ts";
+import { footprintOf } from "./id-lookups.ts";
+import type { IdLookups, TransactionAddress, TransactionAnswer } from "./id-lookups.ts";
+import type { TransactionLookup } from "./id-lookups.ts";
+import type { Reservation } from "./id-reservations.ts";
+import { fromWire, toWire } from "./wire.ts";
+
+/** Release 0.2.0 lacks this service, as well as part-snapshots.ts and listed-writes.ts. */
+const SERVICE = "document ids";
+/** The ids in one question. The other shard looks them up without a pause. */
+const LOOKUP_IDS = 1_000;
+/** Each try fails only because another client wanted the same id, or a link was lost. */
+const TRIES_MAX = 1_000;
+
+interface Calls {
+  find(rows: readonly Key[]): readonly Key[];
+  findInTransaction(lookup: TransactionLookup): unknown;
+}
+
+/** A call that may insert documents on this shard. */
+export interface Inserting {
+  readonly context: CallContext;
+  readonly bucket: Bucket;
+  readonly address: TransactionAddress | undefined;
+}
+
+interface Parts {
+  readonly host: DocumentsHost;
+  readonly lookups: IdLookups;
+  readonly service: Service<Calls>;
+}
+
+export class UniqueIds {
+  readonly #parts: Parts;
+
+  constructor(host: DocumentsHost, lookups: IdLookups) {
+    const service = host.links.offer<Calls>(SERVICE, {
+      find: (from, rows) => lookups.find(from, rows),
+      findInTransaction: (from, lookup) => lookups.findInTransaction(from, lookup).then(toWire),
+    });
+    this.#parts = { host, lookups, service };
+  }
+
+  /** Returns false during a rolling upgrade, while a shard of the bucket runs release 0.2.0. */
+  isSupported(bucket: Bucket): boolean {
+    const { links } = this.#parts.host;
+    return !placementOf(bucket).shards.some((shard) => links.lacks(shard, SERVICE));
+  }
+
+  /** Runs a call that passes each new document to `ids`. */
+  checking<T>(call: Inserting, run: (ids: NewIds) => MaybePromise<T>): MaybePromise<T> {
+    const check = new IdCheck(this.#parts, call);
+    let result: MaybePromise<T> | undefined;
+    try {
+      result = run(check);
+      return result instanceof Promise ? result.finally(check.reservation.close) : result;
+    } finally {
+      if (!(result instanceof Promise)) check.reservation.close();
+    }
+  }
+}
+
+class IdCheck implements NewIds {
+  readonly reservation: Reservation;
+  readonly #parts: Parts;
+  readonly #call: Inserting;
+  readonly #generated: Reservation | undefined;
+
+  constructor(parts: Parts, call: Inserting) {
+    const { transaction } = call.context;
+    assert(!transaction === !call.address, "A transaction on a part must have a coordinator");
+    this.#parts = parts;
+    this.#call = call;
+    this.#generated = transaction && parts.lookups.generatedFor(transaction);
+    this.reservation = parts.lookups.reservationsOf(transaction).open();
+  }
+
+  expect(documents: readonly Buffer[]): MaybePromise<void> {
+    const given = documents.filter((document) => findElement(document, 0, idName) !== undefined);
+    for (const document of given) this.reservation.add(rowOf(this.#call.bucket, document));
+    return given.length === 0 ? undefined : this.#decide();
+  }
+
+  check(document: Buffer, isGenerated: boolean): void {
+    const { context, bucket } = this.#call;
+    if (isGenerated) this.#generated?.add(rowOf(bucket, document), "free");
+    const state = isGenerated ? "free" : this.reservation.add(rowOf(bucket, document));
+    if (typeof state === "number") {
+      const { code, message, details } = duplicateId(fullNameOf(this.#call), document);
+      throw new CronosError(code, message, { details: { ...details, holder: state } });
+    }
+    assert(state !== "asking", "A call must not write while it waits for the other shards");
+    // Only a trial is atomic here. It cannot wait, and is undone anyway.
+    if (state === "undecided" && !context.isAtomic) {
+      throw new Locked(new RowsLocked((run) => this.#decide().then(run)));
+    }
+  }
+
+  /** Asks until each id is either free or taken. */
+  async #decide(): Promise<void> {
+    for (let tries = 0; tries < TRIES_MAX; tries++) {
+      const rows = this.reservation.undecided;
+      if (rows.length === 0) return;
+      for (let at = 0; at < rows.length; at += LOOKUP_IDS) {
+        await this.#askWhenFree(rows.slice(at, at + LOOKUP_IDS));
+      }
+    }
+    const text = `Other clients inserted the same _id into '${fullNameOf(this.#call)}'`;
+    throw new CronosError("CONFLICT", `${text} ${TRIES_MAX} times`);
+  }
+
+  /** A transaction that is already prepared here would not revoke the reservation. */
+  #askWhenFree(rows: readonly Key[]): Promise<void> {
+    const { held } = this.#parts.host;
+    if (held.isEmpty || this.#call.address !== undefined) return this.#ask(rows);
+    return held.whenFree(footprintOf(rows, "writes"), () => this.#ask(rows));
+  }
+
+  async #ask(rows: readonly Key[]): Promise<void> {
+    const { links } = this.#parts.host;
+    const { bucket, address } = this.#call;
+    const others = placementOf(bucket).shards.filter((shard) => shard !== links.own);
+    this.reservation.ask(rows);
+    const answers = await allEnded(
+      others.map((shard) => {
+        if (address === undefined) return this.#find(shard, rows);
+        return this.#findInTransaction(shard, { address, bucketId: bucket.id, rows });
+      }),
+    );
+    const holders = new Map<Key, number>();
+    for (const [at, taken] of answers.entries()) {
+      for (const row of taken) holders.set(row, must(others[at]));
+    }
+    this.reservation.answer(rows, holders);
+  }
+
+  async #find(shard: number, rows: readonly Key[]): Promise<readonly Key[]> {
+    const { host, service } = this.#parts;
+    for (let tries = 0; tries < TRIES_MAX; tries++) {
+      // A leader that hands its shard over waits for this write, and answers until then.
+      if (host.links.to(shard) === undefined) await host.links.whenUp(shard);
+      if (host.links.lacks(shard, SERVICE)) return [];
+      try {
+        return await service.call(shard, "find", rows);
+      } catch (error) {
+        if (outcomeOf(error) !== "unknown") throw error;
+      }
+    }
+    throw shardDown(shard);
+  }
+
+  async #findInTransaction(shard: number, lookup: TransactionLookup): Promise<readonly Key[]> {
+    const { host, service, lookups } = this.#parts;
+    const { context, bucket } = this.#call;
+    const { address } = lookup;
+    try {
+      context.throwIfEnded();
+      lookups.announceArrival(address, bucket.id);
+      await host.branches.service.call(address.process, "enlist", address, shard, false);
+      if (host.links.to(shard) === undefined) await host.links.whenUp(shard);
+      if (host.links.lacks(shard, SERVICE)) return [];
+      const answer = await service.call(shard, "findInTransaction", lookup);
+      const { taken, changes } = fromWire(answer) as TransactionAnswer;
+      if (changes.length > 0) {
+        const target = { namespace: context.namespace, bucket };
+        context.write((tx) => host.parts.buckets.adoptChanges(tx, target, changes));
+      }
+      return taken;
+    } catch (thrown) {
+      if (isBug(thrown) || !isCronosError(thrown)) throw thrown;
+      // The answer may have had changes, without which the transaction must not commit.
+      const error = thrown.code === "UNAVAILABLE" ? voided(processGone) : thrown;
+      must(context.transaction).end(error);
+      throw error;
+    }
+  }
+}
+
+function fullNameOf({ context, bucket }: Inserting): string {
+  return `${context.namespaceName}.${bucket.name}`;
+}
