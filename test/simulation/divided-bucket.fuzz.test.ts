@@ -30,7 +30,7 @@ const pipelines: readonly Plain[][] = [
 function randomCommand(random: SeededRandom): Plain {
   const pick = <T>(items: readonly T[]): T => items[random.below(items.length)] as T;
   const [small, flag] = [() => random.below(8), () => random.below(2) === 0];
-  const keyed = (_id = random.below(120)) => ({ _id, k: _id % 8 });
+  const keyed = (_id = random.below(120)) => ({ _id, k: random.below(4) ? _id % 8 : small() });
   const [bucket, source] = [pick(["b", "b", "c"]), pick(["b", "b", "c", "view", "merged"])];
   const narrow = [keyed(), { _id: random.below(120) }, { k: small(), n: small() }];
   const wide = [{}, { k: { $in: [small(), small()] } }, { n: { $gt: small() } }, { tags: small() }];
@@ -39,11 +39,13 @@ function randomCommand(random: SeededRandom): Plain {
   const documents = Array.from({ length: 1 + small() }, () => ({ ...keyed(), n: small() }));
   const [page, field] = [{ skip: random.below(3), limit: small() }, pick(["n", "k", "tags"])];
   const projection = pick([{}, { n: 1 }, { _id: 0, k: 1 }]);
+  const newKey = pick([{ $set: { k: small() } }, { k: small(), n: 0 }]);
   const pipeline = [{ $match: q }, ...pick(pipelines)];
   return pick<Plain>([
     { insert: bucket, documents },
     { insert: bucket, documents, ordered: false },
     { update: bucket, updates: [{ q, u, multi: true }, { q: keyed(), u, upsert: flag() }] },
+    { update: bucket, updates: [{ q: { _id: small() }, u: newKey, upsert: true }] },
     { delete: bucket, deletes: [{ q: pick(narrow), limit: 0 }] },
     { findAndModify: bucket, query: q, sort, ...pick([{ update: u }, { remove: true }]) },
     { find: source, filter: q, sort, projection, ...page, batchSize: 1_000 },
