@@ -26,6 +26,7 @@ import type { CallContext } from "../sessions/call-context.ts";
 import type { DocumentRouter } from "./document-calls.ts";
 import { DocumentLocks } from "./document-locks.ts";
 import type { DocumentUse } from "./document-use.ts";
+import type { KeyChange } from "./documents-api.ts";
 import { rowOfChange, UncommittedChanges } from "./uncommitted-changes.ts";
 import type { VectorImages } from "./vector-images.ts";
 import { isView, viewOf } from "./view-definition.ts";
@@ -51,8 +52,6 @@ export class Buckets {
   router: DocumentRouter | undefined;
   readonly catalog: BucketCatalog;
   readonly locks: DocumentLocks;
-  /** The transactions whose running update may change a shard key, and its new document. */
-  readonly rekeying = new WeakMap<Transaction, { document?: Buffer | undefined }>();
   readonly uncommitted = new UncommittedChanges();
   readonly #parts: BucketsParts;
   readonly #ids: ObjectIds;
@@ -188,7 +187,7 @@ export class Buckets {
 
   #write<T>(
     tx: Transaction,
-    { namespace, bucket, skipsValidator, isMove = false }: WriteTarget,
+    { namespace, bucket, skipsValidator, keyChange, isMove = false }: WriteTarget,
     work: (writer: BucketWriter) => T,
   ): T {
     const { changes } = this.#parts;
@@ -202,7 +201,7 @@ export class Buckets {
     const note = (written: WrittenDocument): void => {
       // A key change waits for the lock here, because its transaction could not.
       this.locks.onWritten(tx, bucket, written);
-      if (bucket.placement !== undefined) this.#checkOwner(tx, bucket, written);
+      if (bucket.placement !== undefined) this.#checkOwner(bucket, written, keyChange);
       if (isScattered && written.kind === "delete") deleted.push(rowOfChange(bucket, written));
       if (isMove) return;
       if (isKept) kept.push(written);
@@ -280,8 +279,8 @@ export class Buckets {
     return isShort ? { ...change, before: undefined } : change;
   }
 
-  #checkOwner(tx: Transaction, bucket: Bucket, written: WrittenDocument): void {
-    const rekeyed = written.before && this.rekeying.get(tx);
+  #checkOwner(bucket: Bucket, written: WrittenDocument, keyChange: KeyChange | undefined): void {
+    const rekeyed = written.before && keyChange;
     if (rekeyed !== undefined) rekeyed.document = written.after;
     checkOwner(bucket, this.shard, rekeyed ? { ...written, after: undefined } : written);
   }
@@ -313,6 +312,7 @@ export interface WriteTarget {
   readonly namespace: SessionNamespace;
   readonly bucket: Bucket;
   readonly skipsValidator?: boolean | undefined;
+  readonly keyChange?: KeyChange | undefined;
   /** A document only changes its shard, which is no change for clients. */
   readonly isMove?: boolean;
 }

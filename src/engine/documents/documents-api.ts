@@ -69,6 +69,11 @@ export interface NewIds {
   check(document: Buffer, isGenerated: boolean): void;
 }
 
+/** Allows an update of one document to change the shard key, and receives the new document. */
+export interface KeyChange {
+  document?: Buffer | undefined;
+}
+
 /** What all requests have. */
 export interface BucketRequest {
   readonly bucket: string;
@@ -85,6 +90,7 @@ export interface BucketRequest {
   readonly isLazy?: boolean | undefined;
   /** The shard of a part sets this for upserts and $merge. */
   readonly newIds?: NewIds | undefined;
+  readonly keyChange?: KeyChange | undefined;
 }
 
 export interface FindRequest extends BucketRequest {

@@ -22,7 +22,7 @@ import type { ReadView } from "../../store/base-tree.ts";
 import type { SessionNamespace } from "../common/session-namespace.ts";
 import type { CallContext } from "../sessions/call-context.ts";
 import { Locked } from "./document-locks.ts";
-import type { MaybePromise } from "./documents-api.ts";
+import type { KeyChange, MaybePromise } from "./documents-api.ts";
 import type { WriteParts } from "./insert-documents.ts";
 import { SLICE_MS, StepReader } from "./step-reader.ts";
 import { matchOf, PART_WORK, Verdicts } from "./verdicts.ts";
@@ -43,6 +43,7 @@ export interface ListedIds {
 }
 
 export interface Modification {
+  readonly keyChange?: KeyChange | undefined;
   readonly listed?: ListedIds | undefined;
   readonly namespace: SessionNamespace;
   readonly bucket: string;
@@ -181,8 +182,8 @@ interface Part {
 function change({ buckets }: WriteParts, tx: Transaction, part: Part): number {
   const { modification, bucket, prepared, matches } = part;
   if (matches.length === 0) return 0;
-  const { namespace, skipsValidator } = modification;
-  const notes = buckets.write(tx, { namespace, bucket, skipsValidator }, (writer) => {
+  const { namespace, skipsValidator, keyChange } = modification;
+  const notes = buckets.write(tx, { namespace, bucket, skipsValidator, keyChange }, (writer) => {
     return matches.map(({ document, applied }) => {
       const changed = applied === undefined ? prepared.update?.apply(document) : applied.changed;
       return prepared.change(writer, document, changed);

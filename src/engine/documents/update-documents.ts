@@ -181,6 +181,7 @@ class Modify {
       bucket,
       isMulti,
       maxTimeMs,
+      keyChange: this.#request.keyChange,
       listed: this.#listed,
       isDeletion: this.#request.update === undefined,
       skipsValidator: this.#request.bypassValidation,

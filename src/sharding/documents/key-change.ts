@@ -6,6 +6,8 @@
  */
 import { must } from "../../base/assert.ts";
 import type { InsertRequest, MaybePromise } from "../../engine/documents/documents-api.ts";
+import type { KeyChange } from "../../engine/documents/documents-api.ts";
+import { afterwards } from "../../engine/documents/soon.ts";
 import type { CallContext } from "../../engine/sessions/call-context.ts";
 import { rowOf } from "../../models/documents/bucket-writer.ts";
 import type { BucketWriter } from "../../models/documents/bucket-writer.ts";
@@ -22,26 +24,22 @@ interface Place extends Pick<DocumentsHost["parts"], "buckets"> {
   readonly bucket: string;
 }
 
-export async function leave<T>(
+export function leave<T>(
   place: Place,
-  update: () => MaybePromise<T>,
+  update: (keyChange: KeyChange) => MaybePromise<T>,
   locksDocument = false,
-): Promise<Left<T>> {
-  const { rekeying, locks } = place.buckets;
-  const transaction = must(place.context.transaction);
-  try {
-    rekeying.set(transaction, {});
-    const updated = update();
-    const result = updated instanceof Promise ? await updated : updated;
-    const { document } = must(rekeying.get(transaction));
+): MaybePromise<Left<T>> {
+  const { buckets, context } = place;
+  const transaction = must(context.transaction, "A key must change in a transaction");
+  const keyChange: KeyChange = {};
+  return afterwards(update(keyChange), (result) => {
+    const { document } = keyChange;
     if (document === undefined) return { result };
     write(place, (writer) => writer.delete(document));
-    const bucket = place.buckets.get(transaction, place.context, place.bucket);
-    if (locksDocument) locks.tryLock(transaction, rowOf(bucket, document));
+    const bucket = buckets.get(transaction, context, place.bucket);
+    if (locksDocument) buckets.locks.tryLock(transaction, rowOf(bucket, document));
     return { result, document };
-  } finally {
-    rekeying.delete(transaction);
-  }
+  });
 }
 
 export function arrive(place: Place, { documents, newIds }: InsertRequest): MaybePromise<void> {

@@ -2,7 +2,7 @@
 import { must } from "../../base/assert.ts";
 import { CronosError } from "../../base/errors.ts";
 import type { AggregateRequest, DeleteRequest } from "../../engine/documents/documents-api.ts";
-import type { MaybePromise } from "../../engine/documents/documents-api.ts";
+import type { KeyChange, MaybePromise } from "../../engine/documents/documents-api.ts";
 import { atOnce } from "../../engine/documents/soon.ts";
 import type { CallContext } from "../../engine/sessions/call-context.ts";
 import { hasScatteredIds } from "../../models/documents/placement.ts";
@@ -66,7 +66,12 @@ function runInMode(
   const [{ calls, parts }, { mode, request }] = [host, call];
   if (mode === undefined) return callOn(calls, context, call);
   const place = { buckets: parts.buckets, context, bucket: request.bucket };
-  if (mode === "leave") return leave(place, () => callOn(calls, context, call), call.locksNewest);
+  if (mode === "leave") {
+    const update = (keyChange: KeyChange) => {
+      return callOn(calls, context, { ...call, request: { ...request, keyChange } });
+    };
+    return leave(place, update, call.locksNewest);
+  }
   if (mode === "arrive") return arrive(place, request as RequestOf<"insert">);
   if (mode === "merge") {
     return calls.aggregate(context, { ...(request as AggregateRequest), bucket: "" });
