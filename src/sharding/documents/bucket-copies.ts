@@ -4,7 +4,7 @@
  * come along, so that a write which is retried after the move is still done once.
  */
 import { asBuffer } from "../../base/as-buffer.ts";
-import { must } from "../../base/assert.ts";
+import { assert, must } from "../../base/assert.ts";
 import { CronosError } from "../../base/errors.ts";
 import type { Service } from "../../cluster/links.ts";
 import { META } from "../../cluster/slot-map.ts";
@@ -54,7 +54,12 @@ export class BucketCopies {
       interrupted: moveInterrupted,
       rowsOf: (move, target) => rowsFor(this.#find(move), target),
       stateOf: () => undefined,
-      lastWrite: () => host.shard.tipDurable().then(() => outbox.send()),
+      lastWrite: async (move) => {
+        const phase = this.#find(move).placement?.move?.phase;
+        assert(phase === "fenced", "A source must be fenced before it sends its last rows");
+        await host.shard.tipDurable();
+        await outbox.send();
+      },
       apply: (tx, piece, copy) => this.#apply(tx, piece, copy),
     });
     const end = (): void => {

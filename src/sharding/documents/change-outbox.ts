@@ -5,7 +5,7 @@
  * The change log of another shard is only an outbox. Its writes are acknowledged when the meta
  * shard has their changes, so the stream keeps the order of a client's writes to several shards.
  */
-import { must } from "../../base/assert.ts";
+import { assert, must } from "../../base/assert.ts";
 import { keyFromBytes, keyToBytes, keyU48 } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
 import type { Service } from "../../cluster/links.ts";
@@ -118,11 +118,13 @@ export class ChangeOutbox {
       // Rows that stay are sent again after a restart, and ignored.
       shard.execute(remove).catch(() => {});
     }
+    assert(end > this.#sent, "Each batch must advance the outbox");
     this.#sent = end;
   }
 
   /** It does not wait for room: an exclusive transaction here may be waiting for the sender. */
   async #collect(from: number, batch: readonly Change[]): Promise<void> {
+    assert(this.#host.links.own === META, "Only the meta shard may collect changes");
     if (this.#earlier.size > 0) await Promise.allSettled(this.#earlier);
     const { shard, parts } = this.#host;
     shard.run((tx) => {

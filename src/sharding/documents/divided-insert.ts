@@ -3,7 +3,7 @@
  * atomic one that needs several shards is a transaction, so that no document is stored behind one
  * that has failed.
  */
-import { must } from "../../base/assert.ts";
+import { assert, must } from "../../base/assert.ts";
 import { crc16, SLOTS } from "../../base/crc16.ts";
 import { isCronosError } from "../../base/errors.ts";
 import { keyToBytes } from "../../base/key.ts";
@@ -209,6 +209,8 @@ function joined(outcomes: readonly Outcome[]): InsertResult {
   const ids: (BsonValue | undefined)[] = [];
   const [failed, repeated]: [FailedStatement[], number[]] = [[], []];
   for (const [positions, result] of outcomes) {
+    const reported = result.inserted + result.failed.length;
+    assert(reported <= positions.length, "A part must report each document at most once");
     if (result.ids.length > 0) {
       const skipped = new Set(result.failed.map(({ index }) => index));
       const done = positions.filter((_, at) => !skipped.has(at));

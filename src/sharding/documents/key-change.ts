@@ -4,7 +4,7 @@
  * document then leaves that shard and arrives on the new one, which may be the same. The arrival
  * is checked like an insert (unique-ids.ts), which also brings the change event along.
  */
-import { must } from "../../base/assert.ts";
+import { assert, must } from "../../base/assert.ts";
 import type { InsertRequest, MaybePromise } from "../../engine/documents/documents-api.ts";
 import type { KeyChange } from "../../engine/documents/documents-api.ts";
 import { afterwards } from "../../engine/documents/soon.ts";
@@ -43,6 +43,7 @@ export function leave<T>(
 }
 
 export function arrive(place: Place, { documents, newIds }: InsertRequest): MaybePromise<void> {
+  assert(place.context.transaction !== undefined, "A document must arrive in a transaction");
   const insert = (writer: BucketWriter): void => {
     for (const document of documents) {
       writer.insert(document);

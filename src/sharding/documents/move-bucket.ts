@@ -4,7 +4,7 @@
  *
  *   copying ⇄ held ─▶ fenced ─▶ the copy replaces the bucket, and each shard drops its old rows
  */
-import { must } from "../../base/assert.ts";
+import { assert, must } from "../../base/assert.ts";
 import { CronosError } from "../../base/errors.ts";
 import type { Service } from "../../cluster/links.ts";
 import { META } from "../../cluster/slot-map.ts";
@@ -39,6 +39,7 @@ export interface MovesHost extends PartsHost {
 }
 
 export async function moveBucket(host: MovesHost, bucket: Bucket, layout: Layout): Promise<void> {
+  assert(host.links.own === META, "Only the meta shard may move a bucket");
   const steps = new BucketMoveSteps(host, bucket, layout);
   await runMove(host, steps);
   if (!steps.isDone) throw moveInterrupted();
@@ -122,6 +123,9 @@ class BucketMoveSteps implements MoveSteps<readonly Bucket[]> {
   }
 
   async switchTo(copies: readonly Bucket[]): Promise<void> {
+    assert(this.#phase === "fenced", "A bucket must be fenced before its copy replaces it");
+    const finished = copies.filter(({ id }) => id === this.#name.id);
+    assert(finished.length === this.#layout.shards.length, "All targets must have finished");
     await executeWithoutQuotas(this.#host.shard, (tx) => {
       const bucket = this.#find(tx);
       const moved = bucket && movedBucket(bucket);
@@ -151,6 +155,8 @@ class BucketMoveSteps implements MoveSteps<readonly Bucket[]> {
 
   async #enter(phase: MovePhase): Promise<void> {
     if (phase === this.#phase) return;
+    assert(this.#phase !== "fenced", "A fenced bucket must not be written again before its switch");
+    assert(phase !== "fenced" || this.#phase === "held", "Calls must be held before the fence");
     [this.#phase, this.#enteredAt] = [phase, this.#host.clock.monotonic()];
     await executeWithoutQuotas(this.#host.shard, (tx) => {
       const bucket = this.#find(tx);

@@ -2,11 +2,12 @@
  * Runs calls on the parts of buckets that this shard has, for any process. A call names the id of
  * the bucket, which each move changes, so one that was routed by an old definition is refused.
  */
-import { must } from "../../base/assert.ts";
+import { assert, must } from "../../base/assert.ts";
 import type { CronosError } from "../../base/errors.ts";
 import { memoize } from "../../base/maps.ts";
 import { byProcess } from "../../cluster/links.ts";
 import type { Service } from "../../cluster/links.ts";
+import { META } from "../../cluster/slot-map.ts";
 import type { AggregateRequest } from "../../engine/documents/documents-api.ts";
 import type { DocumentCursor, MaybePromise } from "../../engine/documents/documents-api.ts";
 import { noteUnseen } from "../../engine/documents/unseen-changes.ts";
@@ -138,6 +139,7 @@ export class PartServer {
     const room = isWrite ? base.room() : unseenEvents(this.#host, base, call.request.bucket);
     if (room !== undefined) await room;
     const taken = call.mode === undefined ? call.snapshot : undefined;
+    assert(!taken || !(isWrite || call.transaction), "Only a plain read may use a snapshot");
     const snapshot = taken && must(this.#host.partSnapshots).use(taken.id);
     const context = snapshot === undefined ? base : base.atSnapshot(snapshot);
     const unseenSince = snapshot?.unseenSince ?? this.#host.parts.changes.pendingSince;
@@ -189,6 +191,7 @@ export class PartServer {
   #run(from: number, context: CallContext, call: AddressedCall): MaybePromise<unknown> {
     const { catalog, held, documents } = this.#host;
     if (call.bucketId === undefined) {
+      assert(this.#host.links.own === META, "Only the meta shard may route a forwarded call");
       return documents[call.name as "find"](context, call.request);
     }
     if (!catalog.isCurrent) throw bucketAway(call.request.bucket);

@@ -7,6 +7,7 @@
  *                the last changes, and for the row that records the arrival
  *   sweep        all shards drop the maps that they do not own
  */
+import { assert } from "../../base/assert.ts";
 import type { CronosError } from "../../base/errors.ts";
 import { keyU8 } from "../../base/key.ts";
 import { getOrCreate } from "../../base/maps.ts";
@@ -166,6 +167,8 @@ export class MapMover {
   }
 
   #begin(source: number, next: Placement, check: () => void): Promise<Copy<StoredPlacement>> {
+    // The copy begins by dropping the maps that are to arrive.
+    assert(source !== this.#own.links.own, "A shard must not copy ordered maps from itself");
     const isComing = moving(next, source, this.#own.links.own);
     return this.#rows.begin(source, next.toJSON(), (checkCopy) => {
       return dropMaps(this.#own, (id) => {

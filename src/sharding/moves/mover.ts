@@ -5,6 +5,7 @@
  * *fetches* it first, and the source *drains* itself in the background. Both move keys in a
  * transaction over the two shards, so each key is on exactly one of them after any crash.
  */
+import { assert } from "../../base/assert.ts";
 import { keySlot } from "../../base/crc16.ts";
 import { keyAfterPrefix, keyToBytes, readKeyU32 } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
@@ -162,6 +163,7 @@ export class Mover {
   /** One transaction. Resolves with how many of the keys it has dealt with. */
   async #move(keys: readonly PlacedKey[], owner: number, map: Placement): Promise<number> {
     const { links, shard, openSession } = this.#host;
+    assert(owner !== links.own, "A key must move to another shard");
     const coordinator = new Coordinator(this.#host, openSession());
     try {
       const lock = { names: keys.map(nameOf), isWrite: true };
@@ -182,6 +184,7 @@ export class Mover {
         moved.push(each);
         if ((bytes += bytesOf(each[1])) > STEP_BYTES || each[2]) break;
       }
+      assert(count > 0, "Each transaction of a move must deal with a key");
       coordinator.use(owner, true);
       await this.#service.call(owner, "take", coordinator.client, moved);
       const { session } = coordinator.branch;

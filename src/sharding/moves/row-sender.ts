@@ -3,6 +3,7 @@
  * follows the log to learn which of the scanned rows must be sent again. Only durable state is
  * sent. Applying all pieces in order gives the rows as of the last record that was read.
  */
+import { assert } from "../../base/assert.ts";
 import { CronosError } from "../../base/errors.ts";
 import { logIndex } from "../../base/ids.ts";
 import type { Key } from "../../base/key.ts";
@@ -79,6 +80,10 @@ export class RowSender {
   #owedBytes = 0;
 
   constructor(shard: Shard, moving: MovingRows) {
+    // Otherwise #wasScanned() would be wrong, and changes of copied rows would be lost.
+    const bounds = moving.ranges.flat();
+    const ascend = bounds.every((key, at) => key >= (bounds[at - 1] ?? ""));
+    assert(ascend, "The ranges of a move must be in ascending order");
     this.#shard = shard;
     this.#moving = moving;
     this.#unread = [...moving.ranges];
@@ -89,6 +94,7 @@ export class RowSender {
 
   /** `until` is a durable record. Throws OUT_OF_RANGE if the log could not be kept long enough. */
   async next(until: number): Promise<Piece> {
+    assert(until <= this.#shard.durableIndex, "Only durable records may be copied");
     if (this.#changed.size + this.#deleted.length < CHANGES_MAX) await this.#readLog(until);
     const deleted = this.#deleted.splice(0, this.#moving.pieceRows);
     const rows: PieceRow[] = [];
@@ -123,6 +129,7 @@ export class RowSender {
     for (let bytes = 0; this.#nextIndex <= last && bytes < READ_BYTES; ) {
       const { done, value: record } = await this.#records.next();
       if (done === true) throw new CronosError("UNAVAILABLE", "The copy was interrupted");
+      assert(record.index === this.#nextIndex, "A copy must follow the log without a gap");
       decodeMutations(record.body, { put: change, delete: change, deleteRange });
       this.#nextIndex = record.index + 1;
       bytes += record.body.length;
@@ -164,6 +171,7 @@ export class RowSender {
         if (isFull()) next ??= `${key}\0`;
         if (next !== undefined) break;
       }
+      assert(next === undefined || next > start, "A scan must advance");
       if (next === undefined || next >= end) this.#unread.shift();
       else this.#unread[0] = [next, end];
     }
