@@ -75,6 +75,7 @@ class Clients {
     const answer = await this.#driver.send({ update: "items", updates });
     if (answer["code"] !== undefined) return;
     assert.equal(outcomeOf(answer), ids.length, "An update of all must match each document once");
+    assert.equal(answer["nModified"], ids.length);
     this.sweeps.acknowledged++;
   }
 

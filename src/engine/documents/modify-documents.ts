@@ -53,6 +53,8 @@ export interface Modification {
   readonly isDeletion?: boolean | undefined;
   /** For the bucket as it is in the operation. */
   readonly prepare: (bucket: Bucket) => PreparedModification;
+  /** Called before each operation. The result forgets what was remembered since then. */
+  readonly mark: () => () => void;
   /** Called when documents were changed, last in the operation. */
   readonly onChanged?: ((tx: Transaction) => void) | undefined;
 }
@@ -103,7 +105,7 @@ function modifyUnlocked(
 ): MaybePromise<number> {
   const isLasting = !context.isAutocommit;
   try {
-    return parts.buckets.locks.write(context, (tx) => {
+    return writeOrForget(parts, { context, modification }, (tx) => {
       const bucket = parts.buckets.findIn(tx, modification.namespace, modification.bucket);
       if (bucket === undefined) return 0;
       const prepared = modification.prepare(bucket);
@@ -133,6 +135,21 @@ function modifyUnlocked(
     const later = new LongModification(parts, context, { ...modification, checkInterrupt });
     return isLasting ? later.inTransaction() : parts.shard.longWrites.run(() => later.inParts());
   });
+}
+
+/** The shard can still undo an operation at its end, such as for a prepared transaction. */
+function writeOrForget(
+  { buckets }: WriteParts,
+  { context, modification }: { readonly context: CallContext; readonly modification: Modification },
+  operation: (tx: Transaction) => number,
+): number {
+  const forget = modification.mark();
+  try {
+    return buckets.locks.write(context, operation);
+  } catch (error) {
+    forget();
+    throw error;
+  }
 }
 
 interface Bounds {
@@ -365,7 +382,7 @@ class LongModification {
     const modification = this.#modification;
     const { namespace } = modification;
     let done = 0;
-    this.#found += this.#parts.buckets.locks.write(this.#context, (tx) => {
+    this.#found += writeOrForget(this.#parts, { context: this.#context, modification }, (tx) => {
       done = keys.length;
       const bucket = this.#parts.buckets.findIn(tx, namespace, modification.bucket);
       if (bucket === undefined) return 0;

@@ -39,20 +39,19 @@ export function updateDocuments(
   checkMulti(request);
   const receipt = parts.receipts.find(context, "update", request.once);
   if (receipt !== undefined) return repeatedUpdate(receipt);
-  const changedIds: BsonValue[] = [];
-  let modified = 0;
   const modify = new Modify(parts, context, request);
+  const { changedIds } = modify;
   const matched = modify.run((writer, document, changed) => {
     if (changed === undefined) return nothing;
     writer.replace(document, changed.document, changed.description);
     return () => {
-      modified++;
       changedIds.push(idOf(document));
       modify.written = { kind: "update", of: document };
     };
   });
   const result = (count: number): UpdateResult => {
     const upsertedId = modify.upserted && idOf(modify.upserted);
+    const modified = changedIds.length;
     return { matched: count, modified, upsertedId, changedIds, ...modify.listedResult };
   };
   return typeof matched === "number" ? result(matched) : matched.then(result);
@@ -80,8 +79,8 @@ export function deleteDocuments(
 ): MaybePromise<DeleteResult> {
   const receipt = parts.receipts.find(context, "delete", request.once);
   if (receipt !== undefined) return { deletedIds: [receipt.id as BsonValue], isRepeated: true };
-  const deletedIds: BsonValue[] = [];
   const modify = new Modify(parts, context, request);
+  const deletedIds = modify.changedIds;
   const deleted = modify.run((writer, document) => {
     writer.delete(document);
     return () => {
@@ -100,12 +99,11 @@ export function findAndModify(
 ): MaybePromise<FindAndModifyResult> {
   const receipt = parts.receipts.find(context, "findAndModify", request.once);
   if (receipt !== undefined) return repeatedFindAndModify(receipt);
-  let answer: Buffer | undefined;
   const { returnsNew = false, projection } = request;
   const modify = new Modify(parts, context, { ...request, isMulti: false });
   modify.answerOf = (document) => {
-    if (returnsNew) answer = modify.project(document, projection);
-    return answer ?? null;
+    if (returnsNew) modify.answer = modify.project(document, projection);
+    return modify.answer ?? null;
   };
   const matched = modify.run((writer, document, changed) => {
     const isDeleted = request.update === undefined;
@@ -115,13 +113,14 @@ export function findAndModify(
     }
     return () => {
       const shown = returnsNew ? (changed?.document ?? document) : document;
-      answer = modify.project(shown, projection);
+      const answer = modify.project(shown, projection);
+      modify.answer = answer;
       if (changed === undefined && !isDeleted) return;
       modify.written = { kind: isDeleted ? "delete" : "update", of: document, answer };
     };
   });
   const result = (count: number): FindAndModifyResult => {
-    const { upserted } = modify;
+    const { upserted, answer } = modify;
     return { document: answer, matched: count, upsertedId: upserted && idOf(upserted) };
   };
   return typeof matched === "number" ? result(matched) : matched.then(result);
@@ -142,6 +141,9 @@ const nothing = (): void => {};
 type Change = PreparedModification["change"];
 
 class Modify {
+  readonly changedIds: BsonValue[] = [];
+  /** The document that findAndModify returns. */
+  answer: Buffer | undefined;
   /** What an upsert has inserted. */
   upserted: Buffer | undefined;
   /** What was done to a single document, if something was: for its receipt. */
@@ -182,6 +184,7 @@ class Modify {
       isMulti,
       maxTimeMs,
       keyChange: this.#request.keyChange,
+      mark: () => this.#mark(),
       listed: this.#listed,
       isDeletion: this.#request.update === undefined,
       skipsValidator: this.#request.bypassValidation,
@@ -197,12 +200,24 @@ class Modify {
     return found === 0 ? this.#upsertOrWait(change) : found;
   }
 
+  #mark(): () => void {
+    const { answer, written } = this;
+    const { length } = this.changedIds;
+    return () => {
+      this.answer = answer;
+      this.written = written;
+      this.changedIds.length = length;
+    };
+  }
+
   /** Waits for a transaction that inserts the same document, and then looks for it again. */
   #upsertOrWait(change: Change): MaybePromise<number> {
+    const forget = this.#mark();
     try {
       this.#upsert();
       return 0;
     } catch (error) {
+      forget();
       if (!(error instanceof Locked)) throw error;
       const { locks } = this.#parts.buckets;
       const released = locks.released(error, locks.deadlineOf(this.#request.maxTimeMs));

@@ -198,3 +198,13 @@ for (const seed of seeds(2)) {
     assert.deepEqual([sumOf(await on(all, 1).find()), sumOf(await on(all, 2).find())], [-30, 30]);
   });
 }
+
+test("an update that is repeated after a prepared transaction is counted once", async (t) => {
+  const all = await start(t);
+  await inDoubt(all);
+  const added = on(all, 2).add(1, 1);
+  assert.ok(await all.waits(added));
+  all.lives[1]?.clock.resume();
+  const { matched, modified, changedIds } = await all.until(added);
+  assert.deepEqual({ matched, modified, changedIds }, { matched: 1, modified: 1, changedIds: [1] });
+});
