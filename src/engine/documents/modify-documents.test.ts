@@ -63,3 +63,10 @@ test("documents that are too large for one operation together are changed in par
   assert.equal((await remove()).length, 8);
   await engine.close();
 });
+
+test("an update continues with smaller parts if a part is too large for a record", async () => {
+  const { engine, insert, update } = await documentsDatabase(new TickingClock(undefined, 10));
+  await insert(...numbered(16));
+  assert.equal((await update({}, { $set: { text: "x".repeat(2_200_000) } })).modified, 16);
+  await engine.close();
+});

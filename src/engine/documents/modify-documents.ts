@@ -360,21 +360,23 @@ class LongModification {
     const deadline = clock.monotonic() + SLICE_MS;
     let count = 16;
     let at = from;
-    do {
+    for (;;) {
       try {
         at += this.#write(keys.slice(at, at + count), PART_BYTES);
         count *= 2;
       } catch (error) {
         if (error instanceof Locked) {
           this.#locked = error;
-          break;
+          return at;
         }
         // Documents can become much larger.
         if (count === 1 || !isOfOperation(error)) throw error;
         count = Math.ceil(count / 4);
+        // Even if the time is over: the next slice would begin with too many documents again.
+        continue;
       }
-    } while (at < keys.length && !this.#verdicts.isWaiting && clock.monotonic() < deadline);
-    return at;
+      if (at >= keys.length || this.#verdicts.isWaiting || clock.monotonic() >= deadline) return at;
+    }
   }
 
   /** Changes documents up to so many bytes; returns how many keys it has dealt with. */
