@@ -111,3 +111,12 @@ test("$merge finds documents by a unique index, and keeps their _id", async () =
   await assert.rejects(aggregate({ $set: { _id: 5 } }, merge), isCode(66));
   await engine.close();
 });
+
+test("$out and $merge are refused in a synchronous transaction", async () => {
+  const { engine } = await documentsDatabase();
+  for (const stage of [{ $out: "other" }, { $merge: "other" }]) {
+    const done = engine.transact((tx) => tx.bucket("b").aggregate([stage]).toArray());
+    await assert.rejects(done, /cannot be used in a transaction/);
+  }
+  await engine.close();
+});

@@ -52,7 +52,8 @@ export interface Results {
 
 const noDocuments: DocumentCursor = { isExhausted: true, next: () => [], close: () => {} };
 
-export async function writeResults(
+/** A refusal is thrown at once, because a synchronous transaction cannot await it. */
+export function writeResults(
   parts: UpdateParts,
   context: CallContext,
   { reader, end, environment, skipsValidator, deadline, newIds }: Results,
