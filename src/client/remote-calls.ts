@@ -299,7 +299,7 @@ export class RemoteCalls {
         if (isSafe || isUnknown) continue;
       }
       if (isSafe && (await retries.again(error, wasSent ? undefined : calledAt))) continue;
-      throw isLost && (mayHaveRun || !isSafe) ? unknownOutcome(name, failure) : error;
+      throw mayHaveRun || (isLost && !isSafe) ? unknownOutcome(name, failure) : error;
     }
   }
 
