@@ -49,7 +49,7 @@ export function unknownOutcomeError(message: string): CronosError {
 export function partlyApplied(error: unknown): unknown {
   if (!isCronosError(error) || isPartlyApplied(error) || outcomeOf(error) === "unknown")
     return error;
-  if (error.kind !== "retry" && error.kind !== "closed") return error;
+  if (error.kind !== "retry" && error.kind !== "closed" && error.code !== "TOO_LARGE") return error;
   const prefix = "The request was applied only in part";
   // The message of a refusal says that nothing was done.
   const isRefusal = wasNotRun(error);
@@ -58,6 +58,24 @@ export function partlyApplied(error: unknown): unknown {
   return new CronosError(error.code, `${prefix}: ${reason}`, { cause: error, details });
 }
 
+/** For the catch() of a step that follows a committed one. */
+export function failInPart(error: unknown): never {
+  throw partlyApplied(error);
+}
+
 export function isPartlyApplied(error: unknown): boolean {
   return isCronosError(error) && error.details["isPartlyApplied"] === true;
+}
+
+/**
+ * Waits for all writes of one call, each of which commits by itself. If any fails, the error
+ * describes the whole call.
+ */
+export async function allApplied<T>(writes: readonly T[]): Promise<Awaited<T>[]> {
+  const results = await Promise.allSettled(writes);
+  const errors = results.flatMap((each): unknown[] => ("reason" in each ? [each.reason] : []));
+  if (errors.length === 0) return Promise.all(writes);
+  const error = errors.find((each) => outcomeOf(each) === "unknown") ?? errors[0];
+  const hasApplied = errors.length < writes.length || errors.some(isPartlyApplied);
+  throw hasApplied ? partlyApplied(error) : error;
 }

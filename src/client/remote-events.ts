@@ -2,6 +2,7 @@
  * The events interface over gRPC: the same types, results and errors as in one process. Calls that
  * are one request and one answer are rows of event-calls.ts, except publishing.
  */
+import { failInPart } from "../base/outcome.ts";
 import type {
   AnyEventInput,
   BatchError,
@@ -108,7 +109,7 @@ async function createGroup(calls: RemoteCalls, group: string, topic: string): Pr
     return calls.call("ConsumerGroupService", rpc, { group_id: group, topic });
   };
   throwFailure(await call<CreateConsumerGroupResponse>("CreateConsumerGroup"));
-  return groupInfo(await call<ConsumerGroupMetadataMessage>("GetConsumerGroup"));
+  return groupInfo(await call<ConsumerGroupMetadataMessage>("GetConsumerGroup").catch(failInPart));
 }
 
 function batchError(

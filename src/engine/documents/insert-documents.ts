@@ -19,6 +19,7 @@ import type { SessionNamespace } from "../common/session-namespace.ts";
 import type { CallContext } from "../sessions/call-context.ts";
 import { idOf } from "./buckets.ts";
 import type { Buckets } from "./buckets.ts";
+import { committedInSteps } from "./committed-in-steps.ts";
 import { Locked } from "./document-locks.ts";
 import type { FailedStatement, InsertRequest } from "./documents-api.ts";
 import type { InsertResult, MaybePromise } from "./documents-api.ts";
@@ -129,15 +130,13 @@ class Insert {
   }
 
   inSlices(): MaybePromise<InsertResult> {
-    const fail = (error: unknown): never => {
-      throw this.#inserted > 0 && this.#context.isAutocommit ? partlyApplied(error) : error;
-    };
     try {
       if (this.#run()) return this.result;
     } catch (error) {
-      fail(error);
+      throw this.#inserted > 0 && this.#context.isAutocommit ? partlyApplied(error) : error;
     }
-    return this.#parts.shard.longWrites.run(() => this.#runOn()).catch(fail);
+    const rest = this.#parts.shard.longWrites.run(() => this.#runOn());
+    return committedInSteps(this.#context, rest, () => this.#inserted > 0);
   }
 
   /** Inserts for a while; false: there is more to do. */

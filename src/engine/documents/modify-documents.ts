@@ -6,7 +6,6 @@
 import type { Key } from "../../base/key.ts";
 import { isCronosError, toCronosError } from "../../base/errors.ts";
 import { workMeter } from "../../base/work-meter.ts";
-import { partlyApplied } from "../../base/outcome.ts";
 import { orderedKey } from "../../bson/ordered-key.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import { mongoCodeOf, mqlError } from "../../mql/mql-error.ts";
@@ -21,6 +20,7 @@ import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import type { SessionNamespace } from "../common/session-namespace.ts";
 import type { CallContext } from "../sessions/call-context.ts";
+import { committedInSteps } from "./committed-in-steps.ts";
 import { Locked } from "./document-locks.ts";
 import type { KeyChange, MaybePromise } from "./documents-api.ts";
 import type { WriteParts } from "./insert-documents.ts";
@@ -268,9 +268,7 @@ class LongModification {
   async inParts(): Promise<number> {
     const { isMulti } = this.#modification;
     for (let tries = 0; tries < TRIES_MAX; tries++) {
-      await this.#once().catch((error: unknown) => {
-        throw this.#found > 0 ? partlyApplied(error) : error;
-      });
+      await committedInSteps(this.#context, this.#once(), () => isMulti && this.#found > 0);
       if (isMulti || this.#found > 0 || !this.#hadCandidates) break;
     }
     return this.#found;
@@ -299,9 +297,8 @@ class LongModification {
   async ofListed({ ids, missingIds }: ListedIds): Promise<number> {
     const keys = ids.map((id) => shortKey(orderedKey(id), ID_KEY_BYTES_MAX));
     const missing = (this.#missing = new Set());
-    await this.#writeAll(keys, new WritePace(this.#parts)).catch((error: unknown) => {
-      throw this.#found > 0 ? partlyApplied(error) : error;
-    });
+    const steps = this.#writeAll(keys, new WritePace(this.#parts));
+    await committedInSteps(this.#context, steps, () => this.#found > 0);
     missingIds.push(...ids.filter((_, at) => missing.has(keys[at] as Key)));
     return this.#found;
   }

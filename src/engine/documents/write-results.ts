@@ -5,7 +5,6 @@
  */
 import { toCronosError } from "../../base/errors.ts";
 import { workMeter } from "../../base/work-meter.ts";
-import { partlyApplied } from "../../base/outcome.ts";
 import { areEqual } from "../../bson/compare.ts";
 import { isArray, isDocument } from "../../bson/types.ts";
 import type { BsonArray, BsonDocument, BsonValue } from "../../bson/types.ts";
@@ -29,6 +28,7 @@ import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import type { SessionNamespace } from "../common/session-namespace.ts";
 import type { CallContext } from "../sessions/call-context.ts";
+import { committedInSteps } from "./committed-in-steps.ts";
 import type { DocumentCursor, NewIds } from "./documents-api.ts";
 import { Selection } from "./selection.ts";
 import { withTurns } from "./slow-values.ts";
@@ -71,10 +71,11 @@ export function writeResults(
     const writer: ResultWriter =
       end.stage === "$out" ? new OutWriter(target, end) : new MergeWriter(target, end);
     try {
-      await writeAll(parts, reader, writer);
+      const steps = writeAll(parts, reader, writer);
+      await committedInSteps(context, steps, () => writer.hasCommitted === true);
     } catch (error) {
       writer.abort();
-      throw writer.hasCommitted === true ? partlyApplied(error) : error;
+      throw error;
     } finally {
       reader.close();
     }

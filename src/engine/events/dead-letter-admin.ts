@@ -3,6 +3,7 @@
  */
 import type { Key } from "../../base/key.ts";
 import { keyFromBytes, keyToBytes } from "../../base/key.ts";
+import { failInPart } from "../../base/outcome.ts";
 import type {
   DeadLetterFilter,
   LetterChange,
@@ -75,11 +76,12 @@ export class DeadLetterAdmin {
     let after: Key | undefined;
     do {
       const start: Key | undefined = after;
-      const { letters, next } = await this.#shard.execute((tx) => {
+      const step = this.#shard.execute((tx) => {
         const { history, results } = this.#model;
         const work = { filter, after: start, groups: this.#groups(topic), history, results };
         return changeDeadLetters(tx, work, change());
       });
+      const { letters, next } = await (count > 0 ? step.catch(failInPart) : step);
       count += letters.length;
       after = next;
       // An operation that changed nothing was durable at once.

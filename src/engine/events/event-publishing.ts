@@ -3,6 +3,7 @@
  * and resolves when it is durable.
  */
 import { CronosError } from "../../base/errors.ts";
+import { allApplied } from "../../base/outcome.ts";
 import { eventError } from "../../models/events/messages/event-error.ts";
 import type { EventList } from "../../models/events/messages/event-list.ts";
 import type { ChangeCounts } from "../../models/events/changes/event-state.ts";
@@ -151,7 +152,7 @@ export class EventPublishing {
     }
     const [only] = receipts;
     if (only !== undefined && receipts.length === 1) return only;
-    return joinReceipts(await Promise.all(receipts), (part, index) => (starts[part] ?? 0) + index);
+    return joinReceipts(await allApplied(receipts), (part, index) => (starts[part] ?? 0) + index);
   }
 
   /** `event` is what the list is filled from, if it is an object. */

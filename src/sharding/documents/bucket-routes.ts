@@ -4,6 +4,7 @@
  */
 import { must } from "../../base/assert.ts";
 import { isCronosError, toCronosError } from "../../base/errors.ts";
+import { allApplied } from "../../base/outcome.ts";
 import { lostAnswer } from "../../cluster/link.ts";
 import { RESTART_MS_MAX } from "../../cluster/links.ts";
 import { META } from "../../cluster/slot-map.ts";
@@ -158,7 +159,7 @@ export class BucketRoutes {
   /** The results of writes on several parts. After a failure, some of them may be done. */
   async together<T>({ context }: Target, writes: () => Promise<T>[]): Promise<T[]> {
     if (context.transaction !== undefined) return this.orEnd(context, () => allEnded(writes()));
-    return allEnded(writes()).catch((error: unknown) => {
+    return allApplied(writes()).catch((error: unknown) => {
       throw isCronosError(error, "UNAVAILABLE") ? lostAnswer() : error;
     });
   }

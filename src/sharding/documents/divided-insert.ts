@@ -9,6 +9,7 @@ import { isCronosError } from "../../base/errors.ts";
 import { keyToBytes } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
 import { pushTo } from "../../base/maps.ts";
+import { partlyApplied } from "../../base/outcome.ts";
 import { findElement } from "../../bson/read.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import { lostAnswer } from "../../cluster/link.ts";
@@ -153,14 +154,15 @@ class DividedInsert {
         start = end;
       } catch (error) {
         if (error instanceof Stopped) [limit, failed] = [error.at.index, [error.at]];
-        else throw start > 0 && this.#isUncertain(error) ? lostAnswer() : error;
+        else throw start > 0 ? this.#afterSteps(error) : error;
       }
     }
     return { ...joined(outcomes), failed };
   }
 
-  #isUncertain(error: unknown): boolean {
-    return this.#target.context.transaction === undefined && isCronosError(error, "UNAVAILABLE");
+  #afterSteps(error: unknown): unknown {
+    if (this.#target.context.transaction !== undefined) return error;
+    return isCronosError(error, "UNAVAILABLE") ? lostAnswer() : partlyApplied(error);
   }
 
   /**

@@ -10,10 +10,10 @@
  */
 import { isUtf8 } from "node:buffer";
 import { must } from "../../base/assert.ts";
+import { allApplied } from "../../base/outcome.ts";
 import type { Links, Service } from "../../cluster/links.ts";
 import { META, SlotMap } from "../../cluster/slot-map.ts";
 import type { StoredMap } from "../../cluster/slot-map.ts";
-import { allEnded } from "../../engine/common/all-ended.ts";
 import { paceOn, Pacer } from "../../influxql/select/plan/pacer.ts";
 import { BatchBuilder } from "../../models/series/lines/batch-builder.ts";
 import { KnownLines } from "../../models/series/lines/known-lines.ts";
@@ -206,7 +206,7 @@ class BodyReader {
       const own = parts.flatMap(([owner, batch]) => (owner === shard ? [batch] : []));
       return own.length === 0 ? undefined : points.call(shard, "store", own);
     });
-    await allEnded(stores);
+    await allApplied(stores.filter((store) => store !== undefined));
     return { read: source.report.read, stored: source.report.stored };
   }
 }

@@ -2,6 +2,7 @@
  * On the meta shard: makes a group the same on all shards of a divided topic, so that its rows and
  * the ids of its deliveries stay valid when partitions move. Those shards make none themselves.
  */
+import { allApplied } from "../../base/outcome.ts";
 import { checkWellFormed } from "../../base/well-formed.ts";
 import type { Service } from "../../cluster/links.ts";
 import { META } from "../../cluster/slot-map.ts";
@@ -76,8 +77,7 @@ export class DividedGroups {
       const put = shardsOf(topic).map((shard) => {
         return this.#parts.topicParts.call(shard, "putGroup", topic.id, name, group);
       });
-      await Promise.allSettled(put);
-      await Promise.all(put);
+      await allApplied(put);
       this.#agreed.set(topic, (this.#agreed.get(topic) ?? new Set()).add(name));
     });
   }

@@ -1,7 +1,9 @@
 /** The calls of the events interface about a topic that is divided among shards. */
 import { keyFromBytes, keyToBytes } from "../../base/key.ts";
 import { pushTo } from "../../base/maps.ts";
+import { allApplied, failInPart } from "../../base/outcome.ts";
 import type { Links, Service } from "../../cluster/links.ts";
+import { allEnded } from "../../engine/common/all-ended.ts";
 import { eventOperation } from "../../engine/operations/event-operations.ts";
 import { invoker } from "../../engine/operations/operation.ts";
 import { isUnfinished } from "../../models/events/changes/event-state.ts";
@@ -125,7 +127,7 @@ export class DividedTopic {
   async createGroup(...args: ArgumentsOf<"createGroup">) {
     refuseToJoin(args[0], this.#topic.ref);
     await this.#parts.groups.ensure(this.#topic, args[0]);
-    return (await this.#all("createGroup", args)).reduce(joinGroups);
+    return (await this.#all("createGroup", args).catch(failInPart)).reduce(joinGroups);
   }
 
   async deleteGroup(...args: ArgumentsOf<"deleteGroup">) {
@@ -141,8 +143,8 @@ export class DividedTopic {
       if (known.has(name)) await groups.checkReached(this.#topic, offset as number);
     }
     const sought = await this.#all("seekGroup", args, partition);
-    await groups.moved(this.#topic, name);
-    const all = await this.listGroups(this.#topic.name);
+    await groups.moved(this.#topic, name).catch(failInPart);
+    const all = await this.listGroups(this.#topic.name).catch(failInPart);
     return all.find(({ group }) => group === name) ?? sought.reduce(joinGroups);
   }
 
@@ -164,8 +166,7 @@ export class DividedTopic {
   /** It fails only when all have ended. */
   async #all<Name extends CallName>(name: Name, args: ArgumentsOf<Name>, partition?: number) {
     const asked = shardsOf(this.#topic, partition).map((each) => this.#parts.on(each, name, args));
-    await Promise.allSettled(asked);
-    return Promise.all(asked);
+    return eventOperation(name).writes(args) ? allApplied(asked) : allEnded(asked);
   }
 
   #ensureMeant(name: string): Promise<void> {
@@ -190,8 +191,7 @@ export class DividedTopic {
       const own = places?.get(shard);
       return change(shard, own === undefined ? selector : { ...selector, ids: own });
     });
-    await Promise.allSettled(asked);
-    const sums = (await Promise.all(asked)).reduce((sum, each) => addedUp(sum, [each], changes));
+    const sums = (await allApplied(asked)).reduce((sum, each) => addedUp(sum, [each], changes));
     // The earlier release cannot name its unknown ids: assume that only one shard has an id.
     return { ...sums, unknown: unknown ?? Math.max(0, sums.unknown - repeats) };
   }

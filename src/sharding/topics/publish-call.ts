@@ -1,7 +1,7 @@
 /** A publish as plain data, whatever its form, and how it is divided among shards. */
 import { asBuffer } from "../../base/as-buffer.ts";
 import { pushTo } from "../../base/maps.ts";
-import { allEnded } from "../../engine/common/all-ended.ts";
+import { allApplied } from "../../base/outcome.ts";
 import { encodePublishOptions, isReplacing } from "../../engine/events/publish-options.ts";
 import { EventList } from "../../models/events/messages/event-list.ts";
 import { FieldReader } from "../../models/events/messages/field-reader.ts";
@@ -137,6 +137,6 @@ export async function joinShares(
 ): Promise<Receipt> {
   const [only, other] = sent;
   if (only !== undefined && other === undefined) return only;
-  const receipts = (await allEnded(sent)) as BatchReceipt[];
+  const receipts = (await allApplied(sent)) as BatchReceipt[];
   return joinReceipts(receipts, (share, index) => shares[share]?.positions[index] ?? 0);
 }

@@ -1,4 +1,5 @@
 /** The operations on events that need code to be routed from the meta shard. */
+import { allApplied } from "../../base/outcome.ts";
 import { META } from "../../cluster/slot-map.ts";
 import { awaitResult, endsWait } from "../../engine/events/await-result.ts";
 import type { EventsService } from "../../engine/events/events-service.ts";
@@ -220,7 +221,7 @@ export class RoutedEvents extends DirectEvents {
   /** Of the meta shard, and of the others for the topics there that may be seen. */
   #everywhere<Name extends CallName>(name: Name, args: ArgumentsOf<Name>) {
     const { routes, model, calls, links } = this.#parts;
-    return routes.run({ topics: () => undefined }, () => {
+    return routes.run({ topics: () => undefined }, async () => {
       const namespaceId = this.#namespaceId;
       const away = [...routes.placed.keys()].flatMap((id) => model.catalog.byId(id) ?? []);
       const shown = away.filter((topic) => {
@@ -235,7 +236,9 @@ export class RoutedEvents extends DirectEvents {
           args,
         );
       });
-      return Promise.all([this.on(META, name, args), Promise.all(others)]);
+      const own = this.on(META, name, args);
+      if (name === "runRetention") await allApplied([own, ...others]);
+      return Promise.all([own, Promise.all(others)]);
     });
   }
 

@@ -5,6 +5,7 @@
  */
 import { CronosError } from "../../../base/errors.ts";
 import type { Key } from "../../../base/key.ts";
+import { allApplied } from "../../../base/outcome.ts";
 import { shardDown } from "../../../cluster/links.ts";
 import type { Service } from "../../../cluster/links.ts";
 import type { SlotMap } from "../../../cluster/slot-map.ts";
@@ -172,7 +173,7 @@ export class SpreadPoints implements PointStore {
           return deleteParts(what, map).map(([shard, part]) => service.call(shard, "delete", part));
         });
       }
-      await allEnded(calls);
+      await allApplied(calls);
     });
   }
 

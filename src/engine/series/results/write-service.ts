@@ -9,6 +9,7 @@
  */
 import { isUtf8 } from "node:buffer";
 import { CronosError } from "../../../base/errors.ts";
+import { allApplied, partlyApplied } from "../../../base/outcome.ts";
 import { MS_NS, SECOND_NS } from "../../../models/series/catalog/series-time.ts";
 import { BatchBuilder } from "../../../models/series/lines/batch-builder.ts";
 import type { LineSource } from "../../../models/series/lines/line-source.ts";
@@ -202,12 +203,12 @@ export class SeriesWriteService {
         });
       } catch (error) {
         if (isStrict) this.#keepGroups(source);
-        throw error;
+        throw at > 0 ? partlyApplied(error) : error;
       }
       durable.push(this.#shard.tipDurable());
       if (at < length) await new Promise<void>((resolve) => this.#clock.soon(resolve));
     }
-    await Promise.all(durable);
+    await allApplied(durable);
   }
 
   /** Writes lines in a running operation. Throws NOT_FOUND. */

@@ -7,6 +7,7 @@
  * while it runs is left alone. An event that fires or changes meanwhile is looked at again when its
  * turn comes, so the count is exact.
  */
+import { partlyApplied } from "../../../base/outcome.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
@@ -44,6 +45,13 @@ const CHANGED_BYTES = 256 * 1024;
 /** Reading a block, or the state of a fired event, counts as so many more events. */
 const LOOKUP_EVENTS = 3;
 const SLICE_EVENTS = 256;
+
+interface ChangeRun {
+  readonly change: PendingChange;
+  readonly pause: Pause;
+  /** The changes that are durable so far. */
+  readonly counts: ChangeCounts;
+}
 
 export interface ChangedEvent extends Place {
   readonly hasFired: boolean;
@@ -105,13 +113,17 @@ export class EventChanges {
   async changeAll(selector: InNamespace<Selector>, change: PendingChange): Promise<ChangeCounts> {
     const wanted = this.#wanted(selector);
     if (wanted instanceof ChangeCounts) return wanted;
-    const counts = await this.#shard.longWrites.run(() =>
+    const counts = new ChangeCounts();
+    const changing = this.#shard.longWrites.run(() =>
       this.#reads.run((view, pause) => {
         const views = { tip: this.#shard.tip, view };
         const search = searchEvents(views, this.#dedup, wanted);
-        return this.#changeFound(wanted.topic, search, { change, pause });
+        return this.#changeFound(wanted.topic, search, { change, pause, counts });
       }),
     );
+    await changing.catch((error: unknown) => {
+      throw counts.changed > 0 ? partlyApplied(error) : error;
+    });
     counts.unknown = wanted.unknown.size;
     return counts;
   }
@@ -250,12 +262,7 @@ export class EventChanges {
     return counts;
   }
 
-  async #changeFound(
-    topic: Topic,
-    search: Search,
-    how: { readonly change: PendingChange; readonly pause: Pause },
-  ): Promise<ChangeCounts> {
-    const counts = new ChangeCounts();
+  async #changeFound(topic: Topic, search: Search, how: ChangeRun): Promise<void> {
     let batch: Matches[] = [];
     let events = 0;
     for (const found of search) {
@@ -265,21 +272,15 @@ export class EventChanges {
         events += found.offsets.length;
       }
       if (events < CHANGED_EVENTS) continue;
-      counts.addAll(await this.#changeBatch(topic, batch, how));
+      await this.#changeBatch(topic, batch, how);
       batch = [];
       events = 0;
     }
-    counts.addAll(await this.#changeBatch(topic, batch, how));
-    return counts;
+    await this.#changeBatch(topic, batch, how);
   }
 
   /** Changes the events of the batch, as many operations as it takes. */
-  async #changeBatch(
-    topic: Topic,
-    batch: readonly Matches[],
-    how: { readonly change: PendingChange; readonly pause: Pause },
-  ): Promise<ChangeCounts> {
-    const counts = new ChangeCounts();
+  async #changeBatch(topic: Topic, batch: readonly Matches[], how: ChangeRun): Promise<void> {
     let at = 0;
     while (at < batch.length) {
       const changed = await this.#shard.execute((tx) => {
@@ -294,10 +295,9 @@ export class EventChanges {
         at = next;
         return result;
       });
-      counts.addAll(changed);
+      how.counts.addAll(changed);
       await how.pause();
     }
-    return counts;
   }
 
   /** Removes the id's entry from the dedup index: its event no longer exists. */

@@ -6,6 +6,7 @@
  * the earliest; touch() reports that something fired or was settled, so that it may be sooner.
  */
 import { CronosError } from "../../../base/errors.ts";
+import { partlyApplied } from "../../../base/outcome.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import type { Alarm, Sleeper } from "../timing/alarm.ts";
@@ -137,14 +138,16 @@ export class RetentionRunner implements Sleeper {
   }
 
   #enqueue(options: RetentionRun): Promise<Result> {
-    const run = this.#running.then(() => this.#run(options));
+    const result = { eventsRemoved: 0, bytesFreed: 0, nextAt: Number.POSITIVE_INFINITY };
+    const run = this.#running.then(() => this.#run(options, result)).catch((error: unknown) => {
+      throw result.eventsRemoved > 0 ? partlyApplied(error) : error;
+    });
     this.#running = run.catch(() => undefined);
     return run;
   }
 
-  async #run(options: RetentionRun): Promise<Result> {
+  async #run(options: RetentionRun, result: Result): Promise<Result> {
     const topics = this.#topicsOf(options);
-    const result = { eventsRemoved: 0, bytesFreed: 0, nextAt: Number.POSITIVE_INFINITY };
     for (const topic of topics) {
       for (const partition of partitionsOf(topic, options.partition)) {
         await this.#removeFired(topic, partition, { options, result });

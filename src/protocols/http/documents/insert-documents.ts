@@ -7,6 +7,7 @@ import { isUtf8 } from "node:buffer";
 import type { Readable } from "node:stream";
 import { toCronosError } from "../../../base/errors.ts";
 import type { ErrorCode } from "../../../base/errors.ts";
+import { partlyApplied } from "../../../base/outcome.ts";
 import { plainBytes, plainText } from "../../../base/plain-text.ts";
 import { parseExtendedDocument } from "../../../bson/extended-json.ts";
 import type { BsonValue } from "../../../bson/types.ts";
@@ -149,7 +150,7 @@ class Inserting {
     this.#indexes.push(this.#count++);
     this.#bytes += document.length;
     const isEnough = this.#bytes >= STEP_BYTES || this.#documents.length >= STEP_DOCUMENTS;
-    if (isEnough) await this.#insert();
+    if (isEnough) await this.#insert().catch(this.#fail);
   }
 
   /** It is no document. */
@@ -166,11 +167,15 @@ class Inserting {
   }
 
   async end(): Promise<InsertedDocuments> {
-    await this.#insert();
-    await this.#place.context.settled();
+    await this.#insert().catch(this.#fail);
+    await this.#place.context.settled()?.catch(this.#fail);
     const errors = this.#errors.toSorted((a, b) => a.index - b.index);
     return { inserted: this.#inserted, failed: this.#failed, errors };
   }
+
+  readonly #fail = (error: unknown): never => {
+    throw this.#inserted > 0 ? partlyApplied(error) : error;
+  };
 
   async #insert(): Promise<void> {
     const [documents, indexes] = [this.#documents, this.#indexes];

@@ -1,5 +1,6 @@
 /** The writes of one command, with one wait for the disk wherever their collections are. */
 import type { BsonDocument } from "../../../bson/types.ts";
+import { committedInSteps } from "../../../engine/documents/committed-in-steps.ts";
 import type { MaybePromise } from "../../../engine/documents/documents-api.ts";
 import type { Call } from "../command.ts";
 import { runStatements } from "./statements.ts";
@@ -7,12 +8,23 @@ import type { Statements } from "./statements.ts";
 
 /** Runs the writes of a command, which has `count` statements. */
 export function batched<T>(call: Call, count: number, run: () => MaybePromise<T>): MaybePromise<T> {
-  const isAcknowledged = call.args.document("writeConcern")?.get("w") !== 0;
+  const isAcknowledged = wantsAcknowledgement(call);
   if (count === 1 && isAcknowledged) return run();
   return call.client.server.documents.batching(call.context, { run, isAcknowledged });
 }
 
 /** As runStatements(), with one wait for the disk. */
 export function runBatch(call: Call, statements: Statements): MaybePromise<BsonDocument[]> {
-  return batched(call, statements.count, () => runStatements(statements));
+  let current = 0;
+  const run = (index: number): MaybePromise<void> => {
+    current = index;
+    return statements.run(index);
+  };
+  const errors = batched(call, statements.count, () => runStatements({ ...statements, run }));
+  if (!(errors instanceof Promise) || !wantsAcknowledgement(call)) return errors;
+  return committedInSteps(call.context, errors, () => current > 0);
+}
+
+function wantsAcknowledgement({ args }: Call): boolean {
+  return args.document("writeConcern")?.get("w") !== 0;
 }

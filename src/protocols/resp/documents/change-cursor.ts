@@ -3,9 +3,9 @@
  * each batch changes those that still match.
  */
 import { toCronosError } from "../../../base/errors.ts";
-import { partlyApplied } from "../../../base/outcome.ts";
 import { readField } from "../../../bson/read.ts";
 import type { BsonValue } from "../../../bson/types.ts";
+import { committedInSteps } from "../../../engine/documents/committed-in-steps.ts";
 import type { AtomicWork } from "../../../engine/documents/document-calls.ts";
 import type { MaybePromise } from "../../../engine/documents/documents-api.ts";
 import type { CallContext } from "../../../engine/sessions/call-context.ts";
@@ -56,17 +56,18 @@ export class ChangeCursor implements BucketCursor {
   next(): MaybePromise<Batch> {
     const { context, isAll } = this.#options;
     if (!isAll) return afterwards(this.#change(), (ids) => this.#batch(ids));
-    if (!context.isAtomic) return this.#changeAll();
     const ids: BsonValue[] = [];
+    if (!context.isAtomic) {
+      return committedInSteps(context, this.#changeAll(ids), () => ids.length > 0);
+    }
     do for (const id of atOnce(this.#change())) ids.push(id);
     while (!this.#found.isExhausted);
     return this.#batch(ids);
   }
 
   /** Yields to other clients after each batch. */
-  async #changeAll(): Promise<Batch> {
+  async #changeAll(ids: BsonValue[]): Promise<Batch> {
     const { client, context } = this.#options;
-    const ids: BsonValue[] = [];
     try {
       for (;;) {
         for (const id of await this.#change()) ids.push(id);
@@ -75,10 +76,9 @@ export class ChangeCursor implements BucketCursor {
         await writeAdmission(client);
       }
     } catch (error) {
-      if (ids.length === 0) throw error;
       // The earlier batches cannot be undone without the rest of the transaction.
-      context.transaction?.end(toCronosError(error));
-      throw context.isAutocommit ? partlyApplied(error) : error;
+      if (ids.length > 0) context.transaction?.end(toCronosError(error));
+      throw error;
     }
   }
 
