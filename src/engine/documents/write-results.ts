@@ -39,6 +39,7 @@ import { PART_WORK, Verdicts } from "./verdicts.ts";
 /** Documents of one operation. */
 const PART_DOCUMENTS = 200;
 const PART_BYTES = 1024 * 1024;
+const DROP_RETRY_MS = 500;
 
 export interface Results {
   readonly reader: StepReader<Buffer>;
@@ -214,12 +215,18 @@ class OutWriter implements ResultWriter {
   }
 
   abort(): void {
-    const { parts, context, namespace } = this.#target;
-    try {
-      context.write((tx) => parts.buckets.drop(tx, namespace, this.#find(tx)));
-    } catch {
-      // The first error matters more, and dropUnfinished() does it later.
-    }
+    this.#dropFilled();
+    this.#target.context.seeNewest();
+  }
+
+  #dropFilled(): void {
+    const { parts, namespace } = this.#target;
+    const drop = (tx: Transaction): void => parts.buckets.drop(tx, namespace, this.#find(tx));
+    parts.shard.execute(drop).catch((error: unknown) => {
+      // The shard takes no writes for now. After a restart, dropUnfinished() drops the bucket.
+      if (toCronosError(error).kind !== "retry") return;
+      parts.clock.after(DROP_RETRY_MS, () => this.#dropFilled());
+    });
   }
 
   #find(view: ReadView): Bucket {
