@@ -35,6 +35,7 @@ export const longParts: ByPath<readonly string[]> = {
   "test/console/pages.test.ts": ["console/", "test/console/"],
   "test/contracts/nats-message-feed.test.ts": ["src/log/jetstream/"],
   "test/deploy/rehearsal.test.ts": ["deploy/", "test/deploy/"],
+  "test/interruption/long/": [],
   "test/mongo/layouts/": ["test/support/force-layout.ts"],
   "test/server/blocked-leader.test.ts": ["src/cluster/", "src/server/lease-thread.ts"],
   "test/server/client-cluster.test.ts": ["src/client/", "src/cluster/"],
@@ -67,6 +68,7 @@ export const longParts: ByPath<readonly string[]> = {
 export const tierByPath: ByPath<Tier> = {
   ...all(["src/", "console/", "tools/", "test/support/", ...endToEnd], "quick"),
   ...all([
+    "test/interruption/",
     "test/simulation/events-model.fuzz.test.ts",
     "test/simulation/schedules.test.ts",
     "test/simulation/shard.fuzz.test.ts",
@@ -135,6 +137,7 @@ export const ownProcessByPath: ByPath<boolean> = {
     "test/deploy/",
     "test/docs/examples",
     "test/end-to-end/",
+    "test/interruption/",
     "test/mongo/cluster.test.ts",
     "test/mongo/layouts/",
     "test/rights/",
@@ -152,6 +155,7 @@ const defaultBudgetSeconds: Readonly<Record<Tier, number>> = {
 /** Seconds of processor time for the files that need more than the default of their tier. */
 export const budgetSecondsByPath: ByPath<number> = {
   "test/crash/kill-events.test.ts": 9,
+  "test/interruption/sample.test.ts": 12,
   "test/rights/rights.test.ts": 55,
   "test/simulation/shards.fuzz.test.ts": 60,
 };

@@ -1,0 +1,130 @@
+/** Generates the cases of the library: each call alone and in transactions, embedded and remote. */
+import type { EventDelivery } from "../../../src/engine/events/events-api.ts";
+import type { RemoteTransaction } from "../../../src/engine/library/async-transaction-api.ts";
+import type { Database } from "../../../src/engine/library/database-api.ts";
+import { invoker } from "../../../src/engine/operations/operation.ts";
+import type { Case, Traits } from "../case.ts";
+import { alone, form, inSyncTransaction, inTransaction, inWorker } from "../clients/library.ts";
+import type { Access, Statement } from "../clients/library.ts";
+import { documents, events, group, keys, LATER, newEvents, padding } from "../datasets.ts";
+import { takeDelivery, topic } from "../datasets.ts";
+import { rowCalls } from "./row-calls.ts";
+import type { RowCall } from "./row-calls.ts";
+
+const accesses: readonly Access[] = ["library", "grpc"];
+const allowedInTransactions =
+  /^(?:(?:keys|zmap|series)\.|bucket\.(?!aggregate)|events\.(?:publish|cancel|reschedule)$)/;
+
+function rowOf({ name }: RowCall): string {
+  return name.replace(/ .*/, "");
+}
+
+function invoke(call: RowCall, target: Database | RemoteTransaction): unknown {
+  const models = {
+    keys: typeof target.keys === "function" ? target.keys() : target.keys,
+    zmap: target.zmap(),
+    namespaces: "namespaces" in target ? target.namespaces : undefined,
+    bucket: target.bucket("docs"),
+    events: target.events,
+    series: target.series("metrics"),
+  };
+  const result = invoker(rowOf(call))(models, call.args);
+  if (rowOf(call) === "bucket.aggregate") return (result as { toArray(): unknown }).toArray();
+  return result;
+}
+
+/** Descriptions of topics and receipts contain times, and a retried publish finds duplicates. */
+function comparable(call: RowCall, result: unknown): unknown {
+  if (!call.name.startsWith("events.") || typeof result !== "object") return result;
+  const { errors, changed } = result as Record<string, unknown>;
+  return { errors, changed };
+}
+
+/** The writes around the statement are on two shards, and show whether the transaction is whole. */
+function between(statement: Statement): Statement[] {
+  return [
+    (tx) => tx.keys().list.push("{b}first", padding),
+    statement,
+    (tx) => tx.keys().list.push("{c}last", padding),
+  ];
+}
+
+function casesOf(call: RowCall): Case[] {
+  const { name, dataset } = call;
+  // gRPC serves the calls that publish through the rows for encoded events.
+  const rows = [rowOf(call)];
+  if (name.startsWith("events.publish")) rows.push(`${rowOf(call)}Encoded`);
+  const single = accesses.map((access): Case => ({
+    ...call,
+    rows,
+    data: [dataset],
+    ...form(access, async (db) => alone(async () => comparable(call, await invoke(call, db)))),
+  }));
+  if (!allowedInTransactions.test(rowOf(call))) return single;
+  const data = [...new Set([dataset, keys])];
+  const statements = between((tx) => invoke(call, tx));
+  const interactive = accesses.map((access): Case => ({
+    name: `${name} in a transaction`,
+    data,
+    canAbort: true,
+    ...form(access, async (db) => inTransaction(db, statements)),
+  }));
+  const synchronous = {
+    name: `${name} in a sync transaction`,
+    data,
+    ...form("library", async (db) => inSyncTransaction(db, statements)),
+  };
+  return [...single, ...interactive, synchronous];
+}
+
+function deliveryCases(access: Access): Case[] {
+  type Call = (delivery: EventDelivery, db: Database) => Promise<void>;
+  const caseOf = (name: string, call: Call, traits: Traits): Case => ({
+    name,
+    data: [events],
+    ...traits,
+    ...form(access, async (db) => {
+      const delivery = await takeDelivery(db);
+      return alone(() => call(delivery, db));
+    }),
+  });
+  const settling = { rows: ["events.settleEncoded"] };
+  const progress: Call = ({ deliveryId }, db) => db.events.reportProgress(deliveryId, "half");
+  return [
+    caseOf("ack", (it) => it.ack({ result: padding }), settling),
+    caseOf("nack", (it) => it.nack("failed", { final: true }), settling),
+    caseOf("extend", (it) => it.extend(), { rows: ["events.extendEncoded"], isInvisible: true }),
+    caseOf("progress", progress, { rows: ["events.reportProgress"] }),
+  ];
+}
+
+async function handleJob(tx: RemoteTransaction, delivery: EventDelivery): Promise<void> {
+  await tx.bucket("docs").deleteOne({ _id: 0 });
+  await tx.bucket("docs").updateOne({ _id: 1 }, { $inc: { n: 1 } });
+  await tx.keys().increment("{b}n");
+  await tx.events.ack(delivery);
+}
+
+function jobCases(access: Access): Case[] {
+  const join = { topic: "other", id: "join", at: LATER, payload: "j" };
+  const batch = between((tx) => tx.events.startBatch({ id: "b", children: newEvents(3), join }));
+  return [
+    {
+      name: "transaction of a worker",
+      data: [documents, events, keys],
+      ...form(access, async (db) => inWorker(db, { topic, group }, handleJob)),
+    },
+    {
+      name: "startBatch in a transaction",
+      data: [events, keys],
+      canAbort: true,
+      ...form(access, async (db) => inTransaction(db, batch)),
+    },
+  ];
+}
+
+export const libraryCases: readonly Case[] = [
+  ...rowCalls.flatMap(casesOf),
+  ...accesses.flatMap(deliveryCases),
+  ...accesses.flatMap(jobCases),
+];
