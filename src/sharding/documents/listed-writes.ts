@@ -6,7 +6,7 @@
  */
 import { assert, must } from "../../base/assert.ts";
 import { CronosError, isCronosError } from "../../base/errors.ts";
-import { partlyApplied } from "../../base/outcome.ts";
+import { allApplied, partlyApplied } from "../../base/outcome.ts";
 import { orderedKey } from "../../bson/ordered-key.ts";
 import { documentOf } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
@@ -79,7 +79,7 @@ export class ListedWrite<Name extends "update" | "delete"> {
       for (const ids of must(lists[at])) missing.push(await this.#writeOn(shard, ids));
       return missing.filter((ids) => ids.length > 0);
     });
-    for (const ids of (await allEnded(writes)).flat()) {
+    for (const ids of (await allApplied(writes)).flat()) {
       if (round === ROUNDS_MAX) throw keptMoving(this.#target.bucket.name);
       const found = await this.#list({ filter: withIds(new Map(), ids), collation: simple });
       const wanted = new Set(ids.map(orderedKey));
