@@ -91,6 +91,11 @@ export class Scenario {
     const isAtomic = inParts === undefined || !isInParts[inParts];
     try {
       const run = await this.#run(point, []);
+      // A run can be a few steps shorter than the undisturbed one, because Node's own streams and
+      // its loading of modules are not simulated.
+      if (run.injectedAt === undefined && point.n > 1) {
+        return await this.judge({ ...point, n: point.n - 1 });
+      }
       const { before } = await this.#fixture();
       const undisturbed = await this.undisturbed(run.outcome.failedStatements);
       const broken = violationOf(run, { before, undisturbed, isAtomic });

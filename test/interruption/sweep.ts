@@ -9,8 +9,6 @@ import type { Point, Scenario } from "./scenario.ts";
 import { scenarios } from "./scenarios.ts";
 
 const SHOWN_FAILURES_MAX = 10;
-/** A run can be shorter than the undisturbed one if the gRPC library batches bytes differently. */
-const MISSED_SHARE_MAX = 0.05;
 
 /** How often each interruption, kind of step and outcome occurred. */
 type Counts = Record<string, number>;
@@ -37,7 +35,7 @@ export async function sweep(
   const { runs = 0, missed = 0 } = counts;
   const shown = failures.slice(0, SHOWN_FAILURES_MAX).join("\n");
   assert.ok(failures.length === 0, `${failures.length} of ${runs} runs failed:\n${shown}`);
-  assert.ok(missed < runs * MISSED_SHARE_MAX, `${missed} of ${runs} runs were not interrupted`);
+  assert.ok(runs > 0 && missed === 0, `${missed} of ${runs} runs were not interrupted`);
   return counts;
 }
 

@@ -45,7 +45,7 @@ function between(statement: Statement): Statement[] {
   return [
     (tx) => tx.keys().list.push("{b}first", padding),
     statement,
-    (tx) => tx.keys().list.push("{c}last", padding),
+    (tx) => tx.keys().list.push("{c}last", padding, padding),
   ];
 }
 

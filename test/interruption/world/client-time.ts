@@ -14,4 +14,5 @@ export function simulateClientTime({ stepper, random }: World): void {
     keepAlive: () => ({ cancel: () => {} }),
   } satisfies Partial<Clock>);
   RealRandom.prototype.next = () => random.next();
+  RealRandom.prototype.bytes = (count) => random.bytes(count);
 }
