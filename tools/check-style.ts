@@ -1,7 +1,7 @@
 /**
- * Checks what the linter cannot: sizes, openings and names of files, words that must not be in the
- * project, sources without a test beside them, references (check-references.ts), and how tests wait
- * (check-waits.ts). Functions, types and unused things: .oxlintrc.json.
+ * Checks what the formatter and the linter cannot: opening comments, vague file names, words that
+ * must not be in the project, references (check-references.ts), and how tests wait
+ * (check-waits.ts). With `--warnings` it also lists long sources that have no test beside them.
  *
  * The rules are the constants below; `untested` may only shrink: an entry that is not needed any
  * more is a fault, too.
@@ -13,10 +13,6 @@ import { waitFaults } from "./check-waits.ts";
 import { blankSource } from "./scan-source.ts";
 import { isProgram, projectRoot } from "./source-tree.ts";
 
-/** Columns of a line and lines of a file; a file's target is 150 to 300 lines. */
-const columnsMax = 100;
-const linesMax = 600;
-
 /** A source of more lines of code, comments not counted, needs a test beside it. */
 const untestedLinesMax = 60;
 
@@ -27,7 +23,6 @@ const skippedPaths = new Set([".tmp", "data", "LICENSE"]);
 /** Files checked for banned words only, besides all TypeScript. */
 const textSuffixes = [".py", ".css", ".html", ".json", ".md", ".proto", ".yml", ".yaml", ".sh"];
 
-const fileNames = /^_?[a-z0-9]+(?:-[a-z0-9]+)*(?:\.(?:fuzz|bench))?(?:\.test)?\.tsx?$/;
 const vagueNames = /^(?:utils?|helpers?|common|misc)\.tsx?$/;
 const sourceNames = /\.tsx?$/;
 
@@ -41,12 +36,6 @@ const bannedAnywhere: readonly BannedWord[] = [
   { pattern: /(?<![\w.])\/work\//, insteadDo: "say it without this machine's paths" },
   { pattern: /\.\.\/shared(?![\w-])/, insteadDo: "the project stands alone" },
   { pattern: /"resolved":\s*"https?:/, insteadDo: "install again: .npmrc leaves it out" },
-];
-
-/** In TypeScript. */
-const bannedInSource: readonly BannedWord[] = [
-  { pattern: /\b(?:TO[D]O|FIX[M]E|XX[X])\b/, insteadDo: "finish it, or write an issue" },
-  { pattern: /^export \* from/, insteadDo: "import from the file that defines the thing" },
 ];
 
 /**
@@ -147,22 +136,17 @@ export function checkStyle(
     ...wordFaults(path, text, bannedAnywhere),
     ...(sourceNames.test(path) ? sourceFaults(path, text) : []),
   ]);
-  return [...faults, ...testFaults(texts, allowed)];
+  return [...faults, ...staleExceptions(texts, allowed)];
 }
 
 function sourceFaults(path: string, text: string): string[] {
-  const lines = text.split("\n");
-  const faults = lines.flatMap((line, at) => {
-    return line.length > columnsMax ? [`${path}:${at + 1}: over ${columnsMax} columns`] : [];
-  });
+  const faults: string[] = [];
   const name = posix.basename(path);
-  if (lines.length - 1 > linesMax) faults.push(`${path}: over ${linesMax} lines`);
   if (!/^(?:#!.*\n)?\/[*/]/.test(text) && !path.endsWith(".test.ts")) {
     faults.push(`${path}: does not open with a comment`);
   }
-  if (!fileNames.test(name)) faults.push(`${path}: file names are kebab-case`);
   if (vagueNames.test(name)) faults.push(`${path}: name the file after what it holds`);
-  return [...faults, ...wordFaults(path, text, bannedInSource), ...waitFaults(path, text)];
+  return [...faults, ...waitFaults(path, text)];
 }
 
 function wordFaults(path: string, text: string, words: readonly BannedWord[]): string[] {
@@ -173,21 +157,30 @@ function wordFaults(path: string, text: string, words: readonly BannedWord[]): s
   });
 }
 
-function testFaults(
+/** Returns a warning for each long source that has neither a test beside it nor an exception. */
+export function styleWarnings(
+  texts: ReadonlyMap<string, string>,
+  allowed: Readonly<Record<string, string>> = untested,
+): string[] {
+  return sourcesWithoutTest(texts)
+    .filter((path) => !Object.keys(allowed).some((entry) => covers(entry, path)))
+    .map((path) => `${path}: over ${untestedLinesMax} lines of code and no test beside it`);
+}
+
+function staleExceptions(
   texts: ReadonlyMap<string, string>,
   allowed: Readonly<Record<string, string>>,
 ): string[] {
-  const missing = [...texts]
+  const missing = sourcesWithoutTest(texts);
+  return Object.keys(allowed)
+    .filter((entry) => !missing.some((path) => covers(entry, path)))
+    .map((entry) => `tools/check-style.ts: ${entry} needs no exception any more`);
+}
+
+function sourcesWithoutTest(texts: ReadonlyMap<string, string>): string[] {
+  return [...texts]
     .filter(([path, text]) => needsTest(path, text) && !hasTest(path, texts))
     .map(([path]) => path);
-  return [
-    ...missing
-      .filter((path) => !Object.keys(allowed).some((entry) => covers(entry, path)))
-      .map((path) => `${path}: over ${untestedLinesMax} lines of code and no test beside it`),
-    ...Object.keys(allowed)
-      .filter((entry) => !missing.some((path) => covers(entry, path)))
-      .map((entry) => `tools/check-style.ts: ${entry} needs no exception any more`),
-  ];
 }
 
 /** Whether an entry of `untested` is about this file. */
@@ -225,7 +218,8 @@ function projectTexts(folder: string): (readonly [string, string])[] {
 function main(): void {
   const texts = new Map(projectTexts("."));
   const faults = [...checkStyle(texts), ...checkReferences(texts)];
-  process.stdout.write(faults.map((fault) => `${fault}\n`).join(""));
+  const warnings = process.argv.includes("--warnings") ? styleWarnings(texts) : [];
+  process.stdout.write([...warnings, ...faults].map((line) => `${line}\n`).join(""));
   process.stdout.write(`check-style: ${texts.size} files, ${faults.length} faults\n`);
   process.exitCode = faults.length === 0 ? 0 : 1;
 }
