@@ -26,6 +26,9 @@ export class Child {
     const env = { ...process.env, [shardVariable]: String(start.place.shard) };
     const stdio: StdioOptions = ["ignore", "ignore", "inherit", "ipc"];
     const child = fork(program, args, { env, stdio, serialization: "advanced" });
+    // Node unrefs the channel once a socket has been sent. If the last child's exit is seen before
+    // the end of its channel, the supervisor would exit with status 13 while it waits for "close".
+    child.channel?.ref();
     child.send(start, () => {});
     this.#process = child;
     child.on("message", (message: ShardMessage, socket?: Socket) => {
