@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { SeededRandom } from "../../src/ports/seeded-random.ts";
-import { testSeed } from "../support/torture.ts";
+import { isTorture, testSeed } from "../support/torture.ts";
 import { interruptions } from "./interruptions.ts";
 import type { Point, Scenario } from "./scenario.ts";
 import { scenarios } from "./scenarios.ts";
@@ -60,8 +60,9 @@ function matches(pattern: string, text: string): boolean {
   return new RegExp(`^${source}$`).test(text);
 }
 
-/** Defines a test that takes one point in `stride`, from an offset that depends on the seed. */
-export function testEvery(stride: number, names: RegExp): void {
+/** Tests all points in a torture run, and else of one in `share`, chosen by the seed. */
+export function testEvery(share: number, names: RegExp): void {
+  const stride = isTorture ? 1 : share;
   test(`requests are all or nothing at one point in ${stride}: ${names.source}`, async (t) => {
     const random = new SeededRandom(testSeed);
     const chosen = scenarios.filter(({ name }) => names.test(name));
