@@ -54,6 +54,13 @@ interface Changes {
   seenIn: ReadView;
 }
 
+export interface LongSavepoint {
+  /** Runs one step of the statement. */
+  write<T>(run: () => T): T;
+  /** Undoes all steps. If that is impossible, it rolls the transaction back with this error. */
+  undo(cause: unknown): void;
+}
+
 type Hook = () => void;
 
 export class InteractiveTransaction implements Transaction {
@@ -375,6 +382,32 @@ export class InteractiveTransaction implements Transaction {
     } finally {
       this.#steps = outer;
     }
+  }
+
+  /** Starts a savepoint for a statement that pauses between its writes. */
+  longSavepoint(): LongSavepoint {
+    this.#use();
+    const steps: Hook[] = [];
+    const takeBack = this.#mark(steps);
+    let writtenBytes = this.#size.writtenBytes;
+    let isAlone = true;
+    return {
+      write: (run) => {
+        isAlone &&= writtenBytes === this.#size.writtenBytes;
+        this.#steps = steps;
+        try {
+          return run();
+        } finally {
+          this.#steps = undefined;
+          writtenBytes = this.#size.writtenBytes;
+        }
+      },
+      undo: (cause) => {
+        // The writes of another statement in between would be undone silently.
+        if (!isAlone || writtenBytes !== this.#size.writtenBytes) this.end(toCronosError(cause));
+        if (this.#ended === undefined) takeBack();
+      },
+    };
   }
 
   /** What takes back everything that is written from now on. */

@@ -29,6 +29,10 @@ export class TransactionSize {
     this.#limits = limits;
   }
 
+  get writtenBytes(): number {
+    return this.#writtenBytes;
+  }
+
   get bytes(): number {
     return this.#bytes;
   }

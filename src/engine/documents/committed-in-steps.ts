@@ -1,5 +1,6 @@
 /** The end of a write that commits each of its steps, unless it is in a transaction. */
-import { partlyApplied } from "../../base/outcome.ts";
+import { CronosError, isCronosError } from "../../base/errors.ts";
+import { isPartlyApplied, partlyApplied } from "../../base/outcome.ts";
 import type { CallContext } from "../sessions/call-context.ts";
 
 /**
@@ -15,6 +16,19 @@ export async function committedInSteps<T>(
   try {
     return await steps.finally(() => context.settled());
   } catch (error) {
-    throw hasWritten() ? partlyApplied(error) : error;
+    throw hasWritten() ? afterCommittedSteps(error) : error;
   }
+}
+
+/** Follows the message of an error in the data, whose beginning clients match. */
+export const PARTLY_APPLIED_NOTE = " (the request was applied only in part)";
+
+function afterCommittedSteps(thrown: unknown): unknown {
+  const error = partlyApplied(thrown);
+  if (!isCronosError(error) || error.kind !== "request" || isPartlyApplied(error)) return error;
+  const details = { ...error.details, isPartlyApplied: true };
+  return new CronosError(error.code, error.message + PARTLY_APPLIED_NOTE, {
+    cause: error,
+    details,
+  });
 }

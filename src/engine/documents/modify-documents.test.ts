@@ -39,7 +39,7 @@ test("in a transaction many documents are changed together", async () => {
   await engine.close();
 });
 
-test("a transaction ends if only a part of a statement could be done", async () => {
+test("a transaction commits nothing of a statement that fails after its first steps", async () => {
   const { engine, documents, session, insert, find, update } = await documentsDatabase(
     new TickingClock(),
   );
@@ -50,7 +50,7 @@ test("a transaction ends if only a part of a statement could be done", async () 
   await session.begin();
   const transaction = session.transaction ?? assert.fail();
   await assert.rejects(update({}, { $inc: { a: 1 } }), isCode(121));
-  await assert.rejects(session.commit(transaction), isCode(121));
+  await session.commit(transaction);
   assert.deepEqual(await find({ _id: 0 }), [{ _id: 0, a: 0 }]);
   await engine.close();
 });

@@ -3,8 +3,9 @@
  * Otherwise the documents are looked for in a snapshot and changed in parts, each checked once more
  * by the filter. In a transaction that is so, too; if a later part fails, so does the transaction.
  */
+import { must } from "../../base/assert.ts";
 import type { Key } from "../../base/key.ts";
-import { isCronosError, toCronosError } from "../../base/errors.ts";
+import { isCronosError } from "../../base/errors.ts";
 import { workMeter } from "../../base/work-meter.ts";
 import { orderedKey } from "../../bson/ordered-key.ts";
 import type { BsonValue } from "../../bson/types.ts";
@@ -250,16 +251,16 @@ class LongModification {
     } finally {
       reader.close();
     }
+    const savepoint = must(transaction).longSavepoint();
     let at = 0;
     try {
       while (at < keys.length) {
         if (at > 0) await this.#turn();
-        at = this.#writeFrom(keys, at);
+        at = savepoint.write(() => this.#writeFrom(keys, at));
         if (this.#verdicts.isWaiting) await this.#verdicts.finish(this.#check);
       }
     } catch (error) {
-      // Half of it cannot be taken back alone.
-      if (this.#found > 0) transaction?.end(toCronosError(error));
+      if (this.#found > 0) savepoint.undo(error);
       throw error;
     }
     return this.#found;

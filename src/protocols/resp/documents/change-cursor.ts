@@ -2,10 +2,12 @@
  * BUCKET.UPDATE and BUCKET.DELETE in batches. The documents are found in one state of the database;
  * each batch changes those that still match.
  */
-import { toCronosError } from "../../../base/errors.ts";
 import { readField } from "../../../bson/read.ts";
 import type { BsonValue } from "../../../bson/types.ts";
-import { committedInSteps } from "../../../engine/documents/committed-in-steps.ts";
+import {
+  committedInSteps,
+  PARTLY_APPLIED_NOTE,
+} from "../../../engine/documents/committed-in-steps.ts";
 import type { AtomicWork } from "../../../engine/documents/document-calls.ts";
 import type { MaybePromise } from "../../../engine/documents/documents-api.ts";
 import type { CallContext } from "../../../engine/sessions/call-context.ts";
@@ -16,6 +18,8 @@ import { writeIds } from "./document-forms.ts";
 import { writeAdmission } from "../command-writes.ts";
 import { afterwards, atOnce } from "../../../engine/documents/soon.ts";
 import type { DocumentsCursorOptions } from "./find.ts";
+import { isReply, ReplyError } from "../reply-error.ts";
+import { portableError } from "../transaction-failure.ts";
 
 /**
  * Changes the documents, if they still match; returns the ids of those that it did change. Runs in
@@ -60,8 +64,10 @@ export class ChangeCursor implements BucketCursor {
     if (!context.isAtomic) {
       return committedInSteps(context, this.#changeAll(ids), () => ids.length > 0);
     }
-    do for (const id of atOnce(this.#change())) ids.push(id);
-    while (!this.#found.isExhausted);
+    context.atomically(() => {
+      do for (const id of atOnce(this.#change())) ids.push(id);
+      while (!this.#found.isExhausted);
+    });
     return this.#batch(ids);
   }
 
@@ -76,8 +82,12 @@ export class ChangeCursor implements BucketCursor {
         await writeAdmission(client);
       }
     } catch (error) {
-      // The earlier batches cannot be undone without the rest of the transaction.
-      if (ids.length > 0) context.transaction?.end(toCronosError(error));
+      if (ids.length === 0) throw error;
+      // The earlier batches may be on several shards, where they cannot be undone alone.
+      context.transaction?.end(portableError(error));
+      if (context.isAutocommit && isReply(error)) {
+        throw new ReplyError(error.message + PARTLY_APPLIED_NOTE);
+      }
       throw error;
     }
   }
