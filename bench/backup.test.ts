@@ -6,5 +6,8 @@ test("benchBackup() restores all that it backed up, and imports every point", as
   const { megabytes, p99Ms, ...rates } = await benchBackup(0.002);
   assert.ok(megabytes > 1.6, `${megabytes} MB`);
   const figures = [p99Ms, ...Object.values(rates)].flatMap((each) => Object.values(each));
-  assert.ok(figures.every((figure) => figure > 0 && Number.isFinite(figure)), String(figures));
+  assert.ok(
+    figures.every((figure) => figure > 0 && Number.isFinite(figure)),
+    String(figures),
+  );
 });

@@ -148,13 +148,15 @@ function print({ megabytes, p99Ms, ...rates }: BackupFigures): void {
   const row = (name: string, { wall, processor }: Rate, target: string): string[] => {
     return [name, formatFigure(wall), formatFigure(processor), target];
   };
-  console.log(markdownTable([
-    ["", "per second", "per second of processor time", "target"],
-    row(`backup of ${formatFigure(megabytes)} MB, MB`, rates.backup, "≥ 100"),
-    row("restore, MB", rates.restore, "≥ 50"),
-    row("import of line protocol, points", rates.import, "as over HTTP"),
-    row("the same over HTTP, points", rates.ingest, ""),
-  ]));
+  console.log(
+    markdownTable([
+      ["", "per second", "per second of processor time", "target"],
+      row(`backup of ${formatFigure(megabytes)} MB, MB`, rates.backup, "≥ 100"),
+      row("restore, MB", rates.restore, "≥ 50"),
+      row("import of line protocol, points", rates.import, "as over HTTP"),
+      row("the same over HTTP, points", rates.ingest, ""),
+    ]),
+  );
   const [before, meanwhile] = [p99Ms.before, p99Ms.meanwhile].map(formatFigure);
   const ratio = formatFigure(p99Ms.meanwhile / p99Ms.before);
   console.log(`\np99 of others: ${before} ms before, ${meanwhile} ms meanwhile: ${ratio} (< 2)`);

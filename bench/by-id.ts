@@ -35,11 +35,11 @@ export interface ByIdResult {
 type Operation = (events: EventsApi, known: EventInput, unknown: EventInput) => Promise<boolean>;
 
 const operations: Readonly<Record<string, Operation>> = {
-  "get": async (events, { id }) => (await events.get(topic, id)) !== undefined,
+  get: async (events, { id }) => (await events.get(topic, id)) !== undefined,
   "get, unknown id": async (events, _, { id }) => (await events.get(topic, id)) === undefined,
-  "eventState": async (events, { id }) => (await events.eventState(topic, id)) === "pending",
+  eventState: async (events, { id }) => (await events.eventState(topic, id)) === "pending",
   "publish, duplicate": async (events, known) => (await events.publish(known)).duplicate,
-  "reschedule": async (events, { id }) => {
+  reschedule: async (events, { id }) => {
     return (await events.reschedule({ topic, ids: [id] }, firstDue)) === 1;
   },
   "cancel, unknown id": async (events, _, { id }) => {
@@ -48,10 +48,10 @@ const operations: Readonly<Record<string, Operation>> = {
   "replace, new id": async (events, _, unknown) => {
     return (await events.publish(unknown, { replace: true })).replaced === undefined;
   },
-  "replace": async (events, known) => {
+  replace: async (events, known) => {
     return (await events.publish(known, { replace: true })).replaced === "pending";
   },
-  "cancel": async (events, { id }) => (await events.cancel({ topic, ids: [id] })) === 1,
+  cancel: async (events, { id }) => (await events.cancel({ topic, ids: [id] })) === 1,
 };
 
 /** `calls`: of each operation. */
@@ -116,7 +116,10 @@ function print(results: readonly ByIdResult[]): void {
     console.log(name.padEnd(20) + cells.map((cell) => cell.padStart(18)).join(""));
   };
   const sizes = results.map(({ events }) => formatFigure(events));
-  line("median ms", sizes.flatMap((size) => [`${size} young`, `${size} old`]));
+  line(
+    "median ms",
+    sizes.flatMap((size) => [`${size} young`, `${size} old`]),
+  );
   for (const name of Object.keys(operations)) {
     const figures = results.flatMap(({ young, old }) => [young[name] ?? 0, old[name] ?? 0]);
     line(name, figures.map(formatFigure));

@@ -16,8 +16,16 @@ import type { ServerProcess } from "../test/support/server-process.ts";
 import { besideMongod } from "./support/beside-mongod.ts";
 import { thisCheckout } from "./support/checkout.ts";
 import { withServer } from "./support/cronosdb.ts";
-import { documentCount, documentLoads, documentNumber } from "./support/document-load.ts";
-import { findMessage, json, mixed, mixedSql, postgresTables } from "./support/document-load.ts";
+import {
+  documentCount,
+  documentLoads,
+  documentNumber,
+  findMessage,
+  json,
+  mixed,
+  mixedSql,
+  postgresTables,
+} from "./support/document-load.ts";
 import { formatFigure, medianFigures } from "./support/figures.ts";
 import type { Figures } from "./support/figures.ts";
 import { formatMachine, machine } from "./support/machine.ts";
@@ -44,7 +52,7 @@ async function load<T>(
   const times: number[] = [];
   const start = performance.now();
   const run = async (client: Client<T>): Promise<void> => {
-    for (let at = performance.now(); at - start < durationMs; ) {
+    for (let at = performance.now(); at - start < durationMs;) {
       const reply = await client.call(command());
       if (typeof reply === "string" && reply.startsWith("-")) throw new Error(reply);
       const now = performance.now();
@@ -106,10 +114,7 @@ async function ours(durationMs: number): Promise<ReadonlyMap<string, Figures>> {
   return withServer(measure, thisCheckout, ["--mongo-addr", "127.0.0.1:0"]);
 }
 
-async function theirs(
-  server: Postgres,
-  durationMs: number,
-): Promise<ReadonlyMap<string, Figures>> {
+async function theirs(server: Postgres, durationMs: number): Promise<ReadonlyMap<string, Figures>> {
   server.run(postgresTables);
   const seconds = String(Math.max(1, Math.round(durationMs / 1000)));
   const run = async (sql: string, count = clients): Promise<Figures> => {
@@ -149,7 +154,11 @@ export async function benchDocuments(options: {
     if (others !== undefined) add(sides.theirs, others);
   }
   const manyPer = new Map<string, number>();
-  const bars = new Map<string, number>([[scan, 500_000], [mixedLoad, 5_000], [mongo, 8_000]]);
+  const bars = new Map<string, number>([
+    [scan, 500_000],
+    [mixedLoad, 5_000],
+    [mongo, 8_000],
+  ]);
   for (const { what, documents = 1, bar } of documentLoads) {
     manyPer.set(what, documents);
     if (bar !== undefined) bars.set(what, bar);

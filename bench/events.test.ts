@@ -35,10 +35,13 @@ test("formatBeside() has both figures and their ratio", () => {
   const ours = { drain: { ackedPerSecond: 300_000 }, work: { embeddedPerSecond: 50_000 } };
   const theirs = { drain: { ackedPerSecond: 200_000 }, work: { embeddedPerSecond: 100_000 } };
   const lines = formatBeside([ours, theirs], ["abc", "def+"]).split("\n");
-  assert.deepEqual([lines[0], lines[2], lines[3], lines.at(-1)], [
-    "|  | what | bar | abc | def+ | ratio |",
-    "| drain | fired, delivered, acked/s | ≥ 50,000 | 300,000 | 200,000 | 1.5 |",
-    "| work | one process: events/s |  | 50,000 | 100,000 | 0.5 |",
-    "| work | lost, early, twice or refused | ≤ 0 | 0 | 0 |  |",
-  ]);
+  assert.deepEqual(
+    [lines[0], lines[2], lines[3], lines.at(-1)],
+    [
+      "|  | what | bar | abc | def+ | ratio |",
+      "| drain | fired, delivered, acked/s | ≥ 50,000 | 300,000 | 200,000 | 1.5 |",
+      "| work | one process: events/s |  | 50,000 | 100,000 | 0.5 |",
+      "| work | lost, early, twice or refused | ≤ 0 | 0 | 0 |  |",
+    ],
+  );
 });

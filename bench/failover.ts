@@ -143,13 +143,15 @@ if (process.argv[1] === import.meta.filename) {
     },
   });
   const only = endings.filter((ending) => values.only?.includes(ending) ?? true);
-  print(await benchFailover({
-    events: Number(values.events),
-    times: Number(values.times),
-    only,
-    onPause: (ending, { pause, noticed, takenOver }) => {
-      const parts = `noticed ${noticed.toFixed(0)}, taken over ${takenOver.toFixed(0)}`;
-      console.log(`${ending.padEnd(8)} ${pause.toFixed(0)} ms (${parts})`);
-    },
-  }));
+  print(
+    await benchFailover({
+      events: Number(values.events),
+      times: Number(values.times),
+      only,
+      onPause: (ending, { pause, noticed, takenOver }) => {
+        const parts = `noticed ${noticed.toFixed(0)}, taken over ${takenOver.toFixed(0)}`;
+        console.log(`${ending.padEnd(8)} ${pause.toFixed(0)} ms (${parts})`);
+      },
+    }),
+  );
 }

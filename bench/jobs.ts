@@ -40,10 +40,11 @@ function sidesOf(load: LoadName, scale: number) {
   return {
     count,
     embedded: () => withDirectory((directory) => run("job-loads.js", directory)),
-    restarted: () => withDirectory(async (directory) => {
-      const filled = await run("job-loads.js", directory);
-      return { ...filled, ...(await run("job-loads.js", directory, "asleep")) };
-    }),
+    restarted: () =>
+      withDirectory(async (directory) => {
+        const filled = await run("job-loads.js", directory);
+        return { ...filled, ...(await run("job-loads.js", directory, "asleep")) };
+      }),
     server: () => withServer(({ ready }) => run("job-loads.js", must(ready.grpc))),
     dbos: () => withPostgres(({ url }) => run("job-rivals.js", url)),
     bullmq: () => withRedis("always", (port) => run("job-rivals.js", String(port))),

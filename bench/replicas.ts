@@ -43,11 +43,12 @@ export interface ReplicaOptions {
 }
 
 export async function benchStorage(options: ReplicaOptions): Promise<Figures> {
-  const sizesOn = (count: number) => withCluster(count, options, async ({ nodes }) => {
-    // All rows are on disk then.
-    await Promise.all(nodes.map((node) => node.stop()));
-    return nodes.map(({ directory }) => storedMb(directory));
-  });
+  const sizesOn = (count: number) =>
+    withCluster(count, options, async ({ nodes }) => {
+      // All rows are on disk then.
+      await Promise.all(nodes.map((node) => node.stop()));
+      return nodes.map(({ directory }) => storedMb(directory));
+    });
   const [three, six] = [await sizesOn(3), await sizesOn(6)];
   const [onThree, onSix] = [sum(three) / 3, sum(six) / 6];
   return {

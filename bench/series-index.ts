@@ -84,7 +84,7 @@ async function ask(engine: Engine, text: string): Promise<number> {
 const questions = (series: number): Readonly<Record<string, string>> => ({
   "tag values": 'SHOW TAG VALUES WITH KEY = "host"',
   "tag values, LIMIT 10": 'SHOW TAG VALUES WITH KEY = "host" LIMIT 10',
-  "series": "SHOW SERIES",
+  series: "SHOW SERIES",
   "series, LIMIT 10": "SHOW SERIES LIMIT 10",
   "series of a rack": "SHOW SERIES WHERE rack = 'rack_7'",
   "tag values cardinality": 'SHOW TAG VALUES EXACT CARDINALITY WITH KEY = "host"',

@@ -77,10 +77,7 @@ export async function benchShard(operations: number): Promise<ShardResult[]> {
   return results;
 }
 
-async function measure(
-  run: Workload,
-  operations: number,
-): Promise<Omit<ShardResult, "workload">> {
+async function measure(run: Workload, operations: number): Promise<Omit<ShardResult, "workload">> {
   const shard = await Shard.open({
     log: new MemoryLog(),
     base: openMemoryTree(),

@@ -59,7 +59,11 @@ export async function benchStore(rowCount: number): Promise<StoreBenchResult> {
     figures.push(await flushed("flush random", store, random));
     measureReads(store.tip, { keys: random, hash }, measure);
     for (let round = 1; round <= 10; round++) {
-      await flushed("overwrite", store, random.filter((_, n) => n % 100 === round));
+      await flushed(
+        "overwrite",
+        store,
+        random.filter((_, n) => n % 100 === round),
+      );
     }
     const { bytesOnDisk, bytesUsed } = tree.stats();
     return { figures, bytesOnDisk, bytesUsed, hash: hash.digest("hex").slice(0, 16) };

@@ -76,10 +76,13 @@ const queries = [
 const cases: readonly Case[] = [
   ["points as objects", ({ series, points }) => series.write(points)],
   ["points as text", ({ series, lines }) => series.write(lines, { precision: "ms" })],
-  ["mean() of windows", ({ series, size, now }) => {
-    const range = `time >= ${now}ms AND time < ${now + size * 10}ms`;
-    return series.query(`SELECT mean(v) FROM cpu WHERE ${range} GROUP BY time(20ms)`);
-  }],
+  [
+    "mean() of windows",
+    ({ series, size, now }) => {
+      const range = `time >= ${now}ms AND time < ${now + size * 10}ms`;
+      return series.query(`SELECT mean(v) FROM cpu WHERE ${range} GROUP BY time(20ms)`);
+    },
+  ],
   ...queries.map((text): Case => [text, ({ series }) => series.query(text)]),
   ["keys: set", ({ db, size }) => inBatches(size / 5, (n) => db.keys.set(`k${n}`, "v"))],
   ["keys: scan", ({ db }) => countOf(db.keys.scan())],
@@ -88,9 +91,12 @@ const cases: readonly Case[] = [
   ["zmap: delete", ({ db }) => db.zmap().deleteRange({ begin: "k" })],
   ["events: publish", ({ db, size, now }) => publish(db, size / 5, now)],
   ["events: replay", ({ db }) => countOf(db.events.replay({ topic: "t" }))],
-  ["events: move", ({ db, now }) => {
-    return db.events.reschedule({ topic: "t", prefix: "later" }, now + 9 * minute);
-  }],
+  [
+    "events: move",
+    ({ db, now }) => {
+      return db.events.reschedule({ topic: "t", prefix: "later" }, now + 9 * minute);
+    },
+  ],
   ["events: cancel", ({ db }) => db.events.cancel({ topic: "t", prefix: "later" })],
   ["events: retention", ({ db }) => db.events.runRetention()],
   ["events: delete", ({ db }) => db.events.deleteTopic("t")],

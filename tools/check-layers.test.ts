@@ -21,22 +21,34 @@ const cases: readonly (readonly [rule: string, tree: Record<string, string>, fau
   ["test/ takes all", { "test/a.ts": 'import "../src/cli/main.ts"; setTimeout(b, 1);' }],
 
   ["a room, left", { "src/models/events/groups/a.ts": 'import "../topics/b.ts";' }],
-  ["a room, right", {
-    "src/models/events/topics/a.ts": 'import "../groups/b.ts";',
-  }, "topics may not import ../groups/b.ts"],
+  [
+    "a room, right",
+    {
+      "src/models/events/topics/a.ts": 'import "../groups/b.ts";',
+    },
+    "topics may not import ../groups/b.ts",
+  ],
   ["a room, its folder", { "src/models/events/topics/a.ts": 'import "../b.ts";' }, "may not"],
   ["a folder, its rooms", { "src/models/events/a.ts": 'import "./topics/b.ts";' }],
   ["unknown room", { "src/models/events/misc/a.ts": "" }, "no such room"],
 
-  ["cycle", {
-    "src/log/a.ts": 'import "./b.ts";',
-    "src/log/b.ts": 'import "./a.ts";',
-  }, "src/log/a.ts -> src/log/b.ts -> src/log/a.ts: import cycle"],
-  ["cycle of types", {
-    "test/a.ts": 'import type { B } from "./b.ts";',
-    "test/b.ts": 'import { a } from "./c.ts";',
-    "test/c.ts": 'import { a } from "./a.ts";',
-  }, "test/a.ts -> test/b.ts -> test/c.ts -> test/a.ts: import cycle"],
+  [
+    "cycle",
+    {
+      "src/log/a.ts": 'import "./b.ts";',
+      "src/log/b.ts": 'import "./a.ts";',
+    },
+    "src/log/a.ts -> src/log/b.ts -> src/log/a.ts: import cycle",
+  ],
+  [
+    "cycle of types",
+    {
+      "test/a.ts": 'import type { B } from "./b.ts";',
+      "test/b.ts": 'import { a } from "./c.ts";',
+      "test/c.ts": 'import { a } from "./a.ts";',
+    },
+    "test/a.ts -> test/b.ts -> test/c.ts -> test/a.ts: import cycle",
+  ],
   ["inline type", { "tools/a.ts": 'import { a, type B } from "./b.ts";' }, "import type"],
 
   ["Date.now", { "src/log/a.ts": "const a = Date.now();" }, "Date.now is the machine's time"],

@@ -4,10 +4,13 @@ import { checkReferences } from "./check-references.ts";
 
 const page = "# A page\n\n## The `second` part\n";
 const cases: readonly (readonly [what: string, texts: Record<string, string>, fault?: string])[] = [
-  ["a file in a comment", {
-    "tools/run-bench.ts": "",
-    "src/d.ts": "/** See run-bench.ts and tools/run-bench.ts. */",
-  }],
+  [
+    "a file in a comment",
+    {
+      "tools/run-bench.ts": "",
+      "src/d.ts": "/** See run-bench.ts and tools/run-bench.ts. */",
+    },
+  ],
   ["a file that is gone", { "src/d.ts": "// See src/log/bc.ts" }, "names src/log/bc.ts"],
   ["an example", { "src/d.ts": "/** Such as `src/a.ts`. */" }],
   ["a name in code", { "src/d.ts": 'open("bc.ts");' }],

@@ -55,7 +55,10 @@ function endsOf(path: string): string[] {
 function headingsOf(page: string): Set<string> {
   const titles = namesIn(page.replace(codeBlock, ""), /^#+ (.*)$/gm);
   const anchorOf = (title: string): string => {
-    return title.toLowerCase().replace(/[^\p{L}\p{N} _-]/gu, "").replaceAll(" ", "-");
+    return title
+      .toLowerCase()
+      .replace(/[^\p{L}\p{N} _-]/gu, "")
+      .replaceAll(" ", "-");
   };
   return new Set(titles.map(anchorOf));
 }

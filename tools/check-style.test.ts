@@ -16,9 +16,13 @@ const cases: readonly (readonly [rule: string, files: Record<string, string>, fa
   ["vague names", { "src/utils.ts": opening }, "name the file after"],
   ["paths of a machine", { "README.md": ["cd ", "work", "a"].join("/") }, "README.md:1"],
   ["a path that ends like it", { "README.md": ["data", "work", "a"].join("/") }],
-  ["hosts in lock files", {
-    "package-lock.json": ['"resolved": "', "https://a"].join(""),
-  }, ".npmrc"],
+  [
+    "hosts in lock files",
+    {
+      "package-lock.json": ['"resolved": "', "https://a"].join(""),
+    },
+    ".npmrc",
+  ],
   ["a sleep in a test", { "src/a.test.ts": "setTimeout(go, 5);\n" }, "src/a.test.ts:1: a real"],
   ["a long source untested", { "src/a.ts": longSource }, "no test beside it"],
   ["a long source tested", { "src/a.ts": longSource, "src/a.test.ts": opening }],

@@ -39,7 +39,10 @@ const allowed = [
   "while (!isOver) {\n  await publish();\n  await scenarioPause(5);\n}",
 ];
 
-for (const [advice, cases] of [[/real-time sleep/, sleeps], [/polling loop/, loops]] as const) {
+for (const [advice, cases] of [
+  [/real-time sleep/, sleeps],
+  [/polling loop/, loops],
+] as const) {
   for (const code of cases) {
     test(`waitFaults() refuses ${JSON.stringify(code)}`, () => {
       const faults = waitFaults("src/a.test.ts", code);

@@ -13,7 +13,7 @@ const files: Readonly<Record<string, string>> = {
   ].join("\n"),
   "a/api.d.ts": [
     "/** The file. */",
-    "type Options = {\n    readonly Hidden: \"Unused\";\n};",
+    'type Options = {\n    readonly Hidden: "Unused";\n};',
     "/** An interface. */",
     "export interface Api {\n    /** Not Unused. */\n    get(options: Options): Promise<void>;\n}",
     "export interface Unused {\n}",
@@ -22,11 +22,14 @@ const files: Readonly<Record<string, string>> = {
 
 test("publicDeclarations() follows the types that exports use, and no others", () => {
   const found = publicDeclarations((file) => files[file] ?? "", "index.d.ts");
-  assert.deepEqual(found.map(({ name, isExported, uses }) => [name, isExported, uses]), [
-    ["open", true, ["Api"]],
-    ["Api", true, ["Options"]],
-    ["Options", false, []],
-  ]);
+  assert.deepEqual(
+    found.map(({ name, isExported, uses }) => [name, isExported, uses]),
+    [
+      ["open", true, ["Api"]],
+      ["Api", true, ["Options"]],
+      ["Options", false, []],
+    ],
+  );
   assert.match(found[0]?.code ?? "", /One[^]*path: 1[^]*Two[^]*path: 2/);
   assert.equal(found[1]?.comment, "/** An interface. */");
 });

@@ -52,7 +52,10 @@ export function publicDeclarations(read: Read, entry: string): readonly Declarat
 }
 
 function namesIn(list: string): readonly string[] {
-  return list.split(",").map((name) => name.trim()).filter((name) => /^\w+$/.test(name));
+  return list
+    .split(",")
+    .map((name) => name.trim())
+    .filter((name) => /^\w+$/.test(name));
 }
 
 /** Undefined: a type parameter, a global, or an internal class that was imported with "as". */

@@ -23,31 +23,40 @@ const pages = [
 export function apiPages(): ReadonlyMap<string, string> {
   const read = (file: string) => readFileSync(join(projectRoot, "dist/types", file), "utf8");
   const all = publicDeclarations(read, "index.d.ts");
-  const pageOf = new Map(all.map(({ name, file }) => {
-    return [name, pages.find(({ files }) => files.test(file))?.name];
-  }));
-  return new Map(pages.map((page) => {
-    const link = (name: string): string => {
-      const other = pageOf.get(name) === page.name ? "" : `${pageOf.get(name)}.md`;
-      return `[${name}](${other}#${name.toLowerCase()})`;
-    };
-    const own = all.filter(({ name }) => pageOf.get(name) === page.name);
-    const others = pages.filter((each) => each !== page).map(({ name, title }) => {
-      return `[${title}](${name}.md)`;
-    });
-    const parts = [
-      `# API: ${page.title}`,
-      "<!-- Generated from the types by tools/generate-api.ts. -->",
-      `Other pages: ${others.join(", ")}.`,
-      ...own.map((each) => section(each, link)),
-    ];
-    return [`docs/reference/api/${page.name}.md`, `${parts.join("\n\n")}\n`];
-  }));
+  const pageOf = new Map(
+    all.map(({ name, file }) => {
+      return [name, pages.find(({ files }) => files.test(file))?.name];
+    }),
+  );
+  return new Map(
+    pages.map((page) => {
+      const link = (name: string): string => {
+        const other = pageOf.get(name) === page.name ? "" : `${pageOf.get(name)}.md`;
+        return `[${name}](${other}#${name.toLowerCase()})`;
+      };
+      const own = all.filter(({ name }) => pageOf.get(name) === page.name);
+      const others = pages
+        .filter((each) => each !== page)
+        .map(({ name, title }) => {
+          return `[${title}](${name}.md)`;
+        });
+      const parts = [
+        `# API: ${page.title}`,
+        "<!-- Generated from the types by tools/generate-api.ts. -->",
+        `Other pages: ${others.join(", ")}.`,
+        ...own.map((each) => section(each, link)),
+      ];
+      return [`docs/reference/api/${page.name}.md`, `${parts.join("\n\n")}\n`];
+    }),
+  );
 }
 
 function section(declaration: Declaration, link: (name: string) => string): string {
   const { name, code, comment, isExported, uses } = declaration;
-  const text = comment.slice("/**".length, -"*/".length).replaceAll(/^ \* ?/gm, "").trim();
+  const text = comment
+    .slice("/**".length, -"*/".length)
+    .replaceAll(/^ \* ?/gm, "")
+    .trim();
   const shown = code.replaceAll(/^(?:export )?(?:declare )?/gm, "").replaceAll("    ", "  ");
   const parts = [
     `## ${name}`,

@@ -21,6 +21,9 @@ for (const [edges, cycles] of cases) {
       const [from = "", to = ""] = edge.split(">");
       graph.set(from, [...(graph.get(from) ?? []), to]);
     }
-    assert.deepEqual(importCycles(graph).map((cycle) => cycle.join(" ")), cycles);
+    assert.deepEqual(
+      importCycles(graph).map((cycle) => cycle.join(" ")),
+      cycles,
+    );
   });
 }

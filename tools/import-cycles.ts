@@ -37,7 +37,7 @@ function shortestCycle(
 
 function pathTo(cameFrom: ReadonlyMap<string, string>, start: string, end: string): string[] {
   const path = [end];
-  for (let at: string | undefined = end; at !== undefined && at !== start; ) {
+  for (let at: string | undefined = end; at !== undefined && at !== start;) {
     at = cameFrom.get(at);
     if (at !== undefined) path.unshift(at);
   }

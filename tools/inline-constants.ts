@@ -17,8 +17,13 @@ export async function withConstantsInlined(
 ): Promise<string | undefined> {
   const values = new Map<string, string>();
   let rest = source;
-  for (const { 0: line, 1: exported, 2: constant = "", 3: expression = "", index } of
-    source.matchAll(declaration)) {
+  for (const {
+    0: line,
+    1: exported,
+    2: constant = "",
+    3: expression = "",
+    index,
+  } of source.matchAll(declaration)) {
     const value = integerOf(expression, values);
     const isInTemplate = source.slice(0, index).split("`").length % 2 === 0;
     if (value === undefined || isInTemplate) continue;

@@ -42,10 +42,7 @@ test("install-servers installs what is missing, and only that", (t) => {
   const aptGet = '[ "$1" = update ] || { touch lost-server; chmod +x lost-server; }';
   const run = runWith(t, aptGet, ["present-server", "lost-server"]);
   assert.equal(run.status, 0, run.output);
-  assert.equal(
-    run.calls,
-    "update -qq\ninstall -qq -y --no-install-recommends lost-server\n",
-  );
+  assert.equal(run.calls, "update -qq\ninstall -qq -y --no-install-recommends lost-server\n");
 });
 
 test("install-servers does nothing when nothing is missing", (t) => {

@@ -9,14 +9,20 @@ const declarations = declarationsOf(join(projectRoot, compiledTypesFolder), "ind
 test("declarationsOf() gives all that the library's declarations need, for any compiler", () => {
   const names = [...declarations.values()].flatMap(importsOf);
   assert.ok(names.includes("./base/errors.js"));
-  assert.deepEqual(names.filter((name) => name.endsWith(".ts")), []);
+  assert.deepEqual(
+    names.filter((name) => name.endsWith(".ts")),
+    [],
+  );
   assert.ok(declarations.has("base/errors.d.ts"));
   assert.equal(declarations.has("server/server.d.ts"), false);
 });
 
 test("the library's declarations need no package", () => {
   const names = [...declarations.values()].flatMap(importsOf);
-  assert.deepEqual(names.filter((name) => !/^(?:\.|node:)/.test(name)), []);
+  assert.deepEqual(
+    names.filter((name) => !/^(?:\.|node:)/.test(name)),
+    [],
+  );
 });
 
 /** Follows the name through files that only pass it on. */
@@ -33,7 +39,10 @@ test("every export of the library has a text for editors to show", () => {
   const missing: string[] = [];
   const exported = index.matchAll(/^export (?:type )?\{(.+)\} from "(.+)"/gm);
   for (const [, names = "", file = ""] of exported) {
-    for (const name of names.split(",").map((each) => each.trim()).filter((each) => each !== "")) {
+    for (const name of names
+      .split(",")
+      .map((each) => each.trim())
+      .filter((each) => each !== "")) {
       if (!isDocumented(name, file)) missing.push(name);
     }
   }

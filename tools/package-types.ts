@@ -48,9 +48,12 @@ export function declarationsOf(folder: string, entry: string): ReadonlyMap<strin
       if (!name.startsWith(".")) continue;
       waiting.push(posix.join(posix.dirname(path), name.replace(/\.ts$/, ".d.ts")));
     }
-    found.set(path, text.replace(imported, (_, before: string, name: string) => {
-      return `${before}"${name.startsWith(".") ? name.replace(/\.ts$/, ".js") : name}"`;
-    }));
+    found.set(
+      path,
+      text.replace(imported, (_, before: string, name: string) => {
+        return `${before}"${name.startsWith(".") ? name.replace(/\.ts$/, ".js") : name}"`;
+      }),
+    );
   }
   return found;
 }

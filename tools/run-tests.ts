@@ -99,15 +99,17 @@ async function runSuite(files: readonly string[], suite: Suite | undefined, run:
   };
   const results: ProcessResult[] = [];
   const brokers = new SharedBrokers(waiting, processOptions.environment);
-  await Promise.all(Array.from({ length: concurrencyOf(suite) }, async () => {
-    for (let group = waiting.shift(); group && !run.signal.aborted; group = waiting.shift()) {
-      const result = await brokers.during(group, (environment) => {
-        return runProcess(group, { ...processOptions, environment });
-      });
-      results.push(result);
-      if (!run.signal.aborted) print(progressText(result, run.isVerbose));
-    }
-  })).finally(() => brokers.stop());
+  await Promise.all(
+    Array.from({ length: concurrencyOf(suite) }, async () => {
+      for (let group = waiting.shift(); group && !run.signal.aborted; group = waiting.shift()) {
+        const result = await brokers.during(group, (environment) => {
+          return runProcess(group, { ...processOptions, environment });
+        });
+        results.push(result);
+        if (!run.signal.aborted) print(progressText(result, run.isVerbose));
+      }
+    }),
+  ).finally(() => brokers.stop());
   if (run.signal.aborted) return false;
   print(summaryText(results, { wallMs: performance.now() - startMs, replay }));
   return failuresOf(results).length === 0;

@@ -7,11 +7,11 @@ import { blankSource, importsOf } from "./scan-source.ts";
 const blanked: readonly (readonly [source: string, code: string])[] = [
   ["a(); // b", "a();"],
   ["a(/* b\n c */ d);", "a( \n d);"],
-  ['a("b // c", \'d\');', 'a(" ", \' \');'],
+  ["a(\"b // c\", 'd');", "a(\" \", ' ');"],
   ['a("\\" b");', 'a(" ");'],
   ["a(`b ${c({ d: `e` })} f`);", "a(` ${c({ d: ` ` })} `);"],
   ["a = b / c; // d / e", "a = b / c;"],
-  ["return /[/\"]b/.test(c) / 2;", "return / /.test(c) / 2;"],
+  ['return /[/"]b/.test(c) / 2;', "return / /.test(c) / 2;"],
   ["a(/\\//, 'b')", "a(/ /, ' ')"],
 ];
 
@@ -45,7 +45,13 @@ const imports: readonly (readonly [source: string, specifiers: string[], inline?
 for (const [source, specifiers, inline = false] of imports) {
   test(`importsOf() ${JSON.stringify(source)}`, () => {
     const found = importsOf(source, blankSource(source));
-    assert.deepEqual(found.map((each) => each.specifier), specifiers);
-    assert.equal(found.some((each) => each.inlineType), inline);
+    assert.deepEqual(
+      found.map((each) => each.specifier),
+      specifiers,
+    );
+    assert.equal(
+      found.some((each) => each.inlineType),
+      inline,
+    );
   });
 }

@@ -36,7 +36,10 @@ test("strictFileDescriptor names map entries as protobuf demands", () => {
   const [file] = files.map(strictFileDescriptor);
   assert.ok(file !== undefined);
   const event = message(file, "Event");
-  assert.deepEqual(contents(event, 3).map((entry) => text(entry, 1)), ["MetaEntry"]);
+  assert.deepEqual(
+    contents(event, 3).map((entry) => text(entry, 1)),
+    ["MetaEntry"],
+  );
   const meta = contents(event, 2).find((field) => text(field, 1) === "meta");
   assert.equal(meta && text(meta, 6), ".cronos_db.Event.MetaEntry");
   const group = message(file, "ConsumerGroupMetadata");

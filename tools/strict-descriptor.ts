@@ -72,7 +72,11 @@ function mapEntryNames(message: readonly Field[]): ReadonlyMap<string, string> {
     message.flatMap(({ number: its, content }) =>
       its === number && content !== undefined ? [fieldsOf(content)] : [],
     );
-  const entries = new Set(parts(3).filter(isMapEntry).map((nested) => textOf(nested, 1)));
+  const entries = new Set(
+    parts(3)
+      .filter(isMapEntry)
+      .map((nested) => textOf(nested, 1)),
+  );
   return new Map(
     parts(2)
       .map((field) => [lastName(textOf(field, 6)), mapEntryName(textOf(field, 1))] as const)

@@ -8,8 +8,13 @@
 import { BeanstalkdConnection } from "./beanstalkd-connection.ts";
 import type { ReservedJob } from "./beanstalkd-connection.ts";
 import { runQueueClient } from "./queue-client.ts";
-import type { ClientOptions, QueueEvent, QueuePublisher, QueueWorker } from "./queue-client.ts";
-import type { WorkLog } from "./queue-client.ts";
+import type {
+  ClientOptions,
+  QueueEvent,
+  QueuePublisher,
+  QueueWorker,
+  WorkLog,
+} from "./queue-client.ts";
 
 export interface BeanstalkdTuning {
   /** Of the publisher, and of the worker. */

@@ -25,7 +25,10 @@ test("put() and reserve() keep bodies as they are, however they are cut", async 
     const ids = await Promise.all(many.map((body) => connection.put(body, 0)));
     assert.equal(new Set(ids).size, many.length);
     const jobs = await Promise.all(many.map(() => connection.reserve(0)));
-    assert.deepEqual(jobs, many.map((body, at) => ({ id: ids[at], body })));
+    assert.deepEqual(
+      jobs,
+      many.map((body, at) => ({ id: ids[at], body })),
+    );
   });
 });
 

@@ -85,13 +85,15 @@ async function run({ port, pid }: Server, load: Load, durationMs: number): Promi
   const clients = await Promise.all(Array.from({ length }, () => MongoClient.connect(port)));
   const cost = { cpuMs: -cpuMs(pid), count: 0 };
   const end = performance.now() + durationMs;
-  await Promise.all(clients.map(async (client) => {
-    do {
-      await client.call(encoded(load.command(Math.floor(Math.random() * (documentCount - 10)))));
-      cost.count += load.documents ?? 1;
-    } while (performance.now() < end);
-    client.close();
-  }));
+  await Promise.all(
+    clients.map(async (client) => {
+      do {
+        await client.call(encoded(load.command(Math.floor(Math.random() * (documentCount - 10)))));
+        cost.count += load.documents ?? 1;
+      } while (performance.now() < end);
+      client.close();
+    }),
+  );
   return { ...cost, cpuMs: cost.cpuMs + cpuMs(pid) };
 }
 
@@ -110,7 +112,9 @@ async function compare(servers: readonly Server[], durationMs: number): Promise<
     }
   }
   const rows = loads.map(({ what }, at) => {
-    const [own = 0, other = 0] = (totals[at] ?? []).map((cost) => 1_000 * cost.cpuMs / cost.count);
+    const [own = 0, other = 0] = (totals[at] ?? []).map(
+      (cost) => (1_000 * cost.cpuMs) / cost.count,
+    );
     return [what, formatFigure(own), formatFigure(other), (own / other).toFixed(2)];
   });
   return markdownTable([["processor time, µs", "CronosDB", "mongod", "ratio"], ...rows]);
@@ -120,8 +124,14 @@ async function compare(servers: readonly Server[], durationMs: number): Promise<
 export async function besideMongod(durationMs: number): Promise<string | undefined> {
   const program = findServer("mongod");
   if (program === undefined) return undefined;
-  return withMongod(program, (mongod) => withServer((server) => {
-    const own = { port: Number(server.ready.mongo?.split(":").at(-1)), pid: server.pid };
-    return compare([own, mongod], durationMs);
-  }, thisCheckout, ["--mongo-addr", "127.0.0.1:0"]));
+  return withMongod(program, (mongod) =>
+    withServer(
+      (server) => {
+        const own = { port: Number(server.ready.mongo?.split(":").at(-1)), pid: server.pid };
+        return compare([own, mongod], durationMs);
+      },
+      thisCheckout,
+      ["--mongo-addr", "127.0.0.1:0"],
+    ),
+  );
 }

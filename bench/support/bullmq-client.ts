@@ -3,8 +3,13 @@
  */
 import { Queue, Worker } from "bullmq";
 import { runQueueClient } from "./queue-client.ts";
-import type { ClientOptions, QueueEvent, QueuePublisher, QueueWorker } from "./queue-client.ts";
-import type { WorkLog } from "./queue-client.ts";
+import type {
+  ClientOptions,
+  QueueEvent,
+  QueuePublisher,
+  QueueWorker,
+  WorkLog,
+} from "./queue-client.ts";
 
 export interface BullmqTuning {
   /** Worker processes, and jobs that each has in hand. */

@@ -61,7 +61,12 @@ export async function withEtcd<T>(
       const deadline = Date.now() + startTimeoutMs;
       await Promise.all(grpc.map((each) => promisify(each.waitForReady.bind(each))(deadline)));
       const call = callOf(grpc);
-      while (!(await put(call, "ready").then(() => true, () => false))) {
+      while (
+        !(await put(call, "ready").then(
+          () => true,
+          () => false,
+        ))
+      ) {
         if (Date.now() > deadline) throw new Error("etcd is not ready");
         await sleep(50);
       }

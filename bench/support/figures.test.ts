@@ -9,7 +9,11 @@ test("median() is the middle one, or the mean of two", () => {
 });
 
 test("medianFigures() takes the median of each figure by itself", () => {
-  const runs = [{ a: 1, b: 30 }, { a: 3, b: 10 }, { a: 2, b: 20 }];
+  const runs = [
+    { a: 1, b: 30 },
+    { a: 3, b: 10 },
+    { a: 2, b: 20 },
+  ];
   assert.deepEqual(medianFigures(runs), { a: 2, b: 20 });
 });
 

@@ -192,7 +192,7 @@ function encode(method: string, asked: object): Buffer {
 
 function callHeaders(method: string): OutgoingHttpHeaders {
   const path = `/cronos_db.EventService/${method}`;
-  const headers = { "content-type": "application/grpc", "te": "trailers" };
+  const headers = { "content-type": "application/grpc", te: "trailers" };
   return { ":method": "POST", ":path": path, ...headers };
 }
 

@@ -28,9 +28,13 @@ async function joins({ target, count }: JobLoad): Promise<Figures> {
   const flows = new FlowProducer({ connection });
   const ends = new QueueEvents("sum", { connection });
   const parts = new Worker("part", async () => 1, { connection, concurrency: CALLERS });
-  const sums = new Worker("sum", async (job) => {
-    return Object.values(await job.getChildrenValues<number>()).reduce((a, b) => a + b);
-  }, { connection });
+  const sums = new Worker(
+    "sum",
+    async (job) => {
+      return Object.values(await job.getChildrenValues<number>()).reduce((a, b) => a + b);
+    },
+    { connection },
+  );
   await Promise.all([flows, ends, parts, sums].map((each) => each.waitUntilReady()));
   return rateOf(count, 1, async () => {
     const child = (_: unknown, data: number) => ({ name: "part", queueName: "part", data });

@@ -32,9 +32,20 @@ export class PacedLoad {
       const redis = new Redis(ports.resp, "127.0.0.1").on("error", () => {});
       redis.on("reconnecting", () => load.#reconnects++);
       const db = await connect([...new Set([ready.grpc, ...nodes.map((it) => it.ready.grpc)])]);
-      load.#add("RESP", (key) => redis.set(key, key), (key) => redis.exists(key));
-      load.#add("gRPC", (key) => db.keys.set(key, key), (key) => db.keys.exists(key));
-      load.#closers.push(() => redis.disconnect(), () => db.close());
+      load.#add(
+        "RESP",
+        (key) => redis.set(key, key),
+        (key) => redis.exists(key),
+      );
+      load.#add(
+        "gRPC",
+        (key) => db.keys.set(key, key),
+        (key) => db.keys.exists(key),
+      );
+      load.#closers.push(
+        () => redis.disconnect(),
+        () => db.close(),
+      );
     }
     await load.#addDocuments(nodes);
     await load.#addJobs(nodes);

@@ -42,10 +42,5 @@ export const guarantees: readonly (readonly string[])[] = [
     "due time, then the order of adding",
     "of what is due: priority, then the order of putting",
   ],
-  [
-    "pending events live",
-    "on disk",
-    "in the memory of Redis",
-    "in the memory of beanstalkd",
-  ],
+  ["pending events live", "on disk", "in the memory of Redis", "in the memory of beanstalkd"],
 ];

@@ -12,12 +12,7 @@ import type { BenchResult } from "../../src/cli/bench/bench-result.ts";
 import { Histogram } from "../../src/cli/bench/histogram.ts";
 import { percentiles } from "../../src/cli/bench/percentiles.ts";
 import { Tally } from "../../src/cli/bench/tally.ts";
-import type {
-  ClientOptions,
-  ClientReport,
-  PublishedReport,
-  WorkedReport,
-} from "./queue-client.ts";
+import type { ClientOptions, ClientReport, PublishedReport, WorkedReport } from "./queue-client.ts";
 
 /** Jobs that are due and do not come for so long are lost. */
 const patienceMs = 15_000;

@@ -24,10 +24,7 @@ export interface TransactionLoad {
 export type Dialect = "cronosdb" | "redis";
 
 /** Runs transactions for so long; conflicts are counted and not tried again. */
-export async function runTransactions(
-  load: TransactionLoad,
-  dialect: Dialect,
-): Promise<Figures> {
+export async function runTransactions(load: TransactionLoad, dialect: Dialect): Promise<Figures> {
   const clients = await Promise.all(
     Array.from({ length: load.connections }, () => RespClient.connect(load.port)),
   );

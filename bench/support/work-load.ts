@@ -89,7 +89,10 @@ async function consume(
   };
   for await (const event of db.events.subscribe({ topic, group: "workers" })) {
     counts.tally.markReceived(Number(event.id), false);
-    const ack = event.ack().then(() => answered("durable"), () => answered("refused"));
+    const ack = event.ack().then(
+      () => answered("durable"),
+      () => answered("refused"),
+    );
     if (isAwaited) await ack;
     if (counts.tally.received < events) continue;
     // Leaving the loop gives back what is not acknowledged yet.

@@ -1,7 +1,16 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { DAY_MS, dayOf, dayOfYear, daysInMonth, daysOf, daysOfIsoWeek } from "./calendar.ts";
-import { isoWeekOf, weekdayOf, weekOfYear } from "./calendar.ts";
+import {
+  DAY_MS,
+  dayOf,
+  dayOfYear,
+  daysInMonth,
+  daysOf,
+  daysOfIsoWeek,
+  isoWeekOf,
+  weekdayOf,
+  weekOfYear,
+} from "./calendar.ts";
 
 test("daysOf() and dayOf() agree with JavaScript", () => {
   for (let days = -800_000; days < 800_000; days += 97) {

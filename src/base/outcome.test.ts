@@ -1,8 +1,16 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { CronosError } from "./errors.ts";
-import { isPartlyApplied, movedError, notRunError, outcomeOf } from "./outcome.ts";
-import { allApplied, partlyApplied, unknownOutcomeError, wasNotRun } from "./outcome.ts";
+import {
+  allApplied,
+  isPartlyApplied,
+  movedError,
+  notRunError,
+  outcomeOf,
+  partlyApplied,
+  unknownOutcomeError,
+  wasNotRun,
+} from "./outcome.ts";
 
 for (const [error, outcome, afterSteps, isMarked] of [
   [notRunError("Shard is down"), "not run", "done", true],

@@ -5,11 +5,11 @@ import { findFault, plainJson } from "./plain-json.ts";
 
 test("plainJson() names the place and the cause of a fault", () => {
   const cases: readonly (readonly [string, string])[] = [
-    ['{"a": 1,\r\n "b": “x”}', "line 2, column 7 has a typographic quote; use \""],
-    ["{'a': 1}", "line 1, column 2 has a single quote; use \""],
+    ['{"a": 1,\r\n "b": “x”}', 'line 2, column 7 has a typographic quote; use "'],
+    ["{'a': 1}", 'line 1, column 2 has a single quote; use "'],
     ['{\u00a0"a": 1}', "line 1, column 2 has a non-breaking space; use a space"],
     ['{"a": 1,5}', 'line 1, column 9 has unexpected "5"'],
-    ['{"a": 1,\n}', 'line 2, column 1 ends a list after a comma'],
+    ['{"a": 1,\n}', "line 2, column 1 ends a list after a comma"],
     ['{"a": tru}', 'line 1, column 7 has unexpected "t"'],
     ['{"a": [1', "it ends too early, at line 1, column 9"],
     ['{"a\n": 1}', 'line 1, column 4 has unexpected "\\n"'],

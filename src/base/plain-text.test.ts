@@ -25,8 +25,10 @@ test("plainText() reads every way in which a text is saved", () => {
 test("plainText() says where another encoding shows", () => {
   const cases: readonly (readonly [Buffer, string])[] = [
     [Buffer.from("a\r\nbä", "latin1"), 'line 2, column 2 has the byte E4, "ä"'],
-    [Buffer.concat([Buffer.from("\ufffd"), Buffer.from([0x80])]),
-      'line 1, column 2 has the byte 80, "€"'],
+    [
+      Buffer.concat([Buffer.from("\ufffd"), Buffer.from([0x80])]),
+      'line 1, column 2 has the byte 80, "€"',
+    ],
   ];
   for (const [bytes, says] of cases) {
     const message = `Text must be UTF-8: ${says} in Windows-1252; save it as UTF-8`;

@@ -18,7 +18,7 @@ export function unpackSnappy(block: Buffer, bytesMax: number): Buffer | undefine
   if (length === undefined || length > bytesMax) return undefined;
   const out = Buffer.alloc(length);
   let to = 0;
-  for (let at = start; at < block.length; ) {
+  for (let at = start; at < block.length;) {
     const tag = block[at++] as number;
     const kind = tag & 3;
     const extra = kind === 0 ? Math.max(0, (tag >> 2) - 59) : kind === 3 ? 4 : kind;

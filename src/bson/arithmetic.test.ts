@@ -1,7 +1,18 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { absolute, add, addExactly, divide, modulo, multiply } from "./arithmetic.ts";
-import { multiplyExactly, round, subtract, toDecimal, toWhole } from "./arithmetic.ts";
+import {
+  absolute,
+  add,
+  addExactly,
+  divide,
+  modulo,
+  multiply,
+  multiplyExactly,
+  round,
+  subtract,
+  toDecimal,
+  toWhole,
+} from "./arithmetic.ts";
 import type { BsonNumber } from "./arithmetic.ts";
 import { decimalOf } from "./decimal-arithmetic.ts";
 import { readDecimal, writeDecimal } from "./decimal.ts";

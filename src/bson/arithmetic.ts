@@ -8,14 +8,18 @@
  * then, and the others a double.
  */
 import { INT64_MIN, isInt64 } from "../base/bigints.ts";
-import { addDecimals, decimalNaN, decimalOf, divideDecimals } from "./decimal-arithmetic.ts";
 import {
+  addDecimals,
+  decimalNaN,
+  decimalOf,
+  divideDecimals,
   fullDecimal,
   infiniteDecimal,
   multiplyDecimals,
   negateDecimal,
+  quantizeDecimal,
+  remainderOfDecimals,
 } from "./decimal-arithmetic.ts";
-import { quantizeDecimal, remainderOfDecimals } from "./decimal-arithmetic.ts";
 import type { RoundingMode } from "./decimal-arithmetic.ts";
 import { decimalToDouble, readDecimal, writeDecimal } from "./decimal.ts";
 import type { Decimal } from "./decimal.ts";

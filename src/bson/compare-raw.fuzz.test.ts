@@ -9,7 +9,14 @@ import { encodeValue } from "./write.ts";
 test("compareRaw() has the order of compareValues()", () => {
   fc.assert(
     fc.property(bsonValues(), bsonValues(), (a, b) => {
-      const documents = [new Map([["a", a]]), new Map([["é", b]]), new Map([["a", a], ["é", b]])];
+      const documents = [
+        new Map([["a", a]]),
+        new Map([["é", b]]),
+        new Map([
+          ["a", a],
+          ["é", b],
+        ]),
+      ];
       const all = [a, b, [a], [a, a], [a, b], ...documents];
       for (const x of all) {
         const raw = encodeValue(x);
@@ -28,7 +35,10 @@ test("compareUtf8() finds a difference behind a long common prefix", () => {
     const texts = ends.map((end) => "x".repeat(length) + end);
     for (const [at, a] of texts.entries()) {
       const orders = texts.map((b) => Math.sign(compareUtf8(a, b)));
-      assert.deepEqual(orders, texts.map((_, other) => Math.sign(at - other)));
+      assert.deepEqual(
+        orders,
+        texts.map((_, other) => Math.sign(at - other)),
+      );
     }
   }
 });

@@ -5,8 +5,18 @@ import { documentOf } from "../../test/support/documents-fixture.ts";
 import { areEqual, compareUtf8, compareValues, isNested } from "./compare.ts";
 import { parseDecimal } from "./decimal-text.ts";
 import { orderedKey } from "./ordered-key.ts";
-import { Binary, BsonDate, BsonRegex, BsonSymbol, Double, maxKey, minKey } from "./types.ts";
-import { ObjectId, Timestamp, undefinedValue } from "./types.ts";
+import {
+  Binary,
+  BsonDate,
+  BsonRegex,
+  BsonSymbol,
+  Double,
+  maxKey,
+  minKey,
+  ObjectId,
+  Timestamp,
+  undefinedValue,
+} from "./types.ts";
 import type { BsonValue } from "./types.ts";
 
 const decimal = (text: string): BsonValue => parseDecimal(text) ?? assert.fail();

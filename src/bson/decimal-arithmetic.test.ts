@@ -1,7 +1,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { addDecimals, decimalOf, divideDecimals, multiplyDecimals } from "./decimal-arithmetic.ts";
-import { quantizeDecimal, remainderOfDecimals } from "./decimal-arithmetic.ts";
+import {
+  addDecimals,
+  decimalOf,
+  divideDecimals,
+  multiplyDecimals,
+  quantizeDecimal,
+  remainderOfDecimals,
+} from "./decimal-arithmetic.ts";
 import { parseDecimal, printDecimal } from "./decimal-text.ts";
 import { readDecimal, writeDecimal } from "./decimal.ts";
 import type { Decimal } from "./decimal.ts";

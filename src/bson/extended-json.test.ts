@@ -1,10 +1,26 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { parseDecimal } from "./decimal-text.ts";
-import { parseExtendedDocument, parseExtendedJson } from "./extended-json.ts";
-import { printExtendedJson, printExtendedValue } from "./extended-json.ts";
-import { Binary, BsonDate, BsonRegex, BsonSymbol, Code, DbPointer } from "./types.ts";
-import { Double, maxKey, minKey, ObjectId, Timestamp, undefinedValue } from "./types.ts";
+import {
+  parseExtendedDocument,
+  parseExtendedJson,
+  printExtendedJson,
+  printExtendedValue,
+} from "./extended-json.ts";
+import {
+  Binary,
+  BsonDate,
+  BsonRegex,
+  BsonSymbol,
+  Code,
+  DbPointer,
+  Double,
+  maxKey,
+  minKey,
+  ObjectId,
+  Timestamp,
+  undefinedValue,
+} from "./types.ts";
 import type { BsonValue } from "./types.ts";
 import { encodeDocument } from "./write.ts";
 
@@ -17,7 +33,7 @@ const decimal = parseDecimal("1.20") as BsonValue;
 const values: readonly (readonly [BsonValue, string, string?])[] = [
   [null, "null"],
   [true, "true"],
-  ["é\n\"\\", '"é\\n\\"\\\\"'],
+  ['é\n"\\', '"é\\n\\"\\\\"'],
   [5, "5", '{"$numberInt":"5"}'],
   [-(2 ** 31), "-2147483648", '{"$numberInt":"-2147483648"}'],
   [2n ** 31n, "2147483648", '{"$numberLong":"2147483648"}'],
@@ -69,13 +85,23 @@ test("each type has its text", () => {
 test("parseExtendedJson() leaves $regex as an operator in a query, except in arrays", () => {
   const operator = '{"$regex":"^a","$options":"i"}';
   const filter = parseExtendedDocument(`{"a":${operator},"b":[${operator}]}`, { isQuery: true });
-  assert.deepEqual(filter.get("a"), new Map([["$regex", "^a"], ["$options", "i"]]));
+  assert.deepEqual(
+    filter.get("a"),
+    new Map([
+      ["$regex", "^a"],
+      ["$options", "i"],
+    ]),
+  );
   assert.deepEqual(filter.get("b"), [new BsonRegex("^a", "i")]);
 });
 
 test("printExtendedJson() writes blanks and a bare _id if that is asked for", () => {
   const inner = new Map<string, BsonValue>([["_id", id]]);
-  const document = new Map<string, BsonValue>([["_id", id], ["one", "two"], ["x", [1, inner]]]);
+  const document = new Map<string, BsonValue>([
+    ["_id", id],
+    ["one", "two"],
+    ["x", [1, inner]],
+  ]);
   assert.equal(
     printExtendedJson(encodeDocument(document), { isSpaced: true, hasBareId: true }),
     `{"_id": "${hex}", "one": "two", "x": [1, {"_id": {"$oid": "${hex}"}}]}`,

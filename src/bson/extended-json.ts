@@ -15,8 +15,17 @@ import { JsonParser } from "./json-parser.ts";
 import { Elements, int32At, readValue } from "./read.ts";
 import type { RawValue } from "./read.ts";
 import { typedValue } from "./typed-json.ts";
-import { Binary, BsonRegex, BsonSymbol, bsonTypes, Code, DbPointer, Decimal128 } from "./types.ts";
-import { isDocument, Timestamp } from "./types.ts";
+import {
+  Binary,
+  BsonRegex,
+  BsonSymbol,
+  bsonTypes,
+  Code,
+  DbPointer,
+  Decimal128,
+  isDocument,
+  Timestamp,
+} from "./types.ts";
 import type { BsonDocument, BsonValue, Single } from "./types.ts";
 import { encodeDocument, encodeValue } from "./write.ts";
 

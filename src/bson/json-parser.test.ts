@@ -31,7 +31,13 @@ test("JsonParser keeps the order of names", () => {
 
 test("JsonParser takes names without quotes", () => {
   const document = parsed("{ age: {$gt: 5}, _id: 1 }") as BsonDocument;
-  assert.deepEqual([...document], [["age", new Map([["$gt", 5]])], ["_id", 1]]);
+  assert.deepEqual(
+    [...document],
+    [
+      ["age", new Map([["$gt", 5]])],
+      ["_id", 1],
+    ],
+  );
   for (const text of ["{not json", "{5: 1}", "{a b: 1}"]) assert.throws(() => parsed(text), text);
 });
 
@@ -40,7 +46,7 @@ const deep = "[".repeat(201) + "]".repeat(201);
 const faults: readonly (readonly [string, string])[] = [
   ["", "Filter must be JSON: it ends too early, at line 1, column 1"],
   ['{"a":1,}', "Filter must be JSON: line 1, column 8 ends a list after a comma"],
-  ["{'a':1}", "Filter must be JSON: line 1, column 2 has a single quote; use \""],
+  ["{'a':1}", 'Filter must be JSON: line 1, column 2 has a single quote; use "'],
   ['{"a":\n01}', 'Filter must be JSON: line 2, column 2 has unexpected "1"'],
   ['"a\\x"', 'Filter must be JSON: line 1, column 3 has unexpected "\\\\"'],
   ["tru", 'Filter must be JSON: line 1, column 1 has unexpected "t"'],

@@ -27,8 +27,21 @@ import { readDecimal } from "./decimal.ts";
 import type { FiniteDecimal } from "./decimal.ts";
 import { readValue } from "./read.ts";
 import type { RawValue } from "./read.ts";
-import { Binary, BsonDate, BsonRegex, BsonSymbol, bsonTypes, Code } from "./types.ts";
-import { Decimal128, Double, isArray, isDocument, ObjectId, Single, Timestamp } from "./types.ts";
+import {
+  Binary,
+  BsonDate,
+  BsonRegex,
+  BsonSymbol,
+  bsonTypes,
+  Code,
+  Decimal128,
+  Double,
+  isArray,
+  isDocument,
+  ObjectId,
+  Single,
+  Timestamp,
+} from "./types.ts";
 import type { BsonArray, BsonDocument, BsonValue, DbPointer } from "./types.ts";
 
 /** The classes of types, in their order. Types of one class are compared by value. */

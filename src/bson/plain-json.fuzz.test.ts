@@ -24,20 +24,22 @@ function check(text: string): boolean {
 }
 
 test("plainJsonDocument() makes what parseExtendedJson() does, or leaves the text to it", () => {
-  const numbers = fc.constantFrom(
-    ..."0 -0 01 12345678901 -9007199254740993 1.0 1e3".split(" "),
-  );
+  const numbers = fc.constantFrom(..."0 -0 01 12345678901 -9007199254740993 1.0 1e3".split(" "));
   const odd = fc.constantFrom("-", ".", "}", "]", ",", '"', "\\n", '{"$oid":1}', "nul", "é", "\0");
-  const texts = fc
-    .tuple(fc.json(), fc.nat(), fc.oneof(numbers, odd))
-    .map(([json, at, piece]) => {
-      const text = `{"a":${json}, "b": [1, ${json}]}`;
-      const place = at % text.length;
-      return at % 3 === 0 ? text : text.slice(0, place) + piece + text.slice(place);
-    });
-  fc.assert(fc.property(texts, (text) => void check(text)), { numRuns: 10_000 });
+  const texts = fc.tuple(fc.json(), fc.nat(), fc.oneof(numbers, odd)).map(([json, at, piece]) => {
+    const text = `{"a":${json}, "b": [1, ${json}]}`;
+    const place = at % text.length;
+    return at % 3 === 0 ? text : text.slice(0, place) + piece + text.slice(place);
+  });
+  fc.assert(
+    fc.property(texts, (text) => void check(text)),
+    { numRuns: 10_000 },
+  );
   const printed = bsonDocuments(3).map((document) => {
     return printExtendedJson(document, { isSpaced: true });
   });
-  fc.assert(fc.property(printed, (text) => void check(text)), { numRuns: 2_000 });
+  fc.assert(
+    fc.property(printed, (text) => void check(text)),
+    { numRuns: 2_000 },
+  );
 });

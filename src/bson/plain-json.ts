@@ -219,7 +219,7 @@ class Converter {
   #longNumber(typeAt: number): boolean {
     const text = this.#text;
     let end = this.#at;
-    for (let byte = text[end]; byte !== undefined && isOfNumber(byte); ) byte = text[++end];
+    for (let byte = text[end]; byte !== undefined && isOfNumber(byte);) byte = text[++end];
     const digits = text.toString("latin1", this.#at, end);
     if (!plainNumber.test(digits)) return false;
     this.#at = end;

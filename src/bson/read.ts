@@ -8,9 +8,22 @@
  */
 import { CronosError } from "../base/errors.ts";
 import { countBytes, countWork } from "../base/work-meter.ts";
-import { Binary, BsonDate, BsonRegex, BsonSymbol, bsonTypes, Code, DbPointer } from "./types.ts";
-import { Decimal128, doubleOf, maxKey, minKey, ObjectId, Timestamp } from "./types.ts";
-import { undefinedValue } from "./types.ts";
+import {
+  Binary,
+  BsonDate,
+  BsonRegex,
+  BsonSymbol,
+  bsonTypes,
+  Code,
+  DbPointer,
+  Decimal128,
+  doubleOf,
+  maxKey,
+  minKey,
+  ObjectId,
+  Timestamp,
+  undefinedValue,
+} from "./types.ts";
 import type { BsonDocument, BsonValue } from "./types.ts";
 
 /** Deepest nesting of documents and arrays that is accepted. */

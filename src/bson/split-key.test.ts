@@ -8,20 +8,25 @@ import { endOfKey, valueOfKey } from "./split-key.ts";
 const values = bsonValues();
 
 test("endOfKey() finds the end of any key between two others, in both directions", () => {
-  fc.assert(fc.property(values, values, fc.boolean(), (value, other, isInverted) => {
-    const own = isInverted ? invertedKey(orderedKey(value)) : orderedKey(value);
-    const around = orderedKey(other);
-    const end = endOfKey(around + own + around, around.length, isInverted);
-    assert.equal(end, around.length + own.length);
-  }), { numRuns: 2_000 });
+  fc.assert(
+    fc.property(values, values, fc.boolean(), (value, other, isInverted) => {
+      const own = isInverted ? invertedKey(orderedKey(value)) : orderedKey(value);
+      const around = orderedKey(other);
+      const end = endOfKey(around + own + around, around.length, isInverted);
+      assert.equal(end, around.length + own.length);
+    }),
+    { numRuns: 2_000 },
+  );
 });
 
 test("valueOfKey() returns a value with that key, or nothing", () => {
   for (const value of [null, true, false, "", "a\0é", 0, -2.5, 7, Number.NaN]) {
     assert.deepEqual(valueOfKey(orderedKey(value)), value);
   }
-  fc.assert(fc.property(values, (value) => {
-    const found = valueOfKey(orderedKey(value));
-    if (found !== undefined) assert.equal(orderedKey(found), orderedKey(value));
-  }));
+  fc.assert(
+    fc.property(values, (value) => {
+      const found = valueOfKey(orderedKey(value));
+      if (found !== undefined) assert.equal(orderedKey(found), orderedKey(value));
+    }),
+  );
 });

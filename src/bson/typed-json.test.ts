@@ -23,13 +23,18 @@ const otherForms: readonly (readonly [string, BsonValue])[] = [
   // Operators stay what they are.
   ['{"$regex":"^a"}', new Map([["$regex", "^a"]])],
   ['{"$type":"string"}', new Map([["$type", "string"]])],
-  ['{"$ref":"c","$id":5}', new Map<string, BsonValue>([["$ref", "c"], ["$id", 5]])],
+  [
+    '{"$ref":"c","$id":5}',
+    new Map<string, BsonValue>([
+      ["$ref", "c"],
+      ["$id", 5],
+    ]),
+  ],
 ];
 
 test("typedValue() reads the older and shorter forms", () => {
   for (const [text, value] of otherForms) assert.deepEqual(parseExtendedJson(text), value, text);
 });
-
 
 const wrongValues: readonly string[] = [
   '{"$numberInt":"2147483648"}',

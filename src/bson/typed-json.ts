@@ -6,9 +6,22 @@
  */
 import { parseDecimal } from "./decimal-text.ts";
 import { MeaningError } from "./json-parser.ts";
-import { Binary, BsonDate, BsonRegex, BsonSymbol, Code, DbPointer } from "./types.ts";
-import { doubleOf, isDocument, isInt32, maxKey, minKey, ObjectId, Timestamp } from "./types.ts";
-import { undefinedValue } from "./types.ts";
+import {
+  Binary,
+  BsonDate,
+  BsonRegex,
+  BsonSymbol,
+  Code,
+  DbPointer,
+  doubleOf,
+  isDocument,
+  isInt32,
+  maxKey,
+  minKey,
+  ObjectId,
+  Timestamp,
+  undefinedValue,
+} from "./types.ts";
 import type { BsonDocument, BsonValue, Single } from "./types.ts";
 
 interface TypeForm {

@@ -1,7 +1,20 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { bsonTypes, doubleOf, Double, isInt32, isNumeric, nameOfType, typeName } from "./types.ts";
-import { Code, maxKey, minKey, typeNamed, typeOf, undefinedValue } from "./types.ts";
+import {
+  bsonTypes,
+  Code,
+  Double,
+  doubleOf,
+  isInt32,
+  isNumeric,
+  maxKey,
+  minKey,
+  nameOfType,
+  typeName,
+  typeNamed,
+  typeOf,
+  undefinedValue,
+} from "./types.ts";
 import type { BsonValue } from "./types.ts";
 
 test("typeOf() tells a value's type in BSON", () => {

@@ -1,7 +1,16 @@
 /** How large values are in BSON, without writing them. */
 import { countWork } from "../base/work-meter.ts";
-import { Binary, BsonDate, BsonRegex, BsonSymbol, Code, Decimal128 } from "./types.ts";
-import { isArray, isDocument, isInt32 } from "./types.ts";
+import {
+  Binary,
+  BsonDate,
+  BsonRegex,
+  BsonSymbol,
+  Code,
+  Decimal128,
+  isArray,
+  isDocument,
+  isInt32,
+} from "./types.ts";
 import type { BsonValue } from "./types.ts";
 
 /** What is worked with may be larger than a document, which has 16 MB, but not much. */

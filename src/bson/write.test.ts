@@ -57,6 +57,9 @@ test("names with a zero byte are refused", () => {
 test("item() writes what field() does with the place as its name", () => {
   for (const place of [0, 9, 10, 99, 100, 1_234_567]) {
     const expected = written((writer) => writer.field(String(place), "x"));
-    assert.deepEqual(written((writer) => writer.item(place, "x")), expected);
+    assert.deepEqual(
+      written((writer) => writer.item(place, "x")),
+      expected,
+    );
   }
 });

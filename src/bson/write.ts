@@ -3,9 +3,23 @@ import { CronosError } from "../base/errors.ts";
 import { countBytes, countWork } from "../base/work-meter.ts";
 import { int32At } from "./read.ts";
 import type { Elements, RawValue } from "./read.ts";
-import { Binary, BsonDate, BsonRegex, BsonSymbol, bsonTypes, Code, DbPointer } from "./types.ts";
-import { Decimal128, Double, isArray, isDocument, isInt32, ObjectId, Timestamp } from "./types.ts";
-import { typeOf } from "./types.ts";
+import {
+  Binary,
+  BsonDate,
+  BsonRegex,
+  BsonSymbol,
+  bsonTypes,
+  Code,
+  DbPointer,
+  Decimal128,
+  Double,
+  isArray,
+  isDocument,
+  isInt32,
+  ObjectId,
+  Timestamp,
+  typeOf,
+} from "./types.ts";
 import type { BsonArray, BsonDocument, BsonValue } from "./types.ts";
 
 const FIRST_BYTES = 512;

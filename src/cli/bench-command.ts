@@ -167,11 +167,7 @@ function numberOption(flag: string, text: string): Option {
   return option(flag, text, (value) => (/^\d+$/.test(value) ? Number(value) : undefined));
 }
 
-function option(
-  flag: string,
-  text: string,
-  parse: (value: string) => number | undefined,
-): Option {
+function option(flag: string, text: string, parse: (value: string) => number | undefined): Option {
   return new Option(flag, text).argParser((value) => {
     const parsed = parse(value);
     if (parsed === undefined) throw new InvalidArgumentError(`It cannot be ${value}.`);

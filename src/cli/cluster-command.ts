@@ -70,21 +70,23 @@ function changeCommand(action: ShardAction, description: string): Command {
   return remoteCommand(action)
     .description(description)
     .option("--no-wait", "Return once the change has begun; it continues in the background")
-    .action(exiting(async (given: string | undefined, { wait, ...wanted }: { wait: boolean }) => {
-      const remote = await import("./cluster/remote-shards.ts");
-      const url = urlOf(given);
-      const change = () => remote.changeShards(url, action, wanted);
-      const tell = (problem: string): void => void process.stderr.write(`Waiting: ${problem}\n`);
-      const clock = new RealClock();
-      const waiting = { read: () => remote.readShards(url), clock, tell, again: change };
-      const isOfOne = "topic" in wanted || "bucket" in wanted;
-      const moved = isOfOne ? remote.whenTopicMoved : remote.whenMoved;
-      const begun = await change();
-      const status = wait ? await moved(waiting) : begun;
-      process.stdout.write(`${remote.shownShards(status)}\n`);
-      const isFailed = isOfOne && !status.isMoving && status.problem !== undefined;
-      if (isFailed) throw new CronosError("UNAVAILABLE", status.problem);
-    }));
+    .action(
+      exiting(async (given: string | undefined, { wait, ...wanted }: { wait: boolean }) => {
+        const remote = await import("./cluster/remote-shards.ts");
+        const url = urlOf(given);
+        const change = () => remote.changeShards(url, action, wanted);
+        const tell = (problem: string): void => void process.stderr.write(`Waiting: ${problem}\n`);
+        const clock = new RealClock();
+        const waiting = { read: () => remote.readShards(url), clock, tell, again: change };
+        const isOfOne = "topic" in wanted || "bucket" in wanted;
+        const moved = isOfOne ? remote.whenTopicMoved : remote.whenMoved;
+        const begun = await change();
+        const status = wait ? await moved(waiting) : begun;
+        process.stdout.write(`${remote.shownShards(status)}\n`);
+        const isFailed = isOfOne && !status.isMoving && status.problem !== undefined;
+        if (isFailed) throw new CronosError("UNAVAILABLE", status.problem);
+      }),
+    );
 }
 
 function wholeNumber(value: string): number {
@@ -101,13 +103,15 @@ function tryCommand(): Command {
     .option("--cluster-name <name>", "Name of the cluster, as in cronosdb serve")
     .addHelpText("after", "\nRequires nats-server. All data is deleted on exit.")
     .exitOverride()
-    .action(exiting(async (given: Readonly<Record<string, string>>) => {
-      const { tryCluster } = await import("./cluster/try-cluster.ts");
-      const { grpcPort, httpPort, respPort, clusterName } = given;
-      const ports = { grpc: Number(grpcPort), http: Number(httpPort), resp: Number(respPort) };
-      const flags = clusterName === undefined ? [] : [`--cluster-name=${clusterName}`];
-      await tryCluster((line) => void process.stdout.write(`${line}\n`), ports, flags);
-    }));
+    .action(
+      exiting(async (given: Readonly<Record<string, string>>) => {
+        const { tryCluster } = await import("./cluster/try-cluster.ts");
+        const { grpcPort, httpPort, respPort, clusterName } = given;
+        const ports = { grpc: Number(grpcPort), http: Number(httpPort), resp: Number(respPort) };
+        const flags = clusterName === undefined ? [] : [`--cluster-name=${clusterName}`];
+        await tryCluster((line) => void process.stdout.write(`${line}\n`), ports, flags);
+      }),
+    );
 }
 
 function portOption(name: string, port: string): Option {
@@ -122,35 +126,41 @@ function statusCommand(): Command {
   return remoteCommand("status")
     .description("Show the leader, the replication lag of the followers, and the shards")
     .option("--json", "Print the status as JSON")
-    .action(exiting(async (url: string | undefined, { json }: { readonly json?: boolean }) => {
-      const { readStatus, shownStatus } = await import("./cluster/read-status.ts");
-      const status = await readStatus(urlOf(url));
-      const all = { ...status.cluster, ...status.shards };
-      process.stdout.write(`${json === true ? JSON.stringify(all) : shownStatus(status)}\n`);
-      const { cluster } = status;
-      if (cluster && cluster.leader === undefined) throw new Error("There is no leader");
-    }));
+    .action(
+      exiting(async (url: string | undefined, { json }: { readonly json?: boolean }) => {
+        const { readStatus, shownStatus } = await import("./cluster/read-status.ts");
+        const status = await readStatus(urlOf(url));
+        const all = { ...status.cluster, ...status.shards };
+        process.stdout.write(`${json === true ? JSON.stringify(all) : shownStatus(status)}\n`);
+        const { cluster } = status;
+        if (cluster && cluster.leader === undefined) throw new Error("There is no leader");
+      }),
+    );
 }
 
 function transferCommand(): Command {
   return remoteCommand("transfer")
     .description("Transfer leadership to another node, for example before restarting the leader")
     .option("--to <node>", "--node-id of the new leader; default: the most up-to-date follower")
-    .action(exiting(async (url: string | undefined, { to }: { readonly to?: string }) => {
-      const { transferLeadership } = await import("./cluster/remote-cluster.ts");
-      process.stdout.write(`${await transferLeadership(urlOf(url), to)} leads\n`);
-    }));
+    .action(
+      exiting(async (url: string | undefined, { to }: { readonly to?: string }) => {
+        const { transferLeadership } = await import("./cluster/remote-cluster.ts");
+        process.stdout.write(`${await transferLeadership(urlOf(url), to)} leads\n`);
+      }),
+    );
 }
 
 function verifyCommand(): Command {
   return remoteCommand("verify")
     .description("Check that all nodes have the same data, while the cluster stays online")
-    .action(exiting(async (url: string | undefined) => {
-      const { verifyCluster } = await import("./cluster/remote-cluster.ts");
-      const { text, isEqual } = await verifyCluster(urlOf(url));
-      process.stdout.write(`${text}\n`);
-      if (!isEqual) throw new Error("The nodes could not be verified as identical");
-    }));
+    .action(
+      exiting(async (url: string | undefined) => {
+        const { verifyCluster } = await import("./cluster/remote-cluster.ts");
+        const { text, isEqual } = await verifyCluster(urlOf(url));
+        process.stdout.write(`${text}\n`);
+        if (!isEqual) throw new Error("The nodes could not be verified as identical");
+      }),
+    );
 }
 
 function rebuildCommand(): Command {
@@ -163,12 +173,14 @@ function rebuildCommand(): Command {
   for (const option of command.options) {
     option.hideHelp(!/^(?:yes|config|data-dir|node-id|cluster)/.test(option.name()));
   }
-  return command.action(exiting(async ({ yes, ...options }: Record<string, unknown>) => {
-    const { serverConfig } = await import("../server/config/server-config.ts");
-    const { rebuildCluster } = await import("./cluster/rebuild-cluster.ts");
-    const config = serverConfig(readSettings(sourcesOf(options)).values);
-    process.stdout.write(`${(await rebuildCluster(config, yes === true)).join("\n")}\n`);
-  }));
+  return command.action(
+    exiting(async ({ yes, ...options }: Record<string, unknown>) => {
+      const { serverConfig } = await import("../server/config/server-config.ts");
+      const { rebuildCluster } = await import("./cluster/rebuild-cluster.ts");
+      const config = serverConfig(readSettings(sourcesOf(options)).values);
+      process.stdout.write(`${(await rebuildCluster(config, yes === true)).join("\n")}\n`);
+    }),
+  );
 }
 
 /** A command that calls a running node. */
@@ -185,8 +197,9 @@ function urlOf(given: string | undefined): string {
 
 /** Wraps an action so that its error becomes a message and the exit status. */
 function exiting<Args extends unknown[]>(action: (...args: Args) => Promise<void>) {
-  return (...args: Args) => action(...args).catch((error: unknown) => {
-    process.stderr.write(`cronosdb: ${toCronosError(error).message}\n`);
-    process.exitCode = exitCodes.fault;
-  });
+  return (...args: Args) =>
+    action(...args).catch((error: unknown) => {
+      process.stderr.write(`cronosdb: ${toCronosError(error).message}\n`);
+      process.exitCode = exitCodes.fault;
+    });
 }

@@ -1,6 +1,16 @@
 import assert from "node:assert/strict";
-import { chmodSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
-import { statSync, symlinkSync, utimesSync, writeFileSync } from "node:fs";
+import {
+  chmodSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  symlinkSync,
+  utimesSync,
+  writeFileSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
@@ -35,8 +45,20 @@ function installed(t: TestContext) {
 
 test("loadScript() uses the cache from the second start on, for each variant", (t) => {
   const { start, directory, file } = installed(t);
-  assert.deepEqual([start(), start()], [["one/", false], ["one/", true]]);
-  assert.deepEqual([start("command"), start("command")], [["one/", false], ["one/", true]]);
+  assert.deepEqual(
+    [start(), start()],
+    [
+      ["one/", false],
+      ["one/", true],
+    ],
+  );
+  assert.deepEqual(
+    [start("command"), start("command")],
+    [
+      ["one/", false],
+      ["one/", true],
+    ],
+  );
   assert.equal(statSync(directory).mode & 0o777, 0o700);
   assert.equal(statSync(file()).mode & 0o777, 0o600);
 });
@@ -46,7 +68,13 @@ test("a changed script of the same length does not run its old code", (t) => {
   start();
   install("two");
   utimesSync(path, 1, 1);
-  assert.deepEqual([start(), start()], [["two/", false], ["two/", true]]);
+  assert.deepEqual(
+    [start(), start()],
+    [
+      ["two/", false],
+      ["two/", true],
+    ],
+  );
   assert.equal(readdirSync(directory).length, 1);
 });
 
@@ -58,7 +86,14 @@ test("a damaged or truncated cache is replaced", (t) => {
     const flipped = whole.map((byte, index) => (index === at ? byte ^ 1 : byte));
     for (const bytes of [flipped, whole.subarray(0, at)]) {
       writeFileSync(file(), bytes);
-      assert.deepEqual([start(), start()], [["one/", false], ["one/", true]], `byte ${at}`);
+      assert.deepEqual(
+        [start(), start()],
+        [
+          ["one/", false],
+          ["one/", true],
+        ],
+        `byte ${at}`,
+      );
     }
   }
 });
@@ -81,7 +116,13 @@ test("a directory that others can write to, or a link to one, is not used", (t) 
 test("a script runs where no cache can be written", (t) => {
   const { start, folder } = installed(t);
   writeFileSync(join(folder, "cache"), "not a directory");
-  assert.deepEqual([start(), start()], [["one/", false], ["one/", false]]);
+  assert.deepEqual(
+    [start(), start()],
+    [
+      ["one/", false],
+      ["one/", false],
+    ],
+  );
 });
 
 test("the number of cache files is limited", (t) => {
@@ -94,7 +135,13 @@ test("a cache file that others can write to is not used", (t) => {
   const { start, file } = installed(t);
   start();
   chmodSync(file(), 0o606);
-  assert.deepEqual([start(), start()], [["one/", false], ["one/", true]]);
+  assert.deepEqual(
+    [start(), start()],
+    [
+      ["one/", false],
+      ["one/", true],
+    ],
+  );
 });
 
 test("cacheDirectory() is in XDG_CACHE_HOME, an existing ~/.cache, or the temporary one", (t) => {

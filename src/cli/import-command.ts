@@ -6,8 +6,7 @@ import type { MongoGiven } from "./transfer/mongo-links.ts";
 import type { RedisGiven } from "./transfer/redis-links.ts";
 import { runImport } from "./transfer/run-lazily.ts";
 import { importTableCommand } from "./transfer/table-commands.ts";
-import { formatCommand } from "./transfer/transfer-options.ts";
-import { choice, resumeHelp } from "./transfer/transfer-options.ts";
+import { choice, formatCommand, resumeHelp } from "./transfer/transfer-options.ts";
 import { tuneForBulk } from "./tune-for-bulk.ts";
 
 export function importCommand(): Command {

@@ -20,7 +20,11 @@ export type CallTarget = readonly [...Located, args?: Uint8Array | undefined] | 
 
 /** Of a request of DataService.Call. Undefined: it has no single owner. */
 export function targetOfCall(request: DataRequest): CallTarget | undefined {
-  const { operation, namespace, arguments: [first, second] } = request;
+  const {
+    operation,
+    namespace,
+    arguments: [first, second],
+  } = request;
   if (!directOperations.test(operation)) return undefined;
   if (operation.startsWith("zmap.")) return ["map", namespace, ""];
   if (operation.startsWith("bucket.")) {

@@ -5,8 +5,15 @@
 import type { AsyncTransact } from "../engine/library/async-transaction.ts";
 import { asyncTransact } from "../engine/library/async-transaction.ts";
 import { closeTimeoutMs } from "../engine/library/close-options.ts";
-import { checkShape, fields, flag, number } from "../engine/common/shape.ts";
-import { object, optional, text } from "../engine/common/shape.ts";
+import {
+  checkShape,
+  fields,
+  flag,
+  number,
+  object,
+  optional,
+  text,
+} from "../engine/common/shape.ts";
 import { checkedMembers } from "../engine/library/checked-database.ts";
 import type { CloseOptions, CoreNamespace, Database } from "../engine/library/database-api.ts";
 import type { BucketApi } from "../engine/documents/library/bucket-api.ts";

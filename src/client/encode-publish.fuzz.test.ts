@@ -42,7 +42,10 @@ test("encodePublish leaves an event that the engine refuses empty, in its place"
   const options = { allowDuplicate: false, now };
   const request = codec.deserialize(encodePublish(batch, options));
   const events = Reflect.get(request, "events") as readonly EventMessage[];
-  assert.deepEqual(events.map((each) => each.message_id), ["a", "", "", "b"]);
+  assert.deepEqual(
+    events.map((each) => each.message_id),
+    ["a", "", "", "b"],
+  );
   assert.match(refusalOf(wrong, now)?.message ?? "", /Event at must be an integer/);
   assert.match(refusalOf(inSeconds, now)?.message ?? "", /looks like seconds/);
   assert.equal(refusalOf(event, now), undefined);

@@ -32,10 +32,7 @@ export interface EncodeOptions extends PublishOptions {
 }
 
 /** A request with these events; of one event it is a PublishRequest, too. */
-export function encodePublish(
-  events: readonly AnyEventInput[],
-  options: EncodeOptions,
-): Buffer {
+export function encodePublish(events: readonly AnyEventInput[], options: EncodeOptions): Buffer {
   const { now } = options;
   encoder.reset();
   // Added here, it reaches the consumers whether the server traces or not.

@@ -6,8 +6,13 @@ import { Metadata, status } from "@grpc/grpc-js";
 import type { experimental, StatusObject } from "@grpc/grpc-js";
 import { afterPromises, nextTurn } from "../ports/machine-time.ts";
 import { CallFlow } from "../protocols/grpc/envelopes/call-flow.ts";
-import { decodeMetadata, encodeMetadata } from "../protocols/grpc/envelopes/envelope.ts";
-import { envelope, kinds, requestBytesMax } from "../protocols/grpc/envelopes/envelope.ts";
+import {
+  decodeMetadata,
+  encodeMetadata,
+  envelope,
+  kinds,
+  requestBytesMax,
+} from "../protocols/grpc/envelopes/envelope.ts";
 import type { Envelope } from "../protocols/grpc/envelopes/envelope.ts";
 import type { Outbox } from "../protocols/grpc/envelopes/outbox.ts";
 

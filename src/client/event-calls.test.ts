@@ -94,11 +94,17 @@ test("eventCalls() without rpcs use DataService, with the same results and check
   await remote.pauseGroup("g", "orders", true);
   assert.equal((await local.getGroup("g"))[0]?.paused, true);
   assert.deepEqual(await remote.get("orders", "a"), await local.get("orders", "a"));
-  assert.deepEqual((await remote.listTopics()).map(({ topic }) => topic), ["orders"]);
+  assert.deepEqual(
+    (await remote.listTopics()).map(({ topic }) => topic),
+    ["orders"],
+  );
   await assert.rejects(remote.deleteTopic("t"), { code: "PERMISSION_DENIED" });
   await assert.rejects(remote.listPending({ topic: "orders", limit: 0 }), /query.limit 0/);
   const changes = await database.users.changes.list(() => true, { limit: 5 });
-  assert.deepEqual(changes.map(({ operation }) => operation), ["paused the group"]);
+  assert.deepEqual(
+    changes.map(({ operation }) => operation),
+    ["paused the group"],
+  );
 });
 
 test("eventCalls() reject what the engine does not find", async (t) => {

@@ -21,7 +21,14 @@ function routed() {
       server.asked++;
       const processes = tokens.map((token) => ({ token }));
       const owners = wanted.map(() => server.owner);
-      return { processes, owners, slots: [[0, 99, 0], [100, 16_383, 2]] };
+      return {
+        processes,
+        owners,
+        slots: [
+          [0, 99, 0],
+          [100, 16_383, 2],
+        ],
+      };
     },
   });
   const processOf = (target: CallTarget): string | undefined => {

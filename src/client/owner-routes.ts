@@ -134,7 +134,10 @@ export class OwnerRoutes {
     const ofParts = layouts.flatMap((each) => each?.shards ?? []);
     const used = [...new Set([...owners, ...ofParts, ...(this.#usesKeys ? slots.owners : [])])];
     const needed = used.flatMap((shard) => processes[shard] ?? []);
-    await connections.search(needed.filter(({ token }) => token !== homeToken), processes.length);
+    await connections.search(
+      needed.filter(({ token }) => token !== homeToken),
+      processes.length,
+    );
     // Any process can route the other calls on divided data, which spares the meta shard.
     const homeShard = processes.findIndex((each) => each !== undefined && each.token === homeToken);
     const ownerAt = (at: number) => (owners[at] === NO_OWNER ? homeShard : owners[at]);

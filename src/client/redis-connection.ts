@@ -79,9 +79,9 @@ function databaseOf(client: RedisClient): number {
   return Number(condition?.select ?? options?.db ?? options?.database ?? 0);
 }
 
-export class RedisConnection<Client extends RedisClient = RedisClient>
-  implements TransactionConnection<Client>
-{
+export class RedisConnection<
+  Client extends RedisClient = RedisClient,
+> implements TransactionConnection<Client> {
   readonly client: Client;
   readonly #original: Client;
   readonly #clock: Clock;

@@ -19,7 +19,9 @@ async function connect(t: TestContext): Promise<Redis> {
 }
 
 async function clientCount(redis: Redis): Promise<number> {
-  return String(await redis.client("LIST")).trim().split("\n").length;
+  return String(await redis.client("LIST"))
+    .trim()
+    .split("\n").length;
 }
 
 test("transact() does all, and returns what the function returned", async (t) => {
@@ -142,8 +144,14 @@ test("transact() leaves nothing of one transaction to the next", async (t) => {
 test("transact() keeps the end of the transaction in its hands", async (t) => {
   const redis = await connect(t);
   const refused = /Transaction function must not call (COMMIT|quit)/;
-  await assert.rejects(transact(redis, (tx) => tx.call("COMMIT")), refused);
-  await assert.rejects(transact(redis, (tx) => tx.quit()), refused);
+  await assert.rejects(
+    transact(redis, (tx) => tx.call("COMMIT")),
+    refused,
+  );
+  await assert.rejects(
+    transact(redis, (tx) => tx.quit()),
+    refused,
+  );
   const nested = transact(redis, (tx) => transact(tx, () => redis.get("a")));
   await assert.rejects(nested, /Transactions cannot be nested/);
   const half = transact(redis, async (tx) => {
@@ -159,7 +167,10 @@ test("transact() tells a wrong password, and a client that it cannot use", async
   const port = redis.options.port ?? 0;
   const wrong = new Redis({ port, username: "x", password: "x", lazyConnect: true });
   wrong.on("error", () => {});
-  await assert.rejects(transact(wrong, (tx) => tx.get("a")), /WRONGPASS/);
+  await assert.rejects(
+    transact(wrong, (tx) => tx.get("a")),
+    /WRONGPASS/,
+  );
   const cluster = new Cluster([{ port }], { lazyConnect: true });
   const used = transact(cluster, async () => 1);
   await assert.rejects(used, /ioredis or node-redis client for a single server/);
@@ -183,7 +194,10 @@ test("transact() uses the numbered database of its client", async (t) => {
   await redis.select(3);
   await transact(redis, (tx) => tx.set("k", "3"));
   const missing = new Redis({ port, db: 16, lazyConnect: true });
-  await assert.rejects(transact(missing, (tx) => tx.set("k", "16")), /DB index is out of range/);
+  await assert.rejects(
+    transact(missing, (tx) => tx.set("k", "16")),
+    /DB index is out of range/,
+  );
   for (const [database, value] of ["0", "1", "2", "3", null].entries()) {
     await redis.select(database);
     assert.equal(await redis.get("k"), value);

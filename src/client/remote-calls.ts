@@ -19,8 +19,11 @@ import { RealRandom } from "../ports/real-random.ts";
 import { decodeData, encodeData } from "../protocols/grpc/messages/data-values.ts";
 import { directCallPath } from "../protocols/grpc/messages/direct-calls.ts";
 import type { DataRequest } from "../protocols/grpc/messages/messages.ts";
-import { errorOfStatus, isServiceError } from "../protocols/grpc/messages/grpc-status.ts";
-import { serviceError } from "../protocols/grpc/messages/grpc-status.ts";
+import {
+  errorOfStatus,
+  isServiceError,
+  serviceError,
+} from "../protocols/grpc/messages/grpc-status.ts";
 import { namespaceMetadata } from "../protocols/grpc/services/namespace-handlers.ts";
 import { serviceDefinition } from "../protocols/grpc/messages/proto-file.ts";
 import type { Method, ServiceName } from "../protocols/grpc/messages/proto-file.ts";

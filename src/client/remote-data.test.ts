@@ -94,7 +94,7 @@ test("remote ZMapApi.watch ends with a change, and with its signal", async (t) =
   const changed = zmap.watch("k");
   // The watch begins when its request has come: until then changes go unseen.
   const over = changed.then(() => "over");
-  for (let ended = ""; ended === ""; ) {
+  for (let ended = ""; ended === "";) {
     await zmap.mutate("k", "APPEND_IF_FITS", "x");
     ended = await Promise.race([over, new Promise<string>((go) => setImmediate(() => go("")))]);
   }
@@ -108,7 +108,11 @@ test("WatchMap ends at once if the value is not the known one", async (t) => {
   const { remote, caller } = await serveDatabase(t);
   await remote.zmap().set("k", "new");
   const [old, empty] = [{ bytes: Buffer.from("old") }, { bytes: Buffer.alloc(0) }];
-  for (const [key, known] of [["k", {}], ["k", old], ["none", empty]] as const) {
+  for (const [key, known] of [
+    ["k", {}],
+    ["k", old],
+    ["none", empty],
+  ] as const) {
     await caller.call("DataService", "WatchMap", { key: Buffer.from(key), known });
   }
 });
@@ -117,7 +121,10 @@ test("remote operations tell wrong arguments, and transact() must wait for them"
   const { remote, caller } = await serveDatabase(t);
   await remote.keys.hash.set("h", { a: "1" });
   await assert.rejects(remote.keys.get("h"), (error) => isCronosError(error, "INVALID_ARGUMENT"));
-  await assert.rejects(remote.transact(() => 1), /network, a transaction function must be async/);
+  await assert.rejects(
+    remote.transact(() => 1),
+    /network, a transaction function must be async/,
+  );
   const call = (operation: string, ...args: object[]): Promise<unknown> => {
     return caller.call("DataService", "Call", { operation, arguments: args });
   };

@@ -4,13 +4,20 @@
  * server is lost.
  */
 import { CronosError } from "../base/errors.ts";
-import type { BucketCall, CallName } from "../engine/documents/library/document-source.ts";
-import type { ChangeBatch, DocumentBatch } from "../engine/documents/library/document-source.ts";
-import type { DocumentSource, ReadingCall } from "../engine/documents/library/document-source.ts";
+import type {
+  BucketCall,
+  CallName,
+  ChangeBatch,
+  DocumentBatch,
+  DocumentSource,
+  ReadingCall,
+} from "../engine/documents/library/document-source.ts";
 import { callWrites } from "../engine/operations/document-operations.ts";
 import { encodeData } from "../protocols/grpc/messages/data-values.ts";
-import type { DataValueMessage } from "../protocols/grpc/messages/messages.ts";
-import type { DocumentsPartMessage } from "../protocols/grpc/messages/messages.ts";
+import type {
+  DataValueMessage,
+  DocumentsPartMessage,
+} from "../protocols/grpc/messages/messages.ts";
 import type { RemoteCalls } from "./remote-calls.ts";
 import { resumedStream } from "./resumed-stream.ts";
 

@@ -21,8 +21,14 @@ function newEvent(answers: readonly (CronosError | undefined)[], isReturning = t
     },
   };
   const stored = {
-    topic: "t", id: "a", at: 1, payload: Buffer.from("p"), meta: {},
-    createdAt: 1, partition: 0, offset: 0,
+    topic: "t",
+    id: "a",
+    at: 1,
+    payload: Buffer.from("p"),
+    meta: {},
+    createdAt: 1,
+    partition: 0,
+    offset: 0,
   };
   const lease = { attempt: 1, ackTimeoutMs: 30_000 };
   const delivery = { event: stored, deliveryId: "d", ...lease, resumeId: "" };
@@ -40,7 +46,10 @@ test("an acknowledgement is sent again until the server is back", async () => {
   assert.equal(event.isAnswered, true);
   await clock.advance(10_000);
   await acked;
-  assert.deepEqual(sent, Array.from({ length: 4 }, () => ({ isAck: true })));
+  assert.deepEqual(
+    sent,
+    Array.from({ length: 4 }, () => ({ isAck: true })),
+  );
 });
 
 test("one whose answer got lost is known to have arrived", async () => {
@@ -94,7 +103,11 @@ test("isStillOurs() asks only after the event waited for long", async () => {
   const quick = newEvent([unknown]);
   assert.equal(await quick.event.isStillOurs(), true);
   assert.equal(quick.sent.length, 0);
-  for (const [answer, expected] of [[undefined, true], [unknown, false], [away, false]] as const) {
+  for (const [answer, expected] of [
+    [undefined, true],
+    [unknown, false],
+    [away, false],
+  ] as const) {
     const { event, clock } = newEvent([answer]);
     await clock.advance(8000);
     assert.equal(await event.isStillOurs(), expected);

@@ -56,10 +56,7 @@ export function remoteEvents(
 
 type Publishing = PublishOptions & Pick<CallOptions, "topic">;
 
-function publishing(
-  calls: RemoteCalls,
-  clock: Clock,
-): Pick<EventsApi, "publish" | "publishBatch"> {
+function publishing(calls: RemoteCalls, clock: Clock): Pick<EventsApi, "publish" | "publishBatch"> {
   const call = <Answer>(rpc: string, request: object, how: Publishing): Promise<Answer> => {
     const options = { isRepeatable: isRepeatable(how), topic: how.topic };
     return calls.call("EventService", rpc, request, options);

@@ -22,7 +22,10 @@ const places: readonly Place[] = [
 
 /** What a stream with these options gives. */
 function streamOf({ from = 0, count = places.length }: { from?: number; count?: number }) {
-  return places.filter(([at]) => at >= from).slice(0, count).map(eventAt);
+  return places
+    .filter(([at]) => at >= from)
+    .slice(0, count)
+    .map(eventAt);
 }
 
 for (let lostAfter = 0; lostAfter <= places.length; lostAfter++) {

@@ -23,7 +23,7 @@ export function remoteResult(calls: RemoteCalls, clock: Clock): EventsApi["resul
     const { signal, end } = calls.beginWait(options.signal);
     const poll = async (leftMs: number): Promise<EventResult | undefined> => {
       const deadline = clock.monotonic() + leftMs;
-      for (let ms = leftMs; ; ) {
+      for (let ms = leftMs; ;) {
         const args = [topic, id, { waitMs: Math.min(ms, POLL_MS_MAX), knownUpdates }];
         const { namespace } = calls;
         const request = { operation: "events.result", namespace, arguments: args.map(encodeData) };

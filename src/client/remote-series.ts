@@ -10,12 +10,16 @@ import type { QueryEvent } from "../engine/series/results/query-result.ts";
 import type {
   SeriesSource,
   SourceItem,
+  SourceQuery,
   SourceStream,
 } from "../engine/series/statements/series-api.ts";
-import type { SourceQuery } from "../engine/series/statements/series-api.ts";
 import { errorOfFailure } from "../protocols/grpc/messages/grpc-status.ts";
-import { eventOf, itemOf, queryMessage } from "../protocols/grpc/messages/series-messages.ts";
-import { startTokenMetadata } from "../protocols/grpc/messages/series-messages.ts";
+import {
+  eventOf,
+  itemOf,
+  queryMessage,
+  startTokenMetadata,
+} from "../protocols/grpc/messages/series-messages.ts";
 import type {
   QuerySeriesPartMessage,
   StreamSeriesPartMessage,
@@ -78,7 +82,10 @@ async function openStream(
   const retries = calls.retries();
   const open = () => {
     const call = callStream(calls, { ...request, token });
-    call.opened.then(() => retries.answered(), () => undefined);
+    call.opened.then(
+      () => retries.answered(),
+      () => undefined,
+    );
     return call;
   };
   const decode = (part: object): SourceItem => {

@@ -43,19 +43,22 @@ test("RemoteSubscription gives events that are acknowledged one by one", async (
   const { fake, events, held } = await remote(t);
   const subscription = events.subscribe({ topic: "t", group: "g", credits: 7, partition: 2 });
   const { options, subscriber } = await held(0);
-  assert.deepEqual({ ...options, subscriptionId: "" }, {
-    topic: "t",
-    group: "g",
-    credits: 7,
-    partition: 2,
-    from: "earliest",
-    replay: false,
-    batchSize: 1,
-    subscriptionId: "",
-    handlers: 1,
-    heldIds: [],
-    takesByPriority: true,
-  });
+  assert.deepEqual(
+    { ...options, subscriptionId: "" },
+    {
+      topic: "t",
+      group: "g",
+      credits: 7,
+      partition: 2,
+      from: "earliest",
+      replay: false,
+      batchSize: 1,
+      subscriptionId: "",
+      handlers: 1,
+      heldIds: [],
+      takesByPriority: true,
+    },
+  );
   for (const id of ["a", "b", "gone"]) subscriber.deliver(fakeDelivery(id, [id]));
   const seen: string[] = [];
   for await (const delivery of subscription) {
@@ -233,8 +236,11 @@ test("RemoteSubscription keeps the order of arrival for an older server", async 
     stream.emit("data", encodeDelivery({ deliveryId: id, attempt: 1, ackTimeoutMs: 1000, events }));
   }
   const taken = [await subscription.take(), await subscription.take()];
-  assert.deepEqual(taken.map((event) => [event?.id, event?.priority]), [
-    ["usual", 0],
-    ["urgent", 9],
-  ]);
+  assert.deepEqual(
+    taken.map((event) => [event?.id, event?.priority]),
+    [
+      ["usual", 0],
+      ["urgent", 9],
+    ],
+  );
 });

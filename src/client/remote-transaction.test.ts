@@ -43,13 +43,19 @@ test("remote transact() throws what the function threw, and nothing is done", as
   assert.equal(await remote.keys.get("a"), undefined);
   await assert.rejects(async () => late?.keys().get("a"), { code: "CLOSED" });
   const local: Database = remote;
-  await assert.rejects(local.transact((tx) => tx.now), { code: "INVALID_ARGUMENT" });
+  await assert.rejects(
+    local.transact((tx) => tx.now),
+    { code: "INVALID_ARGUMENT" },
+  );
   const wrong = { topic: "", id: "", at: 0, payload: "" };
   await assert.rejects(
     remote.transact((tx) => tx.events.publish(wrong)),
     { code: "INVALID_ARGUMENT" },
   );
-  await assert.rejects(remote.transact((tx) => tx.events.ack("1")), { code: "NOT_FOUND" });
+  await assert.rejects(
+    remote.transact((tx) => tx.events.ack("1")),
+    { code: "NOT_FOUND" },
+  );
 });
 
 test("remote transact() runs the function again after a conflict", async (t) => {
@@ -170,7 +176,10 @@ test("remote transact() lets any number begin, some at a time, none after close(
   assert.ok(open > 1 && open <= 64, `${open} at a time`);
   assert.equal(await remote.keys.exists(...ids), ids.length);
   await remote.close();
-  await assert.rejects(remote.transact((tx) => tx.keys().get("a")), { code: "CLOSED" });
+  await assert.rejects(
+    remote.transact((tx) => tx.keys().get("a")),
+    { code: "CLOSED" },
+  );
 });
 
 test("remote transact() does all once while connections are cut", async (t) => {

@@ -5,7 +5,10 @@ import { serverAddresses } from "./server-addresses.ts";
 const good: readonly (readonly [given: unknown, addresses: readonly string[]])[] = [
   ["a:9000", ["a:9000"]],
   ["a:9000,b:9000, [::1]:9000", ["a:9000", "b:9000", "[::1]:9000"]],
-  [["a:9000", "b:9000", "a:9000"], ["a:9000", "b:9000"]],
+  [
+    ["a:9000", "b:9000", "a:9000"],
+    ["a:9000", "b:9000"],
+  ],
   ["ipv4:10.0.0.1:9000,10.0.0.2:9000", ["ipv4:10.0.0.1:9000,10.0.0.2:9000"]],
   [["unix:/run/a.sock"], ["unix:/run/a.sock"]],
 ];

@@ -30,7 +30,10 @@ test("ServerChannel tries each address at once, then ever more rarely", async ()
     for (let caller = 0; caller < 10; caller++) channel.answered(client, status.UNAVAILABLE);
     await clock.advance(10);
   }
-  assert.deepEqual(opened.slice(0, 6).map(({ address }) => address), [...addresses, ...addresses]);
+  assert.deepEqual(
+    opened.slice(0, 6).map(({ address }) => address),
+    [...addresses, ...addresses],
+  );
   assert.ok((opened[2]?.at ?? Infinity) <= start + 30);
   assert.ok(opened.length > 60 && opened.length < 130, `${opened.length} connections in a minute`);
   const pauses = opened.slice(10).map(({ at }, n) => at - (opened[n + 9]?.at ?? 0));

@@ -10,7 +10,7 @@ function held(last: number) {
   assert.equal(gate.hold(), 0);
   const follow = async (): Promise<void> => {
     while (state.index < last) {
-      for (let wait; (wait = gate.before(state.index + 1)); ) await wait;
+      for (let wait; (wait = gate.before(state.index + 1));) await wait;
       state.index++;
       gate.applied();
     }
@@ -32,12 +32,18 @@ test("the gate opens by itself, and the follower cannot be read then", async () 
   const { clock, state, gate, followed } = held(5);
   await clock.advance(1_000);
   await followed;
-  await assert.rejects(gate.readAt(5, () => state.index), { code: "UNAVAILABLE" });
+  await assert.rejects(
+    gate.readAt(5, () => state.index),
+    { code: "UNAVAILABLE" },
+  );
 });
 
 test("a follower that does not get to the record in time is not read", async () => {
   const { clock, state, gate } = held(2);
-  const refused = assert.rejects(gate.readAt(3, () => state.index), /not at record 3/);
+  const refused = assert.rejects(
+    gate.readAt(3, () => state.index),
+    /not at record 3/,
+  );
   await clock.advance(1_000);
   await refused;
 });

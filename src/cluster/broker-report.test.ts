@@ -18,12 +18,27 @@ test("brokerReport() has each server and each copy, while a server is replaced",
   const connection = await connectNode(place);
   t.after(() => connection.close());
   const { servers, streams, findings } = await connection.report();
-  assert.deepEqual(servers.map(({ address }) => address), addresses);
-  assert.deepEqual(servers.map(({ says }) => says?.name), serverNames);
-  assert.deepEqual(servers.map(({ says }) => says?.payloadBytesMax), Array(3).fill(8_388_608));
+  assert.deepEqual(
+    servers.map(({ address }) => address),
+    addresses,
+  );
+  assert.deepEqual(
+    servers.map(({ says }) => says?.name),
+    serverNames,
+  );
+  assert.deepEqual(
+    servers.map(({ says }) => says?.payloadBytesMax),
+    Array(3).fill(8_388_608),
+  );
   const syncs = servers.map(({ says }) => says?.version.startsWith("2.9.") === false);
-  assert.deepEqual(servers.map(({ syncsAlways }) => syncsAlways), syncs);
-  assert.deepEqual(streams.map(({ stream }) => stream), ["cronosdb-log-s", "cronosdb-log-s-lease"]);
+  assert.deepEqual(
+    servers.map(({ syncsAlways }) => syncsAlways),
+    syncs,
+  );
+  assert.deepEqual(
+    streams.map(({ stream }) => stream),
+    ["cronosdb-log-s", "cronosdb-log-s-lease"],
+  );
   for (const { copies, wanted } of streams) {
     assert.equal(wanted, 3);
     assert.deepEqual(copies.map(({ server }) => server).toSorted(), serverNames);
@@ -31,7 +46,10 @@ test("brokerReport() has each server and each copy, while a server is replaced",
   // Copies of a new stream may need a moment.
   const others = findings.filter(({ kind }) => kind !== "late sync" && kind !== "late copies");
   const ofVersion = syncs.includes(false) ? ["unsafe version"] : [];
-  assert.deepEqual(others.map(({ kind }) => kind), ofVersion);
+  assert.deepEqual(
+    others.map(({ kind }) => kind),
+    ofVersion,
+  );
 
   // The other servers learn of a new stream's subject a moment later; until then, nobody answers.
   const append = ({ log }: NodeConnection, sequence: number) => {
@@ -78,7 +96,10 @@ test("brokerReport() never takes sync_interval for granted", async (t) => {
     const place = { ...patient, servers: [broker.address], monitors, shard: "s", node: "n" };
     const connection = await connectNode(place);
     t.after(() => connection.close());
-    const { servers: [server], findings } = await connection.report();
+    const {
+      servers: [server],
+      findings,
+    } = await connection.report();
     assert.equal(server?.syncsAlways, syncsAlways);
     // An old version cannot sync, whatever its settings are.
     const isOld = findings.some(({ text }) => text.includes("2.15 or newer"));

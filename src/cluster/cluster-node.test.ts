@@ -162,7 +162,10 @@ test("a node whose lease runs out during every takeover backs off", async () => 
   await untilSettled(clock, stalled.close());
 });
 
-for (const [timeoutMs, outcome] of [[1_000, "UNAVAILABLE"], [5_000, "b"]] as const) {
+for (const [timeoutMs, outcome] of [
+  [1_000, "UNAVAILABLE"],
+  [5_000, "b"],
+] as const) {
   test(`transfer() to a node that stalls for 2.2 s, with timeoutMs ${timeoutMs}`, async () => {
     const world = new World();
     const deadlines = { leaseMs: 2_000, timeoutMs };
@@ -187,7 +190,10 @@ test("catchUp() asks the leader although the follower has missed its renewals", 
   const follower = await world.start("b", { clock: own });
   await clock.advance(1_000);
   own.pause();
-  await untilSettled(clock, must(world.shard).execute((tx) => tx.put("login", bytes("1"))));
+  await untilSettled(
+    clock,
+    must(world.shard).execute((tx) => tx.put("login", bytes("1"))),
+  );
   await clock.advance(3_000);
   assert.equal(follower.leader, undefined);
   const parts = { peers: world.network.connect("asker", clock), clock, timeoutMs: 1_000 };

@@ -218,7 +218,10 @@ export class ClusterNode {
     const { isFull } = this.#disk;
     const own: NodeView = { name, role, index, recordsBehind, lagMs, addresses, isFull };
     const nodes = nodeViews(own, this.#members, this.leader);
-    const { ageMs, claim: { epoch } } = this.#lease;
+    const {
+      ageMs,
+      claim: { epoch },
+    } = this.#lease;
     const about = { leaseAgeMs: Math.round(ageMs), differing: this.check.differing };
     return { node: name, leader: this.leader, epoch, ...about, nodes };
   }

@@ -9,10 +9,13 @@ test("connectPatiently() waits for servers that start, and says once what is mis
   const warnings: string[] = [];
   const warn = (message: string): void => void warnings.push(message);
   let attempts = 0;
-  const connecting = connectPatiently(async () => {
-    if (++attempts < 5) throw new CronosError("UNAVAILABLE", "No answer");
-    return "connected";
-  }, { clock, warn });
+  const connecting = connectPatiently(
+    async () => {
+      if (++attempts < 5) throw new CronosError("UNAVAILABLE", "No answer");
+      return "connected";
+    },
+    { clock, warn },
+  );
   await clock.advance(10_000);
   assert.equal(await connecting, "connected");
   assert.deepEqual(warnings, ["No answer. Trying again for 60 s"]);
@@ -21,14 +24,20 @@ test("connectPatiently() waits for servers that start, and says once what is mis
 test("connectPatiently() gives up after a while, and at once when it cannot work", async () => {
   const clock = new SimulatedClock();
   const warn = (): void => {};
-  const gone = connectPatiently(async () => {
-    throw new CronosError("UNAVAILABLE", "No answer");
-  }, { clock, warn });
+  const gone = connectPatiently(
+    async () => {
+      throw new CronosError("UNAVAILABLE", "No answer");
+    },
+    { clock, warn },
+  );
   const rejected = assert.rejects(gone, /No answer/);
   await clock.advance(61_000);
   await rejected;
-  const wrong = connectPatiently(async () => {
-    throw new CronosError("INVALID_ARGUMENT", "Too old");
-  }, { clock, warn });
+  const wrong = connectPatiently(
+    async () => {
+      throw new CronosError("INVALID_ARGUMENT", "Too old");
+    },
+    { clock, warn },
+  );
   await assert.rejects(wrong, /Too old/);
 });

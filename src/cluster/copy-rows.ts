@@ -98,7 +98,7 @@ async function fetchPages(
 ): Promise<{ readonly next: Key | undefined; readonly from: LogIndex }> {
   let next: Key | undefined = start;
   let from = Number.MAX_SAFE_INTEGER;
-  for (let bytes = 0; next !== undefined && bytes < WRITE_BYTES; ) {
+  for (let bytes = 0; next !== undefined && bytes < WRITE_BYTES;) {
     const page = readPage(await ask(pageQuestion(next)), rows);
     next = page.next;
     bytes += page.bytes;

@@ -23,14 +23,23 @@ test("a connection leaves its server only for one that answers when that does no
     clock,
     { warn: (message) => warnings.push(message), onMinority: (isSo) => (isInMinority = isSo) },
   );
-  const steps = [["abc", "a"], ["", "a"], ["c", "c"], ["abc", "c"]] as const;
+  const steps = [
+    ["abc", "a"],
+    ["", "a"],
+    ["c", "c"],
+    ["abc", "c"],
+  ] as const;
   for (const [answering, expected] of steps) {
     state.answering = answering;
     await clock.advance(10_000);
     assert.equal(state.current, expected, `while "${answering}" answer`);
   }
   assert.match(warnings.join("\n"), /^NATS server a cannot reach the streams: switching to c.*$/);
-  const outages = [["bc", "", false], ["c", "", true], ["abc", "abc", false]] as const;
+  const outages = [
+    ["bc", "", false],
+    ["c", "", true],
+    ["abc", "abc", false],
+  ] as const;
   for (const [running, answering, expected] of outages) {
     Object.assign(state, { running, answering });
     await clock.advance(2_000);

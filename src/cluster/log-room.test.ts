@@ -22,7 +22,12 @@ async function withMissingNode() {
   await world.time.advance(5_000);
   const write = (): Promise<boolean | undefined> => {
     const writing = must(world.leader?.engine).keys.set("key", value);
-    return world.until(writing.then(() => true, () => false));
+    return world.until(
+      writing.then(
+        () => true,
+        () => false,
+      ),
+    );
   };
   return { world, leader, missing, limit, write };
 }

@@ -20,7 +20,10 @@ test("LongAnswers keeps few answers, and not for long", async () => {
   const clock = new SimulatedClock();
   const answers = new LongAnswers(clock);
   const names = Array.from({ length: 5 }, () => must(answers.first(answer).next));
-  assert.deepEqual(names.slice(0, 2).map((name) => !answers.next(name)), [true, false]);
+  assert.deepEqual(
+    names.slice(0, 2).map((name) => !answers.next(name)),
+    [true, false],
+  );
   await clock.advance(10_000);
   assert.equal(answers.next(must(names.at(-1))), undefined);
 });

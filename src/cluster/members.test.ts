@@ -16,7 +16,13 @@ test("Members tells who should lead rather than this node", async () => {
   members.hear(news("c", 12));
   members.hear(news("d", 50, { isJoining: true }));
   members.hear(Buffer.from("noise"));
-  for (const [index, better] of [[9, 2], [10, 2], [11, 1], [12, 0], [13, 0]] as const) {
+  for (const [index, better] of [
+    [9, 2],
+    [10, 2],
+    [11, 1],
+    [12, 0],
+    [13, 0],
+  ] as const) {
     assert.equal(members.betterThan(index), better, `at record ${index}`);
   }
   assert.equal(members.newestIndex, 12, "the rows of a node that joins may be of another history");

@@ -77,7 +77,7 @@ export async function moveLog(options: MoveLogOptions): Promise<void> {
 
 async function takeLease(lease: LeaderLease, { own, clock }: MoveLogOptions): Promise<void> {
   await lease.look();
-  for (let freeForMs = lease.freeForMs; !(await lease.take(own.headEpoch)); ) {
+  for (let freeForMs = lease.freeForMs; !(await lease.take(own.headEpoch));) {
     await sleep(clock, TICK_MS);
     await lease.look();
     // It grows with time, unless the node that has the lease renews it.

@@ -37,7 +37,12 @@ test("NatsPeers tells all nodes and asks one", async (t) => {
   assert.ok(a !== undefined && c !== undefined);
   // A subscription takes a moment to reach the other servers.
   for (const node of ["b", "c"]) {
-    await until(() => a.peers.ask(node, Buffer.from("?")).then(() => true, () => false));
+    await until(() =>
+      a.peers.ask(node, Buffer.from("?")).then(
+        () => true,
+        () => false,
+      ),
+    );
   }
   assert.equal(String(await a.peers.ask("b", Buffer.from("hello"))), "b heard hello");
   await assert.rejects(a.peers.ask("nobody", Buffer.from("hello")), hasCode("UNAVAILABLE"));

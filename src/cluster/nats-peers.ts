@@ -98,7 +98,11 @@ export class NatsPeers implements Peers {
       };
       const next = nextOf(message);
       if (next !== undefined) respond(this.#longAnswers.next(next));
-      else answer(data).then((whole) => respond(this.#longAnswers.first(whole)), () => undefined);
+      else
+        answer(data).then(
+          (whole) => respond(this.#longAnswers.first(whole)),
+          () => undefined,
+        );
     });
   }
 

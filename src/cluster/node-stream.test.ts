@@ -40,9 +40,11 @@ test("NodeStream breaks at both ends when a frame is missing", async () => {
   let lost = 0;
   const [near, far] = pair(({ kind }) => kind !== "data" || ++lost !== 2);
   far.resume();
-  const closed = Promise.all([near, far].map((end) => {
-    return new Promise((resolve) => end.once("close", resolve));
-  }));
+  const closed = Promise.all(
+    [near, far].map((end) => {
+      return new Promise((resolve) => end.once("close", resolve));
+    }),
+  );
   near.write("a");
   await new Promise(setImmediate);
   near.write("b");

@@ -74,7 +74,10 @@ async function run(seed: number, cuts: number): Promise<void> {
     if (far === undefined) continue;
     assert.ok(far.stream.destroyed, `seed ${seed}: other end of ${at} must be closed`);
     assert.equal(far.stream.remotePort, at);
-    for (const [from, to] of [[near, far], [far, near]] as const) {
+    for (const [from, to] of [
+      [near, far],
+      [far, near],
+    ] as const) {
       const isWhole = from.sent === to.received;
       assert.ok(isWhole || cuts > 0, `seed ${seed}: stream ${at} lost bytes`);
       assert.ok(from.sent.startsWith(to.received), `seed ${seed}: stream ${at} has other bytes`);
@@ -82,7 +85,10 @@ async function run(seed: number, cuts: number): Promise<void> {
       assert.ok(isWhole || !to.hasEnded, `seed ${seed}: stream ${at} ended too early`);
     }
   }
-  assert.deepEqual(ports.map(({ size }) => size), [0, 0]);
+  assert.deepEqual(
+    ports.map(({ size }) => size),
+    [0, 0],
+  );
 }
 
 test("streams between nodes carry all bytes in order", async () => {

@@ -142,7 +142,10 @@ export class ReplicaCheck {
   async #compare(start: Key): Promise<RangeComparison> {
     const { name, clock, members, timeoutMs } = this.#parts;
     const followers = members.live.filter(({ role }) => role === "following");
-    const held = await this.#askAll(followers.map(({ node }) => node), { kind: "hold" });
+    const held = await this.#askAll(
+      followers.map(({ node }) => node),
+      { kind: "hold" },
+    );
     const wanted = Math.max(0, ...Array.from(held.values(), Number));
     const until = clock.monotonic() + timeoutMs;
     // A follower may see a record before its writer gets the answer.

@@ -18,53 +18,79 @@ const clusters = fc.record({
 });
 
 test("nextHolders() ends with zones apart and even nodes, and removes no holder early", () => {
-  fc.assert(fc.property(clusters, ({ replicas, zones, first, dead, drained, pin }) => {
-    const zoneOf = (node: string) => zones?.[names.indexOf(node)];
-    const usable = names.filter((node) => !dead.includes(node) && !drained.includes(node));
-    const pinned = pin !== null && usable.includes(pin) ? [[1, pin] as const] : [];
-    const isLost = (_: number, node: string): boolean => dead.includes(node);
-    const count = first.length + 1;
-    const wishes = { replicas, count, stored: count, drained, pinned, isLost };
-    let holders: Holders = [[], ...first];
-    // A new replica needs one step to catch up.
-    for (let [before, steps] = [holders, 0]; ; steps++) {
-      assert.ok(steps < 300, "The replicas move for ever");
-      const running = [names, ...holders.slice(1)].flatMap((nodes, shard) => {
-        return nodes.filter((node) => !dead.includes(node)).map((node, at): ShardReplica => {
-          const state = { zone: zoneOf(node), isCurrent: before[shard]?.includes(node) === true };
-          return { ...state, shard, node, role: at ? "following" : "leading", epoch: 1, index: 1 };
+  fc.assert(
+    fc.property(clusters, ({ replicas, zones, first, dead, drained, pin }) => {
+      const zoneOf = (node: string) => zones?.[names.indexOf(node)];
+      const usable = names.filter((node) => !dead.includes(node) && !drained.includes(node));
+      const pinned = pin !== null && usable.includes(pin) ? [[1, pin] as const] : [];
+      const isLost = (_: number, node: string): boolean => dead.includes(node);
+      const count = first.length + 1;
+      const wishes = { replicas, count, stored: count, drained, pinned, isLost };
+      let holders: Holders = [[], ...first];
+      // A new replica needs one step to catch up.
+      for (let [before, steps] = [holders, 0]; ; steps++) {
+        assert.ok(steps < 300, "The replicas move for ever");
+        const running = [names, ...holders.slice(1)].flatMap((nodes, shard) => {
+          return nodes
+            .filter((node) => !dead.includes(node))
+            .map((node, at): ShardReplica => {
+              const state = {
+                zone: zoneOf(node),
+                isCurrent: before[shard]?.includes(node) === true,
+              };
+              return {
+                ...state,
+                shard,
+                node,
+                role: at ? "following" : "leading",
+                epoch: 1,
+                index: 1,
+              };
+            });
         });
-      });
-      const next = nextHolders(running, { ...wishes, holders });
-      for (const [shard, nodes] of next.entries()) {
-        if (holders[shard]?.every((node) => nodes.includes(node))) continue;
-        const current = running.filter((each) => each.shard === shard && each.isCurrent);
-        assert.ok(current.filter(({ node }) => nodes.includes(node)).length >= replicas);
+        const next = nextHolders(running, { ...wishes, holders });
+        for (const [shard, nodes] of next.entries()) {
+          if (holders[shard]?.every((node) => nodes.includes(node))) continue;
+          const current = running.filter((each) => each.shard === shard && each.isCurrent);
+          assert.ok(current.filter(({ node }) => nodes.includes(node)).length >= replicas);
+        }
+        if (isDeepStrictEqual([before, holders], [next, next])) break;
+        [before, holders] = [holders, next];
       }
-      if (isDeepStrictEqual([before, holders], [next, next])) break;
-      [before, holders] = [holders, next];
-    }
-    const zoneCount = (nodes: readonly string[]): number => new Set(nodes.map(zoneOf)).size;
-    for (const nodes of holders.slice(1)) {
-      assert.deepEqual([nodes.length, nodes.filter((it) => !usable.includes(it))], [replicas, []]);
-      assert.equal(zoneCount(nodes), Math.min(replicas, zoneCount(usable)));
-    }
-    for (const [shard, node] of pinned) assert.ok(holders[shard]?.includes(node));
-    const loads = usable.map((node) => holders.flat().filter((each) => each === node).length);
-    if (zones === null) assert.ok(Math.max(...loads) - Math.min(...loads) <= 1, String(loads));
-  }));
+      const zoneCount = (nodes: readonly string[]): number => new Set(nodes.map(zoneOf)).size;
+      for (const nodes of holders.slice(1)) {
+        assert.deepEqual(
+          [nodes.length, nodes.filter((it) => !usable.includes(it))],
+          [replicas, []],
+        );
+        assert.equal(zoneCount(nodes), Math.min(replicas, zoneCount(usable)));
+      }
+      for (const [shard, node] of pinned) assert.ok(holders[shard]?.includes(node));
+      const loads = usable.map((node) => holders.flat().filter((each) => each === node).length);
+      if (zones === null) assert.ok(Math.max(...loads) - Math.min(...loads) <= 1, String(loads));
+    }),
+  );
 });
 
 test("parseReplicaCount() accepts only 2 to 5 and all", () => {
   const texts = fc.oneof(fc.string(), fc.nat(12).map(String), fc.constant(" All"));
-  fc.assert(fc.property(texts, (text) => {
-    const expected = [2, 3, 4, 5, "all"].find((each) => String(each) === text.trim().toLowerCase());
-    assert.equal(parseReplicaCount(text), expected);
-  }));
+  fc.assert(
+    fc.property(texts, (text) => {
+      const expected = [2, 3, 4, 5, "all"].find(
+        (each) => String(each) === text.trim().toLowerCase(),
+      );
+      assert.equal(parseReplicaCount(text), expected);
+    }),
+  );
 });
 
 test("nextHolders() begins only repairs during a handover", () => {
-  const running = [[0, "a"], [0, "b"], [0, "c"], [1, "a"]] as const;
+  const running = [
+    [0, "a"],
+    [0, "b"],
+    [0, "c"],
+    [1, "a"],
+  ] as const;
   const state = { role: "leading", epoch: 1, index: 1, isCurrent: true } as const;
   const replicas = running.map(([shard, node]) => ({ ...state, shard, node }));
   const plan = { replicas: 2, holders: [[], ["a", "b"]], drained: ["a"], pinned: [] };
@@ -79,10 +105,18 @@ test("nextHolders() does not rely on the replicas of a leader that was just repl
   const holders = [[], ["a", "b", "c"]];
   const counts = { replicas: 2, count: 2, stored: 2 };
   const wishes = { ...counts, holders, drained: [], pinned: [], isLost: () => false };
-  const all = [0, 1].flatMap((shard) => ["a", "b", "c"].map((node) => {
-    const role = node === "c" ? "following" : "leading";
-    return { shard, node, role, epoch: node === "a" ? 2 : 1, index: 1, isCurrent: true } as const;
-  }));
+  const all = [0, 1].flatMap((shard) =>
+    ["a", "b", "c"].map((node) => {
+      const role = node === "c" ? "following" : "leading";
+      return { shard, node, role, epoch: node === "a" ? 2 : 1, index: 1, isCurrent: true } as const;
+    }),
+  );
   assert.deepEqual(nextHolders(all, wishes), holders);
-  assert.deepEqual(nextHolders(all.filter(({ node }) => node !== "b"), wishes), [[], ["a", "c"]]);
+  assert.deepEqual(
+    nextHolders(
+      all.filter(({ node }) => node !== "b"),
+      wishes,
+    ),
+    [[], ["a", "c"]],
+  );
 });

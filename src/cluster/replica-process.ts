@@ -203,7 +203,11 @@ export class ReplicaProcess {
 
   #own(): ShardReplica {
     const { shard, name, node, zone, mongo } = this.#parts;
-    const { epoch, index, check: { differing } } = node;
+    const {
+      epoch,
+      index,
+      check: { differing },
+    } = node;
     const role = this.#isStopping && node.role !== "leading" ? "stopped" : node.role;
     const announces = shard === META && role === "leading" && this.#announced.epoch === epoch;
     const replica = { shard, node: name, role, epoch, index, zone, isCurrent: this.#isCurrent };

@@ -30,7 +30,7 @@ export class StandInThread implements StandIn {
   }
 
   renewed(): Renewal | undefined {
-    for (let newest: Renewal | undefined; ; ) {
+    for (let newest: Renewal | undefined; ;) {
       const received = receiveMessageOnPort(this.#port);
       if (received === undefined) return newest;
       newest = received.message as Renewal;

@@ -40,7 +40,7 @@ export class StopPatience {
 
   async #watch(): Promise<void> {
     const { clock, leases, timeoutMs, giveUp } = this.#options;
-    for (let unanswered = 0; this.#state === "watching"; ) {
+    for (let unanswered = 0; this.#state === "watching";) {
       if (unanswered === UNANSWERED_MAX) return giveUp();
       // Servers that elect refuse at once, and get the same time.
       const answer = leases.state().catch(() => sleep(clock, timeoutMs));

@@ -44,9 +44,15 @@ test("close() gives the parts back once; nothing works behind it", async () => {
   const { parts, told } = newParts();
   const engine = await Engine.start(parts);
   await Promise.all([engine.close(), engine.close()]);
-  assert.deepEqual(told.filter((each) => each === "released"), ["released"]);
+  assert.deepEqual(
+    told.filter((each) => each === "released"),
+    ["released"],
+  );
   await assert.rejects(engine.events.publish(event), hasCode("CLOSED"));
-  await assert.rejects(engine.transact(() => 1), hasCode("CLOSED"));
+  await assert.rejects(
+    engine.transact(() => 1),
+    hasCode("CLOSED"),
+  );
   await assert.rejects(engine.events.eventState("t", "a"), hasCode("CLOSED"));
   await assert.rejects(engine.events.listTopics(), hasCode("CLOSED"));
   assert.throws(() => engine.events.work({ topic: "t" }, () => {}), hasCode("CLOSED"));

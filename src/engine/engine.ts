@@ -32,8 +32,12 @@ import { BucketsLibrary } from "./documents/library/buckets-library.ts";
 import type { DocumentSource } from "./documents/library/document-source.ts";
 import { Conversation } from "./library/conversation.ts";
 import { closeTimeoutMs } from "./library/close-options.ts";
-import type { CloseOptions } from "./library/database-api.ts";
-import type { CoreNamespace, CoreScope, DatabaseClock } from "./library/database-api.ts";
+import type {
+  CloseOptions,
+  CoreNamespace,
+  CoreScope,
+  DatabaseClock,
+} from "./library/database-api.ts";
 import type { EventsScope } from "./events/events-scope-api.ts";
 import { MachineClock } from "./library/database-clock.ts";
 import type { AnyEventInput } from "./events/events-api.ts";

@@ -19,7 +19,10 @@ const points = fc.uniqueArray(
   fc.record({
     host: fc.constantFrom("a", "b", "c"),
     time: fc.integer({ min: -50, max: 1_300_000 }),
-    u: fc.option(fc.integer({ min: -8, max: 8 }).map((value) => value / 2), { nil: undefined }),
+    u: fc.option(
+      fc.integer({ min: -8, max: 8 }).map((value) => value / 2),
+      { nil: undefined },
+    ),
     n: fc.option(fc.integer({ min: -3, max: 3 }), { nil: undefined }),
   }),
   { selector: ({ host, time }) => `${host} ${time}`, maxLength: 60 },
@@ -143,9 +146,6 @@ test("executeSelect gives what plain rows give, for any points and queries", asy
 });
 
 function lineOf({ host, time, u, n }: Point): string[] {
-  const fields = [
-    ...(u === undefined ? [] : [`u=${u}`]),
-    ...(n === undefined ? [] : [`n=${n}i`]),
-  ];
+  const fields = [...(u === undefined ? [] : [`u=${u}`]), ...(n === undefined ? [] : [`n=${n}i`])];
   return fields.length === 0 ? [] : [`m,host=${host} ${fields.join(",")} ${time}000000000`];
 }

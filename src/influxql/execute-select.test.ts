@@ -142,7 +142,10 @@ test("executeSelect groups by months, and by weeks from Thursday or a named day"
   ];
   for (const [week, start] of weeks) {
     const select = `select count(u) from cpu where host = 'a' group by time(${week}) fill(none)`;
-    for (const [zone, hours] of [["UTC", "00:00Z"], ["Europe/Paris", "00:00+02:00"]] as const) {
+    for (const [zone, hours] of [
+      ["UTC", "00:00Z"],
+      ["Europe/Paris", "00:00+02:00"],
+    ] as const) {
       const [, row] = await run(`${select} tz('${zone}')`);
       assert.equal(row, `${Date.parse(`${start}T${hours}`) / 1000} 40`);
     }
@@ -181,11 +184,7 @@ test("executeSelect tells the bins of histogram() beside the counts", async () =
     "0 3 5",
   ]);
   const share = "select histogram(v, 10) * 100 / 5 as share from m having share > 20";
-  assert.deepEqual(await ask(share), [
-    "m: time, bucket_start, share",
-    "0 0 40",
-    "0 10 40",
-  ]);
+  assert.deepEqual(await ask(share), ["m: time, bucket_start, share", "0 0 40", "0 10 40"]);
   const alone = "cannot be combined with other functions or fields";
   assert.deepEqual(await ask("select histogram(v, 10), max(v) from m"), [
     `error: aggregate function histogram() ${alone}`,

@@ -10,8 +10,7 @@ import { compileFor } from "./select/compile/compile.ts";
 import type { Group } from "./select/plan/groups.ts";
 import { Pacer } from "./select/plan/pacer.ts";
 import { prepareSelect } from "./select/run/prepare-select.ts";
-import type { RunSettings } from "./select/run/run-select.ts";
-import type { SelectRun } from "./select/run/run-select.ts";
+import type { RunSettings, SelectRun } from "./select/run/run-select.ts";
 import { pointCounter } from "./select/run/run-select.ts";
 
 /**

@@ -121,9 +121,7 @@ function conditionOperator(expression: Expression): string | undefined {
   return found;
 }
 
-const conditionOperators: ReadonlySet<string> = new Set(
-  "= != =~ !~ < <= > >= AND OR".split(" "),
-);
+const conditionOperators: ReadonlySet<string> = new Set("= != =~ !~ < <= > >= AND OR".split(" "));
 
 /** INTO [[db.]rp.]name, [[db.]rp.]name.[tag] or [[db.]rp.]:MEASUREMENT. */
 function parseTarget(cursor: TokenCursor, isRequired: boolean): Target | undefined {

@@ -27,8 +27,9 @@ import type { Token } from "./token.ts";
 import type { TokenCursor } from "./token-cursor.ts";
 
 const firstWords = "SELECT DELETE SHOW CREATE DROP EXPLAIN GRANT REVOKE ALTER SET KILL".split(" ");
-const dropWords =
-  "CONTINUOUS DATABASE MEASUREMENT RETENTION SERIES SHARD SUBSCRIPTION USER".split(" ");
+const dropWords = "CONTINUOUS DATABASE MEASUREMENT RETENTION SERIES SHARD SUBSCRIPTION USER".split(
+  " ",
+);
 
 export function parseStatement(cursor: TokenCursor): Statement {
   const token = cursor.next();
@@ -331,7 +332,5 @@ function parseDescription(cursor: TokenCursor): {
   const hasBoth = isWord(cursor.peek(), second);
   if (hasBoth) cursor.next();
   const other = hasBoth ? parseText(cursor) : undefined;
-  return first === "unit"
-    ? { unit: text, description: other }
-    : { unit: other, description: text };
+  return first === "unit" ? { unit: text, description: other } : { unit: other, description: text };
 }

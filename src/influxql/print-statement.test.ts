@@ -13,7 +13,7 @@ test("printStatement() never tells a password", () => {
 });
 
 test("shownText() is what was sent, but for secrets", () => {
-  const to = 'CREATE SUBSCRIPTION s ON d.p DESTINATIONS ALL';
+  const to = "CREATE SUBSCRIPTION s ON d.p DESTINATIONS ALL";
   const cases: readonly (readonly [sent: string, shown: string])[] = [
     ["select v  from m", "select v  from m"],
     ["show users; set password for u='x'", "SHOW USERS; SET PASSWORD FOR u = [REDACTED]"],

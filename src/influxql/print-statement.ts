@@ -99,9 +99,7 @@ function printOwned(name: string, database: string): string {
   return `${quoteName(name)} ON ${quoteName(database)}`;
 }
 
-function printSelection(
-  statement: Extract<Statement, { kind: "delete" | "drop series" }>,
-): string {
+function printSelection(statement: Extract<Statement, { kind: "delete" | "drop series" }>): string {
   return printFrom(statement.sources) + printCondition(statement.condition);
 }
 

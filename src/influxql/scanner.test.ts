@@ -17,11 +17,11 @@ function tokens(text: string): Token[] {
 const kinds: readonly (readonly [string, readonly string[]])[] = [
   ["1 23h 1h30m 7µ", ["INTEGER", "DURATIONVAL", "DURATIONVAL", "DURATIONVAL"]],
   ["4.5 .5 6.", ["NUMBER", "NUMBER", "NUMBER"]],
-  ["a _b9 \"c d\" select", ["IDENT", "IDENT", "IDENT", "SELECT"]],
+  ['a _b9 "c d" select', ["IDENT", "IDENT", "IDENT", "SELECT"]],
   ["= =~ != <> !~ < <= > >= : :: .", "= =~ != != !~ < <= > >= : :: .".split(" ")],
   ["'a' 'b", ["STRING", "BADSTRING"]],
   ["'a\\x", ["BADESCAPE"]],
-  ["$a $\"b c\"", ["BOUNDPARAM", "BOUNDPARAM"]],
+  ['$a $"b c"', ["BOUNDPARAM", "BOUNDPARAM"]],
   ["-- a\n/* b */ /* c", ["COMMENT", "COMMENT", "ILLEGAL"]],
   ["! # é", ["ILLEGAL", "ILLEGAL", "ILLEGAL"]],
 ];

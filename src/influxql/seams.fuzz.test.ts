@@ -82,7 +82,7 @@ async function check(text: string, random: SeededRandom): Promise<void> {
   const gapNs = random.below(2) === 0 ? SHORT_GAP : LONG_GAP;
   const whole = await rowsOf(statement, within(FIRST, END, gapNs));
   const pieces: string[] = [];
-  for (let from = FIRST; from < END; ) {
+  for (let from = FIRST; from < END;) {
     const to = Math.min(END, from + 20 * (1 + random.below(4)));
     pieces.push(...(await rowsOf(statement, within(from, to, gapNs))));
     from = to;

@@ -30,14 +30,16 @@ export interface Seams {
  */
 export function seamsOf(select: SelectStatement): Seams | undefined {
   const statements = statementsIn(select);
-  const calls = statements.flatMap(({ fields }) => fields).flatMap(({ expression }) => {
-    const found: Call[] = [];
-    anyExpression(expression, (part) => {
-      if (part.kind === "call") found.push(part);
-      return false;
+  const calls = statements
+    .flatMap(({ fields }) => fields)
+    .flatMap(({ expression }) => {
+      const found: Call[] = [];
+      anyExpression(expression, (part) => {
+        if (part.kind === "call") found.push(part);
+        return false;
+      });
+      return found;
     });
-    return found;
-  });
   if (calls.some(({ name }) => name.startsWith("holt_winters"))) return undefined;
   if (select.orderBy.some(({ name, isAscending }) => /^time$/i.test(name) && !isAscending)) {
     return undefined;

@@ -24,7 +24,14 @@ test("reachOf() goes as far as the values that functions compare, and no further
     assert.ok(select?.kind === "select");
     const groups = await listGroups(select, context);
     const reach = await reachOf(select, context, { span: { start: 30n, end: 40n }, groups });
-    assert.deepEqual(reach.of([["host", "a"], ["other", "x"]]), { start, end }, text);
+    assert.deepEqual(
+      reach.of([
+        ["host", "a"],
+        ["other", "x"],
+      ]),
+      { start, end },
+      text,
+    );
     assert.equal(reach.of([["host", "b"]]), undefined);
   }
 });

@@ -17,7 +17,13 @@ test("workMany() fills its calls, waits for the rest, and fails jobs one by one"
   assert.deepEqual(sizes, [4]);
   await db.clock.advance(1);
   const results = await Promise.all(handles.map((each) => each.result().catch(() => "failed")));
-  assert.deepEqual([sizes, results], [[4, 2], [0, 2, 4, "failed", 8, 10]]);
+  assert.deepEqual(
+    [sizes, results],
+    [
+      [4, 2],
+      [0, 2, 4, "failed", 8, 10],
+    ],
+  );
 });
 
 test("workMany() leaves out cancelled jobs, and does not wait at close()", async (t) => {

@@ -35,7 +35,7 @@ export class JobHandle<Out> implements Handle<Out> {
   }
 
   async *progress(options: Abortable = {}): AsyncGenerator<Json> {
-    for (let known = 0; ; ) {
+    for (let known = 0; ;) {
       const now = await this.wait(options, known);
       if (now?.progress !== undefined && now.updates !== known) yield fromJson(now.progress);
       if (now === undefined || !isUnfinished(now.state)) return;

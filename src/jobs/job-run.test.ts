@@ -16,8 +16,12 @@ test("children() yields all pages, and nothing for a job that is no join", async
     return (await itemsOf(children())).map(({ result }) => result);
   });
   const numbers = Array.from({ length: 1001 }, (_, n) => n);
-  // oxlint-disable-next-line unicorn/no-thenable -- it is not a function
-  const join = await db.jobs.batch("b", numbers.map((n) => part.call(n)), { then: total.call() });
+  const join = await db.jobs.batch(
+    "b",
+    numbers.map((n) => part.call(n)),
+    // oxlint-disable-next-line unicorn/no-thenable -- it is not a function
+    { then: total.call() },
+  );
   assert.deepEqual(await join.result(), numbers);
   assert.deepEqual(await (await db.jobs.add(total, undefined)).result(), []);
 });

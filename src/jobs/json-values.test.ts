@@ -12,7 +12,10 @@ test("a schema rejects data at add(), and converts it once for the handler", asy
   db.jobs.work(job, quietly, (data) => void seen.push(data));
   await assert.rejects(db.jobs.add(job, { at: new Date(5) } as never), /job t is invalid: n: /);
   await (await db.jobs.add(job, { at: new Date(5), n: 1 })).result();
-  for (const [id, error] of [["{}", /is invalid: at: /], ["{", /is not JSON/]] as const) {
+  for (const [id, error] of [
+    ["{}", /is invalid: at: /],
+    ["{", /is not JSON/],
+  ] as const) {
     await db.events.publish({ topic: "t", id, payload: id });
     await assert.rejects(db.jobs.handle(job, id).result(), error);
   }

@@ -20,7 +20,10 @@ export function preparedWorker(store: JobStore, plan: WorkerPlan): EventWorker {
   prepared.catch(() => {});
   const worker = store.data().events.work(plan.options, (event) => {
     if (isPrepared) return plan.handle(event);
-    return prepared.then(() => plan.handle(event), () => event.postpone(0));
+    return prepared.then(
+      () => plan.handle(event),
+      () => event.postpone(0),
+    );
   });
   const onClosing = (): void => {
     closing.abort();

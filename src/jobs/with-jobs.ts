@@ -1,12 +1,11 @@
 /** Completes a database: adds jobs and workflows to it, its namespaces and its transactions. */
-import type { Members } from "../engine/library/checked-database.ts";
+import type { EmbeddedDatabase, Members } from "../engine/library/checked-database.ts";
 import { showOthers } from "../engine/common/show-others.ts";
 import type {
   CoreTransaction,
   RemoteTransaction,
 } from "../engine/library/async-transaction-api.ts";
 import { AwaitedCalls } from "../engine/library/awaited-calls.ts";
-import type { EmbeddedDatabase } from "../engine/library/checked-database.ts";
 import { checkedMembers, checkedTransact } from "../engine/library/checked-database.ts";
 import type {
   CloseOptions,

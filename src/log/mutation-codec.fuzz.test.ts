@@ -10,9 +10,7 @@ type Step =
   | { readonly op: "delete"; readonly key: string }
   | { readonly op: "deleteRange"; readonly start: string; readonly end: string | undefined };
 
-const keys = fc
-  .uint8Array({ maxLength: 40 })
-  .map((bytes) => Buffer.from(bytes).toString("latin1"));
+const keys = fc.uint8Array({ maxLength: 40 }).map((bytes) => Buffer.from(bytes).toString("latin1"));
 const values = fc.oneof(
   { weight: 20, arbitrary: fc.uint8Array({ maxLength: 300 }) },
   // Larger than the chunks, so that batches span several.
@@ -77,9 +75,9 @@ test("decodeMutations() answers arbitrary bytes with mutations or CORRUPTION", (
   const bodies = fc.oneof(
     fc.uint8Array({ maxLength: 60 }),
     // Bodies that start well: an op and a small length.
-    fc.tuple(fc.integer({ min: 1, max: 5 }), fc.nat(9), fc.uint8Array({ maxLength: 30 })).map(
-      ([op, length, rest]) => Uint8Array.from([op, length, ...rest]),
-    ),
+    fc
+      .tuple(fc.integer({ min: 1, max: 5 }), fc.nat(9), fc.uint8Array({ maxLength: 30 }))
+      .map(([op, length, rest]) => Uint8Array.from([op, length, ...rest])),
   );
   fc.assert(
     fc.property(bodies, (body) => {

@@ -6,7 +6,10 @@ const compareOf = (locale: string) => new Intl.Collator(locale).compare;
 
 test("contractionsOf() has those of the locale, and not those of others", () => {
   const [czech, breton] = [contractionsOf(compareOf("cs")), contractionsOf(compareOf("br"))];
-  assert.deepEqual(["ch", "aa", "c'h"].map((each) => czech.includes(each)), [true, false, false]);
+  assert.deepEqual(
+    ["ch", "aa", "c'h"].map((each) => czech.includes(each)),
+    [true, false, false],
+  );
   assert.ok(breton.includes("c'h"));
 });
 

@@ -14,8 +14,13 @@ import type { CompareText } from "../bson/compare.ts";
 import { Alphabet } from "./collation-alphabet.ts";
 import { contractionsOf } from "./collation-contractions.ts";
 import { TextFolder } from "./collation-fold.ts";
-import { checkCollated, checkMarks, limitedCompare } from "./collation-limits.ts";
-import { FOLDED_LENGTH_MAX, COMPARED_LENGTH_MAX } from "./collation-limits.ts";
+import {
+  checkCollated,
+  checkMarks,
+  COMPARED_LENGTH_MAX,
+  FOLDED_LENGTH_MAX,
+  limitedCompare,
+} from "./collation-limits.ts";
 import { collatorOf, withoutSpace } from "./collation-order.ts";
 import type { CollationLevel, Sensitivity } from "./collation-order.ts";
 import { changeInPieces, foldInPieces, PIECE_LENGTH } from "./collation-pieces.ts";

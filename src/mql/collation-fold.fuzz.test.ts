@@ -54,7 +54,10 @@ function checkAgreement(spec: Spec, list: readonly string[]): void {
 test("foldText() is the same for texts that compare as equal, and for no others", () => {
   for (const spec of specs) {
     const many = fc.array(texts, { minLength: 50, maxLength: 200 });
-    fc.assert(fc.property(many, (list) => checkAgreement(spec, list)), { numRuns: rounds(5, 100) });
+    fc.assert(
+      fc.property(many, (list) => checkAgreement(spec, list)),
+      { numRuns: rounds(5, 100) },
+    );
   }
 });
 

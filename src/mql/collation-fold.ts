@@ -144,7 +144,7 @@ export class TextFolder {
     const clusters: Cluster[] = [];
     let contractions: Set<string> | undefined;
     let last: Cluster | undefined;
-    for (let at = 0; at < text.length; ) {
+    for (let at = 0; at < text.length;) {
       const code = text.codePointAt(at) as number;
       const run = this.#options.hasNumbers ? matchAt(digits, text, at) : undefined;
       if (run !== undefined) {
@@ -171,7 +171,7 @@ export class TextFolder {
     const clusters: Cluster[] = [];
     const contractions = new Map<string, Cluster>();
     let start = 0;
-    for (let at = 0; at < text.length; ) {
+    for (let at = 0; at < text.length;) {
       const code = text.codePointAt(at) as number;
       const length = code > 0xffff ? 2 : 1;
       at += length;

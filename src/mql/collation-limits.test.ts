@@ -12,7 +12,11 @@ const groups = [{ $group: { _id: "$v" } }, { $count: "n" }];
 
 function run(stages: readonly unknown[], values: readonly unknown[], spec: object) {
   const collation = makeCollation(documentOf({ locale: "en", ...spec }));
-  return pausedResults(stages, values.map((v, n) => encoded({ n, v })), collation);
+  return pausedResults(
+    stages,
+    values.map((v, n) => encoded({ n, v })),
+    collation,
+  );
 }
 
 test("a comparison that cannot pause folds a limited number of characters", () => {

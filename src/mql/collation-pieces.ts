@@ -24,7 +24,7 @@ let baseCollator: Intl.Collator | undefined;
 /** `fold` is that of one level. */
 export function* foldInPieces(text: string, fold: Fold, length = PIECE_LENGTH): Working<string> {
   const pieces: string[] = [];
-  for (let [start, end] = [0, 0]; start < text.length; ) {
+  for (let [start, end] = [0, 0]; start < text.length;) {
     if (isTurnDue()) yield undefined;
     independent.lastIndex = end + length;
     end = independent.exec(text)?.index ?? text.length;

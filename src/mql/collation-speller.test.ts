@@ -30,7 +30,10 @@ test("characters that consist of others fold as ICU compares them", () => {
   const composed = allCharacters().filter((each) => {
     return each.length === 1 && each < "\u3400" && each.normalize("NFKD") !== each;
   });
-  checkAgainstIcu("en", composed.flatMap((each) => [each, each.normalize("NFKD")]));
+  checkAgainstIcu(
+    "en",
+    composed.flatMap((each) => [each, each.normalize("NFKD")]),
+  );
 });
 
 test("all short texts of the letters of contractions fold as ICU compares them", () => {

@@ -4,8 +4,13 @@ import { compareValues } from "../bson/compare.ts";
 import { invertedKey } from "../bson/ordered-key.ts";
 import { isDocument, isNumeric } from "../bson/types.ts";
 import type { BsonArray, BsonDocument, BsonValue } from "../bson/types.ts";
-import { bytesIfSmall, encodeInSteps, interruptible } from "./large-values.ts";
-import { LARGE_BYTES, readInSteps } from "./large-values.ts";
+import {
+  bytesIfSmall,
+  encodeInSteps,
+  interruptible,
+  LARGE_BYTES,
+  readInSteps,
+} from "./large-values.ts";
 import { isMetaName, metaOf } from "./meta-number.ts";
 import type { Meta, MetaContext } from "./meta-number.ts";
 import { bytesOf } from "./mql-document.ts";
@@ -13,8 +18,15 @@ import type { MqlDocument } from "./mql-document.ts";
 import { mqlError } from "./mql-error.ts";
 import { fieldPath } from "./pipeline/field-path.ts";
 import { showField, showValue } from "./show-value.ts";
-import { firstKey, firstKeyInSteps, keepKey, keepLargeKey, keepValue } from "./sort-order-keys.ts";
-import { plainKey, sortPath } from "./sort-order-keys.ts";
+import {
+  firstKey,
+  firstKeyInSteps,
+  keepKey,
+  keepLargeKey,
+  keepValue,
+  plainKey,
+  sortPath,
+} from "./sort-order-keys.ts";
 import type { SortKeyReader } from "./sort-order-keys.ts";
 import type { SortField, SortKey, SortOrder } from "./sort-order.ts";
 import type { Working } from "./steps.ts";

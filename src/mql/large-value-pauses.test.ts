@@ -38,7 +38,10 @@ test("$sort and distinct pause between the elements of a long array", () => {
   assert.deepEqual(pausedResults([{ $sort: { "rows.a": -1 } }], documents), [1, 0]);
   for (const path of ["rows.a", "rows.7"]) {
     const found = paused(distinctEntries(documents, path, undefined), path);
-    assert.deepEqual(found.map(({ value }) => value), documents.flatMap((d) => valuesAt(d, path)));
+    assert.deepEqual(
+      found.map(({ value }) => value),
+      documents.flatMap((d) => valuesAt(d, path)),
+    );
   }
 });
 

@@ -9,9 +9,19 @@ function valuesOf(ends: readonly number[], length: number): readonly object[] {
 }
 
 test("operators that order values pause between and inside of comparisons", () => {
-  for (const [count, length] of [[3, 4 * LENGTH], [100, 1_000]] as const) {
+  for (const [count, length] of [
+    [3, 4 * LENGTH],
+    [100, 1_000],
+  ] as const) {
     const ends = Array.from({ length: count }, (_, at) => at);
-    const documents = [documentOf({ v: valuesOf(ends.map((at) => (at * 17) % count), length) })];
+    const documents = [
+      documentOf({
+        v: valuesOf(
+          ends.map((at) => (at * 17) % count),
+          length,
+        ),
+      }),
+    ];
     for (const [found, expected] of [
       [{ $sortArray: { input: "$v", sortBy: 1 } }, ends],
       [{ $sortArray: { input: "$v", sortBy: { list: 1, end: -1 } } }, ends.toReversed()],
@@ -27,7 +37,10 @@ test("operators that order values pause between and inside of comparisons", () =
 
 test("$minN and $maxN of a group pause in their search", () => {
   const documents = valuesOf([3, 1, 4, 0, 5, 2], LENGTH).map((v) => encoded({ v }));
-  for (const [name, ends] of [["$minN", [0, 1, 2, 3]], ["$maxN", [5, 4, 3, 2]]] as const) {
+  for (const [name, ends] of [
+    ["$minN", [0, 1, 2, 3]],
+    ["$maxN", [5, 4, 3, 2]],
+  ] as const) {
     const $group = { _id: 0, m: { [name]: { input: "$v", n: 4 } } };
     assert.deepEqual(pausedResults([{ $group }, { $project: { n: "$m.end" } }], documents), [ends]);
   }
@@ -38,7 +51,11 @@ test("window functions pause inside of large values", () => {
   const output = { set: { $addToSet: "$v" }, max: { $max: "$v" }, rank: { $rank: {} } };
   const n = [{ $size: "$set" }, "$max.end", "$rank"];
   const stages = [{ $setWindowFields: { sortBy: { v: 1 }, output } }, { $project: { n } }];
-  assert.deepEqual(pausedResults(stages, documents), [[2, 2, 1], [2, 2, 2], [2, 2, 2]]);
+  assert.deepEqual(pausedResults(stages, documents), [
+    [2, 2, 1],
+    [2, 2, 2],
+    [2, 2, 2],
+  ]);
 });
 
 test("a sliding $max pauses while one value replaces all others", () => {

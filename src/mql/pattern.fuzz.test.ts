@@ -1,8 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import * as fc from "fast-check";
-import { commonPatterns, firstMatch, patternTexts } from "../../test/support/patterns.ts";
-import { isExplosive } from "../../test/support/patterns.ts";
+import {
+  commonPatterns,
+  firstMatch,
+  isExplosive,
+  patternTexts,
+} from "../../test/support/patterns.ts";
 import { rounds } from "../../test/support/torture.ts";
 import { BsonRegex } from "../bson/types.ts";
 import { mongoCodeOf } from "./mql-error.ts";

@@ -99,9 +99,10 @@ export class Pattern {
     const tester = (this.#tester ??= this.#makeTester());
     const isShort = tester instanceof Dfa && subject.end - subject.start < SHORT_TEXT_BYTES;
     if (!isShort && !this.#mayOccur(subject)) return false;
-    const isFound = tester instanceof Dfa
-      ? yield* tester.test(subject)
-      : (yield* new Backtracker(tester, subject).find(subject.start)) !== undefined;
+    const isFound =
+      tester instanceof Dfa
+        ? yield* tester.test(subject)
+        : (yield* new Backtracker(tester, subject).find(subject.start)) !== undefined;
     subject.endSlice();
     return isFound;
   }
@@ -127,7 +128,7 @@ export class Pattern {
       return yield* findLinearly(automaton, subject, from);
     }
     // Behind the last character nothing is looked for, unless there is none.
-    for (let from = start; from === start || from < end; ) {
+    for (let from = start; from === start || from < end;) {
       const bounds = yield* find(from);
       subject.endSlice();
       if (bounds === undefined) return;

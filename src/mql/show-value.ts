@@ -1,8 +1,21 @@
 /** Values as MongoDB's error messages show them. */
 import { readDecimal } from "../bson/decimal.ts";
-import { Binary, BsonDate, BsonRegex, BsonSymbol, Decimal128, Double } from "../bson/types.ts";
-import { isArray, isDocument, isInt32, maxKey, minKey, ObjectId } from "../bson/types.ts";
-import { Timestamp, typeName } from "../bson/types.ts";
+import {
+  Binary,
+  BsonDate,
+  BsonRegex,
+  BsonSymbol,
+  Decimal128,
+  Double,
+  isArray,
+  isDocument,
+  isInt32,
+  maxKey,
+  minKey,
+  ObjectId,
+  Timestamp,
+  typeName,
+} from "../bson/types.ts";
 import type { BsonValue } from "../bson/types.ts";
 
 /** Characters of a value that a message has room for. */

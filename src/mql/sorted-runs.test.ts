@@ -12,7 +12,10 @@ test("sortedInSteps() sorts as toSorted() does, with few comparisons in each ste
     });
     let step = steps.next();
     for (; step.done !== true; step = steps.next()) compared = 0;
-    assert.deepEqual(step.value, items.toSorted((a, b) => a.key - b.key));
+    assert.deepEqual(
+      step.value,
+      items.toSorted((a, b) => a.key - b.key),
+    );
     assert.ok(most < 25_000, `${most} comparisons in one step of ${length} items`);
   }
 });

@@ -9,7 +9,10 @@ const forEver = 600_000;
 test("next() waits for handlers and writes that are under way, and for no others", async () => {
   const work = new AwaitedWork();
   assert.equal(work.next(forEver), undefined);
-  assert.equal(work.handle(() => 1), 1);
+  assert.equal(
+    work.handle(() => 1),
+    1,
+  );
   assert.equal(work.next(forEver), undefined);
   const ends: (() => void)[] = [];
   const handler = work.handle(() => new Promise<void>((resolve) => ends.push(resolve)));

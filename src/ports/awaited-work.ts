@@ -114,10 +114,14 @@ export class AwaitedWork {
     const running = [...this.#handlers].filter((each) => !each.isGivenUp && each.pauses === 0);
     if (this.#writes === 0 && running.length === 0) return undefined;
     return new Promise((resolve) => {
-      const patience = sleep(patienceMs, () => {
-        for (const handler of running) handler.isGivenUp = true;
-        if (this.#writes === 0) resolve();
-      }, { keepsAlive: true });
+      const patience = sleep(
+        patienceMs,
+        () => {
+          for (const handler of running) handler.isGivenUp = true;
+          if (this.#writes === 0) resolve();
+        },
+        { keepsAlive: true },
+      );
       this.#changed = () => {
         patience.cancel();
         resolve();

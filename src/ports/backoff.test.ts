@@ -12,7 +12,10 @@ test("backoffMs() doubles up to the maximum, and is constant without one", () =>
     [{ firstMs: 0, maxMs: 100 }, [0, 0, 0, 0, 0]],
   ] as const;
   for (const [backoff, delays] of cases) {
-    assert.deepEqual(retries.map((count) => backoffMs(backoff, count)), delays);
+    assert.deepEqual(
+      retries.map((count) => backoffMs(backoff, count)),
+      delays,
+    );
   }
 });
 

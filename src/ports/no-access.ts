@@ -26,7 +26,10 @@ export async function noAccessError(
 /** The owner of the path, or of the nearest directory above it that can be looked at. */
 async function nearestOwner(path: string): Promise<{ at: string; owner: number | undefined }> {
   for (let at = path; ; at = dirname(at)) {
-    const owner = await stat(at).then(({ uid }) => uid, () => undefined);
+    const owner = await stat(at).then(
+      ({ uid }) => uid,
+      () => undefined,
+    );
     if (owner !== undefined || at === dirname(at)) return { at, owner };
   }
 }

@@ -32,6 +32,8 @@ test("lockDirectory() has one holder at a time, however many take over", async (
   };
   await Promise.all(Array.from({ length: 8 }, contend));
   assert.ok(taken > 20, `taken ${taken} times`);
-  await (await lockDirectory(directory))();
+  await (
+    await lockDirectory(directory)
+  )();
   assert.deepEqual(await readdir(directory), []);
 });

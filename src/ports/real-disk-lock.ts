@@ -20,8 +20,13 @@ import * as fs from "node:fs/promises";
 import { join, resolve } from "node:path";
 import { isError, systemCode } from "../base/any-realm.ts";
 import { CronosError } from "../base/errors.ts";
-import { ownLockText, parseLockHolder, readIfThere } from "./lock-holder.ts";
-import { refuseIfAlive, shortLockText } from "./lock-holder.ts";
+import {
+  ownLockText,
+  parseLockHolder,
+  readIfThere,
+  refuseIfAlive,
+  shortLockText,
+} from "./lock-holder.ts";
 import { listenIn } from "./lock-socket.ts";
 import { isOutOfDescriptors } from "./open-files.ts";
 import { privateFile } from "./real-disk-modes.ts";

@@ -107,7 +107,9 @@ test("lockDirectory() needs no space on the disk", async (context) => {
     await assert.rejects(lockDirectory(directory), (error) => isCronosError(error, "LOCKED"));
     // As a process that is killed: LOCK stays.
     await die();
-    await (await lockDirectory(directory))();
+    await (
+      await lockDirectory(directory)
+    )();
     assert.deepEqual(await readdir(directory), ["others"]);
   } finally {
     spawnSync("umount", [directory]);
@@ -126,7 +128,10 @@ test("makeDirectory() syncs all that it made, and the directory above", async (c
     const { mock } = context.mock.method(disk, "syncDirectory");
     await disk.makeDirectory(`${parent}/${path}`);
     const synced = mock.calls.map(({ arguments: [each] }) => each);
-    assert.deepEqual(synced, expected.map((each) => join(parent, each)));
+    assert.deepEqual(
+      synced,
+      expected.map((each) => join(parent, each)),
+    );
   }
 });
 

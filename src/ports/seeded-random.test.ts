@@ -21,7 +21,10 @@ for (const random of [new SeededRandom(7), new RealRandom()]) {
       const value = random.below(10);
       counts[value] = (counts[value] ?? 0) + 1;
     }
-    assert.ok(counts.every((count) => count > 1700 && count < 2300), counts.join());
+    assert.ok(
+      counts.every((count) => count > 1700 && count < 2300),
+      counts.join(),
+    );
   });
 
   test(`${name} gives numbers in [0, 1) and the bytes asked for`, () => {

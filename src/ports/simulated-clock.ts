@@ -164,9 +164,7 @@ export class SimulatedClock implements Clock {
 
   /** Runs what is due right now, except what that arms anew; returns how many timers fired. */
   #fireDue(): number {
-    return (
-      fireDue(this.#wallTimers, this.now()) + fireDue(this.#delayTimers, this.#monotonic)
-    );
+    return fireDue(this.#wallTimers, this.now()) + fireDue(this.#delayTimers, this.#monotonic);
   }
 
   #planDueRun(): void {

@@ -157,7 +157,7 @@ function partsLeft(change: FileChange, random: Random): FileChange[] {
   if (fate === 1 || change.kind === "truncate") return [{ ...change, state: "settled" }];
   const parts: FileChange[] = [];
   const end = change.position + change.bytes.length;
-  for (let at = change.position; at < end; ) {
+  for (let at = change.position; at < end;) {
     const sectorEnd = Math.min(end, (Math.floor(at / sectorBytes) + 1) * sectorBytes);
     const bytes = change.bytes.subarray(at - change.position, sectorEnd - change.position);
     const part: FileChange = { kind: "write", position: at, bytes, state: "settled" };

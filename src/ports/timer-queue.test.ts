@@ -5,7 +5,13 @@ import { TimerQueue } from "./timer-queue.ts";
 test("takeDue() gives timers by due time, equals in the order they were added", () => {
   const queue = new TimerQueue();
   const taken: string[] = [];
-  for (const [due, name] of [[5, "c"], [1, "a"], [5, "d"], [1, "b"], [9, "e"]] as const) {
+  for (const [due, name] of [
+    [5, "c"],
+    [1, "a"],
+    [5, "d"],
+    [1, "b"],
+    [9, "e"],
+  ] as const) {
     queue.add(due, () => taken.push(name));
   }
   for (let fire = queue.takeDue(5); fire !== undefined; fire = queue.takeDue(5)) fire();

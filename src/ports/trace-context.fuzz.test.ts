@@ -6,11 +6,12 @@ import fc from "fast-check";
 import { caller } from "../../test/support/recorded-spans.ts";
 import { readTrace, traceFields } from "./trace-context.ts";
 
-const digits = (length: number) => fc.oneof(
-  { arbitrary: fc.stringMatching(new RegExp(`^[0-9a-f]{${length}}$`)), weight: 12 },
-  fc.constantFrom("0", "f", "A").map((digit) => digit.repeat(length)),
-  fc.string({ maxLength: length + 1 }),
-);
+const digits = (length: number) =>
+  fc.oneof(
+    { arbitrary: fc.stringMatching(new RegExp(`^[0-9a-f]{${length}}$`)), weight: 12 },
+    fc.constantFrom("0", "f", "A").map((digit) => digit.repeat(length)),
+    fc.string({ maxLength: length + 1 }),
+  );
 
 const traceparents = fc
   .tuple(
@@ -24,10 +25,13 @@ const traceparents = fc
 
 test("readTrace() reads a traceparent as the SDK does", () => {
   const propagator = new W3CTraceContextPropagator();
-  fc.assert(fc.property(traceparents, (traceparent) => {
-    const read = propagator.extract(ROOT_CONTEXT, { traceparent }, defaultTextMapGetter);
-    assert.deepEqual(readTrace({ traceparent }), trace.getSpanContext(read));
-  }), { numRuns: 500 });
+  fc.assert(
+    fc.property(traceparents, (traceparent) => {
+      const read = propagator.extract(ROOT_CONTEXT, { traceparent }, defaultTextMapGetter);
+      assert.deepEqual(readTrace({ traceparent }), trace.getSpanContext(read));
+    }),
+    { numRuns: 500 },
+  );
 });
 
 test("traceFields() writes what was read", () => {
@@ -38,11 +42,13 @@ test("traceFields() writes what was read", () => {
 
 test("traceFields() writes only what a header can hold, whatever the state is", () => {
   const read = readTrace(caller) ?? assert.fail("Not read");
-  fc.assert(fc.property(fc.string({ unit: "binary", size: "+1" }), (text) => {
-    const sent = readTrace({ ...caller, tracestate: `a=b,c=${text}` }) ?? assert.fail("Not read");
-    const set = { ...read, traceState: createTraceState().set("a", text) };
-    for (const each of [sent, set]) {
-      assert.match(traceFields(each).tracestate ?? "", /^[ -~]{0,512}$/);
-    }
-  }));
+  fc.assert(
+    fc.property(fc.string({ unit: "binary", size: "+1" }), (text) => {
+      const sent = readTrace({ ...caller, tracestate: `a=b,c=${text}` }) ?? assert.fail("Not read");
+      const set = { ...read, traceState: createTraceState().set("a", text) };
+      for (const each of [sent, set]) {
+        assert.match(traceFields(each).tracestate ?? "", /^[ -~]{0,512}$/);
+      }
+    }),
+  );
 });

@@ -15,7 +15,10 @@ test("without a provider functions are passed on as they are", () => {
 test("inSpan() has the kind of an error, and not its text", async (t) => {
   const spans = new RecordedSpans(t);
   for (const error of [new CronosError("NOT_FOUND", "secret"), new TypeError("secret"), "secret"]) {
-    await assert.rejects(inSpan("a", {}, () => Promise.reject(error)), (got) => got === error);
+    await assert.rejects(
+      inSpan("a", {}, () => Promise.reject(error)),
+      (got) => got === error,
+    );
   }
   assert.deepEqual(spans.all.map(failureOf), ["NOT_FOUND", "TypeError", "_OTHER"]);
   assert.doesNotMatch(spans.text, /secret/);

@@ -19,10 +19,12 @@ test("useSharedReadBuffer() keeps the bytes of sockets apart, also through pause
   });
   t.after(() => server.close());
   await once(server.listen(0, "127.0.0.1"), "listening");
-  await Promise.all(["abcdefg", "12345"].map(async (pattern) => {
-    const sent = Buffer.alloc(2_000_000, pattern);
-    const client = connect((server.address() as AddressInfo).port, "127.0.0.1").end(sent);
-    assert.ok(Buffer.concat(await client.toArray()).equals(sent));
-  }));
+  await Promise.all(
+    ["abcdefg", "12345"].map(async (pattern) => {
+      const sent = Buffer.alloc(2_000_000, pattern);
+      const client = connect((server.address() as AddressInfo).port, "127.0.0.1").end(sent);
+      assert.ok(Buffer.concat(await client.toArray()).equals(sent));
+    }),
+  );
   assert.deepEqual(changed, [true, true]);
 });

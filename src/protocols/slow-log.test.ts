@@ -4,19 +4,29 @@ import { RealClock } from "../ports/real-clock.ts";
 import { SlowLog } from "./slow-log.ts";
 
 const client = { remoteAddress: "127.0.0.1:1", name: "me" };
-const words = (...texts: readonly string[]) => () => texts.map((text) => Buffer.from(text));
+const words =
+  (...texts: readonly string[]) =>
+  () =>
+    texts.map((text) => Buffer.from(text));
 
 test("SlowLog keeps the newest of what took long enough", () => {
   const log = new SlowLog(new RealClock());
   for (const ms of [9.9, 10, 11, 12]) log.add(ms, words("GET", String(ms)), client);
-  assert.deepEqual(log.entries.map(({ durationMs }) => durationMs), [12, 11, 10]);
+  assert.deepEqual(
+    log.entries.map(({ durationMs }) => durationMs),
+    [12, 11, 10],
+  );
   log.lengthMax = 1;
-  assert.deepEqual(log.entries.map(({ id }) => id), [2]);
+  assert.deepEqual(
+    log.entries.map(({ id }) => id),
+    [2],
+  );
   log.slowerThanMs = 0;
   log.add(0, words("PING"), client);
-  assert.deepEqual(log.entries.map((each) => [String(each.words), each.client, each.clientName]), [
-    ["PING", "127.0.0.1:1", "me"],
-  ]);
+  assert.deepEqual(
+    log.entries.map((each) => [String(each.words), each.client, each.clientName]),
+    [["PING", "127.0.0.1:1", "me"]],
+  );
   log.slowerThanMs = -1;
   log.add(1e6, words("PING"), client);
   assert.equal(log.entries[0]?.durationMs, 0);

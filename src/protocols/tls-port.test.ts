@@ -22,10 +22,12 @@ function newContent(): TlsContent {
 async function listen(t: TestContext) {
   const clock = new SimulatedClock();
   const tls = { content: newContent() };
-  const say = (how: string) => (socket: Socket): void => {
-    socket.write(`${how} `);
-    socket.pipe(socket);
-  };
+  const say =
+    (how: string) =>
+    (socket: Socket): void => {
+      socket.write(`${how} `);
+      socket.pipe(socket);
+    };
   const gate = new TlsPort({ tls, clock, secure: say("secure"), plain: say("plain") });
   const accepted: Socket[] = [];
   const listener = createServer((socket) => {

@@ -152,7 +152,10 @@ function refusalOf(error: Error, socket: TLSSocket): string | undefined {
   const fault = socket.authorizationError as unknown;
   const cause = typeof fault === "string" ? `certificate refused: ${fault}` : code;
   if (cause === "ECONNRESET" || cause === "EPIPE") return undefined;
-  return cause.replace(/^ERR_(?:SSL|TLS)_/, "").replaceAll("_", " ").toLowerCase();
+  return cause
+    .replace(/^ERR_(?:SSL|TLS)_/, "")
+    .replaceAll("_", " ")
+    .toLowerCase();
 }
 
 /** A socket of TLS that was closed already has no address; the one below it still does. */

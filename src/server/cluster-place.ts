@@ -9,7 +9,13 @@ import type { ClusterConfig, ServerConfig } from "./config/server-config.ts";
 
 /** Throws INVALID_ARGUMENT when a file for TLS or for the login cannot be used. */
 export function clusterPlace(config: ServerConfig, cluster: ClusterConfig, shard = 0): NodePlace {
-  const { servers, name: clusterName, monitors, tls, deadlines: { timeoutMs } } = cluster;
+  const {
+    servers,
+    name: clusterName,
+    monitors,
+    tls,
+    deadlines: { timeoutMs },
+  } = cluster;
   if (tls !== undefined) checkClientTls(tls);
   const credentials = cluster.credentials && credentialsReader(cluster.credentials);
   const access = { servers, clusterName, monitors, tls, credentials, timeoutMs };

@@ -163,7 +163,12 @@ export class ClusterServer {
   };
 
   #open(): Promise<OpenNode> {
-    const { config, cluster, patienceMs, parts: { clock, log, leaseProgram } } = this.#options;
+    const {
+      config,
+      cluster,
+      patienceMs,
+      parts: { clock, log, leaseProgram },
+    } = this.#options;
     const shardCount = (): number => this.#knownShards();
     return openNode(config.dataDir, {
       patienceMs,
@@ -330,7 +335,10 @@ export class ClusterServer {
   }
 
   #hasRole(role: Role): void {
-    const { config, parts: { clock, log } } = this.#options;
+    const {
+      config,
+      parts: { clock, log },
+    } = this.#options;
     log.info({ node: config.engine.nodeId, role }, `Node is ${role}`);
     this.#opened?.process?.roster.tell();
     if (role !== "stopped" || this.#isStopping) return;

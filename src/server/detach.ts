@@ -44,9 +44,11 @@ function optionsOf(config: ServerConfig, { clock, log }: Parts) {
     random: new RealRandom(),
     memtableBytesMax: engine.memtableBytes,
     openStore: (directory: string) => openFileTree(disk, directory, { warn }),
-    connect: cluster && ((shard: number) => {
-      return connectNode({ ...clusterPlace(config, cluster, shard), isReader: true });
-    }),
+    connect:
+      cluster &&
+      ((shard: number) => {
+        return connectNode({ ...clusterPlace(config, cluster, shard), isReader: true });
+      }),
     info: (message: string) => log.info({}, message),
     warn,
   };

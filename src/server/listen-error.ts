@@ -3,11 +3,7 @@ import { CronosError, toCronosError } from "../base/errors.ts";
 import { formatListenAddress } from "./config/listen-address.ts";
 import type { ListenAddress } from "./config/listen-address.ts";
 
-export function listenError(
-  name: string,
-  address: ListenAddress,
-  thrown: unknown,
-): CronosError {
+export function listenError(name: string, address: ListenAddress, thrown: unknown): CronosError {
   const error = toCronosError(thrown);
   const text = formatListenAddress(address);
   const reason = error.message.includes("EADDRINUSE")

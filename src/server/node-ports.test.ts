@@ -77,10 +77,12 @@ test("a connection that nobody takes is closed after a while", async (t) => {
   const closed = once(client, "close");
   await clock.advance(20_000);
   await closed;
-  const taken = serverConfig(readSettings({
-    flags: { ...flags, "http-addr": `127.0.0.1:${ports.address("http")?.port}` },
-    environment: {},
-  }).values);
+  const taken = serverConfig(
+    readSettings({
+      flags: { ...flags, "http-addr": `127.0.0.1:${ports.address("http")?.port}` },
+      environment: {},
+    }).values,
+  );
   await assert.rejects(NodePorts.open(taken, clock), /--http-addr .* another process/);
   await ports.close();
 });

@@ -12,8 +12,14 @@ import { leaderWaitMs } from "../cluster/deadlines.ts";
 import { NodeStream } from "../cluster/node-stream.ts";
 import type { Clock } from "../ports/clock.ts";
 import { openPort } from "../protocols/open-port.ts";
-import type { Acceptor, OpenedPort, OpenPort, RelayedConnection } from "../protocols/open-port.ts";
-import type { ClientKeeper, ClientSocket } from "../protocols/open-port.ts";
+import type {
+  Acceptor,
+  ClientKeeper,
+  ClientSocket,
+  OpenedPort,
+  OpenPort,
+  RelayedConnection,
+} from "../protocols/open-port.ts";
 import type { ListenAddress, ListenerName } from "./config/listen-address.ts";
 import type { ServerConfig } from "./config/server-config.ts";
 import { listenError } from "./listen-error.ts";

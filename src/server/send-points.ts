@@ -56,8 +56,7 @@ async function post(
   const answer = await fetch(target, {
     method: "POST",
     body: lines,
-    headers:
-      username === "" ? {} : { authorization: `Basic ${base64(credentials)}` },
+    headers: username === "" ? {} : { authorization: `Basic ${base64(credentials)}` },
     signal: AbortSignal.timeout(HTTP_MS_MAX),
   });
   const text = await answer.text();

@@ -343,9 +343,12 @@ export class Server {
         brokers: node?.brokers,
       };
       const start = listeners[name](address, { ...context, ...ports });
-      this.#listeners.set(name, await start.catch((thrown: unknown) => {
-        throw listenError(name, address, thrown);
-      }));
+      this.#listeners.set(
+        name,
+        await start.catch((thrown: unknown) => {
+          throw listenError(name, address, thrown);
+        }),
+      );
     }
   }
 

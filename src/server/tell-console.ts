@@ -10,9 +10,11 @@ type Writer = Pick<Console, "error" | "warn" | "info" | "log" | "debug" | "trace
 
 /** To be called once, by the program that owns the process. */
 export function tellConsole(log: ServerLog, target: Writer = console): void {
-  const through = (level: keyof ServerLog) => (...parts: unknown[]): void => {
-    log[level]({ source: "console" }, format(...parts));
-  };
+  const through =
+    (level: keyof ServerLog) =>
+    (...parts: unknown[]): void => {
+      log[level]({ source: "console" }, format(...parts));
+    };
   target.error = through("error");
   for (const name of ["warn", "trace"] as const) target[name] = through("warn");
   for (const name of ["info", "log", "debug"] as const) target[name] = through("info");

@@ -59,10 +59,12 @@ test("what follows a record is no part of the request that wrote it", async (t) 
   const spans = new RecordedSpans(t);
   const { shard } = await openTestShard({ groupCommit: false });
   const seen: unknown[] = [];
-  await spans.around("a", () => shard.execute((tx) => {
-    tx.put("k", bytes("v"));
-    tx.onDurable(() => seen.push(recordingSpan()));
-  }));
+  await spans.around("a", () =>
+    shard.execute((tx) => {
+      tx.put("k", bytes("v"));
+      tx.onDurable(() => seen.push(recordingSpan()));
+    }),
+  );
   await write(shard);
   assert.deepEqual(seen, [undefined]);
   assert.equal(spans.all.length, 3);

@@ -265,8 +265,7 @@ export class DiskReserve {
 
   #fullError(state: string, remedy: string, options?: { cause: CronosError }): CronosError {
     const { ageMs, pinnedBytes } = this.#options.snapshots.stats;
-    const held =
-      `a transaction or query open for ${Math.ceil(ageMs / 1000)} s prevents the reuse of`;
+    const held = `a transaction or query open for ${Math.ceil(ageMs / 1000)} s prevents the reuse of`;
     const size = `${Math.ceil(pinnedBytes / 2 ** 20)} MB`;
     const pinned = pinnedBytes < PINNED_BYTES_TOLD ? "" : `${held} ${size}: end it, or `;
     const advice = `${pinned}${remedy} or enlarge the disk`;

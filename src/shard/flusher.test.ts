@@ -120,7 +120,10 @@ test("Shard refuses writes and says why while the base tree fails for long", asy
   await clock.advance(2000);
   await put(parts, "b");
   await clock.advance(1000);
-  await assert.rejects(shard.execute((tx) => void tx.reserve("c", 1)), hasCode("READ_ONLY"));
+  await assert.rejects(
+    shard.execute((tx) => void tx.reserve("c", 1)),
+    hasCode("READ_ONLY"),
+  );
   assert.equal(shard.cause?.message, "simulated");
   assert.equal(rowsOf(shard.durable), "a=v b=v");
   storage.faults = {};

@@ -66,7 +66,10 @@ test("a replica goes from a follower to a shard and back, and stays open", async
   assert.equal(rowsOf(shard.durable), "a=1 b=2");
   await shard.execute((tx) => tx.put("c", bytes("3")));
   first.log.failNext(new CronosError("IO", "broken"));
-  await assert.rejects(shard.execute((tx) => tx.put("lost", bytes("4"))), hasCode("IO"));
+  await assert.rejects(
+    shard.execute((tx) => tx.put("lost", bytes("4"))),
+    hasCode("IO"),
+  );
   await shard.close();
   assert.equal(replica.index, 3);
 
@@ -86,7 +89,10 @@ test("a shard that may not lead any more shows nothing and runs nothing", async 
   assert.throws(() => shard.snapshot(), refused);
   assert.throws(() => shard.begin(), refused);
   const notRun = { code: "UNAVAILABLE", details: { wasRun: false } };
-  await assert.rejects(shard.execute((tx) => tx.get("a")), notRun);
+  await assert.rejects(
+    shard.execute((tx) => tx.get("a")),
+    notRun,
+  );
   leadership.isHeld = true;
   assert.equal(rowsOf(shard.current), "a=1");
   await shard.close();

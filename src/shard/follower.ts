@@ -75,8 +75,9 @@ export class Follower {
     const { replica } = this.#options;
     const { store, freezeRule } = replica;
     assert(!this.#isClosed, "A closed follower must not be given records");
-    assert(record.index === replica.index + 1, () =>
-      `Record ${record.index} must be the one after ${replica.index}`,
+    assert(
+      record.index === replica.index + 1,
+      () => `Record ${record.index} must be the one after ${replica.index}`,
     );
     // The record's body is only lent: the rows keep a copy of it.
     decodeMutations(Buffer.from(record.body), store);

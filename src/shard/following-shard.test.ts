@@ -47,7 +47,10 @@ test("FollowingShard shows one state until it is refreshed, whatever is flushed"
   assert.equal(text(tip.get("k1")), "6");
   assert.equal((await new FollowedLog(follower).stats()).headIndex, shard.durableIndex);
 
-  assert.equal(following.run((tx) => text(tx.get("k1"))), "6");
+  assert.equal(
+    following.run((tx) => text(tx.get("k1"))),
+    "6",
+  );
   const undone: string[] = [];
   const write1 = (tx: Transaction): void => {
     tx.onUndone(() => undone.push("undone"));

@@ -18,23 +18,39 @@ const cases: readonly [what: string, writes: (sink: WriteSink) => void, expected
   ["a row that keeps its size", (sink) => sink.put("a", bytes("9876543210")), false],
   ["a row that shrinks", (sink) => sink.put("a", bytes("1")), true],
   ["a deletion", (sink) => sink.delete("a"), true],
-  ["a deletion of nothing, and a new row", (sink) => {
-    sink.delete("d");
-    sink.deleteRange("d", undefined);
-    sink.put("e", bytes("1"));
-  }, false],
-  ["a deletion and a smaller row", (sink) => {
-    sink.delete("a");
-    sink.put("d", bytes("012345678"));
-  }, true],
-  ["a deletion and a larger row", (sink) => {
-    sink.delete("a");
-    sink.put("d", bytes("0123456789a"));
-  }, false],
-  ["a range and a row smaller than it", (sink) => {
-    sink.put("d", bytes("0".repeat(25)));
-    sink.deleteRange("a", "d");
-  }, true],
+  [
+    "a deletion of nothing, and a new row",
+    (sink) => {
+      sink.delete("d");
+      sink.deleteRange("d", undefined);
+      sink.put("e", bytes("1"));
+    },
+    false,
+  ],
+  [
+    "a deletion and a smaller row",
+    (sink) => {
+      sink.delete("a");
+      sink.put("d", bytes("012345678"));
+    },
+    true,
+  ],
+  [
+    "a deletion and a larger row",
+    (sink) => {
+      sink.delete("a");
+      sink.put("d", bytes("0123456789a"));
+    },
+    false,
+  ],
+  [
+    "a range and a row smaller than it",
+    (sink) => {
+      sink.put("d", bytes("0".repeat(25)));
+      sink.deleteRange("a", "d");
+    },
+    true,
+  ],
 ];
 
 test("freesSpace() compares what goes with what comes", () => {

@@ -16,8 +16,14 @@ test("FreezeRule lets only a memtable of small rows reach the full size", () => 
       if (rule.isDue({ ...sizes, activeKeys, activeJumps: activeKeys }, MB)) return mb;
     }
   };
-  assert.deepEqual([4, 64, 256].map((size) => frozenAt(size, 150)), [4, 64, 256]);
-  assert.deepEqual([4, 64, 256].map((size) => frozenAt(size, 4_000)), [4, 16, 208]);
+  assert.deepEqual(
+    [4, 64, 256].map((size) => frozenAt(size, 150)),
+    [4, 64, 256],
+  );
+  assert.deepEqual(
+    [4, 64, 256].map((size) => frozenAt(size, 4_000)),
+    [4, 16, 208],
+  );
 });
 
 test("FreezeRule freezes small rows early if they arrive sorted", () => {

@@ -51,14 +51,23 @@ test("HeldSnapshots end those that pin too much, the largest first", async () =>
   const { held, views, snapshots, ended } = await open(90, 130, 0, 101);
   assert.deepEqual(held.stats, { ageMs: 4500, pinnedBytes: 130 * 2 ** 20 });
   held.endTooLarge();
-  assert.deepEqual(views.map(({ isReleased }) => isReleased), [false, true, false, true]);
-  assert.deepEqual(ended.map(({ message }) => message), [
-    "Read was aborted: its snapshot is 5 s old and prevents the reuse of 130 MB of disk space; " +
-      "read less at a time, or consume the result faster",
-    "Read was aborted: its snapshot is 5 s old and prevents the reuse of 101 MB of disk space; " +
-      "read less at a time, or consume the result faster",
-  ]);
-  assert.throws(() => snapshots[1]?.get("a"), (error) => error === ended[0]);
+  assert.deepEqual(
+    views.map(({ isReleased }) => isReleased),
+    [false, true, false, true],
+  );
+  assert.deepEqual(
+    ended.map(({ message }) => message),
+    [
+      "Read was aborted: its snapshot is 5 s old and prevents the reuse of 130 MB of disk space; " +
+        "read less at a time, or consume the result faster",
+      "Read was aborted: its snapshot is 5 s old and prevents the reuse of 101 MB of disk space; " +
+        "read less at a time, or consume the result faster",
+    ],
+  );
+  assert.throws(
+    () => snapshots[1]?.get("a"),
+    (error) => error === ended[0],
+  );
   assert.throws(() => snapshots[1]?.range("", undefined), hasCode("OVERLOADED"));
   for (const snapshot of snapshots) snapshot.release();
   assert.deepEqual(held.stats, { ageMs: 0, pinnedBytes: 0 });
@@ -71,13 +80,16 @@ test("HeldSnapshots tell a transaction, and end nothing that pins nothing", asyn
   held.hold(view, (why) => told.push(why));
   assert.equal(held.endLargest(", which is almost full"), true);
   assert.equal(held.endLargest(", which is almost full"), false);
-  assert.deepEqual(told.map(({ code, message }) => [code, message]), [
+  assert.deepEqual(
+    told.map(({ code, message }) => [code, message]),
     [
-      "CONFLICT",
-      "Transaction is too old: its snapshot is 0 s old and prevents the reuse of 1 MB of disk " +
-        "space, which is almost full; run it again, and end it sooner",
+      [
+        "CONFLICT",
+        "Transaction is too old: its snapshot is 0 s old and prevents the reuse of 1 MB of disk " +
+          "space, which is almost full; run it again, and end it sooner",
+      ],
     ],
-  ]);
+  );
   assert.equal(view.isReleased, true);
 });
 

@@ -100,8 +100,7 @@ export class HeldSnapshots {
     const { pinnedBytes, isOfTransaction } = snapshot;
     const ageMs = this.#ageOf(snapshot);
     const [age, size] = [Math.ceil(ageMs / 1000), Math.ceil(pinnedBytes / 2 ** 20)];
-    const cost =
-      `its snapshot is ${age} s old and prevents the reuse of ${size} MB of disk space${state}`;
+    const cost = `its snapshot is ${age} s old and prevents the reuse of ${size} MB of disk space${state}`;
     const details = { ageMs, pinnedBytes };
     if (!isOfTransaction) {
       const advice = "read less at a time, or consume the result faster";

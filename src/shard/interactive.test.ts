@@ -1,7 +1,14 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { bytes, hasCode, openTestShard, openWithRows } from "../../test/support/test-shard.ts";
-import { rowsOf, text, turn } from "../../test/support/test-shard.ts";
+import {
+  bytes,
+  hasCode,
+  openTestShard,
+  openWithRows,
+  rowsOf,
+  text,
+  turn,
+} from "../../test/support/test-shard.ts";
 import { AssertionError } from "../base/assert.ts";
 import { CronosError, isCronosError } from "../base/errors.ts";
 import type { Key } from "../base/key.ts";
@@ -440,7 +447,7 @@ test("InteractiveTransaction refuses the write that would make it too large", as
   const value = Buffer.alloc(1000);
   let count = 0;
   const write = (): void => {
-    for (;; count++) transaction.savepoint(() => transaction.put(`k${count}`, value));
+    for (; ; count++) transaction.savepoint(() => transaction.put(`k${count}`, value));
   };
   assert.throws(write, /TOO_LARGE|must write at most 4000 bytes/);
   assert.equal(count, 3);

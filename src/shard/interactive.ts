@@ -26,13 +26,21 @@ import { checkRowKey } from "../store/store.ts";
 import type { Pending } from "./batch.ts";
 import { anyStamp, endings, idleError, unknownStamp } from "./interactive-errors.ts";
 import { isBug } from "./operation.ts";
-import type { CommitPlace, CommitRunner } from "./interactive-host.ts";
-import type { InteractiveHost, InteractiveOptions } from "./interactive-host.ts";
+import type {
+  CommitPlace,
+  CommitRunner,
+  InteractiveHost,
+  InteractiveOptions,
+} from "./interactive-host.ts";
 import type { QueryRows } from "./query-reads.ts";
 import { lostReads, TransactionReads } from "./transaction-reads.ts";
 import type { ReadRange } from "./transaction-reads.ts";
-import { QUERY_OVERHEAD_BYTES, READ_OVERHEAD_BYTES } from "./transaction-size.ts";
-import { TransactionSize, WRITE_OVERHEAD_BYTES } from "./transaction-size.ts";
+import {
+  QUERY_OVERHEAD_BYTES,
+  READ_OVERHEAD_BYTES,
+  TransactionSize,
+  WRITE_OVERHEAD_BYTES,
+} from "./transaction-size.ts";
 import type { Assumption, Merge, Query, Transaction } from "./transaction.ts";
 import { Area, TURNS_AWAITED_MAX } from "./turns.ts";
 import type { Footprint, Turn } from "./turns.ts";

@@ -14,7 +14,10 @@ test("a long write goes on for a while when the database is closed", async () =>
   writes.checkTime();
   now++;
   assert.throws(() => writes.checkTime(), { code: "CLOSED" });
-  await assert.rejects(writes.run(async () => {}), { code: "CLOSED" });
+  await assert.rejects(
+    writes.run(async () => {}),
+    { code: "CLOSED" },
+  );
   end();
   await Promise.all([writing, closed]);
 });

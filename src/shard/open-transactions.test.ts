@@ -104,7 +104,10 @@ async function inTheMiddle(parts: TestShard): Promise<InteractiveTransaction> {
 }
 
 test("OpenTransactions.moveOn(): what is read meanwhile counts", async () => {
-  for (const [key, sees] of [["d", "new"], ["b", "old"]] as const) {
+  for (const [key, sees] of [
+    ["d", "new"],
+    ["b", "old"],
+  ] as const) {
     const parts = await open();
     const transaction = await inTheMiddle(parts);
     const before = text(transaction.get(key));
@@ -171,7 +174,10 @@ test("OpenTransactions: one that cannot move on is ended when it pins too much",
   await write(parts, large, "b");
   assert.throws(() => stays.get("a"), hasCode("CONFLICT"));
   assert.throws(() => query.get("a"), hasCode("OVERLOADED"));
-  assert.deepEqual(ended.map(({ code }) => code), ["CONFLICT", "OVERLOADED"]);
+  assert.deepEqual(
+    ended.map(({ code }) => code),
+    ["CONFLICT", "OVERLOADED"],
+  );
   assert.match(stays.endedBy?.message ?? "", /^Transaction is too old: .* run it again/);
   assert.equal(text(moves.get("a")), "old");
   assert.equal(shard.stats.transactions, 1);

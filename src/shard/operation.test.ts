@@ -1,7 +1,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { bytes, hasCode, openTestShard, rowsOf } from "../../test/support/test-shard.ts";
-import { text, turn } from "../../test/support/test-shard.ts";
+import {
+  bytes,
+  hasCode,
+  openTestShard,
+  rowsOf,
+  text,
+  turn,
+} from "../../test/support/test-shard.ts";
 import { AssertionError } from "../base/assert.ts";
 import { logIndex } from "../base/ids.ts";
 import type { Log } from "../log/log.ts";
@@ -105,10 +111,7 @@ test("Operation's onApplied hook may run another operation", async () => {
 
 test("Operation must not start inside another one, nor be used after its end", async () => {
   const { shard } = await openTestShard();
-  const nested = [
-    () => shard.run(() => {}),
-    () => shard.begin(),
-  ];
+  const nested = [() => shard.run(() => {}), () => shard.begin()];
   let stale: Transaction | undefined;
   for (const inner of nested) {
     const attempt = () =>
@@ -187,7 +190,10 @@ test("Operation.savepoint() takes back what threw, with its hooks, and nothing e
     assert.throws(attempt, RangeError);
     assert.equal(text(tx.get("a1")), "1");
     assert.equal(text(tx.get("b")), "none");
-    assert.equal(tx.savepoint(() => (tx.put("c", bytes("3")), 7)), 7);
+    assert.equal(
+      tx.savepoint(() => (tx.put("c", bytes("3")), 7)),
+      7,
+    );
   });
   const rows = `${Array.from({ length: 10 }, (_, n) => `a${n}=1`).join(" ")} c=3 old=0`;
   assert.equal(rowsOf(shard.durable), rows);

@@ -104,7 +104,10 @@ test("Shard is read-only with the cause until the log recovers", async () => {
   const parts = await openTestShard({ onStateChange: (cause) => states.push(cause?.code) });
   const { shard, log, clock } = parts;
   await put(parts, "a");
-  for (const [failure, code] of [[diskFull, "DISK_FULL"], [broken, "READ_ONLY"]] as const) {
+  for (const [failure, code] of [
+    [diskFull, "DISK_FULL"],
+    [broken, "READ_ONLY"],
+  ] as const) {
     log.failNext(failure);
     log.failRecover(failure);
     await assert.rejects(put(parts, "b"), (error) => error === failure);
@@ -112,7 +115,10 @@ test("Shard is read-only with the cause until the log recovers", async () => {
       return isCronosError(error, code) && error.cause === failure;
     };
     assert.throws(() => shard.run(() => {}), isRefused);
-    await assert.rejects(shard.execute((tx) => tx.delete("a")), isRefused);
+    await assert.rejects(
+      shard.execute((tx) => tx.delete("a")),
+      isRefused,
+    );
     assert.notEqual(await shard.execute((tx) => tx.get("a")), undefined);
     assert.equal(shard.cause, failure);
     assert.equal(rowsOf(shard.durable), "a=1", "reads go on");

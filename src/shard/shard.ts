@@ -35,8 +35,7 @@ import type { Log, LogRecord } from "../log/log.ts";
 import type { Clock, Timer } from "../ports/clock.ts";
 import { recordingSpan } from "../ports/tracing.ts";
 import type { ReadView, Snapshot } from "../store/base-tree.ts";
-import type { TipMark } from "../store/store.ts";
-import type { Store } from "../store/store.ts";
+import type { Store, TipMark } from "../store/store.ts";
 import type { WaitingSpan } from "./batch-spans.ts";
 import type { Batch, Pending, Seal } from "./batch.ts";
 import { DiskReserve, hasRoomForRows } from "./disk-reserve.ts";
@@ -143,16 +142,18 @@ export class Shard {
     this.#snapshots = snapshots;
     this.#transactions = this.#openTransactions();
     const { disk, base } = options;
-    this.#disk = disk && new DiskReserve({
-      disk,
-      base,
-      clock,
-      snapshots,
-      memoryBytes: () => store.activeRowBytes + store.frozenRowBytes,
-      flush: () => this.flush(),
-      moveOn: () => this.#transactions.moveOn(0),
-      onChange: () => this.#tellState(),
-    });
+    this.#disk =
+      disk &&
+      new DiskReserve({
+        disk,
+        base,
+        clock,
+        snapshots,
+        memoryBytes: () => store.activeRowBytes + store.frozenRowBytes,
+        flush: () => this.flush(),
+        moveOn: () => this.#transactions.moveOn(0),
+        onChange: () => this.#tellState(),
+      });
     this.#flusher = new Flusher({
       ...options,
       store,

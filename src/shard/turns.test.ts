@@ -1,7 +1,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { bytes, hasCode, openTestShard, rowsOf } from "../../test/support/test-shard.ts";
-import { text, turn } from "../../test/support/test-shard.ts";
+import {
+  bytes,
+  hasCode,
+  openTestShard,
+  rowsOf,
+  text,
+  turn,
+} from "../../test/support/test-shard.ts";
 import { SimulatedClock } from "../ports/simulated-clock.ts";
 import type { Shard } from "./shard.ts";
 import { Area, everything, Turns } from "./turns.ts";
@@ -52,9 +58,18 @@ test("Turns let transactions over the same rows begin one after another", async 
   taken[1]?.end();
   await turn();
   assert.deepEqual(begun(), [true, true, true]);
-  assert.equal(turns.inTheWay(() => area("b"), undefined), taken[2]);
-  assert.equal(turns.inTheWay(() => area("b"), taken[2]), undefined);
-  assert.equal(turns.inTheWay(() => area("a"), undefined), undefined);
+  assert.equal(
+    turns.inTheWay(() => area("b"), undefined),
+    taken[2],
+  );
+  assert.equal(
+    turns.inTheWay(() => area("b"), taken[2]),
+    undefined,
+  );
+  assert.equal(
+    turns.inTheWay(() => area("a"), undefined),
+    undefined,
+  );
 });
 
 test("Turns end after a second without a call, and after ten in all", async () => {

@@ -23,7 +23,10 @@ test("nothing reads the store of a shard that was closed at any step of a move",
     const all = await SimulatedShards.start(t, { count: 2, spread: 1, delayMsMax: 1 });
     await all.until(all.connect(0).pipeline("SET a 1", "SET b 2"));
     const { balancer } = all.shards(0);
-    await all.until(balancer.change((plan) => spreadOver(plan, 2)), 0);
+    await all.until(
+      balancer.change((plan) => spreadOver(plan, 2)),
+      0,
+    );
     await all.time.advance(steps);
     isMoving = balancer.isMoving;
     const reads = [];
@@ -36,6 +39,9 @@ test("nothing reads the store of a shard that was closed at any step of a move",
       }
     }
     await all.time.advance(60_000);
-    assert.deepEqual(reads.flatMap(({ mock }) => mock.calls.map((call) => call.stack.stack)), []);
+    assert.deepEqual(
+      reads.flatMap(({ mock }) => mock.calls.map((call) => call.stack.stack)),
+      [],
+    );
   }
 });

@@ -81,7 +81,9 @@ export class ReplicaKeeper {
   #noteDown(plan: Plan): void {
     const { clock } = this.#parts;
     const running = new Set(this.#parts.process.roster.replicas.map(peerName));
-    const down = replicasIn(plan).map(peerName).filter((name) => !running.has(name));
+    const down = replicasIn(plan)
+      .map(peerName)
+      .filter((name) => !running.has(name));
     const since = (name: string): number => this.#downSince.get(name) ?? clock.monotonic();
     this.#downSince = new Map(down.map((name) => [name, since(name)]));
   }

@@ -35,7 +35,11 @@ class CountingBase implements ReadView {
 
 function layered(base: ReadView, ...memtables: readonly Memtable[]): LayeredView {
   const [top = new Memtable(), ...below] = memtables;
-  return new LayeredView(top.image(), below.map((table) => new Layer(table.image())), base);
+  return new LayeredView(
+    top.image(),
+    below.map((table) => new Layer(table.image())),
+    base,
+  );
 }
 
 function keysOf(rows: Iterable<Row>): string {

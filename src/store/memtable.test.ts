@@ -67,11 +67,14 @@ test("imageMutations() gives deleted ranges first, then entries by key", () => {
   memtable.set("b", bytes("2"));
   memtable.deleteRange("c", "d");
   memtable.set("a", null);
-  assert.deepEqual([...imageMutations(memtable.image())], [
-    { kind: "deleteRange", start: "c", end: "d" },
-    { kind: "delete", key: "a" },
-    { kind: "put", key: "b", value: bytes("2") },
-  ]);
+  assert.deepEqual(
+    [...imageMutations(memtable.image())],
+    [
+      { kind: "deleteRange", start: "c", end: "d" },
+      { kind: "delete", key: "a" },
+      { kind: "put", key: "b", value: bytes("2") },
+    ],
+  );
 });
 
 test("ImageMutations.within() cuts ranges to the spans and leaves out what is between", () => {

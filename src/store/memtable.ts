@@ -14,8 +14,13 @@ import type { Entry } from "./base-tree.ts";
 import { GAP_ROWS_MIN, Gaps } from "./gaps.ts";
 import type { LayerImage } from "./layer-image.ts";
 import { RowsCursor, SpanCursor } from "./memtable/rows-cursor.ts";
-import { DELETED, rowOverheadBytes, SWEPT } from "./memtable/versioned-rows.ts";
-import { UNWRITTEN, VersionedRows } from "./memtable/versioned-rows.ts";
+import {
+  DELETED,
+  rowOverheadBytes,
+  SWEPT,
+  UNWRITTEN,
+  VersionedRows,
+} from "./memtable/versioned-rows.ts";
 import type { RowsReader } from "./memtable/versioned-rows.ts";
 import type { EntrySource } from "./merged-rows.ts";
 import { OrderedTree, treeFloor } from "./ordered-tree.ts";

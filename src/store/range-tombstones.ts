@@ -55,7 +55,7 @@ function ignore(): void {}
 /** The first part of `span` at or after its start that none of the sets hides. */
 export function firstVisible(sets: readonly HiddenRanges[], span: Span): Span | undefined {
   let start = span.start;
-  for (let moved = true; moved; ) {
+  for (let moved = true; moved;) {
     moved = false;
     for (const ranges of sets) {
       const end = treeFloor(ranges, start);
@@ -78,7 +78,7 @@ export function firstVisible(sets: readonly HiddenRanges[], span: Span): Span | 
 /** The last part of `span` that none of the sets hides. */
 export function lastVisible(sets: readonly HiddenRanges[], span: Span): Span | undefined {
   let end = span.end;
-  for (let moved = true; moved; ) {
+  for (let moved = true; moved;) {
     moved = false;
     for (const ranges of sets) {
       const cursor = new TreeCursor(ranges);

@@ -117,7 +117,10 @@ test("Store: a mark older than a layer whose flush has begun is refused", async 
 test("Store: a key over keyBytesMax is TOO_LARGE to write and absent to everything else", () => {
   const store = new Store(openMemoryTree());
   const key = "k".repeat(keyBytesMax + 1);
-  assert.throws(() => store.put(key, bytes("")), (error) => isCronosError(error, "TOO_LARGE"));
+  assert.throws(
+    () => store.put(key, bytes("")),
+    (error) => isCronosError(error, "TOO_LARGE"),
+  );
   store.delete(key);
   assert.equal(store.tip.get(key), undefined);
   store.put(key.slice(1), bytes(""));

@@ -69,7 +69,10 @@ test("npm influx reads groups, times and placeholders", async () => {
       "SELECT mean(ms) FROM requests GROUP BY host",
     );
     const groups = found.groups().map(({ tags, rows }) => [tags, rows.map(({ mean }) => mean)]);
-    assert.deepEqual(groups, [[{ host: "a" }, [2]], [{ host: "b" }, [3]]]);
+    assert.deepEqual(groups, [
+      [{ host: "a" }, [2]],
+      [{ host: "b" }, [3]],
+    ]);
     const placeholders = { host: "a", least: 2 };
     const [slow, ...others] = await client.query<{ ms: number; time: { getNanoTime(): string } }>(
       "SELECT ms FROM requests WHERE host = $host AND ms >= $least",
@@ -78,10 +81,14 @@ test("npm influx reads groups, times and placeholders", async () => {
     assert.deepEqual([slow?.ms, others.length], [2.5, 0]);
     assert.equal(slow?.time.getNanoTime(), "1700000002000000000");
     const route = escape.stringLit("/buy now");
-    const rows = await client.query<{ bytes: number }>(
-      [`SELECT bytes FROM requests WHERE route = ${route}`, "SELECT count(ok) FROM requests"],
+    const rows = await client.query<{ bytes: number }>([
+      `SELECT bytes FROM requests WHERE route = ${route}`,
+      "SELECT count(ok) FROM requests",
+    ]);
+    assert.deepEqual(
+      rows.map((each) => each.length),
+      [1, 1],
     );
-    assert.deepEqual(rows.map((each) => each.length), [1, 1]);
     const [note] = await client.query<{ text: string }>("SELECT text FROM notes");
     assert.equal(note?.text, 'said "yes", left\\');
     const raw: unknown = await client.queryRaw("SELECT ok FROM requests LIMIT 1", {
@@ -135,7 +142,10 @@ test("npm influx keeps continuous queries and users", async () => {
     const each = "SELECT mean(ms) INTO slow FROM requests GROUP BY time(1m)";
     await client.createContinuousQuery("per_minute", each);
     const queries = await client.showContinousQueries();
-    assert.deepEqual(queries.map(({ name }) => name), ["per_minute"]);
+    assert.deepEqual(
+      queries.map(({ name }) => name),
+      ["per_minute"],
+    );
     await client.dropContinuousQuery("per_minute");
     assert.equal((await client.showContinousQueries()).length, 0);
     await client.createUser("ann", "it's", true);
@@ -144,11 +154,17 @@ test("npm influx keeps continuous queries and users", async () => {
     await client.setPassword("bob", "c");
     const users = await client.getUsers();
     const told = users.map(({ user, admin }) => [user, admin]);
-    assert.deepEqual(told, [["ann", true], ["bob", false]]);
+    assert.deepEqual(told, [
+      ["ann", true],
+      ["bob", false],
+    ]);
     await client.revokePrivilege("bob", "READ", "shop");
     await client.revokeAdminPrivilege("ann");
     await client.dropUser("bob");
-    assert.deepEqual((await client.getUsers()).map(({ user }) => user), ["ann"]);
+    assert.deepEqual(
+      (await client.getUsers()).map(({ user }) => user),
+      ["ann"],
+    );
   });
 });
 

@@ -17,7 +17,14 @@ test("ioredis, node-redis and BullMQ reject a MULTI above 32 MB, and store nothi
   try {
     await ioredis.rpush("list", "old");
     const items = Array.from({ length: 34 }, () => "x".repeat(1024 * 1024));
-    await assert.rejects(ioredis.multi().del("list").rpush("list", ...items).exec(), tooLarge);
+    await assert.rejects(
+      ioredis
+        .multi()
+        .del("list")
+        .rpush("list", ...items)
+        .exec(),
+      tooLarge,
+    );
     await assert.rejects(nodeRedis.multi().del("list").rPush("list", items).exec(), tooLarge);
     assert.deepEqual(await nodeRedis.lRange("list", 0, -1), ["old"]);
 

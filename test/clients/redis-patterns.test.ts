@@ -28,7 +28,11 @@ async function start(t: TestContext, count: number) {
   const all = await SimulatedShards.start(t, { count });
   let connections = 0;
   /** Each command has its own connection, to the next process. */
-  const ask = (line: string) => all.connect(connections++ % count).call(line).then(String);
+  const ask = (line: string) =>
+    all
+      .connect(connections++ % count)
+      .call(line)
+      .then(String);
   return {
     all,
     ask,
@@ -73,7 +77,13 @@ for (const count of [1, 3]) {
   }
 
   test(`a reliable queue keeps unacknowledged jobs (shards: ${count})`, async (t) => {
-    const { all, ask, keys: [delayed, waiting, active], load, cutPower } = await start(t, count);
+    const {
+      all,
+      ask,
+      keys: [delayed, waiting, active],
+      load,
+      cutPower,
+    } = await start(t, count);
     const taken = Promise.all([1, 2].map(() => ask(`BLMOVE ${waiting} ${active} RIGHT LEFT 0`)));
     await ask(`ZADD ${delayed} 1 a 2 b 3 c 9 late`);
     assert.ok(await all.waits(taken));

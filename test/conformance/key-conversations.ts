@@ -4,8 +4,7 @@ import type { Conversation } from "./conversation.ts";
 
 const notInteger = "-ERR value is not an integer or out of range";
 const syntaxError = "-ERR syntax error";
-const notCompatible =
-  "-ERR NX and XX, GT or LT options at the same time are not compatible";
+const notCompatible = "-ERR NX and XX, GT or LT options at the same time are not compatible";
 
 export const keyConversations: readonly Conversation[] = [
   {

@@ -32,6 +32,9 @@ test("categoriesOf() tells of Redis' commands what redis-server tells", async (t
   const compared = all.filter(({ name }) => theirs.has(name) && !newer.has(name));
   assert.ok(compared.length > 150, `${compared.length} commands`);
   const ours = compared.map((spec) => [spec.name, [...categoriesOf(spec)].toSorted()]);
-  assert.deepEqual(ours, compared.map(({ name }) => [name, theirs.get(name)]));
+  assert.deepEqual(
+    ours,
+    compared.map(({ name }) => [name, theirs.get(name)]),
+  );
   assert.deepEqual(await redis.acl("CAT"), redisCategories);
 });

@@ -98,7 +98,10 @@ test("DUMP and RESTORE exchange values with redis-server", async (t) => {
     const payload = await dumpAfter(ours, ["SET k v"]);
     await assert.rejects(ours.restore("k", 0, payload), /BUSYKEY/);
     await assert.rejects(restore(payload.subarray(2)), /checksum/);
-    for (const [at, expected] of [[2 ** 45, 2 ** 45], [1, -2]] as const) {
+    for (const [at, expected] of [
+      [2 ** 45, 2 ** 45],
+      [1, -2],
+    ] as const) {
       await ours.restore("k", at, payload, "REPLACE", "ABSTTL", "FREQ", 5);
       assert.equal(await ours.pexpiretime("k"), expected);
     }

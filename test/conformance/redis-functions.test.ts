@@ -38,7 +38,11 @@ const commands = [
 ];
 
 function randomCommand(from: RandomWords): string[] {
-  if (from.below(3) > 0) return from.of(commands).split(" ").map((all) => from.of(all.split("|")));
+  if (from.below(3) > 0)
+    return from
+      .of(commands)
+      .split(" ")
+      .map((all) => from.of(all.split("|")));
   const name = from.of(["'f'", "'g'", "'G'"]);
   const named = `{function_name=${name}, callback=f, ${from.of(fields)}}`;
   const lines = [
@@ -71,10 +75,12 @@ for (const seed of seeds(1, 1)) {
         if (round % 2 === 0) continue;
         const policy = from.of(["FLUSH", "APPEND", "REPLACE"]);
         // Which of two conflicts Redis reports depends on its hash table.
-        const [got, want] = await Promise.all(both.map((each, at) => {
-          const restored = each.call("FUNCTION", "RESTORE", dumps[1 - at] ?? "", policy);
-          return restored.catch((error) => assert.match(String(error), /already exists/));
-        }));
+        const [got, want] = await Promise.all(
+          both.map((each, at) => {
+            const restored = each.call("FUNCTION", "RESTORE", dumps[1 - at] ?? "", policy);
+            return restored.catch((error) => assert.match(String(error), /already exists/));
+          }),
+        );
         assert.equal(got, want);
       }
     });

@@ -44,8 +44,15 @@ test("keyUses() agrees with redis-server", async (t) => {
     const expected = theirs.get(name) ?? [];
     // The specification of SET is that of SET with GET.
     const command = { name, writes: spec.flags.includes("write"), getsOld: name === "set" };
-    const uses = keyUses(command, expected.map((_, at) => `${at}`));
-    assert.deepEqual(uses.map(({ reads, writes }) => shown(reads, writes)), expected, name);
+    const uses = keyUses(
+      command,
+      expected.map((_, at) => `${at}`),
+    );
+    assert.deepEqual(
+      uses.map(({ reads, writes }) => shown(reads, writes)),
+      expected,
+      name,
+    );
   }
 });
 

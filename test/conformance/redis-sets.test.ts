@@ -60,7 +60,12 @@ function normalize(reply: string, command: string): string {
   const [head = ""] = reply.split("\r\n", 1);
   if (/^.RANDMEMBER/.test(command)) return head.replace(/^\$\d+/, "a member");
   if (!/^S(?:MEMBERS|INTER|UNION|DIFF) /.test(command) || reply.startsWith("-")) return reply;
-  return head + splitReplies(reply.slice(head.length + 2)).toSorted().join("");
+  return (
+    head +
+    splitReplies(reply.slice(head.length + 2))
+      .toSorted()
+      .join("")
+  );
 }
 
 const lex = `ZADD lex ${names.map((name) => `0 ${name}`).join(" ")}`;

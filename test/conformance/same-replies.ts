@@ -49,10 +49,13 @@ export async function expectSameReplies(t: TestContext, grammar: Grammar): Promi
 
 /** A blocking command comes inside MULTI, where it does not wait. */
 function randomCommand(from: RandomWords, { commands, words }: Grammar): readonly string[] {
-  const [name = "", ...args] = from.of(commands).split(" ").flatMap((part) => {
-    const parts = part.startsWith("[") ? from.some(part.slice(1, -1).split(",")) : [part];
-    return parts.map((each) => from.of((words[each] ?? each).split("|")));
-  });
+  const [name = "", ...args] = from
+    .of(commands)
+    .split(" ")
+    .flatMap((part) => {
+      const parts = part.startsWith("[") ? from.some(part.slice(1, -1).split(",")) : [part];
+      return parts.map((each) => from.of((words[each] ?? each).split("|")));
+    });
   const spoil = from.below(30);
   const junk = from.of(["junk", "-1", "0", "1.5", "COUNT"]);
   if (spoil === 0) args.pop();

@@ -210,8 +210,14 @@ export const stringConversations: readonly Conversation[] = [
         map(
           "$matches",
           [
-            [[":4", ":7"], [":5", ":8"]],
-            [[":2", ":3"], [":0", ":1"]],
+            [
+              [":4", ":7"],
+              [":5", ":8"],
+            ],
+            [
+              [":2", ":3"],
+              [":0", ":1"],
+            ],
           ],
           "$len",
           ":6",
@@ -222,10 +228,7 @@ export const stringConversations: readonly Conversation[] = [
         map("$matches", [[[":4", ":7"], [":5", ":8"], ":4"]], "$len", ":6"),
       ],
       ["LCS a missing", "$"],
-      [
-        "LCS a b LEN IDX",
-        "-ERR If you want both the length and indexes, please just use IDX.",
-      ],
+      ["LCS a b LEN IDX", "-ERR If you want both the length and indexes, please just use IDX."],
       ["HSET h f v", ":1"],
       ["LCS a h", "-ERR The specified keys must contain string values"],
     ],

@@ -209,10 +209,7 @@ export const zmapConversations: readonly Conversation[] = [
       ["ZINC.D128 n 0.5", "+OK"],
       ["ZGET.D128 n", "$1234567890123456789012345678901234"],
       ["ZSET.D128 n ten", "-ERR invalid decimal"],
-      [
-        "ZSET.D128 n 1E+6145",
-        "-ERR Exponent is out of range for Decimal128 encoding of 1E+6145",
-      ],
+      ["ZSET.D128 n 1E+6145", "-ERR Exponent is out of range for Decimal128 encoding of 1E+6145"],
       ["ZSET n abc", "+OK"],
       ["ZGET.D128 n", "-ERR Invalid stored value: expected 16-byte Decimal128 (IEEE-754 BID)"],
     ],

@@ -117,7 +117,12 @@ async function followsSchedules(): Promise<void> {
   );
   // As a busy server does, which ends an answer when its time is up.
   await page.route(/\/api\/v1\/schedules(?:\/runs)?\?.*limit=(?:25|15)\b/, (route) =>
-    route.continue({ url: route.request().url().replace(/limit=\d+/, "limit=10") }),
+    route.continue({
+      url: route
+        .request()
+        .url()
+        .replace(/limit=\d+/, "limit=10"),
+    }),
   );
   await visitor.open("schedules?search=job&of=cron&name=job");
   await visitor.sees("25 of 102");

@@ -274,7 +274,11 @@ const jobWrites = { add: noJob, batch: noId };
 const workflowWrites = { start: noWorkflow, signal: noRun, cancel: noRun };
 const jobs = { ...jobWrites, batchState: noId, handle: noJob, work: noJob, workMany: noJob };
 const workflows = {
-  ...workflowWrites, retry: noRun, handle: noRun, get: noRun, work: noWorkflow,
+  ...workflowWrites,
+  retry: noRun,
+  handle: noRun,
+  get: noRun,
+  work: noWorkflow,
   list: [[["trial", { state: "done" }], 'query.state "done": expected one of running']],
 } satisfies Table;
 
@@ -285,7 +289,11 @@ const database: Table = {
   events,
   keys,
   namespaces: {
-    create: noPath, exists: noPath, list: noPath, remove: noPath, purge: noPath,
+    create: noPath,
+    exists: noPath,
+    list: noPath,
+    remove: noPath,
+    purge: noPath,
     move: [[["a"], "to undefined: expected text"]],
   },
   namespace: [[[5], "name 5: expected the name of a namespace"]],
@@ -296,7 +304,11 @@ const database: Table = {
   close: nothing,
 };
 const series: Table = {
-  write, query, rows: query, stream: query, createDatabase: nothing,
+  write,
+  query,
+  rows: query,
+  stream: query,
+  createDatabase: nothing,
   keys: {
     create: [[[{ nam: "a" }], 'key.nam "a": expected one of name, access, pattern']],
     list: nothing,
@@ -304,8 +316,12 @@ const series: Table = {
   },
 };
 const inTransactions = {
-  publish, cancel: selector, reschedule: moved,
-  ack: delivery, nack: delivery, postpone: delivery,
+  publish,
+  cancel: selector,
+  reschedule: moved,
+  ack: delivery,
+  nack: delivery,
+  postpone: delivery,
   startBatch: [[[5], "batch 5: expected an object with id"]],
 } satisfies Table;
 

@@ -42,7 +42,10 @@ export function baseTreeContract(
 
   test(`${name}: get and range read what was written`, async (context) => {
     const tree = await (await place(context))();
-    await tree.write(["a", "b", "c", "d"].map((key) => put(key, key + key)), logIndex(7));
+    await tree.write(
+      ["a", "b", "c", "d"].map((key) => put(key, key + key)),
+      logIndex(7),
+    );
     assert.equal(tree.appliedIndex, 7);
     assert.deepEqual(Buffer.from(tree.get("b") ?? []), Buffer.from("bb"));
     const cases: readonly (readonly [Query, string])[] = [
@@ -74,7 +77,10 @@ export function baseTreeContract(
     const mutations = keys.map((key) => put(key, `v${key.length}`));
     mutations.push({ kind: "put", key: "\xff\xff\xff", value: large });
     await tree.write(mutations, logIndex(1));
-    assert.deepEqual([...tree.range("", "\xff\xff\xff")].map(([key]) => key), keys);
+    assert.deepEqual(
+      [...tree.range("", "\xff\xff\xff")].map(([key]) => key),
+      keys,
+    );
     for (const key of keys) assert.equal(tree.get(key)?.length, `v${key.length}`.length);
     assert.ok(large.equals(tree.get("\xff\xff\xff") ?? Buffer.of()));
     await tree.write([put("empty", "")], logIndex(2));
@@ -94,7 +100,10 @@ export function baseTreeContract(
     await tree.write([put("a", "XXXXX"), put("b", "YYYYYY")], logIndex(2));
     tree.get("b");
     assert.equal(Buffer.from(value ?? []).toString(), "first");
-    assert.deepEqual(rows.map((row) => Buffer.from(row[1]).toString()), ["first", "second"]);
+    assert.deepEqual(
+      rows.map((row) => Buffer.from(row[1]).toString()),
+      ["first", "second"],
+    );
     await tree.close();
   });
 
@@ -113,7 +122,10 @@ export function baseTreeContract(
 
   test(`${name}: deletes of present and absent rows, and of ranges`, async (context) => {
     const tree = await (await place(context))();
-    await tree.write("abcdefgh".split("").map((key) => put(key, "1")), logIndex(1));
+    await tree.write(
+      "abcdefgh".split("").map((key) => put(key, "1")),
+      logIndex(1),
+    );
     const ranges = [removeRange("c", "e"), removeRange("g")];
     await tree.write([...ranges, remove("a"), remove("z")], logIndex(2));
     assert.deepEqual(rowsOf(tree), ["b=1", "e=1", "f=1"]);
@@ -164,7 +176,10 @@ export function baseTreeContract(
 
   test(`${name}: leaving a scan early and nesting scans`, async (context) => {
     const tree = await (await place(context))();
-    await tree.write("abc".split("").map((key) => put(key, "1")), logIndex(1));
+    await tree.write(
+      "abc".split("").map((key) => put(key, "1")),
+      logIndex(1),
+    );
     const pairs: string[] = [];
     for (const [outer] of tree.range("", undefined)) {
       for (const [inner] of tree.range("", undefined)) {
@@ -179,13 +194,19 @@ export function baseTreeContract(
   test(`${name}: a write of many rows in order, then over them`, async (context) => {
     const tree = await (await place(context))();
     const keys = Array.from({ length: 20_000 }, (_, n) => `k${String(n).padStart(6, "0")}`);
-    await tree.write(keys.map((key) => put(key, key.repeat(8))), logIndex(1));
+    await tree.write(
+      keys.map((key) => put(key, key.repeat(8))),
+      logIndex(1),
+    );
     assert.equal(tree.stats().rows, keys.length);
     await tree.write(keys.filter((_, n) => n % 3 === 0).map(remove), logIndex(2));
     assert.equal(tree.stats().rows, keys.length - Math.ceil(keys.length / 3));
     await tree.write([removeRange("k000100", "k019900")], logIndex(3));
     const left = keys.filter((_, n) => n % 3 !== 0 && (n < 100 || n >= 19_900));
-    assert.deepEqual(Array.from(tree.range("", undefined), ([key]) => key), left);
+    assert.deepEqual(
+      Array.from(tree.range("", undefined), ([key]) => key),
+      left,
+    );
     await tree.close();
   });
 
@@ -215,7 +236,10 @@ export function baseTreeContract(
             .sort(([a], [b]) => (a < b === (how.reverse ?? false) ? 1 : -1))
             .slice(0, how.limit ?? model.size);
           const found = Array.from(tree.range(start, stop, how), ([k, v]) => [k, Array.from(v)]);
-          assert.deepEqual(found, expected.map(([k, v]) => [k, Array.from(v)]));
+          assert.deepEqual(
+            found,
+            expected.map(([k, v]) => [k, Array.from(v)]),
+          );
         }
         await tree.close();
       }),

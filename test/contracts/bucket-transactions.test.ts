@@ -27,7 +27,10 @@ test("tx.bucket() changes documents, keys and events together, or nothing", asyn
     assert.deepEqual(bucket.findOne({ _id: id }), { _id: id, ...ann });
     assert.equal(bucket.updateMany({}, { $inc: { total: 1 } }).modified, 2);
     const sorted = bucket.find({}, { sort: { total: 1 } });
-    assert.deepEqual(Array.from(sorted, ({ total }) => total), [6, 13]);
+    assert.deepEqual(
+      Array.from(sorted, ({ total }) => total),
+      [6, 13],
+    );
     const sums = bucket.aggregate([{ $group: { _id: null, sum: { $sum: "$total" } } }]);
     assert.deepEqual(sums.toArray(), [{ _id: null, sum: 19 }]);
     assert.equal(bucket.findOneAndDelete({ customer: "bob" })?.total, 6);
@@ -50,7 +53,10 @@ test("tx.bucket(): an error that is caught changes nothing of the rest", async (
   await db.transact((tx) => {
     const bucket = tx.bucket("b");
     bucket.insert({ _id: 1, a: 1 });
-    const some = [{ _id: 2, a: 2 }, { _id: 3, a: 1 }];
+    const some = [
+      { _id: 2, a: 2 },
+      { _id: 3, a: 1 },
+    ];
     assert.throws(() => bucket.insertMany(some), hasCode("ALREADY_EXISTS"));
     bucket.insert({ _id: 4, a: 4 });
   });
@@ -92,7 +98,11 @@ test("tx.bucket() works in namespaces, and db.bucket() not in a transaction", as
     () => orders.find().next(),
     () => orders.watch(),
   ]) {
-    await assert.rejects(db.transact(() => void call()), inside, String(call));
+    await assert.rejects(
+      db.transact(() => void call()),
+      inside,
+      String(call),
+    );
   }
   assert.equal(await orders.count(), 1);
 });

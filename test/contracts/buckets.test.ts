@@ -87,9 +87,13 @@ testBoth("updates change what they find", async (db) => {
   const one = await bucket.updateOne({ customer: "bob" }, changes);
   assert.deepEqual([one.matched, one.modified], [1, 1]);
   assert.deepEqual((await bucket.findOne({ _id: ids[1] }))?.items, ["x"]);
-  const upserted = await bucket.replaceOne({ customer: "dora" }, { customer: "dora", total: 1 }, {
-    upsert: true,
-  });
+  const upserted = await bucket.replaceOne(
+    { customer: "dora" },
+    { customer: "dora", total: 1 },
+    {
+      upsert: true,
+    },
+  );
   assert.ok(upserted.upsertedId instanceof ObjectId);
   await bucket.replaceOne({ _id: upserted.upsertedId }, { customer: "eve", total: 2 });
   assert.deepEqual(await bucket.findOne({ customer: "eve" }), {
@@ -126,7 +130,10 @@ testBoth("aggregate() gives what the pipeline makes, or writes it", async (db) =
       { $sort: { _id: 1 } },
     ])
     .toArray();
-  assert.deepEqual(byItem, [{ _id: "milk", sum: 30 }, { _id: "tea", sum: 42 }]);
+  assert.deepEqual(byItem, [
+    { _id: "milk", sum: 30 },
+    { _id: "tea", sum: 42 },
+  ]);
   const made = await bucket.aggregate([{ $match: { total: 5 } }, { $out: "cheap" }]).toArray();
   assert.deepEqual(made, []);
   assert.equal(await db.bucket("cheap").count(), 1);
@@ -136,7 +143,10 @@ testBoth("indexes are created, listed and dropped", async (db) => {
   const { bucket } = await orders(db);
   assert.deepEqual(await db.bucket("none").listIndexes(), []);
   assert.equal(await bucket.createIndex({ customer: 1 }, { unique: true }), "customer_1");
-  const byTotal = new Map([["total", -1], ["2024", 1]] as const);
+  const byTotal = new Map([
+    ["total", -1],
+    ["2024", 1],
+  ] as const);
   assert.equal(await bucket.createIndex(byTotal), "total_-1_2024_1");
   const [first] = await bucket.listIndexes();
   assert.deepEqual(first, { name: "customer_1", key: { customer: 1 }, unique: true });
@@ -207,15 +217,19 @@ testBoth("what is wrong is named with its place", async (db) => {
   const cycle: Record<string, unknown> = { name: "x" };
   cycle["inner"] = { list: [cycle] };
   const cases: readonly (readonly [call: () => Promise<unknown>, message: RegExp])[] = [
-    [() => bucket.insert({ a: [{ b: () => 1 }] }),
-      /^Invalid bucket\.insert\(\) document\.a\[0\]\.b \(a function\): expected text, a number/],
+    [
+      () => bucket.insert({ a: [{ b: () => 1 }] }),
+      /^Invalid bucket\.insert\(\) document\.a\[0\]\.b \(a function\): expected text, a number/,
+    ],
     [() => bucket.insert({ a: Symbol("s") }), /document\.a Symbol\(s\): expected/],
     [() => bucket.insert(cycle), /document\.inner\.list\[0\] .*: expected a value that does not/],
     [() => bucket.insert({ a: new Set([1]) }), /document\.a \(a Set\): expected/],
     [() => bucket.insert({ a: 2n ** 64n }), /document\.a .*: expected an integer of 64 bits/],
     [() => bucket.insert({ a: new Date(Number.NaN) }), /document\.a \(an invalid Date\): expected/],
-    [() => bucket.deleteMany({ customer: undefined }),
-      /deleteMany\(\) filter\.customer undefined: expected a value, or no such field/],
+    [
+      () => bucket.deleteMany({ customer: undefined }),
+      /deleteMany\(\) filter\.customer undefined: expected a value, or no such field/,
+    ],
     [() => bucket.updateOne({}, { total: 5 } as object), /update\.total 5: expected operators/],
     [() => bucket.updateOne({}, {}), /update \{\}: expected operators/],
     [() => bucket.replaceOne({}, { $set: { a: 1 } }), /document\.\$set .*: expected the fields/],
@@ -235,7 +249,13 @@ testBoth("what is wrong is named with its place", async (db) => {
 
 testBoth("searchVectors() returns the most similar documents with their scores", async (db) => {
   const notes = db.bucket<{ _id: number; owner: string; e: number[] }>("notes");
-  await notes.insertMany([[1, 0], [0, 1], [-1, 0]].map((e, _id) => ({ _id, owner: `o${_id}`, e })));
+  await notes.insertMany(
+    [
+      [1, 0],
+      [0, 1],
+      [-1, 0],
+    ].map((e, _id) => ({ _id, owner: `o${_id}`, e })),
+  );
   await assert.rejects(notes.searchVectors("e", [1, 0]), hasCode("NOT_FOUND"));
   await assert.rejects(notes.createIndex({ e: "vector" }), /dimensions from 1 to 16384/);
   await notes.createIndex({ e: "vector" }, { dimensions: 2 });

@@ -126,7 +126,10 @@ export function clockContract(name: string, open: () => ClockUnderTest): void {
     }
     await pass(60);
     assert.equal(fired.length, 750);
-    assert.deepEqual(fired, fired.toSorted((a, b) => a - b));
+    assert.deepEqual(
+      fired,
+      fired.toSorted((a, b) => a - b),
+    );
   });
 
   test(`${name}: onSetBack() tells of each step back, and of nothing else`, async () => {

@@ -68,7 +68,11 @@ async function sortedSets({ sorted }: KeysApi, key: string): Promise<void> {
 }
 
 async function allTypes(keys: KeysApi, key = "key"): Promise<void> {
-  for (const [type, run] of [["list", lists], ["set", sets], ["zset", sortedSets]] as const) {
+  for (const [type, run] of [
+    ["list", lists],
+    ["set", sets],
+    ["zset", sortedSets],
+  ] as const) {
     await run(keys, key);
     assert.equal(await keys.type(key), type);
     assert.equal(String(await itemsOf(keys.scan({ type }))), key);
@@ -114,7 +118,10 @@ async function served(t: TestContext) {
   return remote;
 }
 
-for (const [name, start] of [["open()", openLibrary], ["connect()", served]] as const) {
+for (const [name, start] of [
+  ["open()", openLibrary],
+  ["connect()", served],
+] as const) {
   test(`collections after ${name}: alone, in a transaction, and waiting`, async (t) => {
     const db = await start(t);
     await allTypes(db.keys);

@@ -206,7 +206,7 @@ const cases: Readonly<Record<string, () => Case>> = {
   "a schedule by the calendar": scheduleCase({ cron: "* * * * *", timeZone: "Asia/Tokyo" }, {}),
   "a paused schedule": scheduleCase({}, { runs: 1, paused: true, nextAt: undefined }, 1),
   "a webhook": webhookCase,
-  "indexes": indexCase,
+  indexes: indexCase,
   "policies, continuous queries and bindings": seriesCase,
 };
 

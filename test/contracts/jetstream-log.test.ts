@@ -31,9 +31,11 @@ import { until } from "../support/until.ts";
 import { logContract } from "./log-contract.ts";
 
 /** The other tests use only the newest one, and operators also run that of their distribution. */
-const programByVersion = new Map(programs("nats-server").map((program) => {
-  return [execFileSync(program, ["--version"], { encoding: "utf8" }).trim(), program];
-}));
+const programByVersion = new Map(
+  programs("nats-server").map((program) => {
+    return [execFileSync(program, ["--version"], { encoding: "utf8" }).trim(), program];
+  }),
+);
 
 /** Each of 16 writers rests between its appends, or there would be tens of thousands to verify. */
 const pauseMs = 20;
@@ -198,10 +200,11 @@ function testKills(servers: Servers): void {
     await load.more(200);
 
     // During an election the request gets no answer, or one without a leader.
-    const streamLeader = (): Promise<string> => until(async () => {
-      const info = await manager.streams.info(streamNameOf("killed")).catch(() => undefined);
-      return info?.cluster?.leader;
-    });
+    const streamLeader = (): Promise<string> =>
+      until(async () => {
+        const info = await manager.streams.info(streamNameOf("killed")).catch(() => undefined);
+        return info?.cluster?.leader;
+      });
     const leader = await streamLeader();
     await cluster.kill(leader);
     await load.more(200);

@@ -21,7 +21,12 @@ export const jobScenarios: Readonly<Record<string, (db: Database) => Promise<voi
     };
     await Promise.allSettled(numbers(10).map(add));
     db.jobs.work(job, {}, (n) => n);
-    const results = numbers(4).map((n) => db.jobs.handle(job, `${n}`).result().catch(() => "none"));
+    const results = numbers(4).map((n) =>
+      db.jobs
+        .handle(job, `${n}`)
+        .result()
+        .catch(() => "none"),
+    );
     assert.deepEqual(await Promise.all(results), [0, "none", 2, "none"]);
     assert.equal(String(await db.keys.get("added")), "5");
   },
@@ -52,7 +57,10 @@ export const jobScenarios: Readonly<Record<string, (db: Database) => Promise<voi
     await assert.rejects(refused, { code: "INVALID_ARGUMENT", message: /field type conflict/ });
     for (const key of keys) assert.equal(await db.keys.get(key), undefined);
     const rows = await itemsOf(meter.rows("SELECT * FROM usage"));
-    assert.deepEqual(rows, [{ time: 2000, n: 2 }, { time, n: 7 }]);
+    assert.deepEqual(rows, [
+      { time: 2000, n: 2 },
+      { time, n: 7 },
+    ]);
   },
 
   "the producer gets progress and the result": async (db) => {
@@ -187,7 +195,10 @@ export const jobScenarios: Readonly<Record<string, (db: Database) => Promise<voi
     await assert.rejects(handle.result(), /Step "7" failed: Step "square" failed: Error: Broken/);
     isBroken = false;
     assert.equal(await db.workflows.retry(parent, "a"), true);
-    assert.deepEqual(await handle.result(), numbers(25).map((n) => n * n));
+    assert.deepEqual(
+      await handle.result(),
+      numbers(25).map((n) => n * n),
+    );
     assert.equal(ran.length, 25);
   },
 

@@ -89,7 +89,10 @@ function testAppend(name: string, open: OpenHarness): void {
       await Promise.all(appends);
     }
     assert.deepEqual(settled, sequence(1, index));
-    assert.deepEqual(await readBodies(log, 1), sequence(1, index).map((n) => `body ${n}`));
+    assert.deepEqual(
+      await readBodies(log, 1),
+      sequence(1, index).map((n) => `body ${n}`),
+    );
     await log.close();
   });
 
@@ -150,8 +153,14 @@ function testRead(name: string, open: OpenHarness): void {
     await fill(log, 1, 60);
     for (const from of [1, 2, 30, 59, 60]) {
       const records = await collect(log, from);
-      assert.deepEqual(records.map(({ index }) => index), sequence(from, 60));
-      assert.deepEqual(records.map(({ body }) => body), sequence(from, 60).map(bodyOf));
+      assert.deepEqual(
+        records.map(({ index }) => index),
+        sequence(from, 60),
+      );
+      assert.deepEqual(
+        records.map(({ body }) => body),
+        sequence(from, 60).map(bodyOf),
+      );
     }
     assert.deepEqual(await collect(log, 61), []);
     assert.deepEqual(await collect(log, 1000), []);
@@ -175,9 +184,18 @@ function testRead(name: string, open: OpenHarness): void {
     const readers = Promise.all([collect(log, 1), collect(log, 20), collect(log, 40)]);
     await fill(log, 41, 80);
     const [all, half, last] = await readers;
-    assert.deepEqual(all.map(({ index }) => index), sequence(1, 40));
-    assert.deepEqual(half.map(({ index }) => index), sequence(20, 40));
-    assert.deepEqual(last.map(({ index }) => index), [40]);
+    assert.deepEqual(
+      all.map(({ index }) => index),
+      sequence(1, 40),
+    );
+    assert.deepEqual(
+      half.map(({ index }) => index),
+      sequence(20, 40),
+    );
+    assert.deepEqual(
+      last.map(({ index }) => index),
+      [40],
+    );
     await log.close();
   });
 
@@ -198,7 +216,10 @@ function testTrim(name: string, open: OpenHarness): void {
     assert.ok(log.first <= 30, `first is ${log.first}`);
     assert.equal((await log.stats()).firstIndex, log.first);
     const kept = await collect(log, log.first);
-    assert.deepEqual(kept.map(({ index }) => index), sequence(log.first, 50));
+    assert.deepEqual(
+      kept.map(({ index }) => index),
+      sequence(log.first, 50),
+    );
     if (log.first > 1) {
       const before = collect(log, log.first - 1);
       await assert.rejects(before, (error) => isCronosError(error, "OUT_OF_RANGE"));
@@ -368,7 +389,7 @@ async function appendUntilFailure(log: Log, from: number): Promise<unknown> {
 
 /** Appends the records from `from` to `to`, as many at once as the log takes. */
 export async function fill(log: Log, from: number, to: number): Promise<void> {
-  for (let index = from; index <= to; ) {
+  for (let index = from; index <= to;) {
     const appends: Promise<void>[] = [];
     while (appends.length < log.inFlightMax && index <= to) {
       appends.push(log.append(makeRecord(index, [bodyOf(index)])));

@@ -33,9 +33,12 @@ const saved: readonly (readonly [string, (text: string) => Buffer])[] = [
   ["UTF-16", (text) => Buffer.from(text, "utf16le")],
   ["UTF-16 with a mark", (text) => Buffer.from(`\ufeff${text}`, "utf16le")],
   ["UTF-16, big end first", (text) => Buffer.from(text, "utf16le").swap16()],
-  ["UTF-16, as Windows writes it", (text) => {
-    return Buffer.from(`\ufeff${text.replaceAll("\n", "\r\n")}`, "utf16le");
-  }],
+  [
+    "UTF-16, as Windows writes it",
+    (text) => {
+      return Buffer.from(`\ufeff${text.replaceAll("\n", "\r\n")}`, "utf16le");
+    },
+  ],
 ];
 
 async function checkSaved(text: string, read: Read): Promise<void> {
@@ -109,8 +112,12 @@ test("lines: UDP reads them however they were saved", async (t) => {
   const write = async (database: string, bytes: Buffer): Promise<void> => {
     const dropped: string[] = [];
     const listener = await UdpListener.listen({
-      host: "127.0.0.1", port: 0, database, precision: "n",
-      writes: db.seriesWrites, clock: db.clock,
+      host: "127.0.0.1",
+      port: 0,
+      database,
+      precision: "n",
+      writes: db.seriesWrites,
+      clock: db.clock,
       onDropped: (reason) => dropped.push(reason),
     });
     socket.send(bytes, listener.port, "127.0.0.1");
@@ -163,9 +170,13 @@ test("lines: what was typed otherwise is refused with its cause", async (t) => {
     ['{"v": 1}', "JSON"],
   ];
   for (const [line, cause] of cases) {
-    await assert.rejects(series.write(line), ({ message }: Error) => {
-      return message.includes(line) && message.includes(`(it has ${cause}`);
-    }, line);
+    await assert.rejects(
+      series.write(line),
+      ({ message }: Error) => {
+        return message.includes(line) && message.includes(`(it has ${cause}`);
+      },
+      line,
+    );
   }
 });
 
@@ -179,5 +190,8 @@ test("lines: returns that are data stay", async (t) => {
   await series.write(`m s="${written}" 2000000\n`);
   const results = await series.query("SELECT s FROM m GROUP BY t");
   const texts = results.flatMap(({ tags, rows }) => rows.map(({ s }) => [tags["t"], s]));
-  assert.deepEqual(texts, [["", written], ["x\ry", written]]);
+  assert.deepEqual(texts, [
+    ["", written],
+    ["x\ry", written],
+  ]);
 });

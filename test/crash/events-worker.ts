@@ -201,7 +201,7 @@ class Worker {
 
   async #deadLetters(): Promise<DeadFact[]> {
     const letters: DeadFact[] = [];
-    for (let after: string | undefined; ; ) {
+    for (let after: string | undefined; ;) {
       const query = { topic, group, limit: 1000, ...(after === undefined ? {} : { after }) };
       const page = await this.#db.events.listDeadLetters(query);
       for (const { id, attempts, lastError } of page.items) {

@@ -58,13 +58,20 @@ class Hunt {
         return [...this.#acknowledged].filter((id) => !there.has(id));
       };
       const explain = (): string => `events without a point: ${missing().slice(0, 10).join()}`;
-      await until(async () => {
-        const [table] = await select(server.url(""), "SELECT sensor, v FROM bound");
-        found = (table?.values ?? []).map((row) => String(row[1]));
-        return missing().length === 0;
-      }, { explain });
+      await until(
+        async () => {
+          const [table] = await select(server.url(""), "SELECT sensor, v FROM bound");
+          found = (table?.values ?? []).map((row) => String(row[1]));
+          return missing().length === 0;
+        },
+        { explain },
+      );
       assert.equal(new Set(found).size, found.length, "points come twice");
-      assert.deepEqual(found.filter((id) => !this.#sent.has(id)), [], "points without an event");
+      assert.deepEqual(
+        found.filter((id) => !this.#sent.has(id)),
+        [],
+        "points without an event",
+      );
       return `${this.#acknowledged.size} events acknowledged, ${found.length} points`;
     } finally {
       await server.stop("SIGKILL");

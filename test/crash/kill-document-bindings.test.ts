@@ -81,15 +81,22 @@ class Hunt {
         const counts = `${found.length} documents, ${JSON.stringify(total)}`;
         return `${counts}; events without a document: ${missing().slice(0, 10).join()}`;
       };
-      await until(async () => {
-        found = (await ask(server, "GET", "buckets/each/documents"))["documents"] as typeof found;
-        // A server may be killed before it has written any.
-        const totals = (await ask(server, "GET", "buckets/total/documents")) as unknown;
-        total = (totals as Documents).documents[0] ?? { _id: "all", count: 0, sum: 0 };
-        return total["count"] === found.length && missing().length === 0;
-      }, { explain });
+      await until(
+        async () => {
+          found = (await ask(server, "GET", "buckets/each/documents"))["documents"] as typeof found;
+          // A server may be killed before it has written any.
+          const totals = (await ask(server, "GET", "buckets/total/documents")) as unknown;
+          total = (totals as Documents).documents[0] ?? { _id: "all", count: 0, sum: 0 };
+          return total["count"] === found.length && missing().length === 0;
+        },
+        { explain },
+      );
       const ids = found.map(({ _id }) => _id);
-      assert.deepEqual(ids.filter((id) => !this.#sent.has(id)), [], "documents without an event");
+      assert.deepEqual(
+        ids.filter((id) => !this.#sent.has(id)),
+        [],
+        "documents without an event",
+      );
       const sum = found.reduce((all, { v }) => all + v, 0);
       assert.deepEqual(total, { _id: "all", count: found.length, sum });
       return `${this.#acknowledged.size} events acknowledged, ${found.length} documents`;

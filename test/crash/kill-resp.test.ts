@@ -72,14 +72,17 @@ class Hunt {
       assert.ok(count >= counted.reduce((a, b) => Math.max(a, b), 0), "INCR was lost");
       assert.ok(count <= sum(this.#writers.map(({ countsSent }) => countsSent)), "INCR happened");
       let difference = "";
-      await until(async () => {
-        const { keys, timed } = this.#living(count > 0 ? 1 : 0);
-        const expected = keys === 0 ? "" : `db0:keys=${keys},expires=${timed},avg_ttl=`;
-        const info = await redis.info("keyspace");
-        const size = await redis.dbsize();
-        difference = `DBSIZE is ${size}, ${info}, instead of ${expected}`;
-        return size === keys && info.includes(expected);
-      }, { ...expiryLimit, explain: () => difference });
+      await until(
+        async () => {
+          const { keys, timed } = this.#living(count > 0 ? 1 : 0);
+          const expected = keys === 0 ? "" : `db0:keys=${keys},expires=${timed},avg_ttl=`;
+          const info = await redis.info("keyspace");
+          const size = await redis.dbsize();
+          difference = `DBSIZE is ${size}, ${info}, instead of ${expected}`;
+          return size === keys && info.includes(expected);
+        },
+        { ...expiryLimit, explain: () => difference },
+      );
     } finally {
       redis.disconnect();
     }

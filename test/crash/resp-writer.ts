@@ -65,9 +65,11 @@ export class RespWriter {
     const requests = ops.map((op) => requestOf(op, this.#name));
     if (begin !== undefined) requests.unshift([begin]);
     if (end !== undefined) requests.push([end]);
-    const replies = await Promise.all(requests.map(([name = "", ...rest]) => {
-      return redis.call(name, rest);
-    }));
+    const replies = await Promise.all(
+      requests.map(([name = "", ...rest]) => {
+        return redis.call(name, rest);
+      }),
+    );
     if (end === "COMMIT") assert.equal(replies.at(-1), "OK");
     if (end === "EXEC") assert.equal((replies.at(-1) as unknown[]).length, ops.length);
     this.ledger.acknowledged();

@@ -88,7 +88,10 @@ export class SeriesLedger {
   #settleLines(points: readonly SentPoint[], seen: Holding): void {
     const wrong = new Set<string>();
     for (const [place, reason] of mismatches(this.#holding, seen)) {
-      assert.ok(points.some((point) => placeOf(point) === place), `${place}: ${reason}`);
+      assert.ok(
+        points.some((point) => placeOf(point) === place),
+        `${place}: ${reason}`,
+      );
       wrong.add(place);
     }
     for (const point of wrong.size === 0 ? [] : points) {

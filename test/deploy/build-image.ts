@@ -28,7 +28,9 @@ export async function buildImage(stage: Stage, options: BuildOptions): Promise<I
   const image: Image = { env: {}, stopSignal: "SIGTERM", ...lists };
   const hasUsers = !options.isQuick && process.getuid?.() === 0;
   let directory = "/";
-  for (const line of deployFile("Containerfile").replaceAll(/\\\n\s*/g, "").split("\n")) {
+  for (const line of deployFile("Containerfile")
+    .replaceAll(/\\\n\s*/g, "")
+    .split("\n")) {
     const [, word, rest = ""] = /^([A-Z]+) (.*)$/.exec(line) ?? [];
     const cwd = stage.path(directory);
     if (word === "WORKDIR") mkdirSync(stage.path((directory = rest)), { recursive: true });

@@ -48,5 +48,8 @@ test("alerts and dashboard name only metrics that a node has", async () => {
 test("each alert has a case for promtool", () => {
   const cases = readFileSync(join(projectRoot, "test/deploy/alert-cases.yaml"), "utf8");
   const tested = Array.from(cases.matchAll(/alertname: (\w+)/g), ([, name]) => name);
-  assert.deepEqual(tested, alertRules().map(({ alert }) => alert));
+  assert.deepEqual(
+    tested,
+    alertRules().map(({ alert }) => alert),
+  );
 });

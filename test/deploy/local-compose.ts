@@ -28,8 +28,10 @@ interface ComposeFile {
 
 /** Those of Service, and those that only an engine can follow. */
 const knownKeys = new Set(
-  ("image command environment volumes ports healthcheck depends_on pull_policy networks restart " +
-    "stop_grace_period read_only tmpfs cap_drop security_opt").split(" "),
+  (
+    "image command environment volumes ports healthcheck depends_on pull_policy networks restart " +
+    "stop_grace_period read_only tmpfs cap_drop security_opt"
+  ).split(" "),
 );
 
 export interface ComposeParts {
@@ -50,7 +52,11 @@ export class LocalCompose {
     this.#file = parse(text, { merge: true }) as ComposeFile;
     this.#parts = parts;
     const keys = Object.values(this.#file.services).flatMap((service) => Object.keys(service));
-    assert.deepEqual(keys.filter((key) => !knownKeys.has(key)), [], "They are not rehearsed");
+    assert.deepEqual(
+      keys.filter((key) => !knownKeys.has(key)),
+      [],
+      "They are not rehearsed",
+    );
   }
 
   /** `up --wait`: of these services and what they depend on, or of all. */

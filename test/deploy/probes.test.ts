@@ -65,7 +65,7 @@ test("as process 1, every command ends at a SIGTERM that comes while it loads", 
   for (const path of [bin, main]) mkdirSync(join(path, ".."), { recursive: true });
   copyFileSync(join(projectRoot, "bin/cronosdb.js"), bin);
   writeFileSync(join(folder, "package.json"), '{"type":"module"}');
-  writeFileSync(main, 'process.kill(process.pid); setTimeout(process.exit, 10_000, 99);');
+  writeFileSync(main, "process.kill(process.pid); setTimeout(process.exit, 10_000, 99);");
   const statusOf = (command: string) => {
     return spawnSync("unshare", [...asProcess1, process.execPath, bin, command]).status;
   };

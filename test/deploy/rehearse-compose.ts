@@ -101,7 +101,10 @@ function keepWriting(compose: LocalCompose): () => Promise<readonly string[]> {
     for (let count = 0; !state.isStopped; count++) {
       const key = `k${count}`;
       const written = ask(compose, 5481 + (count % 3), ["SET", key, "x".repeat(1_000)]);
-      await written.then(() => keys.push(key), () => {});
+      await written.then(
+        () => keys.push(key),
+        () => {},
+      );
       await scenarioPause(50, { keepsAlive: false });
     }
   })();

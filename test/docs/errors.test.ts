@@ -78,10 +78,13 @@ for (const [code, fail] of Object.entries(failures)) {
   test(`docs/reference/errors.md shows an error ${code} as it is`, async () => {
     const section = sections.find((each) => each.startsWith(`${code}\n`)) ?? "";
     const example = /^> (.*)$/m.exec(section)?.[1] ?? "";
-    await assert.rejects(async () => fail(), (error: Error & { readonly code?: string }) => {
-      assert.equal(error.code, code);
-      assert.equal(withoutNumbers(error.message), withoutNumbers(example));
-      return true;
-    });
+    await assert.rejects(
+      async () => fail(),
+      (error: Error & { readonly code?: string }) => {
+        assert.equal(error.code, code);
+        assert.equal(withoutNumbers(error.message), withoutNumbers(example));
+        return true;
+      },
+    );
   });
 }

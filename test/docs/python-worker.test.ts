@@ -84,5 +84,8 @@ test("the Python worker keeps a job for longer than its lease, and reports resul
   await until(() => child.exitCode === 0);
   assert.equal(await events.eventState("t", "long"), "acknowledged");
   const { items } = await events.listDeadLetters({ topic: "t" });
-  assert.deepEqual(items.map(({ lastError }) => lastError), ["ValueError: no money"]);
+  assert.deepEqual(
+    items.map(({ lastError }) => lastError),
+    ["ValueError: no money"],
+  );
 });

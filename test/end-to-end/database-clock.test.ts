@@ -60,9 +60,11 @@ test("advance() resolves when all events that fell due are handled, however many
   const handled = new Set<string>();
   db.events.work({ topic: "t" }, ({ id }) => void handled.add(id));
   const start = db.clock.now();
-  await Promise.all(Array.from({ length: 2_000 }, (_, n) => {
-    return db.events.publish({ topic: "t", id: `e${n}`, at: start + hour, payload: "p" });
-  }));
+  await Promise.all(
+    Array.from({ length: 2_000 }, (_, n) => {
+      return db.events.publish({ topic: "t", id: `e${n}`, at: start + hour, payload: "p" });
+    }),
+  );
   await db.clock.advance(hour);
   assert.equal(handled.size, 2_000);
   await db.close();

@@ -93,7 +93,10 @@ test("an event that is too large for a client fails alone, and says why", async 
   assert.deepEqual([letter?.id, letter?.attempts, ends], ["large", 3, 3]);
   assert.match(letter?.lastError ?? "", /of 4194[34]\d\d bytes: gRPC clients accept 4194304/);
   const all = [...attempts].map(([id, each]) => [id, Math.max(...each)] as const);
-  assert.deepEqual(all.toSorted(), small.map((id) => [id, 1]));
+  assert.deepEqual(
+    all.toSorted(),
+    small.map((id) => [id, 1]),
+  );
 });
 
 test("a client whose network vanished has failed what it worked on, and no more", async (t) => {
@@ -129,7 +132,11 @@ test("a client whose network vanished has failed what it worked on, and no more"
     return got.size >= 3;
   });
   assert.ok(clock.now() - started < 30_000, "That was the time to acknowledge");
-  assert.deepEqual([...got].toSorted(), [["a", 2], ["b", 1], ["c", 1]]);
+  assert.deepEqual([...got].toSorted(), [
+    ["a", 2],
+    ["b", 1],
+    ["c", 1],
+  ]);
   assert.equal((await database.stats()).subscriptions, 1);
 });
 

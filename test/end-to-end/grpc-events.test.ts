@@ -193,8 +193,7 @@ test("connect() publishes batches of any size and refuses what is too large", as
   });
   assert.equal((await events.publishBatch(batch)).published, 5000);
   assert.equal((await events.publishBatch(batch)).duplicates, 5000);
-  await assert.rejects(
-    events.publish({ topic: "t", id: "", at: 1, payload: "x" }),
-    (error) => isCronosError(error, "INVALID_ARGUMENT"),
+  await assert.rejects(events.publish({ topic: "t", id: "", at: 1, payload: "x" }), (error) =>
+    isCronosError(error, "INVALID_ARGUMENT"),
   );
 });

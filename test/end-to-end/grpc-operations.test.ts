@@ -34,20 +34,26 @@ test("pending events are listed in pages, found, moved and cancelled", async (t)
   const now = clock.now();
   await publishSome(events, now, 6);
   const first = await events.listPending({ topic: "t", limit: 4 });
-  assert.deepEqual(first.items.map(({ id }) => id), ["a", "b", "c", "d"]);
+  assert.deepEqual(
+    first.items.map(({ id }) => id),
+    ["a", "b", "c", "d"],
+  );
   const rest = await events.listPending({ topic: "t", after: first.next ?? "" });
   assert.deepEqual([rest.items.map(({ id }) => id), rest.next], [["e", "f"], undefined]);
   const window = { topic: "t", from: now + 2 * minute, to: now + 4 * minute };
   const inWindow = await events.listPending(window);
-  assert.deepEqual(inWindow.items.map(({ id }) => id), ["b", "c"]);
+  assert.deepEqual(
+    inWindow.items.map(({ id }) => id),
+    ["b", "c"],
+  );
 
   assert.equal(await events.cancel({ topic: "t", ids: ["b", "unknown"] }), 1);
   assert.equal(await events.reschedule({ topic: "t", ids: ["a"] }, now + 30 * minute), 1);
   const moved = await events.get("t", "a");
-  assert.deepEqual([moved?.at, Buffer.from(moved?.payload ?? "").toString()], [
-    now + 30 * minute,
-    "payload 0",
-  ]);
+  assert.deepEqual(
+    [moved?.at, Buffer.from(moved?.payload ?? "").toString()],
+    [now + 30 * minute, "payload 0"],
+  );
   assert.equal(await events.get("t", "unknown"), undefined);
   const odd = { topic: "t", meta: { parity: "odd" } };
   const cancelled = await caller.call("EventService", "Cancel", odd);
@@ -84,7 +90,10 @@ test("a topic is configured, listed and deleted", async (t) => {
   );
   await events.publish({ topic: "orders", id: "a", at: 2 ** 42, payload: "x" });
   const topics = await events.listTopics();
-  assert.deepEqual(topics.map(({ topic, pending }) => [topic, pending]), [["orders", 1]]);
+  assert.deepEqual(
+    topics.map(({ topic, pending }) => [topic, pending]),
+    [["orders", 1]],
+  );
   assert.equal(await events.deleteTopic("orders"), true);
   assert.equal(await events.deleteTopic("orders"), false);
   assert.deepEqual(await events.listTopics(), []);
@@ -95,8 +104,14 @@ test("groups are created, moved and deleted", async (t) => {
   await publishSome(events, clock.now(), 3);
   const group = await events.createGroup("g", "t");
   assert.deepEqual([group.group, group.topic, group.partitions.length], ["g", "t", 8]);
-  assert.deepEqual((await events.getGroup("g")).map(({ topic }) => topic), ["t"]);
-  assert.deepEqual((await events.listGroups("t")).map((each) => each.group), ["g"]);
+  assert.deepEqual(
+    (await events.getGroup("g")).map(({ topic }) => topic),
+    ["t"],
+  );
+  assert.deepEqual(
+    (await events.listGroups("t")).map((each) => each.group),
+    ["g"],
+  );
   const at = await events.get("t", "a");
   const partition = at?.partition ?? 0;
   const moved = await caller.call("ConsumerGroupService", "CommitOffset", {
@@ -133,7 +148,10 @@ test("dead letters are listed, driven again and purged", async (t) => {
   assert.deepEqual(items.map(({ id }) => id).sort(), ["a", "b"]);
   assert.deepEqual(
     items.map(({ group, attempts, lastError }) => [group, attempts, lastError]),
-    [["g", 1, "boom"], ["g", 1, "boom"]],
+    [
+      ["g", 1, "boom"],
+      ["g", 1, "boom"],
+    ],
   );
   assert.equal(await events.redriveDeadLetters({ topic: "t", ids: ["a"] }), 1);
   const again = await iterator.next();
@@ -151,7 +169,10 @@ test("a schedule is created, paused, previewed, run and deleted", async (t) => {
   assert.deepEqual([schedule.timeZone, schedule.paused, schedule.runs], ["UTC", false, 0]);
   const next = await events.previewSchedule(input, { count: 3, from: clock.now() });
   assert.equal(next[0], schedule.nextAt);
-  assert.deepEqual(next.slice(1).map((at, index) => at - (next[index] ?? 0)), [10_000, 10_000]);
+  assert.deepEqual(
+    next.slice(1).map((at, index) => at - (next[index] ?? 0)),
+    [10_000, 10_000],
+  );
   const iterator = events.subscribe({ topic: "t", group: "g" })[Symbol.asyncIterator]();
   await clock.advance(11_000);
   const run = await iterator.next();
@@ -171,7 +192,10 @@ test("a schedule is created, paused, previewed, run and deleted", async (t) => {
   );
   const paced = await events.schedule({ ...input, cron: "@every 1h30m", startAt: 1000 });
   assert.equal((paced.nextAt ?? 0) % (90 * minute), 1000);
-  assert.deepEqual((await events.listSchedules("t")).map(({ name }) => name), ["tick"]);
+  assert.deepEqual(
+    (await events.listSchedules("t")).map(({ name }) => name),
+    ["tick"],
+  );
   assert.equal(await events.deleteSchedule("t", "tick"), true);
   assert.equal(await events.deleteSchedule("t", "tick"), false);
 });
@@ -181,7 +205,10 @@ test("partitions, log and scheduler say how they are", async (t) => {
   await publishSome(events, clock.now(), 20);
   const partitions = await events.listPartitions("t");
   assert.equal(partitions.length, 8);
-  assert.equal(partitions.reduce((sum, each) => sum + each.lastOffset + 1, 0), 20);
+  assert.equal(
+    partitions.reduce((sum, each) => sum + each.lastOffset + 1, 0),
+    20,
+  );
   const largest = Math.max(...partitions.map(({ bytes }) => bytes));
   assert.ok(largest > 0);
   const scheduler = await events.schedulerStatus();

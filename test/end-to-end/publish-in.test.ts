@@ -11,7 +11,10 @@ const delayMs = 60_000;
 async function publishAll(db: Pick<Database, "events" | "clock">): Promise<void> {
   await db.events.publish({ ...event, id: "one", in: delayMs });
   await db.events.publish({ ...event, id: "one", in: delayMs }, { replace: true });
-  const batch = [{ ...event, id: "of batch", in: delayMs }, { ...event, id: "at", at: 1 }];
+  const batch = [
+    { ...event, id: "of batch", in: delayMs },
+    { ...event, id: "at", at: 1 },
+  ];
   assert.equal((await db.events.publishBatch(batch)).published, 2);
 }
 
@@ -45,7 +48,10 @@ test("publish() without a time, or with in: 0, is due now", async (t) => {
   const now = { ...event, in: 0 };
   for (const [name, db] of Object.entries({ database, remote })) {
     await db.events.publish({ ...event, id: name });
-    const batch = [{ ...event, id: `${name} batch` }, { ...now, id: `${name} 0` }];
+    const batch = [
+      { ...event, id: `${name} batch` },
+      { ...now, id: `${name} 0` },
+    ];
     assert.equal((await db.events.publishBatch(batch)).published, 2);
   }
   await database.transact((tx) => {

@@ -4,8 +4,7 @@ import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { SpanKind } from "@opentelemetry/api";
 import { EngineFixture } from "../support/engine-fixture.ts";
-import { caller, failureOf } from "../support/recorded-spans.ts";
-import { RecordedSpans, traceparentOf } from "../support/recorded-spans.ts";
+import { caller, failureOf, RecordedSpans, traceparentOf } from "../support/recorded-spans.ts";
 import { wholeServer } from "../support/whole-server.ts";
 import { connect, CronosError, open } from "../../src/index.ts";
 import type { Database } from "../../src/index.ts";
@@ -65,7 +64,10 @@ for (const [kind, start] of Object.entries(databases)) {
       { topic, id: "last", payload: "x" },
     ]);
     assert.deepEqual([receipt.published, receipt.duplicates], [4, 1]);
-    assert.deepEqual(receipt.errors.map(({ index }) => index), [1]);
+    assert.deepEqual(
+      receipt.errors.map(({ index }) => index),
+      [1],
+    );
     const send = await spans.ended("send orders");
     assert.equal(send.attributes["messaging.batch.message_count"], 6);
     const traceparent = traceparentOf(send);

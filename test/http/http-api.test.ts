@@ -83,10 +83,16 @@ test("publish, look up, list, reschedule and cancel", async (context) => {
   const event = await api.do("GET", "/api/v1/topics/orders/events/a");
   assert.deepEqual([event.payload, event.at, event.meta], ["payload of a", at, { customer: "7" }]);
   const page = await api.do("GET", "/api/v1/topics/orders/pending?limit=1");
-  assert.deepEqual(page.items.map(({ id }: StreamedDelivery) => id), ["a"]);
+  assert.deepEqual(
+    page.items.map(({ id }: StreamedDelivery) => id),
+    ["a"],
+  );
   const next = encodeURIComponent(page.next);
   const rest = await api.do("GET", `/api/v1/topics/orders/pending?limit=10&after=${next}`);
-  assert.deepEqual(rest.items.map(({ id }: StreamedDelivery) => id), ["b"]);
+  assert.deepEqual(
+    rest.items.map(({ id }: StreamedDelivery) => id),
+    ["b"],
+  );
   assert.equal(rest.next, undefined);
   const moved = await api.do("PATCH", "/api/v1/topics/orders/events/a", { at: at + 600_000 });
   assert.equal(moved.rescheduled, 1);
@@ -119,7 +125,10 @@ test("a batch stores what is right and tells what is wrong", async (context) => 
   ];
   const receipt = await api.do("POST", "/api/v1/topics/orders/events/batch", { events });
   assert.deepEqual([receipt.published, receipt.duplicates], [2, 1]);
-  assert.deepEqual(receipt.errors.map(({ index }: { index: number }) => index), [2]);
+  assert.deepEqual(
+    receipt.errors.map(({ index }: { index: number }) => index),
+    [2],
+  );
   const stored = await api.do("GET", "/api/v1/topics/orders/events/c");
   assert.equal(stored.payloadBase64, "/w==");
 });
@@ -295,12 +304,21 @@ test("replay gives events in order of schedule time, as JSON and NDJSON", async 
     await api.do("POST", "/api/v1/topics/orders/events", { id, at: now + after, payload: id });
   }
   const { events } = await api.do("GET", "/api/v1/topics/orders/replay");
-  assert.deepEqual(events.map(({ id }: StreamedDelivery) => id), ["a", "b", "c", "d"]);
+  assert.deepEqual(
+    events.map(({ id }: StreamedDelivery) => id),
+    ["a", "b", "c", "d"],
+  );
   const window = `from=${now + 20}&to=${now + 40}`;
   const some = await api.do("GET", `/api/v1/topics/orders/replay?${window}&count=5`);
-  assert.deepEqual(some.events.map(({ id }: StreamedDelivery) => id), ["b", "c"]);
+  assert.deepEqual(
+    some.events.map(({ id }: StreamedDelivery) => id),
+    ["b", "c"],
+  );
   const lines = await api.text("/api/v1/topics/orders/replay?format=ndjson");
-  const ids = lines.trimEnd().split("\n").map((line) => JSON.parse(line).id);
+  const ids = lines
+    .trimEnd()
+    .split("\n")
+    .map((line) => JSON.parse(line).id);
   assert.deepEqual(ids, ["a", "b", "c", "d"]);
   const none = await api.ask("GET", "/api/v1/topics/none/replay?format=ndjson");
   assert.equal(none.status, 404);

@@ -18,10 +18,11 @@ test("npm influx creates a database, writes points and reads them; errors reach 
   const rows = await client.query<{ readonly host: string; readonly path: string }>(
     "SELECT * FROM r",
   );
-  assert.deepEqual(rows.map((row) => [row.host, row.path]), [["a b,=", '/x "y"']]);
-  const conflict = client.writePoints([
-    { measurement: "r", fields: { duration: "x" }, timestamp },
-  ]);
+  assert.deepEqual(
+    rows.map((row) => [row.host, row.path]),
+    [["a b,=", '/x "y"']],
+  );
+  const conflict = client.writePoints([{ measurement: "r", fields: { duration: "x" }, timestamp }]);
   await assert.rejects(conflict, /field type conflict/);
   await assert.rejects(client.writePoints([{ measurement: "r", fields }], { database: "none" }));
   await server.close();
@@ -34,7 +35,12 @@ test("@influxdata/influxdb-client writes to a bucket, packed when it is large", 
   const client = new ClientV2({ url, token: "u:p", writeOptions: options });
   const writer = client.getWriteApi("any", "db/autogen", "ms", options);
   for (let i = 1; i <= 50; i++) {
-    writer.writePoint(new Point("m").tag("host", `h${i % 3}`).intField("n", i).timestamp(i));
+    writer.writePoint(
+      new Point("m")
+        .tag("host", `h${i % 3}`)
+        .intField("n", i)
+        .timestamp(i),
+    );
   }
   await writer.close();
   const found = await post("/query?db=db&epoch=ms&q=SELECT+count(n),last(n)+FROM+m", "");

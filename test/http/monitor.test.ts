@@ -60,7 +60,7 @@ test("topics and groups say what waits, since when, and who works on it", async 
 
 test("a search takes words for states and meta.name, and cuts between characters", async (t) => {
   const { db, ask } = await serve(t);
-  await db.publish("tagged", T0 + 9000, { payload: "aäö", meta: { "a.b": "c", "d": "e" } });
+  await db.publish("tagged", T0 + 9000, { payload: "aäö", meta: { "a.b": "c", d: "e" } });
   const ids = async (query: string) => {
     return (await ask(`/events?${query}`)).items.map(({ id }: { id: string }) => id).sort();
   };

@@ -47,7 +47,7 @@ async function askByFetch(url: string, init: RequestInit): Promise<number> {
 }
 
 const clients: Readonly<Record<string, Ask>> = {
-  "fetch": (url) => askByFetch(url, { body: large }),
+  fetch: (url) => askByFetch(url, { body: large }),
   "fetch in pieces": (url) => askByFetch(url, { body: inPieces(), duplex: "half" } as RequestInit),
   "node:http": ask({ "content-length": large.length }, (asked) => asked.end(large)),
   "node:http, chunked": ask({}, (asked) => {
@@ -55,7 +55,7 @@ const clients: Readonly<Record<string, Ask>> = {
     asked.end(large.slice(1_000_000));
   }),
   "a length far too large": ask({ "content-length": 1e12 }, (asked) => asked.write("{")),
-  "a client that asks first": ask({ "content-length": 1e12, "expect": "100-continue" }, (asked) => {
+  "a client that asks first": ask({ "content-length": 1e12, expect: "100-continue" }, (asked) => {
     asked.once("continue", () => assert.fail("It was told to go on"));
     asked.flushHeaders();
   }),
@@ -114,7 +114,7 @@ test("a client that asks first is told to go on with a body that may come", asyn
   const { listener, url, events } = await listen();
   t.after(() => listener.close());
   const body = JSON.stringify({ id: "a", payload: "x" });
-  const headers = { ...json, "content-length": body.length, "expect": "100-continue" };
+  const headers = { ...json, "content-length": body.length, expect: "100-continue" };
   const asked = request(url, { method: "POST", headers });
   asked.flushHeaders();
   await once(asked, "continue");

@@ -58,7 +58,10 @@ export const keys: Dataset = {
     await api.hash.set("{c}hash", { x: 1, y: 2 });
     await api.list.push("{c}list", "x", "y", "x", "z", padding);
     await api.sets.add("{c}set", "x", "y", padding);
-    await api.sorted.addMany("{c}sorted", numbers(4).map((n) => ({ member: `m${n}`, score: n })));
+    await api.sorted.addMany(
+      "{c}sorted",
+      numbers(4).map((n) => ({ member: `m${n}`, score: n })),
+    );
   },
   async read(world) {
     const client = await connectResp(world, 0);
@@ -275,7 +278,9 @@ export const scheduledEvents: Dataset = {
 };
 
 /** The points have no time, so writing them twice stores two points of each series. */
-export const newPoints = numbers(6).map((n) => `load,host=h${n} v=1,p="${padding}"`).join("\n");
+export const newPoints = numbers(6)
+  .map((n) => `load,host=h${n} v=1,p="${padding}"`)
+  .join("\n");
 
 export const series: Dataset = {
   name: "series",

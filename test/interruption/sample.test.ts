@@ -36,5 +36,8 @@ test("an interrupted request is stored once or not at all, as its reply says", a
   const groups = [/^grpc .* in a transaction\/(?!one)/, /^resp /, /^mongo /, /^http /, /^library /];
   const chosen = groups.flatMap((names) => oneOf(scenarios.filter(({ name }) => names.test(name))));
   const counts = await sweep(t, chosen, oneOf);
-  assert.deepEqual(interruptions.filter(({ name }) => !(name in counts)), []);
+  assert.deepEqual(
+    interruptions.filter(({ name }) => !(name in counts)),
+    [],
+  );
 });

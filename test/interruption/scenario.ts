@@ -84,7 +84,7 @@ export class Scenario {
   async judge(point: Point): Promise<Verdict> {
     const { inParts } = this.testCase;
     const isInParts = {
-      "always": true,
+      always: true,
       "with shards": this.#shape.shards > 1,
       "if divided": this.layout.startsWith("divided"),
     };

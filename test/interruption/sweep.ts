@@ -74,6 +74,9 @@ export function testEvery(share: number, names: RegExp): void {
       return chosen.some(({ testCase, layout }) => appliesTo(testCase, layout));
     });
     const expected = [...applicable.map(({ name }) => name), "pause", "sync", "done", "failed"];
-    assert.deepEqual(expected.filter((name) => !(name in counts)), []);
+    assert.deepEqual(
+      expected.filter((name) => !(name in counts)),
+      [],
+    );
   });
 }

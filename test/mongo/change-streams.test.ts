@@ -28,16 +28,19 @@ test("a stream tells what changes, with the documents", async () => {
   const events: ChangeStreamDocument<Item>[] = [];
   while (events.length < 4) events.push(await stream.next());
   await stream.close();
-  assert.deepEqual(events.map((event) => {
-    assert.ok("documentKey" in event);
-    const { operationType, documentKey } = event;
-    return [operationType, documentKey._id, "fullDocument" in event ? event.fullDocument : null];
-  }), [
-    ["insert", 1, { _id: 1, a: 1 }],
-    ["replace", 1, { _id: 1, a: 2 }],
-    ["update", 1, { _id: 1, a: 3 }],
-    ["delete", 1, null],
-  ]);
+  assert.deepEqual(
+    events.map((event) => {
+      assert.ok("documentKey" in event);
+      const { operationType, documentKey } = event;
+      return [operationType, documentKey._id, "fullDocument" in event ? event.fullDocument : null];
+    }),
+    [
+      ["insert", 1, { _id: 1, a: 1 }],
+      ["replace", 1, { _id: 1, a: 2 }],
+      ["update", 1, { _id: 1, a: 3 }],
+      ["delete", 1, null],
+    ],
+  );
   const [, , update] = events;
   assert.ok(update?.operationType === "update");
   assert.deepEqual(update.updateDescription.updatedFields, { a: 3 });
@@ -60,7 +63,10 @@ test("the stages behind the stream choose and change events", async () => {
   const items = freshDatabase(client).collection<Item>("items");
   const pipeline = [{ $match: { "fullDocument.a": 2 } }];
   const stream = await opened(items.watch(pipeline));
-  await items.insertMany([{ _id: 1, a: 1 }, { _id: 2, a: 2 }]);
+  await items.insertMany([
+    { _id: 1, a: 1 },
+    { _id: 2, a: 2 },
+  ]);
   const event = await stream.next();
   assert.ok(event.operationType === "insert");
   assert.equal(event.documentKey._id, 2);

@@ -76,14 +76,20 @@ test("clients go on with the next node that leads, and any node takes commands",
   const [last] = cluster.followers(second);
   const counters = plain.db("shop").collection<{ _id: number; count: number }>("counters");
   let count = 0;
-  const writing = Promise.all(Array.from({ length: 4 }, async () => {
-    for (; !over.signal.aborted; count++) {
-      await counters.updateOne({ _id: 1 }, { $inc: { count: 1 } }, { upsert: true });
-    }
-  }));
+  const writing = Promise.all(
+    Array.from({ length: 4 }, async () => {
+      for (; !over.signal.aborted; count++) {
+        await counters.updateOne({ _id: 1 }, { $inc: { count: 1 } }, { upsert: true });
+      }
+    }),
+  );
   await Promise.race([writing, cluster.until(() => count > 10)]);
   const stopping = second.stop().finally(() => over.abort());
-  const isRefused = () => second.connect().then((each) => void each.close(), () => true);
+  const isRefused = () =>
+    second.connect().then(
+      (each) => void each.close(),
+      () => true,
+    );
   await Promise.race([writing, cluster.until(isRefused)]);
   assert.equal((await last?.view())?.leader, last?.name, "The ports close after the hand-over");
   const [{ code, stderr }] = await Promise.all([stopping, writing]);

@@ -161,7 +161,10 @@ test("indexes are made, listed and dropped, and keep their promises", async () =
   assert.equal(error.code, 11000);
   assert.deepEqual([error["keyPattern"], error["keyValue"]], [{ a: 1 }, { a: 1 }]);
   const indexes = await items.indexes();
-  assert.deepEqual(indexes.map(({ name }) => name), ["_id_", "a_1"]);
+  assert.deepEqual(
+    indexes.map(({ name }) => name),
+    ["_id_", "a_1"],
+  );
   await items.dropIndex("a_1");
   await items.insertOne({ a: 1 });
   await assert.rejects(items.dropIndex("a_1"), { code: 27 });
@@ -171,7 +174,10 @@ test("a capped collection keeps the newest documents, and can be followed", asyn
   const db = freshDatabase(client);
   const log = await db.createCollection<Item>("log", { capped: true, size: 100_000, max: 3 });
   for (let _id = 1; _id <= 5; _id++) await log.insertOne({ _id });
-  assert.deepEqual((await log.find().toArray()).map(({ _id }) => _id), [3, 4, 5]);
+  assert.deepEqual(
+    (await log.find().toArray()).map(({ _id }) => _id),
+    [3, 4, 5],
+  );
   assert.equal(await log.isCapped(), true);
   const tail = log.find({ _id: { $gt: 4 } }, { tailable: true, awaitData: true });
   assert.deepEqual(await tail.next(), { _id: 5 });
@@ -275,7 +281,10 @@ test("time series and clustered collections tell when their documents expire", a
 test("a view is read as a collection and refuses writes", async () => {
   const db = freshDatabase(client);
   const people = db.collection<{ _id: number; name: string }>("people");
-  await people.insertMany([{ _id: 1, name: "Ann" }, { _id: 2, name: "Bob" }]);
+  await people.insertMany([
+    { _id: 1, name: "Ann" },
+    { _id: 2, name: "Bob" },
+  ]);
   const pipeline = [{ $project: { initial: { $substrCP: ["$name", 0, 1] } } }];
   const initials = await db.createCollection("initials", { viewOn: "people", pipeline });
   const [last] = await initials.find().sort({ initial: -1 }).toArray();

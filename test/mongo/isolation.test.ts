@@ -38,9 +38,11 @@ for (const [name, client] of Object.entries({ serializable, snapshot })) {
         await session.commitTransaction();
         await session.endSession();
       };
-      await Promise.all([0, 1, 2, 3, 4].map(async (page) => {
-        for (let round = 0; round < 4; round++) await save(page);
-      }));
+      await Promise.all(
+        [0, 1, 2, 3, 4].map(async (page) => {
+          for (let round = 0; round < 4; round++) await save(page);
+        }),
+      );
       assert.equal(await versions.countDocuments({ latest: true }), 5);
       assert.equal(await versions.countDocuments({ tags: "the first array" }), 20);
     }
@@ -90,10 +92,12 @@ test("after a duplicate key, a read finds the document that has the key", async 
     (key: number) => items.findOneAndUpdate({ key, n: -1 }, { $inc: { n: 1 } }, { upsert: true }),
   ];
   for (let key = 0; key < 30; key++) {
-    await Promise.all([...writes, ...writes].map(async (write) => {
-      await write(key).catch((error) => assert.equal(error.code, 11_000));
-      assert.notEqual(await items.findOne({ key }), null);
-    }));
+    await Promise.all(
+      [...writes, ...writes].map(async (write) => {
+        await write(key).catch((error) => assert.equal(error.code, 11_000));
+        assert.notEqual(await items.findOne({ key }), null);
+      }),
+    );
   }
 });
 

@@ -44,7 +44,10 @@ test("a user of the ACL logs in with the password, and has the rights of the rul
 test("a view shows nothing that its maker may not read", async () => {
   const shop = (await database.connect({}, "max:own@")).db("shop");
   const $lookup = { from: "items", pipeline: [], as: "items" };
-  for (const [viewOn, pipeline] of [["items", []], ["own", [{ $lookup }]]] as const) {
+  for (const [viewOn, pipeline] of [
+    ["items", []],
+    ["own", [{ $lookup }]],
+  ] as const) {
     await assert.rejects(shop.createCollection("own2", { viewOn, pipeline: [...pipeline] }), {
       code: 13,
     });

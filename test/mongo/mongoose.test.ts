@@ -25,23 +25,35 @@ const connection = await mongoose
 
 test("models validate, save, populate and delete", async (t) => {
   t.after(() => connection.close());
-  const Author = connection.model("Author", new mongoose.Schema<Author>({
-    name: { type: String, required: true, unique: true },
-    born: Date,
-  }, { timestamps: true }));
-  const Book = connection.model("Book", new mongoose.Schema<Book>({
-    title: { type: String, index: true },
-    author: { type: mongoose.Schema.Types.ObjectId, ref: "Author" },
-    tags: [String],
-    price: mongoose.Schema.Types.Decimal128,
-    reviews: [{ stars: Number, text: String }],
-  }));
+  const Author = connection.model(
+    "Author",
+    new mongoose.Schema<Author>(
+      {
+        name: { type: String, required: true, unique: true },
+        born: Date,
+      },
+      { timestamps: true },
+    ),
+  );
+  const Book = connection.model(
+    "Book",
+    new mongoose.Schema<Book>({
+      title: { type: String, index: true },
+      author: { type: mongoose.Schema.Types.ObjectId, ref: "Author" },
+      tags: [String],
+      price: mongoose.Schema.Types.Decimal128,
+      reviews: [{ stars: Number, text: String }],
+    }),
+  );
   await Promise.all([Author.init(), Book.init()]);
   const ann = await Author.create({ name: "Ann", born: new Date(0) });
   await assert.rejects(Author.create({ name: "Ann" }), { code: 11000 });
   await assert.rejects(Author.create({}), { name: "ValidationError" });
 
-  const reviews = [{ stars: 5, text: "good" }, { stars: 2, text: "short" }];
+  const reviews = [
+    { stars: 5, text: "good" },
+    { stars: 2, text: "short" },
+  ];
   const price = new mongoose.Types.Decimal128("9.90");
   const author = ann._id;
   const book = await Book.create({ title: "One", author, tags: ["a", "b"], price, reviews });
@@ -55,16 +67,23 @@ test("models validate, save, populate and delete", async (t) => {
   assert.equal(String(found?.price), "9.90");
   assert.equal(await Book.countDocuments({ "reviews.stars": { $gte: 5 } }), 1);
 
-  const changed = await Book.findOneAndUpdate({ title: "Two" }, { $push: { tags: "x" } }, {
-    returnDocument: "after",
-  });
+  const changed = await Book.findOneAndUpdate(
+    { title: "Two" },
+    { $push: { tags: "x" } },
+    {
+      returnDocument: "after",
+    },
+  );
   assert.deepEqual([...(changed?.tags ?? [])], ["x"]);
   const counts = await Book.aggregate<{ _id: string; n: number }>([
     { $unwind: "$tags" },
     { $group: { _id: "$tags", n: { $sum: 1 } } },
     { $sort: { _id: 1 } },
   ]);
-  assert.deepEqual(counts.map(({ _id, n }) => `${_id}${n}`), ["a1", "b1", "c1", "x1"]);
+  assert.deepEqual(
+    counts.map(({ _id, n }) => `${_id}${n}`),
+    ["a1", "b1", "c1", "x1"],
+  );
   await connection.transaction(async (session) => {
     await Book.deleteMany({ author }, { session });
     await Author.deleteOne({ _id: ann._id }, { session });
@@ -75,13 +94,19 @@ test("models validate, save, populate and delete", async (t) => {
 test("$where finds documents by an expression, for as long as maxTimeMS allows", async () => {
   const shop = await mongoose.createConnection(`mongodb://${database.address}/where`).asPromise();
   const Pair = shop.model("Pair", new mongoose.Schema({ a: String, b: String }));
-  await Pair.create([{ a: "x", b: "y" }, { a: "z", b: "z" }]);
+  await Pair.create([
+    { a: "x", b: "y" },
+    { a: "z", b: "z" },
+  ]);
   const found = await Pair.find({
-    $where: function(this: { a: string; b: string }) {
+    $where: function (this: { a: string; b: string }) {
       return this.a === this.b;
     },
   });
-  assert.deepEqual(found.map(({ a }) => a), ["z"]);
+  assert.deepEqual(
+    found.map(({ a }) => a),
+    ["z"],
+  );
   const slow = Pair.find({ $where: "sleep(1000) || true" }).maxTimeMS(500);
   await assert.rejects(slow, { code: 50, message: /time limit/ });
   await assert.rejects(Pair.countDocuments({ $where: "true" }), { code: 2 });

@@ -89,11 +89,13 @@ test("a transaction whose commit had no answer is committed once", async (t) => 
   const { client, items, killAtAnswerTo, kills } = await fixture(t);
   await items.insertOne({ _id: 1, count: 0 });
   let runs = 0;
-  await client.withSession((session) => session.withTransaction(async () => {
-    runs++;
-    await items.updateOne({ _id: 1 }, { $inc: { count: 1 } }, { session });
-    killAtAnswerTo("commitTransaction");
-  }));
+  await client.withSession((session) =>
+    session.withTransaction(async () => {
+      runs++;
+      await items.updateOne({ _id: 1 }, { $inc: { count: 1 } }, { session });
+      killAtAnswerTo("commitTransaction");
+    }),
+  );
   assert.deepEqual(await items.findOne(), { _id: 1, count: 1 });
   assert.deepEqual([runs, kills()], [1, 1]);
 });

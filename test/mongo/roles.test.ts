@@ -9,10 +9,11 @@ const root = await database.connect();
 await root.db("admin").command({ createUser: "u", pwd: "p", roles: [] });
 const user = await database.connect({}, "u:p@");
 
-const rolesOf = (text: string) => text.split(" ").map((each) => {
-  const [role, db = "admin"] = each.split("@");
-  return { role, db };
-});
+const rolesOf = (text: string) =>
+  text.split(" ").map((each) => {
+    const [role, db = "admin"] = each.split("@");
+    return { role, db };
+  });
 const pipeline = (...stages: Document[]) => ({ aggregate: "c", pipeline: stages, cursor: {} });
 const lookup = { $lookup: { from: "c", pipeline: [], as: "all" } };
 
@@ -36,7 +37,13 @@ const commands: Readonly<Record<string, readonly [string, Document]>> = {
 };
 
 async function isAllowed(client: MongoClient, db: string, command: Document): Promise<boolean> {
-  const code = await client.db(db).command(command).then(() => 0, (error) => error.code);
+  const code = await client
+    .db(db)
+    .command(command)
+    .then(
+      () => 0,
+      (error) => error.code,
+    );
   return code !== 13;
 }
 
@@ -71,7 +78,10 @@ test("roles are granted and revoked one by one, and decide what is listed", asyn
   await admin.command({ updateUser: "u", roles: rolesOf("read@a") });
   await admin.command({ grantRolesToUser: "u", roles: rolesOf("dbAdmin@b read@a") });
   const { databases } = await user.db("admin").command({ listDatabases: 1 });
-  assert.deepEqual(databases.map(({ name }: Document) => name), ["a", "b"]);
+  assert.deepEqual(
+    databases.map(({ name }: Document) => name),
+    ["a", "b"],
+  );
   assert.equal((await user.db("b").listCollections({ name: "c" }).toArray()).length, 1);
   await admin.command({ revokeRolesFromUser: "u", roles: rolesOf("read@a") });
   const { users } = await user.db("admin").command({ usersInfo: "u" });

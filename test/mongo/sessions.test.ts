@@ -16,7 +16,10 @@ const database = await MongoDatabase.start(["--mongo-fail-points"]);
 const client = await database.connect();
 
 const failure = async (promise: Promise<unknown>): Promise<MongoServerError> => {
-  const error: unknown = await promise.then(() => undefined, (thrown: unknown) => thrown);
+  const error: unknown = await promise.then(
+    () => undefined,
+    (thrown: unknown) => thrown,
+  );
   assert.ok(error instanceof MongoServerError, String(error));
   return error;
 };
@@ -56,7 +59,10 @@ test("each statement of a command that comes again is done once", async () => {
   const first = await run({ update: "items", updates: updates.slice(0, 2) }, 1);
   const again = await run({ update: "items", updates }, 1);
   assert.deepEqual([first["n"], again["n"], again["nModified"]], [2, 3, 0]);
-  assert.deepEqual(again["upserted"], [0, 1, 2].map((index) => ({ index, _id: index + 1 })));
+  assert.deepEqual(
+    again["upserted"],
+    [0, 1, 2].map((index) => ({ index, _id: index + 1 })),
+  );
   assert.deepEqual(again["retriedStmtIds"], [0, 1]);
 
   const ops = [
@@ -71,7 +77,11 @@ test("each statement of a command that comes again is done once", async () => {
     assert.deepEqual(rest["retriedStmtIds"], retriedStmtIds);
   }
   const left = await db.collection<Item>("items").find().toArray();
-  assert.deepEqual(left, [{ _id: 1, a: 2 }, { _id: 3, a: 1 }, { _id: 4, a: 1 }]);
+  assert.deepEqual(left, [
+    { _id: 1, a: 2 },
+    { _id: 3, a: 1 },
+    { _id: 4, a: 1 },
+  ]);
 
   const many = await run({ delete: "items", deletes: [{ q: {}, limit: 0 }] }, 3);
   assert.deepEqual([many["n"], many["writeErrors"][0].code], [0, 72]);
@@ -119,13 +129,14 @@ test("a transaction that is aborted, or whose client has gone, leaves nothing", 
 test("of two transactions with the same document one is done again", async () => {
   const items = freshDatabase(client).collection<Item>("items");
   await items.insertOne({ _id: 1, a: 0 });
-  const increase = (each: MongoClient): Promise<void> => each.withSession(async (session) => {
-    await session.withTransaction(async () => {
-      const found = await items.findOne({ _id: 1 }, { session });
-      await items.deleteOne({ _id: 1 }, { session });
-      await items.insertOne({ _id: 1, a: (found?.a ?? 0) + 1 }, { session });
+  const increase = (each: MongoClient): Promise<void> =>
+    each.withSession(async (session) => {
+      await session.withTransaction(async () => {
+        const found = await items.findOne({ _id: 1 }, { session });
+        await items.deleteOne({ _id: 1 }, { session });
+        await items.insertOne({ _id: 1, a: (found?.a ?? 0) + 1 }, { session });
+      });
     });
-  });
   await Promise.all(Array.from({ length: 8 }, () => increase(client)));
   assert.deepEqual(await items.findOne(), { _id: 1, a: 8 });
 });
@@ -174,14 +185,20 @@ test("a cursor of a transaction ends with it", async () => {
     const cursor = items.find({}, { session, batchSize: 1 });
     assert.deepEqual(await cursor.next(), { _id: 1 });
     await session.commitTransaction();
-    const rest = await cursor.next().then(() => "there", () => "gone");
+    const rest = await cursor.next().then(
+      () => "there",
+      () => "gone",
+    );
     assert.equal(rest, "gone");
   });
 });
 
 test("reads of a snapshot session see one state, whatever is written meanwhile", async () => {
   const items = freshDatabase(client).collection<Item>("items");
-  await items.insertMany([{ _id: 1, a: 1 }, { _id: 2, a: 1 }]);
+  await items.insertMany([
+    { _id: 1, a: 1 },
+    { _id: 2, a: 1 },
+  ]);
   const [old, later] = [1, 2].map(() => client.startSession({ snapshot: true }));
   assert.ok(old !== undefined && later !== undefined);
   const sum = async (session: ClientSession) => {

@@ -36,7 +36,11 @@ test("$vectorSearch returns scores, filters, and skips values that are no vector
   const found = (more?: Document) => {
     return collection.aggregate([search(more), { $project: { score } }]).toArray();
   };
-  const all = [{ _id: 2, score: 1 }, { _id: 1, score: 0.5 }, { _id: 3, score: 0 }];
+  const all = [
+    { _id: 2, score: 1 },
+    { _id: 1, score: 0.5 },
+    { _id: 3, score: 0 },
+  ];
   assert.deepEqual(await found(), all);
   const listed = async () => (await collection.listSearchIndexes().toArray()) as Document[];
   await until(async () => (await listed())[0]?.["queryable"]);
@@ -53,15 +57,21 @@ test("the score is there after $lookup and $sort, and inside $unionWith", async 
   const collection = await notes();
   const $lookup = { from: "notes", localField: "kind", foreignField: "kind", as: "same" };
   const inner = [search({ limit: 1, queryVector: [0, 1] }), { $project: { score } }];
-  const found = await collection.aggregate([
-    search({ limit: 2 }),
-    { $lookup },
-    { $sort: { kind: -1, score } },
-    { $set: { score } },
-    { $unset: ["e", "same", "kind"] },
-    { $unionWith: { coll: "notes", pipeline: inner } },
-  ]).toArray();
-  assert.deepEqual(found, [{ _id: 2, score: 1 }, { _id: 1, score: 0.5 }, { _id: 1, score: 1 }]);
+  const found = await collection
+    .aggregate([
+      search({ limit: 2 }),
+      { $lookup },
+      { $sort: { kind: -1, score } },
+      { $set: { score } },
+      { $unset: ["e", "same", "kind"] },
+      { $unionWith: { coll: "notes", pipeline: inner } },
+    ])
+    .toArray();
+  assert.deepEqual(found, [
+    { _id: 2, score: 1 },
+    { _id: 1, score: 0.5 },
+    { _id: 1, score: 1 },
+  ]);
 });
 
 test("search indexes are listed, updated and dropped apart from other indexes", async () => {

@@ -35,7 +35,10 @@ test("a killed consumer leaves nothing either, unless it began at the end", asyn
   await db.quiet();
   await db.kill();
   const groups = await db.events.getGroup("workers");
-  assert.deepEqual(groups.map(({ topic }) => topic), ["latest"]);
+  assert.deepEqual(
+    groups.map(({ topic }) => topic),
+    ["latest"],
+  );
   assert.deepEqual(await topicsOf(db), ["t"]);
   // It gets what was published while it was away.
   await db.events.publish({ topic: "latest", id: "a", at: db.now, payload: "x" });

@@ -17,7 +17,10 @@ test("an event without a group is ready when it is due, and can be cancelled", a
   assert.equal(await db.events.cancel({ topic, ids: ["a"] }), 0);
 });
 
-for (const selector of [{ topic, ids }, { topic, prefix: "" }]) {
+for (const selector of [
+  { topic, ids },
+  { topic, prefix: "" },
+]) {
   const name = "ids" in selector ? "ids" : "prefix";
   test(`cancelEvents() by ${name} takes events away wherever they are`, async (t) => {
     const { db, running, publish, next } = await oneOfEach(t);
@@ -44,7 +47,10 @@ test("rescheduleEvents() moves events wherever they are, from attempt 1", async 
   assert.equal(moved.changed, 4);
   assert.equal(running.signal.aborted, true);
   const page = await db.events.listPending({ topic });
-  assert.deepEqual(page.items.map((event) => event.at), [at, at, at, at]);
+  assert.deepEqual(
+    page.items.map((event) => event.at),
+    [at, at, at, at],
+  );
   await db.advance(10_000);
   const seen: string[] = [];
   for (let i = 0; i < 4; i++) {

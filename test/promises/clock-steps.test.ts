@@ -95,7 +95,10 @@ test("a write under a clock that is a year ahead spoils nothing when it is right
   await done(db.series("s").write(`m f=1\nm f=2 ${now - hour}000000`));
   const [series] = await done(db.series("s").query("SELECT f FROM m"));
   const points = series?.rows.map((row) => [Number(row["time"]), row["f"]]);
-  assert.deepEqual(points, [[now - hour, 2], [now, 1]]);
+  assert.deepEqual(points, [
+    [now - hour, 2],
+    [now, 1],
+  ]);
   const fired: string[] = [];
   db.events.work({ topic: "t", group: "g" }, ({ id }) => void fired.push(id));
   await done(db.events.publish({ ...event, id: "b", at: now + 1000 }));

@@ -30,7 +30,7 @@ async function publish(db: Database): Promise<unknown> {
 
 async function pending(db: Database, at: number): Promise<number> {
   let events = 0;
-  for (let after: string | undefined; ; ) {
+  for (let after: string | undefined; ;) {
     const query = { topic: "t", limit: 1000, from: at, ...(after === undefined ? {} : { after }) };
     const page = await db.events.listPending(query);
     events += page.items.length;

@@ -75,6 +75,9 @@ for (const opened of [embedded, remote]) {
       break;
     }
     const { items } = await db.events.listDeadLetters({ topic: "t" });
-    assert.deepEqual(items.map(({ stack }) => stack), ["at here"]);
+    assert.deepEqual(
+      items.map(({ stack }) => stack),
+      ["at here"],
+    );
   });
 }

@@ -1,6 +1,6 @@
 /**
  * Promise 4: what fails too often is kept, with all that is known of it, and can be tried again.
- * 
+ *
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -121,7 +121,7 @@ test("thousands of dead letters are listed in pages, re-driven and purged", asyn
   await db.quiet();
   while (inbox.ids.length > 0) await inbox.nackAll("no");
   const listed: string[] = [];
-  for (let after: string | undefined; ; ) {
+  for (let after: string | undefined; ;) {
     const query = { topic: "t", limit: 400, ...(after === undefined ? {} : { after }) };
     const page = await db.events.listDeadLetters(query);
     listed.push(...page.items.map(({ id }) => id));

@@ -37,11 +37,17 @@ test("a delivery never has more events than there are credits", async (t) => {
   const inbox = await db.subscribe({ credits: 5, batchSize: 4 });
   await db.publishRange(0, 20);
   await db.quiet();
-  assert.deepEqual(inbox.deliveries.map(({ events }) => events.length), [4, 1]);
+  assert.deepEqual(
+    inbox.deliveries.map(({ events }) => events.length),
+    [4, 1],
+  );
   const [first] = inbox.deliveries;
   await inbox.subscription.nack(first?.deliveryId ?? "", "no");
   await db.quiet();
-  assert.deepEqual(inbox.deliveries.map(({ events }) => events.length), [4, 1, 4]);
+  assert.deepEqual(
+    inbox.deliveries.map(({ events }) => events.length),
+    [4, 1, 4],
+  );
 });
 
 test("events wait while a subscriber's socket is full", async (t) => {

@@ -56,7 +56,10 @@ test("a failed append is an error for each of its writes; none is handed out", a
   db.failAppend(new CronosError("DISK_FULL", "No space left"));
   const watched = [watch(db.publish("a")), watch(db.publish("b", db.now + 100))];
   await db.advance(200);
-  assert.deepEqual(watched.map(({ state }) => state), ["DISK_FULL", "DISK_FULL"]);
+  assert.deepEqual(
+    watched.map(({ state }) => state),
+    ["DISK_FULL", "DISK_FULL"],
+  );
   assert.equal(db.engine.notWritable(), "No space left");
   await assert.rejects(db.publish("c"), { code: "DISK_FULL" });
   await db.advance(100);
@@ -103,15 +106,21 @@ test("offsets that were lost are given again, and mean the new events", async (t
   await assert.rejects(db.events.publishBatch([db.event("lost 1"), db.event("lost 2")]));
   await db.advance(300);
   const receipts = [await db.publish("b"), await db.publish("c")];
-  assert.deepEqual(receipts.map(({ offset }) => offset), [1, 2]);
+  assert.deepEqual(
+    receipts.map(({ offset }) => offset),
+    [1, 2],
+  );
   await db.quiet();
   await db.kill();
   const again = await db.subscribe({ group: "fresh" });
-  assert.deepEqual(again.received.map(({ id, offset }) => [id, offset]), [
-    ["a", 0],
-    ["b", 1],
-    ["c", 2],
-  ]);
+  assert.deepEqual(
+    again.received.map(({ id, offset }) => [id, offset]),
+    [
+      ["a", 0],
+      ["b", 1],
+      ["c", 2],
+    ],
+  );
   assert.equal(new Set(inbox.ids).has("lost 1"), false);
 });
 
@@ -128,7 +137,10 @@ test("a topic made by an event that is lost is gone with it", async (t) => {
   db.failAppend();
   const subscribing = db.subscribe({ topic: "new" });
   await assert.rejects(subscribing, { code: "IO" });
-  assert.deepEqual((await db.events.listTopics()).map(({ topic }) => topic), ["t"]);
+  assert.deepEqual(
+    (await db.events.listTopics()).map(({ topic }) => topic),
+    ["t"],
+  );
   await db.advance(300);
   await db.publish("a", db.now, { topic: "new" });
   assert.deepEqual((await db.subscribe({ topic: "new" })).ids, ["a"]);

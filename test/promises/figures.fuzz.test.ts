@@ -269,9 +269,7 @@ async function play(t: TestContext, steps: readonly Step[]): Promise<void> {
 
 test("counts() is exact after any course of events", async (t) => {
   await fc.assert(
-    fc.asyncProperty(fc.array(step, { maxLength: 30, size: "max" }), (steps) =>
-      play(t, steps),
-    ),
+    fc.asyncProperty(fc.array(step, { maxLength: 30, size: "max" }), (steps) => play(t, steps)),
     { numRuns: rounds(15, 2000) },
   );
 });

@@ -47,15 +47,19 @@ async function opened(t: TestContext, limits: GroupLimits) {
 }
 
 function mostAtOnce(runs: readonly Run[]): number {
-  return Math.max(...runs.map(({ from }) => {
-    return runs.filter((other) => other.from <= from && from < other.to).length;
-  }));
+  return Math.max(
+    ...runs.map(({ from }) => {
+      return runs.filter((other) => other.from <= from && from < other.to).length;
+    }),
+  );
 }
 
 function mostWithin(runs: readonly Run[], ms: number): number {
-  return Math.max(...runs.map(({ from }) => {
-    return runs.filter((other) => other.from >= from && other.from < from + ms).length;
-  }));
+  return Math.max(
+    ...runs.map(({ from }) => {
+      return runs.filter((other) => other.from >= from && other.from < from + ms).length;
+    }),
+  );
 }
 
 test("no more than `concurrency` events are in work, whoever has them", async (t) => {
@@ -107,7 +111,11 @@ test("events of a key with one at a time are done in their order", async (t) => 
   assert.equal(runs.length, 300);
   for (let key = 0; key < 7; key++) {
     const done = runs.filter((run) => run.key === `key${key}`).map(({ id }) => Number(id.slice(1)));
-    assert.deepEqual(done, done.toSorted((a, b) => a - b), `key${key}`);
+    assert.deepEqual(
+      done,
+      done.toSorted((a, b) => a - b),
+      `key${key}`,
+    );
   }
   await close(...workers);
 });

@@ -136,7 +136,10 @@ test("seekGroup() goes to a time, an offset and the ends, and drops retries", as
   await db.events.publishBatch(ids(0, 6).map((id, k) => db.event(id, start + (5 - k) * 100)));
   await db.advance(1000);
   const inbox = await db.subscribe();
-  assert.deepEqual(inbox.take().map(({ id }) => id), ids(0, 6).toReversed());
+  assert.deepEqual(
+    inbox.take().map(({ id }) => id),
+    ids(0, 6).toReversed(),
+  );
   const seek = async (position: Parameters<typeof db.events.seekGroup>[2]["position"]) => {
     await db.events.seekGroup("g", "t", { position });
     await db.quiet();
@@ -171,8 +174,14 @@ test("no position passes over events that are published later", async (t) => {
   await assert.rejects(seek(50), beyond);
   await assert.rejects(db.subscribe({ group: "new", from: 50 }), beyond);
   await assert.rejects(db.subscribe({ group: "", topic: "unknown", from: 50 }), beyond);
-  assert.deepEqual((await db.events.listTopics()).map(({ topic }) => topic), ["t"]);
-  assert.deepEqual((await db.events.listGroups()).map(({ group }) => group), ["g"]);
+  assert.deepEqual(
+    (await db.events.listTopics()).map(({ topic }) => topic),
+    ["t"],
+  );
+  assert.deepEqual(
+    (await db.events.listGroups()).map(({ group }) => group),
+    ["g"],
+  );
   for (const id of ["a0", "a1", "a2"]) await publish(id, 0);
   await publish("b0", 1);
   await assert.rejects(seek(4), { code: "OUT_OF_RANGE" });
@@ -180,7 +189,10 @@ test("no position passes over events that are published later", async (t) => {
   // Partition 1 has not reached the offset, and begins at its end.
   await seek(2);
   const started = await db.subscribe({ group: "new", from: 2 });
-  assert.deepEqual(started.take().map(({ id }) => id), ["a2"]);
+  assert.deepEqual(
+    started.take().map(({ id }) => id),
+    ["a2"],
+  );
   await publish("b1", 1);
   assert.deepEqual((await db.subscribe()).ids.toSorted(), ["a2", "b1"]);
   assert.deepEqual(started.ids, ["b1"]);

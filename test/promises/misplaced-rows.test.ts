@@ -40,9 +40,11 @@ async function makeOriginal(isLogged: boolean): Promise<string> {
   await Promise.all(numbers.map((number) => db.keys.set(`key:${number}`, `value ${number}`)));
   const at = Date.UTC(2090, 0);
   const events = numbers.slice(0, eventCount);
-  await Promise.all(events.map((number) => {
-    return db.events.publish({ topic: "t", id: `event-${number}`, at, payload: "p" });
-  }));
+  await Promise.all(
+    events.map((number) => {
+      return db.events.publish({ topic: "t", id: `event-${number}`, at, payload: "p" });
+    }),
+  );
   await db.admin.compact();
   for (let left = isLogged ? 0 : 3; left > 0; left--) {
     await db.keys.set("filler", "x".repeat(4_000));

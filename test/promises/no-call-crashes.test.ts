@@ -32,7 +32,10 @@ for (const opened of [embedded, remote]) {
       const { items } = await events.listDeadLetters({ topic: "t" });
       return items.map(({ lastError }) => lastError);
     };
-    await untilEqual(errors, oddThrows.map(([, text]) => text));
+    await untilEqual(
+      errors,
+      oddThrows.map(([, text]) => text),
+    );
     await worker.close();
   });
 }
@@ -74,5 +77,8 @@ test("a worker that is closed at any moment costs no event an attempt", async (t
   await untilEqual(() => attempts.length, all.length);
   await last.close();
   await clock.advance(3_600_000);
-  assert.deepEqual(attempts, all.map(() => 1));
+  assert.deepEqual(
+    attempts,
+    all.map(() => 1),
+  );
 });

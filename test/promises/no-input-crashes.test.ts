@@ -93,7 +93,10 @@ test("payloads up to 4 MB are handed out as they came, larger ones refused", asy
   const inbox = await db.subscribe({ batchSize: 100 });
   assert.deepEqual(inbox.ids, ["large 0", "large 1", "large 2"]);
   // One event of this size is a delivery of its own, so that clients can take it.
-  assert.deepEqual(inbox.deliveries.map(({ events }) => events.length), [1, 1, 1]);
+  assert.deepEqual(
+    inbox.deliveries.map(({ events }) => events.length),
+    [1, 1, 1],
+  );
   assert.ok(inbox.received.every((received) => payload.equals(received.payload)));
 });
 
@@ -104,21 +107,21 @@ test("half a surrogate pair is refused: as UTF-8 two names would be one", async 
   await db.publish("name-\ufffd", db.now + 1000);
   const schedule = { topic: "t", name: "s", cron: "* * * * *", payload: "x" };
   const calls: Readonly<Record<string, () => Promise<unknown>>> = {
-    "id": () => db.publish(half),
+    id: () => db.publish(half),
     "long id": () => db.publish(half.padEnd(100, "x")),
-    "topic": () => db.publish("a", db.now, { topic: half }),
-    "payload": () => db.publish("a", db.now, { payload: half }),
+    topic: () => db.publish("a", db.now, { topic: half }),
+    payload: () => db.publish("a", db.now, { payload: half }),
     "meta key": () => db.publish("a", db.now, { meta: { [half]: "x" } }),
     "meta value": () => db.publish("a", db.now, { meta: { x: half } }),
     "in a transaction": () => db.engine.transact((tx) => tx.events.publish(db.event(half))),
     "configured topic": () => events.configureTopic(half, {}),
-    "group": () => events.createGroup(half, "t"),
+    group: () => events.createGroup(half, "t"),
     "group of a subscription": () => db.subscribe({ group: half }),
     "cancelled id": () => events.cancel({ topic: "t", ids: [half] }),
     "cancelled prefix": () => events.cancel({ topic: "t", prefix: half }),
     "cancelled meta": () => events.cancel({ topic: "t", meta: { x: half } }),
     "id that is looked for": () => events.get("t", half),
-    "schedule": () => events.schedule({ ...schedule, name: half }),
+    schedule: () => events.schedule({ ...schedule, name: half }),
     "payload of a schedule": () => events.schedule({ ...schedule, payload: half }),
     "meta of a schedule": () => events.schedule({ ...schedule, meta: { x: half } }),
   };
@@ -127,14 +130,20 @@ test("half a surrogate pair is refused: as UTF-8 two names would be one", async 
     await assert.rejects(call, { code: "INVALID_ARGUMENT", message }, name);
   }
   const { errors } = await events.publishBatch([db.event("a"), db.event(half), db.event("b")]);
-  assert.deepEqual(errors.map(({ index }) => index), [1]);
+  assert.deepEqual(
+    errors.map(({ index }) => index),
+    [1],
+  );
 });
 
 test("text of any kind comes back as it was", async (t) => {
   const db = await EngineFixture.start(t);
   const texts = ["\0", "a\0b", "ü", "e\u0301", "😀", "\u202e", " ", "x".repeat(128), "__proto__"];
   for (const text of texts) {
-    const meta = Object.fromEntries([[text, text], ["constructor", text]]);
+    const meta = Object.fromEntries([
+      [text, text],
+      ["constructor", text],
+    ]);
     await db.publish(text, db.now, { meta, payload: text, topic: text });
     const inbox = await db.subscribe({ topic: text, group: text });
     const [received] = inbox.received;

@@ -27,7 +27,13 @@ function publish(
 test("events come in the order of their priorities, then as they fell due", async (t) => {
   const db = await EngineFixture.start(t);
   for (const [id, priority] of [
-    ["low", -3], ["a", undefined], ["urgent", 9], ["b", 0], ["high", 5], ["urgent2", 9], ["c", 0],
+    ["low", -3],
+    ["a", undefined],
+    ["urgent", 9],
+    ["b", 0],
+    ["high", 5],
+    ["urgent2", 9],
+    ["c", 0],
   ] as const) {
     await publish(db, id, priority);
   }
@@ -90,7 +96,10 @@ test("an event that is moved keeps its priority, and a schedule gives its runs o
   const cron = "@every 9s";
   await db.events.schedule({ topic, name: "s", cron, payload: "x", priority: -1 });
   const { items } = await db.events.listPending({ topic });
-  assert.deepEqual(items.map(({ priority }) => priority), [4, 4]);
+  assert.deepEqual(
+    items.map(({ priority }) => priority),
+    [4, 4],
+  );
   await db.advance(9000);
   const run = await db.events.runSchedule(topic, "s");
   assert.equal((await db.events.get(topic, run.id))?.priority, -1);
@@ -104,5 +113,8 @@ test("a priority out of range is refused", async (t) => {
       message: /priority must be an integer from -9 to 9: got/,
     });
   }
-  assert.deepEqual((await db.events.listTopics()).map(({ partitions }) => partitions), [1]);
+  assert.deepEqual(
+    (await db.events.listTopics()).map(({ partitions }) => partitions),
+    [1],
+  );
 });

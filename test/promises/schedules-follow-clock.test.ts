@@ -59,13 +59,16 @@ for (const missed of policies) {
       db.clock.step(8 * hour);
       await db.advance(minute);
       const early = hoursOf(inbox);
-      const expected = { "skip": [], "fire-once": [20], "fire-all": hoursFrom(13, 20) };
+      const expected = { skip: [], "fire-once": [20], "fire-all": hoursFrom(13, 20) };
       assert.deepEqual(early, expected[missed]);
       db.clock.step(-8 * hour);
       await db.advance(1000);
       assert.equal(await nextHour(db), 13);
       for (let passed = 0; passed < 12; passed++) await db.advance(hour);
-      assert.deepEqual(hoursOf(inbox).toSorted((a, b) => a - b), hoursFrom(13, 24));
+      assert.deepEqual(
+        hoursOf(inbox).toSorted((a, b) => a - b),
+        hoursFrom(13, 24),
+      );
       assert.equal((await db.events.listSchedules("t"))[0]?.runs, 12);
     });
   }
@@ -83,7 +86,10 @@ for (const end of ["restart", "kill"] as const) {
     assert.equal(await nextHour(db), 15);
     const inbox = await listen(db);
     for (let passed = 0; passed < 12; passed++) await db.advance(hour);
-    assert.deepEqual(hoursOf(inbox).toSorted((a, b) => a - b), hoursFrom(15, 21));
+    assert.deepEqual(
+      hoursOf(inbox).toSorted((a, b) => a - b),
+      hoursFrom(15, 21),
+    );
     assert.deepEqual(await nextHour(db), Number.NaN);
   });
 

@@ -17,7 +17,10 @@ async function blockBytes(directory: string): Promise<number> {
   for (const entry of await readdir(runs, { recursive: true, withFileTypes: true })) {
     if (!entry.isFile()) continue;
     // A merge may have replaced it since it was listed.
-    bytes += await stat(join(entry.parentPath, entry.name)).then(({ size }) => size, () => 0);
+    bytes += await stat(join(entry.parentPath, entry.name)).then(
+      ({ size }) => size,
+      () => 0,
+    );
   }
   return bytes;
 }

@@ -198,5 +198,8 @@ test("options that make no sense are told", async (t) => {
     await assert.rejects(db.subscribe(options), refused, JSON.stringify(options));
   }
   assert.deepEqual(await db.events.listGroups(), []);
-  assert.deepEqual((await db.events.listTopics()).map(({ topic }) => topic), ["t"]);
+  assert.deepEqual(
+    (await db.events.listTopics()).map(({ topic }) => topic),
+    ["t"],
+  );
 });

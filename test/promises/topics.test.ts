@@ -16,7 +16,10 @@ test("configureTopic() makes a topic, or changes some of its settings", async (t
   await assert.rejects(db.events.configureTopic("", {}), bad);
   await db.kill();
   const topics = await db.events.listTopics();
-  assert.deepEqual(topics.find((each) => each.topic === "new"), changed);
+  assert.deepEqual(
+    topics.find((each) => each.topic === "new"),
+    changed,
+  );
 });
 
 test("configureTopic() that is lost changes nothing", async (t) => {
@@ -35,7 +38,10 @@ test("a new ack timeout holds for the deliveries after it", async (t) => {
   await db.events.configureTopic("t", { ackTimeoutMs: 100 });
   await db.publish("after");
   await db.advance(200);
-  assert.deepEqual(inbox.received.map(({ ackTimeoutMs }) => ackTimeoutMs), [30_000, 100]);
+  assert.deepEqual(
+    inbox.received.map(({ ackTimeoutMs }) => ackTimeoutMs),
+    [30_000, 100],
+  );
   await db.advance(1000);
   assert.deepEqual(inbox.ids, ["before", "after", "after"]);
 });

@@ -111,7 +111,10 @@ test("a worker that dies in an urgent event costs only that one an attempt", asy
   await db.advance(20_000);
   const inbox = await db.subscribe();
   const failed = inbox.received.filter(({ attempt }) => attempt > 1);
-  assert.deepEqual(failed.map(({ id }) => id), ["nine"]);
+  assert.deepEqual(
+    failed.map(({ id }) => id),
+    ["nine"],
+  );
 });
 
 test("an urgent event leaves a busy worker for one that handles less urgent ones", async (t) => {

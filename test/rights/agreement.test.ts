@@ -83,7 +83,10 @@ function aggregations(...pipeline: readonly object[]): readonly Request[] {
 test("the requests cover every command of the table", () => {
   const covered = new Set(offered.map(({ row }) => row.rule.command));
   const all = new Set(Array.from(operations.values(), ({ rule }) => rule.command));
-  assert.deepEqual([...all].filter((command) => !covered.has(command)), []);
+  assert.deepEqual(
+    [...all].filter((command) => !covered.has(command)),
+    [],
+  );
 });
 
 test("a rule that denies an operation denies it over every protocol", async () => {
@@ -94,7 +97,13 @@ test("a rule that denies an operation denies it over every protocol", async () =
     const denied = commands.filter((_, at) => at % 3 === share);
     const user = await userWith(`+@all ~* allnamespaces -${denied.join(" -")}`);
     const own = offered.filter(({ row }) => denied.includes(row.rule.command));
-    faults.push(...(await otherThan("refused", user, own.map(({ request }) => request))));
+    faults.push(
+      ...(await otherThan(
+        "refused",
+        user,
+        own.map(({ request }) => request),
+      )),
+    );
   }
   assert.deepEqual(faults, []);
 });
@@ -132,9 +141,10 @@ test("MongoDB's commands need the permissions for all that they read and write",
 test("+@observe allows the same operations over every protocol", async () => {
   const user = await userWith("+@observe +@connection ~*");
   const ofBuckets = offered.filter(({ row }) => row.rule.categories.includes("document"));
-  const requestsWith = (isObserving: boolean) => ofBuckets.flatMap(({ row, request }) => {
-    return row.rule.categories.includes("observe") === isObserving ? [request] : [];
-  });
+  const requestsWith = (isObserving: boolean) =>
+    ofBuckets.flatMap(({ row, request }) => {
+      return row.rule.categories.includes("observe") === isObserving ? [request] : [];
+    });
   assert.deepEqual(await otherThan("allowed", user, requestsWith(true)), []);
   assert.deepEqual(await otherThan("refused", user, requestsWith(false)), []);
 });
@@ -196,7 +206,10 @@ test("changes have the same audit entry over every protocol", async () => {
     entries.set(row, byKind.set(request.kind, entry));
   }
   const texts = Array.from(entries.values(), (byKind) => [...new Set(byKind.values())]);
-  assert.deepEqual(texts.filter((each) => each.length > 1), []);
+  assert.deepEqual(
+    texts.filter((each) => each.length > 1),
+    [],
+  );
   assert.ok(texts.flat().includes("paused the group"), String(texts));
 });
 

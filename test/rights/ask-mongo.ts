@@ -50,9 +50,12 @@ export class MongoAsker {
     const name = credentials.kind === "password" ? credentials.name : "";
     let client = this.#clients.get(name);
     if (client === undefined) {
-      client = name === "" ? this.#connect("") : this.#connect(`${name}:${password}@`).catch(() => {
-        return this.#connect("");
-      });
+      client =
+        name === ""
+          ? this.#connect("")
+          : this.#connect(`${name}:${password}@`).catch(() => {
+              return this.#connect("");
+            });
       this.#clients.set(name, client);
       this.#opened.push(client);
     }

@@ -6,7 +6,6 @@ import type { Names } from "./words.ts";
 
 const event = { message_id: "new", schedule_ts: 4e12, payload: "x", topic: "{topic}" };
 
-
 const publishing: readonly Operation[] = [
   {
     does: "publish events",
@@ -233,13 +232,7 @@ const topics: readonly Operation[] = [
       ["PartitionService.RunRetention", { partition_id: -1, topic: "{topic}", max_age_ms: 1 }],
       ["TopicService.DeleteTopic", { topic: "{topic}" }],
     ],
-    events: [
-      "configureTopic",
-      "pauseTopic",
-      "purgeDeadLetters",
-      "runRetention",
-      "deleteTopic",
-    ],
+    events: ["configureTopic", "pauseTopic", "purgeDeadLetters", "runRetention", "deleteTopic"],
   },
   {
     does: "deliver dead letters again",

@@ -114,9 +114,7 @@ const streams: readonly Operation[] = [
   {
     does: "read a stream as a consumer",
     needs: "@write, reads the key",
-    resp: [
-      "XREADGROUP GROUP g STREAMS STREAMS {stream} >",
-    ],
+    resp: ["XREADGROUP GROUP g STREAMS STREAMS {stream} >"],
   },
   {
     does: "change a stream or its groups",

@@ -16,9 +16,10 @@ export const places: readonly Place[] = [
 ];
 
 function place(namespace: string, prefix: string): Place {
-  const words = (
-    "key number set zset hash list stream entry i64 f64 d128 topic channel new bucket workflow"
-  ).split(" ");
+  const words =
+    "key number set zset hash list stream entry i64 f64 d128 topic channel new bucket workflow".split(
+      " ",
+    );
   const names = {
     ...Object.fromEntries(words.map((word) => [word, `${prefix}${word}`] as const)),
     prefix,

@@ -62,7 +62,9 @@ export function requestsOf(row: Requests): readonly Request[] {
       return { kind: "operation of DataService", name, values } as const;
     }),
     ...influxql.flatMap((text) => {
-      const name = parseQuery(text).map(({ kind }) => kind).join(", ");
+      const name = parseQuery(text)
+        .map(({ kind }) => kind)
+        .join(", ");
       const statement = { kind: "InfluxQL statement", name, text } as const;
       return [{ ...statement, over: "HTTP" } as const, { ...statement, over: "gRPC" } as const];
     }),

@@ -51,15 +51,21 @@ test("every operation of the product has a row, and every row an operation", () 
       return events.map((name) => `member of the API of events ${name}`);
     }),
   ]);
-  const served = new Set(Object.entries(registries).flatMap(([kind, names]) => {
-    return names.map((name) => `${kind} ${name}`);
-  }));
-  const missing = [...served].filter((name) => !asked.has(name)).map((name) => {
-    return `${name}: add it to a row of test/rights/*-operations.ts, or a row that says who may`;
-  });
-  const unknown = [...asked].filter((name) => !served.has(name)).map((name) => {
-    return `${name}: the product has none; take it out of test/rights/*-operations.ts`;
-  });
+  const served = new Set(
+    Object.entries(registries).flatMap(([kind, names]) => {
+      return names.map((name) => `${kind} ${name}`);
+    }),
+  );
+  const missing = [...served]
+    .filter((name) => !asked.has(name))
+    .map((name) => {
+      return `${name}: add it to a row of test/rights/*-operations.ts, or a row that says who may`;
+    });
+  const unknown = [...asked]
+    .filter((name) => !served.has(name))
+    .map((name) => {
+      return `${name}: the product has none; take it out of test/rights/*-operations.ts`;
+    });
   assert.deepEqual([...missing, ...unknown], []);
 });
 

@@ -2,10 +2,7 @@
  * Time series. What they need is granted for a database, in place of rules about commands. Each
  * statement is run over HTTP and gRPC.
  */
-import {
-  readRequest,
-  writeRequest,
-} from "../../src/protocols/http/influx/prometheus/messages.ts";
+import { readRequest, writeRequest } from "../../src/protocols/http/influx/prometheus/messages.ts";
 import { packSnappy } from "../../src/base/snappy.ts";
 import { inTransaction } from "./operation.ts";
 import type { Operation } from "./operation.ts";
@@ -15,9 +12,7 @@ const samples = [{ value: 1, timestamp: 1 }];
 const prometheusPoints = packSnappy(writeRequest.encode({ timeseries: [{ labels, samples }] }));
 const metrics = [{ name: "boiler", gauge: { dataPoints: [{ timeUnixNano: 1, asDouble: 1 }] } }];
 const matchers = [{ type: 0, name: "__name__", value: "boiler" }];
-const prometheusQuery = packSnappy(
-  readRequest.encode({ queries: [{ from: 0, to: 2, matchers }] }),
-);
+const prometheusQuery = packSnappy(readRequest.encode({ queries: [{ from: 0, to: 2, matchers }] }));
 
 const points: readonly Operation[] = [
   {
@@ -201,8 +196,4 @@ const administration: readonly Operation[] = [
   },
 ];
 
-export const seriesOperations: readonly Operation[] = [
-  ...points,
-  ...databases,
-  ...administration,
-];
+export const seriesOperations: readonly Operation[] = [...points, ...databases, ...administration];

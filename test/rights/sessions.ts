@@ -38,9 +38,11 @@ export async function sessionFaults(
     for (const user of users.filter(({ credentials }) => credentials.kind !== "key")) {
       const { may, commands } = await ask(user, place);
       const told = new Set([...may, ...commands.map((name) => `command ${name}`)]);
-      const allowed = new Set(named.flatMap(({ needs, names }) => {
-        return here.some((each) => expected(user, needs, each) === "allowed") ? names : [];
-      }));
+      const allowed = new Set(
+        named.flatMap(({ needs, names }) => {
+          return here.some((each) => expected(user, needs, each) === "allowed") ? names : [];
+        }),
+      );
       for (const name of new Set(named.flatMap(({ names }) => names))) {
         if (name.startsWith("command ") && !lone.has(name.slice("command ".length))) continue;
         if (told.has(name) === allowed.has(name)) continue;

@@ -43,20 +43,22 @@ export async function faultsOf(
   server: RightsServer,
   trials: readonly Trial[],
 ): Promise<readonly string[]> {
-  const faults = await Promise.all(trials.map(async (trial, at) => {
-    const found: string[] = [];
-    for (const [index, request] of trial.requests.entries()) {
-      // A user who may settle a delivery ends it.
-      const isSpent = trial.wanted === "allowed" && usesDelivery(request);
-      const place = isSpent
-        ? await server.deliver(trial.place, `due-${at}-${index}`)
-        : trial.place;
-      const answer = await server.ask(request, trial.user, place);
-      const fault = faultIn(trial, answer);
-      if (fault !== undefined) found.push(fault);
-    }
-    return found;
-  }));
+  const faults = await Promise.all(
+    trials.map(async (trial, at) => {
+      const found: string[] = [];
+      for (const [index, request] of trial.requests.entries()) {
+        // A user who may settle a delivery ends it.
+        const isSpent = trial.wanted === "allowed" && usesDelivery(request);
+        const place = isSpent
+          ? await server.deliver(trial.place, `due-${at}-${index}`)
+          : trial.place;
+        const answer = await server.ask(request, trial.user, place);
+        const fault = faultIn(trial, answer);
+        if (fault !== undefined) found.push(fault);
+      }
+      return found;
+    }),
+  );
   return faults.flat();
 }
 

@@ -65,9 +65,11 @@ async function underLoad(
   let loops: Promise<unknown> | undefined;
   const before = (): Promise<unknown> => {
     const enough = progress() + 10;
-    loops = Promise.all(steps.map(async (step) => {
-      while (!state.isOver) await step();
-    }));
+    loops = Promise.all(
+      steps.map(async (step) => {
+        while (!state.isOver) await step();
+      }),
+    );
     return Promise.race([loops, until(() => progress() >= enough)]);
   };
   await failover({ before }).finally(() => (state.isOver = true));
@@ -90,7 +92,10 @@ cases.set("workers, publishing and reads go on", async (t, { turns, failover }) 
 
 cases.set("they go on when all nodes forward to the leader", async (t, { turns, failover }) => {
   const nodes = await Promise.all([1, 2, 3].map(() => TcpRelay.to(t, turns.address)));
-  await using db = await connect(nodes.map(({ address }) => address), patience);
+  await using db = await connect(
+    nodes.map(({ address }) => address),
+    patience,
+  );
   // Between two leaders a node takes connections and resets them.
   await workThrough(db, "forwarded", async (steps) => {
     const result = await failover(steps);
@@ -177,7 +182,11 @@ cases.set("zmap.watch() goes on, and sees what changed meanwhile", async (_t, cl
   for (const round of signals.keys()) {
     const changed = zmap.watch("busy");
     await zmap.get("busy");
-    const set = () => zmap.set("busy", String(round)).then(() => true, () => false);
+    const set = () =>
+      zmap.set("busy", String(round)).then(
+        () => true,
+        () => false,
+      );
     await cluster.failover({ meanwhile: () => until(set) });
     await changed;
   }
@@ -194,7 +203,12 @@ cases.set("a stream of time series goes on, also before its first item", async (
   for (let v = 1; v <= signals.length; v++) {
     await cluster.failover();
     // The stream is opened again only when it is read, so it has to catch up.
-    await until(() => series.write(`m v=${v} ${v}000000`).then(() => true, () => false));
+    await until(() =>
+      series.write(`m v=${v} ${v}000000`).then(
+        () => true,
+        () => false,
+      ),
+    );
     const { value } = await stream.next();
     assert.deepEqual(value?.kind === "rows" ? value.rows : value, [{ time: v, v }]);
   }
@@ -249,7 +263,9 @@ test("when another server takes over", { concurrency: true }, async (t) => {
   const turns = await ServerTurns.start(t, 3);
   await publishForReplay(turns);
   const failovers = new SharedFailovers(turns, signals);
-  await Promise.all([...cases].map(([name, run]) => {
-    return t.test(name, (each) => failovers.join((failover) => run(each, { turns, failover })));
-  }));
+  await Promise.all(
+    [...cases].map(([name, run]) => {
+      return t.test(name, (each) => failovers.join((failover) => run(each, { turns, failover })));
+    }),
+  );
 });

@@ -27,7 +27,10 @@ function overHttp(path: string, shown: Opened["shown"]): Open {
     const headers = { authorization: basic(user) };
     const response = await fetch(`${server.http}${path}`, { headers });
     assert.equal(response.status, 200);
-    response.text().then((text) => (ended = text), (error: unknown) => (ended = String(error)));
+    response.text().then(
+      (text) => (ended = text),
+      (error: unknown) => (ended = String(error)),
+    );
     return { shown: { protocol: "http", ...shown }, ended: () => ended };
   };
 }
@@ -76,10 +79,14 @@ const kinds: Readonly<Record<string, Open>> = {
 /** What else stays open. */
 const others: Readonly<Record<string, Open>> = {
   "stream of events to publish": overGrpc(["EventService", "PublishStream"], {}, {}),
-  "transaction over gRPC": overGrpc(["DataService", "Transact"], { operation: "begin" }, {
-    tx: "open",
-    "tx-age": "0",
-  }),
+  "transaction over gRPC": overGrpc(
+    ["DataService", "Transact"],
+    { operation: "begin" },
+    {
+      tx: "open",
+      "tx-age": "0",
+    },
+  ),
   "transaction over RESP": overResp(["BEGIN"], { tx: "open" }),
   "stream of time series": overHttp("/query?db=d&stream=ndjson&q=SELECT+v+FROM+m", {
     cmd: "GET:/query",
@@ -130,7 +137,7 @@ test("CLIENT LIST and KILL on the admin port are about clients of every protocol
     assert.equal(client?.["user"], "bob", name);
     await admin.check(`CLIENT KILL ID ${client?.["id"]} USER bob`, ":1\r\n");
     await until(() => opened.ended() !== undefined, { explain: () => `No end of ${name}` });
-    assert.equal((await find(opened.shown)), undefined, name);
+    assert.equal(await find(opened.shown), undefined, name);
   }
 });
 
@@ -288,7 +295,10 @@ test("BEGIN EXCLUSIVE shows who holds up whom, and the log tells of its limit", 
   await Promise.all([published, configured]);
   const line =
     /^Exclusive transaction exceeded its time limit: client \d+ of RESP at .* for 1\.\d s$/;
-  assert.ok(server.logged.some((text) => line.test(text)), server.logged.join("\n"));
+  assert.ok(
+    server.logged.some((text) => line.test(text)),
+    server.logged.join("\n"),
+  );
   admin.ask("SLOWLOG GET");
   await admin.match(/SET\r\n\$1\r\na\r\n\$1\r\n1\r\n/);
   const metrics = await (await fetch(`${server.http}/metrics`)).text();

@@ -97,7 +97,10 @@ test("another process goes on when the one that leads is killed or paused", asyn
   // It starts only now, so that it has not led before it is the last one.
   await first.start();
   await cluster.until(() => first.role === "following");
-  assert.deepEqual(first.roles.map(({ role }) => role), ["joining", "following"]);
+  assert.deepEqual(
+    first.roles.map(({ role }) => role),
+    ["joining", "following"],
+  );
   await cluster.settled();
   for (const node of [third, second]) {
     const ended = await node.stop();
@@ -176,10 +179,12 @@ test("a node that follows passes on what it may not answer", async (t) => {
   const others = cluster.followers(leader);
   const ending = leader.stop();
   await cluster.until(() => others.some(({ role = "following" }) => role !== "following"));
-  await Promise.all(others.map(async (node) => {
-    const waiting = await node.connect();
-    waiting.ask("SET k 3", "GET k");
-    await waiting.expect("+OK\r\n$1\r\n3\r\n");
-  }));
+  await Promise.all(
+    others.map(async (node) => {
+      const waiting = await node.connect();
+      waiting.ask("SET k 3", "GET k");
+      await waiting.expect("+OK\r\n$1\r\n3\r\n");
+    }),
+  );
   assert.equal((await ending).code, 0);
 });

@@ -10,10 +10,13 @@ test("servers, shards and commands accept the code caches of their first start",
   const folder = mkdtempSync(join(tmpdir(), "cronosdb-code-cache-"));
   t.after(() => rmSync(folder, { recursive: true }));
   const environment = { XDG_CACHE_HOME: folder };
-  const caches = () => readdirSync(join(folder, "cronosdb")).toSorted().map((name) => {
-    const { mtimeMs, size } = statSync(join(folder, "cronosdb", name));
-    return { variant: name.split("-")[0], mtimeMs, size };
-  });
+  const caches = () =>
+    readdirSync(join(folder, "cronosdb"))
+      .toSorted()
+      .map((name) => {
+        const { mtimeMs, size } = statSync(join(folder, "cronosdb", name));
+        return { variant: name.split("-")[0], mtimeMs, size };
+      });
   const useWith = async (processes: string): Promise<void> => {
     const directory = join(folder, `data-${processes}`);
     const flags = ["--processes", processes];
@@ -23,7 +26,10 @@ test("servers, shards and commands accept the code caches of their first start",
   };
   await useWith("1");
   const first = caches();
-  assert.deepEqual(first.map(({ variant }) => variant), ["command", "serve"]);
+  assert.deepEqual(
+    first.map(({ variant }) => variant),
+    ["command", "serve"],
+  );
   await useWith("2");
   assert.deepEqual(caches(), first);
 });

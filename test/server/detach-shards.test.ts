@@ -44,7 +44,10 @@ async function transfers(node: NodeProcess) {
       transfer.call("BUCKET.INSERT", "journal", "DOCS", "{}", "{}");
       const replies = await transfer.incr(`count:{${to}}`).exec().catch(unlessUnexpected);
       if (replies === undefined) continue;
-      assert.deepEqual(replies?.map(([error]) => error), [null, null, null, null]);
+      assert.deepEqual(
+        replies?.map(([error]) => error),
+        [null, null, null, null],
+      );
       done++;
     }
   };

@@ -52,7 +52,10 @@ test("calls and workers change to their shard's process, in order and once", asy
   const [meta, owner] = server.shards.map(({ pid }) => pid);
   process.kill(must(meta), "SIGSTOP");
   await round().finally(() => process.kill(must(meta), "SIGCONT"));
-  assert.deepEqual(handled, Array.from({ length: count }, (_, id) => `${id} 1`));
+  assert.deepEqual(
+    handled,
+    Array.from({ length: count }, (_, id) => `${id} 1`),
+  );
 
   // Without a way to the owner's next process, calls are forwarded.
   proxy.refuse();

@@ -110,7 +110,12 @@ test("at an unknown limit, a refused shard has the log of an idle one trimmed", 
   };
   for (let count = 0; count < 112; count++) await set(1);
   assert.ok((await megabytesOf(1)) > 28);
-  await until(() => set(0).then(() => false, () => true));
+  await until(() =>
+    set(0).then(
+      () => false,
+      () => true,
+    ),
+  );
   await until(async () => (await megabytesOf(1)) < 8);
   await until(() => set(0).then(Boolean, () => false));
   for (let count = 0; count < 160; count++) await set(0);

@@ -100,11 +100,18 @@ for (const hasTls of [false, true]) {
     }
     await Promise.all(steps.map((step) => step(1)));
     const run = { isOver: false };
-    const working = Promise.all(steps.map(async (step) => {
-      for (let count = 2; !run.isOver; await scenarioPause(PAUSE_MS)) await step(count++);
-    }));
+    const working = Promise.all(
+      steps.map(async (step) => {
+        for (let count = 2; !run.isOver; await scenarioPause(PAUSE_MS)) await step(count++);
+      }),
+    );
     try {
-      for (const [shard, node] of [[1, second], [0, third], [1, third], [0, first]] as const) {
+      for (const [shard, node] of [
+        [1, second],
+        [0, third],
+        [1, third],
+        [0, first],
+      ] as const) {
         await Promise.race([working, move(shard, node)]);
       }
     } finally {

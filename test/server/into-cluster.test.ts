@@ -214,9 +214,7 @@ test("of two databases that are started at once, one becomes the cluster's", asy
     await fillWith(alone, name);
     await alone.stop();
   }
-  const started = await Promise.allSettled(
-    names.map((name) => serve(at(name), flags(name))),
-  );
+  const started = await Promise.allSettled(names.map((name) => serve(at(name), flags(name))));
   let refusals = 0;
   for (const [index, result] of started.entries()) {
     const name = names[index] ?? "";
@@ -257,7 +255,11 @@ test("a subscription goes on in the cluster with what it had not sent", async (t
   const node = await serve(at("d1"), [...flags("n1"), ...small]);
   await once(destination.listen(port, "127.0.0.1"), "listening");
   t.after(() => void destination.close());
-  const lines = (): number => received.join("").split("\n").filter((line) => line !== "").length;
+  const lines = (): number =>
+    received
+      .join("")
+      .split("\n")
+      .filter((line) => line !== "").length;
   await until(() => lines() >= count, { explain: async () => (await node.stop()).stderr });
   const { stderr } = await node.stop();
   assert.equal(lines(), count, stderr);

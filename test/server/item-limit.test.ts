@@ -26,9 +26,18 @@ test("commandItemsMax applies to the library, gRPC and HTTP", async (t) => {
     await assert.rejects(keys.exists("h", "i", "j"), error);
     assert.equal(await keys.hash.delete("h", "a", "c"), 1);
   }
-  await assert.rejects(db.transact((tx) => tx.keys().hash.set("h", fields)), error);
-  await assert.rejects(db.transact(async (tx) => tx.keys().hash.set("h", fields)), error);
-  await assert.rejects(remote.transact(async (tx) => tx.keys().hash.set("h", fields)), error);
+  await assert.rejects(
+    db.transact((tx) => tx.keys().hash.set("h", fields)),
+    error,
+  );
+  await assert.rejects(
+    db.transact(async (tx) => tx.keys().hash.set("h", fields)),
+    error,
+  );
+  await assert.rejects(
+    remote.transact(async (tx) => tx.keys().hash.set("h", fields)),
+    error,
+  );
   const response = await fetch(`http://${db.addresses.http}/api/v1/command`, {
     method: "POST",
     headers: { "content-type": "application/json" },

@@ -62,5 +62,8 @@ test("a cluster takes transactions and documents as large as a single server", a
   await n3.logged("Node is leading", "ever");
   assert.ok((await documentsOf(t, n3).findOne({ _id: 1 }))?.text === text);
   const values = await (await redisOf(t, n3)).mGet(["a", "b"]);
-  assert.deepEqual(values.map((value) => value === text), [true, true]);
+  assert.deepEqual(
+    values.map((value) => value === text),
+    [true, true],
+  );
 });

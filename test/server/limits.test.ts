@@ -114,7 +114,13 @@ test("HTTP: 429 with Retry-After, but never for limits, health and acknowledgeme
     max: 10,
     retryAfterMs: 4_000,
   });
-  for (const command of [["PUBLISH", "a", "b"], [["INCR", "n"], ["INCR", "n"]]]) {
+  for (const command of [
+    ["PUBLISH", "a", "b"],
+    [
+      ["INCR", "n"],
+      ["INCR", "n"],
+    ],
+  ]) {
     const response = await ask("POST /api/v1/command", { body: { command } });
     assert.deepEqual([response.status, response.headers.get("retry-after")], [429, "1"]);
   }
@@ -163,11 +169,14 @@ test("time series: keys and databases are limited over HTTP, gRPC and UDP", asyn
   const write = () => ask("POST /write?db=udp", { headers, body: "m v=1 1\n\nm v=1 2\nm v=1 3" });
   assert.equal((await write()).status, 204);
   const second = await write();
-  assert.deepEqual([second.status, second.headers.get("retry-after"), await second.json()], [
-    429,
-    "3",
-    { error: "Limit of API key udp/s exceeded: at most 1 points a second; retry after 3000 ms" },
-  ]);
+  assert.deepEqual(
+    [second.status, second.headers.get("retry-after"), await second.json()],
+    [
+      429,
+      "3",
+      { error: "Limit of API key udp/s exceeded: at most 1 points a second; retry after 3000 ms" },
+    ],
+  );
   const caller = new GrpcCaller(String(ready.grpc), headers);
   atEnd(() => caller.close());
   const points = { database: "udp", lines: Buffer.from("m v=1") };
@@ -175,7 +184,13 @@ test("time series: keys and databases are limited over HTTP, gRPC and UDP", asyn
   const { limits } = (await (await ask("GET /api/v1/limits", { headers })).json()) as {
     limits: LimitReport[];
   };
-  assert.deepEqual(limits.map(({ name, used }) => [name, used]), [["udp/s", 3], ["udp", 24]]);
+  assert.deepEqual(
+    limits.map(({ name, used }) => [name, used]),
+    [
+      ["udp/s", 3],
+      ["udp", 24],
+    ],
+  );
 
   time.ms += 5_000;
   const socket = createSocket("udp4");
@@ -221,9 +236,10 @@ test("connect() throws LIMIT_EXCEEDED with retryAfterMs, whatever was called", a
   atEnd(() => db.close());
   await limit("users/default", { requestsPerSecond: 1 });
   await limit("namespaces/team", { bytesPerSecond: 1_000_000, storageBytes: 10 });
-  const transact = () => db.transact(async (tx) => {
-    for (const key of "abc") await tx.keys().set(key, "1");
-  });
+  const transact = () =>
+    db.transact(async (tx) => {
+      for (const key of "abc") await tx.keys().set(key, "1");
+    });
   await transact();
   const calls: readonly (() => Promise<unknown>)[] = [
     transact,
@@ -272,9 +288,11 @@ test("MongoDB: rates and quotas have its codes, and a cursor can be read to its 
     await assert.rejects(add(), { code: 12501 }, String(add));
   }
   time.ms += 9_000;
-  await client.withSession((session) => session.withTransaction(async () => {
-    for (const { id } of events(6)) await orders.deleteOne({ id }, { session });
-  }));
+  await client.withSession((session) =>
+    session.withTransaction(async () => {
+      for (const { id } of events(6)) await orders.deleteOne({ id }, { session });
+    }),
+  );
   time.ms += 9_000;
   assert.equal(await orders.countDocuments(), 0);
 });
@@ -293,10 +311,12 @@ test("MongoDB: a login too many fails, and a refused transaction is run again", 
   const orders = client.db().collection("orders");
   await orders.insertOne({});
   let runs = 0;
-  await client.withSession((session) => session.withTransaction(async () => {
-    if (++runs === 2) time.ms += 1_000;
-    for (const each of events(3)) await orders.insertOne(each, { session });
-  }));
+  await client.withSession((session) =>
+    session.withTransaction(async () => {
+      if (++runs === 2) time.ms += 1_000;
+      for (const each of events(3)) await orders.insertOne(each, { session });
+    }),
+  );
   time.ms += 9_000;
   assert.deepEqual([runs, await orders.countDocuments()], [2, 4]);
 });

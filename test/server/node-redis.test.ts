@@ -55,7 +55,10 @@ test("node-redis' cluster client finds one node with every slot", async (t) => {
   try {
     for (let n = 0; n < 20; n++) assert.equal(await cluster.set(`key:${n}`, String(n)), "OK");
     const values = await Promise.all(Array.from({ length: 20 }, (_, n) => cluster.get(`key:${n}`)));
-    assert.deepEqual(values, Array.from({ length: 20 }, (_, n) => String(n)));
+    assert.deepEqual(
+      values,
+      Array.from({ length: 20 }, (_, n) => String(n)),
+    );
     assert.equal(cluster.masters.length, 1);
   } finally {
     cluster.destroy();

@@ -83,7 +83,10 @@ const logins: readonly ((server: ServerProcess, name: string, password: string) 
   },
   async (server, username, password) => {
     const db = await connect(server.ready.grpc ?? "", { username, password });
-    const answer = db.events.listTopics().then(() => 200, (error: { code: string }) => error.code);
+    const answer = db.events.listTopics().then(
+      () => 200,
+      (error: { code: string }) => error.code,
+    );
     return answer.finally(() => db.close());
   },
   async (server, name, password) => {
@@ -99,7 +102,11 @@ const logins: readonly ((server: ServerProcess, name: string, password: string) 
 test("passwords are right or wrong over each protocol, the first time too", async () => {
   const directory = newDirectory();
   const first = await start(directory, { password: "root" });
-  await send(first, "root", logins.map((_, at) => ann.replace("ann", `ann${at}`)));
+  await send(
+    first,
+    "root",
+    logins.map((_, at) => ann.replace("ann", `ann${at}`)),
+  );
   await first.stop();
   // It has not met any of the passwords yet.
   const server = await start(directory, { password: "root" });

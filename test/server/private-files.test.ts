@@ -25,10 +25,12 @@ function directoryFor(t: TestContext): string {
  */
 function modes(directory: string): Map<string, string> {
   const paths = readdirSync(directory, { recursive: true }).map(String);
-  return new Map(["", ...paths].flatMap((path) => {
-    const found = lstatSync(join(directory, path), { throwIfNoEntry: false });
-    return found ? [[path, (found.mode & 0o777).toString(8).padStart(3, "0")]] : [];
-  }));
+  return new Map(
+    ["", ...paths].flatMap((path) => {
+      const found = lstatSync(join(directory, path), { throwIfNoEntry: false });
+      return found ? [[path, (found.mode & 0o777).toString(8).padStart(3, "0")]] : [];
+    }),
+  );
 }
 
 function assertPrivate(directory: string, needed: readonly RegExp[]): void {
@@ -39,7 +41,11 @@ function assertPrivate(directory: string, needed: readonly RegExp[]): void {
     assert.equal(mode, now.isDirectory() ? "700" : "600", `${path} has mode ${mode}`);
   }
   const names = [...found.keys()];
-  for (const name of needed) assert.ok(names.some((each) => name.test(each)), `no ${name}`);
+  for (const name of needed)
+    assert.ok(
+      names.some((each) => name.test(each)),
+      `no ${name}`,
+    );
 }
 
 async function use(server: ServerProcess): Promise<void> {
@@ -64,9 +70,12 @@ test("all files that a server, a backup and a repair make are their account's al
   const server = await ServerProcess.start(data, small);
   await use(server);
   const inUse = [/^LOCK$/, /^LOCK\../, /^in-work$/, /segment$/, /base\.mdb-lock$/, /\.run$/];
-  assertPrivate(join(parent, "above"), inUse.map(({ source }) => {
-    return new RegExp(source.replace("^", "^data/"));
-  }));
+  assertPrivate(
+    join(parent, "above"),
+    inUse.map(({ source }) => {
+      return new RegExp(source.replace("^", "^data/"));
+    }),
+  );
   assert.equal((await runCommand(["backup", data, copy])).code, 0);
   assertPrivate(copy, [/segment$/, /base\.mdb$/, /\.run$/]);
   await server.stop();

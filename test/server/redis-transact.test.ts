@@ -143,7 +143,12 @@ test("COMMIT TOKEN and transact() know what was done before a kill", async (t) =
   const first = await ServerProcess.start(directory);
   const relay = await TcpRelay.to(t, first.ready.resp ?? "");
   const redis = ioredis(t, relay);
-  await redis.pipeline([["call", "BEGIN"], ["set", "a", "1"]]).exec();
+  await redis
+    .pipeline([
+      ["call", "BEGIN"],
+      ["set", "a", "1"],
+    ])
+    .exec();
   assert.equal(await redis.call("COMMIT", "TOKEN", "t"), "OK");
   let runs = 0;
   let second: ServerProcess | undefined;

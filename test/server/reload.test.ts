@@ -38,7 +38,10 @@ test("a reload changes the limits of series and queries, and of the next topic",
   const changes = { "max-retries": "1", "max-series-per-database": "2", "query-max-series": "1" };
   const { status, body } = await reload({ ...changes, "wheel-size": "64" });
   assert.equal(status, 200);
-  assert.deepEqual(body.changed.map(({ setting }) => setting), Object.keys(changes));
+  assert.deepEqual(
+    body.changed.map(({ setting }) => setting),
+    Object.keys(changes),
+  );
   assert.deepEqual(body.needRestart, ["wheel-size"]);
   assert.match(await post("/write?db=d", "m,a=3 v=1"), /max-series-per-database limit exceeded/);
   assert.match(await query("SELECT v FROM m"), /limit exceeded/);

@@ -69,7 +69,11 @@ test("ioredis connects, pipelines, subscribes and reconnects", async (t) => {
   assert.equal(await redis.ping(), "PONG");
   assert.equal(await redis.client("GETNAME"), "tests");
   const replies = await redis.pipeline().set("a", "1").incr("a").get("a").call("nonsense").exec();
-  assert.deepEqual(replies?.slice(0, 3), [[null, "OK"], [null, 2], [null, "2"]]);
+  assert.deepEqual(replies?.slice(0, 3), [
+    [null, "OK"],
+    [null, 2],
+    [null, "2"],
+  ]);
   assert.match(String(replies?.[3]?.[0]), /ERR unknown command 'NONSENSE'/);
 
   const heard = new Promise<string>((resolve) => {

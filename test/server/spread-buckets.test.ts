@@ -64,5 +64,11 @@ test("a divided bucket is served by all processes, backed up, and gathered", asy
   await client.close();
   await run("restore", file, restored);
   const db = await open(restored, { warn: () => {} });
-  assert.equal(await db.bucket("orders").count({ k: { $gte: 0 } }).finally(() => db.close()), 200);
+  assert.equal(
+    await db
+      .bucket("orders")
+      .count({ k: { $gte: 0 } })
+      .finally(() => db.close()),
+    200,
+  );
 });

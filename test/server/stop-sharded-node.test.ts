@@ -46,7 +46,10 @@ test("the ports stay open until the last shard is handed over", async (t) => {
   assert.equal(pinned.code, 0, pinned.stderr);
   const n2 = await start("n2");
   const { shards } = await settledShards(n1, 1);
-  assert.deepEqual(shards.map(({ leader }) => leader), ["n1", "n1"]);
+  assert.deepEqual(
+    shards.map(({ leader }) => leader),
+    ["n1", "n1"],
+  );
 
   // While its process is paused, shard 1 cannot be handed over.
   const slow = processOf(n1, 1);
@@ -56,10 +59,13 @@ test("the ports stay open until the last shard is handed over", async (t) => {
     await until(() => n2.role === "leading", { explain: () => n1.log });
     // A connection that is given to the paused process waits, so each attempt has its own.
     let leader: unknown;
-    await until(() => {
-      void n1.view().then((view) => (leader ??= view?.leader));
-      return leader;
-    }, { explain: () => n1.log });
+    await until(
+      () => {
+        void n1.view().then((view) => (leader ??= view?.leader));
+        return leader;
+      },
+      { explain: () => n1.log },
+    );
     assert.equal(leader, "n2");
     (await n1.connect()).close();
   } finally {
@@ -68,7 +74,10 @@ test("the ports stay open until the last shard is handed over", async (t) => {
   const { code, stderr } = await stopping;
   assert.equal(code, 0, stderr);
   const after = await settledShards(n2, 0);
-  assert.deepEqual(after.shards.map(({ leader }) => leader), ["n2", "n2"]);
+  assert.deepEqual(
+    after.shards.map(({ leader }) => leader),
+    ["n2", "n2"],
+  );
 });
 
 test("with default deadlines, a node stops within Docker's 10 s while NATS hangs", async (t) => {

@@ -14,7 +14,7 @@ const consumers: Readonly<Record<string, (server: ServerProcess) => Promise<void
   async http(server) {
     const response = await fetch(server.url("/api/v1/topics/t/subscribe?group=http"));
     const reader = response.body?.getReader();
-    for (let text = ""; !text.includes("event: delivery"); ) {
+    for (let text = ""; !text.includes("event: delivery");) {
       text += Buffer.from((await reader?.read())?.value ?? []).toString();
     }
   },

@@ -77,10 +77,7 @@ async function redisOver(url: string, socket: object): Promise<unknown> {
 
 /** Each sends a request of its protocol, and gets such an answer. */
 const clients: Readonly<Record<string, readonly [Ask, unknown]>> = {
-  "fetch without TLS": [
-    async ({ server }) => (await fetch(server.url("/health"))).status,
-    200,
-  ],
+  "fetch without TLS": [async ({ server }) => (await fetch(server.url("/health"))).status, 200],
   "https of Node": [async ({ server }) => (await getHttps(server, "/health")).status, 200],
   "curl with https": [
     ({ server, files }) => {

@@ -96,7 +96,11 @@ test("a torn end of the log is cut, and everything before it is there", async ()
     const again = await node.open();
     const { items } = await again.events.listPending({ topic, limit: 1000 });
     const found = new Set(items.map(({ id }) => id));
-    assert.deepEqual(before.filter((id) => !found.has(id)), [], `seed ${seed}`);
+    assert.deepEqual(
+      before.filter((id) => !found.has(id)),
+      [],
+      `seed ${seed}`,
+    );
     await again.close();
   }
 });

@@ -10,10 +10,7 @@ import type { ShardedCluster } from "../support/sharded-cluster.ts";
 const DOCUMENTS = 8;
 const raise = ["BUCKET.UPDATE", "counters", "{}", '{"$inc":{"n":1}}', "ALL"];
 const script = `redis.call('${raise.join("','")}') return redis.call('INCR', KEYS[1])`;
-const writes = [
-  ["MULTI", raise, "INCR raised", "EXEC"],
-  [["EVAL", script, "1", "raised"]],
-];
+const writes = [["MULTI", raise, "INCR raised", "EXEC"], [["EVAL", script, "1", "raised"]]];
 const opening = ["NAMESPACE USE counted", "SESSION.ATTRIBUTE SET reply_type json"];
 const read = ["MULTI", "GET raised", "BUCKET.DISTINCT counters n", "BUCKET.COUNT counters", "EXEC"];
 

@@ -47,11 +47,14 @@ const states: Record<string, Prepare> = {
     await publish(db, count, () => db.now);
     const inbox = await db.subscribe({ batchSize: 1000, credits: count });
     const outcome = { ok: false, error: "no", delayMs: 30 * day } as const;
-    await until(async () => {
-      const ids = new Set(inbox.take().map(({ deliveryId }) => deliveryId));
-      for (const id of ids) await db.events.settleEncoded(id, outcome);
-      return groupIn(db).retries.waiting === count;
-    }, { everyTurn: true });
+    await until(
+      async () => {
+        const ids = new Set(inbox.take().map(({ deliveryId }) => deliveryId));
+        for (const id of ids) await db.events.settleEncoded(id, outcome);
+        return groupIn(db).retries.waiting === count;
+      },
+      { everyTurn: true },
+    );
   },
 };
 

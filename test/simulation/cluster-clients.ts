@@ -91,14 +91,18 @@ export class ClusterClients {
   read(machine: Machine, key = "a"): void {
     const counter = this.#counter(key);
     const { floor } = counter;
-    this.#ask(machine, (engine) => engine.keys.get(key), (value, engine) => {
-      const seen = Number(value ?? 0);
-      const isNewEnough = seen >= floor || !this.#isTrusted(engine);
-      assert.ok(isNewEnough, `${machine.name} shows ${key}=${seen} after ${floor}`);
-      assert.ok(seen <= counter.tried, `${key}=${seen} was never written`);
-      this.#raiseFloor(counter, seen, engine);
-      this.counts.read++;
-    });
+    this.#ask(
+      machine,
+      (engine) => engine.keys.get(key),
+      (value, engine) => {
+        const seen = Number(value ?? 0);
+        const isNewEnough = seen >= floor || !this.#isTrusted(engine);
+        assert.ok(isNewEnough, `${machine.name} shows ${key}=${seen} after ${floor}`);
+        assert.ok(seen <= counter.tried, `${key}=${seen} was never written`);
+        this.#raiseFloor(counter, seen, engine);
+        this.counts.read++;
+      },
+    );
   }
 
   /** Waits until every event that was stored is done. */

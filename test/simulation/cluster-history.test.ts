@@ -49,7 +49,10 @@ async function assertRejoined(world: ClusterWorld, ahead: readonly Machine[]): P
     assert.equal(setAside.length, 1);
     assert.ok(hasKey(must(setAside[0]), "lost4"), `${name} has kept its rows`);
     const report = new RegExp(`^${name}: CORRUPTION .* keeps its rows in aside-1 and copies`);
-    assert.ok(world.errors.some((error) => report.test(error)), world.errors.join("\n"));
+    assert.ok(
+      world.errors.some((error) => report.test(error)),
+      world.errors.join("\n"),
+    );
   }
 }
 

@@ -158,7 +158,10 @@ for (const [name, cut] of Object.entries(partitions)) {
     await world.when(() => world.leader !== old && world.leader);
     await world.until(Promise.all([writing, taking]), 2_500);
     await world.when(() => old.node?.role === "following", 100);
-    assert.deepEqual(world.machines.filter((each) => each.refusesClients), [old]);
+    assert.deepEqual(
+      world.machines.filter((each) => each.refusesClients),
+      [old],
+    );
     cut(old, false);
     await world.when(() => !old.refusesClients, 3_000);
     await world.assertEqual();

@@ -205,7 +205,11 @@ async function run(seed: number): Promise<void> {
   await world.advance(patienceMs);
   const keys = await Promise.all(published.map(async (id) => String(await world.db.keys.get(id))));
   const told = JSON.stringify(Object.fromEntries(world.outcomes));
-  assert.deepEqual(keys, Array.from(published, () => "1"), told);
+  assert.deepEqual(
+    keys,
+    Array.from(published, () => "1"),
+    told,
+  );
   assert.equal(Number((await world.db.keys.get("all")) ?? 0), published.length, told);
   await world.db.close();
 }

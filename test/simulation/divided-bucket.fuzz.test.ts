@@ -44,7 +44,13 @@ function randomCommand(random: SeededRandom): Plain {
   return pick<Plain>([
     { insert: bucket, documents },
     { insert: bucket, documents, ordered: false },
-    { update: bucket, updates: [{ q, u, multi: true }, { q: keyed(), u, upsert: flag() }] },
+    {
+      update: bucket,
+      updates: [
+        { q, u, multi: true },
+        { q: keyed(), u, upsert: flag() },
+      ],
+    },
     { update: bucket, updates: [{ q: { _id: small() }, u: newKey, upsert: true }] },
     { delete: bucket, deletes: [{ q: pick(narrow), limit: 0 }] },
     { findAndModify: bucket, query: q, sort, ...pick([{ update: u }, { remove: true }]) },

@@ -140,9 +140,10 @@ async function run(t: TestContext, seed: number): Promise<void> {
       assert.deepEqual(world.homesOf("parts"), homes);
     }
     if (step % 50 === 49) await world.all.restart(1 + random.below(2));
-    const call = step % 8 === 6
-      ? randomTransaction(world, random, start + 1e9)
-      : randomCall(random, start, seed % 2 === 0 && step > 20);
+    const call =
+      step % 8 === 6
+        ? randomTransaction(world, random, start + 1e9)
+        : randomCall(random, start, seed % 2 === 0 && step > 20);
     const expected = await answer(call, "whole", 0);
     assert.deepEqual(await answer(call, "parts", random.below(3)), expected, `${step}: ${call}`);
   }

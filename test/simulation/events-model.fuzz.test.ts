@@ -223,7 +223,7 @@ class Checked {
   async #list(): Promise<void> {
     if (this.#events.length === 0) return;
     const listed: StoredEvent[] = [];
-    for (let after: string | undefined; ; ) {
+    for (let after: string | undefined; ;) {
       const query = { topic, limit: 3 };
       const page = await this.db.events.listPending({ ...query, ...(after && { after }) });
       listed.push(...page.items);

@@ -13,9 +13,7 @@ const topic = "t";
 function publishAll(db: Engine, from: number, to: number): Promise<unknown> {
   const events = Array.from({ length: to - from }, (_, n) => `e${from + n}`);
   const far = Date.UTC(2040, 0, 1);
-  return Promise.all(
-    events.map((id) => db.events.publish({ topic, id, at: far, payload: "x" })),
-  );
+  return Promise.all(events.map((id) => db.events.publish({ topic, id, at: far, payload: "x" })));
 }
 
 async function storedCount(db: Engine): Promise<number> {

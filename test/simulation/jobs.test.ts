@@ -75,14 +75,16 @@ function abandon(workers: readonly EventWorker[]): void {
 type Request = (db: Database) => Promise<unknown>;
 
 function orderRequests(id: string): Request[] {
-  const signal = (n: number): Request => (db) => {
-    // A request whose reply was lost is repeated, and must not signal twice.
-    return db.transact(async (tx) => {
-      if (await tx.bucket("sent").findOne({ _id: `${id}/${n}` })) return;
-      await tx.bucket("sent").insertOne({ _id: `${id}/${n}` });
-      await tx.workflows.signal(order, id, "paid", n);
-    });
-  };
+  const signal =
+    (n: number): Request =>
+    (db) => {
+      // A request whose reply was lost is repeated, and must not signal twice.
+      return db.transact(async (tx) => {
+        if (await tx.bucket("sent").findOne({ _id: `${id}/${n}` })) return;
+        await tx.bucket("sent").insertOne({ _id: `${id}/${n}` });
+        await tx.workflows.signal(order, id, "paid", n);
+      });
+    };
   const result: Request = (db) => db.workflows.handle(order, id).result();
   return [(db) => db.workflows.start(order, id, id), ...range(SIGNALS).map(signal), result];
 }
@@ -183,7 +185,10 @@ async function check(db: Database, runIds: string[], batchIds: string[]): Promis
     assert.deepEqual((await db.workflows.get(order, id))?.result, range(SIGNALS));
   }
   const counts = { sum: 4, total: 7, done: 4, dead: 2, cancelled: 1 };
-  assert.deepEqual(await stored("joins"), batchIds.map((id) => ({ id, ...counts })));
+  assert.deepEqual(
+    await stored("joins"),
+    batchIds.map((id) => ({ id, ...counts })),
+  );
 }
 
 test("transact steps and joins take effect exactly once, and no signal is lost", async (t) => {

@@ -189,7 +189,7 @@ async function watch(db: BucketShards, collection: string): Promise<() => Promis
   const resumeAfter = ((await open({}))["cursor"] as Plain)["postBatchResumeToken"];
   return async () => {
     const events: Plain[] = [];
-    for (let answer = await open({ resumeAfter }); batchOf(answer).length > 0; ) {
+    for (let answer = await open({ resumeAfter }); batchOf(answer).length > 0;) {
       events.push(...batchOf(answer));
       answer = await db.run({ getMore: cursorIdOf(answer), collection, maxTimeMS: 1 });
     }
@@ -199,13 +199,19 @@ async function watch(db: BucketShards, collection: string): Promise<() => Promis
 
 function checkItems(clients: Clients, items: readonly Plain[], events: readonly Plain[]): void {
   const { sent, acknowledged } = clients.sweeps;
-  assert.deepEqual(items.map(({ n = 0 }) => n), clients.increments);
+  assert.deepEqual(
+    items.map(({ n = 0 }) => n),
+    clients.increments,
+  );
   for (const { _id, swept = 0, version = 0 } of items) {
     assert.ok(Number(swept) >= acknowledged && Number(swept) <= sent);
     const versions = events
       .filter(({ documentKey }) => (documentKey as Plain)["_id"] === _id)
       .map((event) => ((event["updateDescription"] as Plain)["updatedFields"] as Plain)["version"]);
-    assert.deepEqual(versions, Array.from({ length: Number(version) }, (_, at) => at + 1));
+    assert.deepEqual(
+      versions,
+      Array.from({ length: Number(version) }, (_, at) => at + 1),
+    );
   }
 }
 
@@ -238,6 +244,9 @@ for (const seed of seeds(1, 30)) {
     checkItems(clients, await db.find("items"), await itemEvents());
     const kinds = (await lockEvents()).map(({ operationType }) => `${String(operationType)} `);
     assert.equal(kinds.join(""), "insert update delete ".repeat(clients.counts.locks));
-    assert.equal(db.stored().reduce((a, b) => a + b), ids.length);
+    assert.equal(
+      db.stored().reduce((a, b) => a + b),
+      ids.length,
+    );
   });
 }

@@ -67,7 +67,10 @@ class World {
       await this.#db.advance(1000);
     }
     assert.deepEqual(this.#violations, []);
-    assert.deepEqual(this.#ids.filter((id) => !this.#ended.has(id)), []);
+    assert.deepEqual(
+      this.#ids.filter((id) => !this.#ended.has(id)),
+      [],
+    );
     assert.deepEqual([...((await events.getGroup("g"))[0]?.lag.values() ?? [])], [0, 0, 0, 0]);
   }
 

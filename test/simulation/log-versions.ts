@@ -88,7 +88,10 @@ export class LogVersions {
       this.strays.push(`message ${sequence} under fence ${fence}, after record ${parent.index}`);
       return;
     }
-    const { crc, record: { index, body } } = decoded;
+    const {
+      crc,
+      record: { index, body },
+    } = decoded;
     this.#apply(body);
     const version = { index, crc, body, rowsHash: this.#rowsHash, parent };
     this.#current.push(version);

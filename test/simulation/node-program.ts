@@ -119,7 +119,7 @@ export class NodeProgram {
   async *#pending(topic: string): AsyncGenerator<StoredEvent, void> {
     const known = await this.#world.db.events.listTopics();
     if (!known.some((info) => info.topic === topic)) return;
-    for (let after: string | undefined; ; ) {
+    for (let after: string | undefined; ;) {
       const more = after === undefined ? {} : { after };
       const page = await this.#world.db.events.listPending({ topic, limit: 7, ...more });
       yield* page.items;

@@ -138,7 +138,7 @@ export class NodeWorld {
   // --- Time ------------------------------------------------------------------------------------
 
   async advance(ms: number): Promise<void> {
-    for (let left = ms; ; ) {
+    for (let left = ms; ;) {
       const step = Math.min(left, advanceMsMax);
       await this.node.clock.advance(step);
       this.model.sawWall(this.now);

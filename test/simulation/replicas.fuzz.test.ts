@@ -102,9 +102,18 @@ for (const seed of seeds(1, 10)) {
       }
       assert.deepEqual(written, new Set(documentLists.values()));
       const values = await all.until(last.call(["MGET", ...ballast.keys]));
-      assert.deepEqual(values, ballast.keys.map(() => ballast.value));
+      assert.deepEqual(
+        values,
+        ballast.keys.map(() => ballast.value),
+      );
       for (let shard = 1; shard < all.doors; shard++) {
-        assert.deepEqual(all.nodesOf(shard).map((node) => all.zoneOf(node)).sort(), shape.zones);
+        assert.deepEqual(
+          all
+            .nodesOf(shard)
+            .map((node) => all.zoneOf(node))
+            .sort(),
+          shape.zones,
+        );
       }
       assert.ok(Math.min(history.committed, all.counts.copies, all.counts.removals) > 0);
     });

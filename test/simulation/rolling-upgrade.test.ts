@@ -22,7 +22,10 @@ test("buckets and topics stay on shard 0 until the last node is upgraded", async
   await all.time.advance(100);
 
   for (const name of ["a", "b"]) await create(name);
-  assert.deepEqual(documents.placer?.buckets.map((each) => each.placement), [undefined, undefined]);
+  assert.deepEqual(
+    documents.placer?.buckets.map((each) => each.placement),
+    [undefined, undefined],
+  );
   assert.deepEqual([topics.countOn(META), topics.countOn(1)], [2, 0]);
   const refusal = /Cannot .*: node n9 runs an earlier release/;
   for (const command of ["BUCKET.DIVIDE a", "LPUSH a 1", "MAP.GET a"]) {

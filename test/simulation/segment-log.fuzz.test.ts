@@ -134,7 +134,10 @@ class World {
       assert.equal(index, expected++);
       assert.equal(time, index * 2);
       const candidates = this.candidates.get(index) ?? [];
-      assert.ok(candidates.some((each) => each.equals(body)), `body of record ${index}`);
+      assert.ok(
+        candidates.some((each) => each.equals(body)),
+        `body of record ${index}`,
+      );
     }
     assert.equal(expected, log.head + 1);
     const from = log.first + this.random.below(log.head - log.first + 2);
@@ -221,7 +224,10 @@ async function live(world: World, log: SegmentLog): Promise<number> {
   const end = random.below(4);
   if (end === 0) {
     world.disk.setCapacity(1e9);
-    const closed = await log.close().then(() => true, () => false);
+    const closed = await log.close().then(
+      () => true,
+      () => false,
+    );
     if (closed) world.durable = world.acknowledged;
     const isKilled = random.below(2) === 0 && !world.disk.isStopped;
     world.disk = isKilled ? world.disk.kill() : world.disk.crash();
@@ -244,7 +250,10 @@ async function openSometimesInterrupted(world: World, promised: number): Promise
   let survives = promised;
   for (let tries = world.random.below(3); tries > 0; tries--) {
     world.disk.powerOffAfter(1 + world.random.below(6));
-    const opened = await world.open().then((log) => log, () => undefined);
+    const opened = await world.open().then(
+      (log) => log,
+      () => undefined,
+    );
     if (opened !== undefined) {
       await world.verify(opened, survives).catch((error: unknown) => {
         if (error instanceof assert.AssertionError) throw error;

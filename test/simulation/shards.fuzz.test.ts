@@ -69,7 +69,10 @@ for (const seed of seeds(3, 100)) {
       await checkBooks(all, bank);
       await checkMapBooks(all, maps);
       assert.ok(couriers.audits > 0 && (await all.until(couriers.audit(all.connect(0)))));
-      const left = all.engine(0).zmap("m3").range({ begin: "still:", limit: 2 * STILL_ENTRIES });
+      const left = all
+        .engine(0)
+        .zmap("m3")
+        .range({ begin: "still:", limit: 2 * STILL_ENTRIES });
       assert.equal((await all.until(left)).length, STILL_ENTRIES);
       await checkShards(all);
       for (const { transfers, counts } of [bank, maps]) {

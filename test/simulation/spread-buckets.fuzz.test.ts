@@ -7,8 +7,13 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { must } from "../../src/base/assert.ts";
 import { sleep, within } from "../../src/ports/sleep.ts";
-import { batchOf, BucketShards, cursorIdOf } from "../support/spread-buckets.ts";
-import { numbered, retryable } from "../support/spread-buckets.ts";
+import {
+  batchOf,
+  BucketShards,
+  cursorIdOf,
+  numbered,
+  retryable,
+} from "../support/spread-buckets.ts";
 import type { Plain } from "../support/spread-buckets.ts";
 import { seeds } from "../support/torture.ts";
 import { ShardFaults } from "./shard-faults.ts";
@@ -69,7 +74,11 @@ class Clients {
     const to = must([0, 1, 2, "_id", "k"][random.below(5)]);
     const moved = this.#db.beginMove(number % 2 === 0 ? "log" : "accounts", to);
     // A fault may interrupt it, and its shard may be drained.
-    await within(time, 1_000, moved.then(() => this.moves++).catch(() => {}));
+    await within(
+      time,
+      1_000,
+      moved.then(() => this.moves++).catch(() => {}),
+    );
     await sleep(time, random.below(100));
   }
 
@@ -109,12 +118,18 @@ for (const seed of seeds(1, 30)) {
     await faults.rest();
     const { balances, logged, moves } = clients;
     t.diagnostic(`${faults.counts.kills} kills, ${moves} moves, ${logged.length} documents`);
-    assert.deepEqual((await db.find("accounts")).map(({ n = 0 }) => n), balances);
+    assert.deepEqual(
+      (await db.find("accounts")).map(({ n = 0 }) => n),
+      balances,
+    );
     assert.deepEqual(await db.find("log"), logged);
     assert.equal((await db.run({ validate: "log" }))["valid"], true);
-    assert.equal(db.stored().reduce((a, b) => a + b), ACCOUNTS + logged.length);
+    assert.equal(
+      db.stored().reduce((a, b) => a + b),
+      ACCOUNTS + logged.length,
+    );
     const kinds = logged.map(() => "");
-    for (let answer = await watch({ resumeAfter }); batchOf(answer).length > 0; ) {
+    for (let answer = await watch({ resumeAfter }); batchOf(answer).length > 0;) {
       for (const { documentKey, operationType } of batchOf(answer)) {
         kinds[(documentKey as Plain)["_id"] as number] += `${String(operationType)} `;
       }

@@ -189,7 +189,10 @@ class Run {
     const { items } = await db.events.listPending({ topic: "t" }).catch(() => ({ items: [] }));
     assert.deepEqual(new Map(items.map(({ id, at }) => [id, at])), events);
     const faults = [...findKeysFaults(engine.openSession().view())];
-    assert.deepEqual(faults.map(({ problem }) => problem), []);
+    assert.deepEqual(
+      faults.map(({ problem }) => problem),
+      [],
+    );
   }
 }
 

@@ -228,8 +228,14 @@ export class LimitsWorld {
     assert.ok(!job.isAcknowledged, `${shown([run])} starts after its ack() has resolved`);
     const lately = this.#declared.filter(({ until }) => until >= from - travelMs);
     const ofKey = this.runs.filter((each) => each.job.key === job.key);
-    checkLimits(this.runs, lately.map(({ limits }) => limits));
-    checkLimits(ofKey, lately.map(({ limits }) => limits.perKey ?? {}));
+    checkLimits(
+      this.runs,
+      lately.map(({ limits }) => limits),
+    );
+    checkLimits(
+      ofKey,
+      lately.map(({ limits }) => limits.perKey ?? {}),
+    );
   }
 
   #end(process: Process): void {

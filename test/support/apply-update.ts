@@ -1,7 +1,10 @@
 /** Updates of documents, all written as extended JSON. */
 import assert from "node:assert/strict";
-import { parseExtendedDocument, parseExtendedJson } from "../../src/bson/extended-json.ts";
-import { printExtendedJson } from "../../src/bson/extended-json.ts";
+import {
+  parseExtendedDocument,
+  parseExtendedJson,
+  printExtendedJson,
+} from "../../src/bson/extended-json.ts";
 import { ObjectId } from "../../src/bson/types.ts";
 import type { BsonArray, BsonDocument } from "../../src/bson/types.ts";
 import { encodeDocument } from "../../src/bson/write.ts";

@@ -1,9 +1,20 @@
 /** Random values of every BSON type, many of them nearly equal. */
 import * as fc from "fast-check";
 import { writeDecimal } from "../../src/bson/decimal.ts";
-import { Binary, BsonDate, BsonRegex, BsonSymbol, Code, DbPointer } from "../../src/bson/types.ts";
-import { doubleOf, maxKey, minKey, ObjectId, Timestamp } from "../../src/bson/types.ts";
-import { undefinedValue } from "../../src/bson/types.ts";
+import {
+  Binary,
+  BsonDate,
+  BsonRegex,
+  BsonSymbol,
+  Code,
+  DbPointer,
+  doubleOf,
+  maxKey,
+  minKey,
+  ObjectId,
+  Timestamp,
+  undefinedValue,
+} from "../../src/bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../src/bson/types.ts";
 
 const texts = fc.oneof(

@@ -26,10 +26,13 @@ export function bundledProgram(path: string): string {
     logLevel: "error",
   });
   writeFileSync(script, asAscii(must(outputFiles[0]).text));
-  writeFileSync(launcher, `
+  writeFileSync(
+    launcher,
+    `
     import { cacheDirectory, loadScript } from ${JSON.stringify(codeCache)};
     const options = { directory: cacheDirectory(process.env), variant: "test" };
     loadScript(${JSON.stringify(script)}, options).saveCache();
-  `);
+  `,
+  );
   return launcher;
 }

@@ -34,11 +34,13 @@ export class DocumentBank {
   async transfer(): Promise<void> {
     const _id = ++this.#last;
     const [from, to] = [_id % ACCOUNTS, (5 * _id + 1) % ACCOUNTS];
-    const done = this.#client.withSession((session) => session.withTransaction(async () => {
-      await this.#accounts.updateOne({ _id: from }, { $inc: { balance: -_id } }, { session });
-      await this.#accounts.updateOne({ _id: to }, { $inc: { balance: _id } }, { session });
-      await this.#journal.insertOne({ _id, from, to }, { session });
-    }));
+    const done = this.#client.withSession((session) =>
+      session.withTransaction(async () => {
+        await this.#accounts.updateOne({ _id: from }, { $inc: { balance: -_id } }, { session });
+        await this.#accounts.updateOne({ _id: to }, { $inc: { balance: _id } }, { session });
+        await this.#journal.insertOne({ _id, from, to }, { session });
+      }),
+    );
     try {
       await done;
       this.acknowledged.push(_id);
@@ -52,7 +54,10 @@ export class DocumentBank {
   async audit(): Promise<void> {
     const entries = await this.#journal.find().sort({ _id: 1 }).toArray();
     const ids = entries.map(({ _id }) => _id);
-    assert.deepEqual(ids.filter((id) => !this.#unknown.has(id)), this.acknowledged);
+    assert.deepEqual(
+      ids.filter((id) => !this.#unknown.has(id)),
+      this.acknowledged,
+    );
     const expected = emptyAccounts();
     for (const account of expected) {
       for (const { _id, from, to } of entries) {

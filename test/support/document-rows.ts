@@ -8,8 +8,14 @@ import { idKeyOf } from "../../src/models/documents/bucket-writer.ts";
 import type { Bucket } from "../../src/models/documents/bucket.ts";
 import { BucketCatalog } from "../../src/models/documents/catalog.ts";
 import { figuresOf } from "../../src/models/documents/figures.ts";
-import { documentsHead, documentsPrefix, entriesHead } from "../../src/models/documents/rows.ts";
-import { entryValue, figuresKey, rangeOf } from "../../src/models/documents/rows.ts";
+import {
+  documentsHead,
+  documentsPrefix,
+  entriesHead,
+  entryValue,
+  figuresKey,
+  rangeOf,
+} from "../../src/models/documents/rows.ts";
 import type { ReadView } from "../../src/store/base-tree.ts";
 
 /**

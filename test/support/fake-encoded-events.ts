@@ -11,8 +11,8 @@ import type {
   BatchReceipt,
   EventInput,
   PublishReceipt,
+  ReplayOptions,
 } from "../../src/engine/events/events-api.ts";
-import type { ReplayOptions } from "../../src/engine/events/events-api.ts";
 import { eventMessage } from "../../src/protocols/grpc/messages/convert-messages.ts";
 import type { EventMessage } from "../../src/protocols/grpc/messages/messages.ts";
 import { messageDefinition } from "../../src/protocols/grpc/messages/proto-file.ts";

@@ -15,27 +15,25 @@ import type {
   BatchReceipt,
   ChangedEvents,
   DeadLetter,
-} from "../../src/engine/events/events-api.ts";
-import type { RetentionResult } from "../../src/engine/events/retention-api.ts";
-import type { EventState } from "../../src/engine/events/events-api.ts";
-import type { EventInput, EventSelector, EventsApi } from "../../src/engine/events/events-api.ts";
-import type {
+  EventInput,
+  EventsApi,
+  EventSelector,
+  EventState,
   GroupInfo,
   GroupLimits,
   Page,
   PartitionInfo,
-} from "../../src/engine/events/events-api.ts";
-import type { PublishReceipt, RunReceipt } from "../../src/engine/events/events-api.ts";
-import type {
+  PublishReceipt,
   ReplayOptions,
+  RunReceipt,
   Schedule,
-} from "../../src/engine/events/events-api.ts";
-import type {
   ScheduleInput,
   SchedulerStatus,
   StoredEvent,
+  TopicInfo,
+  TopicSettings,
 } from "../../src/engine/events/events-api.ts";
-import type { TopicInfo, TopicSettings } from "../../src/engine/events/events-api.ts";
+import type { RetentionResult } from "../../src/engine/events/retention-api.ts";
 import type { EngineStats } from "../../src/engine/common/metrics.ts";
 
 const settings: TopicSettings = {
@@ -242,8 +240,17 @@ export class FakeEvents
     const { topic, name, cron } = input;
     const payload = Buffer.from(textOfNumber(input.payload));
     const schedule: Schedule = {
-      topic, name, cron, timeZone: "UTC", payload, meta: {}, jitterMs: 0,
-      missed: "fire-once", paused: false, nextAt: 60_000, runs: 0,
+      topic,
+      name,
+      cron,
+      timeZone: "UTC",
+      payload,
+      meta: {},
+      jitterMs: 0,
+      missed: "fire-once",
+      paused: false,
+      nextAt: 60_000,
+      runs: 0,
     };
     this.#schedules.set(`${topic}/${name}`, schedule);
     return schedule;
@@ -275,7 +282,11 @@ export class FakeEvents
 
   async listDeadLetters(): Promise<Page<DeadLetter>> {
     const items = [...this.stored.values()].map((event) => ({
-      ...event, group: "g", attempts: 6, lastError: "failed", deadAt: 9,
+      ...event,
+      group: "g",
+      attempts: 6,
+      lastError: "failed",
+      deadAt: 9,
     }));
     return { items };
   }
@@ -306,8 +317,15 @@ export class FakeEvents
     const committedOffsets = new Map([[0, 5]]);
     const memberOffsets = new Map([["m", 7]]);
     return {
-      group, topic, partitions: [0], committedOffsets, memberOffsets, lastRebalanceAt: 1,
-      lag: new Map([[0, 2]]), paused: false, limits: {},
+      group,
+      topic,
+      partitions: [0],
+      committedOffsets,
+      memberOffsets,
+      lastRebalanceAt: 1,
+      lag: new Map([[0, 2]]),
+      paused: false,
+      limits: {},
     };
   }
 

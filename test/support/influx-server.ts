@@ -12,9 +12,7 @@ import type { SimulatedClock } from "../../src/ports/simulated-clock.ts";
 import { openQueryFixture } from "./query-fixture.ts";
 import type { DroppedSamples } from "../../src/protocols/http/influx/drop-tally.ts";
 
-export async function influxServer(
-  limits: Parameters<typeof openQueryFixture>[2] = {},
-): Promise<{
+export async function influxServer(limits: Parameters<typeof openQueryFixture>[2] = {}): Promise<{
   readonly server: FastifyInstance;
   readonly access: SeriesAccess;
   readonly users: Users;

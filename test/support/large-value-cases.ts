@@ -15,7 +15,10 @@ const sized = { $project: { n: { $size: "$all" } } };
 
 /** Pipelines for values that end in 2, 1 and 2, and the field n of their results. */
 const cases: readonly (readonly [readonly unknown[], readonly unknown[]])[] = [
-  [[{ $group: { _id: "$v", n: { $sum: 1 } } }, { $project: { _id: 0 } }], [2, 1]],
+  [
+    [{ $group: { _id: "$v", n: { $sum: 1 } } }, { $project: { _id: 0 } }],
+    [2, 1],
+  ],
   [[{ $group: { _id: 0, all: { $addToSet: "$v" } } }, sized], [2]],
   [[{ $group: { _id: 0, m: { $min: { v: "$v", n: "$n" } } } }, { $project: { n: "$m.n" } }], [1]],
   [[{ $group: { _id: 0, n: { $top: { sortBy: { v: 1 }, output: "$n" } } } }], [1]],

@@ -36,10 +36,13 @@ export function firstMatch(pattern: string, text: string, options = "") {
   const compiled = compilePattern(new BsonRegex(pattern, options));
   const subject = subjectOf(text);
   const [bounds] = resultsOf(compiled.matchesIn(subject));
-  return bounds && Array.from({ length: compiled.groupCount + 1 }, (_, group) => {
-    const [start = -1, end = -1] = bounds.slice(2 * group);
-    return end < 0 ? undefined : subject.bytes.toString("utf8", start, end);
-  });
+  return (
+    bounds &&
+    Array.from({ length: compiled.groupCount + 1 }, (_, group) => {
+      const [start = -1, end = -1] = bounds.slice(2 * group);
+      return end < 0 ? undefined : subject.bytes.toString("utf8", start, end);
+    })
+  );
 }
 
 /**
@@ -58,7 +61,8 @@ export function commonPatterns(isRegular: boolean): fc.Arbitrary<string> {
       fc.constantFrom("^", "$", "\\b", "\\B"),
       fc.tuple(tie("sequence"), tie("sequence")).map(([a, b]) => `(${a}|${b})`),
       fc.tuple(tie("sequence"), chars, counts).map(([a, b, count]) => `(?:${a}${b})${count}`),
-      fc.tuple(fc.constantFrom(...(isRegular ? ["("] : looks)), tie("sequence"))
+      fc
+        .tuple(fc.constantFrom(...(isRegular ? ["("] : looks)), tie("sequence"))
         .map(([opening, body]) => `${opening}${body})`),
     ),
   })).sequence;

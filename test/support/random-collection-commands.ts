@@ -37,11 +37,14 @@ const runAll = `
 
 export function randomCollectionCommand(words: RandomWords): readonly string[] {
   const member = (): string => `m${words.below(80)}`.padEnd(40, ".");
-  return words.of(forms).split(" ").flatMap((part) => {
-    if (part === "members") return words.times(1, 40, () => [member()]);
-    if (part === "pairs") return words.times(1, 30, () => [String(words.below(40)), member()]);
-    return part === "member" ? member() : words.of((choices[part] ?? part).split("|"));
-  });
+  return words
+    .of(forms)
+    .split(" ")
+    .flatMap((part) => {
+      if (part === "members") return words.times(1, 40, () => [member()]);
+      if (part === "pairs") return words.times(1, 30, () => [String(words.below(40)), member()]);
+      return part === "member" ? member() : words.of((choices[part] ?? part).split("|"));
+    });
 }
 
 /** It declares a few keys, which need not be those that it uses. */

@@ -3,7 +3,13 @@ import type { Random } from "../../src/ports/random.ts";
 
 type Pair = readonly [number, number];
 
-const centers: readonly Pair[] = [[0, 0], [45, 35.26], [180, 10], [13.4, 52.5], [-70, 89.5]];
+const centers: readonly Pair[] = [
+  [0, 0],
+  [45, 35.26],
+  [180, 10],
+  [13.4, 52.5],
+  [-70, 89.5],
+];
 const sizes = [1e-7, 1e-4, 0.01, 1, 25];
 
 export class RandomPlaces {

@@ -60,11 +60,7 @@ export function requirePython(t: TestContext, name: "redis" | "influxdb"): strin
   return required(t, python, missingServer(`python3-${name}`));
 }
 
-function required(
-  t: TestContext,
-  path: string | undefined,
-  missing: string,
-): string | undefined {
+function required(t: TestContext, path: string | undefined, missing: string): string | undefined {
   if (path !== undefined) return path;
   if (process.env["CI"] === "true") throw new Error(missing);
   t.skip(missing);

@@ -3,8 +3,11 @@ import assert from "node:assert/strict";
 import type { TestContext } from "node:test";
 import { context, SpanStatusCode, trace } from "@opentelemetry/api";
 import { AsyncLocalStorageContextManager } from "@opentelemetry/context-async-hooks";
-import { InMemorySpanExporter, SimpleSpanProcessor } from "@opentelemetry/sdk-trace";
-import { TracerProvider } from "@opentelemetry/sdk-trace";
+import {
+  InMemorySpanExporter,
+  SimpleSpanProcessor,
+  TracerProvider,
+} from "@opentelemetry/sdk-trace";
 import type { ReadableSpan } from "@opentelemetry/sdk-trace";
 import { inSpan } from "../../src/ports/tracing.ts";
 import { until } from "./until.ts";
@@ -60,9 +63,11 @@ export class RecordedSpans {
 
   /** All that a collector would get of them but ids and times. */
   get text(): string {
-    return JSON.stringify(this.all.map((span) => {
-      return [span.name, span.attributes, span.status, span.events];
-    }));
+    return JSON.stringify(
+      this.all.map((span) => {
+        return [span.name, span.attributes, span.status, span.events];
+      }),
+    );
   }
 }
 

@@ -30,7 +30,10 @@ export async function writeAllTypes(link: RespLink, size: number): Promise<void>
     ["XGROUP", "CREATE", "empty", "g", 0, "MKSTREAM"],
     ...keys.slice(1, -1).map((key) => ["PEXPIREAT", key, 4e12 + size]),
   ];
-  assert.deepEqual((await link.run(commands)).filter((reply) => reply instanceof RespError), []);
+  assert.deepEqual(
+    (await link.run(commands)).filter((reply) => reply instanceof RespError),
+    [],
+  );
 }
 
 export async function readAllTypes(link: RespLink): Promise<unknown> {

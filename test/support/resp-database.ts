@@ -48,7 +48,10 @@ export async function serveResp(engine: Engine, clock: Clock, routing?: RespRout
     pipe(): PipeClient {
       const client = new PipeClient(listener.port);
       const socket = connect(listener.port, "127.0.0.1").on("error", () => client.close());
-      client.socket.pipe(socket).pipe(client.socket).on("close", () => socket.destroy());
+      client.socket
+        .pipe(socket)
+        .pipe(client.socket)
+        .on("close", () => socket.destroy());
       clients.push(client);
       return client;
     },

@@ -23,9 +23,41 @@ const INPUTS_PER_TURN = 200;
 const special = "\r\n$*-0123456789\"'";
 
 const words = [
-  "", "a", "b", "k1", "*", "[a-", "\\", "0", "1", "-1", "3", "1.5", "nan", "9223372036854775807",
-  "99999999999999999999", "ON", "OFF", "GET", "SET", "LIST", "INFO", "ID", "MATCH", "COUNT", "EX",
-  "PX", "NX", "XX", "TYPE", "LIMIT", "REVERSE", "AUTH", "SETNAME", "\xff\x00", "a\r\nb",
+  "",
+  "a",
+  "b",
+  "k1",
+  "*",
+  "[a-",
+  "\\",
+  "0",
+  "1",
+  "-1",
+  "3",
+  "1.5",
+  "nan",
+  "9223372036854775807",
+  "99999999999999999999",
+  "ON",
+  "OFF",
+  "GET",
+  "SET",
+  "LIST",
+  "INFO",
+  "ID",
+  "MATCH",
+  "COUNT",
+  "EX",
+  "PX",
+  "NX",
+  "XX",
+  "TYPE",
+  "LIMIT",
+  "REVERSE",
+  "AUTH",
+  "SETNAME",
+  "\xff\x00",
+  "a\r\nb",
 ];
 
 /** Runs `inputs` inputs; throws when one of them breaks a rule, with the bytes that did. */
@@ -126,7 +158,7 @@ function feed(server: ListeningServer, bytes: Buffer, pick: Pick): void {
   const parser = new RequestParser();
   const reply = new ReplyWriter(new ReplySlab());
   try {
-    for (let at = 0; at < bytes.length && isOpen; ) {
+    for (let at = 0; at < bytes.length && isOpen;) {
       const size = 1 + pick(40);
       parser.push(bytes.subarray(at, at + size));
       at += size;

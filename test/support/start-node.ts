@@ -23,7 +23,10 @@ export async function startNode(
   const directory = await mkdtemp(join(tmpdir(), "cronosdb-node-"));
   const starting = ServerProcess.start(directory, [...steadyFlags, ...flags], options);
   t.after(async () => {
-    await starting.then((server) => server.stop("SIGKILL"), () => undefined);
+    await starting.then(
+      (server) => server.stop("SIGKILL"),
+      () => undefined,
+    );
     await rm(directory, { recursive: true, force: true, maxRetries: 5 });
   });
   const server = await starting;

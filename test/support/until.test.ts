@@ -5,14 +5,23 @@ import { until, untilEqual } from "./until.ts";
 test("until() resolves with the first truthy value, or rejects with an error", async () => {
   const values = [undefined, 0, false, "ready", "later"];
   assert.equal(await until(async () => values.shift()), "ready");
-  await assert.rejects(until(() => Promise.reject(new Error("refused"))), /refused/);
+  await assert.rejects(
+    until(() => Promise.reject(new Error("refused"))),
+    /refused/,
+  );
 });
 
 test("a wait that fails shows the condition, the explanation and the difference", async () => {
   const options = { timeoutMs: 1, explain: () => "the log" };
   const isReady = false;
-  await assert.rejects(until(() => isReady, options), /\(\) => isReady\nthe log/);
-  await assert.rejects(untilEqual(() => ["found"], ["wanted"], options), /found[^]*wanted[^]*log/);
+  await assert.rejects(
+    until(() => isReady, options),
+    /\(\) => isReady\nthe log/,
+  );
+  await assert.rejects(
+    untilEqual(() => ["found"], ["wanted"], options),
+    /found[^]*wanted[^]*log/,
+  );
   let count = 0;
   await untilEqual(() => ({ count: ++count }), { count: 3 });
   assert.equal(count, 3);

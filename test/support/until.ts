@@ -54,7 +54,7 @@ export async function untilEqual(
     ...options,
     explain: async () => {
       const difference = { actual: last, expected, operator: "deepStrictEqual" };
-      return `${new assert.AssertionError(difference).message}\n${await options.explain?.() ?? ""}`;
+      return `${new assert.AssertionError(difference).message}\n${(await options.explain?.()) ?? ""}`;
     },
   });
 }

@@ -1,7 +1,11 @@
 /** A database whose webhooks post to a fake receiver. */
 import type { TestContext } from "node:test";
-import type { Outbound, Post, PostAnswer } from "../../src/engine/webhooks/webhook.ts";
-import type { WebhookRequest } from "../../src/engine/webhooks/webhook.ts";
+import type {
+  Outbound,
+  Post,
+  PostAnswer,
+  WebhookRequest,
+} from "../../src/engine/webhooks/webhook.ts";
 import { EngineFixture } from "./engine-fixture.ts";
 
 export const everybody = { namespace: "global", account: undefined };

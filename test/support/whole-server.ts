@@ -75,10 +75,15 @@ export async function listed(
   const size = Number((await admin.line()).slice(1));
   const text = size === 0 ? "" : (await admin.match(/\n\r\n$/)).trimEnd();
   if (size === 0) await admin.line();
-  return text.split("\n").filter((line) => line !== "").map((line) => {
-    return Object.fromEntries(line.split(" ").map((field) => {
-      const at = field.indexOf("=");
-      return [field.slice(0, at), field.slice(at + 1)];
-    }));
-  });
+  return text
+    .split("\n")
+    .filter((line) => line !== "")
+    .map((line) => {
+      return Object.fromEntries(
+        line.split(" ").map((field) => {
+          const at = field.indexOf("=");
+          return [field.slice(0, at), field.slice(at + 1)];
+        }),
+      );
+    });
 }

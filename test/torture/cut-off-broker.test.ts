@@ -28,7 +28,10 @@ test("a node leaves the NATS server on its machine when that is cut off", async 
   const place = { servers, localServer, shard: "0", node: "n1" };
   const connecting = connectNode(place, (message) => warnings.push(message));
   t.after(async () => {
-    await connecting.then((connection) => connection.close(), () => undefined);
+    await connecting.then(
+      (connection) => connection.close(),
+      () => undefined,
+    );
     await nats.stop();
     for (const link of [nowhere, ...links.map((each) => each.link)]) link.close();
   });
@@ -39,7 +42,10 @@ test("a node leaves the NATS server on its machine when that is cut off", async 
   const explain = (): string => warnings.join("\n");
   const isStored = async (): Promise<boolean> => {
     await leases.publish(1, 0, Buffer.from("{}"));
-    return leases.state().then(({ lastSequence }) => lastSequence === 1, () => false);
+    return leases.state().then(
+      ({ lastSequence }) => lastSequence === 1,
+      () => false,
+    );
   };
   await until(isStored, { explain });
   t.diagnostic(`stored after ${Math.round(performance.now() - startMs)} ms`);

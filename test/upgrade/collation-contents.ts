@@ -71,7 +71,10 @@ export async function checkCollations(db: Pick<Database, "bucket">): Promise<voi
 
 async function checkQueries(db: Pick<Database, "bucket">): Promise<void> {
   const idsOf = async (bucket: string, filter: Query, options: object): Promise<unknown[]> => {
-    const found = await db.bucket(bucket).find(filter, { ...options, sort: { _id: 1 } }).toArray();
+    const found = await db
+      .bucket(bucket)
+      .find(filter, { ...options, sort: { _id: 1 } })
+      .toArray();
     return found.map(({ _id }) => _id);
   };
   assert.deepEqual(await idsOf("members", { name: "åse" }, { collation: danish }), [0, 1]);

@@ -70,12 +70,18 @@ export async function check(db: CoreDatabase): Promise<void> {
   const again = { topic: "jobs", id: "now-1", at: 1, payload: "p" };
   assert.equal((await db.events.publish(again)).duplicate, true);
   const schedules = await db.events.listSchedules("jobs");
-  assert.deepEqual(schedules.map(({ name, paused }) => [name, paused]), [["yearly", true]]);
+  assert.deepEqual(
+    schedules.map(({ name, paused }) => [name, paused]),
+    [["yearly", true]],
+  );
   assert.equal(String(await db.keys.get("text")), "value");
   assert.equal(String(await db.keys.get("last")), "value");
   assert.ok(((await db.keys.ttl("expiring")) ?? 0) > 0);
   const hash = await db.namespace("shop").keys.hash.getAll("hash");
-  assert.deepEqual(hash.map(({ field, value }) => `${field}=${value}`), ["a=1", "b=2"]);
+  assert.deepEqual(
+    hash.map(({ field, value }) => `${field}=${value}`),
+    ["a=1", "b=2"],
+  );
   assert.equal(String(await db.zmap().get("order:1")), "ann");
 }
 

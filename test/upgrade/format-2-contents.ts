@@ -87,7 +87,10 @@ export async function checkFormat2(db: CoreDatabase): Promise<void> {
   await checkMore(db);
   await checkTypes(db);
   const [load] = await db.series("hosts").query("SELECT count(v), max(v) FROM load");
-  assert.deepEqual(load?.rows.map(({ count, max }) => [count, max]), [[POINTS, POINTS - 1]]);
+  assert.deepEqual(
+    load?.rows.map(({ count, max }) => [count, max]),
+    [[POINTS, POINTS - 1]],
+  );
   for (const key of keys) assert.equal(String(await db.keys.get(key)), key);
   assert.equal(String(await db.zmap("shop").get("order:2")), "bob");
   await checkPlaces(db);
@@ -113,7 +116,11 @@ async function checkPlaces(db: CoreDatabase): Promise<void> {
   ];
   for (const [filter, hint, ids] of queries) {
     const found = await bucket.find(filter, hint === undefined ? {} : { hint }).toArray();
-    assert.deepEqual(found.map(({ _id }) => _id), ids, JSON.stringify(filter));
+    assert.deepEqual(
+      found.map(({ _id }) => _id),
+      ids,
+      JSON.stringify(filter),
+    );
   }
   await assert.rejects(bucket.insert({ code: "c3" }), { code: "ALREADY_EXISTS" });
 }

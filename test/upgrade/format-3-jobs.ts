@@ -20,17 +20,21 @@ const runStates = {
 function define({ defineJob, defineWorkflow, PermanentError }: Release, isFixed: boolean) {
   const options = { retentionMs: KEPT_MS };
   const review = defineWorkflow("review", (flow, _input: null) => flow.waitFor("verdict"), options);
-  const signup = defineWorkflow("signup", async (flow, kind: string): Promise<unknown> => {
-    const author = await flow.step("author", () => (isFixed ? "new release" : "old release"));
-    await flow.transact("count", async (tx) => void (await tx.keys().increment("signups")));
-    if (kind === "sleeping") await flow.sleep("trial", KEPT_MS);
-    if (kind === "signalled") return [await flow.waitFor("second"), await flow.waitFor("first")];
-    if (kind === "parent") return flow.child("check", review, null);
-    await flow.step("welcome", () => {
-      if (kind === "broken" && !isFixed) throw new PermanentError("No address");
-    });
-    return author;
-  }, options);
+  const signup = defineWorkflow(
+    "signup",
+    async (flow, kind: string): Promise<unknown> => {
+      const author = await flow.step("author", () => (isFixed ? "new release" : "old release"));
+      await flow.transact("count", async (tx) => void (await tx.keys().increment("signups")));
+      if (kind === "sleeping") await flow.sleep("trial", KEPT_MS);
+      if (kind === "signalled") return [await flow.waitFor("second"), await flow.waitFor("first")];
+      if (kind === "parent") return flow.child("check", review, null);
+      await flow.step("welcome", () => {
+        if (kind === "broken" && !isFixed) throw new PermanentError("No address");
+      });
+      return author;
+    },
+    options,
+  );
   return {
     review,
     signup,
@@ -97,5 +101,8 @@ export async function finishWorkflows(db: Database, release: Release): Promise<v
   assert.equal(String(await db.keys.get("signups")), "5", "No step ran twice");
   const sleeping = await db.workflows.get(signup, "sleeping");
   assert.equal(sleeping?.state, "waiting");
-  assert.deepEqual(sleeping.steps.map(({ name }) => name), ["author", "count", "trial"]);
+  assert.deepEqual(
+    sleeping.steps.map(({ name }) => name),
+    ["author", "count", "trial"],
+  );
 }

@@ -33,13 +33,25 @@ export async function writeOperator(engine: Engine): Promise<void> {
 export async function checkOperator(engine: Engine): Promise<void> {
   const { webhooks, limits, users, clock } = engine;
   const monitor = engine.monitors.of("global");
-  assert.deepEqual((await webhooks.list(caller)).map((each) => each.url), [url]);
+  assert.deepEqual(
+    (await webhooks.list(caller)).map((each) => each.url),
+    [url],
+  );
   const life = await monitor.life(topic, "dead");
   assert.match(JSON.stringify(life?.history), /broken/);
-  assert.deepEqual((await monitor.deadErrors({})).errors.map(({ count }) => count), [1]);
-  assert.deepEqual((await monitor.jobs()).map(({ action, at }) => [action, at]), [["retry", FAR]]);
+  assert.deepEqual(
+    (await monitor.deadErrors({})).errors.map(({ count }) => count),
+    [1],
+  );
+  assert.deepEqual(
+    (await monitor.jobs()).map(({ action, at }) => [action, at]),
+    [["retry", FAR]],
+  );
   const { schedules } = await monitor.runs({ from: clock.now() - DAY_MS, to: clock.now() });
-  assert.deepEqual(schedules[0]?.runs.map(({ outcome }) => outcome), ["ran"]);
+  assert.deepEqual(
+    schedules[0]?.runs.map(({ outcome }) => outcome),
+    ["ran"],
+  );
   assert.match(JSON.stringify(limits.list()), /"pendingEvents".*\b7000\b/);
   const changes = await users.changes.list(() => true, { limit: 10 });
   assert.equal(changes.find(({ user }) => user === "ann")?.operation, "paused the topic");

@@ -19,13 +19,22 @@ export async function writeTypes(db: CoreDatabase): Promise<void> {
 export async function checkTypes(db: CoreDatabase): Promise<void> {
   const home = db.series("home");
   const [keys] = await home.query("SHOW FIELD KEYS");
-  assert.deepEqual(keys?.rows.map((row) => Object.values(row)), [
-    ["a", "float"],
-    ["a", "integer"],
-    ["b", "string"],
-  ]);
+  assert.deepEqual(
+    keys?.rows.map((row) => Object.values(row)),
+    [
+      ["a", "float"],
+      ["a", "integer"],
+      ["b", "string"],
+    ],
+  );
   const [points] = await home.query("SELECT a, b FROM m");
-  assert.deepEqual(points?.rows.map(({ a, b }) => [a, b]), [[1, "1"], [2.5, "7"]]);
+  assert.deepEqual(
+    points?.rows.map(({ a, b }) => [a, b]),
+    [
+      [1, "1"],
+      [2.5, "7"],
+    ],
+  );
   const conflict = home.write(`m a=1.5 ${first}`, { precision: "s" });
   await assert.rejects(conflict, /is type float, already exists as type integer dropped=1/);
 }
@@ -38,6 +47,9 @@ export async function checkOldTypes(db: CoreDatabase): Promise<void> {
   assert.deepEqual(await home.query("SELECT * FROM cpu"), before);
   await home.write(`cpu v="x" ${second}`, { precision: "s" });
   const [keys] = await home.query("SHOW FIELD KEYS FROM cpu");
-  assert.deepEqual(keys?.rows.map(({ fieldType }) => fieldType), ["float", "string"]);
+  assert.deepEqual(
+    keys?.rows.map(({ fieldType }) => fieldType),
+    ["float", "string"],
+  );
   assert.deepEqual(await home.query("SELECT * FROM cpu"), before);
 }

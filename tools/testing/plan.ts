@@ -57,7 +57,10 @@ export function groupFiles(files: readonly string[]): string[][] {
     groups.set(key, [...(groups.get(key) ?? []), file]);
   }
   const costOf = (group: readonly string[]): number => {
-    return Math.min(Number.MAX_VALUE, group.reduce((sum, file) => sum + budgetSecondsOf(file), 0));
+    return Math.min(
+      Number.MAX_VALUE,
+      group.reduce((sum, file) => sum + budgetSecondsOf(file), 0),
+    );
   };
   return [...groups.values()].flatMap(evenParts).sort((a, b) => costOf(b) - costOf(a));
 }

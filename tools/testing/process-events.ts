@@ -22,5 +22,5 @@ export interface TestResult {
 
 export function report(event: ProcessEvent): void {
   const line = Buffer.from(`${JSON.stringify(event)}\n`);
-  for (let at = 0; at < line.length; ) at += writeSync(EVENTS_DESCRIPTOR, line, at);
+  for (let at = 0; at < line.length;) at += writeSync(EVENTS_DESCRIPTOR, line, at);
 }

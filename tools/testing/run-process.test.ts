@@ -28,12 +28,18 @@ test("runProcess() reports each test with its file, and the time of each file", 
     'test("c", (t) => t.test("d", () => { throw new Error("wrong"); }));',
   ]);
   const [first, second] = result.files;
-  assert.deepEqual(result.tests.map(({ file, name, outcome }) => [file, name, outcome]), [
-    [first, "a", "passed"],
-    [first, "b", "skipped"],
-    [second, "d", "failed"],
-  ]);
-  assert.deepEqual(result.times.map(({ file }) => file), result.files);
+  assert.deepEqual(
+    result.tests.map(({ file, name, outcome }) => [file, name, outcome]),
+    [
+      [first, "a", "passed"],
+      [first, "b", "skipped"],
+      [second, "d", "failed"],
+    ],
+  );
+  assert.deepEqual(
+    result.times.map(({ file }) => file),
+    result.files,
+  );
   assert.match(failuresOf([result])[0]?.text ?? "", /^Error: wrong/);
 });
 
@@ -42,7 +48,10 @@ test("runProcess() loads files with and without a top-level await", async (t) =>
   const awaiting = `await new Promise(setImmediate); ${plain}`;
   const { tests, files } = await run(t, [awaiting, plain, awaiting]);
   const expected = files.map((file) => [file, "passed"]);
-  assert.deepEqual(tests.map(({ file, outcome }) => [file, outcome]), expected);
+  assert.deepEqual(
+    tests.map(({ file, outcome }) => [file, outcome]),
+    expected,
+  );
 });
 
 test("runProcess() leaves no hook on promises from one file to the next", async (t) => {
@@ -115,13 +124,15 @@ test("runProcess() says where leftover timers and handles come from", async (t) 
 });
 
 test("runProcess() ends what a test has left running", async (t) => {
-  const { output } = await run(t, [`
+  const { output } = await run(t, [
+    `
     import { spawn } from "node:child_process";
     const args = ["-e", "setInterval(() => {}, 1000)"];
     const child = spawn(process.execPath, args, { stdio: "ignore" });
     child.unref();
     test("a", () => console.log(child.pid));
-  `]);
+  `,
+  ]);
   const status = `/proc/${Number(/^\d+$/m.exec(output)?.[0])}/status`;
   assert.doesNotMatch(status, /NaN/);
   const isZombie = (): boolean => /^State:\s+Z/m.test(readFileSync(status, "utf8"));

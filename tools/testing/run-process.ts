@@ -58,10 +58,13 @@ export async function runProcess(
   const record = new ProcessRecord(files);
   const kill = (): void => killGroup(child);
   let hasHung = false;
-  const watchdog = fileMsMax === undefined ? undefined : setTimeout(() => {
-    hasHung = true;
-    kill();
-  }, fileMsMax);
+  const watchdog =
+    fileMsMax === undefined
+      ? undefined
+      : setTimeout(() => {
+          hasHung = true;
+          kill();
+        }, fileMsMax);
   signal?.addEventListener("abort", kill);
   child.once("exit", kill);
   for (const stream of [child.stdout, child.stderr]) {

@@ -77,6 +77,9 @@ function childrenCpuMs(): number {
   if (process.platform !== "linux") return 0;
   const stat = readFileSync("/proc/self/stat", "utf8");
   // cutime and cstime are fields 16 and 17; the name of the program, field 2, may contain spaces.
-  const [user, system] = stat.slice(stat.lastIndexOf(") ") + 2).split(" ").slice(13, 15);
+  const [user, system] = stat
+    .slice(stat.lastIndexOf(") ") + 2)
+    .split(" ")
+    .slice(13, 15);
   return (Number(user) + Number(system)) * TICK_MS;
 }

@@ -9,9 +9,15 @@ import { budgetSecondsByPath, longParts, ownProcessByPath, tierByPath, tierOf } 
 test("every entry of the tables applies to a test file, and every watched folder exists", () => {
   const files = testFiles();
   const paths = [tierByPath, ownProcessByPath, budgetSecondsByPath].flatMap(Object.keys);
-  assert.deepEqual(paths.filter((path) => !files.some((file) => file.startsWith(path))), []);
+  assert.deepEqual(
+    paths.filter((path) => !files.some((file) => file.startsWith(path))),
+    [],
+  );
   const folders = Object.values(longParts).flat();
-  assert.deepEqual(folders.filter((folder) => !existsSync(join(projectRoot, folder))), []);
+  assert.deepEqual(
+    folders.filter((folder) => !existsSync(join(projectRoot, folder))),
+    [],
+  );
 });
 
 test("tierOf() takes the longest path that matches", () => {

@@ -39,11 +39,7 @@ export const longParts: ByPath<readonly string[]> = {
   "test/mongo/layouts/": ["test/support/force-layout.ts"],
   "test/server/blocked-leader.test.ts": ["src/cluster/", "src/server/lease-thread.ts"],
   "test/server/client-cluster.test.ts": ["src/client/", "src/cluster/"],
-  "test/server/detach-shards.test.ts": [
-    "src/cluster/",
-    "src/sharding/",
-    "src/server/detach.ts",
-  ],
+  "test/server/detach-shards.test.ts": ["src/cluster/", "src/sharding/", "src/server/detach.ts"],
   "test/server/direct-cluster.test.ts": ["src/client/owner-connections.ts"],
   "test/server/emergencies.test.ts": ["src/cli/cluster/", "src/cluster/"],
   "test/server/full-brokers.test.ts": ["src/cluster/", "src/log/jetstream/"],
@@ -67,55 +63,64 @@ export const longParts: ByPath<readonly string[]> = {
 
 export const tierByPath: ByPath<Tier> = {
   ...all(["src/", "console/", "tools/", "test/support/", ...endToEnd], "quick"),
-  ...all([
-    "test/interruption/",
-    "test/simulation/events-model.fuzz.test.ts",
-    "test/simulation/schedules.test.ts",
-    "test/simulation/shard.fuzz.test.ts",
-    "test/simulation/transactions.fuzz.test.ts",
-  ], "quick"),
+  ...all(
+    [
+      "test/interruption/",
+      "test/simulation/events-model.fuzz.test.ts",
+      "test/simulation/schedules.test.ts",
+      "test/simulation/shard.fuzz.test.ts",
+      "test/simulation/transactions.fuzz.test.ts",
+    ],
+    "quick",
+  ),
   "test/": "integration",
   // Beside their sources, but with NATS, Redis or InfluxDB, or with servers of several processes.
-  ...all([
-    "src/cli/bench/shard-loads.test.ts",
-    "src/cli/cluster/local-brokers.test.ts",
-    "src/cli/transfer/bullmq-queue.test.ts",
-    "src/cli/transfer/export-bullmq.test.ts",
-    "src/cli/transfer/export-redis.test.ts",
-    "src/cli/transfer/import-bullmq.test.ts",
-    "src/cli/transfer/import-influx.test.ts",
-    "src/cli/transfer/real-redis.test.ts",
-    "src/cli/transfer/redis-types.test.ts",
-    "src/cli/transfer/run-export.test.ts",
-    "src/cluster/broker-report.test.ts",
-    "src/cluster/check-permissions.test.ts",
-    "src/cluster/nats-peers.test.ts",
-    "src/sharding/gather-shards.test.ts",
-    "src/log/jetstream/connect-nats.test.ts",
-    "src/server/processes/child.test.ts",
-    "src/server/processes/front.test.ts",
-    "src/server/processes/shard-process.test.ts",
-    "src/server/processes/supervisor.test.ts",
-    "tools/audit-bundled.test.ts",
-    "tools/testing/shared-brokers.test.ts",
-  ], "integration"),
+  ...all(
+    [
+      "src/cli/bench/shard-loads.test.ts",
+      "src/cli/cluster/local-brokers.test.ts",
+      "src/cli/transfer/bullmq-queue.test.ts",
+      "src/cli/transfer/export-bullmq.test.ts",
+      "src/cli/transfer/export-redis.test.ts",
+      "src/cli/transfer/import-bullmq.test.ts",
+      "src/cli/transfer/import-influx.test.ts",
+      "src/cli/transfer/real-redis.test.ts",
+      "src/cli/transfer/redis-types.test.ts",
+      "src/cli/transfer/run-export.test.ts",
+      "src/cluster/broker-report.test.ts",
+      "src/cluster/check-permissions.test.ts",
+      "src/cluster/nats-peers.test.ts",
+      "src/sharding/gather-shards.test.ts",
+      "src/log/jetstream/connect-nats.test.ts",
+      "src/server/processes/child.test.ts",
+      "src/server/processes/front.test.ts",
+      "src/server/processes/shard-process.test.ts",
+      "src/server/processes/supervisor.test.ts",
+      "tools/audit-bundled.test.ts",
+      "tools/testing/shared-brokers.test.ts",
+    ],
+    "integration",
+  ),
   // Simulations of several shards, and the properties that take longest.
-  ...all([
-    "src/engine/backup/create-backup.fuzz.test.ts",
-    "src/engine/documents/index-entries.fuzz.test.ts",
-    "src/engine/documents/plans.fuzz.test.ts",
-    "src/engine/monitor/monitor.fuzz.test.ts",
-    "src/sharding/documents/",
-    "src/sharding/topics/",
-    "src/engine/series/points/point-views.test.ts",
-    "src/sharding/points/",
-    "src/engine/series/standing/continuous-runner.fuzz.test.ts",
-    "src/mql/expression/compile-expression.fuzz.test.ts",
-    "src/protocols/resp/routing/deferred-command.test.ts",
-    "src/sharding/links/notification-holds.test.ts",
-    "src/protocols/resp/routing/router.fuzz.test.ts",
-    "src/protocols/resp/transaction-failure.test.ts",
-  ], "integration"),
+  ...all(
+    [
+      "src/engine/backup/create-backup.fuzz.test.ts",
+      "src/engine/documents/index-entries.fuzz.test.ts",
+      "src/engine/documents/plans.fuzz.test.ts",
+      "src/engine/monitor/monitor.fuzz.test.ts",
+      "src/sharding/documents/",
+      "src/sharding/topics/",
+      "src/engine/series/points/point-views.test.ts",
+      "src/sharding/points/",
+      "src/engine/series/standing/continuous-runner.fuzz.test.ts",
+      "src/mql/expression/compile-expression.fuzz.test.ts",
+      "src/protocols/resp/routing/deferred-command.test.ts",
+      "src/sharding/links/notification-holds.test.ts",
+      "src/protocols/resp/routing/router.fuzz.test.ts",
+      "src/protocols/resp/transaction-failure.test.ts",
+    ],
+    "integration",
+  ),
   ...all(["bench/", ...Object.keys(longParts)], "long"),
 };
 
@@ -125,25 +130,28 @@ export const tierByPath: ByPath<Tier> = {
  */
 export const ownProcessByPath: ByPath<boolean> = {
   "": false,
-  ...all([
-    "bench/",
-    "src/cli/cluster/rebuild-cluster.test.ts",
-    "src/server/processes/supervisor.test.ts",
-    "test/console/",
-    "test/contracts/jetstream-log.test.ts",
-    "test/contracts/jobs.test.ts",
-    "test/contracts/nats-message-feed.test.ts",
-    "test/crash/",
-    "test/deploy/",
-    "test/docs/examples",
-    "test/end-to-end/",
-    "test/interruption/",
-    "test/mongo/cluster.test.ts",
-    "test/mongo/layouts/",
-    "test/rights/",
-    "test/server/",
-    "test/torture/",
-  ], true),
+  ...all(
+    [
+      "bench/",
+      "src/cli/cluster/rebuild-cluster.test.ts",
+      "src/server/processes/supervisor.test.ts",
+      "test/console/",
+      "test/contracts/jetstream-log.test.ts",
+      "test/contracts/jobs.test.ts",
+      "test/contracts/nats-message-feed.test.ts",
+      "test/crash/",
+      "test/deploy/",
+      "test/docs/examples",
+      "test/end-to-end/",
+      "test/interruption/",
+      "test/mongo/cluster.test.ts",
+      "test/mongo/layouts/",
+      "test/rights/",
+      "test/server/",
+      "test/torture/",
+    ],
+    true,
+  ),
 };
 
 const defaultBudgetSeconds: Readonly<Record<Tier, number>> = {
@@ -176,7 +184,7 @@ export function budgetSecondsOf(file: string): number {
 
 /** Whether the file is of a part of the long tier that one of these changed files concerns. */
 export function isConcernedBy(file: string, changed: readonly string[]): boolean {
-  const folders = file.startsWith("bench/") ? benchSources(file) : lookUp(longParts, file) ?? [];
+  const folders = file.startsWith("bench/") ? benchSources(file) : (lookUp(longParts, file) ?? []);
   return changed.some((path) => folders.some((folder) => path.startsWith(folder)));
 }
 

@@ -10,7 +10,8 @@ import { count, plural } from "../../text/figures.ts";
 import { JobDialog } from "../server/job-dialog.tsx";
 
 export type Chosen = { readonly topic: string } & (
-  { readonly ids: readonly string[] } | { readonly filter: Omit<JobFilter, "topic"> }
+  | { readonly ids: readonly string[] }
+  | { readonly filter: Omit<JobFilter, "topic"> }
 );
 
 export function ChangeButtons({ chosen }: { readonly chosen: Chosen }) {

@@ -25,8 +25,8 @@ export function MissingEvent({ topic, id }: EventName) {
   return (
     <Empty>
       <p>
-        {topic} has no event with this id. Either it was never published, or it finished
-        more than {duration(settings.dedupTtlMs)} ago. {elsewhere}
+        {topic} has no event with this id. Either it was never published, or it finished more than{" "}
+        {duration(settings.dedupTtlMs)} ago. {elsewhere}
       </p>
       {alike.length > 0 && (
         <p class="tags">

@@ -105,8 +105,14 @@ test("the overview names a topic without a group, and the group that stops a sch
     schedules: [{ topic: "t", name: "s", lastRun: { at: now, outcome: "skipped" } }],
   });
   const remedy = "Start one, or delete the group if it is no longer used.";
-  assert.deepEqual(all.map(({ text, params }) => [text, params]), [
-    ["500 due events wait on unserved, which has no group. Start a worker.", { topic: "unserved" }],
-    [`s on t skips runs: group old has no worker. ${remedy}`, { topic: "t", group: "old" }],
-  ]);
+  assert.deepEqual(
+    all.map(({ text, params }) => [text, params]),
+    [
+      [
+        "500 due events wait on unserved, which has no group. Start a worker.",
+        { topic: "unserved" },
+      ],
+      [`s on t skips runs: group old has no worker. ${remedy}`, { topic: "t", group: "old" }],
+    ],
+  );
 });

@@ -81,5 +81,7 @@ function pairsOf(flat: readonly Bytes[]): Pair[] {
 /** Like JSON, but a name may repeat. */
 function fieldsText(fields: readonly Bytes[]): string {
   const quoted = (each: Bytes) => JSON.stringify(typeof each === "string" ? each : escaped(each));
-  return `{${pairsOf(fields).map((pair) => pair.map(quoted).join(": ")).join(", ")}}`;
+  return `{${pairsOf(fields)
+    .map((pair) => pair.map(quoted).join(": "))
+    .join(", ")}}`;
 }

@@ -36,7 +36,7 @@ export function useRuns(query: Query, axis: Axis): Runs {
     let timer: number | undefined;
     const read = async (): Promise<void> => {
       const span = { from: now() + axis.from, to: now() + axis.to };
-      for (let { after, limit } = query; limit > 0; ) {
+      for (let { after, limit } = query; limit > 0;) {
         const asked = { ...query, ...span, after, limit };
         const { schedules, next } = await call("listScheduleRuns", asked, ended.signal);
         const added = schedules.map((each) => [keyOf(each), each] as const);

@@ -73,10 +73,7 @@ export function QueryAnswer({ answer, outcome, liveEnds }: Props) {
 
 function AnswerChart({ lines, outcome, liveEnds }: Omit<Props, "answer"> & { lines: Line[] }) {
   // A live chart moves on with the clock, also while no points arrive.
-  const ends = useMemo(
-    () => liveEnds?.() ?? outcome.ends ?? [],
-    [outcome, liveEnds && tick.value],
-  );
+  const ends = useMemo(() => liveEnds?.() ?? outcome.ends ?? [], [outcome, liveEnds && tick.value]);
   const label = "Line chart of the result; the Table view has the exact values";
   return <Chart label={label} lines={lines} includes={ends} height={340} />;
 }

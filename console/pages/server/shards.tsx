@@ -45,7 +45,11 @@ export function ShardTable({ status }: { readonly status: Shards | undefined }) 
     <Section title={isMoving ? "Shards, moving" : "Shards"}>
       {problem !== undefined && <p class="problem">{problem}</p>}
       {shards.flatMap(({ shard, problems = [] }) => {
-        return problems.map((text) => <p class="problem">Shard {shard}: {text}</p>);
+        return problems.map((text) => (
+          <p class="problem">
+            Shard {shard}: {text}
+          </p>
+        ));
       })}
       <Table label="Shards" columns={columns} rows={shards} />
       {may("addShards") && <Button onClick={() => open(<Add />)}>Add a shard…</Button>}

@@ -113,8 +113,8 @@ function Delete({ topic: { topic, pending, waiting = 0 } }: Props) {
       onSubmit={remove}
     >
       <p>
-        Its groups, schedules and dead letters are deleted too.{" "}
-        {plural(pending + waiting, "event")} will never be delivered.
+        Its groups, schedules and dead letters are deleted too. {plural(pending + waiting, "event")}{" "}
+        will never be delivered.
       </p>
     </Dialog>
   );

@@ -9,7 +9,7 @@ export async function copyFile(disk: Disk, source: DiskFile, path: string): Prom
   const buffer = new Uint8Array(chunkBytes);
   return changeAndSync(disk, path, async (target) => {
     await target.truncate(0);
-    for (let at = 0; ; ) {
+    for (let at = 0; ;) {
       const count = await source.read(buffer, at);
       if (count > 0) await target.write([buffer.subarray(0, count)], at);
       at += count;

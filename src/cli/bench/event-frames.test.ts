@@ -8,7 +8,10 @@ const options = { run: "abc123", topic: "bench-abc123", payloadBytes: 256, count
 
 test("EventFrames.fill makes a batch that protobuf reads", () => {
   const frames = new EventFrames(options);
-  for (const [first, dueAt] of [[0, 1_700_000_000_000], [9_999_999_900, 2_000_000_000_123]]) {
+  for (const [first, dueAt] of [
+    [0, 1_700_000_000_000],
+    [9_999_999_900, 2_000_000_000_123],
+  ]) {
     assert.ok(first !== undefined && dueAt !== undefined);
     frames.fill(first, dueAt);
     assert.equal(frames.bytes.readUInt32BE(1), frames.bytes.length - 5);

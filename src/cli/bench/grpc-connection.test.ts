@@ -19,7 +19,10 @@ test("FrameReader finds every message however the bytes are cut", () => {
         if (end > at) reader.read(bytes.subarray(at, end));
         at = end;
       }
-      assert.deepEqual(found, sent.map((message) => [...message]));
+      assert.deepEqual(
+        found,
+        sent.map((message) => [...message]),
+      );
     }),
   );
 });

@@ -20,5 +20,8 @@ test("pacer() starts calls at its rate until the duration is over", async (t) =>
     t.mock.timers.tick(1);
   }
   await publishing;
-  assert.deepEqual(starts, Array.from({ length: 15 }, (_, call) => call * 20));
+  assert.deepEqual(
+    starts,
+    Array.from({ length: 15 }, (_, call) => call * 20),
+  );
 });

@@ -160,7 +160,10 @@ export class LocalBrokers {
    * Rejects when it ends before: another process may have taken a port meanwhile.
    */
   async restart(name: string): Promise<void> {
-    const plan = must(this.#plans.find((each) => each.name === name), `No server ${name}`);
+    const plan = must(
+      this.#plans.find((each) => each.name === name),
+      `No server ${name}`,
+    );
     const ended = once(this.#spawn(plan), "exit").then(() => {
       throw new Error(`${name} ended while it started`);
     });

@@ -42,5 +42,8 @@ async function claim(port: number): Promise<boolean> {
 
 /** False if the port is taken. */
 function isListening(socket: EventEmitter): Promise<boolean> {
-  return once(socket, "listening").then(() => true, () => false);
+  return once(socket, "listening").then(
+    () => true,
+    () => false,
+  );
 }

@@ -20,14 +20,20 @@ const view = {
 } as const;
 
 const brokers = {
-  servers: [{ address: "a:4222", version: "2.9.10" }, { address: "b:4222", problem: "timeout" }],
+  servers: [
+    { address: "a:4222", version: "2.9.10" },
+    { address: "b:4222", problem: "timeout" },
+  ],
   findings: ["NATS server b:4222 cannot be reached"],
 };
 
 async function serve(t: TestContext, answers: Readonly<Record<string, object>>) {
   const asked: string[] = [];
   const server = createServer((request, response) => {
-    const { url = "", headers: { authorization = "" } } = request;
+    const {
+      url = "",
+      headers: { authorization = "" },
+    } = request;
     asked.push(`${request.method} ${url} ${authorization}`);
     const answer = answers[url];
     response.statusCode = answer === undefined ? 404 : 200;

@@ -67,9 +67,18 @@ test("inspectData() counts what is in log and store of a sound database", async 
   const report = await inspectData(directory, parts);
   assert.deepEqual(report.faults, []);
   assert.ok(report.log.segments.length > 3);
-  assert.equal(report.log.segments.reduce((sum, { recordCount }) => sum + recordCount, 0), 30);
-  assert.equal(report.log.segments.reduce((sum, { puts }) => sum + puts, 0), 30);
-  assert.equal(report.log.segments.reduce((sum, { deletes }) => sum + deletes, 0), 30);
+  assert.equal(
+    report.log.segments.reduce((sum, { recordCount }) => sum + recordCount, 0),
+    30,
+  );
+  assert.equal(
+    report.log.segments.reduce((sum, { puts }) => sum + puts, 0),
+    30,
+  );
+  assert.equal(
+    report.log.segments.reduce((sum, { deletes }) => sum + deletes, 0),
+    30,
+  );
   assert.equal(report.log.segments[0]?.firstTime, 1_000);
   assert.equal(report.log.segments.at(-1)?.lastTime, 30_000);
   assert.equal(report.store?.rows, 3);

@@ -27,7 +27,10 @@ async function logOfFive(): Promise<SimulatedDisk> {
 test("inspectLog() tells where the log ends, and what is in it", async () => {
   const { lastIndex, faults, segments } = await inspectLog(await logOfFive(), "/log");
   assert.deepEqual([lastIndex, faults], [5, []]);
-  assert.deepEqual(segments.map(({ puts }) => puts), [2, 2, 1]);
+  assert.deepEqual(
+    segments.map(({ puts }) => puts),
+    [2, 2, 1],
+  );
 });
 
 test("inspectLog() finds a missing end, and names a damaged one once", async () => {

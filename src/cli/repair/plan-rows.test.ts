@@ -25,10 +25,13 @@ test("repairRows() takes each row from where it can be had", async () => {
   );
   const { repaired, lost } = await shard.execute((tx) => repairRows(tx, rows));
   assert.equal(rowsOf(shard.tip), "Zzzzza=0 Zzzzzc=0 Zzzzzd=0 Zzzzze=value");
-  assert.deepEqual(repaired.map((text) => text.replace(/^.*: /, "")), [
-    "its newest value was in the log",
-    "its newest value was in the log",
-    "one wrong byte was corrected",
-  ]);
+  assert.deepEqual(
+    repaired.map((text) => text.replace(/^.*: /, "")),
+    [
+      "its newest value was in the log",
+      "its newest value was in the log",
+      "one wrong byte was corrected",
+    ],
+  );
   assert.match(lost.join(), /^Key f of the ordered map/);
 });

@@ -35,24 +35,28 @@ export async function findRows(damaged: readonly DamagedRow[], log: Log): Promis
   const found = damaged.map((row) => ({ key: row.key, mended: mendRow(row) }));
   const keys = found.flatMap(({ key, mended }) => (mended ? [key, mended.key] : [key]));
   const logged = await newestInLog(log, new Set(keys));
-  return new Map(found.map(({ key, mended }): [Key, KnownRow] => {
-    // If the key is damaged, the log has no row under it, or another one.
-    if (mended !== undefined && mended.key !== key) {
-      const newest = logged.get(mended.key);
-      const value = newest === undefined ? mended.value : newest;
-      return [key, { source: "byte", key: mended.key, value }];
-    }
-    const value = logged.get(key);
-    if (value !== undefined) return [key, { source: "log", value }];
-    return [key, mended && { source: "byte", ...mended }];
-  }));
+  return new Map(
+    found.map(({ key, mended }): [Key, KnownRow] => {
+      // If the key is damaged, the log has no row under it, or another one.
+      if (mended !== undefined && mended.key !== key) {
+        const newest = logged.get(mended.key);
+        const value = newest === undefined ? mended.value : newest;
+        return [key, { source: "byte", key: mended.key, value }];
+      }
+      const value = logged.get(key);
+      if (value !== undefined) return [key, { source: "log", value }];
+      return [key, mended && { source: "byte", ...mended }];
+    }),
+  );
 }
 
 /** Rewrites or removes all rows; returns a sentence for each. */
 export function repairRows(tx: Transaction, rows: KnownRows): RowRepairs {
-  const names = new Map(Array.from(rows, ([key, known]) => {
-    return [key, capital(nameRow(tx, known?.source === "byte" ? known.key : key))];
-  }));
+  const names = new Map(
+    Array.from(rows, ([key, known]) => {
+      return [key, capital(nameRow(tx, known?.source === "byte" ? known.key : key))];
+    }),
+  );
   const repaired: string[] = [];
   const lost: string[] = [];
   // A key that changed may have become that of another row, which is sound and stays.
@@ -95,10 +99,7 @@ function capital(text: string): string {
 }
 
 /** The newest value of each row in the log, as far as it goes back; null: it was deleted. */
-async function newestInLog(
-  log: Log,
-  keys: ReadonlySet<Key>,
-): Promise<Map<Key, Uint8Array | null>> {
+async function newestInLog(log: Log, keys: ReadonlySet<Key>): Promise<Map<Key, Uint8Array | null>> {
   const newest = new Map<Key, Uint8Array | null>();
   const noteDeleted = (key: Key): void => void (keys.has(key) && newest.set(key, null));
   if (keys.size === 0) return newest;

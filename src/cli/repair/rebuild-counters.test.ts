@@ -2,8 +2,14 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { openTestShard } from "../../../test/support/test-shard.ts";
 import type { Key } from "../../base/key.ts";
-import { blocksPrefix, countersKey, groupKey, topicKey } from "../../models/events/topics/rows.ts";
-import { jsonValue, readJson } from "../../models/events/topics/rows.ts";
+import {
+  blocksPrefix,
+  countersKey,
+  groupKey,
+  jsonValue,
+  readJson,
+  topicKey,
+} from "../../models/events/topics/rows.ts";
 import { Keyspace } from "../../models/keys/rows.ts";
 import { childKey, encodeNamespace, nextIdKey, TOP } from "../../models/namespaces/rows.ts";
 import { countersKey as seriesKey, databaseKey } from "../../models/series/catalog/catalog-rows.ts";

@@ -133,10 +133,13 @@ test("repairData() makes a hash anew from its fields", async (t) => {
   const header = Buffer.from([2, ...new Array(6).fill(0), 2, 0, 0, 0]).toString("latin1");
   await overwrite(`${directory}/store/base.mdb`, header, () => "\x09".repeat(header.length));
   const { repaired, lost } = await repairData(directory, parts);
-  assert.deepEqual({ repaired, lost }, {
-    repaired: ["Key hash: rebuilt from other rows"],
-    lost: [],
-  });
+  assert.deepEqual(
+    { repaired, lost },
+    {
+      repaired: ["Key hash: rebuilt from other rows"],
+      lost: [],
+    },
+  );
   const db = await open(directory);
   assert.equal((await db.keys.hash.getAll("hash")).length, 2);
   await db.close();

@@ -12,8 +12,13 @@ import { holdersOf } from "../../cluster/assignment.ts";
 import { firstShards, META } from "../../cluster/slot-map.ts";
 import { databaseId } from "../../engine/common/database-id.ts";
 import { furtherShards, shardDirectory } from "../../engine/layout/directories.ts";
-import { identityKey, mapKey, placementIn } from "../../engine/layout/rows.ts";
-import { readIdentity, storedShards } from "../../engine/layout/rows.ts";
+import {
+  identityKey,
+  mapKey,
+  placementIn,
+  readIdentity,
+  storedShards,
+} from "../../engine/layout/rows.ts";
 import { jsonValue } from "../../models/events/topics/rows.ts";
 import { countAllKeys } from "../../models/keys/keys.ts";
 import type { Transaction } from "../../shard/transaction.ts";
@@ -101,8 +106,7 @@ async function repairFurther(dataDir: string, parts: RepairParts): Promise<Repai
     if (await readLocked(path, parts, (view) => isUnheardOf(meta, shard, view))) {
       const aside = `${dataDir}/shard-${shard}-lost-${Math.floor(clock.now())}`;
       await disk.rename(path, aside);
-      const text =
-        `All of shard ${shard}: shard 0 is older than this shard. Its files are in ${aside}`;
+      const text = `All of shard ${shard}: shard 0 is older than this shard. Its files are in ${aside}`;
       reports.push({ repaired: [], lost: [text] });
       await disk.makeDirectory(path);
       await readLocked(path, parts, () => {});

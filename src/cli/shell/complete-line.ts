@@ -5,8 +5,15 @@ import { quoteName } from "../../influxql/quote.ts";
 import { Arguments } from "./arguments.ts";
 import { COMPLETION_MS_MAX, completeWord } from "./complete-word.ts";
 import { safeLine } from "./safe-text.ts";
-import { columnNames, commandNames, databaseNames, keyNames } from "./server-names.ts";
-import { measurementNames, namespaceNames, valuesOf } from "./server-names.ts";
+import {
+  columnNames,
+  commandNames,
+  databaseNames,
+  keyNames,
+  measurementNames,
+  namespaceNames,
+  valuesOf,
+} from "./server-names.ts";
 import { Run } from "./session.ts";
 import type { Session } from "./session.ts";
 import { shellCommands } from "./shell-commands.ts";

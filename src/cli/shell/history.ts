@@ -3,8 +3,15 @@
  * oldest first. Shells that run side by side append to it. A command that may have a password is
  * kept in memory only.
  */
-import { appendFileSync, chmodSync, mkdirSync, readFileSync, statSync } from "node:fs";
-import { renameSync, writeFileSync } from "node:fs";
+import {
+  appendFileSync,
+  chmodSync,
+  mkdirSync,
+  readFileSync,
+  renameSync,
+  statSync,
+  writeFileSync,
+} from "node:fs";
 import { dirname, join } from "node:path";
 import { systemCode } from "../../base/any-realm.ts";
 import type { Machine } from "./machine.ts";

@@ -4,7 +4,15 @@ import type { LimitName, SubjectKind } from "../../engine/limits/limit-names.ts"
 
 /** How a value is read; see read-arguments.ts. */
 export type ValueKind =
-  "text" | "count" | "integer" | "duration" | "time" | "bound" | "rate" | "amount" | "size";
+  | "text"
+  | "count"
+  | "integer"
+  | "duration"
+  | "time"
+  | "bound"
+  | "rate"
+  | "amount"
+  | "size";
 
 export interface Parameter {
   /** Its value in a usage line; without one it is a switch. */

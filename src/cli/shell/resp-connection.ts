@@ -59,9 +59,7 @@ export class RespConnection {
     } catch (error) {
       connection.close();
       const needsTls = error instanceof Refusal && error.message.includes("accepts TLS only");
-      throw needsTls
-        ? wrongUse(`${host}:${port} accepts TLS only: use an https:// URL`)
-        : error;
+      throw needsTls ? wrongUse(`${host}:${port} accepts TLS only: use an https:// URL`) : error;
     } finally {
       clearTimeout(timer);
     }

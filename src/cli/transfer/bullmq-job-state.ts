@@ -45,10 +45,12 @@ export interface JobState {
 
 /** `jobs` are the keys of their hashes. */
 export async function statesOf(from: RespLink, jobs: readonly string[]): Promise<JobState[]> {
-  const replies = await from.run(jobs.flatMap((key) => [
-    ["EXISTS", `${key}:processed`, `${key}:failed`],
-    ["EXISTS", `${key}:logs`],
-  ]));
+  const replies = await from.run(
+    jobs.flatMap((key) => [
+      ["EXISTS", `${key}:processed`, `${key}:failed`],
+      ["EXISTS", `${key}:logs`],
+    ]),
+  );
   for (const reply of replies) if (reply instanceof RespError) throw from.refusal(reply);
   const states: JobState[] = [];
   for (const [at, key] of jobs.entries()) {
@@ -61,7 +63,10 @@ export async function statesOf(from: RespLink, jobs: readonly string[]): Promise
 async function childrenOf(from: RespLink, job: string): Promise<Omit<JobState, "hasLogs">> {
   const meta: Record<string, string> = {};
   let bytes = 0;
-  for (const [name, end] of [["childrenValues", "processed"], ["childrenFailures", "failed"]]) {
+  for (const [name, end] of [
+    ["childrenValues", "processed"],
+    ["childrenFailures", "failed"],
+  ]) {
     const members = new Map<string, string>();
     let cursor = "0";
     do {

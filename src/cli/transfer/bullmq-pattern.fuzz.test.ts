@@ -13,7 +13,10 @@ function field(min: number, max: number, special: readonly string[] = []): fc.Ar
   const [value, step] = [fc.integer({ min, max }), fc.integer({ min: 1, max: 70 })];
   const range = fc.tuple(value, value).map((ends) => ends.toSorted((a, b) => a - b).join("-"));
   const start = fc.oneof(value.map(String), range, fc.constant("*"));
-  const part = fc.oneof(start, fc.tuple(start, step).map((both) => both.join("/")));
+  const part = fc.oneof(
+    start,
+    fc.tuple(start, step).map((both) => both.join("/")),
+  );
   const list = fc.array(part, { minLength: 1, maxLength: 2 }).map(String);
   return fc.oneof(fc.constantFrom("*", ...special), list);
 }

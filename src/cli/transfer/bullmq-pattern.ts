@@ -18,7 +18,14 @@ const nicknames = new Map([
 const months = "jan feb mar apr may jun jul aug sep oct nov dec".split(" ");
 const weekdays = "sun mon tue wed thu fri sat".split(" ");
 const monthDays = [31, 29, 31, 30, 31, 30, 31, 31, 30, 31, 30, 31];
-const bounds = [[0, 59], [0, 59], [0, 23], [1, 31], [1, 12], [0, 7]] as const;
+const bounds = [
+  [0, 59],
+  [0, 59],
+  [0, 23],
+  [1, 31],
+  [1, 12],
+  [0, 7],
+] as const;
 const [DAY, MONTH, WEEKDAY] = [3, 4, 5];
 /** Sunday counts twice, as 0 and 7. */
 const WEEKDAY_VALUES = 8;
@@ -43,7 +50,10 @@ export function cronOfPattern(pattern: string, isBefore6: boolean): string {
   if (isBefore6) [words[DAY], words[WEEKDAY]] = daysBefore6(words, pattern);
   const fields = words.map((word, at) => {
     if (word === "*" || word === "?") return "*";
-    return word.split(",").map((part) => partOf(part, at)).join(",");
+    return word
+      .split(",")
+      .map((part) => partOf(part, at))
+      .join(",");
   });
   return fields.slice(given.length === bounds.length ? 0 : 1).join(" ");
 }

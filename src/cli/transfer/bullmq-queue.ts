@@ -96,10 +96,12 @@ export class BullmqQueue {
   }
 
   addJobs(jobs: readonly BullJob[]): Promise<Added[]> {
-    return this.#run(jobs.map((job) => {
-      const fields = jobFields(job, this.retries);
-      return ["EVALSHA", this.#script, 4, ...this.#keysOf(job), job.id, job.at, fields];
-    }));
+    return this.#run(
+      jobs.map((job) => {
+        const fields = jobFields(job, this.retries);
+        return ["EVALSHA", this.#script, 4, ...this.#keysOf(job), job.id, job.at, fields];
+      }),
+    );
   }
 
   /** `next` is its next run, with the id of the scheduler. */

@@ -10,7 +10,10 @@ function publish(given: TransferGiven, payloads: readonly string[]): Promise<str
   return summaryOf(async (tally) => {
     const target = new BullmqTarget(given, tally);
     await target.openTopic("mails", { maxAttempts: 1 });
-    await target.publish("mails", payloads.map((payload, at) => ({ id: `a/${at}`, payload })));
+    await target.publish(
+      "mails",
+      payloads.map((payload, at) => ({ id: `a/${at}`, payload })),
+    );
   });
 }
 

@@ -4,8 +4,15 @@
  * was changed, or for another server. The file is removed when the import has ended.
  */
 import { createHash } from "node:crypto";
-import { mkdirSync, readdirSync, readFileSync, renameSync, rmSync } from "node:fs";
-import { statSync, writeFileSync } from "node:fs";
+import {
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from "node:fs";
 import { homedir } from "node:os";
 import { dirname, join, resolve } from "node:path";
 import { shownTarget } from "../http-target.ts";
@@ -126,7 +133,9 @@ function statesOf(path: string, depth = 2): readonly unknown[] {
   try {
     const found = statSync(path);
     if (!found.isDirectory() || depth === 0) return [path, found.size, found.mtimeMs];
-    return readdirSync(path).sort().map((name) => statesOf(join(path, name), depth - 1));
+    return readdirSync(path)
+      .sort()
+      .map((name) => statesOf(join(path, name), depth - 1));
   } catch {
     // The import tells what is wrong with it.
     return [path];

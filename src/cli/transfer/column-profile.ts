@@ -6,8 +6,15 @@ import { ObjectId } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import { dateSignIn, dayOrderIn, readDate } from "./cell-dates.ts";
 import type { DayOrder } from "./cell-dates.ts";
-import { fitsDecimal, fitsFloat, hasTrailingZeros, isInteger } from "./cell-numbers.ts";
-import { isUnsignedOnly, shortInteger, writtenNumber } from "./cell-numbers.ts";
+import {
+  fitsDecimal,
+  fitsFloat,
+  hasTrailingZeros,
+  isInteger,
+  isUnsignedOnly,
+  shortInteger,
+  writtenNumber,
+} from "./cell-numbers.ts";
 import type { WrittenNumber } from "./cell-numbers.ts";
 import { ambiguousNumber, readLiteral } from "./cell-values.ts";
 import { isExactJson } from "./json-losses.ts";
@@ -20,17 +27,43 @@ export interface Example {
 /** What a cell can show about its column. */
 export type Trait =
   // Kinds of values
-  | "text" | "number" | "date" | "boolean" | "ObjectId" | "JSON" | "jsonString" | "infinity"
-  | "null" | "marker"
+  | "text"
+  | "number"
+  | "date"
+  | "boolean"
+  | "ObjectId"
+  | "JSON"
+  | "jsonString"
+  | "infinity"
+  | "null"
+  | "marker"
   // Numbers
-  | "code" | "codeWithE" | "ambiguousNumber" | "negative" | "address"
+  | "code"
+  | "codeWithE"
+  | "ambiguousNumber"
+  | "negative"
+  | "address"
   // Dates
-  | DayOrder | "ambiguousDate" | "century" | "nanoseconds" | "version";
+  | DayOrder
+  | "ambiguousDate"
+  | "century"
+  | "nanoseconds"
+  | "version";
 
 /** What a number shows if it is read with a certain decimal mark. */
 export type NumberTrait =
-  | "misfit" | "fraction" | "exponent" | "grouped" | "spaced" | "dotted" | "short"
-  | "padded" | "quotedPadded" | "uneven" | "beyondFloat" | "beyondDecimal";
+  | "misfit"
+  | "fraction"
+  | "exponent"
+  | "grouped"
+  | "spaced"
+  | "dotted"
+  | "short"
+  | "padded"
+  | "quotedPadded"
+  | "uneven"
+  | "beyondFloat"
+  | "beyondDecimal";
 
 /** The first cell with each trait. */
 export type Examples<Name extends string> = Partial<Record<Name, Example>>;

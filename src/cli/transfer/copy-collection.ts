@@ -13,8 +13,12 @@ import { documentDigest } from "./document-digest.ts";
 import { DOCUMENTS_MAX } from "./document-sink.ts";
 import { documentPlace } from "./insert-batch.ts";
 import type { MarkedDocument, MongoCollection } from "./mongo-collections.ts";
-import { createCollection, createIndex, differingOptions } from "./mongo-definitions.ts";
-import { listCollections } from "./mongo-definitions.ts";
+import {
+  createCollection,
+  createIndex,
+  differingOptions,
+  listCollections,
+} from "./mongo-definitions.ts";
 import { asOrdinary, isTimeseries, measurementsOf, withOwnId } from "./mongo-timeseries.ts";
 import { OneAhead } from "./one-ahead.ts";
 import { compareWithStored } from "./stored-documents.ts";
@@ -129,7 +133,10 @@ async function* withIds(
     }
     count++;
     // The mark in a dump is the position.
-    const position = Number(mark?.() ?? count).toString(16).padStart(8, "0").slice(-8);
+    const position = Number(mark?.() ?? count)
+      .toString(16)
+      .padStart(8, "0")
+      .slice(-8);
     const id = new ObjectId(position + documentDigest(readDocument(document)));
     yield { document: withNewId(document, id), mark };
   }

@@ -11,8 +11,14 @@ import { OneAhead } from "./one-ahead.ts";
 import { PointSink } from "./point-sink.ts";
 import { readPointsByTime } from "./read-points.ts";
 import type { PointsPlace } from "./read-points.ts";
-import { ask, chosenDatabases, policyStatement } from "./series-schema.ts";
-import { databaseStatement, quotedName, valuesOf } from "./series-schema.ts";
+import {
+  ask,
+  chosenDatabases,
+  databaseStatement,
+  policyStatement,
+  quotedName,
+  valuesOf,
+} from "./series-schema.ts";
 import type { ServerLink } from "./server-link.ts";
 import type { TransferTally } from "./transfer-tally.ts";
 import { incompleteNote, WriteRules } from "./write-rules.ts";

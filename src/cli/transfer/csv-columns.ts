@@ -5,8 +5,15 @@ import { BsonDate, doubleOf } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import { dateInDigits, ExactDate, inZone, readDate } from "./cell-dates.ts";
 import type { CellDate } from "./cell-dates.ts";
-import { fitsDecimal, fitsFloat, hasTrailingZeros, numberValue } from "./cell-numbers.ts";
-import { isUnsignedOnly, shortInteger, writtenNumber } from "./cell-numbers.ts";
+import {
+  fitsDecimal,
+  fitsFloat,
+  hasTrailingZeros,
+  isUnsignedOnly,
+  numberValue,
+  shortInteger,
+  writtenNumber,
+} from "./cell-numbers.ts";
 import type { WrittenNumber } from "./cell-numbers.ts";
 import { ambiguousNumber, readCell, readLiteral } from "./cell-values.ts";
 import type { CellForm } from "./cell-values.ts";

@@ -60,10 +60,7 @@ test("csvSource() refuses what is no row of the table, with its line", async () 
 
 test("csvSource() tells what it cannot know", async () => {
   const dates = "id,on\n1,01/02/2024\n";
-  assert.match(
-    await read(dates),
-    /^01\/02\/2024 in line 2 can be read in two ways; see --dates/,
-  );
+  assert.match(await read(dates), /^01\/02\/2024 in line 2 can be read in two ways; see --dates/);
   assert.match(await read(dates, { dates: "dmy" }), /"2024-02-01T/);
   assert.match(await read("id;n\n1;1.234"), /read in two ways; see --decimal/);
   assert.match(await read("id;n\n1;1.234", { decimal: "," }), /"n":1234\}/);
@@ -113,7 +110,10 @@ test("csvSource() converts a column only if no cell loses anything", async () =>
   ];
   for (const cells of texts) {
     const lines = (await read(`c\n${cells.join("\n")}\n`)).split("\n").slice(-cells.length);
-    assert.deepEqual(lines, cells.map((c) => JSON.stringify({ c })));
+    assert.deepEqual(
+      lines,
+      cells.map((c) => JSON.stringify({ c })),
+    );
   }
   assert.match(await read('c\n"1.10"\n'), /\{"c":"1.10"\}$/);
   assert.match(await read("c\n3.99\n12.50\n"), /"\$numberDecimal":"12.50"/);

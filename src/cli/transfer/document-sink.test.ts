@@ -58,11 +58,13 @@ test("DocumentSink tells what is refused: no id, a taken id, a unique index", as
   await ask("buckets/b", { method: "PUT", body: { validator: { u: { $gt: 0 } } } });
   const summaries: string[] = [];
   for (const isDryRun of [true, false]) {
-    summaries.push(await summaryOf(async (own) => {
-      const next = new DocumentSink(link, { bucket: "b", isDryRun }, own);
-      for (const u of [1, 0, 2, 2]) await next.add(new Map([["u", u]]), `Row ${u}`);
-      await next.end();
-    }));
+    summaries.push(
+      await summaryOf(async (own) => {
+        const next = new DocumentSink(link, { bucket: "b", isDryRun }, own);
+        for (const u of [1, 0, 2, 2]) await next.add(new Map([["u", u]]), `Row ${u}`);
+        await next.end();
+      }),
+    );
   }
   assert.match(String(summaries[0]), /^1 item written, 3 refused\nRow 1: E11000.*\nRow 0: .*valid/);
   assert.equal(summaries[0], summaries[1]);

@@ -9,8 +9,11 @@ import { errorIn } from "../http-answer.ts";
 import type { ServerLink } from "./server-link.ts";
 import { must } from "../../base/assert.ts";
 import { isCronosError } from "../../base/errors.ts";
-import { parseExtendedDocument, printExtendedJson } from "../../bson/extended-json.ts";
-import { printExtendedValue } from "../../bson/extended-json.ts";
+import {
+  parseExtendedDocument,
+  printExtendedJson,
+  printExtendedValue,
+} from "../../bson/extended-json.ts";
 import { ObjectId } from "../../bson/types.ts";
 import type { BsonDocument } from "../../bson/types.ts";
 import { encodeDocument } from "../../bson/write.ts";

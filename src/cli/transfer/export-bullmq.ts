@@ -13,8 +13,10 @@ const unitSeconds: Readonly<Record<string, number>> = { d: 86_400, h: 3_600, m: 
 
 /** A job with such an id would take the place of a key of its queue. */
 const queueKeys = new Set(
-  ("active completed de delayed events failed id limiter marker meta metrics paused pc " +
-    "prioritized repeat stalled stalled-check wait waiting-children").split(" "),
+  (
+    "active completed de delayed events failed id limiter marker meta metrics paused pc " +
+    "prioritized repeat stalled stalled-check wait waiting-children"
+  ).split(" "),
 );
 
 export interface BullmqExportGiven extends ServerPlace {

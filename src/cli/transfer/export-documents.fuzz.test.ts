@@ -58,6 +58,9 @@ for (const seed of seeds(1, 20)) {
 
 test("needsMark() protects what a spreadsheet would change, and no ordinary text", () => {
   const changed = ["50%", "(5)", "3 May", "SEPT2", "$5", "5 €", "1 1/2", "5 PM", " 5", "#REF!"];
-  assert.deepEqual(changed.filter((text) => !needsMark(text)), []);
+  assert.deepEqual(
+    changed.filter((text) => !needsMark(text)),
+    [],
+  );
   assert.deepEqual(["May", "Room 5", "A1", "5 kg", "'80s"].filter(needsMark), []);
 });

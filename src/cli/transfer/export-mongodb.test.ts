@@ -10,7 +10,18 @@ import { exportMongodb } from "./export-mongodb.ts";
 import { importMongodb } from "./import-mongodb.ts";
 import type { MongoGiven } from "./mongo-links.ts";
 
-const numbered = new Map<string, unknown>([["10", 1], ["2", [new Map([["b", 1], ["1", 2]])]]]);
+const numbered = new Map<string, unknown>([
+  ["10", 1],
+  [
+    "2",
+    [
+      new Map([
+        ["b", 1],
+        ["1", 2],
+      ]),
+    ],
+  ],
+]);
 const documents = [
   { _id: 1, n: BSON.Long.fromNumber(5), d: new BSON.Double(2), numbered },
   { _id: "b", n: 7, at: new Date(0), r: new BSON.BSONRegExp("a", "x"), u: new BSON.UUID() },

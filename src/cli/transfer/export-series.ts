@@ -5,8 +5,15 @@ import { signedText } from "./line-protocol.ts";
 import type { WriteText } from "./output.ts";
 import { tablesIn } from "./query-chunk.ts";
 import { readPoints } from "./read-points.ts";
-import { allFieldTypes, chosenDatabases, firstKind, policyStatement } from "./series-schema.ts";
-import { databaseStatement, quotedName, valuesOf } from "./series-schema.ts";
+import {
+  allFieldTypes,
+  chosenDatabases,
+  databaseStatement,
+  firstKind,
+  policyStatement,
+  quotedName,
+  valuesOf,
+} from "./series-schema.ts";
 import type { FieldKind } from "./series-schema.ts";
 import type { ServerLink } from "./server-link.ts";
 import { reportSetTypes } from "./set-type-losses.ts";

@@ -114,9 +114,10 @@ test("importBullmq() keeps repeatable jobs of BullMQ 4 and 5, and their retries"
   await link.run([...repeatKeys(4, repeat, start), ...repeatKeys(5, overdue, Date.UTC(2020, 0))]);
   const { http: server } = await wholeServer(t);
   const ask = (path: string) => new ServerLink({ server }).text(`/api/v1/${path}`);
-  const run = () => summaryOf((tally) => {
-    return importBullmq(url, { server, timeZone: "Asia/Tokyo" }, tally);
-  });
+  const run = () =>
+    summaryOf((tally) => {
+      return importBullmq(url, { server, timeZone: "Asia/Tokyo" }, tally);
+    });
   assert.match(await run(), /1 job of v4: the count of attempts restarts[^]*\n3 items written\n$/);
   const old = await ask("schedules?topic=v4");
   assert.match(old, /"cron":"0 0 9 \* \* \*","timeZone":"Asia\/Tokyo"/);

@@ -200,7 +200,10 @@ async function copyJobs(source: Source, parts: Parts): Promise<ReadonlyMap<strin
   const [nextRuns, losses] = [new Map<string, NextRun>(), new JobLosses()];
   for await (const jobs of jobsOf(source, from)) {
     const events: JobEvent[] = [];
-    const states = await statesOf(from, jobs.map(({ id }) => `${keys}${id}`));
+    const states = await statesOf(
+      from,
+      jobs.map(({ id }) => `${keys}${id}`),
+    );
     for (const [place, job] of jobs.entries()) {
       const { at, fields } = job;
       const { meta: results, hasLogs = false, fault: stateFault } = states[place] ?? {};

@@ -37,7 +37,12 @@ test("importInflux() copies everything from an influxd with max-row-limit", asyn
   const post = async (path: string, body = ""): Promise<string> => {
     return (await fetch(source + path, { method: "POST", body })).text();
   };
-  await until(() => post("/query?q=CREATE+DATABASE+d").then(() => true, () => false));
+  await until(() =>
+    post("/query?q=CREATE+DATABASE+d").then(
+      () => true,
+      () => false,
+    ),
+  );
   const lines = [1, 2, 3, 4, 5].flatMap((n) => [`m${n} v=1 1`, `wide,h=${n} f${n}=1i ${n}`]);
   await post("/write?db=d", lines.join("\n"));
   assert.match(await post("/query?db=d&q=SHOW+MEASUREMENTS"), /"partial":true/);

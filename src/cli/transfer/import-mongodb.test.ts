@@ -98,7 +98,10 @@ test("importMongodb() keeps old documents, names with $ and an index's own colla
   await db.collection("o").createIndex({ q: 1 }, { collation: { locale: "simple" } });
   await db.command({ insert: "o", documents: [{ _id: 1 }, { _id: 2, a: 1 }] });
   await db.command({ collMod: "o", validator: { a: { $exists: true } } });
-  const odd = [{ _id: 1, o: { $date: "x" } }, { _id: 2, o: { $numberInt: "5" } }];
+  const odd = [
+    { _id: 1, o: { $date: "x" } },
+    { _id: 2, o: { $numberInt: "5" } },
+  ];
   await db.command({ insert: "odd", documents: odd });
   const given = { db: "old", namespace: "new" };
   assert.equal(await run(source, given), "4 documents written\n");
@@ -134,7 +137,10 @@ test("importMongodb() counts the writes of an oplog, and predicts refusals", asy
   const dump = (file: string, all: readonly object[]): void => {
     writeFileSync(join(folder, file), Buffer.concat(all.map((each) => BSON.serialize(each))));
   };
-  dump("oplog.bson", [{ op: "n", ns: "" }, { op: "i", ns: "live.o", o: { _id: 9 } }]);
+  dump("oplog.bson", [
+    { op: "n", ns: "" },
+    { op: "i", ns: "live.o", o: { _id: 9 } },
+  ]);
   // As JSON, it has 36 MB.
   const large = { _id: 4, s: "\x01".repeat(6e6) };
   dump("live/o.bson", [{ _id: 1 }, { _id: 2, a: 1 }, { _id: [3] }, large]);
@@ -170,7 +176,13 @@ async function predictedRun(from: string, given: MongoGiven = {}): Promise<strin
 
 test("importMongodb() keeps the bytes of definitions, also through a dump", async (t) => {
   const db = client.db("exact");
-  const [key, zip] = [new Map([["b", 1], ["2024", -1]]), new BSON.BSONRegExp("^ 1 $", "x")];
+  const [key, zip] = [
+    new Map([
+      ["b", 1],
+      ["2024", -1],
+    ]),
+    new BSON.BSONRegExp("^ 1 $", "x"),
+  ];
   await db.createCollection("o", { validator: { zip, s: { $regex: "a", $options: "i" } } });
   await db.collection("o").createIndex(key, { partialFilterExpression: { n: Long.ONE } });
   const pipeline = [{ $sort: key }, { $set: { l: Long.ONE, d: new BSON.Double(1), zip } }];
@@ -214,7 +226,11 @@ test("importMongodb() reports and predicts conflicts with existing collections",
   const folder = dumpOf(t, {
     "there/cap.bson": [{ _id: 1 }, { _id: 2 }],
     "there/cap.metadata.json": {},
-    "there/o.bson": [{ _id: 1, u: 0 }, { _id: 2, u: 1 }, { _id: 3, u: 2, b: 1 }],
+    "there/o.bson": [
+      { _id: 1, u: 0 },
+      { _id: 2, u: 1 },
+      { _id: 3, u: 2, b: 1 },
+    ],
     "there/o.metadata.json": { options: { collation: { locale: "de" } }, indexes },
     "there/v.metadata.json": { options: { viewOn: "o", pipeline: [{ $limit: 1 }] } },
   });
@@ -237,7 +253,10 @@ test("importMongodb() copies or counts all that is not MongoDB's own", async (t)
   const copied = ["admin/mine", "config/mine", "local/mine", "app/system.js"];
   const own = ["admin/system.version", "config/chunks", "local/startup_log", "app/system.views"];
   const files = [...copied, ...own, "admin/system.users"].flatMap((path): [string, object][] => {
-    return [[`${path}.bson`, [{ _id: 1 }]], [`${path}.metadata.json`, {}]];
+    return [
+      [`${path}.bson`, [{ _id: 1 }]],
+      [`${path}.metadata.json`, {}],
+    ];
   });
   const folder = dumpOf(t, { ...Object.fromEntries(files), "app/lost.metadata.json": {} });
   const summary = /^4 documents written, 2 refused\n1 user in admin.*\n.*app.lost: .*lost.bson\n$/;

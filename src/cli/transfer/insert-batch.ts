@@ -32,7 +32,11 @@ export function insertBatch(collection: MongoCollection, batch: readonly Buffer[
   });
   const send = async (db: Db, tally: TransferTally): Promise<Buffer[]> => {
     if (sent.length === 0) return [];
-    const { n, writeErrors = [] } = await insert(db, collection, sent.map((each) => each.document));
+    const { n, writeErrors = [] } = await insert(
+      db,
+      collection,
+      sent.map((each) => each.document),
+    );
     tally.wrote(n);
     return writeErrors.flatMap(({ index, errmsg }) => {
       const bytes = sent[index]?.bytes;

@@ -14,7 +14,10 @@ test("JSON that JavaScript prints loses nothing", () => {
 
 test("long numbers become decimals, and repeated names are found", () => {
   const digits = "12345678901234567891";
-  assert.equal(withExactNumbers(`[${digits}]`, () => {}), `[{"$numberDecimal":"${digits}"}]`);
+  assert.equal(
+    withExactNumbers(`[${digits}]`, () => {}),
+    `[{"$numberDecimal":"${digits}"}]`,
+  );
   assert.throws(() => withExactNumbers(`[${digits}${digits}]`, () => {}), /exceeds a decimal/);
   assert.equal(repeatedName('{"a":{"b":1},"b":2,"a":3}'), "a");
 });

@@ -55,6 +55,6 @@ test("LineFile writes exports of InfluxDB to where their lines belong", async (t
   await assert.rejects(write("m f=1 1", { isDryRun: false }), /names no database: say --db/);
   const wrong = write("# DDL\nCREATE NOTHING\n", { isDryRun: false });
   await assert.rejects(wrong, /Line 2: error parsing query/);
-  const refused = write('# DDL\nCREATE RETENTION POLICY p ON no DURATION 1d REPLICATION 1', plain);
+  const refused = write("# DDL\nCREATE RETENTION POLICY p ON no DURATION 1d REPLICATION 1", plain);
   await assert.rejects(refused, /Line 2: .* answers database not found/);
 });

@@ -119,6 +119,10 @@ function wholeBatch({ target, bytes, points }: LineBlock): PointBatch {
   };
   const whole = bytes.subarray(points[0]?.start, points.at(-1)?.end);
   const isSafe = !whole.includes("#") || !(whole.includes('"') || whole.includes("\\"));
-  const body = isSafe ? whole : lines().map(({ text }) => text).join("\n");
+  const body = isSafe
+    ? whole
+    : lines()
+        .map(({ text }) => text)
+        .join("\n");
   return { target, body, count: points.length, lines };
 }

@@ -5,8 +5,14 @@ import type { PointTime } from "../../models/series/catalog/precision.ts";
 import { fieldTypeName } from "../../models/series/columns/field-type.ts";
 import { textOf } from "../../models/series/index/series-tags.ts";
 import { foreignByte, withCause } from "../../models/series/lines/line-cause.ts";
-import { byte, endOfFieldKey, endOfFieldValue } from "../../models/series/lines/line-scan.ts";
-import { measurementOf, scanLine, textAt } from "../../models/series/lines/line-scan.ts";
+import {
+  byte,
+  endOfFieldKey,
+  endOfFieldValue,
+  measurementOf,
+  scanLine,
+  textAt,
+} from "../../models/series/lines/line-scan.ts";
 import type { LineParts, Span } from "../../models/series/lines/line-scan.ts";
 import { timeName, unescapeName } from "../../models/series/lines/line-text.ts";
 import { fieldsOf, tagsOf, timeOf } from "../../models/series/lines/line-writer.ts";
@@ -77,7 +83,7 @@ export class LinePoints {
   /** The values of fields named `time`, which the server leaves out. */
   timeFields({ start, end }: Span): string[] {
     const found: string[] = [];
-    for (let at = start; at < end; ) {
+    for (let at = start; at < end;) {
       const keyEnd = endOfFieldKey(this.#bytes, at, end);
       const valueEnd = endOfFieldValue(this.#bytes, keyEnd + 1, end);
       if (keyEnd - at === timeName.length && textAt(this.#bytes, at, keyEnd) === timeName) {

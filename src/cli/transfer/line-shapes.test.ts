@@ -30,6 +30,9 @@ test("LineShapes accepts only lines that get the verdict of an earlier one", () 
   const [shapes, all] = [new LineShapes(), new TimeSpan()];
   shapes.begin(block);
   shapes.remember(first, { seconds: { from: 0, to: 100 }, all, fields: [new TimeSpan()] });
-  assert.deepEqual(points.map((point) => shapes.accepts(point)), lines.map(([, is]) => is));
+  assert.deepEqual(
+    points.map((point) => shapes.accepts(point)),
+    lines.map(([, is]) => is),
+  );
   assert.deepEqual([all.rows, all.last], [2, 12_000_000_000n]);
 });

@@ -29,7 +29,10 @@ export async function openOwnMongo(
   const url = ownUrl(given);
   const client = await connected(url, "CronosDB; start it with --mongo-addr", waitMs);
   // The default port is also that of a MongoDB on the same host, which is often the source.
-  const about = await client.db("admin").command({ buildInfo: 1 }).catch(() => undefined);
+  const about = await client
+    .db("admin")
+    .command({ buildInfo: 1 })
+    .catch(() => undefined);
   if (about === undefined || about["gitVersion"] === "cronosdb") return client;
   await client.close();
   const expected = "expected CronosDB; pass its --mongo-addr as --mongo host:port";

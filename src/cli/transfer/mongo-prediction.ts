@@ -11,8 +11,12 @@ import { DocumentRules } from "./document-rules.ts";
 import { asBytes } from "./driver-document.ts";
 import { documentPlace } from "./insert-batch.ts";
 import type { MongoCollection } from "./mongo-collections.ts";
-import { createCollection, createIndex, listCollections } from "./mongo-definitions.ts";
-import { listIndexes } from "./mongo-definitions.ts";
+import {
+  createCollection,
+  createIndex,
+  listCollections,
+  listIndexes,
+} from "./mongo-definitions.ts";
 import type { Definition } from "./mongo-definitions.ts";
 import { asOrdinary } from "./mongo-timeseries.ts";
 import { compareWithStored } from "./stored-documents.ts";

@@ -7,8 +7,12 @@ import type { BsonDocument } from "../../bson/types.ts";
 import { isUnsignedOnly } from "./cell-numbers.ts";
 import { shownCell } from "./conversions.ts";
 import type { CountConversion } from "./conversions.ts";
-import { preciseDates, repeatedName, withExactNumbers } from "./json-losses.ts";
-import { withPreciseDatesAsText } from "./json-losses.ts";
+import {
+  preciseDates,
+  repeatedName,
+  withExactNumbers,
+  withPreciseDatesAsText,
+} from "./json-losses.ts";
 import type { RefusedRow, RowSource, SourceRow } from "./source-rows.ts";
 
 /** A document has at most 16 MB in BSON; as text it may take twice as much. */

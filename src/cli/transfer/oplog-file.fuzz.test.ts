@@ -26,10 +26,12 @@ test("refuseOplog() counts each write, also in transactions, and refuses damage"
   };
   const groups = fc.array(fc.array(write, { maxLength: 3 }), { minLength: 1, maxLength: 4 });
   const property = fc.asyncProperty(groups, fc.nat(), fc.nat(255), async (all, at, byte) => {
-    const bytes = Buffer.concat(all.map((applyOps) => {
-      const transaction = { op: "c", ns: "admin.$cmd", o: { applyOps } };
-      return BSON.serialize(applyOps.length === 1 ? { ...applyOps[0] } : transaction);
-    }));
+    const bytes = Buffer.concat(
+      all.map((applyOps) => {
+        const transaction = { op: "c", ns: "admin.$cmd", o: { applyOps } };
+        return BSON.serialize(applyOps.length === 1 ? { ...applyOps[0] } : transaction);
+      }),
+    );
     const expected = all.flat().filter(({ op, ns }) => op !== "n" && ns.startsWith("shop."));
     assert.equal(await refusedOf(bytes), expected.length);
     await assert.rejects(refusedOf(bytes.subarray(0, -1)), /oplog.bson is damaged or cut/);

@@ -76,7 +76,10 @@ function valueIn(text: string): number | bigint | boolean {
 
 export function tagsText(tags: readonly (readonly [string, string])[]): string {
   const filled = tags.filter(([, value]) => value !== "");
-  return filled.map(([name, value]) => `,${escapedKey(name)}=${escapedKey(value)}`).sort().join("");
+  return filled
+    .map(([name, value]) => `,${escapedKey(name)}=${escapedKey(value)}`)
+    .sort()
+    .join("");
 }
 
 export function fieldText(name: string, value: BsonValue, type: FieldType): string {

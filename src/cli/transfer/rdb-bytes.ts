@@ -75,7 +75,7 @@ export class RdbBytes {
   async *value(read: (input: RdbInput) => Reading<void, ValuePart>): AsyncGenerator<ValuePart[]> {
     const reading = read(this.#input);
     let [parts, bytes]: [ValuePart[], number] = [[], 0];
-    for (let step = reading.next(); step.done !== true; ) {
+    for (let step = reading.next(); step.done !== true;) {
       const { value } = step;
       if (typeof value === "number") {
         step = reading.next(await this.bytes(value));

@@ -75,7 +75,7 @@ export async function* readElements(
   now: () => number,
 ): AsyncGenerator<readonly ValuePart[], void> {
   const { command, parse } = must(types[type]);
-  for (let [page, reply] = [firstPage, unlessGone(link, first)]; reply !== null; ) {
+  for (let [page, reply] = [firstPage, unlessGone(link, first)]; reply !== null;) {
     const { parts, next } = parse(reply, page);
     yield parts;
     if (next === undefined) break;
@@ -107,7 +107,7 @@ async function* readGroups(
       return { kind: "consumer", name: keyFromBytes(each.get("name") as Buffer), seenAt } as const;
     });
     yield [{ kind: "group", name: keyFromBytes(name), lastId, entriesRead }, ...consumers];
-    for (let from: string | undefined = "-"; from !== undefined; ) {
+    for (let from: string | undefined = "-"; from !== undefined;) {
       const page = await list("XPENDING", key, name, from, "+", PIECE_PARTS);
       const parts = page.map((each) => pendingOf(each, now()));
       yield parts;

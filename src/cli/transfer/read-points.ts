@@ -56,7 +56,7 @@ export async function* readPointsByTime(
   const stepNs = isMixed(types) ? await groupStep(link, place) : undefined;
   let spanNs = FIRST_SPAN_NS;
   const typed = { ...place, types };
-  for (let start = await firstTime(link, typed, since); start !== undefined; ) {
+  for (let start = await firstTime(link, typed, since); start !== undefined;) {
     const end: bigint = stepNs === undefined ? start + spanNs : nextMultiple(start, stepNs);
     const isLast = end > TIME_MAX;
     const where = ` WHERE time >= ${start}${isLast ? "" : ` AND time < ${end}`}`;

@@ -61,7 +61,10 @@ async function* readKeys(link: RespLink, keys: readonly Buffer[], scan: KeysScan
     ]),
   );
   const types = keys.map((_, at) => String(facts[at * 2]));
-  const times = await expiryTimes(link, keys.filter((_, at) => Number(facts[at * 2 + 1]) >= 0));
+  const times = await expiryTimes(
+    link,
+    keys.filter((_, at) => Number(facts[at * 2 + 1]) >= 0),
+  );
   const commands = keys.map((key, at) => firstCommand(key, types[at] ?? ""));
   const values = await link.run(commands.map((command) => command ?? ["PING"]));
   const begun = keys.map((key, at) => ({ key, type: types[at] ?? "", first: values[at] ?? null }));

@@ -40,13 +40,18 @@ test("readRdb() reads a real dump at every boundary of lengths and integers", as
     return [2n ** bits - 1n, 2n ** bits, -(2n ** bits), -(2n ** bits) - 1n];
   });
   // Redis compresses the second text of each length, and cannot compress the first.
-  const values = lengths.flatMap((outputLength) => {
-    return [createHash("shake128", { outputLength }).digest(), Buffer.alloc(outputLength, "ab")];
-  }).concat(integers.map((integer) => Buffer.from(String(integer))));
+  const values = lengths
+    .flatMap((outputLength) => {
+      return [createHash("shake128", { outputLength }).digest(), Buffer.alloc(outputLength, "ab")];
+    })
+    .concat(integers.map((integer) => Buffer.from(String(integer))));
   const expected = new Map<string, unknown>();
   for (const [at, value] of values.entries()) {
     const fields = [Buffer.from("a"), value, Buffer.from("b"), value];
-    await server.link.run([["SET", `s${at}`, value], ["HSET", `h${at}`, ...fields]]);
+    await server.link.run([
+      ["SET", `s${at}`, value],
+      ["HSET", `h${at}`, ...fields],
+    ]);
     expected.set(`s${at}`, [value]).set(`h${at}`, fields);
   }
   await server.link.run([["SADD", "intset", 1, 2 ** 40], ["SAVE"]]);
@@ -55,13 +60,23 @@ test("readRdb() reads a real dump at every boundary of lengths and integers", as
   for await (const key of readRdb(dump, { wanted: 0, onOther: () => {} })) {
     if ("parts" in key) found.set(String(key.key), flatParts(key.parts));
   }
-  assert.deepEqual(found, expected.set("intset", [1, 2 ** 40].map((n) => Buffer.from(`${n}`))));
+  assert.deepEqual(
+    found,
+    expected.set(
+      "intset",
+      [1, 2 ** 40].map((n) => Buffer.from(`${n}`)),
+    ),
+  );
 });
 
 test("keys and queues move to and from all primaries of a Redis Cluster", async (t) => {
   const links: RespLink[] = [];
   let url = "";
-  for (const [from, to] of [[0, 5460], [5461, 10_922], [10_923, 16_383]] as const) {
+  for (const [from, to] of [
+    [0, 5460],
+    [5461, 10_922],
+    [10_923, 16_383],
+  ] as const) {
     const bus = String(await freePort());
     const node = await redis(t, ["--cluster-enabled", "yes", "--cluster-port", bus]);
     if (node === undefined) return;
@@ -72,9 +87,11 @@ test("keys and queues move to and from all primaries of a Redis Cluster", async 
   }
   const { http: server, resp } = await wholeServer(t);
   const own = await RespLink.open({ host: "127.0.0.1", port: Number(resp.split(":")[1]) });
-  await own.run(Array.from({ length: 2400 }, (_, at) => {
-    return at < 9 ? ["XGROUP", "CREATE", `k${at}`, "g", 0, "MKSTREAM"] : ["SET", `k${at}`, at];
-  }));
+  await own.run(
+    Array.from({ length: 2400 }, (_, at) => {
+      return at < 9 ? ["XGROUP", "CREATE", `k${at}`, "g", 0, "MKSTREAM"] : ["SET", `k${at}`, at];
+    }),
+  );
   for (const link of links) {
     await until(async () => /cluster_state:ok/.test(String(await link.ask(["CLUSTER", "INFO"]))));
   }

@@ -100,7 +100,10 @@ export class RedisNodes {
 
 /** Undefined: the server is not part of a cluster. */
 async function slotRanges(link: RespLink): Promise<SlotRange[] | undefined> {
-  const [about, slots] = await link.run([["INFO", "cluster"], ["CLUSTER", "SLOTS"]]);
+  const [about, slots] = await link.run([
+    ["INFO", "cluster"],
+    ["CLUSTER", "SLOTS"],
+  ]);
   if (String(about).includes("cluster_enabled:0")) return undefined;
   if (slots instanceof RespError && String(about).includes("cluster_enabled:1")) {
     throw link.refusal(slots);

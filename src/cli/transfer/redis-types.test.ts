@@ -28,7 +28,10 @@ async function linkTo(t: TestContext, url: string): Promise<RespLink> {
 
 async function inBoth(link: RespLink, run: typeof writeAllTypes | typeof readAllTypes) {
   const results: unknown[] = [];
-  for (const [database, size] of [[3, 5], [0, 1_100]] as const) {
+  for (const [database, size] of [
+    [3, 5],
+    [0, 1_100],
+  ] as const) {
     await link.ask(["SELECT", database]);
     results.push(await run(link, size));
   }
@@ -60,11 +63,17 @@ test("all types and databases move between Redis and CronosDB, live and as dumps
     assert.deepEqual(await inBoth(link, readAllTypes), expected);
   }
 
-  await redis.run([["SELECT", 3], ["XTRIM", "stream", "MINID", 4]]);
+  await redis.run([
+    ["SELECT", 3],
+    ["XTRIM", "stream", "MINID", 4],
+  ]);
   const given = { resp, namespace: "other..db7" };
   const summary = await summaryOf((tally) => importRedis(`${url}/3`, given, tally));
   assert.match(summary, /no longer has the entry: 2 pending ids\n.*--db 0\n9 items written\n$/);
-  await own.run([["NAMESPACE", "USE", "other"], ["SELECT", 7]]);
+  await own.run([
+    ["NAMESPACE", "USE", "other"],
+    ["SELECT", 7],
+  ]);
   assert.equal(await own.ask(["XLEN", "stream"]), 2);
 });
 
@@ -95,7 +104,10 @@ test("the summary mentions function libraries and a changed database number", as
   await (await linkTo(t, url)).run([load, ["SAVE"]]);
   await (await linkTo(t, `redis://${resp}`)).ask(load);
   for (const place of [url, join(folder, "dump.rdb")]) {
-    for (const [copy, from, to] of [[importRedis, 3, 0], [exportRedis, 0, 3]] as const) {
+    for (const [copy, from, to] of [
+      [importRedis, 3, 0],
+      [exportRedis, 0, 3],
+    ] as const) {
       const summary = await summaryOf((tally) => copy(place, { resp, db: "3" }, tally));
       assert.match(summary, /Function libraries were not copied/);
       assert.match(summary, new RegExp(`Database ${from} goes into database ${to}; .*global..db3`));

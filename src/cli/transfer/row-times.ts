@@ -59,7 +59,12 @@ export function timeColumns(
     const count = values.filter((value) => clockOf(value) !== undefined).length;
     return count > 0 && count >= values.filter(isTime).length;
   });
-  const time = given ?? timeColumn(names.filter((name) => !clocks.includes(name)), sample);
+  const time =
+    given ??
+    timeColumn(
+      names.filter((name) => !clocks.includes(name)),
+      sample,
+    );
   const times = valuesOf(time);
   // Few Unix times look like dates, and one mistyped date must not turn the others into Unix time.
   const dates = times.filter((value) => digitsDate(value) !== undefined);

@@ -13,13 +13,17 @@ test("runImport() tells how to go on after a failure, and forgets what has ended
     let told = "";
     const parts = { directory, now: () => 0, tell: (text: string) => void (told += text) };
     const about = { format: "redis", source, given: { resume }, what: "keys" };
-    const status = await runImport(about, async (tally) => {
-      for (let at = Number(tally.checkpoint.markOf("keys") ?? 0); at < 5; at++) {
-        if (at === end) throw new CronosError("UNAVAILABLE", "It is lost");
-        tally.wrote(1);
-        tally.checkpoint.reach("keys", String(at + 1));
-      }
-    }, parts);
+    const status = await runImport(
+      about,
+      async (tally) => {
+        for (let at = Number(tally.checkpoint.markOf("keys") ?? 0); at < 5; at++) {
+          if (at === end) throw new CronosError("UNAVAILABLE", "It is lost");
+          tally.wrote(1);
+          tally.checkpoint.reach("keys", String(at + 1));
+        }
+      },
+      parts,
+    );
     return `${status} ${told}`;
   };
   const source = "redis://a";

@@ -18,7 +18,10 @@ export async function* sourceBytes(
 ): AsyncGenerator<Buffer, void, undefined> {
   if (file === "-") return yield* unpacked(process.stdin, "Standard input");
   // Reading tells what is wrong with it.
-  const size = await stat(file).then((found) => found.size, () => 0);
+  const size = await stat(file).then(
+    (found) => found.size,
+    () => 0,
+  );
   const source = createReadStream(file, { highWaterMark: PART_BYTES });
   for await (const part of unpacked(source, file)) {
     if (size > 0) onRead?.(Math.min(1, source.bytesRead / size));

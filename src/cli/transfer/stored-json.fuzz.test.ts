@@ -18,7 +18,13 @@ const { value } = fc.letrec<{ value: BsonValue }>((tie) => ({
 
 test("isMisread() finds every stored document that an import would change or refuse", () => {
   const property = fc.property(value, (v) => {
-    const line = printExtendedJson(new Map([["_id", "a"], ["v", v]]), { isCanonical: true });
+    const line = printExtendedJson(
+      new Map([
+        ["_id", "a"],
+        ["v", v],
+      ]),
+      { isCanonical: true },
+    );
     assert.equal(parseStored(line).get("_id"), "a");
     if (isMisread(line)) return;
     assert.equal(printExtendedJson(parseExtendedDocument(line), { isCanonical: true }), line);

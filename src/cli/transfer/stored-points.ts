@@ -41,9 +41,11 @@ type Fields = readonly { readonly name: string; readonly value: unknown }[];
 
 /** Identifies a series. `prefix` distinguishes measurements, if an import has several. */
 export function seriesText(tags: Tags, prefix = ""): string {
-  const filled = tags.filter(([, value]) => value !== "").map(([name, value]) => {
-    return `,${name.length},${value.length},${name}${value}`;
-  });
+  const filled = tags
+    .filter(([, value]) => value !== "")
+    .map(([name, value]) => {
+      return `,${name.length},${value.length},${name}${value}`;
+    });
   return prefix + filled.sort().join("");
 }
 

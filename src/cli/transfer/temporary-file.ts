@@ -20,7 +20,7 @@ export class TemporaryFile {
   append(bytes: Buffer): void {
     try {
       const descriptor = this.#descriptor ?? this.#open();
-      for (let at = 0; at < bytes.length; ) {
+      for (let at = 0; at < bytes.length;) {
         at += writeSync(descriptor, bytes, at, bytes.length - at, this.#size + at);
       }
       this.#size += bytes.length;
@@ -33,7 +33,7 @@ export class TemporaryFile {
 
   /** The bytes from `start` to `end`, in parts of at most `partBytes`. */
   *read(start: number, end: number, partBytes: number): Generator<Buffer, void, undefined> {
-    for (let at = start; at < end && this.#descriptor !== undefined; ) {
+    for (let at = start; at < end && this.#descriptor !== undefined;) {
       const part = Buffer.allocUnsafe(Math.min(partBytes, end - at));
       const count = readSync(this.#descriptor, part, 0, part.length, at);
       if (count === 0) throw new CronosError("INTERNAL", "A temporary file is truncated");

@@ -16,7 +16,11 @@ test("a dry run names the quotas and series limits of its target", async (t) => 
   const run = async (scope: QuotaScope, dryRun = true): Promise<string> => {
     let text = "";
     const about = { what: "items", given: { server, dryRun }, scope };
-    await runTransfer(about, async () => {}, (part) => void (text += part));
+    await runTransfer(
+      about,
+      async () => {},
+      (part) => void (text += part),
+    );
     return text;
   };
   const storage = /^Not checked .*: the quota storageBytes of namespace a \(\d+ of 900 used\)\n/;

@@ -22,7 +22,9 @@ export const absentCommands: ReadonlySet<string> = new Set(
   migrate module module|help module|list module|load module|loadex module|unload
   pfdebug pfselftest psync replconf replicaof
   restore-asking script|debug shutdown slaveof sync waitaof
-  `.trim().split(/\s+/),
+  `
+    .trim()
+    .split(/\s+/),
 );
 
 /** Commands and @categories that were absent in a released version. */
@@ -46,7 +48,9 @@ const laterCommands: ReadonlySet<string> = new Set(
   script|kill script|load
   fcall fcall_ro function function|delete function|dump function|flush function|help
   function|kill function|list function|load function|restore function|stats
-  `.trim().split(/\s+/),
+  `
+    .trim()
+    .split(/\s+/),
 );
 
 /** Without the @. None of the commands is in them. */

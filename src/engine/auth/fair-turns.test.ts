@@ -36,11 +36,17 @@ test("FairTurns runs as many tasks at a time as it may", async () => {
 
 test("FairTurns passes on failures, and rejects what would wait behind too many", async () => {
   const turns = new FairTurns(1);
-  await assert.rejects(turns.run("a", () => Promise.reject(new Error("broken"))), /broken/);
+  await assert.rejects(
+    turns.run("a", () => Promise.reject(new Error("broken"))),
+    /broken/,
+  );
   let go = (): void => {};
   const gate = new Promise<void>((resolve) => (go = resolve));
   const tasks = Array.from({ length: 1001 }, () => turns.run("a", () => gate));
-  await assert.rejects(turns.run("a", () => gate), { code: "OVERLOADED" });
+  await assert.rejects(
+    turns.run("a", () => gate),
+    { code: "OVERLOADED" },
+  );
   const other = turns.run("b", () => gate);
   go();
   await Promise.all([...tasks, other]);

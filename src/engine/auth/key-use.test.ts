@@ -25,6 +25,9 @@ test("keyUses: each key needs what the command does with it", () => {
     const uses = keyUses(command, ["a", "b", "c"]);
     const shown = uses.map(({ reads, writes }) => `${reads ? "R" : ""}${writes ? "W" : ""}` || "-");
     assert.equal(shown.join(" "), expected, command.name);
-    assert.deepEqual(uses.map(({ key }) => key), ["a", "b", "c"]);
+    assert.deepEqual(
+      uses.map(({ key }) => key),
+      ["a", "b", "c"],
+    );
   }
 });

@@ -128,7 +128,10 @@ export class Logins {
       }
     };
     const store = async (): Promise<void> => shard.execute(write);
-    const isStored = await store().then(() => true, () => false);
+    const isStored = await store().then(
+      () => true,
+      () => false,
+    );
     for (const [key, row] of changes) {
       const isNeeded = !isStored && (row !== undefined || shard.tip.get(key) !== undefined);
       if (!isNeeded && this.#unstored.get(key) === row) this.#unstored.delete(key);

@@ -78,8 +78,7 @@ export class Passwords {
     let revealed = stored;
     for (const sha256 of given) {
       const found =
-        this.#known(sha256, stored) ??
-        (await this.#change(() => this.#find(sha256, stored, [])));
+        this.#known(sha256, stored) ?? (await this.#change(() => this.#find(sha256, stored, [])));
       if (found === undefined || found === sha256) continue;
       revealed = revealed.map((each) => (each === found ? sha256 : each));
     }
@@ -87,10 +86,7 @@ export class Passwords {
   }
 
   /** What to store for passwords, some of which exist by their SHA-256. */
-  async store(
-    passwords: readonly string[],
-    before: readonly string[],
-  ): Promise<readonly string[]> {
+  async store(passwords: readonly string[], before: readonly string[]): Promise<readonly string[]> {
     if (passwords.every(isStoredPassword)) return passwords;
     const stored: string[] = [];
     let salt = passwords.map(saltOf).find((each) => each !== undefined);

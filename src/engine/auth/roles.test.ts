@@ -19,7 +19,13 @@ test("a role applies to its namespace alone, and does not widen the user's own r
   const where = (command: string, category: string) => {
     return everywhere.filter((namespaces) => may(command, category, namespaces)).flat();
   };
-  assert.deepEqual([where("get", "read"), where("set", "write")], [["a", "b"], ["b", "global"]]);
+  assert.deepEqual(
+    [where("get", "read"), where("set", "write")],
+    [
+      ["a", "b"],
+      ["b", "global"],
+    ],
+  );
   assert.equal(may("flushall", "write", [], { inOne: "FLUSHDB" }), false);
   assert.equal(may("namespace|remove", "write", ["b"], { below: ["b.x"] }), false);
   assert.deepEqual([may("ping", "connection", []), may("info", "admin", [])], [true, false]);

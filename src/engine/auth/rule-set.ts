@@ -145,9 +145,12 @@ export class RuleSet {
     const rule = this.#lastRule(request);
     if (rule !== undefined && rule !== "-@all") return rule.startsWith("+");
     const { amountsTo = [] } = request;
-    return amountsTo.length > 0 && amountsTo.every((categories) => {
-      return this.#lastRule({ command: "", categories })?.startsWith("+") === true;
-    });
+    return (
+      amountsTo.length > 0 &&
+      amountsTo.every((categories) => {
+        return this.#lastRule({ command: "", categories })?.startsWith("+") === true;
+      })
+    );
   }
 
   #lastRule(request: RequestedCommand): string | undefined {

@@ -40,7 +40,10 @@ test("applyRule names what is wrong with a rule, and no password", () => {
   fault("#12", /exactly 64 characters/);
   fault("~* ~a", /Adding a pattern after the \* pattern/);
   fault("home:", /modifier 'home:': Namespace '' must have names of 1 to 255 bytes/);
-  assert.throws(() => stateOf("<secret"), (error: Error) => !error.message.includes("secret"));
+  assert.throws(
+    () => stateOf("<secret"),
+    (error: Error) => !error.message.includes("secret"),
+  );
 });
 
 test("applyRule: there is one home, or none", () => {

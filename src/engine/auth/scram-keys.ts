@@ -71,10 +71,7 @@ export function readScramKeys(text: string): ScramKeys | undefined {
 }
 
 /** A salt for the user; that of the keys it has already, if there are any. */
-export function scramSalt(
-  keys: StoredKeys,
-  random: { bytes(count: number): Uint8Array },
-): string {
+export function scramSalt(keys: StoredKeys, random: { bytes(count: number): Uint8Array }): string {
   const [known] = Object.values(keys).flatMap((text) => readScramKeys(text)?.salt ?? []);
   return known ?? Buffer.from(random.bytes(SALT_BYTES)).toString("base64");
 }

@@ -39,7 +39,10 @@ test("Users are there again after they were read again", async () => {
   // Changes of different users overlap.
   assert.deepEqual(changes.toSorted(), ["+bob", "+bob", "+eve", "-eve"]);
   const again = new Users(shard, new SeededRandom(2));
-  assert.deepEqual(again.all.map(({ name }) => name), ["bob", "default"]);
+  assert.deepEqual(
+    again.all.map(({ name }) => name),
+    ["bob", "default"],
+  );
   assert.deepEqual(again.find("bob")?.access.state, users.find("bob")?.access.state);
   assert.equal(await login(again, "bob", "x"), "bob");
   assert.equal(await login(again, "bob", "y"), undefined);
@@ -117,7 +120,10 @@ test("Users: passwords of earlier versions are stored anew when they are used", 
   users.onChange(() => assert.fail("Nobody may do less"));
   await users.renewPasswords("bob");
   const isOld = ({ access }: Account): boolean => access.state.passwords.includes(sha256);
-  assert.deepEqual(users.all.filter(isOld).map(({ name }) => name), ["default", "eve"]);
+  assert.deepEqual(
+    users.all.filter(isOld).map(({ name }) => name),
+    ["default", "eve"],
+  );
   // It was known to be right, and is.
   assert.equal(users.authenticate("bob", "x")?.name, "bob");
   const again = new Users(shard, new SeededRandom(2));
@@ -142,13 +148,19 @@ test("Users: selectors are stored, and end when the rules are replaced as a whol
 test("Users: who was stored as an administrator stays one when commands are added", async () => {
   const { shard } = await openTestShard();
   const later = ["-acl|save", "-acl|load", "-command|getkeysandflags", "-memory|stats"];
-  for (const [name, denied] of [["old", later], ["less", ["-get"]]] as const) {
+  for (const [name, denied] of [
+    ["old", later],
+    ["less", ["-get"]],
+  ] as const) {
     const row = JSON.stringify({ ...everything, commands: ["+@all", ...denied] });
     await shard.execute((tx) => tx.put(`A${name}`, Buffer.from(row)));
   }
   const users = new Users(shard, new SeededRandom(1));
   const administrators = users.all.filter((account) => userPrincipal(account).isAdmin);
-  assert.deepEqual(administrators.map(({ name }) => name), ["default", "old"]);
+  assert.deepEqual(
+    administrators.map(({ name }) => name),
+    ["default", "old"],
+  );
   // The rules apply to the new commands.
   assert.equal(users.find("old")?.access.isUnrestricted, false);
   await shard.close();

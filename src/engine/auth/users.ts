@@ -24,9 +24,8 @@ import { Access, everything, newUser, withoutSelectors } from "./access.ts";
 import { ChangeLog } from "./change-log.ts";
 import { hasOtherPasswords, Logins } from "./logins.ts";
 import { Passwords } from "./passwords.ts";
-import type { RuleNames } from "./rules.ts";
+import type { NamedPassword, RuleNames } from "./rules.ts";
 import { applyRule, joinSelectors, named, passwordHash, passwordNamed } from "./rules.ts";
-import type { NamedPassword } from "./rules.ts";
 import { decoySalt, makeScramKeys, readScramKeys, scramSalt } from "./scram-keys.ts";
 import type { ScramKeys } from "./scram-keys.ts";
 import { isStoredPassword } from "./stored-password.ts";
@@ -292,7 +291,11 @@ export class Users {
     const change = (before: AccessState | undefined): AccessState => {
       return rules.reduce((state, rule) => applyRule(state, rule, names), before ?? newUser);
     };
-    return this.#update(name, change, rules.flatMap((rule) => passwordNamed(rule) ?? []));
+    return this.#update(
+      name,
+      change,
+      rules.flatMap((rule) => passwordNamed(rule) ?? []),
+    );
   }
 
   /**
@@ -470,11 +473,16 @@ export class Users {
   #next<T>(names: readonly string[], change: () => Promise<T>): Promise<T> {
     const earlier = names.map((name) => this.#changing.get(name));
     const done = Promise.all(earlier).then(change);
-    const ended = done.then(() => {}, () => {}).then(() => {
-      for (const name of names) {
-        if (this.#changing.get(name) === ended) this.#changing.delete(name);
-      }
-    });
+    const ended = done
+      .then(
+        () => {},
+        () => {},
+      )
+      .then(() => {
+        for (const name of names) {
+          if (this.#changing.get(name) === ended) this.#changing.delete(name);
+        }
+      });
     for (const name of names) this.#changing.set(name, ended);
     return done;
   }

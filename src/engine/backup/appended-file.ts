@@ -34,7 +34,7 @@ export class AppendedFile {
 
   /** The bytes may change when it resolves. Rejects if earlier ones could not be written. */
   async append(bytes: Uint8Array): Promise<void> {
-    for (let at = 0; at < bytes.length; ) {
+    for (let at = 0; at < bytes.length;) {
       const part = bytes.subarray(at, at + CALL_BYTES - this.#filled);
       this.#filling.set(part, this.#filled);
       this.#filled += part.length;

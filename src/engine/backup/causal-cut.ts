@@ -66,8 +66,7 @@ async function lastUntil(log: GrowingLog, from: TimedRecord, time: number): Prom
 }
 
 function timeStandsStill(time: number): CronosError {
-  const state =
-    `The shards have no consistent point in time before ${new Date(time).toISOString()}`;
+  const state = `The shards have no consistent point in time before ${new Date(time).toISOString()}`;
   const way = "a clock is or was ahead. Compare the clocks of the nodes, and try again";
   return new CronosError("UNAVAILABLE", `${state}: ${way}`);
 }

@@ -90,10 +90,7 @@ async function* databaseBlocks(
 }
 
 /** Of a node that was stopped in order: all its rows are in the store. */
-async function* nodeBlocks(
-  dataDir: string,
-  parts: BackupParts,
-): AsyncGenerator<BackupBlock, void> {
+async function* nodeBlocks(dataDir: string, parts: BackupParts): AsyncGenerator<BackupBlock, void> {
   const { position } = await whereStopped(parts.disk, dataDir);
   const { min, max } = yield* storeBlocks(dataDir, parts.disk);
   // The node may have been started meanwhile.

@@ -26,14 +26,12 @@ export function failedBackup(error: unknown): Uint8Array[] {
 }
 
 /** The same bytes in pieces of one size, all in one buffer. */
-export async function* packed(
-  chunks: AsyncIterable<Uint8Array>,
-): AsyncGenerator<Uint8Array, void> {
+export async function* packed(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array, void> {
   const slices = new Slices();
   const piece = Buffer.allocUnsafeSlow(pieceBytes);
   let filled = 0;
   for await (const chunk of chunks) {
-    for (let at = 0; at < chunk.length; ) {
+    for (let at = 0; at < chunk.length;) {
       const part = chunk.subarray(at, at + pieceBytes - filled);
       piece.set(part, filled);
       filled += part.length;
@@ -46,4 +44,3 @@ export async function* packed(
   }
   if (filled > 0) yield piece.subarray(0, filled);
 }
-

@@ -75,7 +75,10 @@ test("createNodeBackup() tells when the log is too short, or another one", async
   await world.write(2);
   const { last } = await world.backup();
   const log = await world.write(4);
-  for (const other of [{ ...last, chain: last.chain + 1 }, { ...last, index: 99 }]) {
+  for (const other of [
+    { ...last, chain: last.chain + 1 },
+    { ...last, index: 99 },
+  ]) {
     await assert.rejects(world.backup(other), /is of another database/);
   }
   await untilSettled(world.clock, log.trim(logIndex(5)));

@@ -177,7 +177,10 @@ test("backups and restores are read back: a disk that changes a bit is noticed",
       override async open(path: string, options: OpenOptions): Promise<DiskFile> {
         if (options.mode === "read" && path.endsWith(ending)) {
           const content = await readFile(path);
-          await writeFile(path, content.map((byte, at) => (at === 20 ? byte ^ 1 : byte)));
+          await writeFile(
+            path,
+            content.map((byte, at) => (at === 20 ? byte ^ 1 : byte)),
+          );
         }
         return super.open(path, options);
       }

@@ -2,8 +2,13 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { keyFromBytes } from "../../base/key.ts";
 import { bucketKey, documentsHead, entriesHead, watchedKey } from "../../models/documents/rows.ts";
-import { blocksPrefix, countersKey, groupKey } from "../../models/events/topics/rows.ts";
-import { leasesPrefix, topicKey } from "../../models/events/topics/rows.ts";
+import {
+  blocksPrefix,
+  countersKey,
+  groupKey,
+  leasesPrefix,
+  topicKey,
+} from "../../models/events/topics/rows.ts";
 import { Keyspace } from "../../models/keys/rows.ts";
 import { childKey, nextIdKey } from "../../models/namespaces/rows.ts";
 import { blockWindowPrefix, chunkKey, windowKey } from "../../models/series/catalog/rows.ts";
@@ -51,6 +56,9 @@ const cases: readonly (readonly [row: string, name: string])[] = [
 for (const [row, name] of cases) {
   test(`rowName() says ${name.slice(0, 80)}`, () => {
     const topicName = (id: number) => (id === 3 ? "mail" : undefined);
-    assert.equal(rowName(row, (id) => (id === 7 ? "shop" : undefined), topicName), name);
+    assert.equal(
+      rowName(row, (id) => (id === 7 ? "shop" : undefined), topicName),
+      name,
+    );
   });
 }

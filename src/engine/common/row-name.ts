@@ -5,8 +5,12 @@
 import type { Key } from "../../base/key.ts";
 import { keyToBytes, readKeyBytes, readKeyU32 } from "../../base/key.ts";
 import { bucketsOf, documentsPrefix, readBucketKey } from "../../models/documents/rows.ts";
-import { perTopicPrefixes, readTopicKey } from "../../models/events/topics/rows.ts";
-import { scopedTopicPrefix, topicPrefix } from "../../models/events/topics/rows.ts";
+import {
+  perTopicPrefixes,
+  readTopicKey,
+  scopedTopicPrefix,
+  topicPrefix,
+} from "../../models/events/topics/rows.ts";
 import { nameOf, namespaceOf } from "../../models/events/messages/topic-ref.ts";
 import { LONG_BYTES, readExpiryKey, rowKinds } from "../../models/keys/rows.ts";
 import { catalogPrefix } from "../../models/series/catalog/catalog-rows.ts";
@@ -105,10 +109,7 @@ const documentsRows = new Map([
   [11, "the result of a retryable write"],
 ]);
 
-function documentsRowName(
-  row: Key,
-  inNamespace: (name: string, id: number) => string,
-): string {
+function documentsRowName(row: Key, inNamespace: (name: string, id: number) => string): string {
   if (row.startsWith(bucketsOf().start) && row.length > 6) {
     const { namespaceId, name } = readBucketKey(row);
     return inNamespace(`bucket ${name}`, namespaceId);

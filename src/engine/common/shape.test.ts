@@ -1,7 +1,19 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { bytes, checkShape, fields, flag, int64, listOf, number, optional } from "./shape.ts";
-import { recordOf, refusalOf, text, value } from "./shape.ts";
+import {
+  bytes,
+  checkShape,
+  fields,
+  flag,
+  int64,
+  listOf,
+  number,
+  optional,
+  recordOf,
+  refusalOf,
+  text,
+  value,
+} from "./shape.ts";
 import type { Shape } from "./shape.ts";
 
 interface Options {
@@ -37,8 +49,11 @@ test("refusalOf() names the part that is wrong, its value and what was expected"
     [options, undefined, "Invalid x undefined: expected an object with name, size"],
     [options, {}, "Invalid x.name undefined: expected text"],
     [options, { name: "a", size: "5" }, 'Invalid x.size "5": expected a number'],
-    [options, { name: "a", Size: 5 },
-      "Invalid x.Size 5: expected one of name, size; did you mean size?"],
+    [
+      options,
+      { name: "a", Size: 5 },
+      "Invalid x.Size 5: expected one of name, size; did you mean size?",
+    ],
     [listOf(options), [{ name: "a" }, { name: 5 }], "Invalid x[1].name 5: expected text"],
     [recordOf(text), { a: "b", c: 5 }, "Invalid x.c 5: expected text"],
   ];

@@ -9,15 +9,24 @@ import type { Bucket } from "../../models/documents/bucket.ts";
 import type { ChangeLog } from "../../models/documents/change-log.ts";
 import { scopeOf } from "../../models/documents/change-scope.ts";
 import type { BucketPlace, WatchedScope } from "../../models/documents/change-scope.ts";
-import { changesFrom, isOfDefinition, nextNumber } from "../../models/documents/changes.ts";
-import { numberAt, oldestNumber } from "../../models/documents/changes.ts";
+import {
+  changesFrom,
+  isOfDefinition,
+  nextNumber,
+  numberAt,
+  oldestNumber,
+} from "../../models/documents/changes.ts";
 import type { NumberedChange } from "../../models/documents/changes.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { CallContext } from "../sessions/call-context.ts";
 import type { DocumentUse } from "./document-use.ts";
-import type { ChangedDefinition, ChangeFeed, DocumentChange } from "./documents-api.ts";
-import type { WatchRequest } from "./documents-api.ts";
+import type {
+  ChangedDefinition,
+  ChangeFeed,
+  DocumentChange,
+  WatchRequest,
+} from "./documents-api.ts";
 
 /** Rows that are read before others have a turn. */
 const STEP_CHANGES = 500;

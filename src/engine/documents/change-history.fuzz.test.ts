@@ -57,7 +57,10 @@ async function run(given: readonly Step[]): Promise<void> {
     try {
       const feed = documents.watch(session.context, { ...scope, ...start });
       await session.settled();
-      assert.deepEqual(await idsOf(feed), wanted.map(({ id }) => id));
+      assert.deepEqual(
+        await idsOf(feed),
+        wanted.map(({ id }) => id),
+      );
       tokens.push({ step, after: feed.token, seen: written.length });
       feed.close();
     } catch (error) {

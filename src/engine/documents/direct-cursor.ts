@@ -140,9 +140,8 @@ export class DirectCursor implements DocumentCursor, UnreadCursor {
     const limit = Math.min(count - batch.length, TURN_ROWS);
     let rows = 0;
     for (const [row, value] of view.range(from, to, { reverse: isReversed, limit })) {
-      const found = index === undefined
-        ? value
-        : view.get(this.#documents + row.slice(idKeyAt(row, value)));
+      const found =
+        index === undefined ? value : view.get(this.#documents + row.slice(idKeyAt(row, value)));
       if (found !== undefined) {
         room.bytes += found.length;
         if (batch.length > 0 && room.bytes > bytesMax) return true;

@@ -8,12 +8,26 @@ import type { VectorMatch } from "../../models/documents/vector/search-vectors.t
 import type { FilterNode } from "../../mql/filter/filter-node.ts";
 import type { CallContext } from "../sessions/call-context.ts";
 import type { Session, Transactions } from "../sessions/session.ts";
-import type { AggregateRequest, BucketRequest, BucketStats } from "./documents-api.ts";
-import type { DeleteRequest, DeleteResult, DocumentCursor } from "./documents-api.ts";
-import type { ExplainRequest, Explanation, FindAndModifyRequest } from "./documents-api.ts";
-import type { FindAndModifyResult, FindRequest, IndexChange } from "./documents-api.ts";
-import type { InsertRequest, InsertResult, MaybePromise, UpdateRequest } from "./documents-api.ts";
-import type { UpdateResult, VectorRequest } from "./documents-api.ts";
+import type {
+  AggregateRequest,
+  BucketRequest,
+  BucketStats,
+  DeleteRequest,
+  DeleteResult,
+  DocumentCursor,
+  ExplainRequest,
+  Explanation,
+  FindAndModifyRequest,
+  FindAndModifyResult,
+  FindRequest,
+  IndexChange,
+  InsertRequest,
+  InsertResult,
+  MaybePromise,
+  UpdateRequest,
+  UpdateResult,
+  VectorRequest,
+} from "./documents-api.ts";
 
 export type DistinctRequest = FindRequest & { readonly path: string };
 export type ScanRequest = BucketRequest & { readonly node: FilterNode };

@@ -149,9 +149,10 @@ export class DocumentLocks {
         waiters.delete(wake);
         reject(mqlError("MaxTimeMSExpired", "operation exceeded time limit"));
       };
-      const timer = deadline === undefined
-        ? undefined
-        : this.#clock.after(Math.max(0, deadline - this.#clock.monotonic()), expire);
+      const timer =
+        deadline === undefined
+          ? undefined
+          : this.#clock.after(Math.max(0, deadline - this.#clock.monotonic()), expire);
       const wake = (): void => {
         timer?.cancel();
         resolve();
@@ -163,9 +164,11 @@ export class DocumentLocks {
 
 function uniqueKeysOf(bucket: Bucket, document: Buffer | undefined): readonly Key[] {
   if (document === undefined) return [];
-  return rulesOf(bucket).indexes.filter(({ index }) => index.isUnique).flatMap((rules) => {
-    return rules.storedKeysOf(document).map((key) => entriesHead(rules.index.id) + key);
-  });
+  return rulesOf(bucket)
+    .indexes.filter(({ index }) => index.isUnique)
+    .flatMap((rules) => {
+      return rules.storedKeysOf(document).map((key) => entriesHead(rules.index.id) + key);
+    });
 }
 
 function writeConflict(): CronosError {

@@ -37,8 +37,10 @@ export interface BucketStats {
 
 export type IndexRequest = IndexDefinition;
 
-export interface IndexChange
-  extends Pick<IndexRequest, "expireAfterSeconds" | "isHidden" | "preparesUnique"> {
+export interface IndexChange extends Pick<
+  IndexRequest,
+  "expireAfterSeconds" | "isHidden" | "preparesUnique"
+> {
   /** Its name, or its key. */
   readonly index: string | BsonDocument;
   /** True needs `preparesUnique` from before. Throws CannotConvertIndexToUnique for duplicates. */
@@ -240,8 +242,10 @@ export interface VectorRequest extends BucketRequest {
 export type ChangeKind = StoredKind | "invalidate";
 
 /** A change that was committed. */
-export interface DocumentChange
-  extends Omit<NumberedChange, "number" | "kind" | "after" | "was" | "is"> {
+export interface DocumentChange extends Omit<
+  NumberedChange,
+  "number" | "kind" | "after" | "was" | "is"
+> {
   /** Its position among all changes: a watcher can resume after it. */
   readonly token: string;
   readonly kind: ChangeKind;

@@ -33,14 +33,30 @@ import { Buckets } from "./buckets.ts";
 import { BucketFeed, ChangeSignal, watchedScopeOf } from "./change-feeds.ts";
 import type { AtomicWork, BatchWork, DocumentCalls, DocumentRouter } from "./document-calls.ts";
 import type { DocumentUseParts } from "./document-use.ts";
-import type { AggregateRequest, BucketOptions, BucketStats } from "./documents-api.ts";
-import type { ChangeFeed, DeleteRequest, DeleteResult } from "./documents-api.ts";
-import type { DocumentCursor, ExplainRequest, Explanation } from "./documents-api.ts";
-import type { FindAndModifyRequest, FindAndModifyResult, FindRequest } from "./documents-api.ts";
-import type { IndexChange, IndexInfo } from "./documents-api.ts";
-import type { IndexRequest, InsertRequest, InsertResult } from "./documents-api.ts";
-import type { MaybePromise, UpdateRequest, UpdateResult } from "./documents-api.ts";
-import type { VectorRequest, WatchRequest } from "./documents-api.ts";
+import type {
+  AggregateRequest,
+  BucketOptions,
+  BucketStats,
+  ChangeFeed,
+  DeleteRequest,
+  DeleteResult,
+  DocumentCursor,
+  ExplainRequest,
+  Explanation,
+  FindAndModifyRequest,
+  FindAndModifyResult,
+  FindRequest,
+  IndexChange,
+  IndexInfo,
+  IndexRequest,
+  InsertRequest,
+  InsertResult,
+  MaybePromise,
+  UpdateRequest,
+  UpdateResult,
+  VectorRequest,
+  WatchRequest,
+} from "./documents-api.ts";
 import { DocumentUse } from "./document-use.ts";
 import { DocumentsKeeper } from "./documents-keeper.ts";
 import { IndexBuilder } from "./index-builder.ts";

@@ -21,6 +21,9 @@ test("a selective equality is read at once, and the other conditions are checked
   for (const [filter, more, isListed, ids] of cases) {
     const found = cursor({ filter: documentOf(filter), projection, ...more });
     assert.equal(found instanceof ListedCursor, isListed, JSON.stringify(filter));
-    assert.deepEqual(await allOf(found, 1), ids.map((_id) => ({ _id })));
+    assert.deepEqual(
+      await allOf(found, 1),
+      ids.map((_id) => ({ _id })),
+    );
   }
 });

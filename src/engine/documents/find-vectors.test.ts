@@ -39,7 +39,10 @@ test("an index of vectors is built for documents that were there", async () => {
   await documents.insert(session.context, { bucket: "b", documents: all });
   await documents.createIndexes(session.context, "b", [index]);
   const found = await documents.searchVectors(session.context, near);
-  assert.deepEqual(found.map(({ document }) => readField(document, "n")), [0, 1, 2]);
+  assert.deepEqual(
+    found.map(({ document }) => readField(document, "n")),
+    [0, 1, 2],
+  );
   documents.dropIndexes(session.context, "b", "v");
   assert.throws(() => documents.searchVectors(session.context, near), /No vector index exists/);
   await engine.close();
@@ -64,7 +67,10 @@ test("a filter gives exact results, and an index or the best vectors spare docum
   for (const [given, expected, examinedMax] of cases) {
     const filter = documentOf(given);
     const found = await documents.searchVectors(session.context, { ...near, filter });
-    assert.deepEqual(found.map(({ document }) => readField(document, "n")), expected);
+    assert.deepEqual(
+      found.map(({ document }) => readField(document, "n")),
+      expected,
+    );
     const $vectorSearch = { index: "v", path: "e", queryVector: [0, 0], limit: 3, filter: given };
     const request = { bucket: "b", pipeline: [documentOf({ $vectorSearch })], isRun: true };
     const { documentsExamined = Number.NaN } = await documents.explain(session.context, request);

@@ -20,10 +20,19 @@ import type { Bucket, Index } from "../../models/documents/bucket.ts";
 import { dropBuildRows, dropEntries } from "../../models/documents/catalog.ts";
 import { IndexFill } from "../../models/documents/index-fill.ts";
 import type { FillSlice } from "../../models/documents/index-fill.ts";
-import { dropStaleEntries, hasDuplicates } from "../../models/documents/rebuilt-index.ts";
-import { lacksUniqueEntries, reachedBy } from "../../models/documents/rebuilt-index.ts";
-import { buildKey, CHECKING, documentsHead } from "../../models/documents/rows.ts";
-import { HEAD_BYTES, rangeOf } from "../../models/documents/rows.ts";
+import {
+  dropStaleEntries,
+  hasDuplicates,
+  lacksUniqueEntries,
+  reachedBy,
+} from "../../models/documents/rebuilt-index.ts";
+import {
+  buildKey,
+  CHECKING,
+  documentsHead,
+  HEAD_BYTES,
+  rangeOf,
+} from "../../models/documents/rows.ts";
 import { searchIndexOf } from "../../models/documents/vector/vector-index.ts";
 import { RowsLocked } from "../../shard/spread.ts";
 import type { Transaction } from "../../shard/transaction.ts";

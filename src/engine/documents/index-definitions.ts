@@ -8,17 +8,25 @@ import type { BsonDocument } from "../../bson/types.ts";
 import { isOnlyOn, placementOf } from "../../models/documents/placement.ts";
 import { mongoCodeOf, mongoCodes, mqlError } from "../../mql/mql-error.ts";
 import { SMALL_BYTES, SMALL_DOCUMENTS } from "../../models/documents/bucket-writer.ts";
-import { built, decodeBucket, encodeBucket } from "../../models/documents/bucket.ts";
-import { hasEntries, withIndex } from "../../models/documents/bucket.ts";
+import {
+  built,
+  decodeBucket,
+  encodeBucket,
+  hasEntries,
+  withIndex,
+} from "../../models/documents/bucket.ts";
 import type { Bucket, Index } from "../../models/documents/bucket.ts";
 import { dropEntries, takeId } from "../../models/documents/catalog.ts";
-import { defaultName, defineIndex, INDEXES_MAX } from "../../models/documents/define-index.ts";
-import { isIdKey } from "../../models/documents/define-index.ts";
+import {
+  defaultName,
+  defineIndex,
+  INDEXES_MAX,
+  isIdKey,
+} from "../../models/documents/define-index.ts";
 import { figuresOf } from "../../models/documents/figures.ts";
 import { readByBatch } from "../../models/documents/index-fill.ts";
 import { reachedBy } from "../../models/documents/rebuilt-index.ts";
-import { CHECKING, documentsHead } from "../../models/documents/rows.ts";
-import { HEAD_BYTES, rangeOf } from "../../models/documents/rows.ts";
+import { CHECKING, documentsHead, HEAD_BYTES, rangeOf } from "../../models/documents/rows.ts";
 import { searchIndexOf, vectorIndexOf } from "../../models/documents/vector/vector-index.ts";
 import type { Timer } from "../../ports/clock.ts";
 import { within } from "../../ports/sleep.ts";

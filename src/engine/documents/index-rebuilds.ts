@@ -7,8 +7,11 @@
  */
 import { CronosError, isCronosError, toCronosError } from "../../base/errors.ts";
 import type { Bucket, Index } from "../../models/documents/bucket.ts";
-import { dropStaleEntries, hasDuplicates } from "../../models/documents/rebuilt-index.ts";
-import { lacksUniqueEntries } from "../../models/documents/rebuilt-index.ts";
+import {
+  dropStaleEntries,
+  hasDuplicates,
+  lacksUniqueEntries,
+} from "../../models/documents/rebuilt-index.ts";
 import { within } from "../../ports/sleep.ts";
 import type { CallContext } from "../sessions/call-context.ts";
 import type { MaybePromise } from "./documents-api.ts";
@@ -94,7 +97,10 @@ export class IndexRebuilds {
   }
 
   #dropStale({ namespaceId, name }: Bucket): void {
-    const { buckets: { catalog }, shard } = this.#parts;
+    const {
+      buckets: { catalog },
+      shard,
+    } = this.#parts;
     const dropped = shard.execute((tx) => {
       const bucket = catalog.find(tx, namespaceId, name);
       if (bucket !== undefined) dropStaleEntries(tx, catalog, bucket);

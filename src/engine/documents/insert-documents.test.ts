@@ -10,7 +10,10 @@ test("insert() goes on to the first document that fails, or past it", async () =
   const rows = [{ _id: 1 }, { _id: 1 }, { _id: 2 }].map(encoded);
   const ordered = await documents.insert(session.context, { bucket: "b", documents: rows });
   assert.equal(ordered.inserted, 1);
-  assert.deepEqual(ordered.failed.map(({ index }) => index), [1]);
+  assert.deepEqual(
+    ordered.failed.map(({ index }) => index),
+    [1],
+  );
   assert.match(
     ordered.failed[0]?.error.message ?? "",
     /^E11000 duplicate key error collection: global\.b index: _id_ dup key: \{ _id: 1 \}$/,

@@ -21,8 +21,12 @@ import { idOf } from "./buckets.ts";
 import type { Buckets } from "./buckets.ts";
 import { committedInSteps } from "./committed-in-steps.ts";
 import { Locked } from "./document-locks.ts";
-import type { FailedStatement, InsertRequest } from "./documents-api.ts";
-import type { InsertResult, MaybePromise } from "./documents-api.ts";
+import type {
+  FailedStatement,
+  InsertRequest,
+  InsertResult,
+  MaybePromise,
+} from "./documents-api.ts";
 import { withTurns } from "./slow-values.ts";
 import { afterwards } from "./soon.ts";
 import { SLICE_MS } from "./step-reader.ts";

@@ -305,7 +305,7 @@ class LongModification {
   }
 
   async #writeAll(keys: readonly Key[], pace: WritePace): Promise<void> {
-    for (let at = 0; at < keys.length; ) {
+    for (let at = 0; at < keys.length;) {
       await pace.next();
       if (this.#locked) await this.#parts.buckets.locks.released(this.#locked, this.#deadline);
       this.#locked = undefined;

@@ -36,7 +36,11 @@ async function compare({ documents, session }: DocumentsDatabase, filter: Fields
   const idsOf = (found: readonly Fields[]) => found.map(({ _id }) => _id).sort();
   const shown = JSON.stringify(filter);
   assert.deepEqual(idsOf(indexed), idsOf(scanned), shown);
-  assert.deepEqual(indexed.map(({ d }) => d), scanned.map(({ d }) => d), shown);
+  assert.deepEqual(
+    indexed.map(({ d }) => d),
+    scanned.map(({ d }) => d),
+    shown,
+  );
   assert.equal(await documents.count(session.context, request), scanned.length, shown);
 }
 
@@ -80,12 +84,21 @@ for (const seed of seeds(3, 300)) {
 test("searches read few documents, and explain names their index", async () => {
   const keys = [{ text: "text" }, { at: "2dsphere" }, { flat: "2d" }, { rare: 1 }];
   const { engine, documents, session, insert } = await withIndexes(keys);
-  await insert(...numbered(1_024, (id) => {
-    const at = [(id % 32) / 100, Math.floor(id / 32) / 100];
-    return { text: `common word${id}`, at, flat: at, rare: id % 500 === 0 };
-  }));
+  await insert(
+    ...numbered(1_024, (id) => {
+      const at = [(id % 32) / 100, Math.floor(id / 32) / 100];
+      return { text: `common word${id}`, at, flat: at, rare: id % 500 === 0 };
+    }),
+  );
   const $geometry = { type: "Point", coordinates: [0.1, 0.1] };
-  const box = { $geoWithin: { $box: [[0.095, 0.095], [0.115, 0.115]] } };
+  const box = {
+    $geoWithin: {
+      $box: [
+        [0.095, 0.095],
+        [0.115, 0.115],
+      ],
+    },
+  };
   const $text = { $search: "word7 word8" };
   const cases: readonly (readonly [stages: readonly Fields[], count: number, plan: RegExp])[] = [
     [[{ $match: { $text } }], 2, /TEXT_MATCH.*text_text/],

@@ -1,8 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { bson, documentOf } from "../../../test/support/documents-fixture.ts";
+import { allOf, bson, documentOf } from "../../../test/support/documents-fixture.ts";
 import { documentsDatabase, isCode, numbered } from "../../../test/support/documents-database.ts";
-import { allOf } from "../../../test/support/documents-fixture.ts";
 import type { BsonDocument } from "../../bson/types.ts";
 
 test("documents come in the order of the sort, the hint, or $natural", async () => {

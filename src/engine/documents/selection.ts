@@ -26,8 +26,13 @@ import { choosePlan } from "../../models/documents/plan/choose-plan.ts";
 import type { Plan, PlanRequest } from "../../models/documents/plan/choose-plan.ts";
 import { distinctDocuments, distinctPlan } from "../../models/documents/plan/distinct-scan.ts";
 import type { DistinctPlan } from "../../models/documents/plan/distinct-scan.ts";
-import { asQuery, documentsOf, documentsWith } from "../../models/documents/plan/scan.ts";
-import { idKeysOf, raceOf } from "../../models/documents/plan/scan.ts";
+import {
+  asQuery,
+  documentsOf,
+  documentsWith,
+  idKeysOf,
+  raceOf,
+} from "../../models/documents/plan/scan.ts";
 import type { ReadCounts, Scan } from "../../models/documents/plan/scan.ts";
 import { isCovered } from "../../models/documents/plan/source.ts";
 import type { Source } from "../../models/documents/plan/source.ts";
@@ -167,11 +172,13 @@ export class Selection {
     if (plan === undefined || bucket === undefined) return [];
     const { order } = this;
     const { skip = 0, limit } = this.#request;
-    const sort = order && ((unsorted: Steps<Buffer>): Steps<Buffer> => {
-      const count = limit && limit + skip;
-      const { memory } = this.#context;
-      return sortDocuments(unsorted, order, { count, memory });
-    });
+    const sort =
+      order &&
+      ((unsorted: Steps<Buffer>): Steps<Buffer> => {
+        const count = limit && limit + skip;
+        const { memory } = this.#context;
+        return sortDocuments(unsorted, order, { count, memory });
+      });
     const scan = this.#scan(view, bucket, sort);
     const natural = { bucket, read: plan.read, hint: this.#hint.index };
     const inserted = order === undefined ? cappedScan(natural, scan) : undefined;
@@ -241,9 +248,10 @@ export class Selection {
     const bucket = this.#bucket;
     if (plan.plan === undefined || bucket === undefined) return [];
     const scan = asQuery({ ...this.#scan(view, bucket), isCount: true });
-    const all = plan.kind === "index"
-      ? blanksFor(idKeysOf(plan.source, scan))
-      : documentsOf(plan.plan.read, scan);
+    const all =
+      plan.kind === "index"
+        ? blanksFor(idKeysOf(plan.source, scan))
+        : documentsOf(plan.plan.read, scan);
     const { skip = 0, limit } = this.#request;
     if (limit === 0) return [];
     return skip === 0 && limit === undefined ? all : sliced(all, skip, limit);

@@ -116,7 +116,7 @@ export async function inTurns<T>(
   { check, deadline = Number.POSITIVE_INFINITY }: TurnLimits,
 ): Promise<T> {
   try {
-    for (let until = 0; ; ) {
+    for (let until = 0; ;) {
       const now = clock.monotonic();
       if (now > deadline) throw mqlError("MaxTimeMSExpired", "operation exceeded time limit");
       if (now > until) {

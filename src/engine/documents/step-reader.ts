@@ -171,7 +171,7 @@ export class StepReader<T> {
     const { clock } = this.#parts;
     const steps = (this.#steps ??= this.#open());
     const began = clock.monotonic();
-    for (let taken = 0; ; ) {
+    for (let taken = 0; ;) {
       const { done, value } = steps.next();
       if (done === true) {
         this.#isDone = true;

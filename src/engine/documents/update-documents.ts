@@ -16,10 +16,17 @@ import type { Transaction } from "../../shard/transaction.ts";
 import type { CallContext } from "../sessions/call-context.ts";
 import { idOf } from "./buckets.ts";
 import { Locked } from "./document-locks.ts";
-import type { DeleteRequest } from "./documents-api.ts";
-import type { DeleteResult, ModifyRequest, Once } from "./documents-api.ts";
-import type { FindAndModifyRequest, FindAndModifyResult, MaybePromise } from "./documents-api.ts";
-import type { UpdateRequest, UpdateResult } from "./documents-api.ts";
+import type {
+  DeleteRequest,
+  DeleteResult,
+  FindAndModifyRequest,
+  FindAndModifyResult,
+  MaybePromise,
+  ModifyRequest,
+  Once,
+  UpdateRequest,
+  UpdateResult,
+} from "./documents-api.ts";
 import type { WriteParts } from "./insert-documents.ts";
 import { modifyDocuments } from "./modify-documents.ts";
 import type { ListedIds, PreparedModification } from "./modify-documents.ts";

@@ -12,8 +12,12 @@ import type { Bucket } from "../../models/documents/bucket.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import type { SessionNamespace } from "../common/session-namespace.ts";
 import type { Buckets } from "./buckets.ts";
-import type { AggregateRequest, DocumentCursor } from "./documents-api.ts";
-import type { FindRequest, MaybePromise } from "./documents-api.ts";
+import type {
+  AggregateRequest,
+  DocumentCursor,
+  FindRequest,
+  MaybePromise,
+} from "./documents-api.ts";
 import { afterwards } from "./soon.ts";
 import { viewOf } from "./view-definition.ts";
 import type { ViewDefinition } from "./view-definition.ts";
@@ -108,10 +112,7 @@ export function countIn(cursor: DocumentCursor): MaybePromise<number> {
 }
 
 /** Hands over all documents of a cursor, and closes it. */
-function eachOf(
-  cursor: DocumentCursor,
-  take: (document: Buffer) => void,
-): MaybePromise<void> {
+function eachOf(cursor: DocumentCursor, take: (document: Buffer) => void): MaybePromise<void> {
   let isWaiting = false;
   try {
     while (!cursor.isExhausted) {

@@ -5,10 +5,17 @@
 import { isCronosError } from "../../base/errors.ts";
 import type { Key } from "../../base/key.ts";
 import { mqlError } from "../../mql/mql-error.ts";
-import { adoptReceipt, dropReceipts, findInserted } from "../../models/documents/receipts.ts";
-import { findReceipt } from "../../models/documents/receipts.ts";
-import { hasReceipts, pruneReceipts, putApart } from "../../models/documents/receipts.ts";
-import { putInserted, putWritten } from "../../models/documents/receipts.ts";
+import {
+  adoptReceipt,
+  dropReceipts,
+  findInserted,
+  findReceipt,
+  hasReceipts,
+  pruneReceipts,
+  putApart,
+  putInserted,
+  putWritten,
+} from "../../models/documents/receipts.ts";
 import type { Receipt, WriteName, Written } from "../../models/documents/receipts.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { Transaction } from "../../shard/transaction.ts";

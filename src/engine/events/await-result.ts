@@ -19,7 +19,7 @@ export async function awaitResult(
   const { waitMs = 0, signal } = options;
   if (waitMs !== Infinity) checkDelay("Result waitMs", waitMs);
   const end = clock.monotonic() + waitMs;
-  for (let leftMs = waitMs; ; ) {
+  for (let leftMs = waitMs; ;) {
     signal?.throwIfAborted();
     const value = await poll(leftMs);
     leftMs = Math.ceil(end - clock.monotonic());

@@ -10,9 +10,15 @@ test("eventParts() leaves a small batch whole and cuts a large one, in order", (
   assert.deepEqual(eventParts([]), [[]]);
   const many = Array.from({ length: 12_000 }, (_, k) => event(String(k), 0));
   const large = Array.from({ length: 7 }, (_, k) => event(String(k), 1_000_000));
-  for (const [events, sizes] of [[many, [5000, 5000, 2000]], [large, [3, 3, 1]]] as const) {
+  for (const [events, sizes] of [
+    [many, [5000, 5000, 2000]],
+    [large, [3, 3, 1]],
+  ] as const) {
     const parts = eventParts(events);
-    assert.deepEqual(parts.map(({ length }) => length), sizes);
+    assert.deepEqual(
+      parts.map(({ length }) => length),
+      sizes,
+    );
     assert.deepEqual(parts.flat(), events);
   }
 });

@@ -62,7 +62,10 @@ test("purge and redrive change the letters of their selector and tell how many",
 });
 
 test("more letters than one operation takes are all purged", async (t) => {
-  const db = await withDead(t, Array.from({ length: 2500 }, (_, k) => `e${k}`));
+  const db = await withDead(
+    t,
+    Array.from({ length: 2500 }, (_, k) => `e${k}`),
+  );
   assert.equal(await db.events.purgeDeadLetters({ topic: "t" }), 2500);
   assert.equal(db.events.counts().deadLetters, 0);
 });

@@ -41,7 +41,10 @@ test("of events with the same id in a replacing batch the last one stays", async
   const again = await db.events.publishBatch(batch.slice(0, 2), { replace: true });
   assert.equal(again.replaced, 1);
   const { items } = await db.events.listPending({ topic });
-  assert.deepEqual(items.map(({ payload }) => Buffer.from(payload).toString()), ["2"]);
+  assert.deepEqual(
+    items.map(({ payload }) => Buffer.from(payload).toString()),
+    ["2"],
+  );
 });
 
 test("allowDuplicate and replace exclude each other", async (t) => {

@@ -17,8 +17,12 @@ import { activeTrace } from "../../ports/trace-context.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import { checkDelay } from "./check-delay.ts";
-import type { EncodedBatchOptions, EncodedBatchReceipt } from "./encoded-events.ts";
-import type { EncodedPublishOptions, TracedOptions } from "./encoded-events.ts";
+import type {
+  EncodedBatchOptions,
+  EncodedBatchReceipt,
+  EncodedPublishOptions,
+  TracedOptions,
+} from "./encoded-events.ts";
 import { encodedParts, eventParts, joinReceipts } from "./batch-parts.ts";
 import type {
   AnyEventInput,

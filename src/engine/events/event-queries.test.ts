@@ -110,7 +110,11 @@ test("reschedule() moves events, earlier and later, and they fire then", async (
   assert.equal(await db.events.reschedule({ topic, ids: ["b"] }, now + 9000), 1);
   assert.deepEqual(
     (await pending(db, 1)).map(({ id, at }) => [id, at - now]),
-    [["a", 1000], ["c", 5000], ["b", 9000]],
+    [
+      ["a", 1000],
+      ["c", 5000],
+      ["b", 9000],
+    ],
   );
   await db.clock.advance(1000);
   const [a] = await take(db, 1);
@@ -223,7 +227,10 @@ test("listPending() pages stay right while events fire, come and go", async (t) 
   const wanted = Array.from({ length: 14 }, (_, k) => `e${k + 2}`).filter((id) => id !== "e12");
   assert.deepEqual(ids.toSorted(), [...wanted, "late"].sort());
   const times = [...first.items, ...rest.items].map(({ at }) => at);
-  assert.deepEqual(times, times.toSorted((a, b) => a - b));
+  assert.deepEqual(
+    times,
+    times.toSorted((a, b) => a - b),
+  );
 });
 
 test("Selectors, times, limits and tokens that are wrong are told", async (t) => {

@@ -76,7 +76,13 @@ test("replay() leaves out what is cancelled, and follows what is moved on", asyn
     await db.events.publish(event("new", now + 1003));
     void db.clock.advance(10_000);
   }
-  const expected = [["e0", 1000], ["e1", 1001], ["e4", 1004], ["e5", 1005], ["e3", 5000]];
+  const expected = [
+    ["e0", 1000],
+    ["e1", 1001],
+    ["e4", 1004],
+    ["e5", 1005],
+    ["e3", 5000],
+  ];
   assert.deepEqual(seen, expected);
 });
 

@@ -85,7 +85,10 @@ test("a dead letter says that what was taken was not acknowledged", async (t) =>
   await ask(db).taken;
   await db.advance(1000);
   const { items } = await db.events.listDeadLetters({ topic: "t" });
-  assert.deepEqual(items.map(({ lastError }) => lastError), ["Not acknowledged within 1000 ms"]);
+  assert.deepEqual(
+    items.map(({ lastError }) => lastError),
+    ["Not acknowledged within 1000 ms"],
+  );
 });
 
 test("cancel() takes nothing away, even when events had come", async (t) => {
@@ -159,7 +162,10 @@ test("a topic that is not there is awaited, and not made for a look", async (t) 
   await db.advance(1000);
   assert.deepEqual(await unheard.taken, []);
   await db.quiet();
-  assert.deepEqual((await db.events.listTopics()).map(({ topic }) => topic), ["t", "new"]);
+  assert.deepEqual(
+    (await db.events.listTopics()).map(({ topic }) => topic),
+    ["t", "new"],
+  );
 });
 
 test("takeEncoded() refuses what makes no sense, and ends with its group", async (t) => {

@@ -10,8 +10,12 @@ import type { AckOptions, ResultsApi } from "./results-api.ts";
 import type { RetentionOptions, RetentionResult } from "./retention-api.ts";
 import type { ErrorCode } from "../../base/errors.ts";
 import type { Page } from "./page.ts";
-import type { AnyEventInput, DelayedEventInput } from "./publish-api.ts";
-import type { EventInput, PublishOptions } from "./publish-api.ts";
+import type {
+  AnyEventInput,
+  DelayedEventInput,
+  EventInput,
+  PublishOptions,
+} from "./publish-api.ts";
 import type { BlockedKey, BlockedKeysQuery } from "./key-order-api.ts";
 
 export type { AnyEventInput, DelayedEventInput, EventInput, Page, PublishOptions };

@@ -17,8 +17,14 @@ test("events of a namespace have nothing in common with those of others", async 
   assert.equal(Buffer.from((await shop.get("t", "1"))?.payload ?? "").toString(), "y");
   await shop.createGroup("g", "t");
   await shop.configureTopic("only", { partitions: 1 });
-  assert.deepEqual((await db.events.listTopics()).map(({ topic }) => topic), ["t"]);
-  assert.deepEqual((await shop.listTopics()).map(({ topic }) => topic), ["t", "only"]);
+  assert.deepEqual(
+    (await db.events.listTopics()).map(({ topic }) => topic),
+    ["t"],
+  );
+  assert.deepEqual(
+    (await shop.listTopics()).map(({ topic }) => topic),
+    ["t", "only"],
+  );
   assert.deepEqual(await db.events.getGroup("g"), []);
   assert.equal((await shop.listGroups()).length, 1);
   assert.equal((await shop.listPartitions("only")).length, 1);

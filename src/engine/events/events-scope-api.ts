@@ -1,6 +1,13 @@
 /** The events interface inside transact(). */
-import type { AnyEventInput, ChangedEvents, EventDelivery, EventSelector } from "./events-api.ts";
-import type { NackOptions, PublishOptions, PublishReceipt } from "./events-api.ts";
+import type {
+  AnyEventInput,
+  ChangedEvents,
+  EventDelivery,
+  EventSelector,
+  NackOptions,
+  PublishOptions,
+  PublishReceipt,
+} from "./events-api.ts";
 import type { AckOptions, BatchInput } from "./results-api.ts";
 
 /** An event being processed by a consumer, or the id of its delivery. */

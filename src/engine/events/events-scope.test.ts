@@ -130,7 +130,13 @@ test("nack() and postpone() are part of the transaction, too", async (t) => {
   await db.advance(9);
   assert.deepEqual(inbox.ids, []);
   await db.advance(11);
-  assert.deepEqual([inbox.ids, inbox.attempts], [["a", "b"], [2, 1]]);
+  assert.deepEqual(
+    [inbox.ids, inbox.attempts],
+    [
+      ["a", "b"],
+      [2, 1],
+    ],
+  );
 });
 
 for (const attempt of [1, 2]) {

@@ -17,11 +17,7 @@ import type { ChangedEvents, AnyEventInput, EventSelector } from "./events-api.t
 import { ackOutcome, nackOutcome } from "./nack-options.ts";
 
 /** Binds the model's operations to a running operation. */
-export function eventsScope(
-  model: EventsModel,
-  tx: Transaction,
-  namespaceId: number,
-): EventsScope {
+export function eventsScope(model: EventsModel, tx: Transaction, namespaceId: number): EventsScope {
   return scopeOf(model, tx, { namespaceId, check: (ref) => model.catalog.findWhole(ref) });
 }
 

@@ -158,9 +158,6 @@ test("settleEncoded() settles by the delivery's id alone", async (t) => {
   const [first, second] = inbox.received.map(({ deliveryId }) => deliveryId);
   assert.equal(await db.events.settleEncoded(first ?? "", { ok: true }), 1);
   assert.equal(await db.events.settleEncoded(second ?? "", { ok: false, error: "no" }), 2);
-  await assert.rejects(
-    db.events.settleEncoded(first ?? "", { ok: true }),
-    hasCode("NOT_FOUND"),
-  );
+  await assert.rejects(db.events.settleEncoded(first ?? "", { ok: true }), hasCode("NOT_FOUND"));
   assert.equal(db.events.counts().eventsInFlight, 0);
 });

@@ -43,9 +43,18 @@ test("getGroup() finds a name in every topic; private groups are not listed", as
     { deliver: () => true, ended: () => {} },
   );
   const found = await db.events.getGroup("g");
-  assert.deepEqual(found.map(({ topic }) => topic), ["t", "u"]);
-  assert.deepEqual((await db.events.listGroups()).map(({ group }) => group), ["g", "g", "h"]);
-  assert.deepEqual((await db.events.listGroups("t")).map(({ group }) => group), ["g"]);
+  assert.deepEqual(
+    found.map(({ topic }) => topic),
+    ["t", "u"],
+  );
+  assert.deepEqual(
+    (await db.events.listGroups()).map(({ group }) => group),
+    ["g", "g", "h"],
+  );
+  assert.deepEqual(
+    (await db.events.listGroups("t")).map(({ group }) => group),
+    ["g"],
+  );
   assert.deepEqual(await db.events.getGroup("x"), []);
   await assert.rejects(db.events.listGroups("x"), hasCode("NOT_FOUND"));
   await subscription.close();

@@ -15,8 +15,7 @@ import type { Clock } from "../../ports/clock.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import { blockedKeys } from "./blocked-keys.ts";
-import { refuseToChange, refuseToJoin } from "./bound-groups.ts";
-import { noBindings } from "./bound-groups.ts";
+import { noBindings, refuseToChange, refuseToJoin } from "./bound-groups.ts";
 import type { KnownBindings } from "./bound-groups.ts";
 import type { GroupInfo, GroupLimits, Page, SeekPosition } from "./events-api.ts";
 import type { BlockedKey, BlockedKeysQuery } from "./key-order-api.ts";
@@ -89,7 +88,10 @@ export class GroupAdmin {
     if (topic === undefined) return;
     const groups = this.#model.groups.of(topic);
     if (groups.has(name)) return;
-    const meant = slipFor(name, this.#all([topic]).map((group) => group.name));
+    const meant = slipFor(
+      name,
+      this.#all([topic]).map((group) => group.name),
+    );
     if (meant === undefined) return;
     throw new CronosError(
       "NOT_FOUND",

@@ -101,7 +101,10 @@ test("runSchedule() publishes a run at once, whatever the rule or a pause says",
   runs.push(db.events.runSchedule("t", "n"));
   const receipts = await Promise.all(runs);
   const ids = [1, 2, 3, 4].map((number) => `n@${now}-${number}`);
-  assert.deepEqual(receipts.map(({ id }) => id), ids);
+  assert.deepEqual(
+    receipts.map(({ id }) => id),
+    ids,
+  );
   for (const { id, ...receipt } of receipts) {
     const { partition, offset, at, payload } = (await db.events.get("t", id)) ?? assert.fail(id);
     assert.deepEqual(receipt, { partition, offset, at, duplicate: false });
@@ -129,7 +132,10 @@ test("runSchedule() counts the run and leaves the next one when it is", async (t
 test("runSchedule() of a schedule or topic that does not exist is NOT_FOUND", async (t) => {
   const db = await openAtFullHour(t);
   await db.events.schedule(input);
-  for (const [topic, name] of [["t", "no"], ["no", "n"]] as const) {
+  for (const [topic, name] of [
+    ["t", "no"],
+    ["no", "n"],
+  ] as const) {
     await assert.rejects(db.events.runSchedule(topic, name), (error) => {
       return isCronosError(error, "NOT_FOUND") && error.message.endsWith(" no does not exist");
     });

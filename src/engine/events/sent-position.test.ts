@@ -82,7 +82,10 @@ test("what fires before the first delivery is not missed, wherever it began", as
     await watch(db, { from: 2 }, 0),
     await watch(db, { partition: 1 }, 1),
   ];
-  assert.deepEqual(begun.map(({ got }) => got), [[], [], ["1/0"]]);
+  assert.deepEqual(
+    begun.map(({ got }) => got),
+    [[], [], ["1/0"]],
+  );
   for (const partition of [0, 1]) await publish("d", partition);
   await db.quiet();
   const [latest, offset, one] = begun.map(({ resumeId }) => ({ resumeId }));

@@ -39,7 +39,13 @@ test("leaving the loop without an answer is a failure of the event in work alone
   await assert.rejects(leave(), /Cannot handle e0/);
   assert.equal(db.events.counts().subscriptions, 0);
   const inbox = await db.subscribe();
-  assert.deepEqual([inbox.ids, inbox.attempts], [["e1", "e2"], [1, 1]]);
+  assert.deepEqual(
+    [inbox.ids, inbox.attempts],
+    [
+      ["e1", "e2"],
+      [1, 1],
+    ],
+  );
   await db.advance(1000);
   assert.deepEqual([inbox.ids[2], inbox.attempts[2]], ["e0", 2]);
 });
@@ -111,7 +117,11 @@ test("a consumer extends, postpones and chooses when a failed event comes again"
       break;
     }
   }
-  assert.deepEqual(seen, [[1, 0], [1, 7498], [2, 14_498]]);
+  assert.deepEqual(seen, [
+    [1, 0],
+    [1, 7498],
+    [2, 14_498],
+  ]);
 });
 
 test("close() ends a loop that waits, without an error", async (t) => {
@@ -132,7 +142,10 @@ test("close() ends a loop that waits, without an error", async (t) => {
 test("the loop throws when the subscription cannot be opened, or is ended", async (t) => {
   const db = await EngineFixture.start(t);
   const next = (more: object) =>
-    db.events.subscribe({ ...request, ...more })[Symbol.asyncIterator]().next();
+    db.events
+      .subscribe({ ...request, ...more })
+      [Symbol.asyncIterator]()
+      .next();
   await assert.rejects(next({ partition: 5 }), hasCode("INVALID_ARGUMENT"));
   const ended = next({});
   await db.quiet();
@@ -156,7 +169,10 @@ for (const isAnswering of [false, true]) {
       }
     })();
     await db.advance(60_000);
-    assert.deepEqual(seen, Array.from({ length: 40 }, (_, k) => `e${k}`));
+    assert.deepEqual(
+      seen,
+      Array.from({ length: 40 }, (_, k) => `e${k}`),
+    );
     await loop;
   });
 }

@@ -32,7 +32,10 @@ test("every event is handled once and acknowledged, however slow the handler is"
     await after(35_000);
   });
   await db.advance(10 * 35_000);
-  assert.deepEqual(seen, Array.from({ length: 10 }, (_, k) => `e${k}@1`));
+  assert.deepEqual(
+    seen,
+    Array.from({ length: 10 }, (_, k) => `e${k}@1`),
+  );
   await worker.close();
   await db.advance(120_000);
   const { eventsReady, deadLetters } = db.events.counts();
@@ -60,7 +63,10 @@ test("handlers get their share, though one of them goes from event to event", as
   const { db, after, work } = await opened(t);
   const worker = work({ concurrency: 4 }, ({ id }) => (id.startsWith("quick") ? 0 : after(1000)));
   await db.quiet();
-  for (const ids of [["quick1", "quick2", "quick3", "slow1"], ["slow2", "slow3", "slow4"]]) {
+  for (const ids of [
+    ["quick1", "quick2", "quick3", "slow1"],
+    ["slow2", "slow3", "slow4"],
+  ]) {
     await db.events.publishBatch(ids.map((id) => db.event(id)));
     await db.quiet();
   }
@@ -99,11 +105,15 @@ test("an event whose handler throws is tried again, then dead; others go on", as
   await db.quiet();
   assert.deepEqual(done, ["e0", "e2", "e3"]);
   await db.advance(10_000);
-  assert.deepEqual(failures, [1, 2, 3].map((attempt) => `e1@${attempt} Cannot be done`));
+  assert.deepEqual(
+    failures,
+    [1, 2, 3].map((attempt) => `e1@${attempt} Cannot be done`),
+  );
   const { items } = await db.events.listDeadLetters({ topic: "t" });
-  assert.deepEqual(items.map(({ id, attempts, lastError }) => [id, attempts, lastError]), [
-    ["e1", 3, "Error: Cannot be done"],
-  ]);
+  assert.deepEqual(
+    items.map(({ id, attempts, lastError }) => [id, attempts, lastError]),
+    [["e1", 3, "Error: Cannot be done"]],
+  );
   await worker.close();
 });
 
@@ -189,7 +199,13 @@ test("close() waits for what is in work, and takes nothing more", async (t) => {
   assert.deepEqual(done, ["e0"]);
   await worker.done;
   const inbox = await db.subscribe();
-  assert.deepEqual([inbox.ids, inbox.attempts], [["e1", "e2"], [1, 1]]);
+  assert.deepEqual(
+    [inbox.ids, inbox.attempts],
+    [
+      ["e1", "e2"],
+      [1, 1],
+    ],
+  );
 });
 
 test("close({ timeoutMs }) aborts what goes on, which is no failure", async (t) => {

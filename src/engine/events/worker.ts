@@ -154,7 +154,7 @@ export class Worker implements EventWorker {
    * one and the beginning of the next.
    */
   async #handle(first: TakenEvent, source: EventSource): Promise<void> {
-    for (let event: TakenEvent | undefined = first; event !== undefined; ) {
+    for (let event: TakenEvent | undefined = first; event !== undefined;) {
       const current: TakenEvent = event;
       event = undefined;
       const release = current.hold();

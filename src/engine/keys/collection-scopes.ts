@@ -2,21 +2,40 @@
 import { keyFromBytes, keyToBytes } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
 import type { KeyContext } from "../../models/keys/keys.ts";
-import { getElement, getElements, listLength, popElements } from "../../models/keys/lists/lists.ts";
-import { pushElements, removeElements } from "../../models/keys/lists/lists.ts";
-import { setElement, trimList } from "../../models/keys/lists/lists.ts";
+import {
+  getElement,
+  getElements,
+  listLength,
+  popElements,
+  pushElements,
+  removeElements,
+  setElement,
+  trimList,
+} from "../../models/keys/lists/lists.ts";
 import { ResultLimit } from "../../models/keys/result-limit.ts";
 import { addToSet, readSet, removeFromSet } from "../../models/keys/sets/sets.ts";
 import { placesOf } from "../../models/keys/sorted/ranges.ts";
 import type { ValueRange } from "../../models/keys/sorted/ranges.ts";
 import type { Scored } from "../../models/keys/sorted/sorted-set.ts";
-import { addToSorted, popFromSorted, readSorted } from "../../models/keys/sorted/sorted-sets.ts";
-import { removeFromSorted, removeSortedRange } from "../../models/keys/sorted/sorted-sets.ts";
-import { sortedRange } from "../../models/keys/sorted/sorted-sets.ts";
+import {
+  addToSorted,
+  popFromSorted,
+  readSorted,
+  removeFromSorted,
+  removeSortedRange,
+  sortedRange,
+} from "../../models/keys/sorted/sorted-sets.ts";
 import type { Transaction } from "../../shard/transaction.ts";
-import type { ListScope, ScoreBounds, SetPageOptions, SetScope } from "./collections-api.ts";
-import type { SortedAddOptions, SortedEntry, SortedRangeOptions } from "./collections-api.ts";
-import type { SortedScope } from "./collections-api.ts";
+import type {
+  ListScope,
+  ScoreBounds,
+  SetPageOptions,
+  SetScope,
+  SortedAddOptions,
+  SortedEntry,
+  SortedRangeOptions,
+  SortedScope,
+} from "./collections-api.ts";
 import { change, inOurWords } from "./scope-errors.ts";
 import type { Bytes, Value } from "./zmap-api.ts";
 import { copyOf, keyOf, storedBytes } from "./zmap-scope.ts";

@@ -36,7 +36,13 @@ test("KeyTracking tells those who have read a key once, in its namespace", () =>
   tracking.remove(a);
   change(tracking, "m");
   tracking.allChanged();
-  assert.deepEqual([a.heard, b.heard], [["k", "l"], ["l", "all"]]);
+  assert.deepEqual(
+    [a.heard, b.heard],
+    [
+      ["k", "l"],
+      ["l", "all"],
+    ],
+  );
 });
 
 test("KeyTracking tells of the keys with a prefix together", async () => {
@@ -70,7 +76,11 @@ test("KeyTracking drops the oldest keys above its limits, and tells their reader
   for (let n = 0; n < 200; n++) tracking.remember(one, 0, [`${n}${long}`]);
   assert.ok(tracking.keyCount < 128, `${tracking.keyCount} keys of 1 MB are remembered`);
   tracking.keysMax = 0;
-  tracking.remember(one, 0, Array.from({ length: 20_000 }, (_, n) => `k${n}`));
+  tracking.remember(
+    one,
+    0,
+    Array.from({ length: 20_000 }, (_, n) => `k${n}`),
+  );
   one.heard.length = 0;
   tracking.keysMax = 10;
   assert.deepEqual([one.heard, tracking.keyCount], [["all"], 0]);

@@ -34,7 +34,10 @@ test("db.keys counts, expires and deletes keys of any type", async () => {
   assert.equal(await keys.hash.increment("h", "a", -5n), -4n);
   assert.equal(String(await keys.hash.get("h", "a")), "-4");
   const all = await keys.hash.getAll("h");
-  assert.deepEqual(all.map(({ field, value }) => `${field}=${value}`), ["a=-4", "b=2"]);
+  assert.deepEqual(
+    all.map(({ field, value }) => `${field}=${value}`),
+    ["a=-4", "b=2"],
+  );
   assert.equal(await keys.type("h"), "hash");
   assert.equal(await keys.type("n"), "string");
   assert.equal(await keys.exists("n", "h", "h", "x"), 3);

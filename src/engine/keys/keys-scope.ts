@@ -11,22 +11,32 @@ import {
   persistKey,
   typeOfKey,
 } from "../../models/keys/generic.ts";
-import { deleteFields, getField, incrementField, listFields } from "../../models/keys/hashes.ts";
-import { setFields } from "../../models/keys/hashes.ts";
+import {
+  deleteFields,
+  getField,
+  incrementField,
+  listFields,
+  setFields,
+} from "../../models/keys/hashes.ts";
 import { keyTypes } from "../../models/keys/header.ts";
 import type { KeyType, KeyTypeName } from "../../models/keys/header.ts";
-import type { KeyContext } from "../../models/keys/keys.ts";
+import type { KeyContext, NewExpiry } from "../../models/keys/keys.ts";
 import { shortened } from "../../models/keys/rows.ts";
 import { getString, incrementString, setStringIf } from "../../models/keys/strings.ts";
 import { keyTypeRow } from "../../models/keys/key-types.ts";
-import type { NewExpiry } from "../../models/keys/keys.ts";
 import type { SetOptions } from "../../models/keys/strings.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import { ListsInTransaction, SetsInTransaction, SortedInTransaction } from "./collection-scopes.ts";
 import type { ListScope, SetScope, SortedScope } from "./collections-api.ts";
-import type { HashEntry, HashScope, KeyScanOptions, KeySetOptions } from "./keys-api.ts";
-import type { KeySetResult, KeysScope } from "./keys-api.ts";
+import type {
+  HashEntry,
+  HashScope,
+  KeyScanOptions,
+  KeySetOptions,
+  KeySetResult,
+  KeysScope,
+} from "./keys-api.ts";
 import { change, inOurWords } from "./scope-errors.ts";
 import type { Bytes, Value } from "./zmap-api.ts";
 import { copyOf, keyOf, storedBytes } from "./zmap-scope.ts";

@@ -62,5 +62,8 @@ test("KeyspaceEvents.notify() says which key it is about, however the channel re
     events.notify({ class: "string", event: "set", key: "k", namespace: { id: id + 1, name } });
   }
   const names = ["0", "0", "a__:b", "a__:b", "\u00c3\u00bc", "\u00c3\u00bc"];
-  assert.deepEqual(heard, names.map((namespace) => ({ key: "k", namespace })));
+  assert.deepEqual(
+    heard,
+    names.map((namespace) => ({ key: "k", namespace })),
+  );
 });

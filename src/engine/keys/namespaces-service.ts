@@ -12,11 +12,14 @@ import {
   createNamespace,
   findNamespace,
   listNamespaces,
+  livePaths,
+  moveNamespace,
+  namespaceExistsIn,
+  namespacePaths,
+  namespacesBelow,
+  purgeNamespace,
+  removeNamespace,
 } from "../../models/namespaces/namespaces.ts";
-import { livePaths, namespacePaths } from "../../models/namespaces/namespaces.ts";
-import { moveNamespace, namespaceExistsIn } from "../../models/namespaces/namespaces.ts";
-import { namespacesBelow } from "../../models/namespaces/namespaces.ts";
-import { purgeNamespace, removeNamespace } from "../../models/namespaces/namespaces.ts";
 import type { PurgeOptions, RangesOf } from "../../models/namespaces/namespaces.ts";
 import { ZSpace } from "../../models/zmap/rows.ts";
 import type { Shard } from "../../shard/shard.ts";
@@ -223,8 +226,5 @@ export class NamespacesService {
 /** Rows of expiry are left: they are removed when their time has come. */
 function keyRanges(namespaceId: number): ReturnType<RangesOf> {
   const { ranges, countKey } = new Keyspace(namespaceId);
-  return [
-    ...ranges,
-    { start: countKey, end: `${countKey}\0` },
-  ];
+  return [...ranges, { start: countKey, end: `${countKey}\0` }];
 }

@@ -4,9 +4,17 @@ import type { Key } from "../../base/key.ts";
 import { keyFromBytes, keyToBytes } from "../../base/key.ts";
 import { textOfNumber } from "../../base/number-text.ts";
 import { mutation } from "../../models/zmap/mutations.ts";
-import { decodeD128, decodeF64, decodeI64, encodeD128 } from "../../models/zmap/numbers.ts";
-import { encodeF64, encodeI64, incrementD128, incrementF64 } from "../../models/zmap/numbers.ts";
-import { incrementI64 } from "../../models/zmap/numbers.ts";
+import {
+  decodeD128,
+  decodeF64,
+  decodeI64,
+  encodeD128,
+  encodeF64,
+  encodeI64,
+  incrementD128,
+  incrementF64,
+  incrementI64,
+} from "../../models/zmap/numbers.ts";
 import type { Increment } from "../../models/zmap/numbers.ts";
 import type { ZSpace } from "../../models/zmap/rows.ts";
 import { selectKey } from "../../models/zmap/scan.ts";

@@ -5,7 +5,10 @@ import type { RemoteTransaction } from "./async-transaction-api.ts";
 
 test("an embedded async transaction checks its arguments and gives up after tries", async (t) => {
   const db = await openLibrary(t);
-  await assert.rejects(db.transact(async (tx) => tx.bucket(5 as never)), /tx.bucket\(\) name 5/);
+  await assert.rejects(
+    db.transact(async (tx) => tx.bucket(5 as never)),
+    /tx.bucket\(\) name 5/,
+  );
   let runs = 0;
   const disturbed = async (tx: RemoteTransaction): Promise<void> => {
     await tx.keys().get("k");

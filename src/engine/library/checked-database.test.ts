@@ -27,7 +27,10 @@ test("checkedMembers() has functions that test doubles can replace", async (t) =
 test("checkedMembers() refuses to be used in a function of a transaction", async (t) => {
   const db = await openLibrary(t);
   for (const use of [() => db.events, () => db.keys, () => db.zmap(), () => db.series("a")]) {
-    await assert.rejects(db.transact((): unknown => use()), { code: "INVALID_ARGUMENT" });
+    await assert.rejects(
+      db.transact((): unknown => use()),
+      { code: "INVALID_ARGUMENT" },
+    );
   }
 });
 
@@ -67,7 +70,10 @@ test("pauseTopic() and pauseGroup() refuse a name that is mistyped", async (t) =
   await assert.rejects(events.pauseGroup("billing", "oders", true), refused);
   await assert.rejects(events.pauseGroup("biling", "orders", true), refused);
   await assert.rejects(events.limitGroup("biling", "orders", {}), refused);
-  assert.deepEqual((await events.listTopics()).map(({ topic }) => topic), ["orders"]);
+  assert.deepEqual(
+    (await events.listTopics()).map(({ topic }) => topic),
+    ["orders"],
+  );
   assert.equal((await events.pauseTopic("invoices", true)).paused, true);
   await events.configureTopic("oders", {});
   assert.equal((await events.pauseTopic("oders", true)).paused, true);

@@ -9,8 +9,13 @@ import { checkedBy, gives, takes } from "../operations/check-calls.ts";
 import type { CoreTransaction } from "./async-transaction-api.ts";
 import type { AsyncTransact } from "./async-transaction.ts";
 import { closeTimeoutMs } from "./close-options.ts";
-import { checkedKeys, checkedNamespaces, checkedZMap } from "../operations/key-operations.ts";
-import { keyOperations, mapOperations } from "../operations/key-operations.ts";
+import {
+  checkedKeys,
+  checkedNamespaces,
+  checkedZMap,
+  keyOperations,
+  mapOperations,
+} from "../operations/key-operations.ts";
 import { checkedEvents, libraryEventOperations } from "../operations/event-operations.ts";
 import { checkedSeries } from "../operations/series-operations.ts";
 import { namespaceName, optional, text } from "../common/shape.ts";

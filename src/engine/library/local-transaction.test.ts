@@ -41,7 +41,10 @@ test("a failed call fails its transaction even without await", async (t) => {
   await assert.rejects(db.transact(careless), { code: "ALREADY_EXISTS" });
   assert.equal(await db.keys.get("count"), undefined);
   await assert.rejects(async () => leaked?.keys().set("count", 1), { code: "CLOSED" });
-  await assert.rejects(db.transact(async () => void db.transact(addOne)), /cannot be nested/);
+  await assert.rejects(
+    db.transact(async () => void db.transact(addOne)),
+    /cannot be nested/,
+  );
 });
 
 test("concurrent calls of a transaction stay in their namespaces", async (t) => {

@@ -74,7 +74,10 @@ for (const [fates, runsExpected] of cases) {
 
 test("runTransaction() throws what the server refuses, and does not try again", async () => {
   const { lane, done } = serverWith(["refused"]);
-  await assert.rejects(runTransaction(lane, async () => {}, {}), { code: "ALREADY_EXISTS" });
+  await assert.rejects(
+    runTransaction(lane, async () => {}, {}),
+    { code: "ALREADY_EXISTS" },
+  );
   assert.deepEqual(done, []);
 });
 
@@ -90,7 +93,10 @@ test("runTransaction() waits for a server that is away, without counting it as t
   const refused = async (): Promise<never> => {
     throw new Error("WRONGPASS invalid username-password pair or user is disabled.");
   };
-  await assert.rejects(runTransaction({ connected: refused }, async () => {}, {}), /WRONGPASS/);
+  await assert.rejects(
+    runTransaction({ connected: refused }, async () => {}, {}),
+    /WRONGPASS/,
+  );
 });
 
 test("runTransaction() gives up on a server that is away for longer than retryMs", async () => {
@@ -108,14 +114,21 @@ test("runTransaction() gives up on a server that is away for longer than retryMs
 test("runTransaction() runs again when a server of RESP says that it does not lead", async () => {
   const { lane, done } = serverWith([]);
   let runs = 0;
-  await runTransaction(lane, async (tx) => {
-    if (++runs < 3) throw new Error("TRYAGAIN This node does not lead the database now");
-    tx.push("a");
-  }, {});
+  await runTransaction(
+    lane,
+    async (tx) => {
+      if (++runs < 3) throw new Error("TRYAGAIN This node does not lead the database now");
+      tx.push("a");
+    },
+    {},
+  );
   assert.deepEqual([runs, done], [3, [["a"]]]);
 });
 
-for (const [retryMs, queryMs] of [[0, 30_000], [60_000, 60_000]] as const) {
+for (const [retryMs, queryMs] of [
+  [0, 30_000],
+  [60_000, 60_000],
+] as const) {
   test(`runTransaction() asks a frozen server about a commit for ${queryMs} ms`, async () => {
     const { lane } = serverWith(["lost"]);
     const clock = new SimulatedClock();

@@ -2,8 +2,17 @@
 import { bucketName } from "../operations/document-operations.ts";
 import { checkedBy } from "../operations/check-calls.ts";
 import { keyOperations, mapOperations } from "../operations/key-operations.ts";
-import { checkShape, fields, flag, func, namespaceName } from "../common/shape.ts";
-import { listOf, number, optional, text } from "../common/shape.ts";
+import {
+  checkShape,
+  fields,
+  flag,
+  func,
+  listOf,
+  namespaceName,
+  number,
+  optional,
+  text,
+} from "../common/shape.ts";
 import type { KeysApi } from "../keys/keys-api.ts";
 import type { ZMapApi } from "../keys/zmap-api.ts";
 import type { RedisTransactOptions, TransactOptions } from "./run-transaction.ts";

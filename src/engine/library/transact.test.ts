@@ -58,7 +58,10 @@ test("transact(): what is refused in part for its size is refused whole", async 
     assert.equal(tx.events.publish({ ...event, id: "small" }).duplicate, false);
   });
   assert.equal(await db.keys.exists("new"), 0);
-  assert.deepEqual((await db.keys.hash.getAll("hash")).map(({ field }) => String(field)), ["f"]);
+  assert.deepEqual(
+    (await db.keys.hash.getAll("hash")).map(({ field }) => String(field)),
+    ["f"],
+  );
   assert.equal(await db.keys.hash.set("new", { a: "1" }), 1);
   assert.equal((await db.events.publish({ ...event, id: "big" })).duplicate, false);
   assert.equal((await db.events.publish({ ...event, id: "small" })).duplicate, true);
@@ -80,12 +83,18 @@ test("transact() refuses functions that return promises, and tells their own err
   };
   await assert.rejects(db.transact(late), synchronous);
   await assert.rejects(db.transact(thenable), synchronous);
-  await assert.rejects(db.transact(() => new Promise(() => {})), synchronous);
+  await assert.rejects(
+    db.transact(() => new Promise(() => {})),
+    synchronous,
+  );
   const own = async (): Promise<void> => {
     throw mine;
   };
   await assert.rejects(db.transact(own), mine);
-  await assert.rejects(db.transact(async () => void (await own())), mine);
+  await assert.rejects(
+    db.transact(async () => void (await own())),
+    mine,
+  );
   assert.equal(await db.keys.get("k"), undefined);
 });
 
@@ -134,7 +143,10 @@ test("transact(): what a function was given is of no use in a later one", async 
   await db.transact((tx) => void (kept = tx.keys()));
   const isOver = hasCode("CLOSED");
   assert.throws(() => kept?.set("a", "1"), isOver);
-  await assert.rejects(db.transact(() => kept?.set("a", "1")), isOver);
+  await assert.rejects(
+    db.transact(() => kept?.set("a", "1")),
+    isOver,
+  );
   assert.equal(await db.keys.get("a"), undefined);
 });
 

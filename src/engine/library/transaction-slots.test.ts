@@ -37,7 +37,10 @@ function transactWith(places: TransactionSlots) {
 test("TransactionSlots refuses one inside another, but not what that left running", async () => {
   const own = transactWith(new TransactionSlots(1));
   const other = transactWith(new TransactionSlots(1));
-  await assert.rejects(own(() => other(() => own(async () => "never"))), nested);
+  await assert.rejects(
+    own(() => other(() => own(async () => "never"))),
+    nested,
+  );
   assert.equal(await own(() => other(async () => "both")), "both");
   let goOn = (): void => {};
   const isOver = new Promise<void>((resolve) => (goOn = resolve));
@@ -48,5 +51,8 @@ test("TransactionSlots refuses one inside another, but not what that left runnin
 
 test("TransactionSlots fails the outer one if nobody awaits the inner one", async () => {
   const own = transactWith(new TransactionSlots(1));
-  await assert.rejects(own(async () => void own(async () => "never")), nested);
+  await assert.rejects(
+    own(async () => void own(async () => "never")),
+    nested,
+  );
 });

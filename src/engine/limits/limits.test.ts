@@ -40,11 +40,14 @@ test("admit() names the longest wait, and a refused request takes nothing", asyn
   assert.equal(refusal({ amounts: { requests: 2, bytes: 39 } }), "");
   assert.equal(refusal({ amounts: { requests: 1, bytes: 1 } }), "team bytesPerSecond 3000");
   assert.equal(refusal(), "ann requestsPerSecond 500");
-  assert.deepEqual(limits.list().map(({ used, refused }) => [used, refused]), [
-    [2, 1],
-    [2, 0],
-    [39, 1],
-  ]);
+  assert.deepEqual(
+    limits.list().map(({ used, refused }) => [used, refused]),
+    [
+      [2, 1],
+      [2, 0],
+      [39, 1],
+    ],
+  );
   time.ms += 3_000;
   assert.equal(refusal({ amounts: { requests: 1, bytes: 1 } }), "");
 });
@@ -78,7 +81,10 @@ test("set() forgets the debt of a rate only if its value is another", async (t) 
   assert.equal(refusal(), "");
   await limits.remove(annName);
   assert.equal(limits.isOn, false);
-  assert.equal(limits.figures().reduce((sum, { refused }) => sum + refused, 0), 1);
+  assert.equal(
+    limits.figures().reduce((sum, { refused }) => sum + refused, 0),
+    1,
+  );
 });
 
 test("admit() counts a connection once, and for where it is now", async (t) => {
@@ -86,7 +92,10 @@ test("admit() counts a connection once, and for where it is now", async (t) => {
   await limits.set(team, { connections: 1 });
   const [first, same] = [new ConnectionSlot("a:1"), new ConnectionSlot("a:1")];
   const other = new ConnectionSlot();
-  assert.deepEqual([first, first, same].map((slot) => refusal({ slot })), ["", "", ""]);
+  assert.deepEqual(
+    [first, first, same].map((slot) => refusal({ slot })),
+    ["", "", ""],
+  );
   first.leave();
   assert.equal(refusal({ slot: other }), "team connections 1000");
   assert.equal(refusal({ slot: same, namespaces: ["global"] }), "");

@@ -311,7 +311,7 @@ function mayEnter(account: Account | undefined, namespace: string): boolean {
 /** Lines that are not empty: each is a point, or meant to be one. */
 function countLines(lines: Uint8Array): number {
   let count = 0;
-  for (let start = 0; start < lines.length; ) {
+  for (let start = 0; start < lines.length;) {
     const found = lines.indexOf(newline, start);
     const end = found < 0 ? lines.length : found;
     if (end > start) count++;

@@ -21,9 +21,11 @@ test("PointBytes counts points before and after they are sealed, in steps", asyn
     for (time.ms += 1_000; points.isDue; steps++) points.step();
     return steps;
   };
-  await Promise.all(Array.from({ length: 1_500 }, (_, n) => {
-    return writes.write({ database: "d", lines: Buffer.from(`m v=1 ${n}`) });
-  }));
+  await Promise.all(
+    Array.from({ length: 1_500 }, (_, n) => {
+      return writes.write({ database: "d", lines: Buffer.from(`m v=1 ${n}`) });
+    }),
+  );
   assert.equal(measure(), 2);
   const inChunks = points.of(d);
   assert.ok(inChunks > 1_500 * 10, String(inChunks));

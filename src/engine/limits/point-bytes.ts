@@ -77,7 +77,7 @@ export class PointBytes {
 
   *#read(prefix: Key, take: (key: Key, value: Uint8Array) => void): Generator<void, void> {
     const { end } = rangeOf(prefix);
-    for (let start: Key | undefined = prefix; start !== undefined; ) {
+    for (let start: Key | undefined = prefix; start !== undefined;) {
       const rows = this.#parts.shard.tip.range(start, end);
       let [count, bytes] = [0, 0];
       start = undefined;

@@ -134,12 +134,16 @@ test("quotas of a database refuse new series, and points once it is full", async
   const { message } = await engine.seriesWrites.write({ database: "d", lines });
   assert.equal(message, "partial write: max-series-per-database limit exceeded: (2) dropped=1");
   assert.equal((await engine.seriesWrites.write({ database: "e", lines })).stored, 3);
-  const measured = (isSo: (bytes: number) => boolean) => until(() => {
-    time.ms += 1_000;
-    return isSo(used());
-  });
+  const measured = (isSo: (bytes: number) => boolean) =>
+    until(() => {
+      time.ms += 1_000;
+      return isSo(used());
+    });
   await measured((bytes) => bytes > 2_000);
-  assert.deepEqual(engine.limits.list().map((each) => each.refused), [0, 1]);
+  assert.deepEqual(
+    engine.limits.list().map((each) => each.refused),
+    [0, 1],
+  );
   assert.throws(() => engine.limits.admitPoints({}, "d", lines), refused);
   await assert.rejects(e.query("SELECT v INTO d..copy FROM m"), /Limit of database d exceeded/);
   await d.query("DELETE FROM m");

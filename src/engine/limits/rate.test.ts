@@ -28,5 +28,8 @@ test("Rate keeps the average, whatever the size of the requests", () => {
 test("Rate.used() is about what was taken in the last second", () => {
   const rate = new Rate(1_000, 0);
   for (let now = 0; now < 2_500; now += 10) rate.take(3, now);
-  assert.deepEqual([2_500, 3_500, 4_000].map((now) => rate.used(now)), [300, 75, 0]);
+  assert.deepEqual(
+    [2_500, 3_500, 4_000].map((now) => rate.used(now)),
+    [300, 75, 0],
+  );
 });

@@ -11,8 +11,13 @@
 import { isCronosError } from "../../base/errors.ts";
 import type { Key } from "../../base/key.ts";
 import { figuresOf } from "../../models/documents/figures.ts";
-import { bucketsOf, documentsHead, entriesHead } from "../../models/documents/rows.ts";
-import { rangeOf, vectorsHead } from "../../models/documents/rows.ts";
+import {
+  bucketsOf,
+  documentsHead,
+  entriesHead,
+  rangeOf,
+  vectorsHead,
+} from "../../models/documents/rows.ts";
 import { Keyspace } from "../../models/keys/rows.ts";
 import { idSpans } from "../../models/namespaces/databases.ts";
 import { namespaceIdsFrom } from "../../models/namespaces/namespaces.ts";

@@ -27,6 +27,9 @@ test("RowOwners finds the namespace of each kind of row, also of one that is new
   assert.deepEqual(others.map(ownerOf), [undefined, undefined, "", ""]);
   owners.noteNamespace(childKey(5, "new"), encodeNamespace({ id: 6, isRemoved: false }));
   owners.noteNamespace(childKey(TOP, "top"), encodeNamespace({ id: 7, isRemoved: false }));
-  assert.deepEqual([6, 7].flatMap((id) => owners.ofNamespace(id)), ["team.new", "top"]);
+  assert.deepEqual(
+    [6, 7].flatMap((id) => owners.ofNamespace(id)),
+    ["team.new", "top"],
+  );
   await shard.close();
 });

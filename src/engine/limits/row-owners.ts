@@ -6,8 +6,13 @@ import { asBuffer } from "../../base/as-buffer.ts";
 import { readKeyU32 } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
 import { decodeBucket } from "../../models/documents/bucket.ts";
-import { bucketsOf, documentsHead, entriesHead } from "../../models/documents/rows.ts";
-import { readBucketKey, vectorsHead } from "../../models/documents/rows.ts";
+import {
+  bucketsOf,
+  documentsHead,
+  entriesHead,
+  readBucketKey,
+  vectorsHead,
+} from "../../models/documents/rows.ts";
 import { rowKinds } from "../../models/keys/rows.ts";
 import { databasePath, withDatabases } from "../../models/namespaces/databases.ts";
 import { childName, childrenOf, decodeNamespace, TOP } from "../../models/namespaces/rows.ts";

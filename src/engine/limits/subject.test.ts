@@ -13,7 +13,10 @@ test("Subject.refuse() counts, and has the time to wait in its text, too", () =>
     "Limit of namespace team exceeded: at most 5 events a second; retry after 250 ms",
   );
   const sent = errors.map(({ code, message }) => new CronosError(code, message));
-  assert.deepEqual(sent.map(({ retryAfterMs }) => retryAfterMs), [250, 10_000]);
+  assert.deepEqual(
+    sent.map(({ retryAfterMs }) => retryAfterMs),
+    [250, 10_000],
+  );
   assert.deepEqual(errors.map(isQuotaRefusal), [false, true]);
   assert.deepEqual([...subject.refused.keys()], told);
   assert.equal(new CronosError("NOT_FOUND", "retry after 1 ms").retryAfterMs, undefined);

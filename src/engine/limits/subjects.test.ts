@@ -21,10 +21,13 @@ test("Subjects are there again after they were read again", async () => {
   assert.equal(await subjects.delete({ kind: "keys", name: "gone" }), false);
   await shard.execute((tx) => tx.put("Llater kind:x", Buffer.from("{}")));
   for (const each of [subjects, open()]) {
-    assert.deepEqual(each.all.map(({ kind, name, max }) => [kind, name, max]), [
-      ["users", "zoë", { bytesPerSecond: 2 }],
-      ["keys", "home/a:b", { pointsPerSecond: 5 }],
-    ]);
+    assert.deepEqual(
+      each.all.map(({ kind, name, max }) => [kind, name, max]),
+      [
+        ["users", "zoë", { bytesPerSecond: 2 }],
+        ["keys", "home/a:b", { pointsPerSecond: 5 }],
+      ],
+    );
     assert.equal(each.of("users").get(binary("zoë"))?.name, "zoë");
   }
   await assert.rejects(subjects.delete({ kind: "users", name: "x".repeat(2000) }), /at most 1800/);
@@ -36,7 +39,11 @@ test("Subjects.over() finds a namespace and those above it, by whole names", asy
   for (const name of ["a", "a.b.c", "ab"]) {
     await subjects.put({ kind: "namespaces", name }, { connections: 1 });
   }
-  const over = (path: string): string => subjects.over(path).map(({ name }) => name).join();
+  const over = (path: string): string =>
+    subjects
+      .over(path)
+      .map(({ name }) => name)
+      .join();
   const paths = ["a", "a.b", "a.b.c.d", "ab.c", "abc", "", ".", "b.a"];
   assert.deepEqual(paths.map(over), ["a", "a", "a,a.b.c", "ab", "", "", "", ""]);
   await shard.close();

@@ -159,5 +159,8 @@ test("a job that is held to its dry run leaves alone what has come since", async
   await db.advance(10);
   await publish("new");
   assert.deepEqual((await monitorOf(db).startJob({ ...request, asOf })).sample, ["counted"]);
-  assert.deepEqual((await db.events.listPending({ topic })).items.map(({ id }) => id), ["new"]);
+  assert.deepEqual(
+    (await db.events.listPending({ topic })).items.map(({ id }) => id),
+    ["new"],
+  );
 });

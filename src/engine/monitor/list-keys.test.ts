@@ -29,20 +29,25 @@ test("pages have each level and key once that the user may read", async (t) => {
     patterns: fc.subarray(["a*", "*b", ":?", "b:*"], { minLength: 1 }),
     limit: fc.integer({ min: 1, max: 4 }),
   });
-  await fc.assert(fc.asyncProperty(wishes, async ({ keys, patterns, ...query }) => {
-    const { prefix, separator } = query;
-    await Promise.all(keys.map((key) => engine.keys.set(key, "x")));
-    const rules = ["reset", "+@read", ...patterns.map((pattern) => `%R~${pattern}`)];
-    await engine.users.change("ann", rules, names);
-    const readable = keys.filter((key) => patterns.some((pattern) => globMatches(pattern, key)));
-    const wanted = readable.filter((key) => key.startsWith(prefix)).map((key) => {
-      const at = separator === "" ? -1 : key.indexOf(separator, prefix.length);
-      return at < 0 ? key : `${key.slice(0, at + separator.length)}…`;
-    });
-    const found = await allPages(engine.monitors.of("global", engine.users.find("ann")), query);
-    await engine.keys.delete(...keys);
-    assert.deepEqual(found, [...new Set(wanted)].sort());
-  }), { numRuns: 60 });
+  await fc.assert(
+    fc.asyncProperty(wishes, async ({ keys, patterns, ...query }) => {
+      const { prefix, separator } = query;
+      await Promise.all(keys.map((key) => engine.keys.set(key, "x")));
+      const rules = ["reset", "+@read", ...patterns.map((pattern) => `%R~${pattern}`)];
+      await engine.users.change("ann", rules, names);
+      const readable = keys.filter((key) => patterns.some((pattern) => globMatches(pattern, key)));
+      const wanted = readable
+        .filter((key) => key.startsWith(prefix))
+        .map((key) => {
+          const at = separator === "" ? -1 : key.indexOf(separator, prefix.length);
+          return at < 0 ? key : `${key.slice(0, at + separator.length)}…`;
+        });
+      const found = await allPages(engine.monitors.of("global", engine.users.find("ann")), query);
+      await engine.keys.delete(...keys);
+      assert.deepEqual(found, [...new Set(wanted)].sort());
+    }),
+    { numRuns: 60 },
+  );
 });
 
 test("keys have type, size and expiry; a prefix without keys has neighbours", async (t) => {

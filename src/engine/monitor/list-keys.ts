@@ -51,7 +51,7 @@ export async function listKeys(
   const budget = new Budget(parts);
   const [all, place] = [parts.allKeys?.(), { namespace: viewer.namespace, prefix }];
   const first = query.after === undefined ? placeOf(prefix) : placeIn(query.after, isPlace);
-  for (let from = readableFrom(first, starts); from !== undefined; ) {
+  for (let from = readableFrom(first, starts); from !== undefined;) {
     const taking = { from, take: (key: ListedKey) => page.take(key) };
     const slice = all?.slice(place, taking) ?? scanKeySlice(parts.shard.tip, scan, taking);
     const { next }: KeySlice = await slice;

@@ -28,8 +28,13 @@ import type { KeysPage, KeysQuery } from "./list-keys.ts";
 import type { RateHistory, RateHistoryParts } from "./rate-history.ts";
 import { readRates } from "./read-rates.ts";
 import type { Rates, RatesQuery } from "./read-rates.ts";
-import type { ListedSchedule, RunsQuery, ScheduleRuns } from "./schedule-lists.ts";
-import type { SchedulesPage, SchedulesQuery } from "./schedule-lists.ts";
+import type {
+  ListedSchedule,
+  RunsQuery,
+  ScheduleRuns,
+  SchedulesPage,
+  SchedulesQuery,
+} from "./schedule-lists.ts";
 import type { DeadQuery } from "./search-dead-letters.ts";
 import type { FoundEvent, Listed, SearchPage, SearchQuery } from "./search-events.ts";
 import type { GroupStanding, TopicStanding } from "./standings.ts";

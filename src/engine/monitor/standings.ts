@@ -1,7 +1,12 @@
 /** How topics and groups stand now. */
 import type { Group, Member } from "../../models/events/groups/group.ts";
-import { backlogOf, earliest, nextDueOf } from "../../models/events/monitor/backlog.ts";
-import { partitionBacklog, unservedBacklog } from "../../models/events/monitor/backlog.ts";
+import {
+  backlogOf,
+  earliest,
+  nextDueOf,
+  partitionBacklog,
+  unservedBacklog,
+} from "../../models/events/monitor/backlog.ts";
 import type { Backlog } from "../../models/events/monitor/backlog.ts";
 import type { Topic } from "../../models/events/topics/topic.ts";
 import type { MonitorParts } from "./budget.ts";

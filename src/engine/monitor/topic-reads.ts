@@ -21,8 +21,13 @@ import type { JobStep, StepParts } from "./job-step.ts";
 import type { JobRow } from "./job.ts";
 import type { Figures, RateHistory } from "./rate-history.ts";
 import { listRuns, listSchedules, withLastRun } from "./schedule-lists.ts";
-import type { ListedSchedule, RunsQuery, ScheduleRuns } from "./schedule-lists.ts";
-import type { SchedulesPage, SchedulesQuery } from "./schedule-lists.ts";
+import type {
+  ListedSchedule,
+  RunsQuery,
+  ScheduleRuns,
+  SchedulesPage,
+  SchedulesQuery,
+} from "./schedule-lists.ts";
 import { deadErrors, searchDeadLetters } from "./search-dead-letters.ts";
 import type { DeadError, DeadPage, DeadQuery } from "./search-dead-letters.ts";
 import { searchEvents, searchPart } from "./search-events.ts";

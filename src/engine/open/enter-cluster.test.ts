@@ -50,7 +50,10 @@ class Cluster {
     const opening = openStreamLog({ stream, clock, random, epoch: epoch(99) });
     const log = await untilSettled(clock, opening);
     const replica = openReplica(openMemoryTree(node.storage), memtableBytesMax);
-    await untilSettled(clock, replay(log, replica, async () => true));
+    await untilSettled(
+      clock,
+      replay(log, replica, async () => true),
+    );
     const connection = { log: stream, logMadeAt: "today" };
     await untilSettled(clock, settleRows({ disk, clock, path: "data" }, replica, connection));
   }
@@ -78,7 +81,10 @@ test("enterCluster() loses nothing wherever the power goes, and goes on from the
     await write(node, keys);
     node.die("power loss");
     node.disk.powerOffAfter(changes);
-    isWhole = await cluster.enter(node).then(() => true, () => false);
+    isWhole = await cluster.enter(node).then(
+      () => true,
+      () => false,
+    );
     node.die("power loss");
     if (!isWhole) {
       powerCuts++;

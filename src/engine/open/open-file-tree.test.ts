@@ -15,9 +15,15 @@ test("openFileTree() keeps each window of blocks in files of its own", async (co
   const value = Buffer.alloc(100);
   const windows = [1, 2, 3].map((hour) => `Sb${keyU32(7)}${keyU32(hour)}`);
   const keys = ["E1", ...windows.map((window) => `${window}${keyU32(1)}`), "Sc1", "Si\x01x"];
-  await tree.write(keys.map((key) => ({ kind: "put", key, value })), logIndex(1));
+  await tree.write(
+    keys.map((key) => ({ kind: "put", key, value })),
+    logIndex(1),
+  );
   assert.equal((await readdir(`${directory}/runs`)).length, 5);
-  assert.deepEqual(Array.from(tree.range("", undefined), ([key]) => key), keys);
+  assert.deepEqual(
+    Array.from(tree.range("", undefined), ([key]) => key),
+    keys,
+  );
   const [start = "", , end] = windows;
   await tree.write([{ kind: "deleteRange", start, end }], logIndex(2));
   await tree.close();

@@ -298,14 +298,16 @@ function databases(
   const release = async (): Promise<void> => {};
   const freeBytes = async (): Promise<number> => (await parts.disk.measure()).freeBytes;
   return {
-    lead: (log, leading) => leadOn(lead, (reports) => {
-      const given = { ...reports, ...parts, log, leading, clock, settings: leadingSettings };
-      return Engine.start({ ...given, release, freeBytes });
-    }),
+    lead: (log, leading) =>
+      leadOn(lead, (reports) => {
+        const given = { ...reports, ...parts, log, leading, clock, settings: leadingSettings };
+        return Engine.start({ ...given, release, freeBytes });
+      }),
     ...(follow && {
-      follow: (rows: FollowedRows) => follow((reports) => {
-        return Engine.follow({ ...reports, ...parts, rows, clock, settings });
-      }, rows),
+      follow: (rows: FollowedRows) =>
+        follow((reports) => {
+          return Engine.follow({ ...reports, ...parts, rows, clock, settings });
+        }, rows),
     }),
   };
 }

@@ -5,15 +5,26 @@
 import { readKeyU32 } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
 import { orUndefined } from "../../base/or-undefined.ts";
-import { prefixEnd, readJson, readTopicKey } from "../../models/events/topics/rows.ts";
-import { scopedTopicPrefix, topicPrefix } from "../../models/events/topics/rows.ts";
+import {
+  prefixEnd,
+  readJson,
+  readTopicKey,
+  scopedTopicPrefix,
+  topicPrefix,
+} from "../../models/events/topics/rows.ts";
 import { nameOf } from "../../models/events/messages/topic-ref.ts";
 import { collectionId } from "../../models/keys/header.ts";
 import { typeRowOf } from "../../models/keys/key-types.ts";
 import { elementKind, Keyspace } from "../../models/keys/rows.ts";
 import { pathOfId } from "../../models/namespaces/databases.ts";
-import { childName, childrenOf, decodeNamespace, TOP } from "../../models/namespaces/rows.ts";
-import { globalId, globalName } from "../../models/namespaces/rows.ts";
+import {
+  childName,
+  childrenOf,
+  decodeNamespace,
+  globalId,
+  globalName,
+  TOP,
+} from "../../models/namespaces/rows.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import { rowName } from "../common/row-name.ts";
 

@@ -117,9 +117,10 @@ const create = onBucket("create slow", "write")();
 
 /** The changes of a whole namespace are those of all its keys. */
 const watch = needing(
-  onBucket("watch blocking slow", "read")(
-    atOnce(takes({ options: optional(fields<WatchOptions>({ after: optional(text) })) })),
-  ),
+  onBucket(
+    "watch blocking slow",
+    "read",
+  )(atOnce(takes({ options: optional(fields<WatchOptions>({ after: optional(text) })) }))),
   (_args, { bucket }) => (bucket === undefined ? { ranges: [{}] } : {}),
 );
 const watchEverywhere = needing(watch, () => ({ inOne: "a change stream of a database" }));
@@ -151,9 +152,10 @@ const aggregate: Operation = {
   writes: (args) => bucketsInPipeline(pipelineIn(args)).some(({ isWritten }) => isWritten),
 };
 
-const count = onBucket("count slow", "read")(
-  takes({ ...someFilter, options: optional(fields<CountOptions>({ ...search, ...limited })) }),
-);
+const count = onBucket(
+  "count slow",
+  "read",
+)(takes({ ...someFilter, options: optional(fields<CountOptions>({ ...search, ...limited })) }));
 
 const indexOptions = fields<IndexOptions>({
   name: optional(text),
@@ -202,9 +204,10 @@ const inTransactions = {
   aggregate,
   count,
   countDocuments: count,
-  distinct: onBucket("distinct slow", "read")(
-    takes({ field: text, ...someFilter, options: searchOptions }),
-  ),
+  distinct: onBucket(
+    "distinct slow",
+    "read",
+  )(takes({ field: text, ...someFilter, options: searchOptions })),
   updateOne: updating(
     takes({
       ...filter,
@@ -245,12 +248,14 @@ const inTransactions = {
   findOneAndDelete: modifying(
     takes({ ...filter, options: optional(fields<FindOneAndDeleteOptions<Doc>>(projected)) }),
   ),
-  searchVectors: onBucket("vector slow", "read")(
-    takes({ field: text, vector, options: optional(vectorOptions) }),
-  ),
-  createIndex: onBucket("index|create slow", "write")(
-    takes({ key: document, options: optional(indexOptions) }),
-  ),
+  searchVectors: onBucket(
+    "vector slow",
+    "read",
+  )(takes({ field: text, vector, options: optional(vectorOptions) })),
+  createIndex: onBucket(
+    "index|create slow",
+    "write",
+  )(takes({ key: document, options: optional(indexOptions) })),
   listIndexes: onBucket("index|list slow observe", "read")(),
   dropIndex: onBucket("index|drop slow", "write")(takes({ index })),
   drop: needing(purge, () => ({ includes: [remove.rule] })),

@@ -22,7 +22,11 @@ const cases: readonly (readonly [row: Row, args: readonly unknown[], isRight: bo
 
 test("rows of events take what their functions do, and nothing else", () => {
   for (const [at, [{ shapes }, args, isRight]] of cases.entries()) {
-    assert.equal(shapes.every((shape, of) => shape.accepts(args[of])), isRight, `case ${at}`);
+    assert.equal(
+      shapes.every((shape, of) => shape.accepts(args[of])),
+      isRight,
+      `case ${at}`,
+    );
   }
 });
 

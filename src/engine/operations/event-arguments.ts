@@ -24,12 +24,19 @@ import type {
 import type { BlockedKeysQuery } from "../events/key-order-api.ts";
 import type { BatchChildrenQuery, BatchInput, ResultOptions } from "../events/results-api.ts";
 import type { RetentionOptions } from "../events/retention-api.ts";
-import { fields, flag, func, listOf, number } from "../common/shape.ts";
-import { int32, integer, ordinal, positive } from "../common/shape.ts";
 import {
+  fields,
+  flag,
+  func,
+  int32,
+  integer,
+  listOf,
+  number,
   object,
   oneOf,
   optional,
+  ordinal,
+  positive,
   recordOf,
   signal,
   someText,

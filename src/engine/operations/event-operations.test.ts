@@ -42,7 +42,10 @@ test("eventOperations: schedules and groups are ordinary work, ending topics is 
     ["+@all -seekgroup -@dangerous -@read", ordinary.replace(" seekGroup", "")],
   ];
   for (const [rules, expected] of rows) {
-    const inOrder = all.split(" ").filter((name) => expected.split(" ").includes(name)).join(" ");
+    const inOrder = all
+      .split(" ")
+      .filter((name) => expected.split(" ").includes(name))
+      .join(" ");
     assert.equal(allowed(rules, all), inOrder, rules);
   }
 });

@@ -11,8 +11,17 @@ import { counted, eventsEntry, fieldsText } from "./audit-texts.ts";
 import { atOnce, checkedBy, takes } from "./check-calls.ts";
 import type { Rows } from "./check-calls.ts";
 import * as shapes from "./event-arguments.ts";
-import { answering, audited, encoded, listed, named, none } from "./event-row.ts";
-import { row, scanned, selected } from "./event-row.ts";
+import {
+  answering,
+  audited,
+  encoded,
+  listed,
+  named,
+  none,
+  row,
+  scanned,
+  selected,
+} from "./event-row.ts";
 import type { EventFacts, EventOperation, TopicsOf } from "./event-row.ts";
 import { fieldOf, ruleOf } from "./operation.ts";
 import type { Arguments } from "./operation.ts";
@@ -26,7 +35,12 @@ const tend = (command: string) => ({ ...change(command), rules: ["+@admin", "+@d
 const answer = (command: string) => ({ ...change(command), rules: ["+event.ack"] });
 
 /** Users who may read and change events may consume them, too. */
-export const consumption = { amountsTo: [["read", "event"], ["write", "event"]] } as const;
+export const consumption = {
+  amountsTo: [
+    ["read", "event"],
+    ["write", "event"],
+  ],
+} as const;
 
 const publish = change("event.publish");
 const cancel = change("event.cancel");

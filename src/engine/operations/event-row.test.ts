@@ -10,8 +10,14 @@ const rule = ruleOf("x write event");
 test("row() needs its topic, or all topics if it changes them all", () => {
   const { needs } = row(rule, named(0), { takes: takes(), at: "meta", isForAll: true });
   const shown = [["mail"], []].flatMap((args) => needs(args, { namespace: "n" }));
-  const expected = [[["mail"], false], [[], true]];
-  assert.deepEqual(shown.map((each) => [each.keys, each.changesAllTopics]), expected);
+  const expected = [
+    [["mail"], false],
+    [[], true],
+  ];
+  assert.deepEqual(
+    shown.map((each) => [each.keys, each.changesAllTopics]),
+    expected,
+  );
 });
 
 test("answering() needs the topic and the namespace of the delivery", () => {

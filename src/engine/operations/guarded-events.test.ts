@@ -175,8 +175,14 @@ test("guardedEvents: a delivery is answered by who may use its topic", async (t)
 
 test("guardedEvents: a selector shows topics only to the operations that it allows", async (t) => {
   const { events } = await eventsOfAnn(t, "+@all ~mail %W~secret (+listtopics ~*)");
-  assert.deepEqual((await events.listTopics()).map(({ topic }) => topic), ["mail", "secret"]);
-  assert.deepEqual((await events.listSchedules()).map(({ topic }) => topic), ["mail"]);
+  assert.deepEqual(
+    (await events.listTopics()).map(({ topic }) => topic),
+    ["mail", "secret"],
+  );
+  assert.deepEqual(
+    (await events.listSchedules()).map(({ topic }) => topic),
+    ["mail"],
+  );
   assert.equal((await events.countsOfTopics()).topics, 1);
   assert.equal((await events.pauseSchedule("secret", "s", true)).payload.length, 0);
   await assert.rejects(events.runRetention(), denied);

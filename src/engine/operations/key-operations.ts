@@ -7,12 +7,34 @@ import type { AccessRequest } from "../auth/access-request.ts";
 import { binary } from "../auth/binary.ts";
 import { keyUses } from "../auth/key-use.ts";
 import { namespaceNeeds } from "../auth/namespace-access.ts";
-import { bytes, fields, flag, int64, number, oneOf, onOff, optional } from "../common/shape.ts";
-import { integer, listOf, ordinal, refusalOf } from "../common/shape.ts";
-import { recordOf, signal, text, textOrNumber, value } from "../common/shape.ts";
+import {
+  bytes,
+  fields,
+  flag,
+  int64,
+  integer,
+  listOf,
+  number,
+  oneOf,
+  onOff,
+  optional,
+  ordinal,
+  recordOf,
+  refusalOf,
+  signal,
+  text,
+  textOrNumber,
+  value,
+} from "../common/shape.ts";
 import type { Shape } from "../common/shape.ts";
-import type { KeyWaitOptions, ScoreBounds, SetPageOptions } from "../keys/collections-api.ts";
-import type { SortedAddOptions, SortedEntry, SortedRangeOptions } from "../keys/collections-api.ts";
+import type {
+  KeyWaitOptions,
+  ScoreBounds,
+  SetPageOptions,
+  SortedAddOptions,
+  SortedEntry,
+  SortedRangeOptions,
+} from "../keys/collections-api.ts";
 import type { KeyScanOptions, KeysApi, KeySetOptions } from "../keys/keys-api.ts";
 import type { NamespacesApi } from "../keys/namespaces-api.ts";
 import type { ZMapApi, ZMapBounds, ZMapRange } from "../keys/zmap-api.ts";

@@ -22,10 +22,13 @@ test("changes are noted; not what fails, changes nothing, or programs do all day
   await program.pauseGroup("g", "t", false);
   await db.kill();
   const noted = (await db.engine.monitors.of("global").changes({})).changes.toReversed();
-  assert.deepEqual(noted.map(({ operation, ids, detail }) => [operation, detail ?? ids?.[0]]), [
-    ["cancelled the event", "e1"],
-    ["moved events", "count 3, prefix e, to 2100-01-01T00:00:00.000Z"],
-    ["limited the group", "concurrency 2"],
-    ["resumed the group", undefined],
-  ]);
+  assert.deepEqual(
+    noted.map(({ operation, ids, detail }) => [operation, detail ?? ids?.[0]]),
+    [
+      ["cancelled the event", "e1"],
+      ["moved events", "count 3, prefix e, to 2100-01-01T00:00:00.000Z"],
+      ["limited the group", "concurrency 2"],
+      ["resumed the group", undefined],
+    ],
+  );
 });

@@ -89,7 +89,9 @@ export function implement<Api, Target, Kind extends Operation = Operation>(
 }
 
 function functionOf<Target>(run: Run<Target>): (target: Target) => unknown {
-  return (target) => (...args: Arguments) => run(target, args);
+  return (target) =>
+    (...args: Arguments) =>
+      run(target, args);
 }
 
 /** Calls the function that has this dotted name. */

@@ -40,10 +40,18 @@ test("payloads are shown, and found by text, only to those who may see them", as
     ];
     for await (const event of events.replay({ topic })) items.push(event);
     const payloads = items.map((item) => String(Buffer.from(item?.payload ?? "none")));
-    assert.deepEqual(payloads, Array.from({ length: 10 }, () => (isShown ? "secret" : "")), rules);
+    assert.deepEqual(
+      payloads,
+      Array.from({ length: 10 }, () => (isShown ? "secret" : "")),
+      rules,
+    );
     const probe = { text: "sec" };
     const found = [await monitor.search(probe), await monitor.deadLetters(probe)];
-    assert.deepEqual(found.map((page) => page.items.length), isShown ? [2, 1] : [0, 0], rules);
+    assert.deepEqual(
+      found.map((page) => page.items.length),
+      isShown ? [2, 1] : [0, 0],
+      rules,
+    );
     if (!isShown) assert.throws(() => events.replayEncoded({ topic }), /\+@payloads/);
   }
   await users.change("ann", ["reset", "~*", "+@observe", "+event.cancel"], names);
@@ -57,10 +65,16 @@ test("the text that a job looks for in payloads is shown only with them", async 
   await db.publish("later", T0 + 60_000, { payload: "secret" });
   const request = { action: "cancel", filter: { topic, text: "secret" } } as const;
   const { id } = await monitors.of("global").startJob(request);
-  for (const [rule, text] of [["-@payloads", "(hidden)"], ["+@payloads", "secret"]] as const) {
+  for (const [rule, text] of [
+    ["-@payloads", "(hidden)"],
+    ["+@payloads", "secret"],
+  ] as const) {
     await users.change("ann", ["reset", "~*", "+@observe", rule], names);
     const monitor = monitors.of("global", users.find("ann"));
     const jobs = [...(await monitor.jobs()), await monitor.job(id)];
-    assert.deepEqual(jobs.map(({ filter }) => filter.text), [text, text]);
+    assert.deepEqual(
+      jobs.map(({ filter }) => filter.text),
+      [text, text],
+    );
   }
 });

@@ -19,6 +19,15 @@ test("bucketsInPipeline() finds what stages read and write, however deep they ar
     return `${namespace ?? ""}.${bucket}${isWritten ? "!" : ""}`;
   });
   assert.deepEqual(found, [
-    ".a", ".b", ".c", ".d", "shop.e", "shop.f!", ".g!", ".h!", ".i!", "shop.j!",
+    ".a",
+    ".b",
+    ".c",
+    ".d",
+    "shop.e",
+    "shop.f!",
+    ".g!",
+    ".h!",
+    ".i!",
+    "shop.j!",
   ]);
 });

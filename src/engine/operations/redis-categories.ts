@@ -101,6 +101,9 @@ const names: Readonly<Record<string, string>> = {
 export const categoriesByName: ReadonlyMap<string, readonly string[]> = new Map(
   Object.entries(names).flatMap(([categories, text]) => {
     const list = categories.split(" ");
-    return text.trim().split(/\s+/).map((name) => [name, list] as const);
+    return text
+      .trim()
+      .split(/\s+/)
+      .map((name) => [name, list] as const);
   }),
 );

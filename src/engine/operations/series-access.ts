@@ -165,7 +165,12 @@ export class SeriesAccess {
   /** Throws PERMISSION_DENIED. A database that there is not is the writer's to refuse. */
   authorizeWrite(
     caller: SeriesCaller,
-    { database: name, lines, client, measurements }: {
+    {
+      database: name,
+      lines,
+      client,
+      measurements,
+    }: {
       readonly database: string;
       /** Line protocol; read for callers that may not write to all measurements. */
       readonly lines: Uint8Array;

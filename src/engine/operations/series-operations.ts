@@ -6,13 +6,27 @@ import { orUndefined } from "../../base/or-undefined.ts";
 import type { Statement } from "../../influxql/ast.ts";
 import { changesSomething } from "../../influxql/changes-something.ts";
 import { parseQuery } from "../../influxql/parse.ts";
-import type { SeriesApi, SeriesKeysApi, SeriesScope } from "../series/statements/series-api.ts";
-import type { SeriesRunOptions, SeriesStreamOptions } from "../series/statements/series-api.ts";
-import type { SeriesWriteOptions } from "../series/statements/series-api.ts";
+import type {
+  SeriesApi,
+  SeriesKeysApi,
+  SeriesRunOptions,
+  SeriesScope,
+  SeriesStreamOptions,
+  SeriesWriteOptions,
+} from "../series/statements/series-api.ts";
 import type { Point } from "../series/results/point-lines.ts";
 import { atOnce, checkedBy, takes } from "./check-calls.ts";
-import { anything, fields, object, oneOf, optional, orNull } from "../common/shape.ts";
-import { refusalOf, signal, text } from "../common/shape.ts";
+import {
+  anything,
+  fields,
+  object,
+  oneOf,
+  optional,
+  orNull,
+  refusalOf,
+  signal,
+  text,
+} from "../common/shape.ts";
 import type { FieldShapes, Shape } from "../common/shape.ts";
 
 /** What is in them is checked where they become lines. */

@@ -44,8 +44,10 @@ export interface EngineParts {
 }
 
 /** What the database of a node that follows is made of. It neither writes nor wakes anything. */
-export interface FollowingParts
-  extends Pick<EngineParts, "base" | "clock" | "random" | "settings" | "metrics" | "warn"> {
+export interface FollowingParts extends Pick<
+  EngineParts,
+  "base" | "clock" | "random" | "settings" | "metrics" | "warn"
+> {
   readonly rows: FollowedRows;
   readonly spillFiles?: SpillFiles | undefined;
 }

@@ -8,15 +8,17 @@ import { dumpLibraries, sourcesInDump } from "./function-dump.ts";
 
 test("sourcesInDump() reads a dump back, and reads or rejects a changed one", () => {
   const lists = fc.array(fc.string(), { minLength: 1 });
-  fc.assert(fc.property(lists, fc.nat(), fc.nat(255), (sources, at, byte) => {
-    const payload = dumpLibraries(sources);
-    assert.deepEqual(sourcesInDump(payload), sources);
-    const body = withoutFooter(payload);
-    body[at % body.length] = byte;
-    try {
-      sourcesInDump(withFooter(new RdbOutput().raw(body), 10));
-    } catch (error) {
-      assert.ok(isCronosError(error) && error.kind === "request", String(error));
-    }
-  }));
+  fc.assert(
+    fc.property(lists, fc.nat(), fc.nat(255), (sources, at, byte) => {
+      const payload = dumpLibraries(sources);
+      assert.deepEqual(sourcesInDump(payload), sources);
+      const body = withoutFooter(payload);
+      body[at % body.length] = byte;
+      try {
+        sourcesInDump(withFooter(new RdbOutput().raw(body), 10));
+      } catch (error) {
+        assert.ok(isCronosError(error) && error.kind === "request", String(error));
+      }
+    }),
+  );
 });

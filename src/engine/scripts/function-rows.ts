@@ -64,8 +64,14 @@ export function storeLibraries(
   if (policy === "REPLACE") for (const { name } of libraries) deleteLibrary(tx, name);
   const all = [...listLibraries(tx), ...libraries.map(rowOf)];
   checkTotal("libraries", all.length);
-  checkTotal("functions", all.reduce((sum, { functions }) => sum + functions.length, 0));
-  checkTotal("bytes", all.reduce((sum, { bytes }) => sum + bytes, 0));
+  checkTotal(
+    "functions",
+    all.reduce((sum, { functions }) => sum + functions.length, 0),
+  );
+  checkTotal(
+    "bytes",
+    all.reduce((sum, { bytes }) => sum + bytes, 0),
+  );
   for (const library of libraries) addLibrary(tx, library);
 }
 

@@ -3,8 +3,14 @@ import type { Closure } from "../../lua/runtime/values.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import type { Session } from "../sessions/session.ts";
 import { compileLibrary, entryPoint, parseLibrary } from "./function-library.ts";
-import { checkTotal, findFunction, libraryLimits, librarySource } from "./function-rows.ts";
-import { listLibraries, storeLibraries } from "./function-rows.ts";
+import {
+  checkTotal,
+  findFunction,
+  libraryLimits,
+  librarySource,
+  listLibraries,
+  storeLibraries,
+} from "./function-rows.ts";
 import type { FunctionRow, LibraryRow, LoadPolicy } from "./function-rows.ts";
 import type { Script } from "./script.ts";
 
@@ -32,7 +38,10 @@ export class Functions {
 
   /** Stores all libraries or none, and returns their names. With shards: on the meta shard. */
   load(session: Session, sources: readonly string[], policy: LoadPolicy): string[] {
-    checkTotal("bytes", sources.reduce((sum, source) => sum + source.length, 0));
+    checkTotal(
+      "bytes",
+      sources.reduce((sum, source) => sum + source.length, 0),
+    );
     const libraries = this.#parts.limited(() => sources.map(parseLibrary));
     session.writeApart((tx) => storeLibraries(tx, libraries, policy));
     return libraries.map(({ name }) => name);

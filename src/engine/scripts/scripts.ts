@@ -20,8 +20,13 @@ import type { Session } from "../sessions/session.ts";
 import { Functions } from "./functions.ts";
 import { redisState, sha1Hex } from "./redis-library.ts";
 import type { ScriptHost } from "./redis-library.ts";
-import { evaluatedScripts, flushScripts, generationOf } from "./script-rows.ts";
-import { loadedScripts, storedSource } from "./script-rows.ts";
+import {
+  evaluatedScripts,
+  flushScripts,
+  generationOf,
+  loadedScripts,
+  storedSource,
+} from "./script-rows.ts";
 import { callScript, compileScript } from "./script.ts";
 import type { Script } from "./script.ts";
 

@@ -136,9 +136,11 @@ test("an error that reveals another's write waits until that is durable", async 
   const [winner, loser] = [open(), open()];
   log.hold();
   winner.write((tx) => tx.put("a", value("1")));
-  assert.throws(() => loser.write((tx) => {
-    if (tx.get("a") !== undefined) throw new CronosError("ALREADY_EXISTS", "Duplicate key");
-  }));
+  assert.throws(() =>
+    loser.write((tx) => {
+      if (tx.get("a") !== undefined) throw new CronosError("ALREADY_EXISTS", "Duplicate key");
+    }),
+  );
   assert.equal(loser.pending, true);
   assert.equal(text(loser.view().get("a")), "1");
   log.release();

@@ -8,8 +8,12 @@
 import { CronosError, isCronosError } from "../../base/errors.ts";
 import type { WallTimeMs } from "../../base/ids.ts";
 import type { Key } from "../../base/key.ts";
-import { findOutcome, rememberDone, settleOutcome } from "../../models/commits/commit-tokens.ts";
-import { TOKEN_ROWS_BYTES } from "../../models/commits/commit-tokens.ts";
+import {
+  findOutcome,
+  rememberDone,
+  settleOutcome,
+  TOKEN_ROWS_BYTES,
+} from "../../models/commits/commit-tokens.ts";
 import type { CommitOutcome } from "../../models/commits/commit-tokens.ts";
 import { namespacesBelow } from "../../models/namespaces/namespaces.ts";
 import { ZSpace } from "../../models/zmap/rows.ts";

@@ -1,8 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { memoryEngine } from "../../../test/support/memory-engine.ts";
-import { caller, failureOf } from "../../../test/support/recorded-spans.ts";
-import { RecordedSpans, traceparentOf } from "../../../test/support/recorded-spans.ts";
+import {
+  caller,
+  failureOf,
+  RecordedSpans,
+  traceparentOf,
+} from "../../../test/support/recorded-spans.ts";
 import { everybody, name, Receiver, setUp, url } from "../../../test/support/webhook-fixture.ts";
 import { CronosError } from "../../base/errors.ts";
 import { signedHeaders } from "./signature.ts";
@@ -152,7 +156,10 @@ test("a post has the trace context of its event, if that is one", async (t) => {
   await db.advance(100);
   assert.deepEqual(
     receiver.posts.map(({ headers }) => [headers["traceparent"], headers["tracestate"]]),
-    [[traceparent, tracestate], [undefined, undefined]],
+    [
+      [traceparent, tracestate],
+      [undefined, undefined],
+    ],
   );
 });
 

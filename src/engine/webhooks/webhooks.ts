@@ -9,8 +9,14 @@ import { checkWellFormed } from "../../base/well-formed.ts";
 import type { EventsModel } from "../../models/events/events-model.ts";
 import type { Group } from "../../models/events/groups/group.ts";
 import { topicRef } from "../../models/events/messages/topic-ref.ts";
-import { jsonValue, prefixEnd, readJson } from "../../models/events/topics/rows.ts";
-import { readWebhookKey, webhookKey, webhookPrefix } from "../../models/events/topics/rows.ts";
+import {
+  jsonValue,
+  prefixEnd,
+  readJson,
+  readWebhookKey,
+  webhookKey,
+  webhookPrefix,
+} from "../../models/events/topics/rows.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Random } from "../../ports/random.ts";
 import type { Shard } from "../../shard/shard.ts";

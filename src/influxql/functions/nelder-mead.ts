@@ -26,10 +26,7 @@ export interface NelderMeadOptions {
 type Objective = (point: Float64Array) => number;
 
 /** With a pause after each step, since the function may take long. */
-export function* minimize(
-  objective: Objective,
-  options: NelderMeadOptions,
-): PausedWork<Minimum> {
+export function* minimize(objective: Objective, options: NelderMeadOptions): PausedWork<Minimum> {
   const corners = firstSimplex(options.start);
   const values = new Float64Array(corners.length);
   for (const [corner, point] of corners.entries()) {

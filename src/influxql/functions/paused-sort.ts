@@ -41,8 +41,7 @@ function* merge(
   let left = from;
   let right = middle;
   for (let at = from; at < end; at++) {
-    const isLeft =
-      right === end || (left < middle && compare(place(left), place(right)) <= 0);
+    const isLeft = right === end || (left < middle && compare(place(left), place(right)) <= 0);
     target[at] = isLeft ? place(left++) : place(right++);
     if (at % MERGED_PER_STEP === 0) yield;
   }

@@ -40,7 +40,11 @@ test("sortedPlaces() sorts whatever order values come in", () => {
       const places = sorted(values);
       assert.equal(new Set(places).size, count, name);
       const found = places.map((place) => values[place]);
-      assert.deepEqual(found, values.toSorted((a, b) => a - b), name);
+      assert.deepEqual(
+        found,
+        values.toSorted((a, b) => a - b),
+        name,
+      );
     }
   }
 });

@@ -113,7 +113,7 @@ class Sorter {
   }
 
   #siftDown(from: number, count: number, first: number): void {
-    for (let root = from; ; ) {
+    for (let root = from; ;) {
       let child = 2 * root + 1;
       if (child >= count) return;
       if (child + 1 < count && this.#isLess(first + child, first + child + 1)) child++;

@@ -49,7 +49,6 @@ test("simulated time waits for a step that does real work", async (t) => {
   assert.equal(await handle.result(), "work");
 });
 
-
 test("a step that is reached after the run began to wait causes a warning", async (t) => {
   const db = await openLibrary(t);
   const warn = t.mock.method(process, "emitWarning", () => {});

@@ -29,7 +29,12 @@ test("a mistake in a step's arguments fails the run, even if errors are caught",
 
 test("stepKey() is distinct for distinct steps, and short enough for an id", () => {
   const long = "é".repeat(100);
-  const names = [["a/b", "c"], ["a", "b/c"], [long, "1"], [long, "2"]] as const;
+  const names = [
+    ["a/b", "c"],
+    ["a", "b/c"],
+    [long, "1"],
+    [long, "2"],
+  ] as const;
   const keys = names.map(([id, step]) => stepKey({ workflow: "w", id }, step));
   assert.equal(new Set(keys).size, 4);
   for (const key of keys) assert.match(key, /^[!-~]{1,128}$/);

@@ -32,7 +32,6 @@ test("retry() continues a run whose event an operator has cancelled", async (t) 
   assert.equal(await handle.result(), 1);
 });
 
-
 test("a child is kept until its parent has ended, and expires after that", async (t) => {
   const { workflows, clock } = await openLibrary(t);
   workflows.work(child);
@@ -58,9 +57,13 @@ test("one retry continues all failed children, and never starts one again", asyn
     if (!isFixed) throw new Error("Down");
     return n;
   });
-  const all = defineWorkflow("all", (flow) => {
-    return Promise.all([1, 2, 3].map((n) => flow.child(`${n}`, part, n)));
-  }, { retentionMs: 30 * dayMs });
+  const all = defineWorkflow(
+    "all",
+    (flow) => {
+      return Promise.all([1, 2, 3].map((n) => flow.child(`${n}`, part, n)));
+    },
+    { retentionMs: 30 * dayMs },
+  );
   workflows.work(part, quietly);
   workflows.work(all, quietly);
   for (const id of ["kept", "lost"]) await workflows.start(all, id, undefined);

@@ -26,7 +26,7 @@ export class RunHandle<Out> extends JobHandle<Out> {
       const runs = this.#store.data().bucket<RunRecord>(homeOf(this.#run));
       return runs.findOne({ _id: this.id }, { projection });
     };
-    for (let previous: number | undefined; ; ) {
+    for (let previous: number | undefined; ;) {
       const ended = await this.wait(options);
       if (ended?.result !== undefined) return fromJson(ended.result) as Out;
       const record = await untilAvailable(read, options.signal);

@@ -39,5 +39,11 @@ test("when a signal was sent decides a timeout, not when a worker is back", asyn
   await db.clock.advance(dayMs);
   await db.workflows.signal(workflow, "late", "paid", 2);
   db.workflows.work(workflow);
-  assert.deepEqual([await early.result(), await late.result()], [[1, null], [null, 2]]);
+  assert.deepEqual(
+    [await early.result(), await late.result()],
+    [
+      [1, null],
+      [null, 2],
+    ],
+  );
 });

@@ -1,10 +1,9 @@
 /** Takes the events of a workflow, executes their runs, and stores how they end. */
 import { AsyncResource } from "node:async_hooks";
-import type { UpdateOperators } from "../../engine/documents/library/document-types.ts";
+import type { Filter, UpdateOperators } from "../../engine/documents/library/document-types.ts";
 import type { EventDelivery, EventWorker } from "../../engine/events/events-api.ts";
 import type { JobWorkOptions } from "../../engine/library/jobs-api.ts";
 import type { Workflow } from "../../engine/library/workflows-api.ts";
-import type { Filter } from "../../engine/documents/library/document-types.ts";
 import { fieldOf } from "../../engine/operations/operation.ts";
 import type { JobStore } from "../job-store.ts";
 import { allOf } from "../job-store.ts";

@@ -23,7 +23,10 @@ test("two weeks of a trial run in advance(), and its history expires", async (t)
   const { items } = await db.workflows.list(trial, { state: "waiting" });
   assert.deepEqual([items.map(({ id }) => id), worker.running], [["ann"], 0]);
   await db.clock.advance(1);
-  const users = [{ _id: "ann", plan: "free" }, { _id: "bob", plan: "pro" }];
+  const users = [
+    { _id: "ann", plan: "free" },
+    { _id: "bob", plan: "pro" },
+  ];
   assert.deepEqual(await db.bucket("users").find().toArray(), users);
   const annsMails = mails.filter((mail) => mail.includes("ann"));
   assert.deepEqual(annsMails, ["trial/ann/welcome 0", "trial/ann/remind 11"]);

@@ -156,7 +156,7 @@ export class AppendQueue {
 
   /** Only from the front: what is behind an append that is not known to be stored may be void. */
   #takeStored(): void {
-    for (let oldest = this.#entries[0]; oldest !== undefined && isStored(oldest); ) {
+    for (let oldest = this.#entries[0]; oldest !== undefined && isStored(oldest);) {
       this.#takeOldest();
       oldest = this.#entries[0];
     }

@@ -61,7 +61,13 @@ test("connectNats() can later use the servers that were down at its start", asyn
   const preference = { next: undefined as string | undefined };
   const connection = await connectNats(servers, patient, preference);
   t.after(() => connection.close());
-  assert.deepEqual(connection.getServers().map(({ listen }) => listen).sort(), servers.toSorted());
+  assert.deepEqual(
+    connection
+      .getServers()
+      .map(({ listen }) => listen)
+      .sort(),
+    servers.toSorted(),
+  );
 
   for (const link of links) link.state = "open";
   preference.next = servers[1];

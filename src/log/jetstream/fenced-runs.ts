@@ -109,7 +109,7 @@ export async function loadRuns(
   const oldest = await oldestMessage(stream, clock);
   const fences = [newest];
   // Before a fence that names no record there are none.
-  for (let fence = newest; fence.headSequence > 0 && fence.previous >= oldest.sequence; ) {
+  for (let fence = newest; fence.headSequence > 0 && fence.previous >= oldest.sequence;) {
     fence = fenceOf(stream, await fetchMessage(stream, clock, fence.previous));
     fences.unshift(fence);
   }

@@ -32,7 +32,10 @@ async function sequences(stream: SimulatedStream, from: number, to: number): Pro
 
 test("fetchMessages() gives them in order, whatever the order of the answers", async () => {
   const found = await untilSettled(clock, sequences(streamOf(200), 3, 180));
-  assert.deepEqual(found, Array.from({ length: 178 }, (_, at) => at + 3));
+  assert.deepEqual(
+    found,
+    Array.from({ length: 178 }, (_, at) => at + 3),
+  );
 });
 
 test("fetchMessages() of nothing is empty", async () => {

@@ -68,7 +68,7 @@ async function* feedMessages(
 ): AsyncGenerator<StreamMessage, void, undefined> {
   const feed = stream.follow(from);
   try {
-    for (let next = from, quiet = 0; next <= to; ) {
+    for (let next = from, quiet = 0; next <= to;) {
       const messages = await within(clock, feedSilenceMsMax, feed.next()).catch(() => undefined);
       quiet = messages?.length === 0 ? quiet + 1 : 0;
       if (messages === undefined || quiet === 2) return;

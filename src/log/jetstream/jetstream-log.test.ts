@@ -75,7 +75,12 @@ test("JetstreamLog.trim() is kept over openings, with the newest record", async 
   await fill(first, 1, 30);
   const second = (await open(stream)).log;
   await fill(second, 31, 50);
-  for (const [before, kept] of [[20, 20], [10, 20], [40, 40], [99, 50]] as const) {
+  for (const [before, kept] of [
+    [20, 20],
+    [10, 20],
+    [40, 40],
+    [99, 50],
+  ] as const) {
     const { log } = await open(stream);
     await untilSettled(clock, log.trim(logIndex(before)));
     assert.equal(log.first, kept);

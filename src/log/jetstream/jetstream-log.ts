@@ -132,8 +132,9 @@ class JetstreamLog implements StreamLog {
   async append(record: LogAppend): Promise<void> {
     this.#assertOpen();
     if (this.#broken !== undefined) throw this.#broken;
-    assert(record.index === this.#tipIndex + 1, () =>
-      `Record ${record.index} must be the one after ${this.#tipIndex}`,
+    assert(
+      record.index === this.#tipIndex + 1,
+      () => `Record ${record.index} must be the one after ${this.#tipIndex}`,
     );
     assert(this.#queue.length < this.inFlightMax, "Too many appends are in flight");
     const bodyBytes = chunksByteLength(record.chunks);

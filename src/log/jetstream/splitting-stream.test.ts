@@ -61,7 +61,10 @@ test("SplittingStream keeps the order, and readers get whole messages", async ()
   assert.deepEqual(message, { sequence: 2, fence: 9, data: Buffer.from(large) });
   const feed = reader.follow(1);
   for (const batch of [["a"], [large], [`${large}!`], ["b", "c"]]) {
-    assert.deepEqual((await world.run(feed.next())).map(({ data }) => String(data)), batch);
+    assert.deepEqual(
+      (await world.run(feed.next())).map(({ data }) => String(data)),
+      batch,
+    );
   }
 });
 

@@ -45,15 +45,11 @@ export interface OwnTail extends StreamTail {
 }
 
 /** Resolves with the tail, its fence ours. Throws FENCED, UNAVAILABLE, CORRUPTION, DISK_FULL. */
-export async function takeOver(
-  stream: ShardStream,
-  clock: Clock,
-  claim: Claim,
-): Promise<OwnTail> {
+export async function takeOver(stream: ShardStream, clock: Clock, claim: Claim): Promise<OwnTail> {
   const startedAt = clock.monotonic();
   let placedAt = 0;
   let problem: unknown;
-  for (let retries = 0; ; ) {
+  for (let retries = 0; ;) {
     try {
       const tail = await readTail(stream, clock);
       const own = ownFence(tail, claim);

@@ -13,7 +13,11 @@ import { SegmentWriter } from "./segment-writer.ts";
  */
 export async function beginLog(
   disk: Disk,
-  { directory, before, random }: {
+  {
+    directory,
+    before,
+    random,
+  }: {
     readonly directory: string;
     readonly before: LogPosition;
     readonly random: Random;

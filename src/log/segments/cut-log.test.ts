@@ -15,9 +15,13 @@ const random = new SeededRandom(1);
 
 function openOn(disk: SimulatedDisk) {
   // Two records in a segment.
-  return openSegmentLog(directory, { disk, clock: new SimulatedClock(), random }, {
-    segmentBytes: 2500,
-  });
+  return openSegmentLog(
+    directory,
+    { disk, clock: new SimulatedClock(), random },
+    {
+      segmentBytes: 2500,
+    },
+  );
 }
 
 async function append(log: SegmentLog, count: number): Promise<void> {
@@ -28,9 +32,11 @@ async function append(log: SegmentLog, count: number): Promise<void> {
 }
 
 const path = (firstIndex: number) => `${directory}/${segmentName(firstIndex)}`;
-const remove = (...segments: number[]) => async (disk: SimulatedDisk) => {
-  for (const each of segments) await disk.remove(path(each));
-};
+const remove =
+  (...segments: number[]) =>
+  async (disk: SimulatedDisk) => {
+    for (const each of segments) await disk.remove(path(each));
+  };
 const flip = (segment: number, offset: number) => async (disk: SimulatedDisk) => {
   disk.flipBit(path(segment), offset, 1);
 };
@@ -44,7 +50,7 @@ interface Case {
 }
 
 const cases: Readonly<Record<string, Case>> = {
-  "nothing": { damage: async () => {}, applied: 3, lost: "nothing to do", head: 7 },
+  nothing: { damage: async () => {}, applied: 3, lost: "nothing to do", head: 7 },
   "the newest segment": { damage: remove(7), applied: 3, lost: "7 to 7", head: 6 },
   "a segment in the middle": { damage: remove(5), applied: 3, lost: "5 to 7", head: 4 },
   "what the store has": { damage: remove(1), applied: 3, lost: "nothing to do", head: 7 },

@@ -84,7 +84,11 @@ function lostRecords(kept: number, last: number | undefined): LogCut["lost"] {
 /** Makes the log in `directory` usable. */
 export async function cutLog(
   disk: Disk,
-  { directory, cut, random }: {
+  {
+    directory,
+    cut,
+    random,
+  }: {
     readonly directory: string;
     readonly cut: LogCut;
     readonly random: Random;

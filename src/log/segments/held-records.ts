@@ -84,7 +84,7 @@ export class HeldRecords {
     else this.#checkFollows(file, header);
     const { salt } = header;
     let scanner = scannerFrom(file, salt, await this.#startIn(file, header));
-    for (let tries = 0; ; ) {
+    for (let tries = 0; ;) {
       const step = await scanner.next();
       if (step.kind === "write") {
         tries = 0;

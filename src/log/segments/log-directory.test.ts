@@ -50,7 +50,10 @@ async function readsAll(dataDir: string, count = 5): Promise<void> {
   const indexes: number[] = [];
   for await (const { index } of log.read(logIndex(1))) indexes.push(index);
   await log.close();
-  assert.deepEqual(indexes, Array.from({ length: count + 1 }, (_, at) => at + 1));
+  assert.deepEqual(
+    indexes,
+    Array.from({ length: count + 1 }, (_, at) => at + 1),
+  );
 }
 
 test("openLogDirectory() gives an old log its new names, and changes nothing then", async (t) => {
@@ -90,7 +93,10 @@ test("a log directory on another disk is renamed, or stays where it is", async (
   });
   assert.equal(await openLogDirectory(mountedDisk, mounted), `${mounted}/log`);
   const names = await readdir(`${mounted}/log`);
-  assert.ok(names.every((name) => !name.endsWith(".log")), names.join());
+  assert.ok(
+    names.every((name) => !name.endsWith(".log")),
+    names.join(),
+  );
 });
 
 test("the empty log of an earlier version that was refused is passed over", async (t) => {

@@ -125,7 +125,7 @@ async function isTornWrite(file: DiskFile, fault: ScanFault, size: number): Prom
   if (fault.writeEnd > size) return true;
   const bytes = Buffer.allocUnsafeSlow(fault.writeEnd - fault.offset);
   const count = await file.read(bytes, fault.offset);
-  for (let at = 0; at < count; ) {
+  for (let at = 0; at < count;) {
     const sectorEnd = at + sectorBytes - ((fault.offset + at) % sectorBytes);
     const end = Math.min(count, sectorEnd);
     if (isBlank(bytes, at, end)) return true;
@@ -139,7 +139,7 @@ async function writtenEnd(file: DiskFile, from: number, size: number): Promise<n
   const window = Buffer.allocUnsafeSlow(Math.min(blankWindowBytes, Math.max(0, size - from)));
   const zeros = Buffer.alloc(window.length);
   let end = from;
-  for (let offset = from; offset < size; ) {
+  for (let offset = from; offset < size;) {
     const wanted = Math.min(window.length, size - offset);
     const count = await file.read(window.subarray(0, wanted), offset);
     if (count === 0) return end;

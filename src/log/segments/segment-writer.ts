@@ -155,7 +155,7 @@ export class SegmentWriter {
   async rewriteFrom(start: ScanStart, bodyBytesMax: number): Promise<void> {
     const { salt } = this.header;
     const scanner = new SegmentScanner(this.#file, { salt, bodyBytesMax, start });
-    for (let at = start.offset; at < this.#offset; ) {
+    for (let at = start.offset; at < this.#offset;) {
       const step = await scanner.next();
       if (step.kind !== "write") {
         const problem = step.kind === "fault" ? step.problem : "a write is missing";
@@ -204,7 +204,7 @@ export class SegmentWriter {
       const free = await this.#disk.freeBytes(this.path);
       const end = Math.min(wanted, this.#offset + Math.floor(free * roomPartOfFree));
       if (end <= start) return;
-      for (let at = start; at < end; ) {
+      for (let at = start; at < end;) {
         const hint = this.#hint();
         const length = Math.min(hint === undefined ? zeros.length : smallPieceBytes, end - at);
         const piece = zeros.subarray(0, length);

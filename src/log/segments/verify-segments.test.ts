@@ -44,11 +44,16 @@ test("verifySegments() counts what a sound log holds", async () => {
   for await (const report of verifySegments(disk, directory, options)) reports.push(report);
   assert.deepEqual(problemsOf(reports), []);
   assert.ok(reports.length >= 3);
-  assert.deepEqual(seen, Array.from({ length: recordCount }, (_, at) => at + 1));
+  assert.deepEqual(
+    seen,
+    Array.from({ length: recordCount }, (_, at) => at + 1),
+  );
   assert.equal(reports.at(-1)?.lastIndex, recordCount);
-  assert.ok(reports.every(({ recordCount: count, firstIndex, lastIndex, tornTailBytes }) => {
-    return count === lastIndex - firstIndex + 1 && tornTailBytes === 0;
-  }));
+  assert.ok(
+    reports.every(({ recordCount: count, firstIndex, lastIndex, tornTailBytes }) => {
+      return count === lastIndex - firstIndex + 1 && tornTailBytes === 0;
+    }),
+  );
 });
 
 test("verifySegments() reports each flipped bit once, and goes on behind it", async () => {

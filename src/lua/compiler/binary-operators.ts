@@ -2,8 +2,18 @@
  * Closures for the binary operators. Each operator has a function of its own, so that V8 compiles
  * its case of two numbers without a further call.
  */
-import { add, concatenate, divide, equals, isAtMost, isLess } from "../runtime/operators.ts";
-import { modulo, multiply, raise, subtract } from "../runtime/operators.ts";
+import {
+  add,
+  concatenate,
+  divide,
+  equals,
+  isAtMost,
+  isLess,
+  modulo,
+  multiply,
+  raise,
+  subtract,
+} from "../runtime/operators.ts";
 import type { Site } from "../runtime/state.ts";
 import { isTruthy } from "../runtime/values.ts";
 import type { Evaluate } from "./scope.ts";

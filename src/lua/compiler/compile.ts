@@ -5,11 +5,28 @@ import { allocate } from "../runtime/meter.ts";
 import { Closure } from "../runtime/values.ts";
 import type { Cell, Prototype, Results, Table, Value } from "../runtime/values.ts";
 import { compileAssignment, compileLocal, declareAll } from "./assignments.ts";
-import { branching, breaking, breakingIf, discarding, endlessLoop } from "./control.ts";
-import { genericLoop, nothing, numericLoop, returning, sequence } from "./control.ts";
+import {
+  branching,
+  breaking,
+  breakingIf,
+  discarding,
+  endlessLoop,
+  genericLoop,
+  nothing,
+  numericLoop,
+  returning,
+  sequence,
+} from "./control.ts";
 import type { Clause, Execute } from "./control.ts";
-import { compileCall, compileList, compileValue, constant } from "./expressions.ts";
-import { fixedList, isCall, isOpen } from "./expressions.ts";
+import {
+  compileCall,
+  compileList,
+  compileValue,
+  constant,
+  fixedList,
+  isCall,
+  isOpen,
+} from "./expressions.ts";
 import { parse } from "./parse.ts";
 import { Scope, Usage } from "./scope.ts";
 import type { Evaluate, Local, Unit } from "./scope.ts";
@@ -35,10 +52,13 @@ function compileFunction(node: ast.FunctionDeclaration, outer: Scope): Evaluate 
   const code = compilePrototype(node, scope);
   const names = [...scope.upvalues.keys()];
   outer.unit.usage.outerNames.set(node, names);
-  return instantiating(code, names.map((name) => {
-    const variable = must(outer.resolve(name));
-    return typeof variable === "number" ? ~variable : variable.slot;
-  }));
+  return instantiating(
+    code,
+    names.map((name) => {
+      const variable = must(outer.resolve(name));
+      return typeof variable === "number" ? ~variable : variable.slot;
+    }),
+  );
 }
 
 function compilePrototype(node: ast.FunctionDeclaration, scope: Scope): Prototype {
@@ -55,7 +75,10 @@ function compilePrototype(node: ast.FunctionDeclaration, scope: Scope): Prototyp
 function instantiating(code: Prototype, sources: readonly number[]): Evaluate {
   return ({ slots, upvalues }) => {
     allocate(CLOSURE_BYTES + UPVALUE_BYTES * sources.length);
-    return new Closure(code, sources.map((at) => (at < 0 ? upvalues[~at] : slots[at]) as Cell));
+    return new Closure(
+      code,
+      sources.map((at) => (at < 0 ? upvalues[~at] : slots[at]) as Cell),
+    );
   };
 }
 

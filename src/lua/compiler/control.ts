@@ -107,7 +107,7 @@ export function numericLoop({ header, variables, body, site }: ForLoop): Execute
 export function genericLoop({ header, variables, body, site }: ForLoop): Execute {
   return (frame) => {
     const [iterator, subject, first] = header(frame);
-    for (let control = first; ; ) {
+    for (let control = first; ;) {
       const values = listOf(call(iterator, [subject, control], site));
       control = values[0];
       if (control === undefined) return undefined;

@@ -227,7 +227,10 @@ interface Field {
 
 function compileTable(node: ast.TableConstructorExpression, scope: Scope): Evaluate {
   if (node.fields.every(({ type }) => type === "TableValue")) {
-    const list = compileList(node.fields.map(({ value }) => value), scope);
+    const list = compileList(
+      node.fields.map(({ value }) => value),
+      scope,
+    );
     return (frame) => new Table(list(frame));
   }
   const [fields, site] = [compileFields(node, scope), scope.site(node)];

@@ -56,7 +56,7 @@ function scan(source: string): Pick<Parsed, "closers"> & { readonly text: string
   const lexer = luaparse.parse(source, { ...options, wait: true });
   const closers = new Map<number, number>();
   const bytes = Buffer.from(source, "latin1");
-  for (let last = lexer.lex(); last.type !== END_OF_FILE; ) {
+  for (let last = lexer.lex(); last.type !== END_OF_FILE;) {
     spend(TOKEN_STEPS);
     allocate(TOKEN_BYTES);
     const token = lexer.lex();

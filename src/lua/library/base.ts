@@ -4,11 +4,26 @@ import { allocate, meter, spend } from "../runtime/meter.ts";
 import { beforeZero, toNumber, toText, trimSpace } from "../runtime/numbers.ts";
 import { checkKey, rawEquals } from "../runtime/operators.ts";
 import { libraryError, LuaError, perRun, state, withPosition } from "../runtime/state.ts";
-import { firstOf, isFunction, isTruthy, listOf, noValues } from "../runtime/values.ts";
-import { Table, typeName, VALUE_BYTES } from "../runtime/values.ts";
+import {
+  firstOf,
+  isFunction,
+  isTruthy,
+  listOf,
+  noValues,
+  Table,
+  typeName,
+  VALUE_BYTES,
+} from "../runtime/values.ts";
 import type { Results, Value } from "../runtime/values.ts";
-import { badArgument, int32At, stringAt, tableAt, valueAt } from "./arguments.ts";
-import { VALUES_MAX, writable } from "./arguments.ts";
+import {
+  badArgument,
+  int32At,
+  stringAt,
+  tableAt,
+  valueAt,
+  VALUES_MAX,
+  writable,
+} from "./arguments.ts";
 import type { Arguments, Functions } from "./arguments.ts";
 
 const ADDRESS_BYTES = 400;

@@ -35,10 +35,13 @@ function defaults(): Settings {
 }
 
 export function cjsonFields(settings = perRun(defaults)): Record<string, Value> {
-  const configuring = (...options: readonly Option[]): Native => (args) => {
-    if (args.length > options.length) throw badArgument(options.length, "found too many arguments");
-    return options.map((option, at) => option(settings(), args, at));
-  };
+  const configuring =
+    (...options: readonly Option[]): Native =>
+    (args) => {
+      if (args.length > options.length)
+        throw badArgument(options.length, "found too many arguments");
+      return options.map((option, at) => option(settings(), args, at));
+    };
   return {
     encode: (args) => new JsonEncoder(settings()).encode(single(args)[0]),
     decode: (args) => new JsonDecoder(stringAt(single(args), 0), settings()).decode(),

@@ -1,7 +1,15 @@
 /** string.format(), with the results of C's printf(). */
 import { spend, spendBytes } from "../runtime/meter.ts";
-import { beforeZero, exponentForm, fixedForm, generalForm, hasMinus } from "../runtime/numbers.ts";
-import { toInteger, toUnsigned, withoutTrailingZeros } from "../runtime/numbers.ts";
+import {
+  beforeZero,
+  exponentForm,
+  fixedForm,
+  generalForm,
+  hasMinus,
+  toInteger,
+  toUnsigned,
+  withoutTrailingZeros,
+} from "../runtime/numbers.ts";
 import { libraryError } from "../runtime/state.ts";
 import { badArgument, numberAt, stringAt } from "./arguments.ts";
 import type { Arguments } from "./arguments.ts";

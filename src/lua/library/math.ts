@@ -12,8 +12,8 @@ const RANDOM_MAX = 2 ** 31 - 1;
 const generator = perRun(() => ({ bits: seeded(state.seed) }));
 
 const sameAsInJavaScript = [
-  ...["abs", "ceil", "floor", "sqrt", "exp", "log", "log10"] as const,
-  ...["sin", "cos", "tan", "asin", "acos", "atan", "sinh", "cosh", "tanh"] as const,
+  ...(["abs", "ceil", "floor", "sqrt", "exp", "log", "log10"] as const),
+  ...(["sin", "cos", "tan", "asin", "acos", "atan", "sinh", "cosh", "tanh"] as const),
 ];
 
 export const mathFunctions: Functions = {

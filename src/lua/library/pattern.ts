@@ -107,7 +107,7 @@ export class Matcher {
   #match(from: number, firstItem: number): number {
     const pattern = this.#pattern;
     let at = from;
-    for (let item = firstItem; at !== NO_MATCH; ) {
+    for (let item = firstItem; at !== NO_MATCH;) {
       spend(2);
       if (item === pattern.length) break;
       const symbol = pattern[item];
@@ -211,7 +211,7 @@ export class Matcher {
     }
     if (pattern[item] !== "[") return item + 1;
     // The first member may be "]".
-    for (let end = pattern[item + 1] === "^" ? item + 2 : item + 1; end < pattern.length; ) {
+    for (let end = pattern[item + 1] === "^" ? item + 2 : item + 1; end < pattern.length;) {
       spend(1);
       end += pattern[end] === "%" ? 2 : 1;
       if (pattern[end] === "]") return end + 1;

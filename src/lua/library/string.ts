@@ -106,7 +106,7 @@ function find(args: Arguments): Results {
 
 function findPlain(text: string, needle: string, from: number): Results {
   const head = needle.slice(0, NEEDLE_BYTES_MAX);
-  for (let at = from; ; ) {
+  for (let at = from; ;) {
     const found = text.indexOf(head, at);
     spendBytes((found < 0 ? text.length : found) - at);
     if (found < 0) return undefined;

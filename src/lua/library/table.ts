@@ -17,7 +17,9 @@ export const tableFunctions: Functions = {
   getn: (args) => tableAt(args, 0).length,
   insert,
   maxn: (args) => {
-    const numbers = tableAt(args, 0).keys().filter((key) => typeof key === "number");
+    const numbers = tableAt(args, 0)
+      .keys()
+      .filter((key) => typeof key === "number");
     return numbers.reduce((max, key) => Math.max(max, key), 0);
   },
   remove,

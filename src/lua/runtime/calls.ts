@@ -73,7 +73,7 @@ function enter(site: Site | undefined): void {
 function callClosure(first: Closure, firstArgs: Value[], site: Site | undefined): Results {
   const { nesting } = meter;
   enter(site);
-  for (let closure = first, args = firstArgs; ; ) {
+  for (let closure = first, args = firstArgs; ;) {
     const { code, upvalues } = closure;
     spend(CALL_STEPS + (code.slots >> 2));
     meter.nesting = nesting + code.nesting;

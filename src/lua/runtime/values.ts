@@ -156,7 +156,7 @@ export class Table {
 
   #append(value: Value): void {
     const { items } = this;
-    for (let next = value; next !== undefined; ) {
+    for (let next = value; next !== undefined;) {
       allocate(VALUE_BYTES);
       items.push(next);
       next = this.get(items.length + 1);

@@ -1,8 +1,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { openTestShard } from "../../../test/support/test-shard.ts";
-import { checkToken, findOutcome, rememberDone, settleOutcome } from "./commit-tokens.ts";
-import { TOKEN_KEPT_MS } from "./commit-tokens.ts";
+import {
+  checkToken,
+  findOutcome,
+  rememberDone,
+  settleOutcome,
+  TOKEN_KEPT_MS,
+} from "./commit-tokens.ts";
 
 const hasCode = (code: string) => (error: unknown) => (error as { code?: string }).code === code;
 
@@ -13,7 +18,10 @@ test("rememberDone() is what settleOutcome() tells, for an hour", async () => {
   await clock.advance(TOKEN_KEPT_MS - 1);
   const outcome = await shard.execute((tx) => settleOutcome(tx, "a"));
   assert.deepEqual(Buffer.from(outcome.stamp ?? []), Buffer.from(stamp));
-  await assert.rejects(shard.execute((tx) => rememberDone(tx, "a")), hasCode("ALREADY_EXISTS"));
+  await assert.rejects(
+    shard.execute((tx) => rememberDone(tx, "a")),
+    hasCode("ALREADY_EXISTS"),
+  );
   await clock.advance(1);
   assert.equal(findOutcome(shard.tip, "a", shard.now), undefined);
   await shard.close();
@@ -22,7 +30,10 @@ test("rememberDone() is what settleOutcome() tells, for an hour", async () => {
 test("settleOutcome() makes sure that what was not done never will be", async () => {
   const { shard } = await openTestShard();
   assert.deepEqual(await shard.execute((tx) => settleOutcome(tx, "a")), { stamp: undefined });
-  await assert.rejects(shard.execute((tx) => rememberDone(tx, "a")), hasCode("CONFLICT"));
+  await assert.rejects(
+    shard.execute((tx) => rememberDone(tx, "a")),
+    hasCode("CONFLICT"),
+  );
   await shard.execute((tx) => rememberDone(tx, "b"));
   await shard.close();
 });

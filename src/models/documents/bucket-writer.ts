@@ -25,8 +25,19 @@ import { addFigures } from "./figures.ts";
 import type { DocumentKeys } from "./index-keys.ts";
 import { lacksUniqueEntries, reachedBy } from "./rebuilt-index.ts";
 import type { VectorChange, VectorRows } from "./vector/vector-rows.ts";
-import { documentsHead, entriesHead, entryValue, ID_KEY_BYTES_MAX, idKeyAt } from "./rows.ts";
-import { buildKey, CHECKING, HEAD_BYTES, rangeOf, removedHead, shortKey } from "./rows.ts";
+import {
+  buildKey,
+  CHECKING,
+  documentsHead,
+  entriesHead,
+  entryValue,
+  HEAD_BYTES,
+  ID_KEY_BYTES_MAX,
+  idKeyAt,
+  rangeOf,
+  removedHead,
+  shortKey,
+} from "./rows.ts";
 
 /** Largest document, in bytes, as in MongoDB. */
 export const DOCUMENT_BYTES_MAX = 16 * 1024 * 1024;

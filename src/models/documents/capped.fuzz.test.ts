@@ -67,7 +67,10 @@ test("a capped bucket has the newest documents that fit, in the order of inserti
     }
     shard.run((tx) => catalog.drop(tx, capped));
     const ranges = [orderHead(capped.id), positionsHead(capped.id)].map(rangeOf);
-    assert.deepEqual(ranges.flatMap(({ start, end }) => [...shard.tip.range(start, end)]), []);
+    assert.deepEqual(
+      ranges.flatMap(({ start, end }) => [...shard.tip.range(start, end)]),
+      [],
+    );
     await shard.close();
   });
   await fc.assert(property, { numRuns: rounds(150, 10_000) });

@@ -21,7 +21,13 @@ test("a catalog finds buckets in each view as they are there", async () => {
   shard.run((tx) => catalog.save(tx, { ...made, settings }));
   shard.run((tx) => catalog.rename(tx, { ...made, settings }, { namespaceId: 1, name: "z" }));
   const namesIn = (view: typeof shard.tip) => Array.from(catalog.list(view, 1), ({ name }) => name);
-  assert.deepEqual([namesIn(snapshot), namesIn(shard.tip)], [["a", "b"], ["a", "z"]]);
+  assert.deepEqual(
+    [namesIn(snapshot), namesIn(shard.tip)],
+    [
+      ["a", "b"],
+      ["a", "z"],
+    ],
+  );
   assert.equal(catalog.find(snapshot, 1, "b")?.settings.validator, undefined);
   assert.deepEqual(catalog.find(shard.tip, 1, "z")?.settings, settings);
   // What is looked up twice is decoded once.

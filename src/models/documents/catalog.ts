@@ -15,9 +15,22 @@ import { figuresOf } from "./figures.ts";
 import { checkLayout, rowIdsOf } from "./placement-rules.ts";
 import { bucketAway, placementOf } from "./placement.ts";
 import { viewForDefinitions } from "./query-views.ts";
-import { bucketKey, bucketsOf, buildKey, documentsHead, entriesHead, figuresKey } from "./rows.ts";
-import { batchKey, nextIdKey, rangeOf, readBucketKey, removedHead, vectorsHead } from "./rows.ts";
-import { orderHead, positionsHead } from "./rows.ts";
+import {
+  batchKey,
+  bucketKey,
+  bucketsOf,
+  buildKey,
+  documentsHead,
+  entriesHead,
+  figuresKey,
+  nextIdKey,
+  orderHead,
+  positionsHead,
+  rangeOf,
+  readBucketKey,
+  removedHead,
+  vectorsHead,
+} from "./rows.ts";
 
 const FIRST_ID = 1;
 const UUID_BYTES = 16;

@@ -31,7 +31,10 @@ test("changes are kept for the scopes that are watched, for a day", async () => 
   add({ kind: "insert", ...place, id: 2 });
   assert.deepEqual([numberAt(shard.tip, began), numberAt(shard.tip, began + 1)], [1, 3]);
   await clock.advance(KEPT_MS / 2 + 1);
-  assert.equal(shard.run((tx) => log.prune(tx)), false);
+  assert.equal(
+    shard.run((tx) => log.prune(tx)),
+    false,
+  );
   // Nobody watches any more: nothing is kept for them.
   assert.deepEqual([log.isKeeping, oldestNumber(shard.tip), nextNumber(shard.tip)], [false, 4, 4]);
   await shard.close();
@@ -41,7 +44,10 @@ test("prune() deletes younger changes only if they were read", async () => {
   const { shard, log, add } = await fixture();
   shard.run((tx) => log.watch(tx, scopeOf()));
   for (const id of [1, 2, 3]) add({ kind: "insert", ...place, id });
-  assert.equal(shard.run((tx) => log.prune(tx)), false);
+  assert.equal(
+    shard.run((tx) => log.prune(tx)),
+    false,
+  );
   assert.equal(oldestNumber(shard.tip), 1);
   shard.run((tx) => log.prune(tx, 3));
   assert.deepEqual([oldestNumber(shard.tip), log.isKeeping], [3, true]);
@@ -69,7 +75,10 @@ test("after a restart only the buckets that were changed have lost history", asy
   log.rebuild(shard.tip, shard.now);
   const scopes = [scopeOf("n", "b"), scopeOf("n", "c"), scopeOf("m"), scopeOf()];
   for (const scope of scopes) shard.run((tx) => log.watch(tx, scope));
-  assert.deepEqual(scopes.map((scope) => log.kept(scope)?.from), [began + 1, 0, 0, began + 1]);
+  assert.deepEqual(
+    scopes.map((scope) => log.kept(scope)?.from),
+    [began + 1, 0, 0, began + 1],
+  );
   await shard.close();
 });
 
@@ -80,7 +89,10 @@ test("pruning shortens the history only of the scopes that lose a change", async
   add({ kind: "insert", ...place, id: 1 });
   shard.run((tx) => log.prune(tx, Number.POSITIVE_INFINITY));
   const after = clock.now() + 1;
-  assert.deepEqual(scopes.map((scope) => log.kept(scope)?.from), [after, 0, after]);
+  assert.deepEqual(
+    scopes.map((scope) => log.kept(scope)?.from),
+    [after, 0, after],
+  );
   await shard.close();
 });
 
@@ -90,6 +102,9 @@ test("what is watched is known again after a restart", async () => {
   const other = new ChangeLog(() => {});
   other.rebuild(shard.tip, shard.now);
   assert.deepEqual(other.kept("")?.since, log.kept("")?.since ?? assert.fail());
-  assert.equal(shard.run((tx) => other.keeps(tx, place)), true);
+  assert.equal(
+    shard.run((tx) => other.keeps(tx, place)),
+    true,
+  );
   await shard.close();
 });

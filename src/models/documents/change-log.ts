@@ -15,8 +15,18 @@ import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import { concerns, containsScope, overlaps, scopeOf, scopesAround } from "./change-scope.ts";
 import type { BucketPlace, WatchedScope } from "./change-scope.ts";
-import { appendChanges, bytesOfChange, nextNumber, numberAt, placesOf } from "./changes.ts";
-import { decodeChange, encodeChange, lastStoredAt, timeOf, withinRoom } from "./changes.ts";
+import {
+  appendChanges,
+  bytesOfChange,
+  decodeChange,
+  encodeChange,
+  lastStoredAt,
+  nextNumber,
+  numberAt,
+  placesOf,
+  timeOf,
+  withinRoom,
+} from "./changes.ts";
 import type { ChangedPlace, StoredChange } from "./changes.ts";
 import { ChangeTimes, untrackedUntil } from "./change-times.ts";
 import { decodeWrites, encodeWrites } from "./prepared-changes.ts";
@@ -269,7 +279,10 @@ export class ChangeLog {
     for (const [, part] of parts) from = Math.max(from, part.from);
     // No token that was given out until now is valid, unless it is newer than all lost changes.
     const since = Math.min(numberAt(tx, from), nextNumber(tx)) + 1;
-    const all = merged(recent.from(scope, from), handed.filter((each) => happenedAt(each) >= from));
+    const all = merged(
+      recent.from(scope, from),
+      handed.filter((each) => happenedAt(each) >= from),
+    );
     appendChanges(tx, [{ kind: "watch", namespace: "", bucket: "" }, ...all]);
     tx.onDurable(this.#onDurable);
     tx.onApplied(() => {

@@ -12,7 +12,10 @@ test("the times are read again as they were noted, whatever the last record is",
     await clock.advance(1);
   }
   const later = new ChangeTimes(shard.tip, clock.now());
-  const wanted = new Map([["n\0ä", began + 2], ["n\0b", began + 1]]);
+  const wanted = new Map([
+    ["n\0ä", began + 2],
+    ["n\0b", began + 1],
+  ]);
   assert.deepEqual([later.ofAll, later.byScope], [-1, wanted]);
   await shard.close();
 });

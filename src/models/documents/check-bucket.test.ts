@@ -32,7 +32,10 @@ test("checkBucket() counts what indexes and figures lack or have too much", asyn
     { name: "b_1", keys: 199, missing: 0, extra: 0 },
   ]);
   shard.run((tx) => {
-    const { id, indexes: [a] } = find();
+    const {
+      id,
+      indexes: [a],
+    } = find();
     const rowsOf = (head: string) => {
       const { start, end } = rangeOf(head);
       return Array.from(tx.range(start, end), ([row]) => row);
@@ -43,6 +46,9 @@ test("checkBucket() counts what indexes and figures lack or have too much", asyn
   const damaged = check();
   assert.deepEqual([damaged.found.documents, damaged.figures.documents], [99, 100]);
   const counts = damaged.indexes.map(({ missing, extra }) => [missing, extra]);
-  assert.deepEqual(counts, [[2, 1], [0, 1]]);
+  assert.deepEqual(counts, [
+    [2, 1],
+    [0, 1],
+  ]);
   await shard.close();
 });

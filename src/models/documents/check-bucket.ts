@@ -63,7 +63,11 @@ export function* checkBucket(view: ReadView, bucket: Bucket): Steps<BucketCheck>
     for (const each of expected) lookForEntries(view, each, { document, idKey });
   }
   const indexes: IndexCheck[] = [];
-  for (const { rules: { index }, keys: wanted, missing } of expected) {
+  for (const {
+    rules: { index },
+    keys: wanted,
+    missing,
+  } of expected) {
     const entries = rangeOf(entriesHead(index.id));
     let keys = 0;
     for (const _ of view.range(entries.start, entries.end)) {

@@ -41,7 +41,11 @@ test("defineIndex() refuses what MongoDB refuses", () => {
     [Object.fromEntries(Array.from({ length: 33 }, (_, at) => [`f${at}`, 1])), {}, 67],
   ];
   for (const [key, more, code] of cases) {
-    assert.throws(() => define(key, more), (error) => mongoCodeOf(error) === code, String(key));
+    assert.throws(
+      () => define(key, more),
+      (error) => mongoCodeOf(error) === code,
+      String(key),
+    );
   }
 });
 

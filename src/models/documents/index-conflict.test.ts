@@ -38,13 +38,16 @@ function conflict(first: Asked, second: Asked): string {
 }
 
 test("an index in the way is shown with all options of both", () => {
-  const found = conflict({ key: { a: 1 } }, {
-    key: { a: 1 },
-    isUnique: true,
-    isSparse: true,
-    partialFilter: undefined,
-    expireAfterSeconds: 7,
-  });
+  const found = conflict(
+    { key: { a: 1 } },
+    {
+      key: { a: 1 },
+      isUnique: true,
+      isSparse: true,
+      partialFilter: undefined,
+      expireAfterSeconds: 7,
+    },
+  );
   assert.match(found, /^86 An existing index has the same name as the requested index\./);
   const both =
     'Requested index: { v: 2, unique: true, key: { a: 1 }, name: "a_1", sparse: true, ' +

@@ -21,8 +21,15 @@ import { idKeyOf } from "./bucket-writer.ts";
 import type { BucketWriter } from "./bucket-writer.ts";
 import { EntryBatch } from "./entry-batch.ts";
 import type { BatchEntry } from "./entry-batch.ts";
-import { batchKey, documentsHead, entriesHead, entryValue, HEAD_BYTES } from "./rows.ts";
-import { rangeOf, removedHead } from "./rows.ts";
+import {
+  batchKey,
+  documentsHead,
+  entriesHead,
+  entryValue,
+  HEAD_BYTES,
+  rangeOf,
+  removedHead,
+} from "./rows.ts";
 
 /** Written by one operation: a few milliseconds. */
 const WRITTEN_ENTRIES = 2_000;
@@ -148,7 +155,7 @@ export class IndexFill {
   #write(tx: Transaction): boolean {
     const entries: BatchEntry[] = [];
     let isDone = false;
-    for (let bytes = 0; !isDone && entries.length < WRITTEN_ENTRIES && bytes < WRITTEN_BYTES; ) {
+    for (let bytes = 0; !isDone && entries.length < WRITTEN_ENTRIES && bytes < WRITTEN_BYTES;) {
       const entry = this.#entries.take();
       if (entry === undefined) isDone = true;
       else entries.push(entry);

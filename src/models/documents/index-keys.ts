@@ -195,7 +195,7 @@ function isInArray(place: Place): boolean {
 function follow(path: Path, { bytes, at }: Pick<RawValue, "bytes" | "at">, depth: number): Place {
   const { names } = path;
   let from = at;
-  for (let next = depth; ; ) {
+  for (let next = depth; ;) {
     const found = findElement(bytes, from, names[next] as Buffer);
     next++;
     if (found === undefined) return { value: undefined, depth: next, isAtArray: false };

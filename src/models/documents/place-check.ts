@@ -10,8 +10,16 @@ import { FieldReader } from "../../mql/expression/field-reader.ts";
 import { compileFilter } from "../../mql/filter/compile-filter.ts";
 import type { Filter } from "../../mql/filter/filter.ts";
 import { CheckBudget, checkGeometry } from "../../mql/filter/geo/check-geometry.ts";
-import { decoded, Encoded, fieldOf, geoValueAt } from "../../mql/filter/geo/geo-value.ts";
-import { isList, isObject, partsOf, showPlace } from "../../mql/filter/geo/geo-value.ts";
+import {
+  decoded,
+  Encoded,
+  fieldOf,
+  geoValueAt,
+  isList,
+  isObject,
+  partsOf,
+  showPlace,
+} from "../../mql/filter/geo/geo-value.ts";
 import type { GeoValue } from "../../mql/filter/geo/geo-value.ts";
 import { isStrict } from "../../mql/filter/geo/geometry.ts";
 import { coordinateOf, isOnEarth, legacyPlace } from "../../mql/filter/geo/place.ts";

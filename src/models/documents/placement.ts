@@ -3,7 +3,7 @@
  * and a bucket without a placement is whole on shard 0. See docs/design/buckets.md.
  */
 import { must } from "../../base/assert.ts";
-import type { CronosError} from "../../base/errors.ts";
+import type { CronosError } from "../../base/errors.ts";
 import { isCronosError } from "../../base/errors.ts";
 import { getOrCreate } from "../../base/maps.ts";
 import { movedError } from "../../base/outcome.ts";

@@ -31,7 +31,10 @@ test("a write conflicts with a query only if it can change the result", async (t
     else await allOf(await documents.find(inside.context, request));
     await update({ _id: 0 }, { $set });
     const committed = inside.commit(inside.transaction ?? assert.fail());
-    const outcome = await committed.then(() => "commits", (error) => error.code);
+    const outcome = await committed.then(
+      () => "commits",
+      (error) => error.code,
+    );
     assert.equal(outcome, expected, JSON.stringify([kind, filter, $set]));
   }
 });

@@ -3,9 +3,18 @@ import { test } from "node:test";
 import { isCode } from "../../../test/support/documents-database.ts";
 import { encoded } from "../../../test/support/documents-fixture.ts";
 import { openTestShard } from "../../../test/support/test-shard.ts";
-import { dropReceipts, findInserted, findReceipt, hasReceipts } from "./receipts.ts";
-import { pruneReceipts, putApart, putInserted, putWritten } from "./receipts.ts";
-import { RECEIPT_KEPT_MS, writeSession } from "./receipts.ts";
+import {
+  dropReceipts,
+  findInserted,
+  findReceipt,
+  hasReceipts,
+  pruneReceipts,
+  putApart,
+  putInserted,
+  putWritten,
+  RECEIPT_KEPT_MS,
+  writeSession,
+} from "./receipts.ts";
 
 const session = writeSession("s");
 const name = { session, number: 5n, statement: 0 };
@@ -54,14 +63,19 @@ test("findInserted() has what one command inserted from a statement on", async (
 
 test("receipts go with their session, or after half an hour", async () => {
   const { shard, clock } = await openTestShard();
-  const put = (each: string, count: number): void => shard.run((tx) => {
-    for (let statement = 0; statement < count; statement++) {
-      putWritten(tx, { session: writeSession(each), number: 1n, statement }, {
-        kind: "update",
-        of,
-      });
-    }
-  });
+  const put = (each: string, count: number): void =>
+    shard.run((tx) => {
+      for (let statement = 0; statement < count; statement++) {
+        putWritten(
+          tx,
+          { session: writeSession(each), number: 1n, statement },
+          {
+            kind: "update",
+            of,
+          },
+        );
+      }
+    });
   put("s", 3);
   shard.run((tx) => dropReceipts(tx, session));
   assert.equal(hasReceipts(shard.tip), false);
@@ -70,7 +84,10 @@ test("receipts go with their session, or after half an hour", async () => {
   put("t", 1);
   const next = shard.run((tx) => pruneReceipts(tx));
   assert.ok(next !== undefined);
-  assert.equal(shard.run((tx) => pruneReceipts(tx, next)), undefined);
+  assert.equal(
+    shard.run((tx) => pruneReceipts(tx, next)),
+    undefined,
+  );
   assert.equal([...shard.tip.range("", undefined)].length, 1);
   await shard.close();
 });

@@ -29,5 +29,8 @@ test("a lost change of a whole namespace is lost for each of its buckets", () =>
   const recent = new RecentChanges();
   recent.lose(scopeOf("n", ""), 5);
   const scopes = [scopeOf(), scopeOf("n"), scopeOf("n", "b"), scopeOf("nn", "b")];
-  assert.deepEqual(scopes.map((scope) => recent.lostAt(scope)), [5, 5, 5, -1]);
+  assert.deepEqual(
+    scopes.map((scope) => recent.lostAt(scope)),
+    [5, 5, 5, -1],
+  );
 });

@@ -202,9 +202,9 @@ function compare(before: Buffer, after: Buffer): UpdateDescription {
   if (described !== undefined) return described;
   const old = new Map<string, Buffer>();
   const valueOf = (field: Elements): Buffer => field.bytes.subarray(field.nameAt - 1, field.end);
-  for (const field = new Elements(before); field.next(); ) old.set(field.name, valueOf(field));
+  for (const field = new Elements(before); field.next();) old.set(field.name, valueOf(field));
   const updatedFields = new Map<string, BsonValue>();
-  for (const field = new Elements(after); field.next(); ) {
+  for (const field = new Elements(after); field.next();) {
     const { name } = field;
     if (old.get(name)?.equals(valueOf(field)) !== true) updatedFields.set(name, readValue(field));
     old.delete(name);

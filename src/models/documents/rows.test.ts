@@ -1,8 +1,18 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { keyBytesMax } from "../../store/base-tree.ts";
-import { bucketKey, changeKey, entriesHead, entryValue, FIELDS_BYTES_MAX } from "./rows.ts";
-import { ID_KEY_BYTES_MAX, idKeyAt, readBucketKey, readChangeKey, shortKey } from "./rows.ts";
+import {
+  bucketKey,
+  changeKey,
+  entriesHead,
+  entryValue,
+  FIELDS_BYTES_MAX,
+  ID_KEY_BYTES_MAX,
+  idKeyAt,
+  readBucketKey,
+  readChangeKey,
+  shortKey,
+} from "./rows.ts";
 
 test("keys say what they were made of", () => {
   assert.deepEqual(readBucketKey(bucketKey(7, "café")), { namespaceId: 7, name: "café" });

@@ -32,8 +32,16 @@
  */
 import { assert } from "../../base/assert.ts";
 import type { Key } from "../../base/key.ts";
-import { keyAfterPrefix, keyFromBytes, keyToBytes, keyU32, keyU48, keyU8 } from "../../base/key.ts";
-import { readKeyU32, readKeyU48 } from "../../base/key.ts";
+import {
+  keyAfterPrefix,
+  keyFromBytes,
+  keyToBytes,
+  keyU32,
+  keyU48,
+  keyU8,
+  readKeyU32,
+  readKeyU48,
+} from "../../base/key.ts";
 import { memoize } from "../../base/maps.ts";
 import { sha256 } from "../../base/sha256.ts";
 import { keyBytesMax } from "../../store/base-tree.ts";

@@ -58,9 +58,11 @@ export function givenWeights(others: BsonDocument | undefined): BsonDocument {
   const weights = others?.get("weights");
   if (typeof weights === "string") return new Map([[weights, 1]]);
   if (!isDocument(weights)) return new Map();
-  return new Map(Array.from(weights, ([path, weight]) => {
-    return [path, isNumeric(weight) ? Math.trunc(toDouble(weight)) : 1];
-  }));
+  return new Map(
+    Array.from(weights, ([path, weight]) => {
+      return [path, isNumeric(weight) ? Math.trunc(toDouble(weight)) : 1];
+    }),
+  );
 }
 
 function refuse(text: string): Error {

@@ -47,7 +47,10 @@ export class Validator {
     if (outcome === null) return;
     if (isError(outcome)) throw outcome;
     const id = fieldOf(document, "_id") as BsonValue;
-    const errInfo = new Map([["failingDocumentId", id], ["details", outcome.details]]);
+    const errInfo = new Map([
+      ["failingDocumentId", id],
+      ["details", outcome.details],
+    ]);
     throw mqlError("DocumentValidationFailure", `Document failed validation: ${outcome.text}`, {
       details: { errInfo },
     });

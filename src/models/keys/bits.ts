@@ -37,7 +37,7 @@ export function findBit(
   { first, last }: { readonly first: number; readonly last: number },
 ): number {
   const without = bit === 1 ? 0x00 : 0xff;
-  for (let at = first; at <= last; ) {
+  for (let at = first; at <= last;) {
     if (at % 8 === 0 && at + 7 <= last && bytes[at / 8] === without) at += 8;
     else if (bitAt(bytes, at) === bit) return at;
     else at++;

@@ -15,13 +15,27 @@ import type { Key } from "../../base/key.ts";
 import { keyAfterPrefix, keyBytes, readKeyBytes, readKeyU32 } from "../../base/key.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
-import { bodyAt, hashCount, headerExpiry, headerKey, headerType, keyTypes } from "./header.ts";
-import { collectionId, ID_BYTES } from "./header.ts";
+import {
+  bodyAt,
+  collectionId,
+  hashCount,
+  headerExpiry,
+  headerKey,
+  headerType,
+  ID_BYTES,
+  keyTypes,
+} from "./header.ts";
 import { typeRowOf } from "./key-types.ts";
 import { countKeys, countTimedKeys, putCounts } from "./keys.ts";
 import type { KeyCounts } from "./keys.ts";
-import { countPrefix, countPrefixEnd, elementKind, fieldKind, headerKind } from "./rows.ts";
-import { Keyspace } from "./rows.ts";
+import {
+  countPrefix,
+  countPrefixEnd,
+  elementKind,
+  fieldKind,
+  headerKind,
+  Keyspace,
+} from "./rows.ts";
 import { checkCollection } from "./salvage/check-collection.ts";
 import type { CollectionFault, RepairSteps } from "./salvage/check-collection.ts";
 import { countRows } from "./salvage/survey.ts";
@@ -138,7 +152,7 @@ function unnoticedExpiry(found: FoundKey): KeysFault {
 /** Fields whose key does not exist, or is no hash. */
 function* lostFields(view: ReadView, arriving: readonly Key[]): Generator<KeysFault, void> {
   const end = keyAfterPrefix(fieldKind);
-  for (let from: Key | undefined = fieldKind; from !== undefined; ) {
+  for (let from: Key | undefined = fieldKind; from !== undefined;) {
     const [first] = view.range(from, end, { limit: 1 });
     if (first === undefined) return;
     const [row] = first;
@@ -160,7 +174,7 @@ function* lostFields(view: ReadView, arriving: readonly Key[]): Generator<KeysFa
 
 /** Rows of collections under an id that no header has. */
 function* lostElements(view: ReadView, owned: OwnedPrefixes): Generator<KeysFault, void> {
-  for (let from: Key | undefined = elementKind; from !== undefined; ) {
+  for (let from: Key | undefined = elementKind; from !== undefined;) {
     const [first] = view.range(from, keyAfterPrefix(elementKind), { limit: 1 });
     if (first === undefined) return;
     const prefix: Key = first[0].slice(0, TAIL_AT + ID_BYTES);

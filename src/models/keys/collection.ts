@@ -9,12 +9,24 @@ import { asBuffer } from "../../base/as-buffer.ts";
 import { keyAfterPrefix } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
 import type { CheckedView, Transaction } from "../../shard/transaction.ts";
-import { bodyAt, COLLECTION_BYTES, collectionCount, collectionId } from "./header.ts";
-import { writeCollectionBody } from "./header.ts";
+import {
+  bodyAt,
+  COLLECTION_BYTES,
+  collectionCount,
+  collectionId,
+  writeCollectionBody,
+} from "./header.ts";
 import type { HeaderStart, KeyType } from "./header.ts";
 import { keyTypeRow } from "./key-types.ts";
-import { changed, findForWrite, putHeaderRow, readHeader } from "./keys.ts";
-import { removeHeader, removeKey, requireType } from "./keys.ts";
+import {
+  changed,
+  findForWrite,
+  putHeaderRow,
+  readHeader,
+  removeHeader,
+  removeKey,
+  requireType,
+} from "./keys.ts";
 import type { KeyContext } from "./keys.ts";
 
 const noBytes = Buffer.alloc(0);

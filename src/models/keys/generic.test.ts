@@ -2,8 +2,17 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { keysFixture } from "../../../test/support/keys-fixture.ts";
 import { SeededRandom } from "../../ports/seeded-random.ts";
-import { copyKey, encodingOfKey, expireKey, expiryOfKey, listKeys } from "./generic.ts";
-import { randomKey, removeAllKeys, removeKeysEverywhere, renameKey } from "./generic.ts";
+import {
+  copyKey,
+  encodingOfKey,
+  expireKey,
+  expiryOfKey,
+  listKeys,
+  randomKey,
+  removeAllKeys,
+  removeKeysEverywhere,
+  renameKey,
+} from "./generic.ts";
 import { getField, setFields } from "./hashes.ts";
 import { countKeys } from "./keys.ts";
 import { Keyspace } from "./rows.ts";

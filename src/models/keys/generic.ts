@@ -22,8 +22,18 @@ import { KeyError, noSuchKey } from "./key-error.ts";
 import { elementsPrefix, typeRowOf } from "./key-types.ts";
 import { isInt64Text } from "./numbers.ts";
 import type { KeyContext } from "./keys.ts";
-import { changed, countKeys, findForChange, findForWrite, findHeader, readHeader } from "./keys.ts";
-import { putExpiry, putHeaderRow, removeHeader, removeKey } from "./keys.ts";
+import {
+  changed,
+  countKeys,
+  findForChange,
+  findForWrite,
+  findHeader,
+  putExpiry,
+  putHeaderRow,
+  readHeader,
+  removeHeader,
+  removeKey,
+} from "./keys.ts";
 import {
   countPrefix,
   countPrefixEnd,

@@ -1,8 +1,15 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { keysFixture } from "../../../test/support/keys-fixture.ts";
-import { countFields, deleteFields, getField, incrementField } from "./hashes.ts";
-import { listFields, setFieldIfAbsent, setFields } from "./hashes.ts";
+import {
+  countFields,
+  deleteFields,
+  getField,
+  incrementField,
+  listFields,
+  setFieldIfAbsent,
+  setFields,
+} from "./hashes.ts";
 
 const value = Buffer.from("v");
 
@@ -79,6 +86,9 @@ test("incrementField: makes hash and field, and refuses to overflow", async () =
     () => db.run((tx, where) => incrementField(tx, where, { ...at, by: 1n })),
     /would overflow/,
   );
-  assert.equal(db.run((tx, where) => setFieldIfAbsent(tx, where, { ...at, value })), false);
+  assert.equal(
+    db.run((tx, where) => setFieldIfAbsent(tx, where, { ...at, value })),
+    false,
+  );
   assert.equal(countFields(db.shard.tip, db.context(), "h"), 1);
 });

@@ -13,8 +13,15 @@ import { isRowThere } from "./damaged-key.ts";
 import { hashCount, keyTypes } from "./header.ts";
 import { KeyError, hashNotFloat, hashNotInteger, incrementOverflow } from "./key-error.ts";
 import type { KeyContext } from "./keys.ts";
-import { changed, findForChange, findForWrite, readHeader, putHeaderRow } from "./keys.ts";
-import { removeHeader, requireType } from "./keys.ts";
+import {
+  changed,
+  findForChange,
+  findForWrite,
+  putHeaderRow,
+  readHeader,
+  removeHeader,
+  requireType,
+} from "./keys.ts";
 import { parseLongDouble, sumText } from "./long-double.ts";
 import type { LongDouble } from "./long-double.ts";
 import { int64Text, parseInt64 } from "./numbers.ts";

@@ -31,8 +31,7 @@ export const incrementNaN = "ERR increment would produce NaN or Infinity";
 export const incrementOfNaN = "ERR value is NaN or Infinity";
 export const hashNotInteger = "ERR hash value is not an integer";
 export const hashNotFloat = "ERR hash value is not a float";
-export const stringTooLong =
-  "ERR string exceeds maximum allowed size (proto-max-bulk-len)";
+export const stringTooLong = "ERR string exceeds maximum allowed size (proto-max-bulk-len)";
 export const offsetOutOfRange = "ERR offset is out of range";
 export const noSuchKey = "ERR no such key";
 

@@ -4,8 +4,14 @@
  */
 import { CronosError } from "../../base/errors.ts";
 import type { Key } from "../../base/key.ts";
-import { bodyAt, collectionCount, collectionId, hashCount } from "./header.ts";
-import { headerType, keyTypes } from "./header.ts";
+import {
+  bodyAt,
+  collectionCount,
+  collectionId,
+  hashCount,
+  headerType,
+  keyTypes,
+} from "./header.ts";
 import type { KeyTypeName } from "./header.ts";
 import type { Keyspace } from "./rows.ts";
 

@@ -8,8 +8,16 @@ import fc from "fast-check";
 import { keysFixture } from "../../../test/support/keys-fixture.ts";
 import type { KeysFixture } from "../../../test/support/keys-fixture.ts";
 import { keyBytes } from "../../base/key.ts";
-import { copyKey, deleteKey, expireKey, expiryOfKey } from "./generic.ts";
-import { listKeys, removeAllKeys, renameKey, typeOfKey } from "./generic.ts";
+import {
+  copyKey,
+  deleteKey,
+  expireKey,
+  expiryOfKey,
+  listKeys,
+  removeAllKeys,
+  renameKey,
+  typeOfKey,
+} from "./generic.ts";
 import { deleteFields, listFields, setFields } from "./hashes.ts";
 import { headerExpiry, headerKey, headerType, keyTypes } from "./header.ts";
 import { countKeys } from "./keys.ts";
@@ -171,14 +179,42 @@ const name = fc.constantFrom(...names);
 const value = fc.string({ maxLength: 12 });
 const life = fc.integer({ min: -5, max: 60 });
 const step: fc.Arbitrary<(pair: Pair) => void | Promise<void>> = fc.oneof(
-  fc.tuple(name, value, fc.nat(40)).map(([k, v, l]) => (pair: Pair) => pair.set(k, v, l)),
-  fc.tuple(name, value).map(([k, v]) => (pair: Pair) => pair.append(k, v)),
-  fc.tuple(name, name, value).map(([k, f, v]) => (pair: Pair) => pair.setField(k, f, v)),
-  fc.tuple(name, name).map(([k, f]) => (pair: Pair) => pair.deleteField(k, f)),
-  fc.tuple(name, life).map(([k, l]) => (pair: Pair) => pair.expire(k, l)),
+  fc.tuple(name, value, fc.nat(40)).map(
+    ([k, v, l]) =>
+      (pair: Pair) =>
+        pair.set(k, v, l),
+  ),
+  fc.tuple(name, value).map(
+    ([k, v]) =>
+      (pair: Pair) =>
+        pair.append(k, v),
+  ),
+  fc.tuple(name, name, value).map(
+    ([k, f, v]) =>
+      (pair: Pair) =>
+        pair.setField(k, f, v),
+  ),
+  fc.tuple(name, name).map(
+    ([k, f]) =>
+      (pair: Pair) =>
+        pair.deleteField(k, f),
+  ),
+  fc.tuple(name, life).map(
+    ([k, l]) =>
+      (pair: Pair) =>
+        pair.expire(k, l),
+  ),
   name.map((k) => (pair: Pair) => pair.delete(k)),
-  fc.tuple(name, name).map(([a, b]) => (pair: Pair) => pair.rename(a, b)),
-  fc.tuple(name, name).map(([a, b]) => (pair: Pair) => pair.copy(a, b)),
+  fc.tuple(name, name).map(
+    ([a, b]) =>
+      (pair: Pair) =>
+        pair.rename(a, b),
+  ),
+  fc.tuple(name, name).map(
+    ([a, b]) =>
+      (pair: Pair) =>
+        pair.copy(a, b),
+  ),
   fc.nat(30).map((ms) => (pair: Pair) => pair.real.clock.step(ms)),
   fc.nat(30).map((ms) => (pair: Pair) => pair.real.pass(ms)),
   fc.constant((pair: Pair) => pair.flush()),

@@ -40,10 +40,12 @@ export interface Population<T> {
 /** `count` different items, or all if there are fewer. Negative: so many, and they may repeat. */
 export function sample<T>(from: Population<T>, count: number, random: Random): T[] {
   const wanted = count < 0 ? -count : Math.min(count, from.size);
-  const counted = (limit = new ResultLimit()) => (item: T): T => {
-    limit.add(from.memberOf(item).length);
-    return item;
-  };
+  const counted =
+    (limit = new ResultLimit()) =>
+    (item: T): T => {
+      limit.add(from.memberOf(item).length);
+      return item;
+    };
   const all = wanted * DRAW_ROWS >= from.size ? Array.from(from.all(), counted()) : undefined;
   const keep = counted();
   if (count < 0) {

@@ -23,8 +23,16 @@
  * length that no short one has.
  */
 import type { Key } from "../../base/key.ts";
-import { joinKey, keyAfterPrefix, keyBytes, keyU32, keyU48, keyU8 } from "../../base/key.ts";
-import { readKeyU32, readKeyU48 } from "../../base/key.ts";
+import {
+  joinKey,
+  keyAfterPrefix,
+  keyBytes,
+  keyU32,
+  keyU48,
+  keyU8,
+  readKeyU32,
+  readKeyU48,
+} from "../../base/key.ts";
 import { sha256 } from "../../base/sha256.ts";
 
 const kind = (number: number): Key => `K${keyU8(number)}`;

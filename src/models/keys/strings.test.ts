@@ -5,9 +5,18 @@ import { expiryOfKey } from "./generic.ts";
 import { getField, setFields } from "./hashes.ts";
 import { STRING_BYTES_MAX } from "./key-error.ts";
 import { countKeys } from "./keys.ts";
-import { appendString, changeBytes, getString, incrementString } from "./strings.ts";
-import { getAndExpire, overwriteString, setAllIfAbsent, setString } from "./strings.ts";
-import { setStringIf, substring } from "./strings.ts";
+import {
+  appendString,
+  changeBytes,
+  getAndExpire,
+  getString,
+  incrementString,
+  overwriteString,
+  setAllIfAbsent,
+  setString,
+  setStringIf,
+  substring,
+} from "./strings.ts";
 
 const bytes = (text: string): Buffer => Buffer.from(text);
 
@@ -99,7 +108,13 @@ test("changeBytes: bytes that stay as they are do not count as a change", async 
     const change = (text: Buffer): Buffer => text.fill(byte);
     return db.run((tx, keys) => changeBytes(tx, keys, { key: "k", lengthMin, change }));
   };
-  const rounds = [[0, 0], [0, 0], [2, 0], [1, 0], [2, 7]] as const;
+  const rounds = [
+    [0, 0],
+    [0, 0],
+    [2, 0],
+    [1, 0],
+    [2, 7],
+  ] as const;
   for (const [length, byte] of rounds) fill(length, byte);
   await db.pass(0);
   assert.equal(db.told.length, 3);

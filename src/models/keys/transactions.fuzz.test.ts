@@ -168,7 +168,10 @@ async function run(actions: readonly Action[]): Promise<void> {
   for (const done of committed) {
     serial.shard.run((tx) => {
       const answers = done.map(([command, at]) => answer(command, tx, contextAt(serial, at)));
-      assert.deepEqual(answers, done.map(([, , given]) => given));
+      assert.deepEqual(
+        answers,
+        done.map(([, , given]) => given),
+      );
     });
   }
   assert.deepEqual(rowsOf(fixture), rowsOf(serial));

@@ -50,7 +50,10 @@ export function withDatabases(id: number): number[] {
 /** The same as spans of consecutive ids, whose rows are adjacent. */
 export function idSpans(id: number): (readonly [first: number, last: number])[] {
   if (id !== baseId(id)) return [[id, id]];
-  return [[id, id], [databaseId(id, 1), databaseId(id, DATABASES - 1)]];
+  return [
+    [id, id],
+    [databaseId(id, 1), databaseId(id, DATABASES - 1)],
+  ];
 }
 
 /** The path of any id, given the paths of bases. */

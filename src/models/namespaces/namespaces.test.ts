@@ -3,8 +3,15 @@ import { test } from "node:test";
 import { RowStore } from "../../../test/support/row-store.ts";
 import { isCronosError } from "../../base/errors.ts";
 import type { Transaction } from "../../shard/transaction.ts";
-import { createNamespace, findNamespace, listNamespaces, moveNamespace } from "./namespaces.ts";
-import { namespaceExistsIn, purgeNamespace, removeNamespace } from "./namespaces.ts";
+import {
+  createNamespace,
+  findNamespace,
+  listNamespaces,
+  moveNamespace,
+  namespaceExistsIn,
+  purgeNamespace,
+  removeNamespace,
+} from "./namespaces.ts";
 
 const deep = "a.b.c.d.e.f.g.h.i.j";
 
@@ -174,7 +181,10 @@ test("moveNamespace() takes along what is below, under the same ids", () => {
   assert.equal(findNamespace(store, "new.place"), b);
   assert.equal(findNamespace(store, "new.place.c"), c);
   assert.equal(namespaceExistsIn(store, "a.b"), false);
-  assert.notEqual(store.run((tx) => createNamespace(tx, "a.b")), b);
+  assert.notEqual(
+    store.run((tx) => createNamespace(tx, "a.b")),
+    b,
+  );
 });
 
 test("moveNamespace() goes up to the deepest level", () => {

@@ -12,11 +12,25 @@ import type { Key } from "../../base/key.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import { BASE_IDS_END, basePath, databaseId, databaseOfPath, withDatabases } from "./databases.ts";
-import { beingRemoved, invalidNamespace, namespaceExists } from "./namespace-error.ts";
-import { missingNamespace, noSuchNamespace } from "./namespace-error.ts";
+import {
+  beingRemoved,
+  invalidNamespace,
+  missingNamespace,
+  namespaceExists,
+  noSuchNamespace,
+} from "./namespace-error.ts";
 import { DEPTH_MAX, parsePath, tooDeep } from "./namespace-path.ts";
-import { childKey, childName, childrenOf, decodeNamespace, encodeNamespace } from "./rows.ts";
-import { TOP, globalId, globalName, nextIdKey } from "./rows.ts";
+import {
+  childKey,
+  childName,
+  childrenOf,
+  decodeNamespace,
+  encodeNamespace,
+  globalId,
+  globalName,
+  nextIdKey,
+  TOP,
+} from "./rows.ts";
 import type { NamespaceRow } from "./rows.ts";
 
 const FIRST_ID = 1;

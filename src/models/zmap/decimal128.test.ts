@@ -1,8 +1,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
-import { addDecimals, decimalText, decodeDecimal128 } from "./decimal128.ts";
-import { encodeDecimal128, parseDecimal } from "./decimal128.ts";
+import {
+  addDecimals,
+  decimalText,
+  decodeDecimal128,
+  encodeDecimal128,
+  parseDecimal,
+} from "./decimal128.ts";
 
 const nines = "9".repeat(34);
 

@@ -1,13 +1,27 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { decodeD128, decodeF64, decodeI64, encodeD128, encodeF64, encodeI64 } from "./numbers.ts";
-import { incrementD128, incrementF64, incrementI64, parseF64, parseI64 } from "./numbers.ts";
+import {
+  decodeD128,
+  decodeF64,
+  decodeI64,
+  encodeD128,
+  encodeF64,
+  encodeI64,
+  incrementD128,
+  incrementF64,
+  incrementI64,
+  parseF64,
+  parseI64,
+} from "./numbers.ts";
 
 const invalid = (message: string) => ({ code: "INVALID_ARGUMENT", message });
 
 test("I64 values are little-endian; a sum beyond 64 bits is refused", () => {
   assert.deepEqual(encodeI64(1n), Buffer.from([1, 0, 0, 0, 0, 0, 0, 0]));
-  for (const [delta, value] of [[1n, 2n ** 63n - 1n], [-1n, -(2n ** 63n)]] as const) {
+  for (const [delta, value] of [
+    [1n, 2n ** 63n - 1n],
+    [-1n, -(2n ** 63n)],
+  ] as const) {
     const increment = incrementI64(delta);
     assert.throws(() => increment(encodeI64(value)), /increment or decrement would overflow/);
     assert.equal(decodeI64(increment(encodeI64(value - delta))), value);

@@ -7,8 +7,13 @@
  */
 import { isInt64 } from "../../base/bigints.ts";
 import { CronosError } from "../../base/errors.ts";
-import { addDecimals, decimalText, decodeDecimal128, encodeDecimal128 } from "./decimal128.ts";
-import { parseDecimal } from "./decimal128.ts";
+import {
+  addDecimals,
+  decimalText,
+  decodeDecimal128,
+  encodeDecimal128,
+  parseDecimal,
+} from "./decimal128.ts";
 
 /** Adds something to the present value, or to zero. */
 export type Increment = (old: Uint8Array | undefined) => Uint8Array;

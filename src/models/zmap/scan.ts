@@ -64,11 +64,7 @@ export interface SelectedKey {
 }
 
 /** The key that a selector stands for; undefined if there is none. */
-export function selectKey(
-  view: ReadView,
-  space: ZSpace,
-  selected: SelectedKey,
-): Key | undefined {
+export function selectKey(view: ReadView, space: ZSpace, selected: SelectedKey): Key | undefined {
   for (const { key } of scan(view, space, selectedFrom(selected))) return key;
   return undefined;
 }

@@ -20,7 +20,10 @@ test("a document that matches is in one of the filter's slots", () => {
   );
   const both = fc.tuple(condition, condition).map(([a, c]) => ({ a, "b.c": c }));
   const joined = fc.tuple(fc.constantFrom("$and", "$or", "$nor"), both, both);
-  const filters = fc.oneof(both, joined.map(([operator, ...parts]) => ({ [operator]: parts })));
+  const filters = fc.oneof(
+    both,
+    joined.map(([operator, ...parts]) => ({ [operator]: parts })),
+  );
   const values = [null, 1, 1n, "x", "X", { d: "X" }];
   const rows = values.flatMap((a) => [{}, { a, b: 1 }, ...values.map((c) => ({ a, b: { c } }))]);
   const caseless = makeCollation(documentOf({ locale: "en", strength: 2 }));

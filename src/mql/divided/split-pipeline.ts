@@ -50,9 +50,10 @@ export function splitPipeline(stages: BsonArray, context: QueryContext): SplitPi
   const { start, end } = whole;
   if (start.kind !== "documents" && start.kind !== "vectors") return undefined;
   const { filter = new Map() } = start.kind === "vectors" ? start.query : start;
-  const { part, input, rest } = start.kind === "vectors"
-    ? { ...splitVectorSearch(stages[0] as BsonValue, start.query.count, context), rest: whole }
-    : splitStages(stages, whole, context);
+  const { part, input, rest } =
+    start.kind === "vectors"
+      ? { ...splitVectorSearch(stages[0] as BsonValue, start.query.count, context), rest: whole }
+      : splitStages(stages, whole, context);
   return {
     part,
     end,

@@ -4,8 +4,19 @@ import { toDecimal, toDouble, toWhole } from "../../bson/arithmetic.ts";
 import type { BsonNumber } from "../../bson/arithmetic.ts";
 import { parseDecimal } from "../../bson/decimal-text.ts";
 import { readDecimal, writeDecimal } from "../../bson/decimal.ts";
-import { Binary, BsonDate, bsonTypes, Decimal128, doubleOf, isInt32 } from "../../bson/types.ts";
-import { isNumeric, nameOfType, ObjectId, typeName, typeOf } from "../../bson/types.ts";
+import {
+  Binary,
+  BsonDate,
+  bsonTypes,
+  Decimal128,
+  doubleOf,
+  isInt32,
+  isNumeric,
+  nameOfType,
+  ObjectId,
+  typeName,
+  typeOf,
+} from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import { mqlError } from "../mql-error.ts";
 import { conversionFailure } from "./conversion-failure.ts";

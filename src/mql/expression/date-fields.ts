@@ -1,6 +1,12 @@
 /** The parts of a date as they are read from a text, or given to $dateFromParts. */
-import { DAY_MS, daysOf, daysOfIsoWeek } from "../../base/calendar.ts";
-import { HOUR_MS, MINUTE_MS, SECOND_MS } from "../../base/calendar.ts";
+import {
+  DAY_MS,
+  daysOf,
+  daysOfIsoWeek,
+  HOUR_MS,
+  MINUTE_MS,
+  SECOND_MS,
+} from "../../base/calendar.ts";
 
 export interface DateFields {
   year?: number;

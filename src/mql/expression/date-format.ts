@@ -1,6 +1,17 @@
 /** Dates as texts in the format of $dateToString, such as "%Y-%m-%d %H:%M". */
-import { DAY_MS, dayOf, dayOfYear, daysAt, HOUR_MS, isoWeekOf } from "../../base/calendar.ts";
-import { MINUTE_MS, modulo, SECOND_MS, weekdayOf, weekOfYear } from "../../base/calendar.ts";
+import {
+  DAY_MS,
+  dayOf,
+  dayOfYear,
+  daysAt,
+  HOUR_MS,
+  isoWeekOf,
+  MINUTE_MS,
+  modulo,
+  SECOND_MS,
+  weekdayOf,
+  weekOfYear,
+} from "../../base/calendar.ts";
 import type { TimeZone } from "../../base/time-zone.ts";
 import { mqlError } from "../mql-error.ts";
 

@@ -1,6 +1,16 @@
 /** Adding units of time to dates, counting and cutting at them, in a time zone. */
-import { DAY_MS, dayOf, daysAt, daysInMonth, daysOf, HOUR_MS } from "../../base/calendar.ts";
-import { MINUTE_MS, modulo, SECOND_MS, weekdayOf } from "../../base/calendar.ts";
+import {
+  DAY_MS,
+  dayOf,
+  daysAt,
+  daysInMonth,
+  daysOf,
+  HOUR_MS,
+  MINUTE_MS,
+  modulo,
+  SECOND_MS,
+  weekdayOf,
+} from "../../base/calendar.ts";
 import { timeOfLocal } from "../../base/time-zone.ts";
 import type { TimeZone } from "../../base/time-zone.ts";
 import type { TimeUnit } from "./date-arguments.ts";

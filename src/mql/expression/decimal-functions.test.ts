@@ -3,8 +3,16 @@ import { test } from "node:test";
 import { parseDecimal, printDecimal } from "../../bson/decimal-text.ts";
 import { decimalToDouble, readDecimal, writeDecimal } from "../../bson/decimal.ts";
 import type { Decimal, FiniteDecimal } from "../../bson/decimal.ts";
-import { arcTangent2, decimalFunctions, expOfDecimal, logOfDecimal } from "./decimal-functions.ts";
-import { logToBase, powerOfDecimal, rootOfDecimal, turnedUnits } from "./decimal-functions.ts";
+import {
+  arcTangent2,
+  decimalFunctions,
+  expOfDecimal,
+  logOfDecimal,
+  logToBase,
+  powerOfDecimal,
+  rootOfDecimal,
+  turnedUnits,
+} from "./decimal-functions.ts";
 
 function decimal(text: string): FiniteDecimal {
   const value = parseDecimal(text);

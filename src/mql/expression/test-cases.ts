@@ -1,7 +1,10 @@
 /** Tests of expressions as tables: all three columns are extended JSON. */
 import assert from "node:assert/strict";
-import { parseExtendedDocument, parseExtendedJson } from "../../bson/extended-json.ts";
-import { printExtendedValue } from "../../bson/extended-json.ts";
+import {
+  parseExtendedDocument,
+  parseExtendedJson,
+  printExtendedValue,
+} from "../../bson/extended-json.ts";
 import { encodeDocument } from "../../bson/write.ts";
 import { isCronosError } from "../../base/errors.ts";
 import { mongoCodeOf } from "../mql-error.ts";

@@ -9,8 +9,16 @@ import type { CompareText } from "../../bson/compare.ts";
 import { decimalToDouble } from "../../bson/decimal.ts";
 import { classOfType, typeClasses } from "../../bson/ordered-key.ts";
 import { endOfValue, int32At, int64NumberAt, readValue } from "../../bson/read.ts";
-import { BsonDate, BsonSymbol, bsonTypes, Decimal128, Double } from "../../bson/types.ts";
-import { isNumeric, ObjectId, typeOf } from "../../bson/types.ts";
+import {
+  BsonDate,
+  BsonSymbol,
+  bsonTypes,
+  Decimal128,
+  Double,
+  isNumeric,
+  ObjectId,
+  typeOf,
+} from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import { PIECE_LENGTH } from "../collation-pieces.ts";
 import { compareInSteps } from "../compare-large.ts";

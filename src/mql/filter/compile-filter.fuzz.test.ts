@@ -5,8 +5,16 @@ import { toDouble } from "../../bson/arithmetic.ts";
 import { areEqual, compareValues } from "../../bson/compare.ts";
 import { printExtendedJson } from "../../bson/extended-json.ts";
 import { classOfType } from "../../bson/ordered-key.ts";
-import { doubleOf, isArray, isDocument, isNumeric, maxKey, minKey } from "../../bson/types.ts";
-import { typeName, typeOf } from "../../bson/types.ts";
+import {
+  doubleOf,
+  isArray,
+  isDocument,
+  isNumeric,
+  maxKey,
+  minKey,
+  typeName,
+  typeOf,
+} from "../../bson/types.ts";
 import type { BsonArray, BsonDocument, BsonValue } from "../../bson/types.ts";
 import { encodeDocument } from "../../bson/write.ts";
 import { compileFilter } from "./compile-filter.ts";

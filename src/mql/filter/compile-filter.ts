@@ -44,9 +44,10 @@ export function filterOf(node: FilterNode, context: QueryContext): Filter {
   return {
     node,
     // $minDistance is about the nearest of a document's places, not about any of them.
-    matches: distance === undefined
-      ? (document) => test(document, 0)
-      : (document) => test(document, 0) && distance(document) !== undefined,
+    matches:
+      distance === undefined
+        ? (document) => test(document, 0)
+        : (document) => test(document, 0) && distance(document) !== undefined,
     positionIn: (document) => {
       position ??= compiler.position(node);
       return position(document);

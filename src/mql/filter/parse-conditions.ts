@@ -1,7 +1,14 @@
 /** The operators that a filter has for one field, such as { $gt: 5, $lt: 8 }. */
 import type { CronosError } from "../../base/errors.ts";
-import { BsonRegex, isArray, isDocument, isNumeric, undefinedValue } from "../../bson/types.ts";
-import { Decimal128, Double } from "../../bson/types.ts";
+import {
+  BsonRegex,
+  Decimal128,
+  Double,
+  isArray,
+  isDocument,
+  isNumeric,
+  undefinedValue,
+} from "../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../bson/types.ts";
 import { toDouble } from "../../bson/arithmetic.ts";
 import { decimalToDouble } from "../../bson/decimal.ts";

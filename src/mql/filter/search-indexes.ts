@@ -35,17 +35,20 @@ export function checkGeoIndex(
   others: readonly FilterNode[],
 ): void {
   const paths = new Set(others.map((node) => ("path" in node ? node.path : undefined)));
-  const isThere = geo === undefined || geo.some(({ path, kind, prefix }) => {
-    if (path !== near.path || !near.kinds.includes(kind)) return false;
-    return prefix.every((each) => paths.has(each));
-  });
+  const isThere =
+    geo === undefined ||
+    geo.some(({ path, kind, prefix }) => {
+      if (path !== near.path || !near.kinds.includes(kind)) return false;
+      return prefix.every((each) => paths.has(each));
+    });
   if (!isThere) throw noPlan("unable to find index for $geoNear query");
 }
 
 export function checkTextPrefix({ prefix }: TextIndex, others: readonly FilterNode[]): void {
-  const isEqual = (path: string) => others.some((node) => {
-    return node.kind === "compare" && node.operator === "eq" && node.path === path;
-  });
+  const isEqual = (path: string) =>
+    others.some((node) => {
+      return node.kind === "compare" && node.operator === "eq" && node.path === path;
+    });
   if (prefix.every(isEqual)) return;
   throw noPlan(
     "failed to use text index to satisfy $text query (if text index is compound, are equality " +

@@ -66,6 +66,9 @@ test("joinAll() looks for very many values in parts, and finds each document onc
   const rule = { local: ["a"], foreign: ["a"], context: testContext };
   const local = [new Map([["a", [...values, null]]])];
   const [found = []] = resultOf(joinAll(local, rule, { find, bytesMax: 100_000 })) ?? [];
-  assert.deepEqual(found.map((each) => fieldOf(each, "a")), [1, [2, 39_999], 30_001, undefined]);
+  assert.deepEqual(
+    found.map((each) => fieldOf(each, "a")),
+    [1, [2, 39_999], 30_001, undefined],
+  );
   assert.equal(queries, 3);
 });

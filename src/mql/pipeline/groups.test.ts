@@ -19,7 +19,10 @@ function run(stages: readonly unknown[]) {
 }
 
 test("$group holds little, whether its groups are many or grow", () => {
-  for (const [id, count] of [["$text", 2_000], [{ $mod: ["$n", 40] }, 40]] as const) {
+  for (const [id, count] of [
+    ["$text", 2_000],
+    [{ $mod: ["$n", 40] }, 40],
+  ] as const) {
     const { results, counts } = run([
       { $group: { _id: id, texts: { $push: "$text" } } },
       { $group: { _id: { $size: "$texts" }, count: { $sum: 1 } } },

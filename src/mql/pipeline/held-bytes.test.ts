@@ -8,7 +8,11 @@ import { compilePipeline } from "./compile-pipeline.ts";
 import { InnerPipeline } from "./inner-pipeline.ts";
 
 const documents: readonly BsonDocument[] = Array.from({ length: 30 }, (_, at) => {
-  return new Map<string, BsonValue>([["_id", at], ["k", at], ["text", "x".repeat(200_000)]]);
+  return new Map<string, BsonValue>([
+    ["_id", at],
+    ["k", at],
+    ["text", "x".repeat(200_000)],
+  ]);
 });
 
 const foreign = documents.map((each) => encodeDocument(new Map([...each, ["zero", 0]])));

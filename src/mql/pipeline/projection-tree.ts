@@ -16,8 +16,13 @@ import { isArray, isDocument } from "../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../bson/types.ts";
 import { written } from "../../bson/write.ts";
 import type { Expression, Variables } from "../expression/expression.ts";
-import { changedElements, interruptibleValues, isLargeValue } from "../large-values.ts";
-import { LARGE_BYTES, readLarge } from "../large-values.ts";
+import {
+  changedElements,
+  interruptibleValues,
+  isLargeValue,
+  LARGE_BYTES,
+  readLarge,
+} from "../large-values.ts";
 import { fieldOf, hasValues } from "../mql-document.ts";
 import type { MqlDocument } from "../mql-document.ts";
 import { fieldPicker, PICKED_FIELDS_MAX } from "./field-picker.ts";

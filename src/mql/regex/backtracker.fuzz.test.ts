@@ -1,8 +1,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import * as fc from "fast-check";
-import { commonPatterns, isExplosive, patternTexts } from "../../../test/support/patterns.ts";
-import { programOf, subjectOf } from "../../../test/support/patterns.ts";
+import {
+  commonPatterns,
+  isExplosive,
+  patternTexts,
+  programOf,
+  subjectOf,
+} from "../../../test/support/patterns.ts";
 import { rounds } from "../../../test/support/torture.ts";
 import { completed } from "../pauses.ts";
 import { Backtracker } from "./backtracker.ts";

@@ -146,7 +146,7 @@ export class Backtracker {
   #match(start: number, from: number): number {
     const subject = this.#subject;
     const { code } = this.#program;
-    for (let pc = start, at = from; ; ) {
+    for (let pc = start, at = from; ;) {
       if (subject.steps > subject.sliceEnd) {
         this.#pausedAt = pc;
         this.#position = at;

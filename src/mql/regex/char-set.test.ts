@@ -3,7 +3,12 @@ import { test } from "node:test";
 import { casesOf, inRanges, unicodeProperty } from "./char-set.ts";
 
 test("inRanges() joins ranges that overlap or touch", () => {
-  const has = inRanges([[7, 8], [1, 3], [2, 2], [4, 5]]);
+  const has = inRanges([
+    [7, 8],
+    [1, 3],
+    [2, 2],
+    [4, 5],
+  ]);
   assert.deepEqual([0, 1, 2, 3, 4, 5, 6, 7, 8, 9].filter(has), [1, 2, 3, 4, 5, 7, 8]);
 });
 

@@ -74,7 +74,7 @@ export class Dfa {
     const hasBreak = subject.end > start && bytes[subject.end - 1] === LINE_FEED;
     const end = hasBreak ? subject.end - 1 : subject.end;
     let state = START;
-    for (let at = start; ; ) {
+    for (let at = start; ;) {
       state = this.#scan(subject, state, { from: at, end: Math.min(at + SLICE_BYTES, end) });
       countWork((this.#reached - at) / BYTES_PER_WORK);
       at = this.#reached;

@@ -1,8 +1,14 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import * as fc from "fast-check";
-import { commonPatterns, firstMatch, patternTexts } from "../../../test/support/patterns.ts";
-import { isExplosive, programOf, subjectOf } from "../../../test/support/patterns.ts";
+import {
+  commonPatterns,
+  firstMatch,
+  isExplosive,
+  patternTexts,
+  programOf,
+  subjectOf,
+} from "../../../test/support/patterns.ts";
 import { rounds } from "../../../test/support/torture.ts";
 import { completed } from "../pauses.ts";
 import { Backtracker } from "./backtracker.ts";

@@ -60,7 +60,11 @@ export function* findLinearly(
 function successors(each: Instruction, { pc, registers }: Thread, at: number): readonly Thread[] {
   const { op, target, other, register } = each;
   const saved = registers[register] as number;
-  if (op === Op.split) return [{ pc: other, registers }, { pc: target, registers }];
+  if (op === Op.split)
+    return [
+      { pc: other, registers },
+      { pc: target, registers },
+    ];
   if (op === Op.jump || (op === Op.progress && saved === at)) return [{ pc: target, registers }];
   if (op === Op.save) return [{ pc: pc + 1, registers: registers.with(register, at) }];
   if (op !== Op.close) return [{ pc: pc + 1, registers }];

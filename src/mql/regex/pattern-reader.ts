@@ -1,6 +1,12 @@
 /** The characters of a pattern: escapes and classes in brackets, as PCRE2 reads them. */
-import { CharSet, classEscape, inAnyCase, inRanges, posixClasses } from "./char-set.ts";
-import { unicodeProperty } from "./char-set.ts";
+import {
+  CharSet,
+  classEscape,
+  inAnyCase,
+  inRanges,
+  posixClasses,
+  unicodeProperty,
+} from "./char-set.ts";
 import type { CharTest, Range } from "./char-set.ts";
 import { invalidPattern } from "./syntax.ts";
 

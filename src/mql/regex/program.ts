@@ -8,8 +8,14 @@
 import { firstBytes, guardedChar, isAnchored, isPure, leadingRun, lengthsOf } from "./analyze.ts";
 import { anyChar } from "./char-set.ts";
 import type { CharSet } from "./char-set.ts";
-import type { Assertion, Greed, LookNode, ParsedPattern, PatternNode } from "./syntax.ts";
-import type { RepeatNode } from "./syntax.ts";
+import type {
+  Assertion,
+  Greed,
+  LookNode,
+  ParsedPattern,
+  PatternNode,
+  RepeatNode,
+} from "./syntax.ts";
 
 /** Counted repetitions are written out, so a short pattern can be a long program. */
 export const INSTRUCTIONS_MAX = 100_000;

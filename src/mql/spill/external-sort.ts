@@ -130,7 +130,7 @@ export class ExternalSort<K> {
     const store = new RunStore(this.#stage, this.#memory);
     this.#stores.push(store);
     const longer: Run[] = [];
-    for (let from = 0; from < this.#runs.length; ) {
+    for (let from = 0; from < this.#runs.length;) {
       const end = this.#mergeEnd(from);
       const writer = new RunWriter(store);
       for (const entry of this.#merged(this.#runs.slice(from, end))) {

@@ -118,8 +118,7 @@ class TreeWalk implements Place {
   /** "$[]" and "$[name]": the elements of an array that the array filters match. */
   #elements(node: ElementsNode, spot: Spot): void {
     if (spot.kind !== "present") {
-      const message =
-        `The path '${this.path}' must exist in the document in order to apply array updates.`;
+      const message = `The path '${this.path}' must exist in the document in order to apply array updates.`;
       throw mqlError("BadValue", message);
     }
     const { parent, entry: place } = spot;
@@ -220,16 +219,14 @@ class TreeWalk implements Place {
   }
 
   #idChanges(): Error {
-    const message =
-      `Performing an update on the path '${this.path}' would modify the immutable field '_id'`;
+    const message = `Performing an update on the path '${this.path}' would modify the immutable field '_id'`;
     return mqlError("ImmutableField", message);
   }
 
   #idGrows(grown: PatchedDocument): Error {
     const path = this.#path.slice(0, -1);
     const shown = showField(path.at(-1) ?? "", readValue(encodedPart(grown)));
-    const message =
-      `Updating the path '${path.join(".")}' to ${shown} would modify the immutable field '_id'`;
+    const message = `Updating the path '${path.join(".")}' to ${shown} would modify the immutable field '_id'`;
     return mqlError("ImmutableField", message);
   }
 

@@ -20,14 +20,17 @@ test("array filters have one name each, and are used", () => {
   const cause = "Error parsing array filter :: caused by ::";
   checkRefusals({ [set]: "2 No array filter found for identifier 'i' in path 'a.$[i]'" });
   const refusals = {
-    '[{"i":1},{"j":1}]': "9 The array filter for identifier 'j' was not used in the update " +
+    '[{"i":1},{"j":1}]':
+      "9 The array filter for identifier 'j' was not used in the update " +
       "{ $set: { a.$[i]: 1 } }",
     '[{"i":1},{"i.x":1}]': "9 Found multiple array filters with the same top-level field name i",
     '[{"i":1,"j":1}]': `9 ${cause} Expected a single top-level field name, found 'i' and 'j'`,
-    '[{"I":1}]': `2 ${cause} The top-level field name must be an alphanumeric string beginning ` +
+    '[{"I":1}]':
+      `2 ${cause} The top-level field name must be an alphanumeric string beginning ` +
       "with a lowercase letter, found 'I'",
     "[{}]": "9 Cannot use an expression without a top-level field name in arrayFilters",
-    "[1]": "14 BSON field 'update.updates.arrayFilters.0' is the wrong type 'int', " +
+    "[1]":
+      "14 BSON field 'update.updates.arrayFilters.0' is the wrong type 'int', " +
       "expected type 'object'",
   };
   for (const [arrayFilters, text] of Object.entries(refusals)) {

@@ -13,8 +13,11 @@ function checkDescriptions(cases: readonly UpdateCase[]): void {
 
 test("operators tell the paths that they changed, and whole values that they made", () => {
   checkDescriptions([
-    ['{"a":1,"b":{"c":1,"d":2}}', '{"$set":{"b.c":5,"e":6},"$unset":{"a":1}}',
-      '{"e":6,"b.c":5} -a'],
+    [
+      '{"a":1,"b":{"c":1,"d":2}}',
+      '{"$set":{"b.c":5,"e":6},"$unset":{"a":1}}',
+      '{"e":6,"b.c":5} -a',
+    ],
     ["{}", '{"$set":{"a.b.c":1,"a.d":2}}', '{"a":{"b":{"c":1},"d":2}}'],
     ['{"a":1}', '{"$rename":{"a":"b"}}', '{"b":1} -a'],
     ['{"a":1}', '{"b":1}', "replaced"],

@@ -7,7 +7,8 @@ test("updates must consist of operators on fields", () => {
   checkRefusals({
     '{"$foo":{"a":1}}': `9 Unknown modifier: $foo. ${expected}`,
     '{"$set":{"a":1},"b":1}': `9 Unknown modifier: b. ${expected}`,
-    '{"$set":5}': "9 Modifiers operate on fields but we found type int instead. " +
+    '{"$set":5}':
+      "9 Modifiers operate on fields but we found type int instead. " +
       "For example: {$mod: {<field>: ...}} not {$set: 5}",
   });
 });
@@ -24,7 +25,7 @@ test("a path is changed by one operator only", () => {
   });
 });
 
-test("paths have names in all parts, and one \"$\" at most", () => {
+test('paths have names in all parts, and one "$" at most', () => {
   checkRefusals({
     '{"$set":{"":1}}': "56 An empty update path is not valid.",
     '{"$set":{"a..b":1}}':
@@ -32,7 +33,8 @@ test("paths have names in all parts, and one \"$\" at most", () => {
     '{"$set":{"a.$.b.$":1}}': "2 Too many positional (i.e. '$') elements found in path 'a.$.b.$'",
     '{"$set":{"$.a":1}}':
       "2 Cannot have positional (i.e. '$') element in the first position in path '$.a'",
-    '{"$set":{"$[].a":1}}': "2 Cannot have array filter identifier (i.e. '$[<id>]') element in " +
+    '{"$set":{"$[].a":1}}':
+      "2 Cannot have array filter identifier (i.e. '$[<id>]') element in " +
       "the first position in path '$[].a'",
     [`{"$set":{"${"a.".repeat(200)}a":1}}`]:
       "15 The update path has 201 parts: at most 200 are allowed",

@@ -37,8 +37,7 @@ export function parseOperators(update: BsonDocument, context: UpdateContext): Fi
   }
   const [unused] = tree.unusedFilters;
   if (unused === undefined) return tree.finish();
-  const message =
-    `The array filter for identifier '${unused}' was not used in the update ${showValue(update)}`;
+  const message = `The array filter for identifier '${unused}' was not used in the update ${showValue(update)}`;
   throw mqlError("FailedToParse", message);
 }
 
@@ -59,8 +58,7 @@ function addRename(tree: UpdateTree, path: string, argument: BsonValue): void {
     throw mqlError("BadValue", message);
   }
   if (`${path}.`.startsWith(`${argument}.`) || `${argument}.`.startsWith(`${path}.`)) {
-    const message =
-      `The source and target field for $rename must not be on the same path: ${shown}`;
+    const message = `The source and target field for $rename must not be on the same path: ${shown}`;
     throw mqlError("BadValue", message);
   }
   for (const [role, parts] of Object.entries({ source: from, destination: to })) {

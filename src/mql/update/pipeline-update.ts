@@ -14,9 +14,14 @@ import type { Update } from "./update.ts";
 import { documentFromFilter } from "./upsert-fields.ts";
 
 /** Stages that make one document of one, without others. */
-const allowedStages = new Set(
-  ["$addFields", "$set", "$project", "$unset", "$replaceRoot", "$replaceWith"],
-);
+const allowedStages = new Set([
+  "$addFields",
+  "$set",
+  "$project",
+  "$unset",
+  "$replaceRoot",
+  "$replaceWith",
+]);
 
 const noSources: PipelineSources = {
   find: () => {

@@ -173,8 +173,7 @@ export function splitPath(path: string): readonly string[] {
     throw mqlError("BadValue", message);
   }
   if (parts[0] === "$") {
-    const message =
-      `Cannot have positional (i.e. '$') element in the first position in path '${path}'`;
+    const message = `Cannot have positional (i.e. '$') element in the first position in path '${path}'`;
     throw mqlError("BadValue", message);
   }
   return parts;

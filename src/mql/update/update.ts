@@ -1,6 +1,5 @@
 /** An update that is ready to be applied to documents. */
-import type { BsonValue } from "../../bson/types.ts";
-import type { BsonDocument } from "../../bson/types.ts";
+import type { BsonDocument, BsonValue } from "../../bson/types.ts";
 import type { PathParts } from "./described-path.ts";
 
 /** What an update did to a document, as change streams tell it. */

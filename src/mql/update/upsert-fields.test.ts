@@ -9,13 +9,22 @@ const zeros = `{"$oid":"${"0".repeat(24)}"}`;
 
 test("an upsert begins with what the filter says", () => {
   const cases = [
-    ['{"_id":7,"a":1,"b.c":2,"d":{"$gt":3},"e":{"$in":[5]}}', '{"$set":{"f":6}}',
-      '{"_id":7,"a":1,"b":{"c":2},"e":5,"f":6}'],
-    ['{"$and":[{"_id":7},{"a":{"$eq":1}}],"b":{"$in":[1,2]}}', '{"$set":{"c":1}}',
-      '{"_id":7,"a":1,"c":1}'],
+    [
+      '{"_id":7,"a":1,"b.c":2,"d":{"$gt":3},"e":{"$in":[5]}}',
+      '{"$set":{"f":6}}',
+      '{"_id":7,"a":1,"b":{"c":2},"e":5,"f":6}',
+    ],
+    [
+      '{"$and":[{"_id":7},{"a":{"$eq":1}}],"b":{"$in":[1,2]}}',
+      '{"$set":{"c":1}}',
+      '{"_id":7,"a":1,"c":1}',
+    ],
     ['{"a":{"$all":[1]},"$or":[{"b":2}]}', '{"$inc":{"b":3}}', `{"_id":${zeros},"a":1,"b":5}`],
-    ['{"_id":7}', '{"$set":{"a":1},"$setOnInsert":{"b":2},"$unset":{"c":1}}',
-      '{"_id":7,"a":1,"b":2}'],
+    [
+      '{"_id":7}',
+      '{"$set":{"a":1},"$setOnInsert":{"b":2},"$unset":{"c":1}}',
+      '{"_id":7,"a":1,"b":2}',
+    ],
     ["{}", '{"$set":{"a":1,"_id":5}}', '{"_id":5,"a":1}'],
     ["{}", '{"$set":{"$x":1}}', `{"_id":${zeros},"$x":1}`],
     ['{"_id":7,"a":1}', '{"b":1}', '{"_id":7,"b":1}'],
@@ -27,26 +36,56 @@ test("an upsert begins with what the filter says", () => {
 
 test("an upsert refuses a filter that says two things, and an _id that cannot be", () => {
   const cases = [
-    ['{"a":1,"$and":[{"a":1}]}', '{"$set":{"b":1}}',
-      "54 cannot infer query fields to set, path 'a' is matched twice"],
-    ['{"a":{},"a.b":1}', '{"$set":{"b":1}}',
-      "54 cannot infer query fields to set, both paths 'a.b' and 'a' are matched"],
-    ['{"_id":1}', '{"$set":{"_id":2}}',
-      "66 Performing an update on the path '_id' would modify the immutable field '_id'"],
-    ['{"_id":1}', '{"_id":2}', "66 After applying the update, the (immutable) field '_id' was " +
-      "found to have been altered to _id: 2"],
-    ['{"_id.a":1}', '{"b":2}', "111 field at '_id' must be exactly specified, field at sub-path " +
-      "'_id.a'found"],
-    ['{"a.b":1,"a":5}', '{"$set":{"b":1}}',
-      "54 cannot infer query fields to set, both paths 'a.b' and 'a' are matched"],
+    [
+      '{"a":1,"$and":[{"a":1}]}',
+      '{"$set":{"b":1}}',
+      "54 cannot infer query fields to set, path 'a' is matched twice",
+    ],
+    [
+      '{"a":{},"a.b":1}',
+      '{"$set":{"b":1}}',
+      "54 cannot infer query fields to set, both paths 'a.b' and 'a' are matched",
+    ],
+    [
+      '{"_id":1}',
+      '{"$set":{"_id":2}}',
+      "66 Performing an update on the path '_id' would modify the immutable field '_id'",
+    ],
+    [
+      '{"_id":1}',
+      '{"_id":2}',
+      "66 After applying the update, the (immutable) field '_id' was " +
+        "found to have been altered to _id: 2",
+    ],
+    [
+      '{"_id.a":1}',
+      '{"b":2}',
+      "111 field at '_id' must be exactly specified, field at sub-path " + "'_id.a'found",
+    ],
+    [
+      '{"a.b":1,"a":5}',
+      '{"$set":{"b":1}}',
+      "54 cannot infer query fields to set, both paths 'a.b' and 'a' are matched",
+    ],
     ["{}", '{"$set":{"_id":[1]}}', "53 The '_id' value cannot be of type array"],
-    ["{}", '{"_id":[1]}', "54 After applying the update to the document, the (immutable) field " +
-      "'_id' was found to be an array or array descendant."],
-    ["{}", '{"_id":{"$x":1}}', "52 The dollar ($) prefixed field '$x' in '_id.$x' is not allowed " +
-      "in the context of an update's replacement document. Consider using an aggregation " +
-      "pipeline with $replaceWith."],
-    ['{"$expr":{"$eq":["$a",1]}}', '{"$set":{"b":1}}',
-      "224 $expr is not allowed in the query predicate for an upsert"],
+    [
+      "{}",
+      '{"_id":[1]}',
+      "54 After applying the update to the document, the (immutable) field " +
+        "'_id' was found to be an array or array descendant.",
+    ],
+    [
+      "{}",
+      '{"_id":{"$x":1}}',
+      "52 The dollar ($) prefixed field '$x' in '_id.$x' is not allowed " +
+        "in the context of an update's replacement document. Consider using an aggregation " +
+        "pipeline with $replaceWith.",
+    ],
+    [
+      '{"$expr":{"$eq":["$a",1]}}',
+      '{"$set":{"b":1}}',
+      "224 $expr is not allowed in the query predicate for an upsert",
+    ],
   ] as const;
   for (const [filter, update, answer] of cases) assert.equal(upsert(filter, update), answer);
 });

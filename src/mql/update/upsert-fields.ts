@@ -35,8 +35,7 @@ export function idFromFilter(filter: FilterNode): BsonValue | undefined {
   const equalities = equalitiesOf(filter, (path) => path === "_id" || path.startsWith("_id."));
   for (const path of equalities.keys()) {
     if (path === "_id") continue;
-    const message =
-      `field at '_id' must be exactly specified, field at sub-path '${path}'found`;
+    const message = `field at '_id' must be exactly specified, field at sub-path '${path}'found`;
     throw mqlError(111, message);
   }
   return equalities.get("_id");

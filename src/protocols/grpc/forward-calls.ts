@@ -7,8 +7,14 @@
  *                               └── the same within the process ──> this node
  */
 import { connect, constants, createServer } from "node:http2";
-import type { ClientHttp2Session, ClientHttp2Stream, IncomingHttpHeaders } from "node:http2";
-import type { OutgoingHttpHeaders, ServerHttp2Session, ServerHttp2Stream } from "node:http2";
+import type {
+  ClientHttp2Session,
+  ClientHttp2Stream,
+  IncomingHttpHeaders,
+  OutgoingHttpHeaders,
+  ServerHttp2Session,
+  ServerHttp2Stream,
+} from "node:http2";
 import { duplexPair } from "node:stream";
 import type { Duplex } from "node:stream";
 import { status } from "@grpc/grpc-js";
@@ -106,7 +112,10 @@ class Upstream {
     this.#connect = connectTo;
     client.once("close", () => {
       for (const session of this.#sessions.values()) {
-        session.then((opened) => opened.destroy(), () => undefined);
+        session.then(
+          (opened) => opened.destroy(),
+          () => undefined,
+        );
       }
     });
   }

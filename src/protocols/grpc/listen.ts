@@ -8,8 +8,13 @@
  * with UNAVAILABLE so that their clients reconnect elsewhere; calls in progress are still answered.
  */
 import { logVerbosity, ServerInterceptingCall, setLogVerbosity } from "@grpc/grpc-js";
-import type { Server, ServerInterceptor, ServerOptions, ServiceDefinition } from "@grpc/grpc-js";
-import type { UntypedServiceImplementation } from "@grpc/grpc-js";
+import type {
+  Server,
+  ServerInterceptor,
+  ServerOptions,
+  ServiceDefinition,
+  UntypedServiceImplementation,
+} from "@grpc/grpc-js";
 import { must } from "../../base/assert.ts";
 import { withoutUndefined } from "../../base/without-undefined.ts";
 import type { Clock } from "../../ports/clock.ts";

@@ -96,7 +96,7 @@ test("a browser that does not say which site asks says where the page is from", 
 });
 
 test("a page of another site cannot change anything with a plain request", async () => {
-  const headers = { "origin": app, "sec-fetch-site": "cross-site" };
+  const headers = { origin: app, "sec-fetch-site": "cross-site" };
   const changes = [
     { method: "POST", url: "/api/v1/retention", headers },
     { method: "DELETE", url: topic, headers },

@@ -8,13 +8,27 @@
  */
 import { Buffer, isUtf8 } from "node:buffer";
 import { invalid } from "../../base/invalid-argument.ts";
-import type { DeadLetter, EventInput, StoredEvent } from "../../engine/events/events-api.ts";
-import type { Schedule } from "../../engine/events/events-api.ts";
+import type {
+  DeadLetter,
+  EventInput,
+  Schedule,
+  StoredEvent,
+} from "../../engine/events/events-api.ts";
 import { CRON_CHARACTERS_MAX } from "../../models/events/schedules/cron.ts";
 import { PRIORITY_MAX } from "../../models/events/messages/event-error.ts";
 import { jsonPayload } from "./json-payload.ts";
-import { anything, array, boolean, either, integer, object, oneOf } from "./schema.ts";
-import { optional, record, string } from "./schema.ts";
+import {
+  anything,
+  array,
+  boolean,
+  either,
+  integer,
+  object,
+  oneOf,
+  optional,
+  record,
+  string,
+} from "./schema.ts";
 import type { ValueOf } from "./schema.ts";
 import { hiddenPayload } from "../../engine/operations/payload-rights.ts";
 import { runOutcomes } from "../../models/events/schedules/past-runs.ts";
@@ -118,9 +132,11 @@ export const deadLetterFields = {
   group: string(),
   attempts: integer(),
   lastError: string(),
-  stack: optional(string({
-    description: "Stack trace of the last error, if the consumer sent one",
-  })),
+  stack: optional(
+    string({
+      description: "Stack trace of the last error, if the consumer sent one",
+    }),
+  ),
   deadAt: integer({ description: "When it became a dead letter, Unix ms" }),
 };
 

@@ -9,8 +9,14 @@ import { jsonForm, ndjsonForm, replayStream } from "./event-stream.ts";
 
 function event(offset: number, payload = "x"): StoredEvent {
   return {
-    topic: "t", id: `e${offset}`, at: offset, payload: Buffer.from(payload), meta: {},
-    createdAt: 1, partition: 0, offset,
+    topic: "t",
+    id: `e${offset}`,
+    at: offset,
+    payload: Buffer.from(payload),
+    meta: {},
+    createdAt: 1,
+    partition: 0,
+    offset,
   };
 }
 
@@ -26,8 +32,14 @@ test("replayStream() writes a line per event as NDJSON, whole JSON as JSON", asy
     for (const count of [0, 1, 2, 3_000]) {
       const lines = await text(await replayStream(events(count), { ...ndjsonForm, isPaced }));
       assert.equal(lines, lines === "" ? "" : `${lines.trimEnd()}\n`);
-      const ids = lines.split("\n").slice(0, -1).map((line) => JSON.parse(line).id);
-      assert.deepEqual(ids, Array.from({ length: count }, (_, offset) => `e${offset}`));
+      const ids = lines
+        .split("\n")
+        .slice(0, -1)
+        .map((line) => JSON.parse(line).id);
+      assert.deepEqual(
+        ids,
+        Array.from({ length: count }, (_, offset) => `e${offset}`),
+      );
       const whole = await text(await replayStream(events(count), { ...jsonForm, isPaced }));
       const json = JSON.parse(whole);
       assert.equal(json.events.length, count);
@@ -42,7 +54,10 @@ test("replayStream() rejects when the engine refuses, before anything is sent", 
 test("replayStream() tells a failure on the way as the last line of NDJSON", async () => {
   for (const isPaced of [false, true]) {
     const lines = await text(await replayStream(events(2, corrupt), { ...ndjsonForm, isPaced }));
-    const parsed = lines.trimEnd().split("\n").map((line) => JSON.parse(line));
+    const parsed = lines
+      .trimEnd()
+      .split("\n")
+      .map((line) => JSON.parse(line));
     assert.equal(parsed.length, 3);
     assert.equal(parsed[2].error.code, "CORRUPTION");
   }

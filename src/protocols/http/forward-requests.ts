@@ -19,7 +19,10 @@ const staleParameter = /(^|&)stale=(?:true|1)(?=&|$)/;
 export function withoutStale(url: string): string {
   const mark = url.indexOf("?");
   if (mark < 0 || !url.includes("stale=", mark)) return url;
-  const query = url.slice(mark + 1).replace(staleParameter, "").replace(/^&/, "");
+  const query = url
+    .slice(mark + 1)
+    .replace(staleParameter, "")
+    .replace(/^&/, "");
   return query === "" ? url.slice(0, mark) : `${url.slice(0, mark)}?${query}`;
 }
 

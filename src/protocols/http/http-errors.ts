@@ -150,9 +150,9 @@ function firstLine(text: string): string {
 }
 
 /** A request as the log names it: without passwords. */
-export function shownRequest({ method, url }: {
+export function shownRequest({ method, url }: { readonly method: string; readonly url: string }): {
   readonly method: string;
   readonly url: string;
-}): { readonly method: string; readonly url: string } {
+} {
   return { method, url: maskedUrl(url) };
 }

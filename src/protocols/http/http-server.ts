@@ -14,8 +14,12 @@ import { isCronosError } from "../../base/errors.ts";
 import { invalid } from "../../base/invalid-argument.ts";
 import { adminRequest } from "../../engine/auth/admin-request.ts";
 import { figuresRequest } from "../../engine/auth/figures-request.ts";
-import { accountOf, authenticateHeader, requireAccess } from "../../engine/auth/request-auth.ts";
-import { verifyHeader } from "../../engine/auth/request-auth.ts";
+import {
+  accountOf,
+  authenticateHeader,
+  requireAccess,
+  verifyHeader,
+} from "../../engine/auth/request-auth.ts";
 import { gate } from "../../engine/operations/gate.ts";
 import { guardedSeriesKeys } from "../../engine/operations/guarded-series-keys.ts";
 import { guardedEvents } from "../../engine/operations/guarded-events.ts";
@@ -56,10 +60,20 @@ import type { BodyConfig } from "./read-body.ts";
 import type { AnswerError } from "./refused-requests.ts";
 import { refuseUnknown, refuseUnreadable, unreadableUrl } from "./refused-requests.ts";
 import { traceRequests } from "./request-spans.ts";
-import { alone, isEventStream, isInNamespace, noBrokers, refuseAlone } from "./route.ts";
-import { isOfSeries, limitsPath, namespaceParameter, sessionPath } from "./route.ts";
+import {
+  alone,
+  commandPath,
+  isChanging,
+  isEventStream,
+  isInNamespace,
+  isOfSeries,
+  limitsPath,
+  namespaceParameter,
+  noBrokers,
+  refuseAlone,
+  sessionPath,
+} from "./route.ts";
 import type { AnyRequest, HttpBackend, Route, RouteAnswer } from "./route.ts";
-import { commandPath, isChanging } from "./route.ts";
 import { addressesOf, connectionHandler, TlsConnections } from "./tls-connections.ts";
 import { answerBeforeBody } from "./unread-body.ts";
 import { LentBody } from "./lent-body.ts";
@@ -166,7 +180,10 @@ async function listenOn(openPort: OpenPort, options: HttpOptions): Promise<HttpL
   const sockets = new Map<ClientSocket, Promise<unknown>>();
   const add = (socket: ClientSocket): void => {
     const closed = new Promise((resolve) => socket.once("close", resolve));
-    sockets.set(socket, closed.then(() => sockets.delete(socket)));
+    sockets.set(
+      socket,
+      closed.then(() => sockets.delete(socket)),
+    );
   };
   await server.ready();
   // Node ends requests that take too long only from then on.
@@ -381,11 +398,7 @@ function backendFor(request: FastifyRequest, backend: HttpBackend): HttpBackend 
 }
 
 /** The backend, limited to the account's permissions. */
-function guarded(
-  given: HttpBackend,
-  account: Account | undefined,
-  namespace: string,
-): HttpBackend {
+function guarded(given: HttpBackend, account: Account | undefined, namespace: string): HttpBackend {
   const backend: HttpBackend = { ...given, caller: { account, namespace } };
   if (account === undefined || account.access.isUnrestricted) return backend;
   const { stats, backup } = backend;

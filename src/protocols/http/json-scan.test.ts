@@ -36,7 +36,10 @@ test("JsonScan tells what would keep others waiting", () => {
     const running = new JsonScan(Buffer.from(text));
     while (!running.step(1_000_000));
     assert.equal(running.isHeavy, isHeavy, text.slice(0, 50));
-    assert.deepEqual(running.pieces.map((piece) => piece.isHeavy), pieces);
+    assert.deepEqual(
+      running.pieces.map((piece) => piece.isHeavy),
+      pieces,
+    );
   }
 });
 

@@ -20,7 +20,13 @@ const ifDeleted = (answer: object): boolean => "deleted" in answer && answer.del
 
 function jobEntry(verb: string, states: readonly Job["state"][] | undefined): Words {
   return (_params, _body, answer) => {
-    const { id, action, dryRun, state, filter: { topic, group, ...filter } } = answer as Job;
+    const {
+      id,
+      action,
+      dryRun,
+      state,
+      filter: { topic, group, ...filter },
+    } = answer as Job;
     if (dryRun === true || states?.includes(state) === false) return false;
     const ids = filter.id === undefined ? undefined : [filter.id];
     // All who see the topic read this, also those who may not see payloads.

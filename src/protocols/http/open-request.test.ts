@@ -35,14 +35,17 @@ test("listRequests(): a request is a client until it is answered, or ended", asy
   const [client] = clients.all;
   assert.ok(client !== undefined);
   const { protocol, userName, consumes, facts, localAddress, transaction } = client;
-  assert.deepEqual({ protocol, userName, consumes, facts, localAddress, transaction }, {
-    protocol: "http",
-    userName: "bob",
-    consumes: [{ topic: "a b", group: "g" }],
-    facts: { cmd: "GET:/api/v1/topics/:topic/subscribe", namespace: "global" },
-    localAddress: `127.0.0.1:${listener.port}`,
-    transaction: undefined,
-  });
+  assert.deepEqual(
+    { protocol, userName, consumes, facts, localAddress, transaction },
+    {
+      protocol: "http",
+      userName: "bob",
+      consumes: [{ topic: "a b", group: "g" }],
+      facts: { cmd: "GET:/api/v1/topics/:topic/subscribe", namespace: "global" },
+      localAddress: `127.0.0.1:${listener.port}`,
+      transaction: undefined,
+    },
+  );
   assert.match(client.remoteAddress, /^127\.0\.0\.1:[1-9]\d*$/);
   assert.equal(client.isBlocked(true), false);
   client.end();

@@ -127,9 +127,11 @@ function hoist(schema: JsonSchema, components: Components): unknown {
   const hoisted = {
     ...rest,
     ...withoutUndefined({
-      properties: properties && Object.fromEntries(
-        Object.entries(properties).map(([name, property]) => [name, inner(property)]),
-      ),
+      properties:
+        properties &&
+        Object.fromEntries(
+          Object.entries(properties).map(([name, property]) => [name, inner(property)]),
+        ),
       items: items && inner(items),
       anyOf: anyOf?.map(inner),
       additionalProperties: typeof others === "object" ? inner(others) : others,

@@ -3,8 +3,13 @@
  * client goes on as one of its own, so that the other server knows its clients.
  */
 import { Agent, request as openRequest } from "node:http";
-import type { ClientRequest, IncomingMessage, RequestListener } from "node:http";
-import type { Server, ServerResponse } from "node:http";
+import type {
+  ClientRequest,
+  IncomingMessage,
+  RequestListener,
+  Server,
+  ServerResponse,
+} from "node:http";
 import type { Duplex } from "node:stream";
 import { TLSSocket } from "node:tls";
 import { CronosError, isCronosError } from "../../base/errors.ts";

@@ -52,8 +52,7 @@ export function readBodies(server: FastifyInstance, clock: Pick<Clock, "soon">):
     else if (encoding === "identity") {
       allowStream(request.raw);
       done(null, body);
-    }
-    else done(statusError(415, `Body must not be compressed: got ${encoding.slice(0, 100)}`));
+    } else done(statusError(415, `Body must not be compressed: got ${encoding.slice(0, 100)}`));
   });
   server.addContentTypeParser("*", (request, _body, done) => {
     const { headers, is404 } = request;

@@ -1,8 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SpanKind } from "@opentelemetry/api";
-import { caller, failureOf } from "../../../test/support/recorded-spans.ts";
-import { RecordedSpans, traceparentOf } from "../../../test/support/recorded-spans.ts";
+import {
+  caller,
+  failureOf,
+  RecordedSpans,
+  traceparentOf,
+} from "../../../test/support/recorded-spans.ts";
 import { wholeServer } from "../../../test/support/whole-server.ts";
 import { CronosError } from "../../base/errors.ts";
 
@@ -55,7 +59,10 @@ test("a trace that is not sampled has no spans, and its event says so", async (t
   const { http } = await wholeServer(t);
   await publish(http, "a", { traceparent: traceparent.replace(/01$/, "00") });
   assert.match(JSON.stringify(await metaOf(http, "a")), new RegExp(`${caller.traceId}-\\w+-00"`));
-  assert.deepEqual(spans.all.filter((span) => span.spanContext().traceId === caller.traceId), []);
+  assert.deepEqual(
+    spans.all.filter((span) => span.spanContext().traceId === caller.traceId),
+    [],
+  );
 });
 
 test("InfluxDB's routes have spans; the server's faults are errors", async (t) => {

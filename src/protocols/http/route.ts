@@ -238,8 +238,10 @@ export function isInNamespace({ path }: Pick<Route, "path">): boolean {
 }
 
 /** A route before routeGroup() names it. It has a tag only to override that of its group. */
-export interface UnnamedRoute<P = unknown, Q = unknown, B = unknown>
-  extends Omit<Route<P, Q, B>, "name" | "tag"> {
+export interface UnnamedRoute<P = unknown, Q = unknown, B = unknown> extends Omit<
+  Route<P, Q, B>,
+  "name" | "tag"
+> {
   readonly tag?: string;
 }
 

@@ -227,7 +227,11 @@ async function backend({ hasWorkflows = false } = {}) {
   const shards = { status, change: async () => {} };
   const parts = { seriesKeys, documents, webhooks, users, limits: engine.limits, shards };
   const library = hasWorkflows ? libraryDatabase(engine) : undefined;
-  await library?.workflows.start(defineWorkflow("w", async () => {}), "r", undefined);
+  await library?.workflows.start(
+    defineWorkflow("w", async () => {}),
+    "r",
+    undefined,
+  );
   const queries = engine.queries.registry;
   const own = { ...cluster, clock, notReady, metrics, backup, monitors, commands, server: control };
   return { events, encoded: events, stats: events, queries, library, ...parts, ...own };

@@ -37,9 +37,11 @@ export const ServerStatus = object(
       { p50Ms: number(), p99Ms: number() },
       { description: "Time to make writes durable, in the last minute; 0: no writes" },
     ),
-    lastBackupAt: optional(integer({
-      description: "Time of the newest backup in backup-dir, Unix ms",
-    })),
+    lastBackupAt: optional(
+      integer({
+        description: "Time of the newest backup in backup-dir, Unix ms",
+      }),
+    ),
     backupFailure: optional(string({ description: "Why the last backup attempt failed" })),
     damagedReads: optional(integer({ description: "Reads of damaged rows since the start" })),
     connections: record(integer(), { description: "Open connections of each listener" }),

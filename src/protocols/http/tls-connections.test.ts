@@ -49,7 +49,10 @@ test("TlsConnections serves both at a further address, until it is closed", asyn
   const { connections, port } = await serve(t, further, false);
   await connections.listenAt(further, port);
   const options = { host: further, port, ca: authority.cert, agent: false, servername: "" };
-  for (const [ask, isEncrypted] of [[get, "false"], [getSecurely, "true"]] as const) {
+  for (const [ask, isEncrypted] of [
+    [get, "false"],
+    [getSecurely, "true"],
+  ] as const) {
     const [response] = await once(ask(options), "response");
     const [answer] = await once(response, "data");
     assert.equal(String(answer), isEncrypted);

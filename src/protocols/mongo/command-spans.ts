@@ -51,7 +51,11 @@ export function dispatchInSpan(
     const { document, settled, instead } = made;
     if (made.isCut === true) endSpan(span);
     else if (settled === undefined) end(span, document);
-    else settled.then(() => end(span, document), (error: unknown) => end(span, instead(error)));
+    else
+      settled.then(
+        () => end(span, document),
+        (error: unknown) => end(span, instead(error)),
+      );
     return made;
   });
 }

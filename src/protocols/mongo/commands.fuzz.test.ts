@@ -19,9 +19,25 @@ const usual: fc.Arbitrary<BsonValue> = fc.oneof(
     new Map([["a", 1]]),
     new Map([["$set", new Map([["a", 1]])]]),
     [new Map([["$match", new Map()]])],
-    [new Map<string, BsonValue>([["q", new Map()], ["u", new Map()], ["limit", 1]])],
-    [new Map<string, BsonValue>([["key", new Map([["a", 1]])], ["name", "a_1"]])],
-    [new Map<string, BsonValue>([["insert", 0], ["document", new Map()]])],
+    [
+      new Map<string, BsonValue>([
+        ["q", new Map()],
+        ["u", new Map()],
+        ["limit", 1],
+      ]),
+    ],
+    [
+      new Map<string, BsonValue>([
+        ["key", new Map([["a", 1]])],
+        ["name", "a_1"],
+      ]),
+    ],
+    [
+      new Map<string, BsonValue>([
+        ["insert", 0],
+        ["document", new Map()],
+      ]),
+    ],
     [new Map([["ns", "test.c"]])],
   ),
   bsonDocuments(1),

@@ -10,10 +10,7 @@ import { crc32c } from "./wire/crc32c.ts";
 /** The header of a message, its flags and the kind of its section. */
 const BODY_AT = 21;
 
-const ping = Buffer.concat([
-  Buffer.from([0]),
-  encodeDocument(bson({ ping: 1, $db: "test" })),
-]);
+const ping = Buffer.concat([Buffer.from([0]), encodeDocument(bson({ ping: 1, $db: "test" }))]);
 
 test("MongoConnection answers commands in their order, however they are cut", async (t) => {
   const fixture = await mongoFixture();
@@ -71,7 +68,7 @@ test("MongoConnection checks checksums, and ends at what is no message", async (
     "an unknown section": [opMsg(Buffer.concat([ping, Buffer.from([9])])), false],
     "two commands": [opMsg(Buffer.concat([ping, ping])), false],
     "no command": [opMsg(Buffer.alloc(0)), false],
-    "HTTP": [Buffer.from("GET / HTTP/1.1\r\nhost: localhost\r\n\r\n"), false],
+    HTTP: [Buffer.from("GET / HTTP/1.1\r\nhost: localhost\r\n\r\n"), false],
   };
   for (const [name, [message, isAnswered]] of Object.entries(cases)) {
     const socket = fixture.connect();

@@ -34,9 +34,16 @@ import { encodeAnswer } from "./request/answer.ts";
 import { failureAnswer } from "./request/failure.ts";
 import { compress, compressedOpcode, decompress, wantsCompressed } from "./wire/compression.ts";
 import { LARGE_BYTES } from "./wire/input-room.ts";
-import { announceMore, answerMessage, checkSequences, commandNameOf } from "./wire/message.ts";
-import { opcodeOf, readMessage, SMALL_BYTES } from "./wire/message.ts";
-import { requestIdOf } from "./wire/message.ts";
+import {
+  announceMore,
+  answerMessage,
+  checkSequences,
+  commandNameOf,
+  opcodeOf,
+  readMessage,
+  requestIdOf,
+  SMALL_BYTES,
+} from "./wire/message.ts";
 import type { Message } from "./wire/message.ts";
 import { MESSAGE_BYTES_MAX, MessageReader, STRANGER_BYTES_MAX } from "./wire/message-reader.ts";
 import { ProtocolError } from "./wire/protocol-error.ts";

@@ -26,8 +26,13 @@ import { encodeAnswer, withField } from "./request/answer.ts";
 import type { Answer } from "./request/answer.ts";
 import { collectionOf, CommandArguments } from "./request/arguments.ts";
 import { checkConcerns, writeConcernError } from "./request/concerns.ts";
-import { failureAnswer, isUnexpected, labelsOf, ofChangeStream } from "./request/failure.ts";
-import { ofSnapshot } from "./request/failure.ts";
+import {
+  failureAnswer,
+  isUnexpected,
+  labelsOf,
+  ofChangeStream,
+  ofSnapshot,
+} from "./request/failure.ts";
 import type { FailurePlace } from "./request/failure.ts";
 import { checkDatabaseName } from "./request/names.ts";
 import { checkStableApi } from "./request/stable-api.ts";

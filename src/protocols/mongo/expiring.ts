@@ -4,8 +4,11 @@
  */
 import { documentOf, isDocument } from "../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../bson/types.ts";
-import type { BucketOptions, IndexInfo } from "../../engine/documents/documents-api.ts";
-import type { IndexRequest } from "../../engine/documents/documents-api.ts";
+import type {
+  BucketOptions,
+  IndexInfo,
+  IndexRequest,
+} from "../../engine/documents/documents-api.ts";
 import { invalidChoice, mqlError } from "../../mql/mql-error.ts";
 import { Fields } from "./request/fields.ts";
 

@@ -36,11 +36,13 @@ test("FailPoints: repeatable writes are done, or not, before the connection ends
   const name = "onPrimaryTransactionalWrite";
   /** What becomes of writes that each have a name and a number of statements. */
   const fates = (...writes: readonly (readonly [string, number])[]): string => {
-    return writes.map(([own, statements]) => {
-      const failure = points.failureOf("update", undefined, { name: own, statements });
-      if (failure === undefined) return "answered";
-      return failure.closesAfterwards === true ? "done" : "lost";
-    }).join(" ");
+    return writes
+      .map(([own, statements]) => {
+        const failure = points.failureOf("update", undefined, { name: own, statements });
+        if (failure === undefined) return "answered";
+        return failure.closesAfterwards === true ? "done" : "lost";
+      })
+      .join(" ");
   };
   points.configure(name, bson({ times: 4 }), undefined);
   assert.equal(points.failureOf("update", undefined), undefined);

@@ -18,7 +18,10 @@ export function viewOptions(args: Fields): BsonDocument | undefined {
   }
   if (viewOn === "") throw mqlError("BadValue", "'viewOn' cannot be empty");
   const none: BsonArray = [];
-  return new Map<string, BsonValue>([["viewOn", viewOn], ["pipeline", pipeline ?? none]]);
+  return new Map<string, BsonValue>([
+    ["viewOn", viewOn],
+    ["pipeline", pipeline ?? none],
+  ]);
 }
 
 export function createOperations(call: Call): readonly OperationCall[] {

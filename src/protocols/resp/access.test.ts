@@ -40,7 +40,10 @@ async function checkRows(t: TestContext, prepared: readonly string[], rows: read
     clients.set(rules, client);
     client.ask(command, "ECHO end");
     const reply = await client.match(/\$3\r\nend\r\n$/);
-    const shown = reply.replace(/\$3\r\nend\r\n$/, "").replaceAll("\r\n", " ").trimEnd();
+    const shown = reply
+      .replace(/\$3\r\nend\r\n$/, "")
+      .replaceAll("\r\n", " ")
+      .trimEnd();
     const isStart = answer.endsWith("…") && shown.startsWith(answer.slice(0, -1));
     assert.ok(isStart || shown === answer, `${rules}: ${command} answered ${shown}, not ${answer}`);
   }
@@ -90,50 +93,58 @@ test("checkAccess: selectors find no keys that may not be read", async (t) => {
 });
 
 test("checkAccess: what tells of a key needs the right to read it", async (t) => {
-  await checkRows(t, ["SET b secret", "SET a0 1"], [
-    ["+@all %W~a* %R~b*", "SET a 1", "+OK"],
-    ["+@all %W~a* %R~b*", "SET a 2 GET", noKey],
-    ["+@all %W~a* %R~b*", "INCR a", noKey],
-    ["+@all %W~a* %R~b*", "GET a", noKey],
-    ["+@all %W~a* %R~b*", "MSET a 1 b 1", noKey],
-    ["+@all %W~a* %R~b*", "GET b", "$6 secret"],
-    ["+@all %W~a* %R~b*", "COPY b a1", ":1"],
-    ["+@all %W~a* %R~b*", "COPY a a2", noKey],
-    ["+@all %W~a* %R~b*", "BITOP OR a3 b", ":6"],
-    ["+@all %W~b ~a*", "BITOP OR a b", noKey],
-    ["+@all %W~b ~a*", "COPY b a", noKey],
-    ["+@all %W~b ~a*", "RENAME b a", noKey],
-    ["+@all %W~b ~a*", "RENAME a0 b", "+OK"],
-    ["+@all ~a*", "MEMORY USAGE b", noKey],
-    ["+@all ~a*", "OBJECT ENCODING b", noKey],
-    ["+@all ~a*", "WATCH b", noKey],
-    ["+@all %W~a*", "MEMORY USAGE a", ":…"],
-    ["+@all %W~a*", "MEMORY USAGE b", noKey],
-    ["+@all %W~a*", "EXISTS a", ":1"],
-    ["+@all %W~a*", "TYPE a", "+string"],
-    ["+@all %W~a*", "OBJECT ENCODING a", "$…"],
-    ["+@all %W~a*", "WATCH a", "+OK"],
-    ["+@all %R~a* %W~a*", "INCR a9", ":1"],
-    ["+@all %R~a* %W~a*", "SET a9 5 GET", "$1 1"],
-    ["+@all %R~a*", "BITFIELD a9 GET u8 0", "*1 :53"],
-    ["+@all %R~a*", "BITFIELD a9 GET u8 0 SET u8 0 1", noKey],
-  ]);
+  await checkRows(
+    t,
+    ["SET b secret", "SET a0 1"],
+    [
+      ["+@all %W~a* %R~b*", "SET a 1", "+OK"],
+      ["+@all %W~a* %R~b*", "SET a 2 GET", noKey],
+      ["+@all %W~a* %R~b*", "INCR a", noKey],
+      ["+@all %W~a* %R~b*", "GET a", noKey],
+      ["+@all %W~a* %R~b*", "MSET a 1 b 1", noKey],
+      ["+@all %W~a* %R~b*", "GET b", "$6 secret"],
+      ["+@all %W~a* %R~b*", "COPY b a1", ":1"],
+      ["+@all %W~a* %R~b*", "COPY a a2", noKey],
+      ["+@all %W~a* %R~b*", "BITOP OR a3 b", ":6"],
+      ["+@all %W~b ~a*", "BITOP OR a b", noKey],
+      ["+@all %W~b ~a*", "COPY b a", noKey],
+      ["+@all %W~b ~a*", "RENAME b a", noKey],
+      ["+@all %W~b ~a*", "RENAME a0 b", "+OK"],
+      ["+@all ~a*", "MEMORY USAGE b", noKey],
+      ["+@all ~a*", "OBJECT ENCODING b", noKey],
+      ["+@all ~a*", "WATCH b", noKey],
+      ["+@all %W~a*", "MEMORY USAGE a", ":…"],
+      ["+@all %W~a*", "MEMORY USAGE b", noKey],
+      ["+@all %W~a*", "EXISTS a", ":1"],
+      ["+@all %W~a*", "TYPE a", "+string"],
+      ["+@all %W~a*", "OBJECT ENCODING a", "$…"],
+      ["+@all %W~a*", "WATCH a", "+OK"],
+      ["+@all %R~a* %W~a*", "INCR a9", ":1"],
+      ["+@all %R~a* %W~a*", "SET a9 5 GET", "$1 1"],
+      ["+@all %R~a*", "BITFIELD a9 GET u8 0", "*1 :53"],
+      ["+@all %R~a*", "BITFIELD a9 GET u8 0 SET u8 0 1", noKey],
+    ],
+  );
 });
 
 test("checkAccess: who may read and write may consume events", async (t) => {
   const take = "EVENT.TAKE a GROUP g";
   const refused = "-NOPERM this user has no permissions to run the 'event.take' command";
-  await checkRows(t, [], [
-    ["+echo +@read +@write ~a", take, "*-1"],
-    ["+echo +@read +@write ~a", "EVENT.TAKE b GROUP g", noKey],
-    ["+echo +@event ~a", take, "*-1"],
-    ["+echo +@read ~a", take, refused],
-    ["+echo +@write ~a", take, refused],
-    ["+echo +@read +@write -@event ~a", take, refused],
-    ["+echo +@read +@write -event.take ~a", take, refused],
-    ["+@all -@event +@read +@write ~a", take, refused],
-    ["+@all -@write ~a", take, "*-1"],
-  ]);
+  await checkRows(
+    t,
+    [],
+    [
+      ["+echo +@read +@write ~a", take, "*-1"],
+      ["+echo +@read +@write ~a", "EVENT.TAKE b GROUP g", noKey],
+      ["+echo +@event ~a", take, "*-1"],
+      ["+echo +@read ~a", take, refused],
+      ["+echo +@write ~a", take, refused],
+      ["+echo +@read +@write -@event ~a", take, refused],
+      ["+echo +@read +@write -event.take ~a", take, refused],
+      ["+@all -@event +@read +@write ~a", take, refused],
+      ["+@all -@write ~a", take, "*-1"],
+    ],
+  );
 });
 
 test("checkAccess: commands about a whole namespace need the right to it", async (t) => {
@@ -144,16 +155,20 @@ test("checkAccess: commands about a whole namespace need the right to it", async
   const all =
     "-NOPERM this user has no permissions to access all namespaces: " +
     "FLUSHDB applies to a single namespace";
-  const admin = await checkRows(t, ["SET a 1", "NAMESPACE CREATE team"], [
-    ...about.split(", ").map((command): Row => [rules, command, namespaceRefused.trimEnd()]),
-    [rules, "INFO keyspace", "$12 # Keyspace"],
-    [rules, "FLUSHALL", all],
-    [rules, "NAMESPACE USE team", "+OK"],
-    [rules, "SET a 2", "+OK"],
-    [rules, "DBSIZE", ":1"],
-    [rules, "FLUSHDB", "+OK"],
-    ["+@all ~a* allnamespaces", "FLUSHALL", "+OK"],
-  ]);
+  const admin = await checkRows(
+    t,
+    ["SET a 1", "NAMESPACE CREATE team"],
+    [
+      ...about.split(", ").map((command): Row => [rules, command, namespaceRefused.trimEnd()]),
+      [rules, "INFO keyspace", "$12 # Keyspace"],
+      [rules, "FLUSHALL", all],
+      [rules, "NAMESPACE USE team", "+OK"],
+      [rules, "SET a 2", "+OK"],
+      [rules, "DBSIZE", ":1"],
+      [rules, "FLUSHDB", "+OK"],
+      ["+@all ~a* allnamespaces", "FLUSHALL", "+OK"],
+    ],
+  );
   await admin.check("DBSIZE", ":0\r\n");
 });
 
@@ -226,7 +241,7 @@ test("ZWATCH tells nothing of a key that may not be read any more", async (t) =>
   const { admin, userWith } = await users(t);
   const bob = await userWith("+@all ~a");
   bob.ask("ZWATCH a");
-  for (let waiting = ""; !waiting.includes("blocked_clients:1"); ) {
+  for (let waiting = ""; !waiting.includes("blocked_clients:1");) {
     admin.ask("INFO clients");
     waiting = await admin.match(/blocked_clients:\d+\r\n.*\r\n\r\n$/s);
   }

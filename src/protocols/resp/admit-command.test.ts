@@ -11,7 +11,10 @@ test("admitCommand() counts each command of MULTI where it may run", async (t) =
   const uses = ["team", "none", "a..b"].flatMap((name) => [`NAMESPACE USE ${name}`, "INCR n"]);
   client.ask("MULTI", "INCR n", ...uses, "EXEC");
   assert.equal((await client.lines(16)).at(-1), ":3");
-  assert.deepEqual(engine.limits.list().map(({ used }) => used), [1, 3]);
+  assert.deepEqual(
+    engine.limits.list().map(({ used }) => used),
+    [1, 3],
+  );
 });
 
 test("admitLogin() refuses a connection too many, which is nobody else's then", async (t) => {

@@ -60,7 +60,13 @@ export function admitCommand(client: RespClient, limits: Limits, command: SentCo
 
 /** In one batch with its script, which could otherwise take the last request of a rate. */
 export function admitInScript(client: RespClient, command: SentCommand, run: object): void {
-  const { account, session, server: { engine: { limits } } } = client;
+  const {
+    account,
+    session,
+    server: {
+      engine: { limits },
+    },
+  } = client;
   if (limits?.isOn !== true) return;
   if (freeGroups.has(command.spec.group) || freeNames.has(command.spec.name)) return;
   const [namespaces, batch] = [[session.namespaceName], batches.get(client) ?? run];

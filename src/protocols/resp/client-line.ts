@@ -68,7 +68,9 @@ export function unknownClientLine(from: string, user: string): string {
 }
 
 function line(fields: Readonly<Record<string, string | number>>): string {
-  return Object.entries(fields).map(([name, value]) => `${name}=${value}`).join(" ");
+  return Object.entries(fields)
+    .map(([name, value]) => `${name}=${value}`)
+    .join(" ");
 }
 
 function flags(client: Client, isHeld: boolean): string {

@@ -21,7 +21,10 @@ export function stateOf(client: ConnectedClient) {
 /** Disconnects the client if its user was deleted meanwhile. */
 export function restoreState(client: ConnectedClient, state: object): void {
   const { user, namespace, attributes, fields } = state as NonNullable<ReturnType<typeof stateOf>>;
-  const { leader, engine: { users } } = client.server;
+  const {
+    leader,
+    engine: { users },
+  } = client.server;
   leader?.refresh("keys");
   const account = user === undefined ? users.default : users.find(user);
   if (account === undefined) return client.end();

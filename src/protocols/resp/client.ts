@@ -12,9 +12,17 @@ import type { WaitEnd } from "../clients.ts";
 import type { InteractiveTransaction } from "../../shard/interactive.ts";
 import type { Session } from "../../engine/sessions/session.ts";
 import { mayKnow } from "./client-tracking.ts";
-import type { ClientConnection, CommandQueue, CommandSpec } from "./command.ts";
-import type { CommandRouter, NamedConsumption } from "./command.ts";
-import type { ReplyMode, RespClient, RespServer, Tracking } from "./command.ts";
+import type {
+  ClientConnection,
+  CommandQueue,
+  CommandRouter,
+  CommandSpec,
+  NamedConsumption,
+  ReplyMode,
+  RespClient,
+  RespServer,
+  Tracking,
+} from "./command.ts";
 import type { CommandCounts } from "./command-stats.ts";
 import type { RespVersion } from "./reply-writer.ts";
 import { defaultSessionAttributes } from "./session-attributes.ts";

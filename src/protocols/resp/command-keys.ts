@@ -5,7 +5,10 @@ import type { CommandSpec } from "./command.ts";
 /** The keys among a command's arguments (without its name). */
 export function keysOf(spec: CommandSpec, args: readonly Buffer[]): readonly Buffer[] {
   if (spec.findKeys !== undefined) {
-    return spec.findKeys(args).map((index) => args[index]).filter((key) => key !== undefined);
+    return spec
+      .findKeys(args)
+      .map((index) => args[index])
+      .filter((key) => key !== undefined);
   }
   if (spec.keys === undefined || spec.keys.first === 0) return [];
   const { first, last, step } = spec.keys;

@@ -12,14 +12,17 @@ test("each command of a pipeline has a span, without its arguments", async (t) =
   await client.lines(6);
   await spans.ended("AUTH");
   const commands = spans.all.filter((span) => span.parentSpanContext === undefined);
-  assert.deepEqual(commands.map((span) => [spans.tree(span), failureOf(span)]), [
-    ["SET(log append(log sync))", undefined],
-    ["SET(log append(log sync))", undefined],
-    ["HGET", "WRONGTYPE"],
-    ["CLIENT ID", undefined],
-    ["cronosdb", "ERR"],
-    ["AUTH", "ERR"],
-  ]);
+  assert.deepEqual(
+    commands.map((span) => [spans.tree(span), failureOf(span)]),
+    [
+      ["SET(log append(log sync))", undefined],
+      ["SET(log append(log sync))", undefined],
+      ["HGET", "WRONGTYPE"],
+      ["CLIENT ID", undefined],
+      ["cronosdb", "ERR"],
+      ["AUTH", "ERR"],
+    ],
+  );
   assert.deepEqual(commands[0]?.attributes, {
     "db.system.name": "cronosdb",
     "db.operation.name": "SET",

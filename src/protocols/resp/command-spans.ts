@@ -73,7 +73,11 @@ export class CommandSpans {
       for (const { span, errorType } of done) endSpan(span, errorType ?? lost);
     };
     if (settled === undefined) end();
-    else settled.then(() => end(), (error: unknown) => end(errorTypeOf(error)));
+    else
+      settled.then(
+        () => end(),
+        (error: unknown) => end(errorTypeOf(error)),
+      );
   }
 }
 

@@ -12,7 +12,10 @@ test("CommandStats.of(): a time counts for the calls since the last one", () => 
   counts.took(5, true);
   assert.equal(counts.calls, 10);
   assert.equal(Math.round(counts.totalUs), 9 * 3 + 5_000);
-  assert.deepEqual(counts.histogram, [[4, 9], [8192, 10]]);
+  assert.deepEqual(counts.histogram, [
+    [4, 9],
+    [8192, 10],
+  ]);
   const [half, most] = [counts.percentile(50), counts.percentile(99)];
   assert.ok(half >= 3 && half < 3.3 && most >= 5_000 && most < 5_500, `${half} and ${most} µs`);
 });
@@ -23,7 +26,10 @@ test("CommandStats keeps times of any length, and none if told so", () => {
     counts.called();
     counts.took(ms, true);
   }
-  assert.deepEqual(counts.histogram.map(([, calls]) => calls), [2, 3]);
+  assert.deepEqual(
+    counts.histogram.map(([, calls]) => calls),
+    [2, 3],
+  );
   const silent = new CommandStats().of("set");
   silent.called();
   silent.took(1, false);
@@ -34,11 +40,20 @@ test("CommandStats.error() counts by the first word, and bounds how many there a
   const stats = new CommandStats();
   stats.of("get").rejected++;
   for (const text of ["ERR a", "ERR b", "WRONGTYPE c"]) stats.error(text);
-  assert.deepEqual([...stats.errors], [["ERR", 2], ["WRONGTYPE", 1]]);
+  assert.deepEqual(
+    [...stats.errors],
+    [
+      ["ERR", 2],
+      ["WRONGTYPE", 1],
+    ],
+  );
   for (let n = 0; n < 1_000; n++) stats.error(`E${n} x`);
   assert.equal(stats.errors.size, 129);
   assert.equal(stats.errorReplies, 1_003);
-  assert.deepEqual(stats.commands.map(({ name }) => name), ["get"]);
+  assert.deepEqual(
+    stats.commands.map(({ name }) => name),
+    ["get"],
+  );
   stats.reset();
   assert.deepEqual([stats.errors.size, stats.errorReplies, stats.commands.length], [0, 0, 0]);
 });

@@ -77,7 +77,10 @@ function queueOrRun(
   request.counts = client.counts;
   const command = request as CountedCommand;
   if (client.queue?.take(command, reply) === true) return undefined;
-  const { router, server: { oldReads } } = client;
+  const {
+    router,
+    server: { oldReads },
+  } = client;
   if (client.readsOld && oldReads !== undefined) return oldReads.run(client, command, reply);
   return router === undefined ? runCommand(client, command, reply) : router.run(command, reply);
 }

@@ -6,14 +6,10 @@ import { HttpWarning, isHttp } from "./http-request.ts";
 
 test("isHttp() knows the first words of a request", () => {
   const names = ["POST", "Host:", "host", "GET", "posts", ""];
-  assert.deepEqual(names.map((name) => isHttp(Buffer.from(name))), [
-    true,
-    true,
-    false,
-    false,
-    false,
-    false,
-  ]);
+  assert.deepEqual(
+    names.map((name) => isHttp(Buffer.from(name))),
+    [true, true, false, false, false, false],
+  );
 });
 
 test("HttpWarning tells once a minute", async () => {
@@ -23,19 +19,22 @@ test("HttpWarning tells once a minute", async () => {
   for (const address of ["a", "b"]) warning.closed(address);
   await clock.advance(60_000);
   warning.closed("c");
-  assert.deepEqual(told.map((text) => text.slice(16, 17)), ["a", "c"]);
+  assert.deepEqual(
+    told.map((text) => text.slice(16, 17)),
+    ["a", "c"],
+  );
 });
 
 for (const start of ["POST / HTTP/1.1", "PUT / HTTP/1.1\r\nHost: x"]) {
-  respScenario(`an HTTP request with ${start.slice(0, 4)} runs no command`, async (
-    { connect, faults },
-    client,
-  ) => {
-    client.send(`${start}\r\nContent-Length: 9\r\n\r\nput a 1\r\n`);
-    await client.expectEnd();
-    const other = await connect();
-    await other.check("fetch a", "$-1\r\n");
-    other.close();
-    assert.equal(faults.length, 1);
-  });
+  respScenario(
+    `an HTTP request with ${start.slice(0, 4)} runs no command`,
+    async ({ connect, faults }, client) => {
+      client.send(`${start}\r\nContent-Length: 9\r\n\r\nput a 1\r\n`);
+      await client.expectEnd();
+      const other = await connect();
+      await other.check("fetch a", "$-1\r\n");
+      other.close();
+      assert.equal(faults.length, 1);
+    },
+  );
 }

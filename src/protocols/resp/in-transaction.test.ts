@@ -36,7 +36,10 @@ test("every command has a role in transactions, and no other name has", () => {
     if (isKeyGroup(group) || group === "zmap" || group === "document") continue;
     assert.ok(listed.has(name.toLowerCase()), `${name} must be in the table of in-transaction.ts`);
   }
-  assert.deepEqual([...decidedNames].filter((name) => !known.has(name)), []);
+  assert.deepEqual(
+    [...decidedNames].filter((name) => !known.has(name)),
+    [],
+  );
 });
 
 test("MULTI queues what EXEC can run, and refuses the rest at once", async () => {

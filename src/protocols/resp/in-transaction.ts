@@ -45,7 +45,10 @@ const names: Readonly<Record<TransactionRole, string>> = {
 
 const roles: ReadonlyMap<string, TransactionRole> = new Map(
   (Object.keys(names) as TransactionRole[]).flatMap((role) => {
-    return names[role].trim().split(/\s+/).map((name) => [name, role] as const);
+    return names[role]
+      .trim()
+      .split(/\s+/)
+      .map((name) => [name, role] as const);
   }),
 );
 

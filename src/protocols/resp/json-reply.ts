@@ -6,7 +6,12 @@ import { isUtf8 } from "node:buffer";
 import { assert } from "../../base/assert.ts";
 
 export type JsonReply =
-  string | number | boolean | null | readonly JsonReply[] | { readonly [name: string]: JsonReply };
+  | string
+  | number
+  | boolean
+  | null
+  | readonly JsonReply[]
+  | { readonly [name: string]: JsonReply };
 
 /** `bytes` are one whole reply, as ReplyWriter writes it. */
 export function jsonReply(bytes: Buffer): JsonReply {

@@ -30,7 +30,10 @@ export function address(client: RespClient): { readonly host: string; readonly p
 
 function addressOf(text: string): { readonly host: string; readonly port: number } {
   const colon = text.lastIndexOf(":");
-  const host = text.slice(0, colon).replace(/^::ffff:/, "").replace(/^\[(.*)\]$/, "$1");
+  const host = text
+    .slice(0, colon)
+    .replace(/^::ffff:/, "")
+    .replace(/^\[(.*)\]$/, "$1");
   return { host, port: Number(text.slice(colon + 1)) };
 }
 
@@ -73,7 +76,10 @@ export function knownShards(client: RespClient): readonly KnownShard[] {
     const nodes = knownNodes(client);
     return [{ ranges: [[0, SLOTS - 1]], nodes, isUp: nodes.some(({ isLeader }) => isLeader) }];
   }
-  const { links, routes: { map } } = routing.shards;
+  const {
+    links,
+    routes: { map },
+  } = routing.shards;
   const settled = map.settled().ranges;
   return [...new Set([...map.shards, links.own])].map((shard) => {
     const { host, port } = routing.portOf(shard) ?? {};

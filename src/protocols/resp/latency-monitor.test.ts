@@ -10,7 +10,10 @@ test("LatencyMonitor keeps the longest of each second, for the last 160 of them"
   assert.deepEqual(monitor.names, []);
   monitor.thresholdMs = 100;
   for (const ms of [99, 300, 100, 200]) monitor.add("command", ms);
-  assert.deepEqual(monitor.history("command").map(({ ms }) => ms), [300]);
+  assert.deepEqual(
+    monitor.history("command").map(({ ms }) => ms),
+    [300],
+  );
   for (let second = 0; second < 200; second++) {
     await clock.advance(1_000);
     monitor.add("command", 100 + second);

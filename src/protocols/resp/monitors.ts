@@ -12,7 +12,10 @@ const SHOWN_BYTES_MAX = 64 * 1024;
 
 const escapes: ReadonlyMap<number, string> = new Map(
   Object.entries({ "\\": "\\\\", '"': '\\"', "\n": "\\n", "\r": "\\r", "\t": "\\t" })
-    .concat([["\u0007", "\\a"], ["\b", "\\b"]])
+    .concat([
+      ["\u0007", "\\a"],
+      ["\b", "\\b"],
+    ])
     .map(([character, shown]) => [character.charCodeAt(0), shown]),
 );
 
@@ -73,7 +76,9 @@ export class Monitors {
     if (spec.flags.includes("admin") || spec.flags.includes("skip-monitor")) return;
     const ms = this.#clock.now();
     const time = `${Math.floor(ms / 1_000)}.${String(Math.floor(ms % 1_000)).padStart(3, "0")}000`;
-    const words = withoutSecrets([name, ...args]).map(quoted).join(" ");
+    const words = withoutSecrets([name, ...args])
+      .map(quoted)
+      .join(" ");
     const database = databaseOfPath(namespace);
     const line = Buffer.from(`+${time} [${database} ${address}] ${words}\r\n`, "latin1");
     this.others?.show(line);

@@ -115,7 +115,10 @@ export class OutputQueue {
       entry.fill(given, 1);
     };
     this.#waitingBytes += bytes.length;
-    settled.then(() => fill(bytes), (error: unknown) => fill(instead(error)));
+    settled.then(
+      () => fill(bytes),
+      (error: unknown) => fill(instead(error)),
+    );
   }
 
   /** See ClientConnection. */

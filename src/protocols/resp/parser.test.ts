@@ -17,7 +17,7 @@ const good: readonly (readonly [string, string[][]])[] = [
   ["*0\r\n*-1\r\n*1\r\n$1\r\na\r\n", [["a"]]],
   ["PING\r\n", [["PING"]]],
   ["PING\n\r\n\nGET  a\tb \r\n", [["PING"], ["GET", "a", "b"]]],
-  ['SET a "b c\\x41\\n\\"" \'d\\\'\'\r\n', [["SET", "a", 'b cA\n"', "d'"]]],
+  ["SET a \"b c\\x41\\n\\\"\" 'd\\''\r\n", [["SET", "a", 'b cA\n"', "d'"]]],
   ['SET a ""\r\n', [["SET", "a", ""]]],
   ["*1\r\n$4\r\nPING\r\nPING\r\n*1\r\n$1", [["PING"], ["PING"]]],
 ];

@@ -16,7 +16,13 @@ test("categoriesByName has categories that there are, and says whether a command
 
 test("absent commands and categories are those that no command has", () => {
   const all = withSecondWords(commandTable);
-  assert.deepEqual(all.filter(({ name }) => absentCommands.has(name.toLowerCase())), []);
+  assert.deepEqual(
+    all.filter(({ name }) => absentCommands.has(name.toLowerCase())),
+    [],
+  );
   const used = new Set(all.flatMap(ruleCategoriesOf));
-  assert.deepEqual([...absentCategories], redisCategories.filter((name) => !used.has(name)));
+  assert.deepEqual(
+    [...absentCategories],
+    redisCategories.filter((name) => !used.has(name)),
+  );
 });

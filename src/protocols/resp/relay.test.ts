@@ -37,9 +37,7 @@ test("a login that is wrong here is checked where the database is led", async (t
   await client.expect("+OK\r\n+PONG\r\n");
 });
 
-test("CLIENT TRACKING goes on where the database is led, unless it depends on this node", async (
-  t,
-) => {
+test("CLIENT TRACKING goes on where the database is led, unless it depends on this node", async (t) => {
   const { connect, led } = await followingServer(t);
   const client = await connect();
   client.ask("CLIENT ID", "HELLO 3", "READONLY", "CLIENT TRACKING ON", "READWRITE");

@@ -18,8 +18,10 @@ import { endOfReplies } from "./skip-replies.ts";
 
 /** Commands about the connection and the node. */
 const answeredHere = new Set(
-  ("ping echo hello auth quit reset select client command cluster info role readonly readwrite " +
-    "asking time slowlog latency").split(" "),
+  (
+    "ping echo hello auth quit reset select client command cluster info role readonly readwrite " +
+    "asking time slowlog latency"
+  ).split(" "),
 );
 /** Those that change what later commands do: they are repeated where the connection goes on. */
 const repeated = new Set(["hello", "auth", "select", "client"]);

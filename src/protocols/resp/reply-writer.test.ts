@@ -26,14 +26,21 @@ const cases: readonly (readonly [string, (reply: ReplyWriter) => void, string, s
   ["double()", (reply) => reply.double(1.5), "$3\r\n1.5\r\n", ",1.5\r\n"],
   ["double() without end", (reply) => reply.double(-Infinity), "$4\r\n-inf\r\n", ",-inf\r\n"],
   ["boolean()", (reply) => reply.boolean(true), ":1\r\n", "#t\r\n"],
-  ["bigNumber()", (reply) => reply.bigNumber(10n ** 20n), `$21\r\n1${"0".repeat(20)}\r\n`,
-    `(1${"0".repeat(20)}\r\n`],
+  [
+    "bigNumber()",
+    (reply) => reply.bigNumber(10n ** 20n),
+    `$21\r\n1${"0".repeat(20)}\r\n`,
+    `(1${"0".repeat(20)}\r\n`,
+  ],
   ["verbatim()", (reply) => reply.verbatim("ab"), "$2\r\nab\r\n", "=6\r\ntxt:ab\r\n"],
 ];
 
 for (const [name, write, resp2, resp3 = resp2] of cases) {
   test(`ReplyWriter.${name} in RESP2 and RESP3`, () => {
-    for (const [version, expected] of [[2, resp2], [3, resp3]] as const) {
+    for (const [version, expected] of [
+      [2, resp2],
+      [3, resp3],
+    ] as const) {
       const reply = new ReplyWriter();
       reply.version = version;
       write(reply);

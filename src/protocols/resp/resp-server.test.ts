@@ -7,7 +7,10 @@ test("ListeningServer.watchUsers: other users' connections stay", async (t) => {
   t.after(() => database.close());
   const [admin, bob, eve] = await Promise.all([0, 1, 2].map(() => database.connect()));
   assert.ok(admin !== undefined && bob !== undefined && eve !== undefined);
-  for (const [name, client] of [["bob", bob], ["eve", eve]] as const) {
+  for (const [name, client] of [
+    ["bob", bob],
+    ["eve", eve],
+  ] as const) {
     await admin.check(`ACL SETUSER ${name} on nopass +@all`, "+OK\r\n");
     await client.check(`AUTH ${name} any`, "+OK\r\n");
   }

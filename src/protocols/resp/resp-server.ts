@@ -7,8 +7,7 @@ import type { Limits } from "../../engine/limits/limits.ts";
 import type { Clock } from "../../ports/clock.ts";
 import { Clients } from "../clients.ts";
 import type { LeaderRoute } from "../leader-route.ts";
-import type { CommandLookup, RespClient } from "./command.ts";
-import type { RespEngine, RespServer } from "./command.ts";
+import type { CommandLookup, RespClient, RespEngine, RespServer } from "./command.ts";
 import { HttpWarning } from "./http-request.ts";
 import { MessageEncoder } from "./subscriptions.ts";
 

@@ -56,7 +56,10 @@ function failed(client: RespClient, command: CountedCommand): void {
  * Notes how long the command took that ran last, if one did: EXEC is not slow, but what it does.
  */
 export function noteTime(client: RespClient, command: SentCommand, ms: number): void {
-  const { ran, server: { clients } } = client;
+  const {
+    ran,
+    server: { clients },
+  } = client;
   if (ran === undefined) return;
   client.ran = undefined;
   ran.took(ms, clients.stats.keepsHistograms);

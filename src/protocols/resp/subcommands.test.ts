@@ -14,9 +14,14 @@ const spec: CommandSpec = {
   handler: () => {},
 };
 
-const check = (...words: readonly string[]) => () => {
-  checkSubcommand(spec, words.map((word) => Buffer.from(word)));
-};
+const check =
+  (...words: readonly string[]) =>
+  () => {
+    checkSubcommand(
+      spec,
+      words.map((word) => Buffer.from(word)),
+    );
+  };
 
 test("checkSubcommand() wants a second word that there is, and its number of arguments", () => {
   assert.doesNotThrow(check("GET", "a"));

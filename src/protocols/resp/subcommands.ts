@@ -69,9 +69,7 @@ export function withSubcommands(command: string, rows: Subcommands) {
 /** The error for an unknown subcommand. */
 function unknownSubcommand(command: string, name: string): ReplyError {
   const shown = name.slice(0, 128);
-  return new ReplyError(
-    `ERR unknown subcommand '${shown}'. Try ${command.toUpperCase()} HELP.`,
-  );
+  return new ReplyError(`ERR unknown subcommand '${shown}'. Try ${command.toUpperCase()} HELP.`);
 }
 
 /** The error of a subcommand with optional arguments, whose arity is only a minimum. */

@@ -29,11 +29,10 @@ test("Words refuses what is no integer", () => {
 
 test("Words.options() takes each name once, with a value", () => {
   const options = words("limit 5 FROM x").options(["LIMIT", "FROM"]);
-  assert.deepEqual([options.integer("LIMIT"), options.text("FROM"), options.text("TO")], [
-    5,
-    "x",
-    undefined,
-  ]);
+  assert.deepEqual(
+    [options.integer("LIMIT"), options.text("FROM"), options.text("TO")],
+    [5, "x", undefined],
+  );
   assert.throws(() => words("LIMIT -1").options(["LIMIT"]).integer("LIMIT"), /0 or more/);
   for (const text of ["LIMIT", "OTHER 1", "LIMIT 1 LIMIT 2"]) {
     assert.throws(() => words(text).options(["LIMIT"]), /syntax error/);

@@ -7,10 +7,10 @@ test("parseOrigins() reads origins as browsers send them, * and off", () => {
     ["off", []],
     ["*", ["*"]],
     ["https://app.example", ["https://app.example"]],
-    ["https://App.example:443/ , http://localhost:3000", [
-      "https://app.example",
-      "http://localhost:3000",
-    ]],
+    [
+      "https://App.example:443/ , http://localhost:3000",
+      ["https://app.example", "http://localhost:3000"],
+    ],
     ["chrome-extension://abcdef", ["chrome-extension://abcdef"]],
     ["", undefined],
     ["app.example", undefined],

@@ -32,9 +32,12 @@ test("credentialsReader() says what is wrong with a file, without its content", 
   ] as const;
   for (const [setting, content, expected] of cases) {
     const { path } = writeFiles(t, { path: content });
-    assert.throws(() => credentialsReader({ setting, path }), (error) => {
-      assert.match(String(error), expected);
-      return !inspect(error).includes(seed.slice(10, 40));
-    });
+    assert.throws(
+      () => credentialsReader({ setting, path }),
+      (error) => {
+        assert.match(String(error), expected);
+        return !inspect(error).includes(seed.slice(10, 40));
+      },
+    );
   }
 });

@@ -72,11 +72,14 @@ test("serverConfig: errors in the settings of a cluster show no secret", () => {
     { cluster: "a", "cluster-monitor": "http://me:secret@a:8222" },
   ];
   for (const given of cases) {
-    assert.throws(() => configOf({ "node-id": "n1", ...given }), (error) => {
-      assert.match(String(error), /(?:Refused|Invalid) --cluster/);
-      assert.doesNotMatch(inspect(error), /:secret|secret[@/,]|SUSECRET/);
-      return true;
-    });
+    assert.throws(
+      () => configOf({ "node-id": "n1", ...given }),
+      (error) => {
+        assert.match(String(error), /(?:Refused|Invalid) --cluster/);
+        assert.doesNotMatch(inspect(error), /:secret|secret[@/,]|SUSECRET/);
+        return true;
+      },
+    );
   }
 });
 

@@ -4,10 +4,12 @@ import { formatDuration, formatSize, parseDuration, parseSize } from "./units.ts
 
 export const path = z.string().min(1, { error: "a path" });
 
-export const flag = z.preprocess(
-  plainWord,
-  z.union([z.boolean(), z.literal(["true", "false", "1", "0"])], { error: "true or false" }),
-).transform((value) => value === true || value === "true" || value === "1");
+export const flag = z
+  .preprocess(
+    plainWord,
+    z.union([z.boolean(), z.literal(["true", "false", "1", "0"])], { error: "true or false" }),
+  )
+  .transform((value) => value === true || value === "true" || value === "1");
 
 /** A value read from text (or from a JSON number) by `parse`. */
 export function parsed<T>(parse: (text: string) => T | undefined, expected: string) {

@@ -9,8 +9,13 @@ import { collectDefaultMetrics, Counter, Gauge, Histogram, Registry } from "prom
 import type { ClusterView, NodeView } from "../../cluster/cluster-view.ts";
 import type { LimitFigures } from "../../engine/limits/limits.ts";
 import { engineCounters, engineTimings } from "../../engine/common/metrics.ts";
-import type { EngineCounter, EngineMetrics, EngineStats } from "../../engine/common/metrics.ts";
-import type { EngineTiming, StatsSource } from "../../engine/common/metrics.ts";
+import type {
+  EngineCounter,
+  EngineMetrics,
+  EngineStats,
+  EngineTiming,
+  StatsSource,
+} from "../../engine/common/metrics.ts";
 import type { UdpCounts } from "../../protocols/udp/listen.ts";
 import type { CallObservation } from "../../protocols/grpc/services/open-call.ts";
 import type { HttpObservation } from "../../protocols/http/http-server.ts";
@@ -309,10 +314,8 @@ export class ServerMetrics implements EngineMetrics {
       () => this.#validTo() / 1_000,
     );
     this.#gauge("cronosdb_resp_clients", "RESP clients connected", () => this.#resp().clients);
-    this.#gauge(
-      "cronosdb_mongo_clients",
-      "Clients of MongoDB's protocol connected",
-      () => this.#mongoClients(),
+    this.#gauge("cronosdb_mongo_clients", "Clients of MongoDB's protocol connected", () =>
+      this.#mongoClients(),
     );
     const totals = { connections: "RESP connections accepted", commands: "RESP commands run" };
     this.#counters("resp_", totals, (name) => this.#resp()[name]);

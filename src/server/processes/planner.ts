@@ -132,7 +132,12 @@ export class Planner {
 
   /** By the tip: a change that is not durable yet may need a shard again. */
   #tell(engine: Engine, isReached: boolean, announced?: Assignment): void {
-    const { shardParts: { shard: { tip } }, seriesModels } = engine;
+    const {
+      shardParts: {
+        shard: { tip },
+      },
+      seriesModels,
+    } = engine;
     const assignment = this.#parts.isNode ? (announced ?? planIn(tip)) : {};
     const stored = storedShards(tip);
     const count = countAllKeys(tip) + seriesModels.catalog.databases.length;

@@ -56,7 +56,9 @@ export function startSdk(
   });
   const root = new TraceIdRatioBasedSampler(ratio);
   const provider = new TracerProvider({
-    resource: defaultResource().merge(own).merge(detectResources({ detectors: [envDetector] })),
+    resource: defaultResource()
+      .merge(own)
+      .merge(detectResources({ detectors: [envDetector] })),
     sampler: isParentBased ? new ParentBasedSampler({ root }) : root,
     spanProcessors,
   });

@@ -35,9 +35,11 @@ export class BucketLoads implements UnitKind {
     [this.#host, this.#placer] = [host, placer];
     this.#service = host.links.offer<Calls>("bucket loads", {
       take: () => {
-        return new Map(Array.from(host.traffic.takeCounts(), ([id, calls]) => {
-          return [id, { calls, bytes: figuresOf(host.shard.tip, id).bytes }];
-        }));
+        return new Map(
+          Array.from(host.traffic.takeCounts(), ([id, calls]) => {
+            return [id, { calls, bytes: figuresOf(host.shard.tip, id).bytes }];
+          }),
+        );
       },
     });
   }

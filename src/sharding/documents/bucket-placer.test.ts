@@ -11,7 +11,10 @@ test("buckets leave a drained shard, and a divided one spreads to a new shard", 
   await assert.rejects(db.move("whole", 2), /Shard must be one of 0: got 2/);
   await db.all.spreadOver(3);
   await db.all.time.advance(1_000);
-  assert.ok(db.stored().every((count) => count > 15), String(db.stored()));
+  assert.ok(
+    db.stored().every((count) => count > 15),
+    String(db.stored()),
+  );
   assert.deepEqual(await db.find("b", {}, 2), numbered(90));
 });
 

@@ -13,8 +13,13 @@ import type { MaybePromise } from "../../engine/documents/documents-api.ts";
 import { connectionClosed } from "../../engine/sessions/call-context.ts";
 import type { CallContext } from "../../engine/sessions/call-context.ts";
 import type { Bucket } from "../../models/documents/bucket.ts";
-import { bucketAway, isBucketAway, isHeld, isOnlyOn } from "../../models/documents/placement.ts";
-import { placementOf } from "../../models/documents/placement.ts";
+import {
+  bucketAway,
+  isBucketAway,
+  isHeld,
+  isOnlyOn,
+  placementOf,
+} from "../../models/documents/placement.ts";
 import { sleep } from "../../ports/sleep.ts";
 import { bucketMoved, voided } from "../links/own-shard.ts";
 import { isAnswerLost, notDone } from "../transactions/coordinator.ts";

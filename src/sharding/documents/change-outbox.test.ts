@@ -1,7 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { batchOf, BucketShards, cursorIdOf } from "../../../test/support/spread-buckets.ts";
-import { numbered } from "../../../test/support/spread-buckets.ts";
+import {
+  batchOf,
+  BucketShards,
+  cursorIdOf,
+  numbered,
+} from "../../../test/support/spread-buckets.ts";
 import type { Plain } from "../../../test/support/spread-buckets.ts";
 import { changeKey } from "../../models/documents/rows.ts";
 

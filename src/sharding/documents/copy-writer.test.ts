@@ -12,7 +12,10 @@ test("a move lists all duplicate ids, and succeeds once they are deleted", async
   assert.equal((await db.find("b", { filter: { _id: 1 } })).length, 3);
   await db.run({ delete: "b", deletes: [{ q: { k: { $ne: keyOn(1) } }, limit: 0 }] });
   await db.move("b", 0);
-  assert.deepEqual(await db.find("b"), [1, 2, 3].map((_id) => ({ _id, k: keyOn(1) })));
+  assert.deepEqual(
+    await db.find("b"),
+    [1, 2, 3].map((_id) => ({ _id, k: keyOn(1) })),
+  );
 });
 
 test("a move keeps the newest version of documents that change their shard", async (t) => {

@@ -14,13 +14,21 @@ import { findElement } from "../../bson/read.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import { lostAnswer } from "../../cluster/link.ts";
 import { allEnded } from "../../engine/common/all-ended.ts";
-import type { FailedStatement, InsertRequest } from "../../engine/documents/documents-api.ts";
-import type { InsertResult, MaybePromise } from "../../engine/documents/documents-api.ts";
+import type {
+  FailedStatement,
+  InsertRequest,
+  InsertResult,
+  MaybePromise,
+} from "../../engine/documents/documents-api.ts";
 import { isOfDocument } from "../../engine/documents/insert-documents.ts";
 import { idKeyOf, idName } from "../../models/documents/bucket-writer.ts";
 import { scopeOf } from "../../models/documents/change-scope.ts";
-import { hasScatteredIds, placementOf } from "../../models/documents/placement.ts";
-import { shardOfDocument, shardOfSlot } from "../../models/documents/placement.ts";
+import {
+  hasScatteredIds,
+  placementOf,
+  shardOfDocument,
+  shardOfSlot,
+} from "../../models/documents/placement.ts";
 import type { Layout } from "../../models/documents/placement.ts";
 import type { BucketRoutes, Target } from "./bucket-routes.ts";
 import { sumOf } from "./divided-reads.ts";

@@ -23,7 +23,10 @@ test("text, geo and vector searches have the same results after a division", asy
     return { _id, text: `${"red ".repeat(_id % 7)}fox`, at: [_id, 1], v: [1, _id / 9] };
   });
   await db.run({ insert: "b", documents });
-  const indexes = [{ key: { text: "text" }, name: "t" }, { key: { at: "2dsphere" }, name: "g" }];
+  const indexes = [
+    { key: { text: "text" }, name: "t" },
+    { key: { at: "2dsphere" }, name: "g" },
+  ];
   await db.run({ createIndexes: "b", indexes });
   const fields = [{ type: "vector", path: "v", numDimensions: 2, similarity: "cosine" }];
   const index = { name: "v", type: "vectorSearch", definition: { fields } };

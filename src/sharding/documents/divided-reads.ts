@@ -6,10 +6,16 @@ import { encodeDocument } from "../../bson/write.ts";
 import { allEnded } from "../../engine/common/all-ended.ts";
 import type { DistinctRequest, ScanRequest } from "../../engine/documents/document-calls.ts";
 import { StepCursor } from "../../engine/documents/document-cursor.ts";
-import type { BucketRequest, BucketStats } from "../../engine/documents/documents-api.ts";
-import type { DocumentCursor, ExplainRequest } from "../../engine/documents/documents-api.ts";
-import type { Explanation, FindRequest } from "../../engine/documents/documents-api.ts";
-import type { MaybePromise, VectorRequest } from "../../engine/documents/documents-api.ts";
+import type {
+  BucketRequest,
+  BucketStats,
+  DocumentCursor,
+  ExplainRequest,
+  Explanation,
+  FindRequest,
+  MaybePromise,
+  VectorRequest,
+} from "../../engine/documents/documents-api.ts";
 import { ListedCursor } from "../../engine/documents/few-documents.ts";
 import { distinctIn } from "../../engine/documents/read-documents.ts";
 import { collationOf, queryContext } from "../../engine/documents/selection.ts";
@@ -100,7 +106,10 @@ export class DividedReads {
 
   async searchVectors(target: Target, request: VectorRequest): Promise<readonly VectorMatch[]> {
     const all = await this.#read(target, "searchVectors", request);
-    return all.flat().sort((a, b) => b.score - a.score).slice(0, request.count);
+    return all
+      .flat()
+      .sort((a, b) => b.score - a.score)
+      .slice(0, request.count);
   }
 
   async stats(target: Target, request: BucketRequest): Promise<BucketStats> {

@@ -9,9 +9,13 @@ import { encodeDocument } from "../../bson/write.ts";
 import { allEnded } from "../../engine/common/all-ended.ts";
 import { idOf } from "../../engine/documents/buckets.ts";
 import { firstDocument } from "../../engine/documents/document-cursor.ts";
-import type { DeleteRequest, DeleteResult } from "../../engine/documents/documents-api.ts";
-import type { ModifyRequest, UpdateRequest } from "../../engine/documents/documents-api.ts";
-import type { UpdateResult } from "../../engine/documents/documents-api.ts";
+import type {
+  DeleteRequest,
+  DeleteResult,
+  ModifyRequest,
+  UpdateRequest,
+  UpdateResult,
+} from "../../engine/documents/documents-api.ts";
 import { withIds } from "../../engine/documents/update-documents.ts";
 import type { CallContext } from "../../engine/sessions/call-context.ts";
 import { placementOf, shardOfDocument, shardOfSlot } from "../../models/documents/placement.ts";

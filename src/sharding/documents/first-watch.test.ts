@@ -1,7 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { batchOf, BucketShards, cursorIdOf } from "../../../test/support/spread-buckets.ts";
-import { numbered, retryable } from "../../../test/support/spread-buckets.ts";
+import {
+  batchOf,
+  BucketShards,
+  cursorIdOf,
+  numbered,
+  retryable,
+} from "../../../test/support/spread-buckets.ts";
 import type { Plain } from "../../../test/support/spread-buckets.ts";
 
 function stream(startAtOperationTime?: unknown): Plain {

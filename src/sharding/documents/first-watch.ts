@@ -108,7 +108,11 @@ export class FirstWatch {
 
   /** Undefined: a shard has failed, or does not answer. */
   #answers<T>(calls: readonly Promise<T>[]): Promise<T[] | undefined> {
-    return within(this.#host.clock, ANSWER_MS_MAX, Promise.all(calls).catch(() => undefined));
+    return within(
+      this.#host.clock,
+      ANSWER_MS_MAX,
+      Promise.all(calls).catch(() => undefined),
+    );
   }
 
   #write<T>(operation: (tx: Transaction) => T): T {

@@ -1,7 +1,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { batchOf, BucketShards, cursorIdOf } from "../../../test/support/spread-buckets.ts";
-import { errorCodeOf, keyOn, updateOf } from "../../../test/support/spread-buckets.ts";
+import {
+  batchOf,
+  BucketShards,
+  cursorIdOf,
+  errorCodeOf,
+  keyOn,
+  updateOf,
+} from "../../../test/support/spread-buckets.ts";
 import { mongoCodes } from "../../mql/mql-error.ts";
 
 const insertOn = (shard: number) => ({ insert: "b", documents: [{ _id: 1, k: keyOn(shard) }] });
@@ -11,7 +17,10 @@ const remove = (shard: number) => {
 
 test("an insert waits until another shard's insert or delete of the _id is durable", async (t) => {
   const db = await BucketShards.divided(t, 0, "k");
-  const cases = [[insertOn(2), mongoCodes.DuplicateKey], [remove(2), undefined]] as const;
+  const cases = [
+    [insertOn(2), mongoCodes.DuplicateKey],
+    [remove(2), undefined],
+  ] as const;
   for (const [write, code] of cases) {
     const sync = db.holdSyncs(2);
     assert.ok(await db.all.waits(db.send(write)));

@@ -11,7 +11,10 @@ test("an id that is revoked before or after its answer is undecided, unless it i
   all.revoke(["early", "taken"]);
   reservation.answer(rows, new Map([["taken", 2]]));
   all.revoke(["late", "taken"]);
-  assert.deepEqual(rows.map((row) => reservation.add(row)), ["undecided", "undecided", "free", 2]);
+  assert.deepEqual(
+    rows.map((row) => reservation.add(row)),
+    ["undecided", "undecided", "free", 2],
+  );
 });
 
 test("closing a reservation keeps the other reservations of its ids", async () => {
@@ -22,5 +25,8 @@ test("closing a reservation keeps the other reservations of its ids", async () =
   const closed = first.whenClosed();
   first.close();
   await closed;
-  assert.deepEqual([...all.holding(["row"])].map((each) => each === second), [true]);
+  assert.deepEqual(
+    [...all.holding(["row"])].map((each) => each === second),
+    [true],
+  );
 });

@@ -1,7 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { batchOf, BucketShards, cursorIdOf } from "../../../test/support/spread-buckets.ts";
-import { numbered, retryable } from "../../../test/support/spread-buckets.ts";
+import {
+  batchOf,
+  BucketShards,
+  cursorIdOf,
+  numbered,
+  retryable,
+} from "../../../test/support/spread-buckets.ts";
 import { entriesHead } from "../../models/documents/rows.ts";
 
 test("an update of one document changes its shard key once, and is one event", async (t) => {
@@ -20,7 +25,10 @@ test("an update of one document changes its shard key once, and is one event", a
     assert.deepEqual(db.stored(entriesHead(0)), db.stored());
   }
   const events = batchOf(await db.run({ getMore: cursorIdOf(stream), collection: "b" }));
-  assert.deepEqual(events.map((each) => each["operationType"]), Array(9).fill("update"));
+  assert.deepEqual(
+    events.map((each) => each["operationType"]),
+    Array(9).fill("update"),
+  );
 });
 
 test("a duplicate, a rollback and an update of many leave the shard key as it was", async (t) => {

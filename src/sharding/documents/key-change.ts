@@ -5,8 +5,11 @@
  * is checked like an insert (unique-ids.ts), which also brings the change event along.
  */
 import { assert, must } from "../../base/assert.ts";
-import type { InsertRequest, MaybePromise } from "../../engine/documents/documents-api.ts";
-import type { KeyChange } from "../../engine/documents/documents-api.ts";
+import type {
+  InsertRequest,
+  KeyChange,
+  MaybePromise,
+} from "../../engine/documents/documents-api.ts";
 import { afterwards } from "../../engine/documents/soon.ts";
 import type { CallContext } from "../../engine/sessions/call-context.ts";
 import { rowOf } from "../../models/documents/bucket-writer.ts";

@@ -1,7 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { BucketShards, errorCodeOf, keyOn } from "../../../test/support/spread-buckets.ts";
-import { numbered, updateOf } from "../../../test/support/spread-buckets.ts";
+import {
+  BucketShards,
+  errorCodeOf,
+  keyOn,
+  numbered,
+  updateOf,
+} from "../../../test/support/spread-buckets.ts";
 import { mongoCodes } from "../../mql/mql-error.ts";
 
 const multi = { multi: true };
@@ -32,7 +37,10 @@ test("a write of many sees the earlier statements of its batch, with any _id", a
   const upserts = ids.map((_id, k) => ({ q: { _id, k }, u: { $set: { n: 0 } }, upsert: true }));
   const all = { q: {}, u: { $inc: { n: 1 } }, ...multi, collation: { locale: "en", strength: 1 } };
   await db.run({ update: "b", updates: [...upserts, all] });
-  assert.deepEqual((await db.find("b")).map(({ n }) => n), ids.map(() => 1));
+  assert.deepEqual(
+    (await db.find("b")).map(({ n }) => n),
+    ids.map(() => 1),
+  );
   const invalid = await db.ask(updateOf({ n: 7 }, { $wrong: { n: 1 } }, multi));
   assert.equal(errorCodeOf(invalid), mongoCodes.FailedToParse);
 });

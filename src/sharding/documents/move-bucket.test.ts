@@ -20,5 +20,11 @@ test("no request fails and no write is lost while a bucket moves", async (t) => 
   state.isOver = true;
   await db.all.until(Promise.all(writers));
   assert.equal((await db.find("b", { filter: { n: state.n } })).length, 9);
-  assert.deepEqual([db.stored(), db.stored(entriesHead(0))], [[0, 0, 1_200], [0, 0, 1_200]]);
+  assert.deepEqual(
+    [db.stored(), db.stored(entriesHead(0))],
+    [
+      [0, 0, 1_200],
+      [0, 0, 1_200],
+    ],
+  );
 });

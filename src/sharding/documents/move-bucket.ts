@@ -47,7 +47,12 @@ export async function moveBucket(host: MovesHost, bucket: Bucket, layout: Layout
 
 /** Drops the copies of all moves that are stored, and lets their calls continue. */
 export function cancelMoves(host: DocumentsHost): Promise<void> {
-  const { shard, parts: { buckets: { catalog } } } = host;
+  const {
+    shard,
+    parts: {
+      buckets: { catalog },
+    },
+  } = host;
   const moving = (view: ReadView) => [...catalog.list(view)].filter((each) => each.placement?.move);
   return host.tasks.retryUntilDone("Cancelling moves of buckets", async () => {
     if (moving(shard.tip).length === 0) return;

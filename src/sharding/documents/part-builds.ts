@@ -49,7 +49,10 @@ export class PartBuilds {
     const name = { namespaceId: bucket.namespaceId, name: bucket.name };
     while ((await within(clock, PROGRESS_MS, Promise.all(builds))) === undefined) {
       const asked = others.map((each) => service.call(each, "progress", name, indexId));
-      this.progress.set(indexId, (await Promise.all(asked)).reduce((sum, each) => sum + each));
+      this.progress.set(
+        indexId,
+        (await Promise.all(asked)).reduce((sum, each) => sum + each),
+      );
     }
     this.progress.set(indexId, others.length);
   }

@@ -1,8 +1,12 @@
 /** One call on this shard's part of a bucket, in each of the modes that the router uses. */
 import { must } from "../../base/assert.ts";
 import { CronosError } from "../../base/errors.ts";
-import type { AggregateRequest, DeleteRequest } from "../../engine/documents/documents-api.ts";
-import type { KeyChange, MaybePromise } from "../../engine/documents/documents-api.ts";
+import type {
+  AggregateRequest,
+  DeleteRequest,
+  KeyChange,
+  MaybePromise,
+} from "../../engine/documents/documents-api.ts";
 import { atOnce } from "../../engine/documents/soon.ts";
 import type { CallContext } from "../../engine/sessions/call-context.ts";
 import { hasScatteredIds } from "../../models/documents/placement.ts";

@@ -8,8 +8,11 @@ import { memoize } from "../../base/maps.ts";
 import { byProcess } from "../../cluster/links.ts";
 import type { Service } from "../../cluster/links.ts";
 import { META } from "../../cluster/slot-map.ts";
-import type { AggregateRequest } from "../../engine/documents/documents-api.ts";
-import type { DocumentCursor, MaybePromise } from "../../engine/documents/documents-api.ts";
+import type {
+  AggregateRequest,
+  DocumentCursor,
+  MaybePromise,
+} from "../../engine/documents/documents-api.ts";
 import { noteUnseen } from "../../engine/documents/unseen-changes.ts";
 import { Interruptions } from "../../engine/sessions/interruptions.ts";
 import type { CallContext } from "../../engine/sessions/call-context.ts";

@@ -12,7 +12,13 @@ test("a read that waits for a shard sees a moving or replaced document once", as
     () => db.send(remove, 2).then(() => db.send(insertOn(1), 2)),
   ];
   // The longer wait outlasts the first snapshot, so the read must begin again.
-  for (const [move, waitMs] of moves.flatMap((each) => [[each, 200], [each, 3_000]] as const)) {
+  for (const [move, waitMs] of moves.flatMap(
+    (each) =>
+      [
+        [each, 200],
+        [each, 3_000],
+      ] as const,
+  )) {
     await db.run({ delete: "b", deletes: [{ q: {}, limit: 0 }] });
     await db.run(insertOn(2));
     const { links } = db.all.shards(0);

@@ -1,7 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { batchOf, BucketShards, cursorIdOf } from "../../../test/support/spread-buckets.ts";
-import { numbered, updateOf } from "../../../test/support/spread-buckets.ts";
+import {
+  batchOf,
+  BucketShards,
+  cursorIdOf,
+  numbered,
+  updateOf,
+} from "../../../test/support/spread-buckets.ts";
 
 test("a cursor returns each document once, and does not delay key changes", async (t) => {
   const db = await BucketShards.divided(t, 600, "k");

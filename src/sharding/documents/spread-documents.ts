@@ -4,8 +4,12 @@ import type { Key } from "../../base/key.ts";
 import type { BsonDocument } from "../../bson/types.ts";
 import type { Service } from "../../cluster/links.ts";
 import { META } from "../../cluster/slot-map.ts";
-import type { AtomicWork, DocumentCalls } from "../../engine/documents/document-calls.ts";
-import type { BatchWork, DocumentRouter } from "../../engine/documents/document-calls.ts";
+import type {
+  AtomicWork,
+  BatchWork,
+  DocumentCalls,
+  DocumentRouter,
+} from "../../engine/documents/document-calls.ts";
 import type { MaybePromise } from "../../engine/documents/documents-api.ts";
 import { atOnce } from "../../engine/documents/soon.ts";
 import type { CallContext } from "../../engine/sessions/call-context.ts";
@@ -189,7 +193,11 @@ export class SpreadDocuments implements DocumentRouter {
   async cursorsElsewhere(): Promise<number> {
     const { links, catalog, clock } = this.#host;
     const asked = (catalog.wasSent ? links.others : []).map((other) => {
-      return within(clock, ANSWER_MS_MAX, this.#service.call(other, "cursors").catch(() => 0));
+      return within(
+        clock,
+        ANSWER_MS_MAX,
+        this.#service.call(other, "cursors").catch(() => 0),
+      );
     });
     return sumOf(await Promise.all(asked), (count) => count ?? 0);
   }

@@ -15,16 +15,25 @@ import { compileAggregate } from "../../engine/documents/aggregate-documents.ts"
 import type { CompiledAggregate } from "../../engine/documents/aggregate-documents.ts";
 import type { DocumentCalls } from "../../engine/documents/document-calls.ts";
 import { StepCursor } from "../../engine/documents/document-cursor.ts";
-import type { AggregateRequest, BucketRequest } from "../../engine/documents/documents-api.ts";
-import type { DocumentCursor, MaybePromise } from "../../engine/documents/documents-api.ts";
+import type {
+  AggregateRequest,
+  BucketRequest,
+  DocumentCursor,
+  MaybePromise,
+} from "../../engine/documents/documents-api.ts";
 import { StepReader } from "../../engine/documents/step-reader.ts";
 import { viewOf } from "../../engine/documents/view-definition.ts";
 import { sourceOf, tooDeep, VIEW_DEPTH_MAX } from "../../engine/documents/views.ts";
 import { writeResults } from "../../engine/documents/write-results.ts";
 import { bucketsInPipeline } from "../../engine/operations/pipeline-needs.ts";
 import type { CallContext } from "../../engine/sessions/call-context.ts";
-import { bucketAway, isBucketAway, placementOf } from "../../models/documents/placement.ts";
-import { shardKeyOf, shardOfSlot } from "../../models/documents/placement.ts";
+import {
+  bucketAway,
+  isBucketAway,
+  placementOf,
+  shardKeyOf,
+  shardOfSlot,
+} from "../../models/documents/placement.ts";
 import type { Layout } from "../../models/documents/placement.ts";
 import { mergeParts } from "../../mql/divided/merge-parts.ts";
 import { splitPipeline } from "../../mql/divided/split-pipeline.ts";
@@ -33,8 +42,12 @@ import type { FilterNode } from "../../mql/filter/filter-node.ts";
 import { bytesOf } from "../../mql/mql-document.ts";
 import type { MqlDocument } from "../../mql/mql-document.ts";
 import { mqlError } from "../../mql/mql-error.ts";
-import type { CollectionName, PipelineEnd, PipelineSources } from "../../mql/pipeline/pipeline.ts";
-import type { VectorQuery } from "../../mql/pipeline/pipeline.ts";
+import type {
+  CollectionName,
+  PipelineEnd,
+  PipelineSources,
+  VectorQuery,
+} from "../../mql/pipeline/pipeline.ts";
 import { matching } from "../../mql/pipeline/stages/match.ts";
 import { scoredDocument } from "../../mql/pipeline/stages/vector-search.ts";
 import type { Steps } from "../../mql/steps.ts";

@@ -1,8 +1,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { encoded } from "../../../test/support/documents-fixture.ts";
-import { BucketShards, errorCodeOf, keyOn } from "../../../test/support/spread-buckets.ts";
-import { retryable, updateOf } from "../../../test/support/spread-buckets.ts";
+import {
+  BucketShards,
+  errorCodeOf,
+  keyOn,
+  retryable,
+  updateOf,
+} from "../../../test/support/spread-buckets.ts";
 import type { Plain } from "../../../test/support/spread-buckets.ts";
 import { mongoCodes } from "../../mql/mql-error.ts";
 
@@ -55,7 +60,10 @@ test("concurrent upserts with one filter and different keys write one document",
       return db.send(updateOf(filter, { $set: { k: keyOn(shard) }, $inc: { n: 1 } }, upsert));
     });
     await db.all.until(Promise.all(sent));
-    assert.deepEqual((await db.find("b", { filter })).map(({ n }) => n), [3]);
+    assert.deepEqual(
+      (await db.find("b", { filter })).map(({ n }) => n),
+      [3],
+    );
   }
   await db.run(updateOf({ k: -1 }, [{ $set: { _id: { $rand: {} } } }], upsert));
   assert.equal((await db.find("b")).length, 3);
@@ -66,7 +74,10 @@ test("an insert stores the first valid document of an _id, also when it is retri
   await db.run({ collMod: "b", validator: { bad: { $exists: false } } });
   const unordered = { ...insert({ ...on(1), bad: 1 }, on(2), on(0), on(0, 2)), ordered: false };
   const ordered = insert(on(2, 3), on(1, 4), on(0, 3), on(1, 5));
-  for (const [session, command, failed] of [[1, unordered, [0, 2]], [2, ordered, [2]]] as const) {
+  for (const [session, command, failed] of [
+    [1, unordered, [0, 2]],
+    [2, ordered, [2]],
+  ] as const) {
     for (const process of [0, 1]) {
       const { n, writeErrors } = await db.ask({ ...command, ...retryable(session, 1) }, process);
       assert.deepEqual([n, (writeErrors as Plain[]).map(({ index }) => index)], [2, failed]);
@@ -83,7 +94,10 @@ test("an insert writes to the log of its own shard only", async (t) => {
 test("a transaction with snapshot isolation locks a new _id on all shards", async (t) => {
   const db = await BucketShards.start(t, { isolation: "snapshot" });
   await db.divide("b", "k");
-  for (const [_id, end, code] of [[1, "commit", DuplicateKey], [2, "abort", undefined]] as const) {
+  for (const [_id, end, code] of [
+    [1, "commit", DuplicateKey],
+    [2, "abort", undefined],
+  ] as const) {
     const holder = db.transaction(_id);
     await holder.ask(insert(on(1, _id)));
     const rival = await db.transaction(10 + _id).ask(insert(on(2, _id)));

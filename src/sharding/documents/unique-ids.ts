@@ -29,8 +29,12 @@ import { RowsLocked } from "../../shard/spread.ts";
 import { processGone, voided } from "../links/own-shard.ts";
 import type { DocumentsHost } from "./documents-host.ts";
 import { footprintOf } from "./id-lookups.ts";
-import type { IdLookups, TransactionAddress, TransactionAnswer } from "./id-lookups.ts";
-import type { TransactionLookup } from "./id-lookups.ts";
+import type {
+  IdLookups,
+  TransactionAddress,
+  TransactionAnswer,
+  TransactionLookup,
+} from "./id-lookups.ts";
 import type { Reservation } from "./id-reservations.ts";
 import { fromWire, toWire } from "./wire.ts";
 

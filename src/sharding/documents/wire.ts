@@ -66,7 +66,7 @@ function mapFields(value: object, convert: (field: unknown) => unknown): object 
 
 function split(bytes: Buffer): Buffer[] {
   const documents: Buffer[] = [];
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     documents.push(bytes.subarray(at, (at += bytes.readInt32LE(at))));
   }
   return documents;

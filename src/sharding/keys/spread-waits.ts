@@ -128,7 +128,11 @@ export class SpreadWaits {
   #place(wait: Wait): void {
     const { routes, links } = this.#host;
     const ownerOf = (key: Key): number => routes.map.ownerOf(keySlot(keyToBytes(key)));
-    const { request: { keys }, otherKeys, watched: before } = wait;
+    const {
+      request: { keys },
+      otherKeys,
+      watched: before,
+    } = wait;
     if (wait.local && [...keys, ...otherKeys].every((key) => ownerOf(key) === links.own)) return;
     wait.local?.cancel();
     wait.local = undefined;
@@ -145,7 +149,11 @@ export class SpreadWaits {
     const [keys, { links, clock }] = [wait.watched.get(shard), this.#host];
     const link = links.to(shard);
     if (keys === undefined || link === undefined || !this.#waits.has(wait.id)) return;
-    const { request: { type, noticesRemoval = false }, session, isWrite } = wait;
+    const {
+      request: { type, noticesRemoval = false },
+      session,
+      isWrite,
+    } = wait;
     const watcher = { keys, type, noticesRemoval, isWrite, namespace: session.namespaceName };
     this.#service.call(shard, "watch", wait.id, watcher).catch(async (error: unknown) => {
       await wait.attempts;

@@ -15,8 +15,14 @@ import { pushTo } from "../../base/maps.ts";
 import { allEnded } from "../../engine/common/all-ended.ts";
 import type { Session } from "../../engine/sessions/session.ts";
 import { collectionCount, writeCollectionBody } from "../../models/keys/header.ts";
-import { countPrefix, expiryPrefix, headerKind, isLong } from "../../models/keys/rows.ts";
-import { readExpiryKey, shortened } from "../../models/keys/rows.ts";
+import {
+  countPrefix,
+  expiryPrefix,
+  headerKind,
+  isLong,
+  readExpiryKey,
+  shortened,
+} from "../../models/keys/rows.ts";
 import { SeededRandom } from "../../ports/seeded-random.ts";
 import type { Operation } from "../../shard/operation.ts";
 import { WriteOverlay } from "../../shard/write-overlay.ts";
@@ -190,7 +196,7 @@ export class SpreadWork {
 
   async #fetchFrom(shard: number, all: readonly RowRequest[]): Promise<void> {
     await this.#coordinator.join(shard);
-    for (let requests = all; requests.length > 0; ) {
+    for (let requests = all; requests.length > 0;) {
       const use = { ...this.#use(shard), isWrite: false, further: requests.filter(isName) };
       const answers = await this.#coordinator.operate(use, "readRows", requests);
       for (const [at, answer] of answers.entries()) {

@@ -69,7 +69,13 @@ const forms: readonly ((write: string, cause: string, key: string) => Commands)[
 ];
 
 /** The shards of the writer's connection, of its first write, and of the notification's key. */
-const layouts = [[0, 0, 0], [1, 1, 2], [0, 1, 0], [0, 1, 2], [2, 1, 1]] as const;
+const layouts = [
+  [0, 0, 0],
+  [1, 1, 2],
+  [0, 1, 0],
+  [0, 1, 2],
+  [2, 1, 1],
+] as const;
 
 /** Returns a function that says whether the notification has arrived. */
 async function listenFor(client: PipeClient, { listen, blocks }: Notification) {
@@ -120,7 +126,10 @@ test("pipelined writes and messages share records", async (t) => {
   const commands = numbers.flatMap((n) => [`SET k${n} 1`, `RPUSH q${n} 1`, `PUBLISH news ${n}`]);
   await all.connect(0).pipeline(...commands);
   await all.settle();
-  assert.deepEqual(listener.pushes.map((push) => push?.[2]), numbers);
+  assert.deepEqual(
+    listener.pushes.map((push) => push?.[2]),
+    numbers,
+  );
   assert.ok(records() - before <= 6, `${records() - before} records`);
 });
 
@@ -136,7 +145,10 @@ test("messages keep their order, whichever shards run their commands", async (t)
   });
   await all.until(all.connect(0).pipeline(...commands));
   await all.time.advance(100);
-  assert.deepEqual(listener.pushes.map((push) => push?.[2]), numbers);
+  assert.deepEqual(
+    listener.pushes.map((push) => push?.[2]),
+    numbers,
+  );
 });
 
 test("a message waits only for its own connection, and is dropped with a lost write", async (t) => {
@@ -171,7 +183,10 @@ for (const ending of ["its release", "its time limit", "its process"]) {
     if (ending === "its process") all.kill(2);
     await all.time.advance(ending === "its time limit" ? 10_000 : 10);
     await all.settle();
-    assert.deepEqual(listener.pushes.map((push) => push?.[3]), ["set", "del"]);
+    assert.deepEqual(
+      listener.pushes.map((push) => push?.[3]),
+      ["set", "del"],
+    );
   });
 }
 

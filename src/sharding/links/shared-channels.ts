@@ -4,8 +4,12 @@
  */
 import type { Links, Service } from "../../cluster/links.ts";
 import { byProcess } from "../../cluster/links.ts";
-import type { PubSub, PubSubMessage } from "../../engine/keys/pubsub.ts";
-import type { Subscriber, SubscriptionKind } from "../../engine/keys/pubsub.ts";
+import type {
+  PubSub,
+  PubSubMessage,
+  Subscriber,
+  SubscriptionKind,
+} from "../../engine/keys/pubsub.ts";
 
 const kinds: readonly SubscriptionKind[] = ["channel", "pattern", "shard"];
 

@@ -2,9 +2,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SimulatedShards } from "../../../test/support/simulated-shards.ts";
 import { keyAfterPrefix } from "../../base/key.ts";
-import { elementKind } from "../../models/keys/rows.ts";
+import { elementKind, fieldKind } from "../../models/keys/rows.ts";
 import type { TestContext } from "node:test";
-import { fieldKind } from "../../models/keys/rows.ts";
 import { arrivingKind, rowsOf } from "../../engine/layout/rows.ts";
 
 const fields = Array.from({ length: 30 }, (_, n) => [`field${n}`, "x".repeat(100_000)]);

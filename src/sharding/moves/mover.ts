@@ -138,7 +138,7 @@ export class Mover {
       return shard.tip.get(name) !== undefined || !locks.isFree({ names: [name], isWrite: false });
     });
     await shard.tipDurable();
-    for (let at = 0; at < keys.length; ) {
+    for (let at = 0; at < keys.length;) {
       at += await this.#move(this.#nextStep(keys.slice(at, at + STEP_KEYS)), owner, map);
     }
   }

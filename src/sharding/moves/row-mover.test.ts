@@ -12,19 +12,22 @@ async function setUp(t: TestContext) {
   const rebuilt: string[] = [];
   const moverOf = (number: number) => {
     const shard = shardOf(number);
-    return new RowMover<string, number>({ shard, links: all.shards(number).links }, {
-      name: "test rows",
-      interrupted: () => new CronosError("UNAVAILABLE", "interrupted"),
-      rowsOf: (prefix) => ({
-        ranges: [[prefix, `${prefix}z`]],
-        pieceRows: 1,
-        has: (key) => key.startsWith(prefix),
-        partsOf: (range) => [range],
-      }),
-      stateOf: () => number,
-      lastWrite: () => shard.tipDurable(),
-      rebuild: ({ rows }) => rebuilt.push(...rows.map(([key]) => key)),
-    });
+    return new RowMover<string, number>(
+      { shard, links: all.shards(number).links },
+      {
+        name: "test rows",
+        interrupted: () => new CronosError("UNAVAILABLE", "interrupted"),
+        rowsOf: (prefix) => ({
+          ranges: [[prefix, `${prefix}z`]],
+          pieceRows: 1,
+          has: (key) => key.startsWith(prefix),
+          partsOf: (range) => [range],
+        }),
+        stateOf: () => number,
+        lastWrite: () => shard.tipDurable(),
+        rebuild: ({ rows }) => rebuilt.push(...rows.map(([key]) => key)),
+      },
+    );
   };
   const [source, target] = [moverOf(0), moverOf(1)];
   const put = (key: string) => shardOf(0).run((tx) => tx.put(key, Buffer.from("v")));
@@ -41,7 +44,13 @@ test("RowMover stores pieces in order, up to the source's last write", async (t)
   put("~0");
   assert.equal((await all.until(target.pull(copy, { isFinal: true }))).isLast, false);
   assert.equal((await all.until(target.pull(copy, { isFinal: true }))).isLast, true);
-  assert.deepEqual([keys(), rebuilt], [["~0", "~a", "~b", "~c"], ["~a", "~b", "~0", "~c"]]);
+  assert.deepEqual(
+    [keys(), rebuilt],
+    [
+      ["~0", "~a", "~b", "~c"],
+      ["~a", "~b", "~0", "~c"],
+    ],
+  );
 });
 
 for (const side of ["source", "target"] as const) {

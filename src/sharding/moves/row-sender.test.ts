@@ -40,9 +40,10 @@ for (const [name, { moving, kinds, all }] of Object.entries(models)) {
         else if (kind === 1) tx.delete(key);
         else tx.put(key, Buffer.from(String(random.below(1e9))));
       };
-      const changes = (count: number) => source.execute((tx) => {
-        for (let n = 0; n < count; n++) change(tx);
-      });
+      const changes = (count: number) =>
+        source.execute((tx) => {
+          for (let n = 0; n < count; n++) change(tx);
+        });
       await target.execute((tx) => tx.deleteRange(all[0], all[1]));
       await changes(200);
       const pieceRows = 1 + random.below(5);

@@ -126,7 +126,7 @@ export class RowSender {
       this.#deleted.push(...this.#moving.partsOf([start, end]));
     };
     const last = Math.min(until, this.#nextIndex + READ_RECORDS);
-    for (let bytes = 0; this.#nextIndex <= last && bytes < READ_BYTES; ) {
+    for (let bytes = 0; this.#nextIndex <= last && bytes < READ_BYTES;) {
       const { done, value: record } = await this.#records.next();
       if (done === true) throw new CronosError("UNAVAILABLE", "The copy was interrupted");
       assert(record.index === this.#nextIndex, "A copy must follow the log without a gap");

@@ -23,13 +23,16 @@ for (const [failing, expected, error] of [
     };
     const links = { isClosed: false, onUp: () => {} };
     const tasks = new BackgroundTasks({ clock, links, warn: assert.fail, onFault: assert.ifError });
-    const outcome = runMove({ tasks }, {
-      begin: () => step("begin"),
-      copy: (round) => step("copy").then(() => round === 2),
-      hold: () => step("hold"),
-      switchTo: () => step("switch"),
-      settle: () => step("settle"),
-    }).catch((thrown: Error) => thrown.message);
+    const outcome = runMove(
+      { tasks },
+      {
+        begin: () => step("begin"),
+        copy: (round) => step("copy").then(() => round === 2),
+        hold: () => step("hold"),
+        switchTo: () => step("switch"),
+        settle: () => step("settle"),
+      },
+    ).catch((thrown: Error) => thrown.message);
     await clock.advance(1_000);
     assert.deepEqual([await outcome, ran.join(" ")], [error, expected]);
   });

@@ -57,7 +57,11 @@ function ownerOf(parts: LocatorParts, [kind, namespace, name]: Located): number 
 }
 
 function layoutOf(parts: LocatorParts, [kind, namespace, name]: Located): BucketLayout | undefined {
-  const { namespaces, shard: { tip }, documents } = parts;
+  const {
+    namespaces,
+    shard: { tip },
+    documents,
+  } = parts;
   const id = kind === "bucket" ? orUndefined(() => namespaces.find(tip, namespace).id) : undefined;
   if (id === undefined) return undefined;
   const { catalog } = documents.shardParts.parts.buckets;

@@ -65,7 +65,10 @@ test("a duplicate gets the receipt of the oldest event with its id, on any shard
     const repeats = keys.map((key) => keyed(`e${id}`, key));
     await world.done(events.publishBatch(repeats, { allowDuplicate: true }));
   }
-  for (const homes of [[0, 1, 2, 1], [2, 2, 2, 2]]) {
+  for (const homes of [
+    [0, 1, 2, 1],
+    [2, 2, 2, 2],
+  ]) {
     await world.divide("t", homes);
     for (const [id, first] of firsts.entries()) {
       for (const key of keys) {

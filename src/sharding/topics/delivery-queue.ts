@@ -5,8 +5,8 @@ import type { Timer } from "../../ports/clock.ts";
 import type {
   EncodedDelivery,
   EncodedSubscribeOptions,
+  EncodedSubscriber,
 } from "../../engine/events/encoded-events.ts";
-import type { EncodedSubscriber } from "../../engine/events/encoded-events.ts";
 import { bytesOf } from "./hosted-streams.ts";
 import type { News, Order } from "./hosted-streams.ts";
 import { SharedWindow } from "./shared-window.ts";

@@ -4,8 +4,12 @@ import { notFound } from "../../models/events/deliveries/delivery-errors.ts";
 import { claimedOrigin } from "../../models/events/groups/delivery-id.ts";
 import { movedAway } from "../../models/events/topics/topic.ts";
 import { activeTrace } from "../../ports/trace-context.ts";
-import type { DeliveryTopic, EncodedSubscribeOptions } from "../../engine/events/encoded-events.ts";
-import type { EncodedSubscriber, EncodedSubscription } from "../../engine/events/encoded-events.ts";
+import type {
+  DeliveryTopic,
+  EncodedSubscribeOptions,
+  EncodedSubscriber,
+  EncodedSubscription,
+} from "../../engine/events/encoded-events.ts";
 import type { EncodedTake, TakeOptions } from "../../engine/events/event-take.ts";
 import type { BatchReceipt, PublishReceipt } from "../../engine/events/events-api.ts";
 import type { EventsService, ServiceScope } from "../../engine/events/events-service.ts";

@@ -27,7 +27,10 @@ async function moveAround(world: TopicShards, movedKinds: readonly number[]): Pr
       assert.deepEqual(rowsOf(world, kind), expected, `Kind ${kind} to shard ${shard}`);
     }
     // This one belongs to the shard, not to a topic.
-    assert.deepEqual(rowsOf(world, kinds.idsKept).map(({ length }) => length), [1, 1, 1]);
+    assert.deepEqual(
+      rowsOf(world, kinds.idsKept).map(({ length }) => length),
+      [1, 1, 1],
+    );
   }
   await world.all.restart(2);
 }

@@ -1,8 +1,13 @@
 /** The rows that move with a topic, or with some of its partitions. */
 import { keyU16, keyU32, readKeyU16 } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
-import { dedupReachPrefix, notePrefix, prefixEnd } from "../../models/events/topics/rows.ts";
-import { perPartitionPrefixes, perTopicPrefixes } from "../../models/events/topics/rows.ts";
+import {
+  dedupReachPrefix,
+  notePrefix,
+  perPartitionPrefixes,
+  perTopicPrefixes,
+  prefixEnd,
+} from "../../models/events/topics/rows.ts";
 import type { KeyRange, MovingRows } from "../moves/row-sender.ts";
 
 /** The kind of row and the topic's id. */

@@ -11,7 +11,10 @@ test("new topics go to the shards with the fewest, with their events and consume
   const topics = ["a", "b", "c", "d"];
   const events = topics.map((topic) => ({ topic, id: "1", payload: "x" }));
   await world.done(world.events.publishBatch(events));
-  assert.deepEqual(topics.map((topic) => world.shardOf(topic)), [0, 1, 2, 0]);
+  assert.deepEqual(
+    topics.map((topic) => world.shardOf(topic)),
+    [0, 1, 2, 0],
+  );
   await world.publish("awaited", 1);
   assert.equal(world.shardOf("awaited"), 1);
   await world.publish("awaited", 1, { from: 1 });
@@ -65,11 +68,13 @@ for (const seed of seeds(1, 30)) {
         const event = { topic, id: `${n}`, payload: "x", meta: { partition_key: "k" } };
         return (await events.publish(event)).offset;
       };
-      const [offsets] = await world.done(Promise.all([
-        Promise.all([0, 1, 2, 3, 4, 5].map(publish)),
-        soon().then((at) => at.subscribeEncoded({ topic, group: "g", credits: 9 }, inbox)),
-        soon().then((at) => at.takeEncoded({ topic, group: "h", count: 1, waitMs: 900 }).taken),
-      ]));
+      const [offsets] = await world.done(
+        Promise.all([
+          Promise.all([0, 1, 2, 3, 4, 5].map(publish)),
+          soon().then((at) => at.subscribeEncoded({ topic, group: "g", credits: 9 }, inbox)),
+          soon().then((at) => at.takeEncoded({ topic, group: "h", count: 1, waitMs: 900 }).taken),
+        ]),
+      );
       await world.rest(50);
       assert.deepEqual([offsets.join(""), inbox.ids.join("")], ["012345", "012345"]);
     }

@@ -67,7 +67,10 @@ export class NewTopics {
 
   /** The topics of a shard, with new ones counted where they will be. */
   countOn(shard: number): number {
-    const { model: { catalog }, countOn } = this.#parts;
+    const {
+      model: { catalog },
+      countOn,
+    } = this.#parts;
     if (catalog.size <= COUNTED_TOPICS_MAX) this.#counts.clear();
     return getOrCreate(this.#counts, shard, () => {
       const leaving = [...this.#waiting.keys()].filter((id) => isPlaceable(catalog.byId(id)));
@@ -130,7 +133,11 @@ export class NewTopics {
   }
 
   #place(id: number): Promise<void> | undefined {
-    const { model: { catalog }, clock, links } = this.#parts;
+    const {
+      model: { catalog },
+      clock,
+      links,
+    } = this.#parts;
     if (!this.#waiting.has(id) || this.#moves.has(id)) return this.#moves.get(id)?.over;
     if (links.isClosed || catalog.byId(id)?.awaited !== undefined) return undefined;
     const to = isPlaceable(catalog.byId(id)) ? this.#chooseShard() : META;

@@ -21,7 +21,10 @@ async function started(world: TopicShards, onFailure: "continue" | "cancel-rest"
     return isCronosError(error, "CONFLICT") ? start() : Promise.reject(error);
   };
   await world.done(Promise.all([start().catch(again), start().catch(again)]));
-  assert.deepEqual(topics.map((topic) => world.shardOf(topic)), [1, 2, 1, 2]);
+  assert.deepEqual(
+    topics.map((topic) => world.shardOf(topic)),
+    [1, 2, 1, 2],
+  );
 }
 
 /** Children of a die, and those of b succeed. */
@@ -43,7 +46,10 @@ async function figures(world: TopicShards) {
 for (const seed of seeds(1, 30)) {
   test(`children and dead letters count once, despite moves and kills, seed ${seed}`, async (t) => {
     const world = await TopicShards.start(t, { seed, delayMsMax: 3 });
-    const { all, all: { random } } = world;
+    const {
+      all,
+      all: { random },
+    } = world;
     await started(world);
     for (let n = 0; n < CHILDREN; n++) {
       await world.done(endOne(world, n % 2 === 0 ? "a" : "b"));

@@ -135,7 +135,13 @@ export class PreparedEvents {
 
   /** Throws CONFLICT unless the change belongs on this shard. */
   #topicOf(change: ShardChange): Topic | undefined {
-    const [{ model: { catalog }, links }, name] = [this.#parts, topicNameOf(change)];
+    const [
+      {
+        model: { catalog },
+        links,
+      },
+      name,
+    ] = [this.#parts, topicNameOf(change)];
     const named = name === undefined ? undefined : catalog.find(topicRef(change.namespaceId, name));
     const origin = change.kind === "settle" ? claimedOrigin(change.deliveryId) : undefined;
     const topic = origin === undefined ? named : catalog.byId(origin.topicId);
@@ -146,7 +152,11 @@ export class PreparedEvents {
 
   #commit(tx: Transaction, all: StoredChanges): void {
     if (tx.atFinish === undefined) {
-      return this.#report(tx, all, all.changes.map((change) => this.#apply(tx, change)));
+      return this.#report(
+        tx,
+        all,
+        all.changes.map((change) => this.#apply(tx, change)),
+      );
     }
     const { open } = this.#parts.model.dispatcher;
     const results = this.#try(tx, all);

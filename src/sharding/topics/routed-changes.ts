@@ -95,7 +95,10 @@ export class RoutedChanges implements Deferred {
 
   /** On the meta shard. Does nothing if the batch exists. */
   addBatch(namespaceId: number, batch: BatchInput): void {
-    const { shard: { tip, now }, model } = this.#parts;
+    const {
+      shard: { tip, now },
+      model,
+    } = this.#parts;
     checkId("Batch id", batch.id);
     const name = batchKeys.name(namespaceId, batch.id);
     if (this.#batches.has(name) || tip.get(name) !== undefined) return;
@@ -111,7 +114,11 @@ export class RoutedChanges implements Deferred {
   /** Whether an event with this id would be a duplicate now. */
   async isKnown(namespaceId: number, event: AnyEventInput): Promise<boolean> {
     const { topic, id } = event;
-    const { places, routes, preparedEvents: { service } } = this.#parts;
+    const {
+      places,
+      routes,
+      preparedEvents: { service },
+    } = this.#parts;
     const [find, ref] = [() => places.find(namespaceId, topic), topicRef(namespaceId, topic)];
     const ask = (place: TopicPlace | undefined) => {
       return Promise.all(shardsOf(place).map((shard) => service.call(shard, "isKnown", ref, id)));

@@ -82,7 +82,10 @@ test("a schedule moves with its topic, and each run is published once", async (t
     assert.equal((await world.done(world.all.engine(0).stats())).schedules, 1);
   }
   const seconds = inbox.ids.map((id) => Number(id.slice(2)) / 1_000);
-  assert.deepEqual(seconds.map((each) => each - Math.min(...seconds)), [0, 1, 2, 3, 4, 5]);
+  assert.deepEqual(
+    seconds.map((each) => each - Math.min(...seconds)),
+    [0, 1, 2, 3, 4, 5],
+  );
   await assert.rejects(world.divide("t", [1, 2]), /must stay together: it has schedules/);
   assert.equal(await world.done(world.events.deleteSchedule("t", "s")), true);
 });
@@ -100,7 +103,10 @@ test("schedules of all shards are listed in order, in pages", async (t) => {
   const listed = await world.done(world.events.listSchedules());
   const all = await world.done(monitor.withLastRuns(listed));
   assert.equal(all.map(({ topic, name }) => topic + name).join(" "), "a1 a2 b1 b2 c1 c2 d1 d2");
-  assert.equal(all.findIndex(({ lastRun }) => lastRun !== undefined), 2);
+  assert.equal(
+    all.findIndex(({ lastRun }) => lastRun !== undefined),
+    2,
+  );
   let after: string | undefined;
   for (const from of [0, 3, 6]) {
     const page = await world.done(monitor.schedules({ limit: 3, after }));

@@ -7,8 +7,11 @@ import { decodeEvent } from "../../models/events/messages/stored-event.ts";
 import { topicRef } from "../../models/events/messages/topic-ref.ts";
 import { isJoined } from "../../models/events/results/batch-rows.ts";
 import type { Topic } from "../../models/events/topics/topic.ts";
-import type { EncodedEvent, EncodedSubscribeOptions } from "../../engine/events/encoded-events.ts";
-import type { EncodedSubscriber } from "../../engine/events/encoded-events.ts";
+import type {
+  EncodedEvent,
+  EncodedSubscribeOptions,
+  EncodedSubscriber,
+} from "../../engine/events/encoded-events.ts";
 import type { EventCounts } from "../../engine/events/event-counts.ts";
 import type { ReplayOptions } from "../../engine/events/events-api.ts";
 import { DirectEvents } from "./direct-events.ts";

@@ -14,8 +14,9 @@ import { newName } from "../../models/events/groups/new-name.ts";
 import type {
   EncodedEventsApi,
   EncodedSubscribeOptions,
+  EncodedSubscriber,
+  EncodedSubscription,
 } from "../../engine/events/encoded-events.ts";
-import type { EncodedSubscriber, EncodedSubscription } from "../../engine/events/encoded-events.ts";
 import { topicRef } from "../../models/events/messages/topic-ref.ts";
 import { DeliveryQueue } from "./delivery-queue.ts";
 import type { Leg } from "./delivery-queue.ts";

@@ -24,7 +24,10 @@ test("a webhook moves with its topic, whose shard posts each event once", async 
     await world.pass(50);
     await world.move("t", shard);
     const listed = await world.done(webhooks.list(caller));
-    assert.deepEqual(listed.map(({ status }) => status), ["running"]);
+    assert.deepEqual(
+      listed.map(({ status }) => status),
+      ["running"],
+    );
   }
   await assert.rejects(world.divide("t", [1, 2]), /must stay together: it has a webhook/);
   await world.pass(1_000);

@@ -15,27 +15,24 @@ import type { JobRow } from "../../engine/monitor/job.ts";
 import { placeIn, tokenOf } from "../../engine/monitor/page-token.ts";
 import { mergeSchedulePages, RUN_SCHEDULES_MAX } from "../../engine/monitor/schedule-lists.ts";
 import { isCursor, mostFrequent } from "../../engine/monitor/search-dead-letters.ts";
-import type {
-  DeadError,
-  DeadPage,
-  DeadQuery,
-} from "../../engine/monitor/search-dead-letters.ts";
-import type {
-  FoundEvent,
-  SearchPage,
-  SearchQuery,
-} from "../../engine/monitor/search-events.ts";
+import type { DeadError, DeadPage, DeadQuery } from "../../engine/monitor/search-dead-letters.ts";
+import type { FoundEvent, SearchPage, SearchQuery } from "../../engine/monitor/search-events.ts";
 import type {
   AwayReads,
+  EventLife,
   GroupPlace,
   Ids,
   OwnReads,
   TopicReads,
 } from "../../engine/monitor/topic-reads.ts";
-import type { EventLife } from "../../engine/monitor/topic-reads.ts";
 import { within } from "../../ports/sleep.ts";
-import { joinDeadErrors, joinedBy, joinGroupStandings } from "./join-parts.ts";
-import { joinTimelines, joinTopicStandings } from "./join-parts.ts";
+import {
+  joinDeadErrors,
+  joinedBy,
+  joinGroupStandings,
+  joinTimelines,
+  joinTopicStandings,
+} from "./join-parts.ts";
 import { mergePages } from "./merge-pages.ts";
 import { routedWatch } from "./routed-watch.ts";
 import type { StreamParts } from "./routed-subscription.ts";

@@ -95,6 +95,9 @@ for (const isOldRouter of [false, true]) {
     await world.done(world.transact((tx) => tx.publish({ topic: "library", id: "1", payload: 1 })));
     await world.done(world.events.setFailurePolicy("source", { deadLetterTopic: "dead" }));
     assert.equal((await world.done(all.engine(0).stats())).eventsReady, 4);
-    assert.deepEqual(topics.filter((topic) => world.shardOf(topic) !== 0), []);
+    assert.deepEqual(
+      topics.filter((topic) => world.shardOf(topic) !== 0),
+      [],
+    );
   });
 }

@@ -57,7 +57,10 @@ export class TopicCalls {
         return this.here(own, name, args);
       },
       route: (...[, namespaceId, name, args]) => {
-        return invoker(name)(must(this.routed).inNamespace(() => stillThere(namespaceId)), args);
+        return invoker(name)(
+          must(this.routed).inNamespace(() => stillThere(namespaceId)),
+          args,
+        );
       },
       counts: () => events.counts(),
     });

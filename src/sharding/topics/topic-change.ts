@@ -111,7 +111,11 @@ export function changeByShard(
   if ("selector" in change) return shardsOf(topic).map((shard) => on(shard));
   const call = topic.isKeyless ? publishCallOf(change) : undefined;
   if (call === undefined) return undefined;
-  const { priority, placement: [placement = 0], hash1 } = eventsOf(call, now);
+  const {
+    priority,
+    placement: [placement = 0],
+    hash1,
+  } = eventsOf(call, now);
   const isPlain = priority[0] === 0 && placement === hash1[0];
   return isPlain ? [on(shardOf(topic, placement % homes.length))] : undefined;
 }

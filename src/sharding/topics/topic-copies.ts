@@ -17,8 +17,10 @@ import type { TopicRef } from "../../models/events/messages/topic-ref.ts";
 import { Block } from "../../models/events/topics/block.ts";
 import { deleteTopicRows } from "../../models/events/topics/catalog.ts";
 import { deleteOtherPartitions } from "../../models/events/topics/divided-rows.ts";
-import { blockKeyOffset, blockPrefix, deliveryKeyKey } from "../../models/events/topics/rows.ts";
 import {
+  blockKeyOffset,
+  blockPrefix,
+  deliveryKeyKey,
   groupKey,
   groupKeyName,
   groupsPrefix,

@@ -14,7 +14,13 @@ test("KeptMetrics keeps those of events until they are taken, and lags in few cl
   metrics.observe("commit", 1);
   for (const lagMs of [0, 1_201, 1_249]) metrics.observe("fireLag", lagMs, 2);
   const { counts, lags } = metrics.take();
-  assert.deepEqual([...counts], [["eventsPublished", 3], ["scheduleRuns", 1]]);
+  assert.deepEqual(
+    [...counts],
+    [
+      ["eventsPublished", 3],
+      ["scheduleRuns", 1],
+    ],
+  );
   assert.deepEqual(
     [...lags],
     [

@@ -26,8 +26,14 @@ import { covers } from "./key-locks.ts";
 import type { KeyLock, LockRequest } from "./key-locks.ts";
 import { footprintOf, stampClaims, stripesOf } from "./lock-names.ts";
 import type { Entries } from "./lock-names.ts";
-import { locksNeeded, notRun, processGone, slotsMoved } from "../links/own-shard.ts";
-import { voided, withoutQuotas } from "../links/own-shard.ts";
+import {
+  locksNeeded,
+  notRun,
+  processGone,
+  slotsMoved,
+  voided,
+  withoutQuotas,
+} from "../links/own-shard.ts";
 import type { OwnShard } from "../links/own-shard.ts";
 import type { Placement } from "../../engine/layout/placement.ts";
 import type { Prepared } from "./prepared.ts";

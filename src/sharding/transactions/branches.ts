@@ -8,8 +8,14 @@ import type { CallContext } from "../../engine/sessions/call-context.ts";
 import type { Session } from "../../engine/sessions/session.ts";
 import type { InteractiveTransaction } from "../../shard/interactive.ts";
 import { Branch } from "./branch.ts";
-import type { BeginRequest, BranchHost, ClaimedStamp, CommitRequest } from "./branch.ts";
-import type { Committed, KeyNeed } from "./branch.ts";
+import type {
+  BeginRequest,
+  BranchHost,
+  ClaimedStamp,
+  CommitRequest,
+  Committed,
+  KeyNeed,
+} from "./branch.ts";
 import { keyOperations } from "./key-operations.ts";
 import type { KeyOperation } from "./key-operations.ts";
 import { namespacesChanged, processGone, slotsMoved, voided } from "../links/own-shard.ts";

@@ -95,9 +95,11 @@ export class ConsistentSnapshots {
         return this.#takeAll(round, ids);
       });
       this.#taking = taken.catch(() => {});
-      const shards = taken.then((each) => this.#complete(round, each)).finally(() => {
-        for (const shard of this.#linked) this.#service.tell(shard, "end", round);
-      });
+      const shards = taken
+        .then((each) => this.#complete(round, each))
+        .finally(() => {
+          for (const shard of this.#linked) this.#service.tell(shard, "end", round);
+        });
       this.#next = { ids, shards };
     }
     this.#next.ids.push(id);

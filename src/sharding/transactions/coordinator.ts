@@ -451,7 +451,10 @@ export class Coordinator implements Transactions {
 
   /** The next shard need not wait for this one's disk. False: it has failed to prepare. */
   async #holdsLocks(shard: number, prepared: Promise<void>): Promise<boolean> {
-    const isPrepared = prepared.then(() => true, () => false);
+    const isPrepared = prepared.then(
+      () => true,
+      () => false,
+    );
     if (this.#host.links.olderNode !== undefined) return isPrepared;
     const asked = this.#service.call(shard, "holdsLocks", this.client);
     return (await asked.catch(() => false)) || isPrepared;

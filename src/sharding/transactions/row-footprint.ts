@@ -1,7 +1,11 @@
 /** The rows of documents that an operation or a transaction uses: see held-rows.ts. */
 import type { Key } from "../../base/key.ts";
-import { bucketOfFigures, documentsHead } from "../../models/documents/rows.ts";
-import { documentsPrefix, rangeOf } from "../../models/documents/rows.ts";
+import {
+  bucketOfFigures,
+  documentsHead,
+  documentsPrefix,
+  rangeOf,
+} from "../../models/documents/rows.ts";
 import { Area } from "../../shard/turns.ts";
 import type { Footprint, StoredArea } from "../../shard/turns.ts";
 import type { WriteSink } from "../../shard/write-overlay.ts";

@@ -42,7 +42,10 @@ test("HeldLmdbFile reads one commit while others follow", async (t) => {
   for (const value of [3, 99]) {
     assert.equal(copy.appliedIndex, value);
     const values = Array.from(copy.range("", undefined), ([, bytes]) => bytes[0]);
-    assert.deepEqual(values, Array.from({ length: rowCount }, () => value));
+    assert.deepEqual(
+      values,
+      Array.from({ length: rowCount }, () => value),
+    );
     await copy.write(rows(99), logIndex(99));
   }
   await copy.close();

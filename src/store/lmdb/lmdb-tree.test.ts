@@ -46,7 +46,10 @@ test("LmdbTree: a scan of a snapshot that goes on after close() throws CLOSED", 
   const rows = tree.snapshot().range("", undefined)[Symbol.iterator]();
   assert.equal(rows.next().value?.[0], "k00000");
   await tree.close();
-  assert.throws(() => rows.next(), (error) => isCronosError(error, "CLOSED"));
+  assert.throws(
+    () => rows.next(),
+    (error) => isCronosError(error, "CLOSED"),
+  );
   rows.return?.();
 });
 
@@ -78,7 +81,10 @@ test("LmdbTree: a byte changed on disk is CORRUPTION that names file and key", a
 test("LmdbTree: a file that is not of LMDB is CORRUPTION", async (context) => {
   const directory = await freshDirectory(context);
   await writeFile(join(directory, "base.mdb"), Buffer.alloc(65_536, "not lmdb"));
-  assert.throws(() => openLmdbTree(directory), (error) => isCronosError(error, "CORRUPTION"));
+  assert.throws(
+    () => openLmdbTree(directory),
+    (error) => isCronosError(error, "CORRUPTION"),
+  );
 });
 
 test("LmdbTree: a long write lets the event loop run between slices", async (context) => {
@@ -132,7 +138,10 @@ test("LmdbTree: nothing can be read or written after close()", async (context) =
   await tree.close();
   await tree.close();
   assert.throws(() => tree.get("a"), /after close/);
-  assert.throws(() => snapshot.get("a"), (error) => isCronosError(error, "CLOSED"));
+  assert.throws(
+    () => snapshot.get("a"),
+    (error) => isCronosError(error, "CLOSED"),
+  );
   assert.throws(() => tree.snapshot(), /after close/);
   snapshot.release();
   await assert.rejects(tree.write([], logIndex(1)), /after close/);
@@ -202,12 +211,16 @@ test("LmdbTree refuses the one snapshot too many, and nothing else", async (cont
     held.push(tree.snapshot(), tree.snapshot());
   }
   await write(4);
-  assert.throws(() => tree.snapshot(), (error) => isCronosError(error, "OVERLOADED"));
+  assert.throws(
+    () => tree.snapshot(),
+    (error) => isCronosError(error, "OVERLOADED"),
+  );
   await write(5);
   assert.equal(String(tree.get("k00000")), "5 0");
-  assert.deepEqual(held.map((each) => String(each.get("k00000"))), [
-    "1 0", "1 0", "2 0", "2 0", "3 0", "3 0",
-  ]);
+  assert.deepEqual(
+    held.map((each) => String(each.get("k00000"))),
+    ["1 0", "1 0", "2 0", "2 0", "3 0", "3 0"],
+  );
   for (const each of held.splice(0, 2)) each.release();
   assert.equal(String(tree.snapshot().get("k00000")), "5 0");
   await tree.close();
@@ -249,7 +262,10 @@ test("LmdbTree: a deleted range takes only its own rows from the cache", async (
   for (const key of keys) tree.get(key);
   await tree.write([{ kind: "deleteRange", start: "k00010", end: "k00020" }], logIndex(2));
   const reads = context.mock.method(RowCodec.prototype, "take");
-  assert.deepEqual(keys.filter((key) => tree.get(key) === undefined), keys.slice(10, 20));
+  assert.deepEqual(
+    keys.filter((key) => tree.get(key) === undefined),
+    keys.slice(10, 20),
+  );
   assert.equal(reads.mock.callCount(), 0);
   await tree.close();
 });

@@ -19,7 +19,10 @@ async function changedTree(
   const tree = openLmdbTree(directory);
   const keys = Array.from({ length: 2000 }, (_, at) => `row-${String(at).padStart(4, "0")}`);
   const value = Buffer.from("value");
-  await tree.write(keys.map((key) => ({ kind: "put", key, value })), logIndex(7));
+  await tree.write(
+    keys.map((key) => ({ kind: "put", key, value })),
+    logIndex(7),
+  );
   await tree.close();
   const file = join(directory, "base.mdb");
   const bytes = await readFile(file);
@@ -44,7 +47,10 @@ test("rebuildLmdbTree() puts rows where lookups find them, damaged ones too", as
   await rebuildLmdbTree(directory);
   const report = await verifyLmdbTree(directory);
   assert.deepEqual([report.rows, report.appliedIndex, report.misplaced], [2000, 7, undefined]);
-  assert.deepEqual(report.damaged.map(({ key }) => key), ["zzw-0500"]);
+  assert.deepEqual(
+    report.damaged.map(({ key }) => key),
+    ["zzw-0500"],
+  );
   assert.ok(!(await readdir(directory)).includes("rebuilt"));
   const tree = openLmdbTree(directory);
   for (const key of ["row-0501", "row-1500"]) assert.equal(String(tree.get(key)), "value");

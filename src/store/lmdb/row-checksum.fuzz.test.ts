@@ -7,7 +7,10 @@ import { rowChecksum } from "./row-checksum.ts";
 
 test("rowChecksum() is zlib's CRC-32 of the value and the key", () => {
   const bytes = fc.uint8Array({ maxLength: 300, size: "max" });
-  fc.assert(fc.property(bytes, bytes, (key, value) => {
-    assert.equal(rowChecksum(keyFromBytes(key), value), crc32(Buffer.concat([value, key])));
-  }), { numRuns: 500 });
+  fc.assert(
+    fc.property(bytes, bytes, (key, value) => {
+      assert.equal(rowChecksum(keyFromBytes(key), value), crc32(Buffer.concat([value, key])));
+    }),
+    { numRuns: 500 },
+  );
 });

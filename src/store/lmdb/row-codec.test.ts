@@ -31,19 +31,28 @@ test("RowCodec: every flipped bit of a row is CORRUPTION that names file and key
     const flipped = Buffer.from(stored);
     flipped[bit >> 3] = (flipped[bit >> 3] ?? 0) ^ (1 << (bit & 7));
     const size = codec.decode(flipped);
-    assert.throws(() => codec.take("ab", size), (error) => {
-      return isCronosError(error, "CORRUPTION") && /6162 in base\.mdb/.test(error.message);
-    });
+    assert.throws(
+      () => codec.take("ab", size),
+      (error) => {
+        return isCronosError(error, "CORRUPTION") && /6162 in base\.mdb/.test(error.message);
+      },
+    );
     assert.equal(codec.takeIfSound("ab", size), undefined);
   }
   const size = codec.decode(stored);
-  assert.throws(() => codec.take("ac", size), (error) => isCronosError(error, "CORRUPTION"));
+  assert.throws(
+    () => codec.take("ac", size),
+    (error) => isCronosError(error, "CORRUPTION"),
+  );
 });
 
 test("RowCodec: a value shorter than its checksum is CORRUPTION", () => {
   const codec = new RowCodec("file");
   const size = codec.decode(Buffer.from("abc"));
-  assert.throws(() => codec.take("k", size), (error) => isCronosError(error, "CORRUPTION"));
+  assert.throws(
+    () => codec.take("k", size),
+    (error) => isCronosError(error, "CORRUPTION"),
+  );
 });
 
 test("RowCodec: take() copies and reads no more than the size it was told", () => {

@@ -17,7 +17,10 @@ test("MemoryTree: a crash between slices leaves rows but not the applied index",
   for (let turn = 0; turn < 5; turn++) await new Promise((resolve) => setImmediate(resolve));
   const reopened = openMemoryTree(storage);
   assert.equal(reopened.appliedIndex, 0);
-  assert.deepEqual(Array.from(reopened.range("", undefined), ([key]) => key), ["a", "b", "c", "d"]);
+  assert.deepEqual(
+    Array.from(reopened.range("", undefined), ([key]) => key),
+    ["a", "b", "c", "d"],
+  );
 });
 
 test("MemoryTree: a tree whose storage was opened again writes nothing any more", async () => {

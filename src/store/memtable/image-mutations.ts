@@ -43,7 +43,7 @@ export class ImageMutations implements Iterable<Mutation> {
     }
     const cursor = new SpanCursor(rows);
     for (const span of this.#spans) {
-      for (cursor.seek(span); cursor.id !== 0; ) {
+      for (cursor.seek(span); cursor.id !== 0;) {
         const mutations = nextEntries(image, cursor);
         for (let at = 0; at < mutations.length; at++) {
           onMutation?.();

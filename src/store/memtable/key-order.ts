@@ -76,7 +76,7 @@ export class KeyOrder {
   #leafWithRoom(key: PackedKey): number {
     if (this.nodes.words[this.#root + COUNT] === SLOTS_MAX) this.#addRoot();
     let node = this.#root;
-    for (let level = this.#height; level > 0; ) {
+    for (let level = this.#height; level > 0;) {
       const slot = this.#slotAfter(node, key, BRANCH_SLOT) - BRANCH_SLOT;
       const { words } = this.nodes;
       const child = words[slot + CHILD] as number;

@@ -49,7 +49,10 @@ test("mendRuns() makes one wrong byte right, wherever it is in a page", async ()
   assert.equal(await rowsLeft(disk, false), count);
 });
 
-for (const [where, at] of [["first", 10], ["a", 30_000]] as const) {
+for (const [where, at] of [
+  ["first", 10],
+  ["a", 30_000],
+] as const) {
   test(`mendRuns() gives up ${where} page of rows only if that is accepted`, async () => {
     const { disk, file } = await treeOnDisk();
     for (const byte of [0, 20, 40]) disk.flipBit(file, at + byte, 1);

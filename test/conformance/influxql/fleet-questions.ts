@@ -171,8 +171,13 @@ function shows(): string[] {
   const of = ["SERIES", "MEASUREMENT", "TAG KEY", "FIELD KEY"].map((what) => `SHOW ${what}`);
   const counted = [...of, "SHOW TAG VALUES"].flatMap((show) => {
     const key = show === "SHOW TAG VALUES" ? " WITH KEY IN (host, region)" : "";
-    return ["GROUP BY region", "GROUP BY *", "GROUP BY /ho/, missing", "OFFSET 1", "WHERE jobs > 5"]
-      .map((rest) => `${show} EXACT CARDINALITY${key} ${rest}`);
+    return [
+      "GROUP BY region",
+      "GROUP BY *",
+      "GROUP BY /ho/, missing",
+      "OFFSET 1",
+      "WHERE jobs > 5",
+    ].map((rest) => `${show} EXACT CARDINALITY${key} ${rest}`);
   });
   const conditions = [
     "host = 'a'",

@@ -1,13 +1,28 @@
 /** HTTP's batches, and requests with and without a body that a front forwards to shard 0. */
 import type { Case } from "../case.ts";
 import { request } from "../clients/http.ts";
-import { documents, events, keys, newDocuments, newEvents, newPoints } from "../datasets.ts";
-import { padding, scheduledEvents, series, topic, yearly } from "../datasets.ts";
+import {
+  documents,
+  events,
+  keys,
+  newDocuments,
+  newEvents,
+  newPoints,
+  padding,
+  scheduledEvents,
+  series,
+  topic,
+  yearly,
+} from "../datasets.ts";
 
 const ofTopic = `/api/v1/topics/${topic}`;
 const ofBucket = "/api/v1/buckets/docs";
 const batch = newEvents(6).map(({ id, at, payload }) => ({ id, at, payload }));
-const commands = [["INCR", "{b}n"], ["DEL", "{c}list"], ["RPUSH", "{c}list", padding, padding]];
+const commands = [
+  ["INCR", "{b}n"],
+  ["DEL", "{c}list"],
+  ["RPUSH", "{c}list", padding, padding],
+];
 /** Starting an HTTP server is slow, and other protocols cover the other layouts of buckets. */
 const onBucket = { data: [documents], layouts: ["one shard", "divided"] } as const;
 

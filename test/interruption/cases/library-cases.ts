@@ -6,8 +6,17 @@ import { invoker } from "../../../src/engine/operations/operation.ts";
 import type { Case, Traits } from "../case.ts";
 import { alone, form, inSyncTransaction, inTransaction, inWorker } from "../clients/library.ts";
 import type { Access, Statement } from "../clients/library.ts";
-import { documents, events, group, keys, LATER, newEvents, padding } from "../datasets.ts";
-import { takeDelivery, topic } from "../datasets.ts";
+import {
+  documents,
+  events,
+  group,
+  keys,
+  LATER,
+  newEvents,
+  padding,
+  takeDelivery,
+  topic,
+} from "../datasets.ts";
 import { rowCalls } from "./row-calls.ts";
 import type { RowCall } from "./row-calls.ts";
 

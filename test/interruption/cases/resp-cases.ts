@@ -1,8 +1,17 @@
 /** Commands on several keys or documents, and each way to make several commands atomic. */
 import type { Case, Dataset, Traits } from "../case.ts";
 import { command, multi, script, transaction } from "../clients/resp.ts";
-import { documents, events, keys, LATER, manyDocuments, newDocuments } from "../datasets.ts";
-import { padding, removedBucket, topic } from "../datasets.ts";
+import {
+  documents,
+  events,
+  keys,
+  LATER,
+  manyDocuments,
+  newDocuments,
+  padding,
+  removedBucket,
+  topic,
+} from "../datasets.ts";
 
 function single(dataset: Dataset, words: string, traits: Traits = {}): Case {
   return { name: words.replace(/ .*/, ""), data: [dataset], ...traits, ...command(words) };

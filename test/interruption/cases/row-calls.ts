@@ -3,9 +3,26 @@
  * second execution would store something else than the first, or return another result.
  */
 import type { Dataset, Traits } from "../case.ts";
-import { documents, events, group, keys, LATER, manyDocuments, namespaces } from "../datasets.ts";
-import { newDocuments, newEvents, newPoints, numbers, orderedMap, padding } from "../datasets.ts";
-import { manyEvents, scheduledEvents, series, topic, yearly } from "../datasets.ts";
+import {
+  documents,
+  events,
+  group,
+  keys,
+  LATER,
+  manyDocuments,
+  manyEvents,
+  namespaces,
+  newDocuments,
+  newEvents,
+  newPoints,
+  numbers,
+  orderedMap,
+  padding,
+  scheduledEvents,
+  series,
+  topic,
+  yearly,
+} from "../datasets.ts";
 
 export interface RowCall extends Traits {
   /** The name of the row. A remark may follow after a blank. */
@@ -21,7 +38,9 @@ function on(dataset: Dataset, calls: Record<string, unknown[]>, traits: Traits =
 const increment = { $inc: { n: 1 } };
 const pending = { topic, prefix: "pending" };
 const [event] = newEvents(1);
-const manyPoints = numbers(300).map((n) => `load,host=h${n} v=1`).join("\n");
+const manyPoints = numbers(300)
+  .map((n) => `load,host=h${n} v=1`)
+  .join("\n");
 const largeEvents = newEvents(3).map((each) => ({ ...each, payload: Buffer.alloc(1_100_000) }));
 
 const keyCalls = [
@@ -54,10 +73,14 @@ const keyCalls = [
     "keys.sorted.popMax": ["{c}sorted"],
     "keys.sorted.take": ["{c}sorted"],
   }),
-  ...on(keys, {
-    "keys.list.wait": ["{c}list"],
-    "keys.sorted.wait": ["{c}sorted"],
-  }, { isInvisible: true }),
+  ...on(
+    keys,
+    {
+      "keys.list.wait": ["{c}list"],
+      "keys.sorted.wait": ["{c}sorted"],
+    },
+    { isInvisible: true },
+  ),
   ...on(orderedMap, {
     "zmap.set": ["x", padding],
     "zmap.delete": ["x"],
@@ -86,7 +109,10 @@ const documentCalls = [
     "bucket.updateOne": [{ _id: 1 }, increment],
     "bucket.updateOne of the key": [{ _id: 1 }, { $inc: { k: 1 } }],
     "bucket.updateOne with upsert": [{ _id: 9, k: 9 }, increment, { upsert: true }],
-    "bucket.replaceOne": [{ _id: 1, n: 0 }, { k: 1, n: 5, padding }],
+    "bucket.replaceOne": [
+      { _id: 1, n: 0 },
+      { k: 1, n: 5, padding },
+    ],
     "bucket.deleteOne": [{ _id: 1 }],
     "bucket.findOneAndUpdate": [{ n: 0 }, increment, { sort: { _id: 1 } }],
     "bucket.findOneAndReplace": [{ n: 0 }, { k: 2, n: 5 }, { sort: { _id: 1 } }],
@@ -96,11 +122,15 @@ const documentCalls = [
     "bucket.drop": [],
     "bucket.aggregate with $out": [[{ $out: "other" }]],
   }),
-  ...on(manyDocuments, {
-    "bucket.aggregate with $merge": [[{ $merge: { into: "other", whenMatched: "fail" } }]],
-    "bucket.updateMany": [{ k: { $mod: [6, 0] } }, increment],
-    "bucket.deleteMany": [{ k: { $mod: [6, 0] } }],
-  }, { inParts: "always" }),
+  ...on(
+    manyDocuments,
+    {
+      "bucket.aggregate with $merge": [[{ $merge: { into: "other", whenMatched: "fail" } }]],
+      "bucket.updateMany": [{ k: { $mod: [6, 0] } }, increment],
+      "bucket.deleteMany": [{ k: { $mod: [6, 0] } }],
+    },
+    { inParts: "always" },
+  ),
 ];
 
 const eventCalls = [
@@ -115,29 +145,45 @@ const eventCalls = [
     "events.limitGroup": [group, topic, { concurrency: 2 }],
     "events.schedule": [yearly],
   }),
-  ...on(events, {
-    "events.publishBatch": [newEvents(6), { allowDuplicate: true }],
-    "events.publishBatch with retries": [newEvents(6)],
-    "events.cancel": [pending],
-    "events.cancelEvents": [{ topic, ids: ["pending0", "pending1", "pending2"] }],
-    "events.reschedule": [pending, LATER + 1],
-    "events.rescheduleEvents": [pending, LATER + 1],
-    "events.redriveDeadLetters": [{ topic }],
-    "events.purgeDeadLetters": [{ topic }],
-    "events.deleteGroup": [group, topic],
-    "events.seekGroup": [group, topic, { position: "latest" }],
-  }, { inParts: "if divided" }),
-  ...on(events, {
-    "events.runRetention": [{ topic, maxAgeMs: 1 }],
-    "events.publishBatch in parts": [largeEvents, { allowDuplicate: true }],
-  }, { inParts: "always" }),
-  ...on(manyEvents, {
-    "events.cancelEvents in parts": [{ topic, prefix: "new" }],
-    "events.rescheduleEvents in parts": [{ topic, prefix: "new" }, LATER + 1],
-  }, { inParts: "always" }),
-  ...on(events, {
-    "events.setFailurePolicy": [topic, { deadLetterTopic: "other" }],
-  }, { isInvisible: true }),
+  ...on(
+    events,
+    {
+      "events.publishBatch": [newEvents(6), { allowDuplicate: true }],
+      "events.publishBatch with retries": [newEvents(6)],
+      "events.cancel": [pending],
+      "events.cancelEvents": [{ topic, ids: ["pending0", "pending1", "pending2"] }],
+      "events.reschedule": [pending, LATER + 1],
+      "events.rescheduleEvents": [pending, LATER + 1],
+      "events.redriveDeadLetters": [{ topic }],
+      "events.purgeDeadLetters": [{ topic }],
+      "events.deleteGroup": [group, topic],
+      "events.seekGroup": [group, topic, { position: "latest" }],
+    },
+    { inParts: "if divided" },
+  ),
+  ...on(
+    events,
+    {
+      "events.runRetention": [{ topic, maxAgeMs: 1 }],
+      "events.publishBatch in parts": [largeEvents, { allowDuplicate: true }],
+    },
+    { inParts: "always" },
+  ),
+  ...on(
+    manyEvents,
+    {
+      "events.cancelEvents in parts": [{ topic, prefix: "new" }],
+      "events.rescheduleEvents in parts": [{ topic, prefix: "new" }, LATER + 1],
+    },
+    { inParts: "always" },
+  ),
+  ...on(
+    events,
+    {
+      "events.setFailurePolicy": [topic, { deadLetterTopic: "other" }],
+    },
+    { isInvisible: true },
+  ),
   ...on(scheduledEvents, {
     "events.pauseSchedule": [topic, yearly.name, true],
     "events.runSchedule": [topic, yearly.name],

@@ -13,7 +13,10 @@ const TOKEN_QUERIES_MAX = 5;
 export async function connectResp(world: World, shard?: number): Promise<PipeClient> {
   const client = new PipeClient(1);
   const socket = await world.connect("resp", shard);
-  client.socket.on("error", () => {}).pipe(socket).pipe(client.socket);
+  client.socket
+    .on("error", () => {})
+    .pipe(socket)
+    .pipe(client.socket);
   socket.once("close", () => client.close());
   return client;
 }

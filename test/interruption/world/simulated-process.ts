@@ -23,8 +23,12 @@ import { serveShard } from "../../../src/server/processes/serve-shard.ts";
 import type { ServedShard, ShardServing } from "../../../src/server/processes/serve-shard.ts";
 import { SharedPorts } from "../../../src/server/processes/shared-ports.ts";
 import { Server } from "../../../src/server/server.ts";
-import type { JoinedShards, ListenContext, ServerLog } from "../../../src/server/server.ts";
-import type { StartListener } from "../../../src/server/server.ts";
+import type {
+  JoinedShards,
+  ListenContext,
+  ServerLog,
+  StartListener,
+} from "../../../src/server/server.ts";
 import { ShardControl } from "../../../src/sharding/shard-control.ts";
 import { openMemoryTree } from "../../../src/store/memory/memory-tree.ts";
 import { ProcessClock } from "./process-clock.ts";
@@ -118,14 +122,18 @@ export class SimulatedProcess {
 
   async #startServer(): Promise<void> {
     const { shape } = this.#machine;
-    const eager = (name: "resp" | "mongo"): StartListener => (address, context) => {
-      return listeners[name](address, { ...context, openPort: this.#opener(name) });
-    };
-    const lazy = (name: "grpc" | "http"): StartListener => (address, context) => {
-      return listenLazily(address, this.#opener(name), (openPort) => {
-        return listeners[name](address, { ...context, openPort });
-      });
-    };
+    const eager =
+      (name: "resp" | "mongo"): StartListener =>
+      (address, context) => {
+        return listeners[name](address, { ...context, openPort: this.#opener(name) });
+      };
+    const lazy =
+      (name: "grpc" | "http"): StartListener =>
+      (address, context) => {
+        return listenLazily(address, this.#opener(name), (openPort) => {
+          return listeners[name](address, { ...context, openPort });
+        });
+      };
     const server = await Server.start(configOf(shape.protocol), {
       clock: this.clock,
       log: this.#log,

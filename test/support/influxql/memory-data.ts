@@ -15,8 +15,8 @@ import type {
   MeasurementInfo,
   SelectData,
   Tags,
+  TagValue,
 } from "../../../src/influxql/select-data.ts";
-import type { TagValue } from "../../../src/influxql/select-data.ts";
 import { QueryError } from "../../../src/influxql/select/compile/query-error.ts";
 
 interface MemorySeries {
@@ -152,7 +152,7 @@ export class MemoryData implements SelectData {
     const types = [...this.#measurements.values()].find(
       ({ measurementId }) => measurementId === place.measurementId,
     )?.fields;
-    for (let from = 0; from < times.length; ) {
+    for (let from = 0; from < times.length;) {
       const startHour = windowStartOf(times[from] ?? 0n, WINDOW_HOURS);
       let to = from + 1;
       while (
@@ -246,4 +246,3 @@ class MemoryBatch implements PointBatch {
     return undefined;
   }
 }
-

@@ -75,22 +75,25 @@ export class EventClients {
     const explain = (): string => {
       return this.open.map((id) => `${id} is not handed out: ${states.get(id)}`).join("\n");
     };
-    await until(async () => {
-      for (const id of this.open) {
-        const outcome = await outcomeOf(redis.call("EVENT.STATE", topic, id));
-        if (outcome === undefined) {
-          redis.disconnect();
-          redis = connect();
+    await until(
+      async () => {
+        for (const id of this.open) {
+          const outcome = await outcomeOf(redis.call("EVENT.STATE", topic, id));
+          if (outcome === undefined) {
+            redis.disconnect();
+            redis = connect();
+          }
+          const state = outcome?.reply;
+          const event = this.#events.get(id);
+          // Its acknowledgement may have been stored, though nobody was told.
+          if (event !== undefined && state === "acknowledged") event.doneAt = this.#moment++;
+          if (outcome !== undefined) assert.notEqual(state, null, `${id} is lost`);
+          states.set(id, state);
         }
-        const state = outcome?.reply;
-        const event = this.#events.get(id);
-        // Its acknowledgement may have been stored, though nobody was told.
-        if (event !== undefined && state === "acknowledged") event.doneAt = this.#moment++;
-        if (outcome !== undefined) assert.notEqual(state, null, `${id} is lost`);
-        states.set(id, state);
-      }
-      return this.open.length === 0;
-    }, { explain, timeoutMs: msMax }).finally(() => redis.disconnect());
+        return this.open.length === 0;
+      },
+      { explain, timeoutMs: msMax },
+    ).finally(() => redis.disconnect());
   }
 
   async #take(redis: Redis, random: SeededRandom): Promise<boolean> {

@@ -134,9 +134,17 @@ export class Faults {
   async #restart(broker: string): Promise<void> {
     const { nats } = this.#world.cluster;
     for (let starts = 0; starts < startsMax; starts++) {
-      const isUp = await nats.restart(broker).then(() => true, () => false);
+      const isUp = await nats.restart(broker).then(
+        () => true,
+        () => false,
+      );
       // One that another fault has ended, or the end of the run, is not there to be killed.
-      const hasFailed = !isUp && (await nats.kill(broker).then(() => true, () => false));
+      const hasFailed =
+        !isUp &&
+        (await nats.kill(broker).then(
+          () => true,
+          () => false,
+        ));
       if (!hasFailed) return;
     }
   }

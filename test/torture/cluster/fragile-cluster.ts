@@ -112,7 +112,10 @@ export class FragileCluster {
     const { nodes, nats } = this.cluster;
     for (const node of nodes) this.down.add(node);
     await Promise.all(nodes.map((node) => node.stop("SIGKILL")));
-    return rowsOfNodes(nats.addresses, nodes.map(({ directory }) => directory));
+    return rowsOfNodes(
+      nats.addresses,
+      nodes.map(({ directory }) => directory),
+    );
   }
 
   /** The ends of what all processes have logged. */

@@ -8,9 +8,11 @@ import type { RegisterOperation } from "./register-checker.ts";
 type Row = readonly [number, number, (string | null | undefined)?, string?];
 
 function check(...rows: readonly Row[]): string | undefined {
-  return findStale(rows.map(([sentAt, answeredAt, saw, wrote], at) => {
-    return { name: `o${at}`, sentAt, answeredAt, saw, wrote };
-  }));
+  return findStale(
+    rows.map(([sentAt, answeredAt, saw, wrote], at) => {
+      return { name: `o${at}`, sentAt, answeredAt, saw, wrote };
+    }),
+  );
 }
 
 const write = (from: number, to: number, value: string): Row => [from, to, undefined, value];
@@ -30,7 +32,10 @@ test("findStale() finds old, lost and doubled values", () => {
     [write(1, 2, "a"), [3, 4, null]],
     [write(1, 2, "a"), write(3, 4, "b"), [5, 6, "a"]],
     [write(1, 6, "a"), [2, 3, "a"], [4, 5, null]],
-    [[1, 2, null, "a"], [3, 4, null, "b"]],
+    [
+      [1, 2, null, "a"],
+      [3, 4, null, "b"],
+    ],
     [write(1, never, "a"), [3, 4, "a"], [5, 6, null]],
     [[3, 4, "a"], write(5, 6, "a")],
   ];

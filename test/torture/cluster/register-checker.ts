@@ -104,10 +104,7 @@ function keyOf({ value, done }: Possibility): string {
   return `${[...done].sort((a, b) => a - b).join()} ${value === null ? "" : `=${value}`}`;
 }
 
-function explain(
-  operation: RegisterOperation | undefined,
-  before: readonly Possibility[],
-): string {
+function explain(operation: RegisterOperation | undefined, before: readonly Possibility[]): string {
   const values = new Set(before.map(({ value }) => value ?? "nothing"));
   const { name = "", saw, wrote, sentAt, answeredAt } = operation ?? {};
   const what = wrote === undefined ? `saw ${saw}` : `saw ${saw} and wrote ${wrote}`;

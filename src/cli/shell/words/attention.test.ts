@@ -23,7 +23,10 @@ test("attentionOf() names what is late or fails now, and nothing older", () => {
 });
 
 test("a node that is gone and a webhook that is stopped need attention", () => {
-  const nodes = [{ name: "n1", role: "gone" }, { name: "n2", role: "leading" }];
+  const nodes = [
+    { name: "n1", role: "gone" },
+    { name: "n2", role: "leading" },
+  ];
   const webhooks = ["running", "stopped: x"].map((status) => ({ topic: "t", group: "g", status }));
   assert.deepEqual(attentionOf({ readiness: { ready: true }, nodes, webhooks }, 0), [
     "Node n1 is gone",

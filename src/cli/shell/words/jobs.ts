@@ -1,8 +1,14 @@
 /** `jobs` and `job`. */
 import type { JobAnswer } from "../answers.ts";
 import type { Arguments } from "../arguments.ts";
-import { countColumn, printList, printOutcome, tagsText } from "../columns.ts";
-import { textColumn, timeColumn } from "../columns.ts";
+import {
+  countColumn,
+  printList,
+  printOutcome,
+  tagsText,
+  textColumn,
+  timeColumn,
+} from "../columns.ts";
 import { apiPath } from "../http-link.ts";
 import { counted, timeText } from "../people-text.ts";
 import type { Run } from "../session.ts";

@@ -1,8 +1,14 @@
 /** `pending`, `find` and `dead`: lists of any length, fetched as they are read. */
 import type { DeadLetterAnswer, ErrorAnswer, EventAnswer, SearchAnswer } from "../answers.ts";
 import type { Arguments } from "../arguments.ts";
-import { countColumn, payloadText, printList, tagsText } from "../columns.ts";
-import { textColumn, timeColumn } from "../columns.ts";
+import {
+  countColumn,
+  payloadText,
+  printList,
+  tagsText,
+  textColumn,
+  timeColumn,
+} from "../columns.ts";
 import { wrongUse } from "../failures.ts";
 import { apiPath } from "../http-link.ts";
 import type { Query } from "../../http-client.ts";

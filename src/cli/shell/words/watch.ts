@@ -70,8 +70,7 @@ function watchQuery(run: Run, q: string): Promise<void> {
       for (const line of lines.filter((each) => each !== "")) {
         const item = exactJson(line) as StreamItem;
         if (item.error !== undefined) throw new Refusal(item.error);
-        if (item.gap)
-          screen.note("Some rows are missing here: the server no longer has them");
+        if (item.gap) screen.note("Some rows are missing here: the server no longer has them");
         await tables.add(item);
         token = item.token ?? token;
       }

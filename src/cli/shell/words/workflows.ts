@@ -7,8 +7,14 @@ import type {
 } from "../../../engine/library/workflows-api.ts";
 import type { WorkflowAnswer } from "../answers.ts";
 import type { Arguments } from "../arguments.ts";
-import { countColumn, printList, printOutcome } from "../columns.ts";
-import { textColumn, textIf, timeColumn } from "../columns.ts";
+import {
+  countColumn,
+  printList,
+  printOutcome,
+  textColumn,
+  textIf,
+  timeColumn,
+} from "../columns.ts";
 import { Refusal, wrongUse } from "../failures.ts";
 import { apiPath } from "../http-link.ts";
 import { pagesOf } from "../pages-of.ts";

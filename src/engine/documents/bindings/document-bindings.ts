@@ -6,8 +6,13 @@ import { CronosError } from "../../../base/errors.ts";
 import { globMatches } from "../../../base/glob.ts";
 import { invalid } from "../../../base/invalid-argument.ts";
 import type { BsonArray, BsonDocument } from "../../../bson/types.ts";
-import { bindingsIn, deleteBinding, encodeBinding } from "../../../models/documents/bindings.ts";
-import { findBinding, putBinding } from "../../../models/documents/bindings.ts";
+import {
+  bindingsIn,
+  deleteBinding,
+  encodeBinding,
+  findBinding,
+  putBinding,
+} from "../../../models/documents/bindings.ts";
 import type { Binding } from "../../../models/documents/bindings.ts";
 import type { EventsModel } from "../../../models/events/events-model.ts";
 import { nameOf, namespaceOf, topicRef } from "../../../models/events/messages/topic-ref.ts";

@@ -3,8 +3,14 @@ import { test } from "node:test";
 import { documentOf, plain } from "../../../../test/support/documents-fixture.ts";
 import { Binary } from "../../../bson/types.ts";
 import type { DecodedEvent } from "../../../models/events/messages/stored-event.ts";
-import { eventFields, eventVariable, filterFor, payloadDocument } from "./event-values.ts";
-import { updateFor, valuesOf } from "./event-values.ts";
+import {
+  eventFields,
+  eventVariable,
+  filterFor,
+  payloadDocument,
+  updateFor,
+  valuesOf,
+} from "./event-values.ts";
 
 function event(payload: string | Uint8Array, meta: Readonly<Record<string, string>> = {}) {
   const place = { topic: "t", id: "e1", at: 5, createdAt: 1, partition: 0, offset: 7 };
@@ -16,7 +22,10 @@ type Fields = Readonly<Record<string, unknown>>;
 
 test("filterFor() puts values in, never operators", () => {
   const cases: readonly (readonly [Fields, Fields])[] = [
-    [{ _id: "$$event.id", a: 1 }, { _id: { $eq: "e1" }, a: 1 }],
+    [
+      { _id: "$$event.id", a: 1 },
+      { _id: { $eq: "e1" }, a: 1 },
+    ],
     [{ a: "$$event.payload.sly" }, { a: { $eq: { $gt: 0 } } }],
     [{ a: { $gt: "$$event.payload.n" } }, { a: { $gt: 5 } }],
     [{ a: { $in: ["$$event.payload.n", 1] } }, { a: { $in: [5, 1] } }],

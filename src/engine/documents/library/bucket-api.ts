@@ -3,8 +3,17 @@
  * query language. The same buckets are collections to MongoDB's clients, and BUCKET.* over RESP.
  */
 import type { Promised } from "../../keys/zmap-api.ts";
-import type { Filter, IdOf, NewDocument, Projection, Sort, Stored } from "./document-types.ts";
-import type { FieldOrder, Replacement, Update } from "./document-types.ts";
+import type {
+  FieldOrder,
+  Filter,
+  IdOf,
+  NewDocument,
+  Projection,
+  Replacement,
+  Sort,
+  Stored,
+  Update,
+} from "./document-types.ts";
 import type { Projected } from "./projected.ts";
 
 /** Options common to all queries. */
@@ -172,11 +181,7 @@ export interface BucketOperations<T extends object> {
   /** The same as count(). */
   countDocuments(filter?: Filter<T>, options?: CountOptions): number;
   /** Updates the first matching document. */
-  updateOne(
-    filter: Filter<T>,
-    update: Update<T>,
-    options?: UpdateOneOptions<T>,
-  ): UpdateOutcome<T>;
+  updateOne(filter: Filter<T>, update: Update<T>, options?: UpdateOneOptions<T>): UpdateOutcome<T>;
   /** Updates all matching documents. */
   updateMany(filter: Filter<T>, update: Update<T>, options?: UpdateOptions): UpdateOutcome<T>;
   /** Replaces the first matching document, keeping its _id. */
@@ -222,10 +227,7 @@ export interface BucketOperations<T extends object> {
     options: FindOneAndDeleteOptions<T> & { readonly projection: P },
   ): Projected<T, P> | undefined;
   /** Deletes the first matching document and returns it, or undefined if none matches. */
-  findOneAndDelete(
-    filter: Filter<T>,
-    options?: FindOneAndDeleteOptions<T>,
-  ): Stored<T> | undefined;
+  findOneAndDelete(filter: Filter<T>, options?: FindOneAndDeleteOptions<T>): Stored<T> | undefined;
   /** With a projection, the results have only the projected fields. */
   searchVectors<const P extends Projection<T>>(
     field: VectorField<T>,
@@ -258,8 +260,9 @@ export interface FoundInTransaction<Row> extends Iterable<Row> {
 }
 
 /** A bucket in a running transaction: reads see the transaction's own writes. */
-export interface BucketScope<T extends object = Record<string, unknown>>
-  extends BucketOperations<T> {
+export interface BucketScope<
+  T extends object = Record<string, unknown>,
+> extends BucketOperations<T> {
   /** Returns the distinct values of a field. Each array element counts as a separate value. */
   distinct<Value = unknown>(field: string, filter?: Filter<T>, options?: SearchOptions): Value[];
   /** With a projection, the result has only the projected fields. */
@@ -326,8 +329,9 @@ export interface Changes<T extends object> extends AsyncIterableIterator<Change<
  * own, and resolves when everything it wrote or read is durable. An update or delete that takes
  * longer than a few milliseconds is split into several transactions.
  */
-export interface BucketApi<T extends object = Record<string, unknown>>
-  extends Promised<BucketOperations<T>> {
+export interface BucketApi<T extends object = Record<string, unknown>> extends Promised<
+  BucketOperations<T>
+> {
   /** Returns the distinct values of a field. Each array element counts as a separate value. */
   distinct<Value = unknown>(
     field: string,
@@ -340,10 +344,7 @@ export interface BucketApi<T extends object = Record<string, unknown>>
     options: FindOneOptions<T> & { readonly projection: P },
   ): Promise<Projected<T, P> | undefined>;
   /** Returns the first matching document, or undefined if none matches. */
-  findOne(
-    filter?: Filter<T>,
-    options?: FindOneOptions<T>,
-  ): Promise<Stored<T> | undefined>;
+  findOne(filter?: Filter<T>, options?: FindOneOptions<T>): Promise<Stored<T> | undefined>;
   /** With a projection, the result has only the projected fields. */
   findOneAndUpdate<const P extends Projection<T>>(
     filter: Filter<T>,

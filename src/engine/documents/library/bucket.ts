@@ -2,8 +2,14 @@
  * A bucket for users of the library: plain values outside, BSON inside. Its source knows where the
  * documents are.
  */
-import type { BucketApi, BucketScope, Change, Changes, Found } from "./bucket-api.ts";
-import type { FoundInTransaction } from "./bucket-api.ts";
+import type {
+  BucketApi,
+  BucketScope,
+  Change,
+  Changes,
+  Found,
+  FoundInTransaction,
+} from "./bucket-api.ts";
 import type { ChangeBatch, DocumentScope, DocumentSource, ReadingCall } from "./document-source.ts";
 import { encodedCalls } from "./encoded-calls.ts";
 import type { EncodedCall } from "./encoded-calls.ts";
@@ -102,9 +108,7 @@ function foundAtOnce<Row>(source: DocumentScope, call: ReadingCall): FoundInTran
 }
 
 /** Opens the watch now, and not with the first change that is asked for. */
-function changesOf<T extends object>(
-  batches: AsyncIterator<ChangeBatch, undefined>,
-): Changes<T> {
+function changesOf<T extends object>(batches: AsyncIterator<ChangeBatch, undefined>): Changes<T> {
   const first = batches.next();
   const opened = first.then(() => {});
   // Whoever reads the changes gets the error, too.

@@ -121,15 +121,23 @@ export type Filter<T> = FieldConditions<Stored<T>> & DocumentConditions<T> & Pat
 type Fields<T> = { readonly [Name in keyof T]?: T[Name] } & Paths;
 /** The fields whose values are of a kind. */
 type OfKind<T, Kind, Argument> = {
-  readonly [Name in keyof T as Kind extends Exclude<T[Name], undefined | null>
-    ? Name
-    : Exclude<T[Name], undefined | null> extends Kind ? Name : never]?: Argument;
+  readonly [
+    Name in keyof T as Kind extends Exclude<T[Name], undefined | null>
+      ? Name
+      : Exclude<T[Name], undefined | null> extends Kind
+        ? Name
+        : never
+  ]?: Argument;
 } & Paths;
 type Numbers<T> = OfKind<T, AnyNumber, AnyNumber>;
 type ArrayFields<T> = {
-  readonly [Name in keyof T as Exclude<T[Name], undefined | null> extends readonly unknown[]
-    ? Name
-    : unknown extends T[Name] ? Name : never]?: unknown;
+  readonly [
+    Name in keyof T as Exclude<T[Name], undefined | null> extends readonly unknown[]
+      ? Name
+      : unknown extends T[Name]
+        ? Name
+        : never
+  ]?: unknown;
 } & Paths;
 
 /** MongoDB's update operators. */

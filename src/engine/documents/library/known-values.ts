@@ -3,9 +3,21 @@
  * gives, and those of the `bson` package, which are known by their `_bsontype`, as of any version.
  */
 import { isBytes } from "../../../base/any-realm.ts";
-import { Binary, BsonDate, BsonRegex, BsonSymbol, Code, DbPointer } from "../../../bson/types.ts";
-import { Decimal128 as BsonDecimal128, Double, maxKey, minKey } from "../../../bson/types.ts";
-import { ObjectId as BsonObjectId, Single, Timestamp } from "../../../bson/types.ts";
+import {
+  Binary,
+  BsonDate,
+  BsonRegex,
+  BsonSymbol,
+  Code,
+  DbPointer,
+  Decimal128 as BsonDecimal128,
+  Double,
+  maxKey,
+  minKey,
+  ObjectId as BsonObjectId,
+  Single,
+  Timestamp,
+} from "../../../bson/types.ts";
 import { Decimal128, ObjectId } from "./values.ts";
 
 /** An object that is none of these: a document, or nothing that can be stored. */

@@ -2,8 +2,15 @@
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ChangeFeed, DocumentCursor, MaybePromise, WatchRequest } from "../documents-api.ts";
 import { atOnce } from "../soon.ts";
-import type { BucketCall, CallName, ChangeBatch, DocumentBatch } from "./document-source.ts";
-import type { DocumentScope, DocumentSource, ReadingCall } from "./document-source.ts";
+import type {
+  BucketCall,
+  CallName,
+  ChangeBatch,
+  DocumentBatch,
+  DocumentScope,
+  DocumentSource,
+  ReadingCall,
+} from "./document-source.ts";
 import type { DocumentsInUse } from "./documents-in-use.ts";
 import { encodeChange, openCursor, runCall } from "./run-call.ts";
 import type { CallTarget } from "./run-call.ts";

@@ -44,10 +44,11 @@ type With<P, Wanted> = {
 }[keyof P] &
   string;
 
-type Kept<D, P> = IsInclusion<P> extends true
-  ? PickPaths<D, Exclude<"_id", With<P, "exclude" | "compute">> | With<P, "include" | "slice">> &
-      Partial<PickPaths<D, With<P, "element">>>
-  : OmitPaths<D, With<P, "exclude" | "meta">>;
+type Kept<D, P> =
+  IsInclusion<P> extends true
+    ? PickPaths<D, Exclude<"_id", With<P, "exclude" | "compute">> | With<P, "include" | "slice">> &
+        Partial<PickPaths<D, With<P, "element">>>
+    : OmitPaths<D, With<P, "exclude" | "meta">>;
 
 /** `_id: 1` makes an inclusion only if no other field is excluded. */
 type IsInclusion<P> = [Exclude<With<P, "exclude">, "_id">] extends [never]

@@ -10,9 +10,15 @@ import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { encodeDocument, written } from "../../../bson/write.ts";
 import { defaultName } from "../../../models/documents/define-index.ts";
 import type { CallContext } from "../../sessions/call-context.ts";
-import type { BucketRequest } from "../documents-api.ts";
-import type { DocumentChange, DocumentCursor } from "../documents-api.ts";
-import type { FindRequest, IndexInfo, MaybePromise, UpdateResult } from "../documents-api.ts";
+import type {
+  BucketRequest,
+  DocumentChange,
+  DocumentCursor,
+  FindRequest,
+  IndexInfo,
+  MaybePromise,
+  UpdateResult,
+} from "../documents-api.ts";
 import type { Documents } from "../documents.ts";
 import { afterwards } from "../soon.ts";
 import { CallArguments } from "./call-arguments.ts";

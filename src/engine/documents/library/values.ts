@@ -4,8 +4,7 @@
  */
 import { invalidArgument } from "../../../base/invalid-argument.ts";
 import { parseDecimal, printDecimal } from "../../../bson/decimal-text.ts";
-import { Decimal128 as BsonDecimal128 } from "../../../bson/types.ts";
-import { ObjectId as BsonObjectId } from "../../../bson/types.ts";
+import { Decimal128 as BsonDecimal128, ObjectId as BsonObjectId } from "../../../bson/types.ts";
 
 /** Its method says how console.log() shows a value. */
 const inspect = Symbol.for("nodejs.util.inspect.custom");

@@ -39,10 +39,12 @@ export function searchVectorsCall(
     projection: options.document("projection"),
   });
   return afterwards(found, (matches) => {
-    const rows = matches.map(({ score, document }) => written((writer) => {
-      writer.field("score", doubleOf(score));
-      writer.rawField("document", raw(bsonTypes.document, document));
-    }));
+    const rows = matches.map(({ score, document }) =>
+      written((writer) => {
+        writer.field("score", doubleOf(score));
+        writer.rawField("document", raw(bsonTypes.document, document));
+      }),
+    );
     const list = written((writer) => {
       rows.forEach((row, at) => writer.rawField(String(at), raw(bsonTypes.document, row)));
     });

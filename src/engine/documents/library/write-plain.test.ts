@@ -34,11 +34,20 @@ test("encodeArguments() has a type of BSON for each value", () => {
     [/^a/gi, new BsonRegex("^a", "i")],
     [id, id],
     [new Decimal128("12.50"), new Decimal128("12.50")],
-    [[1, undefined, [2]], [1, null, [2]]],
+    [
+      [1, undefined, [2]],
+      [1, null, [2]],
+    ],
     [{ b: "1", a: undefined, c: { d: 2 } }, mapOf(["b", "1"], ["c", mapOf(["d", 2])])],
     [Object.create(null), new Map()],
     [JSON.parse('{"__proto__":{"a":1}}'), mapOf(["__proto__", mapOf(["a", 1])])],
-    [new Map([["b", [{ c: 1 }]], ["1", []]]), mapOf(["b", [mapOf(["c", 1])]], ["1", []])],
+    [
+      new Map([
+        ["b", [{ c: 1 }]],
+        ["1", []],
+      ]),
+      mapOf(["b", [mapOf(["c", 1])]], ["1", []]),
+    ],
     [new Order(), mapOf(["total", 5])],
   ];
   for (const [value, expected] of cases) {

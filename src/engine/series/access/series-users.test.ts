@@ -44,7 +44,11 @@ test("SeriesUsers: the same user twice is fine, another one of the name is not",
 test("SeriesUsers: a grant replaces the one before, a revoke takes its part", async () => {
   const { shard, series } = await setUp();
   await series.create({ name: "bob", password: "x", isAdmin: false });
-  const shown = (): string => series.grants("bob").map((each) => each.join(" ")).join(", ");
+  const shown = (): string =>
+    series
+      .grants("bob")
+      .map((each) => each.join(" "))
+      .join(", ");
   const on = { user: "bob", database: "b" };
   assert.equal(shown(), "");
   await series.grant({ ...on, privilege: "READ" });

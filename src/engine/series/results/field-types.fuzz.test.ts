@@ -111,7 +111,10 @@ async function check({ ask }: QueryFixture, model: Model): Promise<void> {
   const names = ["v", "w"].filter((name) => model.typesOf(name, 0).length > 0);
   if (names.length === 0) return;
   const keys = names.flatMap((name) => {
-    return model.typesOf(name, 0).toSorted().map((type) => [name, type]);
+    return model
+      .typesOf(name, 0)
+      .toSorted()
+      .map((type) => [name, type]);
   });
   assert.deepEqual(rowsOf(await ask("SHOW FIELD KEYS")), keys);
   for (const week of [0, 2]) {
@@ -146,10 +149,10 @@ test("fields have the types of a plain model, whatever is written, set and merge
           });
           const request = { database: "db", precision: "s", lines: Buffer.from(lines.join("\n")) };
           const report = await writes.write(request);
-          assert.deepEqual([report.stored, report.dropped], [
-            stored.length,
-            each.length - stored.length,
-          ]);
+          assert.deepEqual(
+            [report.stored, report.dropped],
+            [stored.length, each.length - stored.length],
+          );
         } else {
           const text = `ALTER MEASUREMENT m FIELD ${each.field} SET TYPE ${each.type}`;
           const isSet = model.setType(each.field, each.type);

@@ -23,6 +23,8 @@ export function shortGoDuration(ns: bigint): string {
 /** `value` / 10^digits, without zeros at the end. */
 function decimal(value: bigint, digits: number): string {
   const size = 10n ** BigInt(digits);
-  const fraction = String(value % size).padStart(digits, "0").replace(/0+$/, "");
+  const fraction = String(value % size)
+    .padStart(digits, "0")
+    .replace(/0+$/, "");
   return fraction === "" ? String(value / size) : `${value / size}.${fraction}`;
 }

@@ -21,7 +21,12 @@ test("encodedPoints() gives the lines of few and many points, and lets others wo
     setImmediate(countTurns);
     const encoded = encodedPoints(points);
     points.length = 0;
-    assert.equal(Buffer.from(await encoded).toString().trimEnd(), expected);
+    assert.equal(
+      Buffer.from(await encoded)
+        .toString()
+        .trimEnd(),
+      expected,
+    );
     isDone = true;
     assert.ok(turns >= count / 2001 - 1, `${turns} turns for ${count} points`);
   }

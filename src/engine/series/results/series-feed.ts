@@ -16,8 +16,12 @@ import type { LogIndex } from "../../../base/ids.ts";
 import { decodeMutations } from "../../../log/mutation-codec.ts";
 import type { LogRecord } from "../../../log/log.ts";
 import { decodeChunk } from "../../../models/series/points/chunk.ts";
-import { broughtKey, chunkPrefix } from "../../../models/series/catalog/rows.ts";
-import { outboxPrefix, removalKey } from "../../../models/series/catalog/rows.ts";
+import {
+  broughtKey,
+  chunkPrefix,
+  outboxPrefix,
+  removalKey,
+} from "../../../models/series/catalog/rows.ts";
 import { readRemoval } from "../../../models/series/points/removal-note.ts";
 import type { Removal } from "../../../models/series/points/removal-note.ts";
 import { readSealed } from "../../../models/series/points/sealer.ts";

@@ -29,24 +29,33 @@ test("RowReader tells times in ms, or exactly", () => {
     { time: -1.5 },
     { time: 1e-6 },
   ]);
-  assert.deepEqual(new RowReader("ns").read(series), times.map((time) => ({ time })));
+  assert.deepEqual(
+    new RowReader("ns").read(series),
+    times.map((time) => ({ time })),
+  );
   assert.throws(() => new RowReader(JSON.parse('"s"')), /Invalid times "s": expected "ms" or "ns"/);
 });
 
 test("RowReader makes members of columns of any name; a bigint that is no time stays", () => {
   const series = { ...piece, columns: ["__proto__", "n"], types: ["float", "integer"] as const };
   const [row] = new RowReader<object>().read({ ...series, rows: [[1, 2n ** 60n]] });
-  assert.deepEqual(Object.entries(row ?? {}), [["__proto__", 1], ["n", 2n ** 60n]]);
+  assert.deepEqual(Object.entries(row ?? {}), [
+    ["__proto__", 1],
+    ["n", 2n ** 60n],
+  ]);
 });
 
 test("collectedSeries puts the pieces of a series together", async () => {
   const other = { ...piece, tags: [["host", "b"]] as const };
   const pieces = [rows({ ...piece, isPartial: true }), rows(piece), rows(other), end];
   const found = await collectedSeries(events(...pieces));
-  assert.deepEqual(found.map(({ tags, rows: all }) => [tags["host"], all.length]), [
-    ["a", 2],
-    ["b", 1],
-  ]);
+  assert.deepEqual(
+    found.map(({ tags, rows: all }) => [tags["host"], all.length]),
+    [
+      ["a", 2],
+      ["b", 1],
+    ],
+  );
 });
 
 test("collectedSeries refuses more rows than it may gather", async () => {

@@ -16,10 +16,7 @@ export interface StandingReport {
 export type StandingState = Omit<StandingReport, "kind" | "database" | "name">;
 
 /** Names a continuous query, subscription or binding with its database: `"q" on db`. */
-export type ShowDefined = (each: {
-  readonly databaseId: number;
-  readonly name: string;
-}) => string;
+export type ShowDefined = (each: { readonly databaseId: number; readonly name: string }) => string;
 
 /** Lags from here on are logged. */
 export const LAG_LOGGED_MS = 60_000;

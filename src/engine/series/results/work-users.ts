@@ -39,10 +39,7 @@ export interface WorkState {
   readonly status: string;
 }
 
-type Models = Pick<
-  SeriesModels,
-  "catalog" | "continuousQueries" | "subscriptions" | "bindings"
->;
+type Models = Pick<SeriesModels, "catalog" | "continuousQueries" | "subscriptions" | "bindings">;
 
 export class WorkUsers {
   readonly #models: Models;

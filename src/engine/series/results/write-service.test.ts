@@ -112,7 +112,10 @@ test("SeriesWriteService refuses two types of a field as a whole in a new group 
     'partial write: field type conflict: input field "v" on measurement "m" is type boolean, ' +
     "already exists as type float dropped=1";
   const month = 30n * 24n * hour;
-  for (const [at, points] of [[0n, []], [month, [" v=1 1"]]] as const) {
+  for (const [at, points] of [
+    [0n, []],
+    [month, [" v=1 1"]],
+  ] as const) {
     const lines = `n a=1 ${at + 1n}\nm v=1 ${at + 1n}\nm v=t ${at + 2n}`;
     const torn = write(lines, { isStrict: true });
     await assert.rejects(torn, { message: "field type conflict", details: { detail } });
@@ -139,7 +142,12 @@ test("SeriesWriteService drops what the policy does not keep", async () => {
 
 test("SeriesWriteService reads timestamps in their precision", async () => {
   const { models, shard, write } = await openWrites();
-  const cases = [["n", 7n], ["u", 7_000n], ["ms", 7_000_000n], ["s", 7_000_000_000n]] as const;
+  const cases = [
+    ["n", 7n],
+    ["u", 7_000n],
+    ["ms", 7_000_000n],
+    ["s", 7_000_000_000n],
+  ] as const;
   for (const [precision, time] of cases) {
     await write(`${precision} v=1 1\n${precision} v=2 7`, { precision });
     assert.equal(pointsOf(models, shard.tip, precision)[1], ` v=2 ${time}`);

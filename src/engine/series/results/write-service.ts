@@ -142,7 +142,7 @@ export class SeriesWriteService {
   async #writeAll(source: LineSource): Promise<WriteReport> {
     const { bytes, report } = source;
     const defining: Buffer[] = (report.definingLines = []);
-    for (let at = 0; at < bytes.length && report.message === undefined; ) {
+    for (let at = 0; at < bytes.length && report.message === undefined;) {
       if (defining.length > slice.lines) {
         const expected = `expected at most ${slice.lines}, or a write that may be partial`;
         throw new CronosError("TOO_LARGE", `Body has too many lines with new fields: ${expected}`);
@@ -187,7 +187,7 @@ export class SeriesWriteService {
   async #writeHere(source: LineSource, isStrict: boolean): Promise<void> {
     const { length } = source.bytes;
     const durable: Promise<void>[] = [];
-    for (let at = 0; at < length; ) {
+    for (let at = 0; at < length;) {
       for (let waits = 0; waits < WAITS_MAX; waits++) {
         const room = this.#shard.room() ?? this.#models.points.room();
         // The room that was found is certain only in this turn of the event loop.
@@ -214,7 +214,7 @@ export class SeriesWriteService {
   /** Writes lines in a running operation. Throws NOT_FOUND. */
   writeIn(tx: Transaction, request: WriteLines): WriteReport {
     const source = this.#source(request);
-    for (let at = 0; at < source.bytes.length; ) {
+    for (let at = 0; at < source.bytes.length;) {
       // Each slice has a batch of its own: all of them are rolled back if the operation fails.
       const body = { source, batch: new BatchBuilder(), isOver: () => false, isStrict: false };
       at = this.#writeSlice(tx, body, at);

@@ -16,11 +16,12 @@ function tables(...groups: readonly [name: string, tags: object, count: number][
 testAnswers("SHOW CARDINALITY GROUP BY", lines.join("\n"), [
   [
     "SHOW SERIES EXACT CARDINALITY GROUP BY /o/",
-    tables(["m", { host: "" }, 1], ["m", { host: "a" }, 1], ["m", { host: "b" }, 1], [
-      "n",
-      { host: "" },
-      1,
-    ]),
+    tables(
+      ["m", { host: "" }, 1],
+      ["m", { host: "a" }, 1],
+      ["m", { host: "b" }, 1],
+      ["n", { host: "" }, 1],
+    ),
   ],
   ["SHOW MEASUREMENT CARDINALITY GROUP BY missing", tables(["", { missing: "" }, 2])],
   [

@@ -60,11 +60,7 @@ function estimate({ of, database: on }: Statement, state: ShowState): ResultSeri
   return [table(columns, [[count]])];
 }
 
-function* countOf(
-  measurement: Measurement,
-  statement: Statement,
-  state: ShowState,
-): Steps<number> {
+function* countOf(measurement: Measurement, statement: Statement, state: ShowState): Steps<number> {
   const { of, condition, filter } = statement;
   switch (of) {
     case "series":

@@ -16,5 +16,8 @@ test("SHOW FIELD TYPES lists the written types by time, and the set type", async
     ["v", "integer", "autogen", "1969-12-29T00:00:00Z", "1970-01-12T00:00:00Z"],
     ["v", "string", "autogen", "1970-01-12T00:00:00Z", "1970-01-19T00:00:00Z"],
   ]);
-  assert.deepEqual(parseQuery(statement).map((each) => printStatement(each)), [statement]);
+  assert.deepEqual(
+    parseQuery(statement).map((each) => printStatement(each)),
+    [statement],
+  );
 });

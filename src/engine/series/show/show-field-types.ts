@@ -4,8 +4,12 @@
  */
 import type { StatementOf } from "../../../influxql/ast.ts";
 import type { Field, Measurement } from "../../../models/series/catalog/measurement.ts";
-import { allSeconds, fieldsIn } from "../../../models/series/catalog/shard-groups.ts";
-import { groupsBetween, keepsGroups } from "../../../models/series/catalog/shard-groups.ts";
+import {
+  allSeconds,
+  fieldsIn,
+  groupsBetween,
+  keepsGroups,
+} from "../../../models/series/catalog/shard-groups.ts";
 import { fieldTypeName } from "../../../models/series/columns/field-type.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import { table } from "../results/query-result.ts";

@@ -2,7 +2,7 @@
 import { testAnswers } from "../../../../test/support/query-fixture.ts";
 
 const lines = [
-  "cpu,host=a v=1,s=\"x\" 1000000000000",
+  'cpu,host=a v=1,s="x" 1000000000000',
   "cpu,host=b,dc=eu v=1 1000000000000",
   "mem,host=c used=5i 900000000000000000",
 ].join("\n");

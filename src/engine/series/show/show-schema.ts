@@ -1,6 +1,10 @@
 /** SHOW statements about what there is in a database: measurements, series, tags and fields. */
-import type { Measurement as MeasurementSource, Expression } from "../../../influxql/ast.ts";
-import type { StatementOf, TagKeyFilter } from "../../../influxql/ast.ts";
+import type {
+  Expression,
+  Measurement as MeasurementSource,
+  StatementOf,
+  TagKeyFilter,
+} from "../../../influxql/ast.ts";
 import { fieldTypeName } from "../../../models/series/columns/field-type.ts";
 import type { Field, Measurement } from "../../../models/series/catalog/measurement.ts";
 import { seriesError } from "../../../models/series/catalog/series-error.ts";

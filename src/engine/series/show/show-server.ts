@@ -21,7 +21,13 @@ type Tables = readonly ResultSeries[];
 export function showDatabases({ models }: SeriesState, asker: QueryAsker): Tables {
   const all = models.catalog.databases.map(({ name }) => name);
   const names = all.filter((name) => name !== serverDatabase && asker.sees(name));
-  return [table(["name"], names.map((name) => [name]), "databases")];
+  return [
+    table(
+      ["name"],
+      names.map((name) => [name]),
+      "databases",
+    ),
+  ];
 }
 
 export function showPolicies(
@@ -96,7 +102,12 @@ export function showBindings(
  * A table of definitions; where one of them runs in a user's name, two more columns say whose,
  * and whether it does. Without users the columns are those of 1.x.
  */
-function tableWithUsers({ name, columns, rows, states }: {
+function tableWithUsers({
+  name,
+  columns,
+  rows,
+  states,
+}: {
   readonly name: string;
   readonly columns: readonly string[];
   readonly rows: readonly (readonly Cell[])[];

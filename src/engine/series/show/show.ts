@@ -5,12 +5,26 @@ import type { QueryRegistry } from "../results/query-registry.ts";
 import type { ShowState } from "../state/series-state.ts";
 import { showCardinality } from "./show-cardinality.ts";
 import { showFieldTypes } from "./show-field-types.ts";
-import { showFieldKeys, showMeasurements, showSeries } from "./show-schema.ts";
-import { showTagKeys, showTagValues } from "./show-schema.ts";
+import {
+  showFieldKeys,
+  showMeasurements,
+  showSeries,
+  showTagKeys,
+  showTagValues,
+} from "./show-schema.ts";
 import type { Tables } from "./show-schema.ts";
-import { showBindings, showContinuousQueries, showDatabases } from "./show-server.ts";
-import { showModules, showPolicies, showQueries, showShardGroups } from "./show-server.ts";
-import { showShards, showStandingQueries, showSubscriptions } from "./show-server.ts";
+import {
+  showBindings,
+  showContinuousQueries,
+  showDatabases,
+  showModules,
+  showPolicies,
+  showQueries,
+  showShardGroups,
+  showShards,
+  showStandingQueries,
+  showSubscriptions,
+} from "./show-server.ts";
 import type { DefinedParts, StatsModule } from "./show-server.ts";
 
 export interface ShowParts extends DefinedParts {

@@ -300,10 +300,8 @@ test("CREATE CONTINUOUS QUERY warns of what cannot run, and of nothing else", as
     [`maen(v) INTO o FROM cpu ${by}`]: `${cannot} undefined function maen()`,
     [`v INTO o FROM cpu ${by}`]: `${cannot} GROUP BY requires at least one aggregate function`,
     [`max(v) INTO o FROM no.cpu ${by}`]: `${cannot} retention policy not found: no`,
-    [`max(v) INTO o FROM cpu ${by} HAVING mx > 1`]:
-      `${cannot} HAVING needs a selected column, mx is not one`,
-    [`sum(s) INTO o FROM cpu ${by}`]:
-      `${cannot} unsupported sum iterator type: *query.stringInterruptIterator`,
+    [`max(v) INTO o FROM cpu ${by} HAVING mx > 1`]: `${cannot} HAVING needs a selected column, mx is not one`,
+    [`sum(s) INTO o FROM cpu ${by}`]: `${cannot} unsupported sum iterator type: *query.stringInterruptIterator`,
     [`max(v) INTO o FROM cpu ${by}, hots`]: "there is no field or tag hots",
     [`max(*) INTO o FROM later ${by}, host HAVING max_v > 1`]: undefined,
     [`max(sum) INTO o FROM (SELECT sum(v) FROM later ${by}, host) ${by}, host`]: undefined,

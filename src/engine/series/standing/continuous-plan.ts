@@ -107,7 +107,10 @@ export function intervalOf(select: SelectStatement, now: bigint): TimeInterval {
 function pointReads(
   select: SelectStatement,
   place: StatementPlace,
-  { catalog, comesBackToIt }: {
+  {
+    catalog,
+    comesBackToIt,
+  }: {
     readonly catalog: Catalog;
     readonly comesBackToIt: () => boolean;
   },
@@ -143,11 +146,7 @@ function continuousIntervals(
 }
 
 /** The groups that a span stands for; undefined: none of them is over. */
-function groupsOver(
-  interval: TimeInterval,
-  span: TimeSpan,
-  now: bigint,
-): TimeSpan | undefined {
+function groupsOver(interval: TimeInterval, span: TimeSpan, now: bigint): TimeSpan | undefined {
   if (isUniform(interval)) return span;
   const last = windowOf(interval, span.to - 1n);
   const from = windowOf(interval, span.from).start;

@@ -40,7 +40,10 @@ test("FILL(linear) fills a gap when it ends, and computes only that host again",
     return request instanceof Promise ? [] : Buffer.from(request.lines).toString().split("\n");
   });
   const written = ["a x=8", "b x=1", "a x=6", "a x=2", "a x=4"];
-  assert.deepEqual(lines.map((line) => /host=(. x=\d)/.exec(line)?.[1]), written);
+  assert.deepEqual(
+    lines.map((line) => /host=(. x=\d)/.exec(line)?.[1]),
+    written,
+  );
   await db.engine.close();
 });
 

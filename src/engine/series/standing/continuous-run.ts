@@ -115,7 +115,7 @@ function* ringsAround(span: TimeSpan, { reached, open, interval }: RingLimits): 
   [first, last] = [maxOf(first, open.from), minOf(last, open.to)];
   let { from } = span;
   let to = maxOf(span.to, open.from);
-  for (let count = 1n; from > first || to < last; ) {
+  for (let count = 1n; from > first || to < last;) {
     const length = count * longestNs(interval);
     const earlier = { from: windowOf(interval, maxOf(from - length, first)).start, to: from };
     const later = { from: to, to: windowOf(interval, minOf(to + length, last) - 1n).end };

@@ -66,7 +66,10 @@ async function copyWrites(
   const doubted = new DoubtedCopies(must(select.into));
   if (canLose) {
     for await (const chunk of runner.batches(points, place, batches)) {
-      doubted.add(chunk, chunk.rows.map(([time]) => time as bigint));
+      doubted.add(
+        chunk,
+        chunk.rows.map(([time]) => time as bigint),
+      );
     }
   }
   const rows = doubted.without(runner.batches(select, place, batches));

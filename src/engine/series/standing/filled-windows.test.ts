@@ -22,7 +22,12 @@ test("FilledWindows fills a group until a day after its last point", async () =>
     isLinear: false,
     select: (span) => {
       asked.push(span);
-      return each(chunkOf("a", [[span.from, 1], [span.to - hour, null]]));
+      return each(
+        chunkOf("a", [
+          [span.from, 1],
+          [span.to - hour, null],
+        ]),
+      );
     },
     count: () => each(chunkOf("a", [[99n * hour, 5]])),
   });

@@ -50,7 +50,7 @@ export function groupWriter(
     const columns = new Set(columnsWritten(select, { place, parts }));
     let refused: string | undefined;
     let count = 1n;
-    for (let { from } = groups; from < groups.to; ) {
+    for (let { from } = groups; from < groups.to;) {
       const most = isUniform(interval) ? from + count * interval.ns : groups.to;
       const part = { from, to: most < groups.to ? most : groups.to };
       const results = new Results(into, columns, tagColumns);

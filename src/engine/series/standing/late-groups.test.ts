@@ -29,7 +29,10 @@ test("LateGroups keeps few spans, and gives them once", () => {
   assert.equal(late.take("q").length, 2);
   assert.equal(late.isEmpty, true);
   const apart = Array.from({ length: 1001 }, (_, n) => BigInt(n) * 20n);
-  late.add("q", apart.map((from) => span(from, from + 10n)));
+  late.add(
+    "q",
+    apart.map((from) => span(from, from + 10n)),
+  );
   assert.deepEqual(late.of("q"), [span(0n, 20_010n)]);
   late.keepOnly(new Set());
   assert.equal(late.isEmpty, true);

@@ -21,7 +21,10 @@ test("removePoints() removes the given times only, and the feed tells which", as
   const { value }: IteratorResult<Fed, undefined> = await reader.next();
   assert.ok(value?.kind === "points");
   const told = value.removals.map(({ time, seriesIds }) => [time, seriesIds.length]);
-  assert.deepEqual(told, [[1n, 1], [3n, 1]]);
+  assert.deepEqual(told, [
+    [1n, 1],
+    [3n, 1],
+  ]);
   await reader.return?.();
   db.queries.close();
 });

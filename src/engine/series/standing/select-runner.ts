@@ -178,10 +178,7 @@ export class SelectRunner {
     return getOrCreate(this.#batches, batches, () => this.#batchData(batches));
   }
 
-  #measurementsOf(
-    batches: readonly WriteBatch[],
-    data: SelectData,
-  ): readonly MeasurementInfo[] {
+  #measurementsOf(batches: readonly WriteBatch[], data: SelectData): readonly MeasurementInfo[] {
     const known = this.#measurements.get(batches);
     if (known !== undefined) return known;
     const { catalog } = this.#options.models;

@@ -27,8 +27,10 @@ export interface BindingPlan extends BindingSpec {
   readonly topic: string;
 }
 
-export interface SeriesBindingsOptions
-  extends Omit<FeedWorkOptions<BindingContent>, "shard" | "feed"> {
+export interface SeriesBindingsOptions extends Omit<
+  FeedWorkOptions<BindingContent>,
+  "shard" | "feed"
+> {
   readonly model: EventsModel;
   /** Reads a binding's statement. */
   readonly plan: (binding: Defined<BindingContent>) => BindingPlan;

@@ -10,7 +10,7 @@ test("a subscription sends the points of its policy that pass its filter", async
   });
   const to = "DESTINATIONS ALL 'http://one:1', 'udp://two:2'";
   await db.ask(`CREATE SUBSCRIPTION s ON db.autogen ${to} WHERE host = 'a' AND v > 1`);
-  await db.write("cpu,host=a v=1 1", "cpu,host=a v=1,t=\"x\" 2", "mem,host=a v=\"n\" 2");
+  await db.write("cpu,host=a v=1 1", 'cpu,host=a v=1,t="x" 2', 'mem,host=a v="n" 2');
   await db.write("cpu,host=b v=7 3", "cpu,host=a v=3 4");
   assert.deepEqual(sent.toSorted(), [
     `http://one:1 db.autogen cpu,host=a v=3 ${db.at(4)}`,

@@ -14,6 +14,10 @@ test("fieldsRead() and fieldsWritten() know the names, unless a pattern stands f
     const [select] = parseQuery(`SELECT ${text}`);
     assert.ok(select?.kind === "select");
     const found = [fieldsRead(select), fieldsWritten(select)];
-    assert.deepEqual(found.map((names) => names && [...names].join()), expected, text);
+    assert.deepEqual(
+      found.map((names) => names && [...names].join()),
+      expected,
+      text,
+    );
   }
 });

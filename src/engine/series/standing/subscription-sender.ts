@@ -213,7 +213,10 @@ class DestinationSender extends FeedConsumer<SubscriptionContent> {
     times.sent = clock.monotonic();
     const { databaseId, content } = this.definition;
     const place = { databaseId, policy: content.policy };
-    await this.#sendProbe(destination, probes.make(place, () => (times.back = clock.monotonic())));
+    await this.#sendProbe(
+      destination,
+      probes.make(place, () => (times.back = clock.monotonic())),
+    );
   }
 
   async #sendProbe(destination: string, probe: string): Promise<void> {

@@ -2,12 +2,7 @@
  * A SELECT without its conditions on values: its groups are all that have points, so also those
  * that it had a result for when their values were others.
  */
-import type {
-  BinaryOperator,
-  Expression,
-  SelectStatement,
-  Source,
-} from "../../../influxql/ast.ts";
+import type { BinaryOperator, Expression, SelectStatement, Source } from "../../../influxql/ast.ts";
 import { factsOf } from "../../../influxql/functions/function-facts.ts";
 import { binColumn } from "../../../influxql/functions/histogram.ts";
 import { seamsOf } from "../../../influxql/seams.ts";

@@ -19,7 +19,10 @@ test("BatchSelectData reads the points of batches alone, with stored tags", asyn
   assert.deepEqual([...batch.allSeries(cpu)], [b.seriesId]);
   assert.deepEqual([...batch.seriesWithTag(cpu, "host", "a")], []);
   assert.deepEqual([...batch.seriesWithTag(cpu, "host", "b")], [b.seriesId]);
-  assert.deepEqual(Array.from(batch.tagValues(cpu, "host"), ({ value }) => value), ["b"]);
+  assert.deepEqual(
+    Array.from(batch.tagValues(cpu, "host"), ({ value }) => value),
+    ["b"],
+  );
   assert.deepEqual(batch.tagsOf(cpu, b.seriesId), [["host", "b"]]);
   const points = pointsOf(batch.scan(b, [0], { from: 0n, to: 9n }), [0]);
   assert.deepEqual(points, [{ time: 7n, fields: { 0: 3 } }]);

@@ -4,8 +4,13 @@
  * the write has and not what is stored.
  */
 import { getOrCreate, pushTo } from "../../../base/maps.ts";
-import type { MeasurementInfo, SelectData, Tags } from "../../../influxql/select-data.ts";
-import type { TagValue, TypeRange } from "../../../influxql/select-data.ts";
+import type {
+  MeasurementInfo,
+  SelectData,
+  Tags,
+  TagValue,
+  TypeRange,
+} from "../../../influxql/select-data.ts";
 import { SECOND_NS } from "../../../models/series/catalog/series-time.ts";
 import { viewOfBatches } from "../../../models/series/points/batch-view.ts";
 import { noSeries } from "../../../models/series/index/series-ids.ts";
@@ -49,11 +54,7 @@ export class BatchSelectData implements SelectData {
   }
 
   /** Fields have the types of the time that the points are in. */
-  measurement(
-    policyId: number,
-    name: string,
-    range: TypeRange = {},
-  ): MeasurementInfo | undefined {
+  measurement(policyId: number, name: string, range: TypeRange = {}): MeasurementInfo | undefined {
     const { from, to } = this.#span;
     return this.#stored.measurement(policyId, name, {
       from: range.from === undefined || range.from < from ? from : range.from,
@@ -79,11 +80,7 @@ export class BatchSelectData implements SelectData {
     return this.#stored.tagsOf(measurement, seriesId);
   }
 
-  scan(
-    place: SeriesPlace,
-    fieldIds: readonly number[],
-    range: ScanRange,
-  ): Iterable<PointBatch> {
+  scan(place: SeriesPlace, fieldIds: readonly number[], range: ScanRange): Iterable<PointBatch> {
     this.#points ??= viewOfBatches(this.#batches);
     return this.#points.scan(place, fieldIds, range);
   }

@@ -106,10 +106,7 @@ function* candidates(key: string, place: SeriesPlaceToMatch): Steps<SeriesIds> {
 }
 
 /** Series that have the tag. */
-function* withKey(
-  key: string,
-  { index, view, measurement }: SeriesPlaceToMatch,
-): Steps<SeriesIds> {
+function* withKey(key: string, { index, view, measurement }: SeriesPlaceToMatch): Steps<SeriesIds> {
   const sets: SeriesIds[] = [];
   for (const set of index.setsWithKey(view, measurement.id, key)) {
     if (sets.push(set) % STEP_ITEMS === 0) yield;

@@ -43,10 +43,7 @@ export function openSeriesModels(shard: Shard, background: SeriesBackground): Se
   const { tip } = shard;
   const catalog = new Catalog(tip);
   const index = new SeriesIndex(tip, { runWork: (step) => storage.work(step) });
-  const continuousQueries = new Definitions<ContinuousContent>(
-    definitionKind.continuousQuery,
-    tip,
-  );
+  const continuousQueries = new Definitions<ContinuousContent>(definitionKind.continuousQuery, tip);
   const subscriptions = new Definitions<SubscriptionContent>(definitionKind.subscription, tip);
   const bindings = new Definitions<BindingContent>(definitionKind.binding, tip);
   const apiKeys = new Definitions<ApiKeyContent>(definitionKind.apiKey, tip);

@@ -18,12 +18,21 @@ test("StoredSelectData gives names, tags and series, and the points of one momen
   const cpu = data.measurement(policyId, "cpu");
   assert.ok(cpu);
   assert.deepEqual(cpu.tagKeys, ["host"]);
-  assert.deepEqual(cpu.fields.map(({ name }) => name), ["v"]);
+  assert.deepEqual(
+    cpu.fields.map(({ name }) => name),
+    ["v"],
+  );
   assert.deepEqual([...data.allSeries(cpu)], [a.seriesId, b.seriesId]);
   assert.deepEqual([...data.seriesWithTag(cpu, "host", "b")], [b.seriesId]);
-  assert.deepEqual(Array.from(data.tagValues(cpu, "host"), ({ value }) => value), ["a", "b"]);
+  assert.deepEqual(
+    Array.from(data.tagValues(cpu, "host"), ({ value }) => value),
+    ["a", "b"],
+  );
   assert.deepEqual(data.tagsOf(cpu, b.seriesId), [["host", "b"]]);
   const points = pointsOf(data.scan(a, [0], { from: 0n, to: 9n }), [0]);
-  assert.deepEqual(points.map(({ time }) => time), [1n]);
+  assert.deepEqual(
+    points.map(({ time }) => time),
+    [1n],
+  );
   data.release();
 });

@@ -3,8 +3,14 @@
  * the query began. Names and fields are those of now: what is newer has no points here.
  */
 import { getOrCreate } from "../../../base/maps.ts";
-import type { FieldInfo, MeasurementInfo, SelectData } from "../../../influxql/select-data.ts";
-import type { Tags, TagValue, TypeRange } from "../../../influxql/select-data.ts";
+import type {
+  FieldInfo,
+  MeasurementInfo,
+  SelectData,
+  Tags,
+  TagValue,
+  TypeRange,
+} from "../../../influxql/select-data.ts";
 import { databaseNotFound } from "../../../models/series/catalog/series-error.ts";
 import type { SeriesDatabase } from "../../../models/series/catalog/catalog.ts";
 import type { Measurement } from "../../../models/series/catalog/measurement.ts";
@@ -100,11 +106,7 @@ export class StoredSelectData implements SelectData {
     return names.toSorted((a, b) => Buffer.compare(Buffer.from(a), Buffer.from(b)));
   }
 
-  measurement(
-    policyId: number,
-    name: string,
-    range: TypeRange = {},
-  ): MeasurementInfo | undefined {
+  measurement(policyId: number, name: string, range: TypeRange = {}): MeasurementInfo | undefined {
     const spanKey = `${policyId} ${range.from} ${range.to}`;
     const key = `${spanKey} ${name}`;
     const known = this.#measurements.get(key);
@@ -139,11 +141,7 @@ export class StoredSelectData implements SelectData {
     return tags.tagsOf(snapshot, measurementId, seriesId);
   }
 
-  scan(
-    place: SeriesPlace,
-    fieldIds: readonly number[],
-    range: ScanRange,
-  ): Iterable<PointBatch> {
+  scan(place: SeriesPlace, fieldIds: readonly number[], range: ScanRange): Iterable<PointBatch> {
     return this.#state.points.scan(place, fieldIds, range);
   }
 

@@ -38,5 +38,9 @@ test("typeSpansOf() cuts a write where types change, so that no value is left ou
   const found: unknown[] = [];
   const chunks = runner.batches(statement, { database: "db", policy: "" }, batches);
   for await (const { types, rows } of chunks) found.push([types[1], rows.map(([, v]) => v)]);
-  assert.deepEqual(found, [["integer", [1, 2]], ["string", ["x"]], ["float", [4.5]]]);
+  assert.deepEqual(found, [
+    ["integer", [1, 2]],
+    ["string", ["x"]],
+    ["float", [4.5]],
+  ]);
 });

@@ -12,7 +12,7 @@ testAnswers("CREATE CONTINUOUS QUERY", "m v=1 1", [
   [create("q", "SELECT v INTO n FROM /n|x/"), circle],
   [create("q", "SELECT v INTO db.autogen.:MEASUREMENT FROM m"), circle],
   [create("q", "SELECT v INTO m.[h] FROM /^m.x$/ GROUP BY h"), circle],
-  [create("q", "SELECT v INTO m.[h] FROM \"m.x\" GROUP BY h"), circle],
+  [create("q", 'SELECT v INTO m.[h] FROM "m.x" GROUP BY h'), circle],
   [create("split", "SELECT v INTO m.[h] FROM mx GROUP BY h"), ""],
   [create("one", "SELECT v INTO b FROM a"), ""],
   [create("two", "SELECT v INTO c FROM b"), ""],

@@ -53,11 +53,7 @@ export interface DefiningPlace extends ContinuousMaker {
 }
 
 /** Runs a statement in an operation. */
-export function define(
-  tx: Transaction,
-  statement: Defining,
-  place: DefiningPlace,
-): void {
+export function define(tx: Transaction, statement: Defining, place: DefiningPlace): void {
   const { models, database } = place;
   const { catalog } = models;
   switch (statement.kind) {

@@ -27,7 +27,7 @@ test("run() names the default policy that was dropped", async () => {
 });
 
 test("run() writes what SELECT INTO selects, with its tags and types", async () => {
-  const { ask } = await openQueryFixture("m,h=a\\ b v=1,i=2i,s=\"x\\\"y\",b=true 5");
+  const { ask } = await openQueryFixture('m,h=a\\ b v=1,i=2i,s="x\\"y",b=true 5');
   const written = '"series":[{"name":"result","columns":["time","written"],"values":[[0,1]]}]';
   assert.equal(await ask("SELECT v, i, s, b INTO t FROM m GROUP BY h"), written);
   const columns = '"columns":["time","b","h","i","s","v"]';

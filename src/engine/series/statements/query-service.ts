@@ -281,7 +281,7 @@ export class QueryService {
   /** Runs steps through, with turns for others in between; throws when it is to end. */
   async #inTurns<T>(steps: Steps<T>, { query, pause }: StatementRun): Promise<T> {
     const { clock } = this.#options;
-    for (let since = clock.monotonic(); ; ) {
+    for (let since = clock.monotonic(); ;) {
       const step = steps.next();
       if (step.done === true) return step.value;
       if (clock.monotonic() - since < TURN_MS) continue;

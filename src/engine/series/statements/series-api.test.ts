@@ -8,7 +8,7 @@ import { linesOfPoints } from "../results/point-lines.ts";
 
 test("linesOfPoints escapes names and values", () => {
   const points = [
-    { measurement: "a b,c=d", tags: { "k,=": "v w", none: "" }, fields: { "f \"": 'x"\\y' } },
+    { measurement: "a b,c=d", tags: { "k,=": "v w", none: "" }, fields: { 'f "': 'x"\\y' } },
     { measurement: "m", fields: { i: 7n, b: true, f: 1e21 }, time: 1.5 },
     { measurement: "m", fields: { i: -1 }, time: -5n },
   ];

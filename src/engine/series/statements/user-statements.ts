@@ -118,7 +118,10 @@ function shown(
 ): ResultSeries {
   switch (statement.kind) {
     case "show users":
-      return table(["user", "admin"], users.list().map(({ name, isAdmin }) => [name, isAdmin]));
+      return table(
+        ["user", "admin"],
+        users.list().map(({ name, isAdmin }) => [name, isAdmin]),
+      );
     case "show grants":
       return table(["database", "privilege"], users.grants(statement.user));
     case "show api keys": {

@@ -11,10 +11,7 @@ import type { TimeInterval } from "./windows.ts";
 const weekdays = ["thursday", "friday", "saturday", "sunday", "monday", "tuesday", "wednesday"];
 
 /** The interval of GROUP BY time(); undefined: there is none. */
-export function compileInterval(
-  statement: SelectStatement,
-  now: bigint,
-): TimeInterval | undefined {
+export function compileInterval(statement: SelectStatement, now: bigint): TimeInterval | undefined {
   let interval: TimeInterval | undefined;
   for (const dimension of statement.dimensions) {
     const expression = reduceConstants(dimension);
@@ -38,11 +35,7 @@ export function compileInterval(
   return interval;
 }
 
-function intervalOf(
-  call: Call,
-  statement: SelectStatement,
-  now: bigint,
-): TimeInterval | undefined {
+function intervalOf(call: Call, statement: SelectStatement, now: bigint): TimeInterval | undefined {
   if (call.name !== "time") throw new QueryError("only time() calls allowed in dimensions");
   const [length, offset] = call.args;
   if (length === undefined || call.args.length > 2) {

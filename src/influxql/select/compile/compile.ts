@@ -117,9 +117,7 @@ function directionOf(statement: SelectStatement, parent: CompiledSelect | undefi
   const own = byTime?.isAscending ?? true;
   if (parent === undefined) return own;
   if (byTime !== undefined && own !== parent.isAscending) {
-    throw new QueryError(
-      "subqueries must be ordered in the same direction as the query itself",
-    );
+    throw new QueryError("subqueries must be ordered in the same direction as the query itself");
   }
   return parent.isAscending;
 }
@@ -205,9 +203,7 @@ function checkFields(fields: readonly Field[], settings: FieldSettings): FieldSt
     throw new QueryError("mixing aggregate and non-aggregate queries is not supported");
   }
   if (state.hasPlainColumns && state.calls.length > 1) {
-    throw new QueryError(
-      "mixing multiple selector functions with tags or fields is not supported",
-    );
+    throw new QueryError("mixing multiple selector functions with tags or fields is not supported");
   }
   return state;
 }
@@ -257,10 +253,7 @@ function usesTags(call: Call): boolean {
   return isTop(call) && call.args.length > 2;
 }
 
-function checkBinary(
-  expression: Extract<Expression, { kind: "binary" }>,
-  state: FieldState,
-): void {
+function checkBinary(expression: Extract<Expression, { kind: "binary" }>, state: FieldState): void {
   const operands = [expression.left, expression.right].filter((part) => !isLiteral(part));
   if (operands.length === 0) {
     throw new QueryError("cannot perform a binary expression on two literals");
@@ -269,8 +262,16 @@ function checkBinary(
 }
 
 function isLiteral(expression: Expression): boolean {
-  return ["integer", "unsigned", "number", "string", "boolean", "duration", "time", "regex"]
-    .includes(expression.kind);
+  return [
+    "integer",
+    "unsigned",
+    "number",
+    "string",
+    "boolean",
+    "duration",
+    "time",
+    "regex",
+  ].includes(expression.kind);
 }
 
 function checkMath(call: Call, state: FieldState, allowsWildcard: boolean): void {

@@ -118,18 +118,12 @@ function isTime(expression: Expression): boolean {
   return expression.kind === "reference" && expression.name.toLowerCase() === "time";
 }
 
-function boundOf(
-  operator: BinaryOperator,
-  operand: Expression,
-  settings: TimeSettings,
-): TimeRange {
+function boundOf(operator: BinaryOperator, operand: Expression, settings: TimeSettings): TimeRange {
   const value = evaluateTime(operand, settings);
   if (value === undefined) {
     const isDate = operand.kind === "string" && looksLikeTime(operand.value);
     if (isDate) throw new QueryError("invalid timestamp string");
-    throw new QueryError(
-      `invalid operation: time and ${goTypeOf(operand)} are not compatible`,
-    );
+    throw new QueryError(`invalid operation: time and ${goTypeOf(operand)} are not compatible`);
   }
   // TIME_MIN means "no bound"; plain numbers may be outside the range of times.
   if (!value.isSpan && value.ns <= TIME_MIN) {

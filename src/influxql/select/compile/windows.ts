@@ -6,8 +6,7 @@
 import { floorDivide, floorRemainder } from "../../../base/bigints.ts";
 import { TIME_MAX, TIME_MIN } from "../../../models/series/catalog/series-time.ts";
 import type { ZoneOffset } from "./zone-time.ts";
-import { instantOf, monthOf, monthStart } from "./zone-time.ts";
-import { zoneOffset } from "./zone-time.ts";
+import { instantOf, monthOf, monthStart, zoneOffset } from "./zone-time.ts";
 
 export interface TimeInterval {
   /** Length, ns; 0: no GROUP BY time, or months. */

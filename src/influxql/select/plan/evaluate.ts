@@ -18,9 +18,10 @@ import {
   multiplyInt,
   remainderInt,
   subtractInt,
+  toInt,
   toUnsigned,
+  truncateToInt,
 } from "../../functions/int64.ts";
-import { toInt, truncateToInt } from "../../functions/int64.ts";
 import { computeMath, isMathFunction, keepsInteger } from "../../functions/math.ts";
 import type { Value } from "../../result.ts";
 import { QueryError } from "../compile/query-error.ts";
@@ -253,11 +254,7 @@ export function isNumber(value: Value): value is number | bigint {
   return typeof value === "number" || typeof value === "bigint";
 }
 
-function arithmeticType(
-  operator: BinaryOperator,
-  left: ColumnType,
-  right: ColumnType,
-): ColumnType {
+function arithmeticType(operator: BinaryOperator, left: ColumnType, right: ColumnType): ColumnType {
   if (left === "boolean") return "boolean";
   if (isText(left) && isText(right)) return "string";
   if (left === "integer" && right === "integer") return operator === "/" ? "float" : "integer";

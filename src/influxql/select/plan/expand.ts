@@ -89,8 +89,7 @@ function kindOf(isTag: boolean): "tag" | "field" {
 }
 
 function asField({ name, type }: NamedColumn): Field {
-  const cast =
-    type === "unknown" || type === "time" ? undefined : type;
+  const cast = type === "unknown" || type === "time" ? undefined : type;
   return { expression: { kind: "reference", name, cast }, alias: "" };
 }
 
@@ -133,8 +132,6 @@ function innermost(call: Call): Call {
 function withSymbol(call: Call, name: string): Call {
   const [first, ...others] = call.args;
   const replaced: Expression =
-    first?.kind === "call"
-      ? withSymbol(first, name)
-      : { kind: "reference", name, cast: undefined };
+    first?.kind === "call" ? withSymbol(first, name) : { kind: "reference", name, cast: undefined };
   return { ...call, args: [replaced, ...others] };
 }

@@ -84,10 +84,7 @@ interface Members {
   streamOf(member: number, tags: Tags): Stream | undefined;
 }
 
-export function* planGroups(
-  plan: SelectPlan,
-  settings: GroupSettings,
-): PausedWork<List<Group>> {
+export function* planGroups(plan: SelectPlan, settings: GroupSettings): PausedWork<List<Group>> {
   const inputs: Members[] = [];
   for (const input of plan.inputs) {
     inputs.push(

@@ -117,11 +117,7 @@ export class PagedCursors implements StreamCursors {
     return this.#readLater(place, source, copy);
   }
 
-  async #readLater(
-    place: number,
-    source: AsyncIterable<Points>,
-    copy: PageCopy,
-  ): Promise<boolean> {
+  async #readLater(place: number, source: AsyncIterable<Points>, copy: PageCopy): Promise<boolean> {
     for await (const points of source) {
       // Several rows may have the same time, so a stream cannot be reopened after some of them.
       if (points.isRows) copy.addAll(points);

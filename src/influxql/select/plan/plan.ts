@@ -113,8 +113,7 @@ function findInputs(
   }
   const database = source.database === "" ? context.database : source.database;
   if (database === "") throw new QueryError("database name required");
-  const policy =
-    source.policy === "" && source.database === "" ? context.policy : source.policy;
+  const policy = source.policy === "" && source.database === "" ? context.policy : source.policy;
   const policyId = context.data.policyId(database, policy);
   const names = source.regex === undefined ? [source.name] : [];
   if (source.regex !== undefined) {
@@ -155,7 +154,10 @@ function withOwnColumns(field: Field): Field[] {
   if (histogram !== undefined) {
     const counts = field.alias === "" ? "count" : field.alias;
     const bins = { ...histogram, name: binColumn };
-    return [{ expression: bins, alias: "" }, { expression, alias: counts }];
+    return [
+      { expression: bins, alias: "" },
+      { expression, alias: counts },
+    ];
   }
   if (expression.kind !== "call" || !isTop(expression)) return [field];
   const extra = expression.args.slice(1, -1).map((arg) => ({ expression: arg, alias: "" }));

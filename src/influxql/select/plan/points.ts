@@ -92,9 +92,7 @@ export class Points {
     const mixed = this.binding.mixedSlots?.get(slot);
     if (mixed !== undefined) return joinedSummary(this.#batch, mixed);
     const summary = this.#batch.summary(place);
-    return this.binding.castSlots?.has(slot) === true && summary !== "absent"
-      ? undefined
-      : summary;
+    return this.binding.castSlots?.has(slot) === true && summary !== "absent" ? undefined : summary;
   }
 
   /** The value of a slot, a tag's too; null: the point has none. */

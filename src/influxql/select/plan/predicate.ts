@@ -211,10 +211,7 @@ interface Comparand {
 }
 
 /** `field > 90` over doubles, the usual case, without a value per point. */
-function compileNumberFilter(
-  condition: Expression,
-  fieldOf: FindField,
-): Filter | undefined {
+function compileNumberFilter(condition: Expression, fieldOf: FindField): Filter | undefined {
   if (condition.kind !== "binary" || condition.left.kind !== "reference") return undefined;
   if (condition.left.cast !== undefined) return undefined;
   const limit = literalValue(condition.right);

@@ -116,7 +116,7 @@ function uniteAll(parts: readonly Uint32Array[]): Uint32Array {
 function unite(a: Uint32Array, b: Uint32Array): Uint32Array {
   const result = new Uint32Array(a.length + b.length);
   let count = 0;
-  for (let i = 0, j = 0; i < a.length || j < b.length; ) {
+  for (let i = 0, j = 0; i < a.length || j < b.length;) {
     const x = a[i] ?? Infinity;
     const y = b[j] ?? Infinity;
     result[count++] = Math.min(x, y);
@@ -128,7 +128,7 @@ function unite(a: Uint32Array, b: Uint32Array): Uint32Array {
 
 function intersect(a: Uint32Array, b: Uint32Array): Uint32Array {
   const result: number[] = [];
-  for (let i = 0, j = 0; i < a.length && j < b.length; ) {
+  for (let i = 0, j = 0; i < a.length && j < b.length;) {
     const x = a[i] ?? 0;
     const y = b[j] ?? 0;
     if (x === y) result.push(x);

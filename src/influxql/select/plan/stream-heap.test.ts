@@ -4,8 +4,15 @@ import { StreamHeap } from "./stream-heap.ts";
 
 /** Points of each stream: hour and offset, in the order in which they are read. */
 const streams = [
-  [[0, 5], [0, 9], [2, 1]],
-  [[0, 1], [2, 0]],
+  [
+    [0, 5],
+    [0, 9],
+    [2, 1],
+  ],
+  [
+    [0, 1],
+    [2, 0],
+  ],
   [[1, 3]],
 ] as const;
 

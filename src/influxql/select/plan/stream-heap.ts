@@ -71,7 +71,7 @@ export class StreamHeap {
   }
 
   #down(start: number, count: number): void {
-    for (let at = start; ; ) {
+    for (let at = start; ;) {
       const left = at * 2 + 1;
       if (left >= count) return;
       const right = left + 1;

@@ -6,7 +6,10 @@ import { TagTable } from "./tag-table.ts";
 
 test("TagTable groups series by name and tags, a missing tag being as an empty one", () => {
   const table = new TagTable(5, unlimitedMemory);
-  table.add("m", [["host", "b"], ["zone", "1"]]);
+  table.add("m", [
+    ["host", "b"],
+    ["zone", "1"],
+  ]);
   table.add("m", [["host", "a"]]);
   table.add("a", [["host", "b"]]);
   table.add("m", [["zone", "2"]]);
@@ -16,5 +19,14 @@ test("TagTable groups series by name and tags, a missing tag being as an empty o
     ...places.subarray(start, starts[at + 1]),
   ]);
   assert.deepEqual(groups, [[2], [3], [1], [4, 0]]);
-  assert.deepEqual([table.nameOf(2), table.tagsOf(0)], ["a", [["host", "b"], ["zone", "1"]]]);
+  assert.deepEqual(
+    [table.nameOf(2), table.tagsOf(0)],
+    [
+      "a",
+      [
+        ["host", "b"],
+        ["zone", "1"],
+      ],
+    ],
+  );
 });

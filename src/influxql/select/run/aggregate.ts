@@ -361,7 +361,7 @@ class Grid {
     const interval = this.#interval;
     const starts: bigint[] = [];
     if (interval === undefined) return starts;
-    for (let window = windowOf(interval, from); window.start <= to; ) {
+    for (let window = windowOf(interval, from); window.start <= to;) {
       starts.push(window.start);
       if (starts.length % CELLS_PER_STEP === 0) yield;
       const next = windowOf(interval, window.end);

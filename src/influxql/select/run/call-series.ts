@@ -26,10 +26,7 @@ export const emptySeries: CallSeries = { times: [], values: [], points: [], rows
 const STEP = 8192;
 
 /** Runs a function of points over a series; empty windows are passed over. */
-export function* transformSeries(
-  series: CallSeries,
-  made: PointFunction,
-): PausedWork<CallSeries> {
+export function* transformSeries(series: CallSeries, made: PointFunction): PausedWork<CallSeries> {
   const times: bigint[] = [];
   const values: Value[] = [];
   const emit = (time: bigint, value: FieldValue): void => {

@@ -70,7 +70,7 @@ export function foldPoints(
     return;
   }
   const { offsets, count } = points;
-  for (let from = 0; from < count; ) {
+  for (let from = 0; from < count;) {
     const at = buckets.locate(points.startHour, offsets[from] ?? 0);
     const to = endOfRun(offsets, from + 1, buckets.endOffset);
     for (const leaf of leaves) {

@@ -2,6 +2,7 @@
 import type { Call } from "../../ast.ts";
 import { binColumn } from "../../functions/histogram.ts";
 import {
+  compareValues,
   distinctPlaces,
   median,
   mode,
@@ -9,7 +10,6 @@ import {
   placesOf,
   standardDeviation,
 } from "../../functions/order-statistics.ts";
-import { compareValues } from "../../functions/order-statistics.ts";
 import { sortPlaces } from "../../functions/paused-sort.ts";
 import type { FieldValue } from "../../functions/point-function.ts";
 import type { Accumulator, Cell, Collected, Keeping } from "./accumulators.ts";
@@ -197,11 +197,7 @@ function timeOrder({ points, rows }: Collected, a: number, b: number): number {
 }
 
 /** So many of the points, any, in the order of time; those of one time from the smallest up. */
-function* sample(
-  all: Collected,
-  size: number,
-  random: () => number,
-): PausedWork<readonly Cell[]> {
+function* sample(all: Collected, size: number, random: () => number): PausedWork<readonly Cell[]> {
   const places: number[] = [];
   for (let place = 0; place < all.values.length; place++) {
     if (place < size) places.push(place);

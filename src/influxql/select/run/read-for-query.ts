@@ -2,9 +2,17 @@
 import { must } from "../../../base/assert.ts";
 import type { SeriesView } from "../../../models/series/columns/series-scan.ts";
 import type { HeldMemory } from "../../held-memory.ts";
-import type { AskedSeries, FoldRequest, PartialResult, SavedState } from "../../point-shards.ts";
-import type { ScanRequest, SentPoints, SeriesPage, SeriesSource } from "../../point-shards.ts";
-import type { SharedCall } from "../../point-shards.ts";
+import type {
+  AskedSeries,
+  FoldRequest,
+  PartialResult,
+  SavedState,
+  ScanRequest,
+  SentPoints,
+  SeriesPage,
+  SeriesSource,
+  SharedCall,
+} from "../../point-shards.ts";
 import { SeriesStreams } from "../plan/groups.ts";
 import type { Pace, Pacer } from "../plan/pacer.ts";
 import type { Points } from "../plan/points.ts";

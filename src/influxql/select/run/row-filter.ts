@@ -96,8 +96,7 @@ function columnOf(plan: SelectPlan): (leaf: Reference | Call) => Compiled<Row> {
       leaf.kind === "reference"
         ? plan.columns.indexOf(leaf.name)
         : plan.fields.findIndex(
-            ({ expression }) =>
-              expression.kind === "call" && callKey(expression) === callKey(leaf),
+            ({ expression }) => expression.kind === "call" && callKey(expression) === callKey(leaf),
           ) + 1;
     if (place < (leaf.kind === "call" ? 1 : 0)) {
       throw new QueryError(`HAVING needs a selected column, ${leaf.name} is not one`);

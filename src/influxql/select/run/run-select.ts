@@ -360,10 +360,7 @@ function isOrderless(call: Call): boolean {
 }
 
 /** ORDER BY a tag that is grouped by is about the order of series. */
-function* orderByTags(
-  groups: List<Group>,
-  { orderBy }: SelectStatement,
-): PausedWork<List<Group>> {
+function* orderByTags(groups: List<Group>, { orderBy }: SelectStatement): PausedWork<List<Group>> {
   let ordered = groups;
   for (const { name, isAscending } of orderBy.toReversed()) {
     if (name.toLowerCase() === "time") continue;

@@ -4,8 +4,14 @@
  */
 import { must } from "../../../base/assert.ts";
 import { upperBound } from "../../../models/series/points/bounds.ts";
-import type { AskedSeries, PartialResult, PointShards, SeriesPage } from "../../point-shards.ts";
-import type { SeriesSource, SharedCall } from "../../point-shards.ts";
+import type {
+  AskedSeries,
+  PartialResult,
+  PointShards,
+  SeriesPage,
+  SeriesSource,
+  SharedCall,
+} from "../../point-shards.ts";
 import type { TimeBounds } from "../compile/time-bounds.ts";
 import { windowCount } from "../compile/windows.ts";
 import type { Group, Stream } from "../plan/groups.ts";

@@ -26,7 +26,7 @@ export function transformed(
   };
   return {
     read: async (span, take) => {
-      for (let from = span.start; from < span.end; ) {
+      for (let from = span.start; from < span.end;) {
         const whole = isEndless ? periodAt(from, scope) : span;
         const [first, end] = [from, whole.end < span.end ? whole.end : span.end];
         await compute({ start: whole.start, end }, (time, value) => {

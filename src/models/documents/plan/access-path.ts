@@ -145,9 +145,10 @@ function pathWithin(
   const isCut = ranges.some(({ start, end }) => start.length > bytesMax || end.length > bytesMax);
   const isCollated = rules?.collation !== undefined || collation !== undefined;
   // An entry with a hash in it cannot be taken apart.
-  const { checks, checked } = hasLongKeys || rules === undefined
-    ? { checks: [], checked: [] }
-    : checksOf(fields, bounds, { from: boundFields, tested: isCollated ? [] : conditions.all });
+  const { checks, checked } =
+    hasLongKeys || rules === undefined
+      ? { checks: [], checked: [] }
+      : checksOf(fields, bounds, { from: boundFields, tested: isCollated ? [] : conditions.all });
   const bounding = bounds.slice(0, boundFields).flatMap((own) => own?.conditions ?? []);
   const isSortable = sort !== undefined && !isCollated && !hasLongKeys;
   const sortParts = isSortable
@@ -176,9 +177,13 @@ function pathWithin(
 
 /** Whether the bounds say all that the filter says. */
 function areExact(bounds: IndexBounds, { all, choices, areAll }: Conditions): boolean {
-  return areAll && choices.length === 0 && all.every((condition) => {
-    return bounds.some((own) => own?.keys.isExact === true && own.conditions.includes(condition));
-  });
+  return (
+    areAll &&
+    choices.length === 0 &&
+    all.every((condition) => {
+      return bounds.some((own) => own?.keys.isExact === true && own.conditions.includes(condition));
+    })
+  );
 }
 
 function rangesOf(

@@ -112,9 +112,10 @@ function hintedPlan(request: PlanRequest, wanted: Wanted): Plan {
   const searches = rulesOf(bucket).searches.filter(({ index }) => index.name === hint);
   const near = request.isByDistance && nearPlan(searches, wanted, () => []);
   if (near) return { read: near, isSorted: true };
-  const [path] = rules === undefined
-    ? searchPaths(searches, wanted)
-    : indexPaths(rules, wanted).toSorted(byPromise);
+  const [path] =
+    rules === undefined
+      ? searchPaths(searches, wanted)
+      : indexPaths(rules, wanted).toSorted(byPromise);
   return planOf(sourceOf(path ?? { ...primaryPath(wanted), isHinted: hint === "_id_" }));
 }
 
@@ -139,8 +140,8 @@ function orderedPath(request: PlanRequest, wanted: Wanted): AccessPath | undefin
   // Most documents are rejected faster by a scan than through an index.
   if (request.limit === undefined && request.filter.kind !== "always") return undefined;
   const [first] = wanted.sort ?? [];
-  return rulesOf(request.bucket).indexes
-    .filter(({ index }) => index.fields[0]?.path === first?.path)
+  return rulesOf(request.bucket)
+    .indexes.filter(({ index }) => index.fields[0]?.path === first?.path)
     .flatMap((rules) => indexPaths(rules, wanted))
     .filter(({ order }) => order !== undefined)
     .sort(byPromise)[0];

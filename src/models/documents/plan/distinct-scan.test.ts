@@ -7,7 +7,11 @@ import { plannedBucket } from "../../../../test/support/planned-bucket.ts";
 test("distinct() reads one document for each value of an indexed field", async (t) => {
   const rows = numbered(1_000, (id) => ({ a: id % 10, b: id % 50 }));
   const { documents, session } = await plannedBucket(t, [{ a: 1, b: -1 }], rows);
-  const cases = [["a", {}, 10], ["b", { a: 3 }, 5], ["a", { a: { $gt: 6 } }, 3]] as const;
+  const cases = [
+    ["a", {}, 10],
+    ["b", { a: 3 }, 5],
+    ["a", { a: { $gt: 6 } }, 3],
+  ] as const;
   for (const [path, filter, count] of cases) {
     const request = { bucket: "b", filter: documentOf(filter), path, distinctPath: path };
     assert.equal((await documents.distinct(session.context, request)).length, count);

@@ -62,7 +62,7 @@ export function* distinctDocuments({ path, at }: DistinctPlan, scan: Scan): Step
     if (++steps % STEP_ROWS === 0) yield undefined;
     const rows = checkedRows(path, { start: head + start, end: head + end }, scan);
     try {
-      for (let step = rows.next(); step.done !== true; ) {
+      for (let step = rows.next(); step.done !== true;) {
         if (++steps % STEP_ROWS === 0) yield undefined;
         let bound: Key | undefined;
         const row = step.value;

@@ -76,7 +76,7 @@ export function sortKeyIn(document: Buffer, sort: readonly SortField[]): Key | u
 
 function scalarKeyAt(document: Buffer, path: string): Key | undefined {
   const names = path.split(".");
-  for (let depth = 0, at = 0; ; ) {
+  for (let depth = 0, at = 0; ;) {
     const found = findElement(document, at, Buffer.from(names[depth++] as string));
     if (found?.type === bsonTypes.array) return undefined;
     if (found !== undefined && depth === names.length) return orderedKeyOf(found);

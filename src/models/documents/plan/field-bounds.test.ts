@@ -4,11 +4,21 @@ import { numbered } from "../../../../test/support/documents-database.ts";
 import { plannedBucket } from "../../../../test/support/planned-bucket.ts";
 
 test("conditions on arrays bound one entry only if they hold for one element", async (t) => {
-  const { ids, cost } = await plannedBucket(t, [{ "x.a": 1, "x.b": 1 }], [
-    { _id: 0, x: [{ a: 1, b: 1 }, { a: 2, b: 2 }] },
-    { _id: 1, x: [{ a: 1, b: 2 }] },
-    { _id: 2, x: [{ a: [0, 9] }] },
-  ]);
+  const { ids, cost } = await plannedBucket(
+    t,
+    [{ "x.a": 1, "x.b": 1 }],
+    [
+      {
+        _id: 0,
+        x: [
+          { a: 1, b: 1 },
+          { a: 2, b: 2 },
+        ],
+      },
+      { _id: 1, x: [{ a: 1, b: 2 }] },
+      { _id: 2, x: [{ a: [0, 9] }] },
+    ],
+  );
   assert.deepEqual(await ids({ "x.a": 1, "x.b": 2 }), [0, 1]);
   const { returned, documents } = await cost({ x: { $elemMatch: { a: 1, b: 2 } } });
   assert.deepEqual([returned, documents], [1, 1]);

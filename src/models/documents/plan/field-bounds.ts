@@ -40,10 +40,12 @@ export function boundsOf(
   if (!fields.some(({ isMultikey }) => isMultikey)) return [options.map(([only]) => only)];
   let variants: readonly IndexBounds[] = [[]];
   for (const [at, own] of options.entries()) {
-    variants = variants.flatMap((earlier) => {
-      const fitting = own.filter((bounds) => fitsWith(earlier, { fields, at, bounds }));
-      return (fitting.length === 0 ? [undefined] : fitting).map((bounds) => [...earlier, bounds]);
-    }).slice(0, VARIANTS_MAX);
+    variants = variants
+      .flatMap((earlier) => {
+        const fitting = own.filter((bounds) => fitsWith(earlier, { fields, at, bounds }));
+        return (fitting.length === 0 ? [undefined] : fitting).map((bounds) => [...earlier, bounds]);
+      })
+      .slice(0, VARIANTS_MAX);
   }
   return variants;
 }
@@ -120,7 +122,10 @@ function sharedPath(a: string, b: string): string {
  * passes the keys whose value it cannot know. For fields without arrays and collation.
  */
 export function keyTestOf(conditions: readonly Condition[]): ((key: Key) => boolean) | undefined {
-  const filters = conditions.map(({ node }) => node).filter(needsValue).filter(ignoresType);
+  const filters = conditions
+    .map(({ node }) => node)
+    .filter(needsValue)
+    .filter(ignoresType);
   if (filters.length === 0) return undefined;
   let filter: Filter | undefined;
   return (key) => {

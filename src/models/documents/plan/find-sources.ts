@@ -128,9 +128,13 @@ export function sourceOf(path: AccessPath): Source {
 
 /** Paths with more single values, then with more conditions, then with fewer fields come first. */
 export function byPromise(a: AccessPath, b: AccessPath): number {
-  return b.pointFields - a.pointFields || b.boundFields - a.boundFields ||
-    b.checked.length - a.checked.length || servesSort(b) - servesSort(a) ||
-    a.fields.length - b.fields.length;
+  return (
+    b.pointFields - a.pointFields ||
+    b.boundFields - a.boundFields ||
+    b.checked.length - a.checked.length ||
+    servesSort(b) - servesSort(a) ||
+    a.fields.length - b.fields.length
+  );
 }
 
 function servesSort({ order, rangeOrder, sortParts }: AccessPath): number {
@@ -153,6 +157,8 @@ function supersedes(path: AccessPath, other: AccessPath): boolean {
   if (lacksDocuments(other.rules) || servesSort(other) > servesSort(path)) return false;
   // Keys with a hash in them have wider ranges.
   if (path.rules?.index.hasLongKeys === true) return false;
-  return [...other.bounding, ...other.checked].every((each) => path.bounding.includes(each)) &&
-    other.checks.every(({ test }) => test === undefined);
+  return (
+    [...other.bounding, ...other.checked].every((each) => path.bounding.includes(each)) &&
+    other.checks.every(({ test }) => test === undefined)
+  );
 }

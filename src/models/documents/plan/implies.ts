@@ -27,10 +27,14 @@ function impliesAll(query: Conditions, partial: Conditions, text: TextRules): bo
       return path === wanted.path && impliesNode(node, wanted.node, text);
     });
   };
-  return partial.areAll && !partial.isImpossible && partial.all.every(isImplied) &&
+  return (
+    partial.areAll &&
+    !partial.isImpossible &&
+    partial.all.every(isImplied) &&
     partial.choices.every(({ branches }) => {
       return branches.some((branch) => impliesAll(query, conditionsOf(branch), text));
-    });
+    })
+  );
 }
 
 function impliesNode(given: FilterNode, wanted: FilterNode, text: TextRules): boolean {

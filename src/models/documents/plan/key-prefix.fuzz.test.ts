@@ -8,7 +8,14 @@ import { keyPrefix } from "./key-prefix.ts";
 test("keyPrefix() is the beginning of orderedKey()", () => {
   fc.assert(
     fc.property(bsonValues(), fc.integer({ min: 1, max: 60 }), (value, length) => {
-      for (const each of [value, ["ab😀", value], new Map([["a", value], ["b", [value]]])]) {
+      for (const each of [
+        value,
+        ["ab😀", value],
+        new Map([
+          ["a", value],
+          ["b", [value]],
+        ]),
+      ]) {
         assert.equal(keyPrefix(each, length), orderedKey(each).slice(0, length));
       }
     }),

@@ -58,7 +58,10 @@ test("keyRangesOf() takes in all values that match, and no others where it says 
 test("joined() and intersection() have the keys of any and of both", () => {
   const letters = fc.string({ unit: fc.constantFrom("a", "b", "c"), minLength: 1, maxLength: 3 });
   const range = fc.tuple(letters, letters).map(([start, end]) => ({ start, end }));
-  const ranges = fc.array(range.filter(({ start, end }) => start < end), { maxLength: 4 });
+  const ranges = fc.array(
+    range.filter(({ start, end }) => start < end),
+    { maxLength: 4 },
+  );
   const property = fc.property(ranges, ranges, letters, (one, other, key) => {
     const all = joined([...one, ...other]);
     assert.equal(isIn(key, all), isIn(key, one) || isIn(key, other));

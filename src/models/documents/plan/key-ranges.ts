@@ -6,8 +6,13 @@
 import type { Key } from "../../../base/key.ts";
 import { compareKeys, keyAfterPrefix, keyBytes, keyU8 } from "../../../base/key.ts";
 import { countWork } from "../../../base/work-meter.ts";
-import { invertedKey, missingKey, orderedKey, typeClasses } from "../../../bson/ordered-key.ts";
-import { classOfType } from "../../../bson/ordered-key.ts";
+import {
+  classOfType,
+  invertedKey,
+  missingKey,
+  orderedKey,
+  typeClasses,
+} from "../../../bson/ordered-key.ts";
 import { isArray, isDocument, typeOf, undefinedValue } from "../../../bson/types.ts";
 import type { BsonRegex, BsonValue } from "../../../bson/types.ts";
 import { checkMarks, FOLDED_LENGTH_MAX } from "../../../mql/collation-limits.ts";
@@ -87,7 +92,10 @@ export function keyRangesOf(node: FilterNode, field: KeyField = {}): KeyRanges |
       if (node.filters.length > POINTS_MAX) return undefined;
       return unionOf(node.filters.map((each) => keyRangesOf(each, field)));
     case "and":
-      return commonRanges(node.filters.map((each) => keyRangesOf(each, field)), field);
+      return commonRanges(
+        node.filters.map((each) => keyRangesOf(each, field)),
+        field,
+      );
     default:
       return undefined;
   }
@@ -267,7 +275,7 @@ export function includesMissing({ ranges }: KeyRanges): boolean {
 /** What both allow; for conditions that hold for one value. */
 export function intersection(a: KeyRanges, b: KeyRanges): KeyRanges {
   const ranges: RowRange[] = [];
-  for (let inA = 0, inB = 0; ; ) {
+  for (let inA = 0, inB = 0; ;) {
     const x = a.ranges[inA];
     const y = b.ranges[inB];
     if (x === undefined || y === undefined) break;

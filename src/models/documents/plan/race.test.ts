@@ -10,15 +10,17 @@ async function fixture() {
   const keys = ["half", "tenth", "name", "mail", "time"].map((name) => ({ [name]: 1 }));
   const indexes = [...keys, { group: 1, at: 1 }].map((key) => ({ key: documentOf(key) }));
   await database.documents.createIndexes(database.session.context, "b", indexes);
-  await database.insert(...numbered(COUNT, (id) => ({
-    half: id % 2,
-    tenth: Math.floor(id / 7) % 10,
-    ...(id === 5 ? {} : { name: `name ${id}` }),
-    mail: `mail ${id}`,
-    time: id,
-    group: id % 30,
-    at: (id * 37) % COUNT,
-  })));
+  await database.insert(
+    ...numbered(COUNT, (id) => ({
+      half: id % 2,
+      tenth: Math.floor(id / 7) % 10,
+      ...(id === 5 ? {} : { name: `name ${id}` }),
+      mail: `mail ${id}`,
+      time: id,
+      group: id % 30,
+      at: (id * 37) % COUNT,
+    })),
+  );
   await database.session.settled();
   return database;
 }
@@ -57,10 +59,13 @@ test("pages fit together where a query gives up on the index of its sort", async
   const filter = documentOf({ time: { $lt: 60 } });
   const ids: unknown[] = [];
   for (let skip = 0; skip < 60; skip += 7) {
-    ids.push(...await allOf(cursor({ filter, sort: documentOf({ half: 1 }), skip, limit: 7 })));
+    ids.push(...(await allOf(cursor({ filter, sort: documentOf({ half: 1 }), skip, limit: 7 }))));
   }
   const found = ids as { _id: number; half: number }[];
   assert.equal(new Set(found.map(({ _id }) => _id)).size, 60);
-  assert.deepEqual(found.map(({ half }) => half), found.map((_, at) => (at < 30 ? 0 : 1)));
+  assert.deepEqual(
+    found.map(({ half }) => half),
+    found.map((_, at) => (at < 30 ? 0 : 1)),
+  );
   await engine.close();
 });

@@ -100,7 +100,7 @@ export class Race {
   /** Returns false if it gives up on the order. */
   *#read(needsOrder: boolean): Generator<Buffer | undefined, boolean> {
     let lane: Lane | undefined;
-    for (let credit = 0; ; ) {
+    for (let credit = 0; ;) {
       if (++this.#steps >= STEP_ROWS) {
         this.#steps = 0;
         yield undefined;

@@ -11,13 +11,23 @@ const documents = [{ a: { b: 1 } }, { a: { b: "x" } }, { a: 5 }, { a: [{ b: 2 }]
 function read(condition: unknown, hasCollation = false): readonly number[] | undefined {
   const conjuncts = conjunctsOf(parseFilter(documentOf({ "a.b": condition })));
   const found = groups.groupsFor({ conjuncts, hasCollation });
-  return found && documents.flatMap((each, at) => {
-    return found.includes(groups.groupOf(encoded(each))) ? [at] : [];
-  });
+  return (
+    found &&
+    documents.flatMap((each, at) => {
+      return found.includes(groups.groupOf(encoded(each))) ? [at] : [];
+    })
+  );
 }
 
 test("EntryGroups leads to the documents with a value, and to those with arrays", () => {
-  assert.deepEqual([read(1n), read(null), read({ $in: [1, "x"] })], [[0, 3], [2, 3], [0, 1, 3]]);
+  assert.deepEqual(
+    [read(1n), read(null), read({ $in: [1, "x"] })],
+    [
+      [0, 3],
+      [2, 3],
+      [0, 1, 3],
+    ],
+  );
 });
 
 test("EntryGroups has no groups for a range, or for a string under a collation", () => {

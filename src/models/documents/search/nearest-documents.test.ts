@@ -6,7 +6,13 @@ import { documentOf } from "../../../../test/support/documents-fixture.ts";
 test("$near returns each document once, by its nearest place and then by its id", async () => {
   const { engine, documents, session, insert, find } = await documentsDatabase();
   await documents.createIndexes(session.context, "b", [{ key: documentOf({ at: "2d" }) }]);
-  await insert(...numbered(40, () => ({ at: [2, 0] })), { _id: 99, at: [[3, 0], [1, 0]] });
+  await insert(...numbered(40, () => ({ at: [2, 0] })), {
+    _id: 99,
+    at: [
+      [3, 0],
+      [1, 0],
+    ],
+  });
   const ids = async (limits: object): Promise<unknown[]> => {
     const found = await find({ at: { $near: [0, 0], ...limits } });
     return found.map((each) => (each as { readonly _id: number })._id);

@@ -22,7 +22,13 @@ function hexKeys(key: Fields, document: Fields): string {
 
 // If one of these changes, increase WORDS_VERSION or CELLS_VERSION.
 test("the keys of text and geo indexes have their stored form", () => {
-  const line = { type: "LineString", coordinates: [[1, 2], [1.1, 2]] };
+  const line = {
+    type: "LineString",
+    coordinates: [
+      [1, 2],
+      [1.1, 2],
+    ],
+  };
   const lineKeys = ["64d9", "6530", "6544", "655c", "6e17", "6e30", "6fd0", "6ff0"].map((cell) => {
     return `00001003${cell}0000000001`;
   });

@@ -53,7 +53,10 @@ export class TextKeys {
     const groups = node && this.#groups.groupsFor(conditions);
     if (node === undefined || groups === undefined) return undefined;
     const keys = termKeys([TOO_MANY, ...textSearch(node.search, this.#texts).terms]);
-    return groups.flatMap((group) => keys.map((key) => group + key)).sort().map(rangeOf);
+    return groups
+      .flatMap((group) => keys.map((key) => group + key))
+      .sort()
+      .map(rangeOf);
   }
 }
 

@@ -10,10 +10,7 @@ export const vectorDistances = ["cosine", "euclidean", "dot_product"] as const;
 export type VectorDistance = (typeof vectorDistances)[number];
 
 /** The vector as it is stored and compared; undefined: it has no direction. */
-export function prepared(
-  distance: VectorDistance,
-  vector: Float32Array,
-): Float32Array | undefined {
+export function prepared(distance: VectorDistance, vector: Float32Array): Float32Array | undefined {
   if (distance !== "cosine") return vector;
   const length = Math.sqrt(dot(vector, vector, 0));
   return length > 0 ? vector.map((value) => value / length) : undefined;

@@ -9,7 +9,10 @@ const partsOf = (fields: unknown) => partsOfSearchIndex("s", documentOf({ fields
 test("a search index has a part for each vector field and each filter field", () => {
   const fields = [{ type: "filter", path: "a" }, { type: "filter", path: "_id" }, vector];
   const parts = partsOf(fields);
-  assert.deepEqual(parts.map(({ name }) => name), ["search:s:vector:e", "search:s:filter:a"]);
+  assert.deepEqual(
+    parts.map(({ name }) => name),
+    ["search:s:vector:e", "search:s:filter:a"],
+  );
   const definition = documentOf({ fields });
   assert.deepEqual(searchIndexesIn(parts), [{ name: "s", definition, parts }]);
 });

@@ -5,7 +5,10 @@ import { Best } from "./search-vectors.ts";
 
 test("scores are 1 for equal vectors and less for others", () => {
   for (const distance of vectorDistances) {
-    const [a, b] = [[0.6, 0, 0.8], [0, 1, 0]].map((each) => {
+    const [a, b] = [
+      [0.6, 0, 0.8],
+      [0, 1, 0],
+    ].map((each) => {
       return prepared(distance, Float32Array.from(each)) as Float32Array;
     }) as [Float32Array, Float32Array];
     assert.equal(scores[distance](a, a, 0), 1, distance);
@@ -26,5 +29,8 @@ test("Best keeps the items with the best scores", () => {
   const all = Array.from({ length: 1_000 }, (_, at) => (at * 617) % 1_000);
   for (const score of all) best.add(score, score);
   const expected = Array.from({ length: 10 }, (_, at) => 999 - at);
-  assert.deepEqual(best.inOrder().map(({ item }) => item), expected);
+  assert.deepEqual(
+    best.inOrder().map(({ item }) => item),
+    expected,
+  );
 });

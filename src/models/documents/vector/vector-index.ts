@@ -40,7 +40,10 @@ export function vectorIndexRequest({ name, field, dimensions, distance }: Vector
   return {
     name,
     key: new Map([[field, vectorKind]]),
-    others: new Map<string, BsonValue>([["dimensions", dimensions], ["distance", distance]]),
+    others: new Map<string, BsonValue>([
+      ["dimensions", dimensions],
+      ["distance", distance],
+    ]),
   };
 }
 
@@ -70,9 +73,9 @@ export function vectorIndexOf(
 }
 
 /** The name of the search index that an index is a part of: see search-index.ts. */
-export function searchIndexOf(
-  index: { readonly others?: BsonDocument | undefined },
-): string | undefined {
+export function searchIndexOf(index: {
+  readonly others?: BsonDocument | undefined;
+}): string | undefined {
   const name = index.others?.get("searchIndex");
   return typeof name === "string" ? name : undefined;
 }
@@ -123,9 +126,10 @@ function vectorOf(value: RawValue): Float32Array | undefined {
   const numbers: number[] = [];
   const elements = new Elements(value.bytes, value.at);
   while (elements.next()) {
-    const number = elements.type === bsonTypes.double
-      ? elements.bytes.readDoubleLE(elements.at)
-      : numberOf(elements.value);
+    const number =
+      elements.type === bsonTypes.double
+        ? elements.bytes.readDoubleLE(elements.at)
+        : numberOf(elements.value);
     if (number === undefined) return undefined;
     numbers.push(number);
   }

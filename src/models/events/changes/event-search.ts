@@ -125,7 +125,7 @@ function* scanRetries(view: ReadView, partition: Partition, matches: EventMatche
 }
 
 function* inParts(partition: Partition, offsets: OffsetSet): Search {
-  for (let offset = offsets.next(0); offset >= 0; ) {
+  for (let offset = offsets.next(0); offset >= 0;) {
     const part: number[] = [];
     for (; offset >= 0 && part.length < IDS_PER_STEP; offset = offsets.next(offset + 1)) {
       part.push(offset);

@@ -139,7 +139,7 @@ export class FiredChanges {
       for (const delivery of revoked) this.#hooks.revoke(delivery);
     });
     const offsets = Float64Array.from(changes.keys()).sort();
-    for (let i = 0; i < offsets.length; ) i = this.#emptyBlock(partition, offsets, i);
+    for (let i = 0; i < offsets.length;) i = this.#emptyBlock(partition, offsets, i);
     putCheckpoint(this.#tx, partition);
   }
 

@@ -226,7 +226,7 @@ export class PendingChanges {
 /** Spans of consecutive offsets, which are ascending. */
 function spansOfOffsets(offsets: Float64Array, due: number): DueSpan[] {
   const spans: DueSpan[] = [];
-  for (let i = 0; i < offsets.length; ) {
+  for (let i = 0; i < offsets.length;) {
     const offset = offsets[i] as number;
     let count = 1;
     while (offsets[i + count] === offset + count) count++;

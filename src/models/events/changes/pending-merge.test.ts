@@ -34,6 +34,9 @@ test("mergePending() goes on behind any event of the topic, in order", async () 
   for (const [i, [due = 0, partition = 0, offset = 0]] of all.entries()) {
     assert.deepEqual(rest({ due, partition, offset }), all.slice(i + 1));
   }
-  assert.deepEqual(rest(positionBefore(now + 11)), all.filter(([due = 0]) => due >= now + 11));
+  assert.deepEqual(
+    rest(positionBefore(now + 11)),
+    all.filter(([due = 0]) => due >= now + 11),
+  );
   await db.close();
 });

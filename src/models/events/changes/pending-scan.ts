@@ -69,7 +69,7 @@ export function* matchBlocks(
 ): Generator<Matches | undefined, void> {
   const { offsets, matches } = wanted;
   let examined = 0;
-  for (let offset = offsets.next(0); offset >= 0; ) {
+  for (let offset = offsets.next(0); offset >= 0;) {
     const block = findBlock(view, partition, offset);
     const end = block?.endOffset ?? offset + 1;
     const found: number[] = [];

@@ -89,7 +89,7 @@ test("DedupIndex.step() writes at most 64 KiB in an operation", () => {
   const ids = new Ids();
   ids.add(30_000);
   ids.index.freeze();
-  for (let before = 0; ids.index.step(ids.store.run); ) {
+  for (let before = 0; ids.index.step(ids.store.run);) {
     const { bytes } = ids.store;
     assert.ok(bytes - before <= 65_536);
     before = bytes;

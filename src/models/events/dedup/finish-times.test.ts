@@ -2,8 +2,15 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { PartitionFixture } from "../../../../test/support/partition-fixture.ts";
 import { shardTimeMs } from "../../../base/ids.ts";
-import { consumedUntil, expireFinishTimes, graceMs, lastFinish } from "./finish-times.ts";
-import { GRACE_MS_MAX, noteFinished, ROW_OFFSETS } from "./finish-times.ts";
+import {
+  consumedUntil,
+  expireFinishTimes,
+  GRACE_MS_MAX,
+  graceMs,
+  lastFinish,
+  noteFinished,
+  ROW_OFFSETS,
+} from "./finish-times.ts";
 
 function opened() {
   const fixture = new PartitionFixture();
@@ -19,7 +26,12 @@ function opened() {
 
 test("graceMs() is 1% of the dedup time, up to a limit", () => {
   const { fixture, partition } = opened();
-  for (const [ttl, grace] of [[0, 0], [99, 0], [60_000, 600], [7e8, GRACE_MS_MAX]] as const) {
+  for (const [ttl, grace] of [
+    [0, 0],
+    [99, 0],
+    [60_000, 600],
+    [7e8, GRACE_MS_MAX],
+  ] as const) {
     fixture.settings.dedupTtlMs = ttl;
     assert.equal(graceMs(partition), grace);
   }

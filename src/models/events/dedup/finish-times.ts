@@ -41,7 +41,7 @@ export function noteFinished(
   if (partition.topic.settings.dedupTtlMs === 0) return;
   if (ephemeral) return noteConsumed(tx, partition, due);
   if (tx.now <= due + graceMs(partition)) return;
-  for (let at = offset; at < offset + count; ) {
+  for (let at = offset; at < offset + count;) {
     const key = rowKey(partition, at);
     const row = Buffer.alloc(ROW_OFFSETS * TIME_BYTES);
     row.set(tx.get(key) ?? []);

@@ -27,7 +27,7 @@ async function fail(db: EngineFixture, inbox: Inbox, delayMs: number): Promise<v
 
 /** Each leaves the event "a" in this state until `wait` has passed, at least. */
 const unfinished: Record<string, [string, (db: EngineFixture) => Promise<unknown>]> = {
-  "pending": ["pending", (db) => db.publish("a", db.now + wait)],
+  pending: ["pending", (db) => db.publish("a", db.now + wait)],
   "due in a topic without groups": ["ready", (db) => db.publish("a")],
   "due and not taken": [
     "ready",
@@ -50,7 +50,7 @@ const unfinished: Record<string, [string, (db: EngineFixture) => Promise<unknown
       await fail(db, inbox, wait);
     },
   ],
-  "parked": [
+  parked: [
     "ready",
     async (db) => {
       (await db.subscribe()).isAcking = true;

@@ -27,7 +27,10 @@ test("neededIds() finds old events that are unfinished or were due in the dedup 
 
 test("neededIds() pauses often, and finds each event once", () => {
   const fixture = new PartitionFixture();
-  fixture.publish(Array.from({ length: 3000 }, (_, k) => 9000 + k), 1);
+  fixture.publish(
+    Array.from({ length: 3000 }, (_, k) => 9000 + k),
+    1,
+  );
   const found = [...neededIds(fixture.store, fixture.partition, { before: 5000, now: 6000 })];
   const pauses = found.filter((id) => id === undefined).length;
   assert.equal(found.length - pauses, 3000);

@@ -16,8 +16,14 @@ import { firedRowSpans, firstSequence, rowKeyOf } from "../topics/fired.ts";
 import { findBlock } from "../topics/lookup.ts";
 import { OffsetSet } from "../topics/offset-set.ts";
 import type { Partition } from "../topics/partition.ts";
-import { blockKeyOffset, failedRowsPrefix, finishTimesPrefix } from "../topics/rows.ts";
-import { GROUP_PREFIX_LENGTH, prefixEnd, readLastOffset } from "../topics/rows.ts";
+import {
+  blockKeyOffset,
+  failedRowsPrefix,
+  finishTimesPrefix,
+  GROUP_PREFIX_LENGTH,
+  prefixEnd,
+  readLastOffset,
+} from "../topics/rows.ts";
 import { endOfOlder } from "./find-event.ts";
 import { consumedUntil, graceMs, ROW_OFFSETS } from "./finish-times.ts";
 
@@ -61,7 +67,7 @@ export function* neededIds(
 export function* failedRows(view: ReadView, partition: Partition): Generator<Row | undefined> {
   for (const kind of ["retries", "parked", "dead"] as const) {
     const all = failedRowsPrefix(kind, partition.topic.id);
-    for (let start = all; ; ) {
+    for (let start = all; ;) {
       const [first] = view.range(start, prefixEnd(all), { limit: 1 });
       if (first === undefined) break;
       const group = first[0].slice(0, GROUP_PREFIX_LENGTH);
@@ -150,7 +156,7 @@ function* idsAt(
 
 /** No range of the view is open while the caller has a row or pauses. */
 function* inSteps(view: ReadView, from: Key, end: Key): Generator<Row | undefined> {
-  for (let start = from; ; ) {
+  for (let start = from; ;) {
     const rows: Row[] = [];
     let bytes = 0;
     for (const row of view.range(start, end, { limit: ROWS_PER_STEP })) {

@@ -151,7 +151,10 @@ test("subscribe() draws names: none can be made out of another one", async (t) =
     const names = [member.id, member.group.name].map((name) => name.replace(/^[a-z]+-/, ""));
     for (const name of names) {
       assert.match(name, /^[\w-]{20}$/);
-      assert.ok(seen.every((other) => other.slice(0, 4) !== name.slice(0, 4)), name);
+      assert.ok(
+        seen.every((other) => other.slice(0, 4) !== name.slice(0, 4)),
+        name,
+      );
       seen.push(name);
     }
   }

@@ -128,8 +128,7 @@ export class Consumers {
     const name = given ?? newName(random, "ephemeral");
     // A client that polls must not wait each time until writes of others are durable.
     const known = request.isBrief === true ? this.#completeGroup(request.topic, name) : undefined;
-    const group =
-      known ?? (await shard.execute((tx) => this.#ensureGroup(tx, request, name)));
+    const group = known ?? (await shard.execute((tx) => this.#ensureGroup(tx, request, name)));
     return this.#join(group, { ...request, id }, subscriber);
   }
 

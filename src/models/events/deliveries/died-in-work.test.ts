@@ -174,11 +174,7 @@ test("old marks mean nothing if the event was settled, failed since, or moved", 
     ["unchanged", async () => {}, "a@2"],
     ["acknowledged", (lives) => lives.work(() => undefined), ""],
     ["failed since", (lives) => lives.work(() => Promise.reject(new Error("no"))), "a@2"],
-    [
-      "moved back",
-      (lives) => lives.db.events.seekGroup("g", "t", { position: "earliest" }),
-      "a@1",
-    ],
+    ["moved back", (lives) => lives.db.events.seekGroup("g", "t", { position: "earliest" }), "a@1"],
     ["deleted", (lives) => lives.db.events.deleteTopic("t"), ""],
   ];
   for (const [name, change, next] of changes) {

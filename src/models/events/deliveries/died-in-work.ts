@@ -50,11 +50,7 @@ export function settleDiedInWork(parts: DiedInWorkParts, left: LeftInWork, view:
 }
 
 /** Removes the event from the queue; undefined when the mark is no longer valid. */
-function takeMarked(
-  parts: DiedInWorkParts,
-  mark: WorkMark,
-  view: ReadView,
-): Delivery | undefined {
+function takeMarked(parts: DiedInWorkParts, mark: WorkMark, view: ReadView): Delivery | undefined {
   const group = groupOf(parts, mark);
   const at = group?.partitions.get(mark.partition);
   if (group === undefined || at === undefined || !isStill(view, at, mark)) return undefined;

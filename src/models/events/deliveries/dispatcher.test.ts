@@ -178,9 +178,11 @@ test("a member that is stuck still gets what nobody else can take", async (t) =>
   await pass(600);
   inbox.take();
   await publish("klmnopqrstuvwxyz");
-  const isOfPartition = (number: number) => ({ events }: (typeof inbox.deliveries)[number]) => {
-    return events[0]?.partition === number;
-  };
+  const isOfPartition =
+    (number: number) =>
+    ({ events }: (typeof inbox.deliveries)[number]) => {
+      return events[0]?.partition === number;
+    };
   assert.ok(inbox.deliveries.slice(-3).every(isOfPartition(1)), "All that is new, of partition 1");
   assert.ok(other.inbox.deliveries.every(isOfPartition(0)));
   assert.ok(inbox.take().length > 0);

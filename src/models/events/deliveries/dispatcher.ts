@@ -14,8 +14,14 @@ import type { Alarm } from "../timing/alarm.ts";
 import { CancelledWork } from "./cancelled-work.ts";
 import type { GroupPartition } from "../groups/group-partition.ts";
 import { Delivery } from "../groups/group.ts";
-import type { DeliveryContent, DeliveryHooks, Group, Member } from "../groups/group.ts";
-import type { TakenRetry, TakenSpan } from "../groups/group.ts";
+import type {
+  DeliveryContent,
+  DeliveryHooks,
+  Group,
+  Member,
+  TakenRetry,
+  TakenSpan,
+} from "../groups/group.ts";
 import { KeyOrder } from "../groups/key-order.ts";
 import { Limiter } from "../groups/limiter.ts";
 import type { OpenDeliveries } from "./open-deliveries.ts";

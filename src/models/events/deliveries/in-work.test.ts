@@ -192,7 +192,10 @@ test("marks stay until what became of their events is durable", async (t) => {
     end();
     await quiet();
     // What is settled may keep its mark: its row says so.
-    assert.deepEqual(left(file)[0].filter((offset) => offset > 0), [3]);
+    assert.deepEqual(
+      left(file)[0].filter((offset) => offset > 0),
+      [3],
+    );
     if (isLost) assert.deepEqual(left(file), [[3], []]);
     log.tipDurable = async () => {};
     inWork.dropped(d);

@@ -3,9 +3,14 @@
  * of the database do not need one.
  */
 import type { Random } from "../../../ports/random.ts";
-import { NO_SEQUENCE, decodeDeliveryId, encodeDeliveryId } from "../groups/delivery-id.ts";
+import {
+  decodeDeliveryId,
+  DRAWN_BYTES,
+  encodeBatchId,
+  encodeDeliveryId,
+  NO_SEQUENCE,
+} from "../groups/delivery-id.ts";
 import type { DeliveryPlace } from "../groups/delivery-id.ts";
-import { DRAWN_BYTES, encodeBatchId } from "../groups/delivery-id.ts";
 import type { Delivery } from "../groups/group.ts";
 import type { Partition } from "../topics/partition.ts";
 

@@ -4,7 +4,10 @@ import { EngineFixture } from "../../../../test/support/engine-fixture.ts";
 
 const returning = { subscriptionId: "me", handlers: 1, heldIds: [] };
 
-for (const [state, waitMs] of [["waits", 0], ["was sent to the old stream", 2_000]] as const) {
+for (const [state, waitMs] of [
+  ["waits", 0],
+  ["was sent to the old stream", 2_000],
+] as const) {
   test(`a consumer that changes streams gets the retry that ${state}`, async (t) => {
     const db = await EngineFixture.start(t, { topic: { ackTimeoutMs: 60_000 } });
     const before = await db.subscribe(returning);

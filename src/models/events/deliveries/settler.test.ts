@@ -46,7 +46,10 @@ test("outcomes of one turn are one record of the log", async (t) => {
   const { model, inbox, log } = await handedOut(t, "abcdefgh");
   const before = log.head;
   const settled = inbox.deliveries.map(({ deliveryId }) => model.consumers.settle(deliveryId, ok));
-  assert.deepEqual(await Promise.all(settled), Array.from(settled, () => 8));
+  assert.deepEqual(
+    await Promise.all(settled),
+    Array.from(settled, () => 8),
+  );
   assert.equal(log.head - before, 1);
 });
 

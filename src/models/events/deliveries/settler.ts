@@ -185,7 +185,7 @@ export class Settler {
     this.#scheduled = false;
     const pending = this.#pending;
     this.#pending = [];
-    for (let from = 0; from < pending.length; ) {
+    for (let from = 0; from < pending.length;) {
       const to = batchEnd(pending, from);
       this.#storeBatch(pending.slice(from, to).filter((each) => isOut(each)));
       from = to;

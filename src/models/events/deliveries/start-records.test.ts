@@ -64,7 +64,13 @@ test("a start that could not be stored is not sent, and does not use up the rate
   await db.quiet();
   assert.deepEqual(inbox.ids, []);
   await db.advance(2000);
-  assert.deepEqual([inbox.ids, inbox.attempts], [["a", "b"], [1, 1]]);
+  assert.deepEqual(
+    [inbox.ids, inbox.attempts],
+    [
+      ["a", "b"],
+      [1, 1],
+    ],
+  );
 });
 
 test("a delivery that is dropped before it is sent does not use up the rate", async (t) => {

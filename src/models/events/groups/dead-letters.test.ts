@@ -3,11 +3,7 @@ import { test } from "node:test";
 import { RowStore } from "../../../../test/support/row-store.ts";
 import type { Key } from "../../../base/key.ts";
 import type { DeadLetterFilter, DeadLetterPart } from "./dead-letters.ts";
-import {
-  changeDeadLetters,
-  countDeadLetters,
-  readDeadLetters,
-} from "./dead-letters.ts";
+import { changeDeadLetters, countDeadLetters, readDeadLetters } from "./dead-letters.ts";
 import { EventEncoder } from "../messages/event-encoder.ts";
 import { GroupPartition } from "./group-partition.ts";
 import { Group } from "./group.ts";
@@ -93,7 +89,10 @@ test("changeDeadLetters() makes retries of the first attempt, in the group they 
   const change = { kind: "redriven", at: 77 } as const;
   assert.equal(shown(store.run((tx) => changeDeadLetters(tx, work, change))), "2:0 2:1");
   assert.deepEqual(counted(), [2, 0]);
-  assert.deepEqual(groups.map(({ deadLetters }) => deadLetters), [2, 0]);
+  assert.deepEqual(
+    groups.map(({ deadLetters }) => deadLetters),
+    [2, 0],
+  );
   assert.deepEqual(new Set(woken), new Set([2]));
   const at = groups[1]?.partitions.get(0);
   assert.ok(at);

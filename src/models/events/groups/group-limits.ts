@@ -75,11 +75,7 @@ function checkPart(name: string, { concurrency, rate }: Record<string, unknown>)
   checkInteger(`${name}.rate.perMs`, perMs, PER_MS_MAX);
 }
 
-function fieldsOf(
-  name: string,
-  value: unknown,
-  known: readonly string[],
-): Record<string, unknown> {
+function fieldsOf(name: string, value: unknown, known: readonly string[]): Record<string, unknown> {
   if (typeof value !== "object" || value === null || Array.isArray(value)) {
     refuse(name, `an object with ${known.join(", ")}`, value);
   }

@@ -71,5 +71,8 @@ test("GroupPartition.pick() takes one event out of the middle, read or not", () 
   }
   assert.equal(group.at.pick(group.store, 10_000), undefined, "It did not fire");
   const rest = Array.from({ length: 10_000 }, (_, k) => k);
-  assert.deepEqual(group.drain(), rest.filter((k) => ![0, 250, 9_950].includes(k)));
+  assert.deepEqual(
+    group.drain(),
+    rest.filter((k) => ![0, 250, 9_950].includes(k)),
+  );
 });

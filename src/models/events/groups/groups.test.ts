@@ -107,10 +107,22 @@ test("checkReached() wants an offset that one of the partitions has reached", ()
 test("bringBack() ends a position behind the end there, and touches no other", () => {
   const start = { sequence: 0, offset: 0, offsetMin: 0, dueMin: 0, gaps: [] };
   const cases: readonly (readonly [Position, Position])[] = [
-    [{ ...start, offset: 50, offsetMin: 50 }, { ...start, offset: 8, offsetMin: 8 }],
-    [{ ...start, dueMin: 15 }, { ...start, dueMin: 15, dueMinEnd: 8 }],
-    [{ ...start, offset: 8, offsetMin: 8 }, { ...start, offset: 8, offsetMin: 8 }],
-    [{ ...start, dueMin: 15, dueMinEnd: 3 }, { ...start, dueMin: 15, dueMinEnd: 3 }],
+    [
+      { ...start, offset: 50, offsetMin: 50 },
+      { ...start, offset: 8, offsetMin: 8 },
+    ],
+    [
+      { ...start, dueMin: 15 },
+      { ...start, dueMin: 15, dueMinEnd: 8 },
+    ],
+    [
+      { ...start, offset: 8, offsetMin: 8 },
+      { ...start, offset: 8, offsetMin: 8 },
+    ],
+    [
+      { ...start, dueMin: 15, dueMinEnd: 3 },
+      { ...start, dueMin: 15, dueMinEnd: 3 },
+    ],
   ];
   for (const [stored, expected] of cases) {
     const { store, groups, topic, partition, ensure } = newGroups();

@@ -1,8 +1,14 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { EngineFixture } from "../../../../test/support/engine-fixture.ts";
-import { drain, failTwice, ofGroup, ordered } from "../../../../test/support/ordered-group.ts";
-import { publishKeyed, startOrdered } from "../../../../test/support/ordered-group.ts";
+import {
+  drain,
+  failTwice,
+  ofGroup,
+  ordered,
+  publishKeyed,
+  startOrdered,
+} from "../../../../test/support/ordered-group.ts";
 
 type Release = readonly [(db: EngineFixture, deliveryId: string) => Promise<unknown>, string];
 

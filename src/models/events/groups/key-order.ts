@@ -9,8 +9,15 @@
 import type { Key } from "../../../base/key.ts";
 import { readKeyU16 } from "../../../base/key.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
-import { blockersPrefix, deadLetterOfBlocker, GROUP_PREFIX_LENGTH } from "../topics/rows.ts";
-import { parkedPrefix, prefixEnd, readLastOffset, retriesPrefix } from "../topics/rows.ts";
+import {
+  blockersPrefix,
+  deadLetterOfBlocker,
+  GROUP_PREFIX_LENGTH,
+  parkedPrefix,
+  prefixEnd,
+  readLastOffset,
+  retriesPrefix,
+} from "../topics/rows.ts";
 import type { GroupPartition } from "./group-partition.ts";
 import type { Limiter } from "./limiter.ts";
 import { precedes, RankHeap } from "./rank-heap.ts";

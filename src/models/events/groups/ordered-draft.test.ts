@@ -1,8 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { openLibrary } from "../../../../test/support/library-database.ts";
-import { drain, ordered, publishKeyed } from "../../../../test/support/ordered-group.ts";
-import { startOrdered } from "../../../../test/support/ordered-group.ts";
+import {
+  drain,
+  ordered,
+  publishKeyed,
+  startOrdered,
+} from "../../../../test/support/ordered-group.ts";
 
 const ids = Array.from({ length: 12 }, (_, n) => `a${n}`);
 
@@ -24,7 +28,10 @@ test("members that take one partition each keep the order between them", async (
   const inboxes = [];
   for (const partition of [3, 2, 1, 0]) inboxes.push(await db.subscribe({ partition }));
   for (const id of ids) {
-    assert.deepEqual(inboxes.flatMap((inbox) => inbox.ids), [id]);
+    assert.deepEqual(
+      inboxes.flatMap((inbox) => inbox.ids),
+      [id],
+    );
     await inboxes.find((inbox) => inbox.ids.length > 0)?.ackAll();
   }
 });

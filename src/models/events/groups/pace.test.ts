@@ -22,7 +22,7 @@ function play(pace: Pace, { handlers, workMs, forMs }: Consumer): number[] {
   /** When each handler is free, and when each event that was sent will be acknowledged. */
   const free = Array.from({ length: handlers }, () => 0);
   const done: number[] = [];
-  for (let now = 0; now < forMs; ) {
+  for (let now = 0; now < forMs;) {
     while (done.length < pace.window) {
       const next = free.indexOf(Math.min(...free));
       free[next] = Math.max(now + 0.25, free[next] as number) + workMs;

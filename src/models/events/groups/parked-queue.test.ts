@@ -21,7 +21,13 @@ function newQueue() {
 
 test("take() gives the oldest event of a key that is not out", () => {
   const { store, queue, put } = newQueue();
-  for (const [key, offset] of [["a", 7], ["b", 1], ["a", 300], ["", 5], ["a\x00", 2]] as const) {
+  for (const [key, offset] of [
+    ["a", 7],
+    ["b", 1],
+    ["a", 300],
+    ["", 5],
+    ["a\x00", 2],
+  ] as const) {
     put(key, offset);
   }
   assert.equal(queue.waiting, 5);
@@ -65,5 +71,8 @@ test("nextReady() checks a key once, and only if its events are in this partitio
   for (const key of ["elsewhere", "full", "full", "free"]) queue.markReady(key);
   const admits = t.mock.fn((key: string) => key === "free");
   assert.deepEqual([queue.nextReady({ admits }), queue.nextReady({ admits })], ["free", "free"]);
-  assert.deepEqual(admits.mock.calls.flatMap((call) => call.arguments), ["full", "free", "free"]);
+  assert.deepEqual(
+    admits.mock.calls.flatMap((call) => call.arguments),
+    ["full", "free", "free"],
+  );
 });

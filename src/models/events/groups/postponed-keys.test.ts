@@ -1,7 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { drain, ordered, publishKeyed } from "../../../../test/support/ordered-group.ts";
-import { startOrdered } from "../../../../test/support/ordered-group.ts";
+import {
+  drain,
+  ordered,
+  publishKeyed,
+  startOrdered,
+} from "../../../../test/support/ordered-group.ts";
 import { RowStore } from "../../../../test/support/row-store.ts";
 import { PostponedKeys } from "./postponed-keys.ts";
 
@@ -43,5 +47,8 @@ test("postpone() keeps the longer wait, and deletes expired rows", () => {
     store.run((tx) => keys.postpone(tx, `k${now}`, { now, until: now + 1 }));
   }
   keys.load(store);
-  assert.deepEqual(["long", "k0", "k99"].map((key) => keys.until(key)), [900, undefined, 100]);
+  assert.deepEqual(
+    ["long", "k0", "k99"].map((key) => keys.until(key)),
+    [900, undefined, 100],
+  );
 });

@@ -1,18 +1,19 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
-import { ERROR_BYTES_MAX, STACK_BYTES_MAX } from "./retry.ts";
-import { decodeFailed, encodeFailed } from "./retry.ts";
+import { decodeFailed, encodeFailed, ERROR_BYTES_MAX, STACK_BYTES_MAX } from "./retry.ts";
 
 const u48 = fc.nat({ max: 2 ** 48 - 1 });
-const failed = fc.record({
-  due: u48,
-  createdAt: u48,
-  deadAt: u48,
-  failures: fc.nat({ max: 2 ** 32 - 1 }),
-  error: fc.string({ unit: "grapheme" }),
-  event: fc.uint8Array().map((bytes) => Buffer.from(bytes)),
-}).map((each) => ({ ...each }));
+const failed = fc
+  .record({
+    due: u48,
+    createdAt: u48,
+    deadAt: u48,
+    failures: fc.nat({ max: 2 ** 32 - 1 }),
+    error: fc.string({ unit: "grapheme" }),
+    event: fc.uint8Array().map((bytes) => Buffer.from(bytes)),
+  })
+  .map((each) => ({ ...each }));
 
 test("decodeFailed() gives back what encodeFailed() wrote", () => {
   fc.assert(

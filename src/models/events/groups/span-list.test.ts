@@ -53,7 +53,6 @@ test("SpanList.find() and pick() know only what is between head and read", () =>
   assert.equal(spans.pick(50), undefined);
 });
 
-
 test("a span that has left the list does not keep later spans in memory", () => {
   const spans = hundred();
   const take = () => spans.take(1) ?? assert.fail();
@@ -61,5 +60,8 @@ test("a span that has left the list does not keep later spans in memory", () => 
   for (const span of [passed, kept, merged]) spans.markSettled(span);
   spans.advance();
   assert.deepEqual([passed.next, merged.next], [undefined, undefined]);
-  assert.deepEqual(Array.from(spans, ({ count }) => count), [1, 2, 96]);
+  assert.deepEqual(
+    Array.from(spans, ({ count }) => count),
+    [1, 2, 96],
+  );
 });

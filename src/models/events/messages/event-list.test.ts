@@ -101,11 +101,10 @@ test("EventList.scanBatch() refuses an event that is no message, and goes on", (
   });
   const events = [message(), ...wrong, Buffer.from([0xff]), message()];
   list.scanBatch(Buffer.concat(events.map((event) => bytesField(1, event))));
-  assert.deepEqual([...list.error.subarray(0, events.length)].map((error) => error !== 0), [
-    false,
-    ...events.slice(2).map(() => true),
-    false,
-  ]);
+  assert.deepEqual(
+    [...list.error.subarray(0, events.length)].map((error) => error !== 0),
+    [false, ...events.slice(2).map(() => true), false],
+  );
   assert.match(list.refusal(1).message, /^Message must be valid protobuf/);
   assert.throws(() => list.scanBatch(Buffer.from([0x0a, 9])), { code: "INVALID_ARGUMENT" });
 });

@@ -98,10 +98,7 @@ const limits: ReadonlySet<number> = new Set([
 ]);
 
 /** The error for an event whose fields have the right types; `error` is its error number. */
-export function eventRefusal(
-  error: number,
-  event: EventFields | DelayedFields,
-): CronosError {
+export function eventRefusal(error: number, event: EventFields | DelayedFields): CronosError {
   const code = eventErrorCode(error);
   const rule = rules[error];
   if (rule === undefined) return new CronosError(code, eventErrorMessage(error));

@@ -69,7 +69,11 @@ test("FieldReader.next() refuses what is no message", () => {
     "0f00", // wire type 7
   ];
   for (const hex of malformed) {
-    assert.throws(() => fields(hex), (error) => isCronosError(error, "INVALID_ARGUMENT"), hex);
+    assert.throws(
+      () => fields(hex),
+      (error) => isCronosError(error, "INVALID_ARGUMENT"),
+      hex,
+    );
   }
 });
 

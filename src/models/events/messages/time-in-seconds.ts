@@ -11,8 +11,7 @@ const first = 1e9;
 const end = 1e10;
 
 /** The expected value, for errors. */
-export const millisecondsExpected =
-  "Unix milliseconds (this looks like seconds: multiply by 1000)";
+export const millisecondsExpected = "Unix milliseconds (this looks like seconds: multiply by 1000)";
 
 /** Whether `time` can only be meant as seconds; `now` is Unix ms. */
 export function looksLikeSeconds(time: number, now: number): boolean {

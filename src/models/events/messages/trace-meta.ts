@@ -19,9 +19,11 @@ const reader = new FieldReader();
 
 /** What is appended to an Event message. */
 export function traceEntries(fields: TraceFields): Buffer {
-  return Buffer.concat(Object.entries(fields).map(([name, value]) => {
-    return bytesField(META, Buffer.concat([bytesField(1, name), bytesField(2, value)]));
-  }));
+  return Buffer.concat(
+    Object.entries(fields).map(([name, value]) => {
+      return bytesField(META, Buffer.concat([bytesField(1, name), bytesField(2, value)]));
+    }),
+  );
 }
 
 /** Whether they are appended to this Event message, which must be well-formed. */

@@ -41,7 +41,10 @@ test("an event replaces one that the same transaction has published", async (t) 
     }
   });
   const { items } = await db.events.listPending({ topic: "t" });
-  assert.deepEqual(items.map(({ payload }) => String(payload)), ["two"]);
+  assert.deepEqual(
+    items.map(({ payload }) => String(payload)),
+    ["two"],
+  );
 });
 
 test("an event that falls due during its operation is not taken for finished", async (t) => {

@@ -12,7 +12,13 @@ test("replace finds an event whose id was forgotten, because it is due so late",
   const event = db.event("a", at + 1000, { payload: "new" });
   assert.equal((await db.events.publish(event, { replace: true })).replaced, "pending");
   const { items } = await db.events.listPending({ topic: "t" });
-  assert.deepEqual(items.map(({ id, at: due }) => [id, due - at]), [["b", 0], ["a", 1000]]);
+  assert.deepEqual(
+    items.map(({ id, at: due }) => [id, due - at]),
+    [
+      ["b", 0],
+      ["a", 1000],
+    ],
+  );
 });
 
 test("replace leaves events of other topics with the same id alone", async (t) => {

@@ -95,7 +95,10 @@ export function publishInPlace(
     places.push(...own);
   }
   const { stored, spared } = withDebounce(tx, parts, events);
-  const replaced = changes.cancel(tx, places.filter((place) => !spared.has(placeKey(place))));
+  const replaced = changes.cancel(
+    tx,
+    places.filter((place) => !spared.has(placeKey(place))),
+  );
   const outcome = publish(tx, stored, { namespaceId, knownIds: "replace" });
   changes.cancel(
     tx,

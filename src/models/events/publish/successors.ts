@@ -86,7 +86,10 @@ export class Successors implements Sleeper {
       return;
     }
     tx.useReserve();
-    changes.cancel(tx, events.filter((event) => event !== successor));
+    changes.cancel(
+      tx,
+      events.filter((event) => event !== successor),
+    );
     changes.changeAt(tx, [successor], { kind: "reschedule", at: successor.at });
   }
 }

@@ -101,7 +101,11 @@ export class BatchKeeper implements Sleeper {
     const batch = readJsonRow<BatchRow>(tx, batchKeys.batch(readLastOffset(task.key)));
     if (batch === undefined) return true;
     if (task.at !== SWEEP_AT) {
-      const { namespaceId, number, join: { topic, id } } = batch;
+      const {
+        namespaceId,
+        number,
+        join: { topic, id },
+      } = batch;
       this.#parts.outbox.send(tx, { kind: "probe", namespaceId, topic, id, number });
     } else if (!isJoined(batch) && this.#sweep(tx, batch, task.chunk)) {
       tx.put(task.key, jsonValue(task.chunk + 1));

@@ -14,8 +14,14 @@ test("children are listed in their order, over pages, chunks and a crash", async
   const { events } = fixture.engine;
   const first = await events.listBatchChildren({ id: "b", limit: 700 });
   const rest = await events.listBatchChildren({ id: "b", limit: 700, after: first.next });
-  assert.deepEqual([...first.items, ...rest.items].map(({ id }) => id), ids);
-  assert.deepEqual(rest.items.slice(0, 2).map(({ state }) => state), ["cancelled", "unfinished"]);
+  assert.deepEqual(
+    [...first.items, ...rest.items].map(({ id }) => id),
+    ids,
+  );
+  assert.deepEqual(
+    rest.items.slice(0, 2).map(({ state }) => state),
+    ["cancelled", "unfinished"],
+  );
   assert.equal(rest.next, undefined);
   const invalid = events.listBatchChildren({ id: "b", after: "-1" });
   await assert.rejects(invalid, { code: "INVALID_ARGUMENT" });

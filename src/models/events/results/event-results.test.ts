@@ -55,7 +55,10 @@ test("other groups than workers neither end a job nor delay its result", async (
 test("dead-letter topics that name each other do not pass an event around", async (t) => {
   const { events, clock } = await openLibrary(t);
   const seen: unknown[] = [];
-  for (const [topic, deadLetterTopic] of [["t", "u"], ["u", "t"]] as const) {
+  for (const [topic, deadLetterTopic] of [
+    ["t", "u"],
+    ["u", "t"],
+  ] as const) {
     await events.setFailurePolicy(topic, { deadLetterTopic, retry: { attempts: 1 } });
     events.work({ topic }, (each) => {
       seen.push(each.meta);
@@ -74,14 +77,20 @@ test("results and waits follow a topic that is divided among shards", async (t) 
   await world.publish("t", 8);
   const ids = Array.from({ length: 8 }, (_, n) => `t-${n}`);
   const waits = ids.map((id) => world.events.result("t", id, { waitMs: Infinity }));
-  await world.divide("t", world.homesOf("t").map((_, partition) => partition % 3));
+  await world.divide(
+    "t",
+    world.homesOf("t").map((_, partition) => partition % 3),
+  );
   const { inbox } = await world.subscribe({ topic: "t", group: "g", credits: 8, batchSize: 1 });
   for (const { deliveryId, events } of inbox.deliveries) {
     const result = idOf(must(events[0]).bytes);
     await world.done(world.events.reportProgress(deliveryId, "half"));
     await world.done(world.events.settleEncoded(deliveryId, { ok: true, result }));
   }
-  assert.deepEqual((await world.done(Promise.all(waits))).map((each) => each?.result), ids);
+  assert.deepEqual(
+    (await world.done(Promise.all(waits))).map((each) => each?.result),
+    ids,
+  );
   await world.move("t", 2);
   assert.equal((await world.done(world.events.result("t", "t-3")))?.result, "t-3");
 });

@@ -22,15 +22,21 @@ export type BatchMessage = { readonly number: number } & (
 );
 
 /** To the shard of a topic. */
-export type TopicMessage = { readonly namespaceId: number; readonly topic: string } & (
+export type TopicMessage = { readonly namespaceId: number; readonly topic: string } &
   /** The copy of a dead letter of the topic `source`: an Event message, in base64. */
-  | { readonly kind: "copy"; readonly source: string; readonly id: string; readonly event: string }
-  /** Makes a join due. */
-  | { readonly kind: "release"; readonly id: string; readonly at: number }
-  /** Asks whether a join is still known. */
-  | { readonly kind: "probe"; readonly id: string; readonly number: number }
-  | ({ readonly kind: "sweep" } & Sweep)
-);
+  (
+    | {
+        readonly kind: "copy";
+        readonly source: string;
+        readonly id: string;
+        readonly event: string;
+      }
+    /** Makes a join due. */
+    | { readonly kind: "release"; readonly id: string; readonly at: number }
+    /** Asks whether a join is still known. */
+    | { readonly kind: "probe"; readonly id: string; readonly number: number }
+    | ({ readonly kind: "sweep" } & Sweep)
+  );
 
 /** Children that have not been counted: see batch-keeper.ts. */
 export interface Sweep extends Pick<BatchRow, "number" | "lastTopicId"> {

@@ -12,10 +12,9 @@ import type { Shard } from "../../../shard/shard.ts";
 import type { Alarm, Sleeper } from "../timing/alarm.ts";
 import type { Catalog } from "../topics/catalog.ts";
 import type { OldIds } from "./old-ids.ts";
-import { heldBack, settledByAll } from "./retention.ts";
+import { heldBack, removeFired, settledByAll } from "./retention.ts";
 import type { Partition } from "../topics/partition.ts";
 import type { RetentionRule } from "./retention.ts";
-import { removeFired } from "./retention.ts";
 import { removeIds } from "./id-blocks.ts";
 import { expireFinishTimes } from "../dedup/finish-times.ts";
 import type { ExpiredTimes } from "../dedup/finish-times.ts";
@@ -139,9 +138,11 @@ export class RetentionRunner implements Sleeper {
 
   #enqueue(options: RetentionRun): Promise<Result> {
     const result = { eventsRemoved: 0, bytesFreed: 0, nextAt: Number.POSITIVE_INFINITY };
-    const run = this.#running.then(() => this.#run(options, result)).catch((error: unknown) => {
-      throw result.eventsRemoved > 0 ? partlyApplied(error) : error;
-    });
+    const run = this.#running
+      .then(() => this.#run(options, result))
+      .catch((error: unknown) => {
+        throw result.eventsRemoved > 0 ? partlyApplied(error) : error;
+      });
     this.#running = run.catch(() => undefined);
     return run;
   }
@@ -167,7 +168,7 @@ export class RetentionRunner implements Sleeper {
   ): Promise<void> {
     // Following a consumer event by event would rewrite the same block again and again.
     const rule = { ...this.#rule(topic, run.options), sequenceMax: settledByAll(partition) };
-    for (let hasMore = true; hasMore && this.#isThere(topic); ) {
+    for (let hasMore = true; hasMore && this.#isThere(topic);) {
       const removed = await this.#shard.execute((tx) => removeFired(tx, partition, rule));
       hasMore = removed.events > 0;
       run.result.bytesFreed += removed.bytes;
@@ -186,7 +187,7 @@ export class RetentionRunner implements Sleeper {
     const now = this.#clock.now();
     const seen = this.#seen.get(partition);
     let from = seen?.dedupTtlMs === dedupTtlMs ? seen.offset : 0;
-    for (let hasMore = true; hasMore && this.#isThere(topic); ) {
+    for (let hasMore = true; hasMore && this.#isThere(topic);) {
       const start = from;
       const part = await this.#shard.execute((tx) =>
         removeIds(tx, partition, { from: start, now }),
@@ -209,7 +210,7 @@ export class RetentionRunner implements Sleeper {
       return soonest(result, keptAt + dedupTtlMs);
     }
     let hasKept = false;
-    for (let from: number | undefined = 0; from !== undefined && this.#isThere(topic); ) {
+    for (let from: number | undefined = 0; from !== undefined && this.#isThere(topic);) {
       const range = { from, until: now - dedupTtlMs };
       const part: ExpiredTimes = this.#shard.run((tx) => expireFinishTimes(tx, partition, range));
       hasKept ||= part.hasKept;

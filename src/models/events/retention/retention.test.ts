@@ -139,8 +139,14 @@ test("removeFired() is bounded by events and by the bytes of blocks it rewrites"
   fixture.fire(10);
   fixture.settle(120);
   const removed = remove(fixture);
-  assert.equal(removed.reduce((sum, events) => sum + events, 0), 120);
-  assert.ok(removed.every((events) => events <= 24), `${removed}`);
+  assert.equal(
+    removed.reduce((sum, events) => sum + events, 0),
+    120,
+  );
+  assert.ok(
+    removed.every((events) => events <= 24),
+    `${removed}`,
+  );
   assert.equal(fixture.stored().length, 120);
 
   const small = new PartitionFixture();
@@ -176,7 +182,7 @@ test("removeIds() looks at a part of the blocks, and goes on from there", () => 
   fixture.store.now = shardTimeMs(9999);
   const parts: boolean[] = [];
   let from = 0;
-  for (let hasMore = true; hasMore; ) {
+  for (let hasMore = true; hasMore;) {
     const options = { from, now: 9999 };
     const part = fixture.store.run((tx) => removeIds(tx, fixture.partition, options));
     from = part.next;

@@ -136,7 +136,7 @@ class Removal {
     this.events += count;
     const end = offset + count;
     // A span is seldom in several blocks: see edited-block.ts.
-    for (let at = offset; at < end; ) {
+    for (let at = offset; at < end;) {
       const removal = this.#removalAt(at);
       const next = Math.min(end, removal?.endOffset ?? at + 1);
       if (removal !== undefined) this.bytes += removal.add(at, next, this.#now);

@@ -43,7 +43,10 @@ export function nextBeat(paceMs: number, anchor: number, after: number): number 
 
 /** What a mistaken line probably means; nothing when that is unclear. */
 export function meantEveryLines(line: string): readonly string[] {
-  const text = line.replace(/^\s*@?every/i, "").trim().toLowerCase();
+  const text = line
+    .replace(/^\s*@?every/i, "")
+    .trim()
+    .toLowerCase();
   // Seconds and minutes are equally likely, and sixty times apart.
   if (/^0*[1-9]\d*$/.test(text)) {
     return [`@every ${text}s`, `@every ${text}m`].filter((each) => paceOf(each) !== undefined);

@@ -24,7 +24,10 @@ test("the latest notes are kept in a few rows, however many come at a time", asy
   for (const length of [1, 15, 1, 16, 101, 3, 101, 1, 1, 40]) {
     await note(...Array.from({ length }, () => ({ kind: "ran", at: ++count, value: 0 }) as const));
     const kept = times();
-    assert.deepEqual(kept, kept.map((_, index) => count - index));
+    assert.deepEqual(
+      kept,
+      kept.map((_, index) => count - index),
+    );
     assert.ok(kept.length >= Math.min(count, 112) && rowCount() <= 8, `after ${count}`);
   }
   await shard.execute((tx) => forgetRuns(tx, key));

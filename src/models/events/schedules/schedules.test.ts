@@ -192,7 +192,10 @@ test("a schedule that skips overlap has one run at a time", () => {
     asked.push(id);
     return isBusy;
   };
-  assert.deepEqual(take(first, "n", busy(true)).events.map(({ id }) => id), [`n@${first}`]);
+  assert.deepEqual(
+    take(first, "n", busy(true)).events.map(({ id }) => id),
+    [`n@${first}`],
+  );
   assert.deepEqual(asked, [], "There was no run before");
   assert.equal(take(first + minute, "n", busy(true)).events.length, 0);
   assert.deepEqual(asked, [`n@${first}`]);

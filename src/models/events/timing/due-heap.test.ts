@@ -20,7 +20,10 @@ test("DueHeap gives entries in order, whichever are removed from the middle", ()
           heap.remove(top);
           taken.push(top.at);
         }
-        assert.deepEqual(taken, kept.sort((a, b) => a - b));
+        assert.deepEqual(
+          taken,
+          kept.sort((a, b) => a - b),
+        );
       },
     ),
   );

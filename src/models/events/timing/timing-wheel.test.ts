@@ -141,7 +141,7 @@ test("TimingWheel keeps 100,000 items that are moved all the time", () => {
   const wheel = new TimingWheel<number>({ tickMs: 1, slots: 1024, now: start });
   const items = 100_000;
   for (let item = 0; item < items; item++) wheel.schedule(item, start + item * 37);
-  for (let item = 0; item < items; item++) wheel.schedule(item, start + (item * 7919) % 100_003);
+  for (let item = 0; item < items; item++) wheel.schedule(item, start + ((item * 7919) % 100_003));
   let fired = 0;
   let calls = 0;
   for (let now = wheel.nextTime(); now !== undefined; now = wheel.nextTime()) {

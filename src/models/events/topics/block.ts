@@ -134,7 +134,7 @@ export class Block {
 /** The due spans of `count` events; `dueOf` is -1 for a cancelled one. */
 export function spansOf(count: number, dueOf: (position: number) => number): BlockSpan[] {
   const spans: BlockSpan[] = [];
-  for (let k = 0; k < count; ) {
+  for (let k = 0; k < count;) {
     const due = dueOf(k);
     const position = k++;
     while (k < count && dueOf(k) === due) k++;

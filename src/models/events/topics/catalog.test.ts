@@ -38,7 +38,10 @@ function newCatalog(store = new RowStore()) {
 test("ensure() creates a topic with the defaults, once", () => {
   const { store, catalog, told } = newCatalog();
   const topic = store.run((tx) => catalog.ensure(tx, "a"));
-  assert.equal(store.run((tx) => catalog.ensure(tx, "a")), topic);
+  assert.equal(
+    store.run((tx) => catalog.ensure(tx, "a")),
+    topic,
+  );
   assert.deepEqual([topic.id, topic.settings, topic.partitions.length], [1, defaults, 2]);
   assert.equal(store.run((tx) => catalog.ensure(tx, "b")).id, 2);
   assert.deepEqual(told, ["created a", "created b"]);
@@ -82,11 +85,23 @@ test("remove() removes every row of the topic and no other one's", () => {
   store.run((tx) => {
     for (const key of [...keysOf(a.id), ...keysOf(b.id)]) tx.put(key, Buffer.of(1));
   });
-  assert.equal(store.run((tx) => catalog.remove(tx, "a")), true);
-  assert.deepEqual(keysOf(a.id).filter((key) => store.get(key)), []);
-  assert.deepEqual(keysOf(b.id).filter((key) => store.get(key)), keysOf(b.id));
+  assert.equal(
+    store.run((tx) => catalog.remove(tx, "a")),
+    true,
+  );
+  assert.deepEqual(
+    keysOf(a.id).filter((key) => store.get(key)),
+    [],
+  );
+  assert.deepEqual(
+    keysOf(b.id).filter((key) => store.get(key)),
+    keysOf(b.id),
+  );
   assert.equal(told.at(-1), "removed a");
-  assert.equal(store.run((tx) => catalog.remove(tx, "a")), false);
+  assert.equal(
+    store.run((tx) => catalog.remove(tx, "a")),
+    false,
+  );
   // A topic of the same name is another one.
   assert.equal(store.run((tx) => catalog.ensure(tx, "a")).id, 3);
 });

@@ -58,10 +58,7 @@ export class Catalog {
   readonly #onRemoving: CatalogHooks["onRemoving"];
   readonly #onPartitions: CatalogHooks["onPartitions"];
 
-  constructor(
-    defaults: TopicSettings,
-    hooks: CatalogHooks,
-  ) {
+  constructor(defaults: TopicSettings, hooks: CatalogHooks) {
     checkTopicSettings(defaults);
     this.defaults = defaults;
     this.#onCreated = hooks.onCreated;

@@ -58,7 +58,10 @@ function changed(
   return { events, pieces: pieces.length };
 }
 
-for (const [name, payloadBytes, pieces] of [["small", 10, 1], ["large", 1500, 5]] as const) {
+for (const [name, payloadBytes, pieces] of [
+  ["small", 10, 1],
+  ["large", 1500, 5],
+] as const) {
   test(`changedBlock() of a ${name} block changes these events and no others`, () => {
     const events = Array.from({ length: 100 }, (_, k) => event(k, payloadBytes));
     const block = blockOf(events, (k) => 1000 + (k % 3));

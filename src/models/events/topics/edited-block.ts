@@ -42,7 +42,7 @@ export function changedBlock(block: Block, isChanged: Uint8Array, change: BlockC
   };
   const pieces: Piece[] = [];
   const bytesMax = layout.eventBytes > BLOCK_BYTES_MAX ? PIECE_BYTES : Number.POSITIVE_INFINITY;
-  for (let first = 0; first < block.count; ) {
+  for (let first = 0; first < block.count;) {
     let end = first;
     let eventBytes = 0;
     let sameDue = true;

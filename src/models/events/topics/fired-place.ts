@@ -4,8 +4,13 @@
  */
 import { keyU48 } from "../../../base/key.ts";
 import type { ReadView, Row } from "../../../store/base-tree.ts";
-import { firedRowEnd, firedRowSpanOf, firedRowStart, firedRowTime } from "./fired.ts";
-import { firstSequence } from "./fired.ts";
+import {
+  firedRowEnd,
+  firedRowSpanOf,
+  firedRowStart,
+  firedRowTime,
+  firstSequence,
+} from "./fired.ts";
 import type { Partition } from "./partition.ts";
 import { firedKeySequence } from "./rows.ts";
 import type { FiredSpan } from "./due-span.ts";
@@ -66,7 +71,7 @@ function searchBacklog(
     if (span !== undefined) return span;
     from = firedRowEnd(row);
     if (rows < ROWS_BEFORE_SKIP || startsAfter(row, event)) continue;
-    for (let low = from, high = partition.nextSequence; low < high; ) {
+    for (let low = from, high = partition.nextSequence; low < high;) {
       const middle = Math.floor((low + high) / 2);
       const probe = rowUpTo(view, partition, middle) as Row;
       if (startsAfter(probe, event)) high = firedKeySequence(probe[0]);

@@ -18,7 +18,10 @@ test("OffsetSet.next() gives what was added, in order, once", () => {
       }
       const found: number[] = [];
       for (let at = set.next(0); at >= 0; at = set.next(at + 1)) found.push(at);
-      assert.deepEqual(found, [...model].sort((a, b) => a - b));
+      assert.deepEqual(
+        found,
+        [...model].sort((a, b) => a - b),
+      );
     }),
     { numRuns: 50 },
   );

@@ -50,7 +50,10 @@ test("every kind of row has the number it always had", () => {
     firedLogPrefix(1, 0),
   ];
   const starts = keys.map((key) => `${key[0]}${key.charCodeAt(1)}`);
-  assert.deepEqual(starts, Array.from(keys, (_, number) => `E${number}`));
+  assert.deepEqual(
+    starts,
+    Array.from(keys, (_, number) => `E${number}`),
+  );
 });
 
 test("keys say what they were made of", () => {

@@ -148,7 +148,7 @@ function encodeRuns(registers: readonly number[]): number[] {
     if (gap >= 64) runs.push(0x40 | (gap >> 8), gap & 0xff);
     else if (gap >= 0) runs.push(gap);
   };
-  for (let at = 0; at < registers.length; ) {
+  for (let at = 0; at < registers.length;) {
     const first = registers[at] as number;
     let count = 1;
     while (count < 4 && registers[at + count] === first + (count << 6)) count++;

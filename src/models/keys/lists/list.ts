@@ -51,7 +51,7 @@ export class List {
 
   /** The list must not change meanwhile. */
   *values({ from, to }: Span, reverse: boolean): Generator<Uint8Array, void> {
-    for (let done = 0; done < to - from; ) {
+    for (let done = 0; done < to - from;) {
       const { piece, offset } = this.#pieces.find(reverse ? to - 1 - done : from + done);
       const position = piece.start + offset;
       const count = Math.min(to - from - done, reverse ? offset + 1 : piece.count - offset);

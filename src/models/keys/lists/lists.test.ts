@@ -4,8 +4,16 @@ import { keysFixture } from "../../../../test/support/keys-fixture.ts";
 import { countElementRows, rowWork } from "../../../../test/support/row-work.ts";
 import { seeds } from "../../../../test/support/torture.ts";
 import { SeededRandom } from "../../../ports/seeded-random.ts";
-import { getElement, getElements, insertElement, popElements } from "./lists.ts";
-import { pushElements, removeElements, setElement, trimList } from "./lists.ts";
+import {
+  getElement,
+  getElements,
+  insertElement,
+  popElements,
+  pushElements,
+  removeElements,
+  setElement,
+  trimList,
+} from "./lists.ts";
 
 const key = "list";
 const bytes = (n: number | undefined) => Buffer.from(String(n));

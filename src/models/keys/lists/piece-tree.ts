@@ -68,7 +68,7 @@ export class PieceTree {
   find(index: number): { readonly piece: Piece; readonly offset: number } {
     let entries = this.#root;
     let offset = index;
-    for (let height = this.#height, at = 0; ; ) {
+    for (let height = this.#height, at = 0; ;) {
       const piece = entries[at++];
       if (piece === undefined) throw damagedList(`no piece has index ${index}`);
       if (offset >= piece.count) offset -= piece.count;

@@ -8,7 +8,8 @@ import { unpackedLzf } from "./rdb-input.ts";
 
 /** Texts whose length, alone or with its header, is at a boundary of a format. */
 const texts = fc.array(
-  fc.tuple(fc.constantFrom(7, 64, 128, 254, 4096, 16_384), fc.nat(7), fc.nat(255))
+  fc
+    .tuple(fc.constantFrom(7, 64, 128, 254, 4096, 16_384), fc.nat(7), fc.nat(255))
     .map(([boundary, less, byte]) => Buffer.alloc(boundary - less, byte)),
   { maxLength: 6 },
 );

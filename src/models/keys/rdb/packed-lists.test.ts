@@ -28,7 +28,10 @@ test("listpackEntries() reads numbers and texts of all sizes", () => {
 
 test("listpackEntries() reads both forms of the length behind an entry of 16,383 bytes", () => {
   const long = "x".repeat(16_378);
-  for (const behind of [[0, 0xff, 0xff], [0x7f, 0xff]]) {
+  for (const behind of [
+    [0, 0xff, 0xff],
+    [0x7f, 0xff],
+  ]) {
     const entry = [0xf0, 0xfa, 0x3f, 0, 0, ...Buffer.from(long), ...behind];
     const listpack = Buffer.from([0, 0, 0, 0, 2, 0, ...entry, 5, 1, 0xff]);
     assert.deepEqual([...listpackEntries(listpack)].map(String), [long, "5"]);

@@ -33,7 +33,9 @@ export class RdbOutput {
   length(value: number | bigint): this {
     const small = Number(value);
     if (value < 0 || value >= 2 ** 32) {
-      this.raw([0x81]).reserve(8).writeBigUInt64BE(BigInt.asUintN(64, BigInt(value)));
+      this.raw([0x81])
+        .reserve(8)
+        .writeBigUInt64BE(BigInt.asUintN(64, BigInt(value)));
     } else if (small >= 2 ** 14) this.raw([0x80]).reserve(4).writeUInt32BE(small);
     else this.raw(small < 64 ? [small] : [0x40 | (small >> 8), small]);
     return this;
@@ -55,7 +57,11 @@ export function listpackOf(items: readonly ListpackItem[]): Buffer {
       else out.raw([0xf0]).reserve(4).writeUInt32LE(item.length);
       out.raw(item);
     } else if (item >= 0 && item < 128) out.raw([Number(item)]);
-    else out.raw([0xf4]).reserve(8).writeBigInt64LE(BigInt.asIntN(64, BigInt(item)));
+    else
+      out
+        .raw([0xf4])
+        .reserve(8)
+        .writeBigInt64LE(BigInt.asIntN(64, BigInt(item)));
     out.raw(backLength(out.written.length - start));
   }
   const { written } = out.raw([0xff]);

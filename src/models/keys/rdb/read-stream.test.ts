@@ -10,10 +10,16 @@ import { writeNode } from "./write-stream.ts";
 test("readStream() derives the entries that a group of Redis 6 has read, at both ends", () => {
   const fields = [Buffer.from("f"), Buffer.from("v")];
   const out = new RdbOutput().raw([rdbTypes.streamWithoutCounters]).length(1);
-  writeNode(out, [5, 6, 7].map((ms) => ({ id: idPart(ms) + lowestPart, fields })));
+  writeNode(
+    out,
+    [5, 6, 7].map((ms) => ({ id: idPart(ms) + lowestPart, fields })),
+  );
   const positions = [0, 5, 6, 7];
   out.length(3).length(7).length(0).length(positions.length);
   for (const ms of positions) out.text(`g${ms}`).length(ms).length(0).length(0).length(0);
   const groups = [...partsOfPayload(withFooter(out, 9))].filter((part) => part.kind === "group");
-  assert.deepEqual(groups.map(({ entriesRead }) => entriesRead), [0, 1, -1, 3]);
+  assert.deepEqual(
+    groups.map(({ entriesRead }) => entriesRead),
+    [0, 1, -1, 3],
+  );
 });

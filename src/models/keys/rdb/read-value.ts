@@ -51,7 +51,7 @@ export const valueReaders: Readonly<Record<number, ValueReader>> = {
 /** Runs a reader on bytes that are in memory. It must read them all. */
 export function* partsIn<Part>(bytes: Buffer, reading: Reading<void, Part>): Generator<Part> {
   let at = 0;
-  for (let step = reading.next(); step.done !== true; ) {
+  for (let step = reading.next(); step.done !== true;) {
     const { value } = step;
     if (typeof value === "number") {
       if (at + value > bytes.length) throw damaged("it ends too early");

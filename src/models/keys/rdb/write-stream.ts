@@ -77,7 +77,10 @@ function writeGroup(out: RdbOutput, group: DumpedGroup): void {
   for (const each of [...halvesOf(lastId), entriesRead, count]) out.length(each);
   out.raw(pending.written).length(owned.size);
   for (const [consumer, { written: ids }] of owned) {
-    out.text(consumer).reserve(8).writeBigInt64LE(BigInt(seenAt.get(consumer) ?? 0));
+    out
+      .text(consumer)
+      .reserve(8)
+      .writeBigInt64LE(BigInt(seenAt.get(consumer) ?? 0));
     out.length(ids.length / ID_BYTES).raw(ids);
   }
 }

@@ -18,7 +18,7 @@ const PAGE_MEMBERS = 16;
 export function surveySet(view: ReadView, collection: Collection): Survey {
   const set = new MemberSet(view, collection);
   function* parts(): Generator<ValuePart> {
-    for (let from: Key | undefined = ""; from !== undefined; ) {
+    for (let from: Key | undefined = ""; from !== undefined;) {
       const { items, next } = set.page(from, PAGE_MEMBERS);
       for (const member of items) yield { kind: "set", value: keyToBytes(member) };
       from = next;

@@ -7,8 +7,13 @@ import type { Key } from "../../../base/key.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import type { Collection } from "../collection.ts";
 import type { StreamPart } from "../rdb/value-parts.ts";
-import { decodeConsumer, decodeFields, decodeGroup } from "../streams/stream-rows.ts";
-import { decodePending, decodeState } from "../streams/stream-rows.ts";
+import {
+  decodeConsumer,
+  decodeFields,
+  decodeGroup,
+  decodePending,
+  decodeState,
+} from "../streams/stream-rows.ts";
 import { countRows, rowsUnder } from "./survey.ts";
 import type { Survey } from "./survey.ts";
 

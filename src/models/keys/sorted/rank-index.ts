@@ -77,7 +77,7 @@ export class RankIndex {
   blockOf(target: Key | number): Block {
     let start = "";
     let rank = 0;
-    for (let id = this.#root; id !== 0; ) {
+    for (let id = this.#root; id !== 0;) {
       const node = this.#node(id);
       const last = typeof target === "string" ? node.find(target) : node.length - 1;
       let at = 0;
@@ -150,12 +150,15 @@ export class RankIndex {
       this.#root = root.childAt(0);
       root.slots = [];
     }
-    this.#headEnd = this.#pathTo("").findLast(({ node }) => node.length > 1)?.node.startAt(1) ?? "";
+    this.#headEnd =
+      this.#pathTo("")
+        .findLast(({ node }) => node.length > 1)
+        ?.node.startAt(1) ?? "";
   }
 
   #pathTo(place: Key): Step[] {
     const path: Step[] = [];
-    for (let id = this.#root; id !== 0; ) {
+    for (let id = this.#root; id !== 0;) {
       const node = this.#node(id);
       const at = node.find(place);
       path.push({ node, at });

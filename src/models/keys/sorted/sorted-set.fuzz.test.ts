@@ -8,8 +8,13 @@ import { SeededRandom } from "../../../ports/seeded-random.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import { parseScore, readScoreKey, scoreKey, scoreText } from "./scores.ts";
 import type { Scored } from "./sorted-set.ts";
-import { addToSorted, popFromSorted, readSorted } from "./sorted-sets.ts";
-import { removeSortedRange, sortedRange } from "./sorted-sets.ts";
+import {
+  addToSorted,
+  popFromSorted,
+  readSorted,
+  removeSortedRange,
+  sortedRange,
+} from "./sorted-sets.ts";
 
 const key = "z";
 const long = "x".repeat(1_800);
@@ -54,7 +59,10 @@ for (const seed of seeds(1, 10)) {
         assert.deepEqual(popped, model.splice(0, count));
         for (let n = random.below(50); n > 0; n--) {
           const pop = { key, end: "min", count: 1 } as const;
-          assert.deepEqual(db.run((tx, keys) => popFromSorted(tx, keys, pop)), model.splice(0, 1));
+          assert.deepEqual(
+            db.run((tx, keys) => popFromSorted(tx, keys, pop)),
+            model.splice(0, 1),
+          );
           const near = model[random.below(40)];
           if (near === undefined || random.below(4) > 0) continue;
           const entry = { ...near, score: near.score + (random.below(3) - 1) / 4 };
@@ -80,9 +88,12 @@ for (const seed of seeds(1, 10)) {
 
 test("scores keep their order in row keys, and their value in texts", () => {
   const score = fc.double({ noNaN: true });
-  fc.assert(fc.property(score, score, (a, b) => {
-    assert.equal(scoreKey(a) < scoreKey(b), a < b);
-    assert.equal(readScoreKey(scoreKey(a), 0), a + 0);
-    assert.equal(parseScore(scoreText(a)), a + 0);
-  }), { numRuns: 1_000 });
+  fc.assert(
+    fc.property(score, score, (a, b) => {
+      assert.equal(scoreKey(a) < scoreKey(b), a < b);
+      assert.equal(readScoreKey(scoreKey(a), 0), a + 0);
+      assert.equal(parseScore(scoreText(a)), a + 0);
+    }),
+    { numRuns: 1_000 },
+  );
 });

@@ -9,8 +9,15 @@ import type { Transaction } from "../../../shard/transaction.ts";
 import { shortened } from "../rows.ts";
 import { allIds } from "./stream-id.ts";
 import type { IdRange, StreamId } from "./stream-id.ts";
-import { decodeConsumer, decodeGroup, decodePending, rowsById } from "./stream-rows.ts";
-import { encodeConsumer, encodeGroup, encodePending } from "./stream-rows.ts";
+import {
+  decodeConsumer,
+  decodeGroup,
+  decodePending,
+  encodeConsumer,
+  encodeGroup,
+  encodePending,
+  rowsById,
+} from "./stream-rows.ts";
 import type { Consumer, GroupState, PendingEntry } from "./stream-rows.ts";
 import type { Stream } from "./stream.ts";
 

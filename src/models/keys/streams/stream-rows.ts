@@ -88,7 +88,7 @@ export function encodeState(state: StreamState): Buffer {
 export function decodeFields(row: Uint8Array): Buffer[] {
   const bytes = asBuffer(row);
   const fields: Buffer[] = [];
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     const end = at + 4 + bytes.readUInt32LE(at);
     fields.push(bytes.subarray(at + 4, end));
     at = end;
@@ -97,7 +97,10 @@ export function decodeFields(row: Uint8Array): Buffer[] {
 }
 
 export function putFields(tx: Transaction, row: Key, fields: readonly Uint8Array[]): void {
-  const bytes = tx.reserve(row, fields.reduce((sum, field) => sum + 4 + field.length, 0));
+  const bytes = tx.reserve(
+    row,
+    fields.reduce((sum, field) => sum + 4 + field.length, 0),
+  );
   let at = 0;
   for (const field of fields) {
     bytes.set(field, bytes.writeUInt32LE(field.length, at));

@@ -35,7 +35,10 @@ for (const seed of seeds(1, 1)) {
           stream.setLastId(tx, model.at(-1) ?? lowestId);
         }
         stream.save(tx, undefined);
-        assert.deepEqual(stream.range(allIds).map(({ id }) => id), model);
+        assert.deepEqual(
+          stream.range(allIds).map(({ id }) => id),
+          model,
+        );
         assert.equal(stream.state.firstId, model[0] ?? lowestId);
       });
     }
@@ -47,9 +50,10 @@ for (const seed of seeds(1, 1)) {
 test("approximate trimming costs a few rows per block; a large trim deletes ranges", async () => {
   const db = await keysFixture();
   const trim = { ...exact, maxLength: 1_000, isApproximate: true };
-  const add = (count: number) => rowWork(db, (tx, at) => {
-    for (let n = 0; n < count; n++) addEntry(tx, at, { ...entry, trim });
-  });
+  const add = (count: number) =>
+    rowWork(db, (tx, at) => {
+      for (let n = 0; n < count; n++) addEntry(tx, at, { ...entry, trim });
+    });
   add(1_000);
   assert.deepEqual(add(100), { gets: 100, ranges: 3, writes: 203 });
   const work = rowWork(db, (tx, at) => {
@@ -61,12 +65,17 @@ test("approximate trimming costs a few rows per block; a large trim deletes rang
 test("approximate trimming keeps less than 4 KB of extra entries", async () => {
   const db = await keysFixture();
   const trim = { ...exact, maxLength: 5, isApproximate: true };
-  for (const [bytes, longest] of [[70_000, 5], [1_000, 8]] as const) {
+  for (const [bytes, longest] of [
+    [70_000, 5],
+    [1_000, 8],
+  ] as const) {
     const fields = [Buffer.from("f"), Buffer.alloc(bytes)];
-    const lengths = Array.from({ length: 20 }, () => db.run((tx, at) => {
-      addEntry(tx, at, { ...entry, fields, trim });
-      return Stream.open(tx, at, key).length;
-    }));
+    const lengths = Array.from({ length: 20 }, () =>
+      db.run((tx, at) => {
+        addEntry(tx, at, { ...entry, fields, trim });
+        return Stream.open(tx, at, key).length;
+      }),
+    );
     assert.equal(Math.max(...lengths), longest);
   }
 });

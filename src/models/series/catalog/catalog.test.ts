@@ -30,7 +30,10 @@ test("Catalog.createDatabase gives the default policy, and again what is there",
       cutBefore: TIME_MIN,
     },
   ]);
-  assert.equal(run((tx) => catalog.createDatabase(tx, "db")), created);
+  assert.equal(
+    run((tx) => catalog.createDatabase(tx, "db")),
+    created,
+  );
   assert.equal(catalog.policy(created)?.name, "autogen");
   assert.throws(() => catalog.needDatabase("x"), /^CronosError: database not found: x$/);
   assert.throws(() => catalog.needPolicy(created, "x"), /retention policy not found: x/);
@@ -39,10 +42,14 @@ test("Catalog.createDatabase gives the default policy, and again what is there",
 test("Catalog refuses names and policies in the words of 1.x", async () => {
   const { catalog, run } = await openCatalog();
   run((tx) => catalog.createDatabase(tx, "db"));
-  const create = (spec: Parameters<Catalog["createPolicy"]>[2], name = "db") => () =>
-    run((tx) => catalog.createPolicy(tx, name, spec));
-  const database = (name: string, spec = {}) => () =>
-    run((tx) => catalog.createDatabase(tx, name, spec));
+  const create =
+    (spec: Parameters<Catalog["createPolicy"]>[2], name = "db") =>
+    () =>
+      run((tx) => catalog.createPolicy(tx, name, spec));
+  const database =
+    (name: string, spec = {}) =>
+    () =>
+      run((tx) => catalog.createDatabase(tx, name, spec));
   const conflict = "retention policy conflicts with an existing policy";
   const cases: readonly (readonly [() => unknown, string])[] = [
     [database(""), "database name required"],
@@ -103,7 +110,10 @@ test("Catalog alters and drops policies; the window length stays", async () => {
   run((tx) => catalog.createPolicy(tx, "db", { name: "p", isDefault: true }));
   assert.equal(catalog.needDatabase("db").defaultPolicy, "p");
   assert.equal(run((tx) => catalog.dropPolicy(tx, "db", "p"))?.name, "p");
-  assert.equal(run((tx) => catalog.dropPolicy(tx, "db", "p")), undefined);
+  assert.equal(
+    run((tx) => catalog.dropPolicy(tx, "db", "p")),
+    undefined,
+  );
   assert.throws(() => catalog.needPolicy(catalog.needDatabase("db")), {
     message: "retention policy not found: p",
   });

@@ -11,19 +11,42 @@ import type { DerivedState } from "../../../shard/shard-options.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import { readKeyU16, readKeyU32 } from "../../../base/key.ts";
 import type { Counters, DatabaseRow, FieldRow, MeasurementRow } from "./catalog-rows.ts";
-import { countersKey, databaseKey, databasePrefix, fieldKey, fieldPrefix } from "./catalog-rows.ts";
-import { fieldsOf, jsonBytes, measurementKey, measurementPrefix } from "./catalog-rows.ts";
-import { prefixEnd, readJson } from "./catalog-rows.ts";
+import {
+  countersKey,
+  databaseKey,
+  databasePrefix,
+  fieldKey,
+  fieldPrefix,
+  fieldsOf,
+  jsonBytes,
+  measurementKey,
+  measurementPrefix,
+  prefixEnd,
+  readJson,
+} from "./catalog-rows.ts";
 import type { FieldType } from "../columns/field-type.ts";
 import type { Description, Field, PendingChange } from "./measurement.ts";
 import { Measurement } from "./measurement.ts";
 import type { PolicySpec, RetentionPolicy } from "./retention-policy.ts";
-import { alteredPolicy, checkName, checkNameLength, matchesPolicy } from "./retention-policy.ts";
-import { newPolicy, policyOfRow, rowOfPolicy } from "./retention-policy.ts";
+import {
+  alteredPolicy,
+  checkName,
+  checkNameLength,
+  matchesPolicy,
+  newPolicy,
+  policyOfRow,
+  rowOfPolicy,
+} from "./retention-policy.ts";
 import type { WindowPlace } from "./rows.ts";
 import { databaseNotFound, policyNotFound, seriesError } from "./series-error.ts";
-import { forgetFields, groupsBetween, keepsGroups, makeOldGroups } from "./shard-groups.ts";
-import { removeGroup, removeGroupsOf } from "./shard-groups.ts";
+import {
+  forgetFields,
+  groupsBetween,
+  keepsGroups,
+  makeOldGroups,
+  removeGroup,
+  removeGroupsOf,
+} from "./shard-groups.ts";
 import { HOUR_S } from "./series-time.ts";
 
 /** Named maxima of what is held in memory. */
@@ -196,7 +219,11 @@ export class Catalog implements DerivedState {
   alterPolicy(
     tx: Transaction,
     place: { readonly database: string; readonly policy: string },
-    { isDefault = false, now, ...spec }: Omit<PolicySpec, "name"> & {
+    {
+      isDefault = false,
+      now,
+      ...spec
+    }: Omit<PolicySpec, "name"> & {
       readonly isDefault?: boolean;
       /** ns since 1970. */
       readonly now: bigint;
@@ -530,9 +557,7 @@ function policyConflict(): Error {
 function takeId(tx: Transaction, what: "database" | "policy" | "measurement"): number {
   const bytes = tx.get(countersKey);
   const counters =
-    bytes === undefined
-      ? { database: 1, policy: 1, measurement: 1 }
-      : readJson<Counters>(bytes);
+    bytes === undefined ? { database: 1, policy: 1, measurement: 1 } : readJson<Counters>(bytes);
   tx.put(countersKey, jsonBytes({ ...counters, [what]: counters[what] + 1 }));
   return counters[what];
 }

@@ -17,7 +17,10 @@ test("Measurement keeps the forms of a field together, the newest first", () => 
   m.setField(set);
   assert.deepEqual(m.formsOf("v"), [set, a]);
   m.renameField("v", "x");
-  assert.deepEqual(m.formsOf("x").map(({ name }) => name), ["x", "x"]);
+  assert.deepEqual(
+    m.formsOf("x").map(({ name }) => name),
+    ["x", "x"],
+  );
   assert.deepEqual([m.formsOf("v"), m.field("v")], [[], undefined]);
   m.dropNewestField();
   assert.deepEqual(m.formsOf("x"), [{ ...a, name: "x" }]);

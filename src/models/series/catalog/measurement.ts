@@ -99,7 +99,10 @@ export class Measurement {
       return;
     }
     const others = this.formsOf(field.name).filter(({ id }) => id !== field.id);
-    this.#setForms(field.name, [field, ...others].toSorted((a, b) => b.id - a.id));
+    this.#setForms(
+      field.name,
+      [field, ...others].toSorted((a, b) => b.id - a.id),
+    );
   }
 
   /** For the catalog: gives a field another name, which no other field has. */

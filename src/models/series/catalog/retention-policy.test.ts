@@ -1,7 +1,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { alteredPolicy, matchesPolicy, newPolicy } from "./retention-policy.ts";
-import { policyOfRow, rowOfPolicy, wholeFrom } from "./retention-policy.ts";
+import {
+  alteredPolicy,
+  matchesPolicy,
+  newPolicy,
+  policyOfRow,
+  rowOfPolicy,
+  wholeFrom,
+} from "./retention-policy.ts";
 import { HOUR_NS_BIG as hour, TIME_MIN } from "./series-time.ts";
 
 const policy = { id: 3, ...newPolicy({ name: "p", duration: 48n * hour }) };

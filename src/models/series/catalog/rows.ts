@@ -21,8 +21,15 @@
  */
 import { assert } from "../../../base/assert.ts";
 import type { Key } from "../../../base/key.ts";
-import { joinKey, keyAfterPrefix, keyU32, keyU48, keyU8 } from "../../../base/key.ts";
-import { readKeyU32, readKeyU48 } from "../../../base/key.ts";
+import {
+  joinKey,
+  keyAfterPrefix,
+  keyU32,
+  keyU48,
+  keyU8,
+  readKeyU32,
+  readKeyU48,
+} from "../../../base/key.ts";
 import { OFFSET_END } from "./series-time.ts";
 
 export const chunkPrefix: Key = "Sw";

@@ -5,8 +5,14 @@ import { fieldType } from "../columns/field-type.ts";
 import { Catalog } from "./catalog.ts";
 import type { RetentionPolicy } from "./retention-policy.ts";
 import { HOUR_NS_BIG } from "./series-time.ts";
-import { allSeconds, ensureGroup, fieldsIn, groupAt, groupsBetween } from "./shard-groups.ts";
-import { putFieldsIn } from "./shard-groups.ts";
+import {
+  allSeconds,
+  ensureGroup,
+  fieldsIn,
+  groupAt,
+  groupsBetween,
+  putFieldsIn,
+} from "./shard-groups.ts";
 
 const hour = 3600;
 const day = 24 * hour;
@@ -50,7 +56,11 @@ test("groups of an altered policy do not overlap", async () => {
   const days = Array.from(groupsBetween(shard.tip, policy.id, allSeconds), ({ from, to }) => {
     return [(from - monday) / day, (to - monday) / day];
   });
-  assert.deepEqual(days, [[0, 2], [2, 3], [3, 7]]);
+  assert.deepEqual(days, [
+    [0, 2],
+    [2, 3],
+    [3, 7],
+  ]);
   const span = { from: monday + day, to: monday + 2 * day };
   assert.equal([...groupsBetween(shard.tip, policy.id, span)].length, 2);
 });
@@ -63,7 +73,10 @@ test("old groups have the fields from before there were groups", async () => {
   // As an earlier release has it.
   m.setField({ id: 0, name: "old", type: fieldType.integer });
   const policyId = catalog.needPolicy(database).id;
-  const windows = [{ policyId, startHour: 0 }, { policyId, startHour: 336 }];
+  const windows = [
+    { policyId, startHour: 0 },
+    { policyId, startHour: 336 },
+  ];
   shard.run((tx) => catalog.beginGroups(tx, () => windows));
   shard.run((tx) => catalog.beginGroups(tx, () => assert.fail("Groups were begun")));
   const field = shard.run((tx) => catalog.createField(tx, m, { name: "new", type: 1 }));

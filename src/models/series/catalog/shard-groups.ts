@@ -59,21 +59,13 @@ export function keepsGroups(view: ReadView): boolean {
 }
 
 /** The group that a second is in; undefined: there is none yet. */
-export function groupAt(
-  view: ReadView,
-  policyId: number,
-  second: number,
-): ShardGroup | undefined {
+export function groupAt(view: ReadView, policyId: number, second: number): ShardGroup | undefined {
   const before = neighbour(view, policyId, { before: second + 1 });
   return before !== undefined && second < before.to ? before : undefined;
 }
 
 /** The group that a second is in, made if it is new. */
-export function ensureGroup(
-  tx: Transaction,
-  policy: RetentionPolicy,
-  second: number,
-): ShardGroup {
+export function ensureGroup(tx: Transaction, policy: RetentionPolicy, second: number): ShardGroup {
   return groupAt(tx, policy.id, second) ?? makeGroup(tx, policy, second);
 }
 

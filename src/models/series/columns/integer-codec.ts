@@ -15,8 +15,7 @@
  * whichever takes fewer bits. Above 32 bits the lower 32 of all numbers come first, then the rest.
  * Width 64: doubles, not packed, where no difference of two is a safe integer.
  */
-import { bitsOf, GROUP, groupBytes, load } from "./bit-pack.ts";
-import { loadedDoubles, pack, unpack } from "./bit-pack.ts";
+import { bitsOf, GROUP, groupBytes, load, loadedDoubles, pack, unpack } from "./bit-pack.ts";
 import type { SeriesReader, SeriesWriter } from "./series-bytes.ts";
 import { corruption } from "./series-bytes.ts";
 

@@ -24,8 +24,13 @@ import type { ReadView } from "../../../store/base-tree.ts";
 import { ENTRY_BYTES, ENTRY_WORDS, HashTable } from "./hash-table.ts";
 import type { HashedSeries, IsSeries } from "./hash-table.ts";
 import { putWords, readWords } from "../columns/index-bytes.ts";
-import { hashBucketKey, hashLayoutKey, newHashesKey, newHashesPrefix } from "./index-rows.ts";
-import { prefixEnd } from "./index-rows.ts";
+import {
+  hashBucketKey,
+  hashLayoutKey,
+  newHashesKey,
+  newHashesPrefix,
+  prefixEnd,
+} from "./index-rows.ts";
 
 /** New hashes at which they are merged; with many in buckets, this part of those. */
 const MERGE_MIN = 128 * 1024;

@@ -19,8 +19,15 @@
  */
 import { assert } from "../../../base/assert.ts";
 import type { Key } from "../../../base/key.ts";
-import { joinKey, keyAfterPrefix, keyBytes, keyU32, keyU8 } from "../../../base/key.ts";
-import { readKeyBytes, readKeyU32 } from "../../../base/key.ts";
+import {
+  joinKey,
+  keyAfterPrefix,
+  keyBytes,
+  keyU32,
+  keyU8,
+  readKeyBytes,
+  readKeyU32,
+} from "../../../base/key.ts";
 import { sha256 } from "../../../base/sha256.ts";
 
 /** First bytes of every row of the index. */

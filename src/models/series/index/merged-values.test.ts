@@ -47,7 +47,10 @@ test("segments give back the series of each value, one by one and merged", async
       values.push([merged.value, [...merged.ids]]);
       assert.ok(merged.ids.includes(firstId));
     }
-    assert.deepEqual(values, [...expected].toSorted(([a], [b]) => (a < b ? -1 : 1)));
+    assert.deepEqual(
+      values,
+      [...expected].toSorted(([a], [b]) => (a < b ? -1 : 1)),
+    );
   });
   await fc.assert(property, { numRuns: 60 });
 });

@@ -25,7 +25,10 @@ test("NewSeries writes tags, and segments for each tag of each measurement", asy
   const prefixes: string[] = [];
   shard.run((tx) => {
     for (const [place, each] of series.entries()) made.add(each, place + 1, false);
-    assert.deepEqual(made.tagsOf(2), [["h", "a"], ["r", "x"]]);
+    assert.deepEqual(made.tagsOf(2), [
+      ["h", "a"],
+      ["r", "x"],
+    ]);
     made.flush(tx, { number: 7, onSegment: (prefix) => prefixes.push(prefix) });
     assert.equal(made.tagsOf(2), undefined);
   });
@@ -41,7 +44,11 @@ test("NewSeries writes tags, and segments for each tag of each measurement", asy
   assert.deepEqual(idsOf(2, "g", "a"), [4, 5]);
   assert.deepEqual(idsOf(2, "g", "b"), []);
   const stored = new StoredTags();
-  assert.deepEqual(stored.get(shard.tip, 2, 5), [["g", "a"], ["r", "x"], ["s", "y"]]);
+  assert.deepEqual(stored.get(shard.tip, 2, 5), [
+    ["g", "a"],
+    ["r", "x"],
+    ["s", "y"],
+  ]);
   assert.deepEqual(stored.get(shard.tip, 2, 3), undefined);
 });
 
@@ -56,5 +63,8 @@ test("NewSeries puts series that come one by one into shared rows", async () => 
   }
   assert.equal([...shard.tip.range("Si\x02", "Si\x03")].length, 4);
   const tags = Array.from(new StoredTags().all(shard.tip, 1), ([tag]) => tag?.[1]);
-  assert.deepEqual(tags, Array.from({ length: 200 }, (_, i) => `${i + 1}`));
+  assert.deepEqual(
+    tags,
+    Array.from({ length: 200 }, (_, i) => `${i + 1}`),
+  );
 });

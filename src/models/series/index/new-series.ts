@@ -84,7 +84,7 @@ export class NewSeries {
 
   #writeTags(tx: Transaction, measurementId: number, series: readonly TaggedSeries[]): void {
     const writer = this.#writer;
-    for (let place = 0; place < series.length; ) {
+    for (let place = 0; place < series.length;) {
       const key = tagsKey(measurementId, (series[place] as TaggedSeries).id);
       place = writeTagBlock(writer, series, place);
       tx.put(key, writer.written());

@@ -50,7 +50,7 @@ function removeTags(
     for (const each of series) if (hasId(ids, each.id)) note(each);
     const after = series.filter(({ id }) => !hasId(ids, id));
     tx.delete(key);
-    for (let place = 0; place < after.length; ) {
+    for (let place = 0; place < after.length;) {
       const next = tagsKey(measurementId, (after[place] as TaggedSeries).id);
       place = writeTagBlock(writer, after, place);
       tx.put(next, writer.written());
@@ -71,7 +71,7 @@ function* blocksWith(
 ): Iterable<StoredBlock> {
   const last = ids.at(-1) ?? 0;
   const isDense = last - (ids[0] ?? 0) < ids.length * SPAN_EACH;
-  for (let at = 0; at < ids.length; ) {
+  for (let at = 0; at < ids.length;) {
     const end = tagsKey(measurementId, (ids[at] as number) + 1);
     const [row] = tx.range(tagsKey(measurementId, 0), end, { reverse: true, limit: 1 });
     const start = row?.[0] ?? end;

@@ -7,7 +7,11 @@ function ids(...values: readonly number[]): Uint32Array {
 }
 
 test("uniteIds() sorts and leaves out repeats, of few ids, many and far apart", () => {
-  for (const [count, step] of [[10, 3], [10_000, 3], [10_000, 400_000]] as const) {
+  for (const [count, step] of [
+    [10, 3],
+    [10_000, 3],
+    [10_000, 400_000],
+  ] as const) {
     const all = Array.from({ length: count }, (_, i) => 5 + i * step);
     const odd = all.filter((_, i) => i % 2 === 1);
     const sets = [ids(...odd), ids(...all.slice(count / 2)), ids(...all.slice(0, count / 2))];

@@ -123,7 +123,10 @@ class Pair {
       const ids = series.map(([id]) => id).toSorted((a, b) => a - b);
       assert.deepEqual([...index.seriesOf(view, measurementId)], ids);
       const tagsOfAll = Array.from(index.tagsOfAll(view, measurementId), (tags) => [...tags]);
-      assert.deepEqual(tagsOfAll, ids.map((id) => model.get(id)?.tags));
+      assert.deepEqual(
+        tagsOfAll,
+        ids.map((id) => model.get(id)?.tags),
+      );
       for (const id of ids) {
         assert.deepEqual(index.tagsOf(view, measurementId, id), model.get(id)?.tags);
       }
@@ -134,7 +137,10 @@ class Pair {
         const found = Array.from(index.tagValues(view, measurementId, key), (each) => {
           return [each.value, [...each.series()]];
         });
-        assert.deepEqual(found, [...values].toSorted(([a], [b]) => (a < b ? -1 : 1)));
+        assert.deepEqual(
+          found,
+          [...values].toSorted(([a], [b]) => (a < b ? -1 : 1)),
+        );
         const value = `${measurementId}`;
         const withTag = index.seriesWithTag(view, measurementId, { key, value });
         assert.deepEqual([...withTag], values.get(value) ?? []);
@@ -165,19 +171,37 @@ const tags = fc
   .subarray(keys)
   .chain((some) => fc.tuple(...some.map((key) => fc.nat(9).map((n): Tag => [key, `${n}`]))));
 const measurementIds = fc.constantFrom(...measurements);
-const creating = fc
-  .tuple(measurementIds, fc.array(tags, { maxLength: 12 }), fc.nat(9))
-  .map(([id, sets, n]): Step => (pair) => pair.create(id, sets, n === 0));
+const creating = fc.tuple(measurementIds, fc.array(tags, { maxLength: 12 }), fc.nat(9)).map(
+  ([id, sets, n]): Step =>
+    (pair) =>
+      pair.create(id, sets, n === 0),
+);
 const steps: fc.Arbitrary<Step> = fc.oneof(
   { weight: 12, arbitrary: creating },
-  { weight: 6, arbitrary: fc.nat(20).map((count): Step => (pair) => pair.work(count)) },
+  {
+    weight: 6,
+    arbitrary: fc.nat(20).map(
+      (count): Step =>
+        (pair) =>
+          pair.work(count),
+    ),
+  },
   {
     weight: 2,
-    arbitrary: fc
-      .tuple(measurementIds, fc.integer({ min: 1, max: 9 }))
-      .map(([id, part]): Step => (pair) => pair.remove(id, part)),
+    arbitrary: fc.tuple(measurementIds, fc.integer({ min: 1, max: 9 })).map(
+      ([id, part]): Step =>
+        (pair) =>
+          pair.remove(id, part),
+    ),
   },
-  { weight: 1, arbitrary: measurementIds.map((id): Step => (pair) => pair.removeMeasurement(id)) },
+  {
+    weight: 1,
+    arbitrary: measurementIds.map(
+      (id): Step =>
+        (pair) =>
+          pair.removeMeasurement(id),
+    ),
+  },
   { weight: 1, arbitrary: fc.constant<Step>((pair) => pair.reopen()) },
   { weight: 2, arbitrary: fc.constant<Step>((pair) => pair.hold()) },
   { weight: 2, arbitrary: fc.constant<Step>((pair) => pair.checkHeld()) },

@@ -62,8 +62,15 @@ test("SeriesIndex finds series by tags, ids by tag, keys and values in order", a
   const values = Array.from(index.tagValues(tip, measurement, "host"), ({ value, series }) => {
     return [value, ...series()];
   });
-  assert.deepEqual(values, [["a", a], ["b", b], ["c", c]]);
-  const expected: Tag[] = [["host", "c"], ["région", "ü"]];
+  assert.deepEqual(values, [
+    ["a", a],
+    ["b", b],
+    ["c", c],
+  ]);
+  const expected: Tag[] = [
+    ["host", "c"],
+    ["région", "ü"],
+  ];
   assert.deepEqual(index.tagsOf(tip, measurement, c), expected);
   assert.equal(index.tagsOf(tip, measurement, 99), undefined);
 });
@@ -127,7 +134,10 @@ test("SeriesIndex.removeSeries and removeMeasurement leave nothing behind", asyn
   assert.equal(index.seriesCount(measurement), 1);
   assert.deepEqual([...index.seriesOf(shard.tip, measurement)], [ids[1]]);
   const values = [...index.tagValues(shard.tip, measurement, "r")];
-  assert.deepEqual(values.map(({ value }) => value), ["x"]);
+  assert.deepEqual(
+    values.map(({ value }) => value),
+    ["x"],
+  );
   assert.equal(typeof index.look(shard.tip, measurement, tagsOf({ host: "a", r: "x" })), "object");
   add({ host: "d", r: "x" });
   const r = { key: "r", value: "x" };
@@ -155,7 +165,10 @@ test("SeriesIndex takes back what an undone operation made, and reads what rows 
   assert.deepEqual(add({ host: "b" }), [2]);
   const again = new SeriesIndex(shard.tip);
   assert.equal(again.seriesCount(measurement), 2);
-  assert.equal(shard.run((tx) => create(again, tx, { host: "c" })), 3);
+  assert.equal(
+    shard.run((tx) => create(again, tx, { host: "c" })),
+    3,
+  );
 });
 
 test("SeriesIndex.tagValues gives a value with many series once", async () => {
@@ -168,5 +181,8 @@ test("SeriesIndex.tagValues gives a value with many series once", async () => {
   const values = Array.from(index.tagValues(shard.tip, measurement, "r"), ({ value, series }) => {
     return [value, series().length];
   });
-  assert.deepEqual(values, [["x", 40_000], ["y", 1]]);
+  assert.deepEqual(values, [
+    ["x", 40_000],
+    ["y", 1],
+  ]);
 });

@@ -1,8 +1,14 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
-import { binaryOf, isSameTags, SeriesKeyWriter, sortedTags } from "./series-tags.ts";
-import { TagsHasher, textOf } from "./series-tags.ts";
+import {
+  binaryOf,
+  isSameTags,
+  SeriesKeyWriter,
+  sortedTags,
+  TagsHasher,
+  textOf,
+} from "./series-tags.ts";
 import type { Tag } from "./series-tags.ts";
 
 const hasher = new TagsHasher();

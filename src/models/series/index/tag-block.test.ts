@@ -6,12 +6,25 @@ import { BLOCK_SERIES_MAX, readTagBlock, TagBlock, writeTagBlock } from "./tag-b
 import type { TaggedSeries } from "./tag-block.ts";
 
 const tagSets: readonly (readonly Tag[])[] = [
-  [["arch", "x64"], ["host", "a"]],
-  [["arch", "x64"], ["host", "b"]],
+  [
+    ["arch", "x64"],
+    ["host", "a"],
+  ],
+  [
+    ["arch", "x64"],
+    ["host", "b"],
+  ],
   [],
   [["host", "b"]],
-  [["arch", "x64"], ["host", "b"], ["team", "x".repeat(300)]],
-  [["arch", "x64"], ["hosts", "b"]],
+  [
+    ["arch", "x64"],
+    ["host", "b"],
+    ["team", "x".repeat(300)],
+  ],
+  [
+    ["arch", "x64"],
+    ["hosts", "b"],
+  ],
 ];
 
 test("readTagBlock gives back what writeTagBlock wrote, in blocks that are not too large", () => {
@@ -20,7 +33,7 @@ test("readTagBlock gives back what writeTagBlock wrote, in blocks that are not t
   });
   const writer = new IndexWriter();
   const read: TaggedSeries[] = [];
-  for (let place = 0; place < series.length; ) {
+  for (let place = 0; place < series.length;) {
     const first = series[place]?.id ?? 0;
     const next = writeTagBlock(writer, series, place);
     assert.ok(next - place <= BLOCK_SERIES_MAX);
@@ -33,7 +46,11 @@ test("readTagBlock gives back what writeTagBlock wrote, in blocks that are not t
 test("TagBlock.seek finds series that are there, going forward", () => {
   const writer = new IndexWriter();
   const ids = [5, 6, 9];
-  writeTagBlock(writer, ids.map((id) => ({ id, tags: [["id", `${id}`]] })), 0);
+  writeTagBlock(
+    writer,
+    ids.map((id) => ({ id, tags: [["id", `${id}`]] })),
+    0,
+  );
   const found = [4, 5, 6, 7, 9, 10].map((id) => {
     const block = new TagBlock(5, writer.written());
     return block.seek(id) && block.tags[0]?.[1] === `${id}`;

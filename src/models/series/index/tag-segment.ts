@@ -77,7 +77,7 @@ export function* tagsWithSegments(
 ): Iterable<TagWithSegments> {
   const start = segmentsOfMeasurement(measurementId);
   const end = prefixEnd(start);
-  for (let from = start; ; ) {
+  for (let from = start; ;) {
     const [row] = view.range(from, end, { limit: 1 });
     if (row === undefined) return;
     const { bytes, next } = readKeyPart(row[0], start.length);

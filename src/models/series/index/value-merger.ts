@@ -166,7 +166,7 @@ class Merge {
   step(tx: Transaction): boolean {
     // The measurement may be gone, or the tag have another name.
     if (tx.get(this.#writer.key) === undefined) return true;
-    for (let cost = 0; cost < STEP_COST; ) {
+    for (let cost = 0; cost < STEP_COST;) {
       const entry = this.#entries.first?.entry;
       if (entry === undefined) {
         this.#writer.finish(tx);

@@ -8,11 +8,15 @@ const causes: readonly (readonly [RegExp, string])[] = [
   [/[“”„‟«»‘’]/, 'typographic quotes, use "'],
   [/[\u00a0\u202f\u2007]/, "a non-breaking space, use a space"],
   [/^\s*[{[]/, "JSON, not line protocol"],
-  [/^[^=;,\t]+([;,\t])[^=;,\t]+(?:\1[^=;,\t]*)+$/,
-    "CSV, not line protocol: measurement,tag=value field=value timestamp"],
+  [
+    /^[^=;,\t]+([;,\t])[^=;,\t]+(?:\1[^=;,\t]*)+$/,
+    "CSV, not line protocol: measurement,tag=value field=value timestamp",
+  ],
   [/=-?\d+,\d+(?:[ ,]|$)/, "a decimal comma, use a point"],
-  [/\s(?:\d{4}-\d\d?-\d\d?|\d\d?[./]\d\d?[./]\d{4})\S*(?:\s\S+)?$/,
-    "a date, the timestamp is a whole number since 1970"],
+  [
+    /\s(?:\d{4}-\d\d?-\d\d?|\d\d?[./]\d\d?[./]\d{4})\S*(?:\s\S+)?$/,
+    "a date, the timestamp is a whole number since 1970",
+  ],
   [/\t/, "a tab, use a space"],
   [/=(?:yes|no|on|off)(?:[ ,]|$)/i, "a word, use true or false"],
 ];

@@ -14,7 +14,7 @@ export function measurementsOfLines(lines: Uint8Array): ReadonlySet<string> {
 export function* measurementOfEachLine(lines: Uint8Array): Generator<string | undefined> {
   // As the writer reads them: it must not see other names than who checks rights.
   const bytes = plainLines(lines);
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     const next = endOfLine(bytes, at, bytes.length);
     const end = endOfContent(bytes, at, next);
     const start = skipWhite(bytes, at, end);

@@ -371,7 +371,7 @@ function scanBoolean(bytes: Buffer, start: number, end: number): number | string
 }
 
 function checkFieldKeys(bytes: Buffer, keyBytes: number, fields: Span): string | undefined {
-  for (let at = fields.start; at < fields.end; ) {
+  for (let at = fields.start; at < fields.end;) {
     const keyEnd = endOfFieldKey(bytes, at, fields.end);
     // An equals sign after a backslash belongs to the name: then there is no value.
     if (keyEnd + 1 >= fields.end) {

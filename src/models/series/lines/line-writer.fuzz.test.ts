@@ -42,7 +42,7 @@ async function openReader(): Promise<Reader> {
       now: { seconds: 7, nanos: 8 },
     };
     const points: string[] = [];
-    for (let at = 0; at < bytes.length; ) {
+    for (let at = 0; at < bytes.length;) {
       const batch = new BatchBuilder();
       const limits = { lines: 12, bytes: 1000, isOver: () => false };
       at = shard.run((tx) => writer.readSlice({ tx, source, batch }, at, limits));

@@ -20,8 +20,18 @@ import type { HashedKey } from "./key-cache.ts";
 import { foreignByte, withCause } from "./line-cause.ts";
 import type { LineSource } from "./line-source.ts";
 import type { LineParts, Span } from "./line-scan.ts";
-import { byte, endOfContent, endOfFieldKey, endOfFieldValue, endOfLine } from "./line-scan.ts";
-import { isBlank, scanLine, skipWhite, textAt } from "./line-scan.ts";
+import {
+  byte,
+  endOfContent,
+  endOfFieldKey,
+  endOfFieldValue,
+  endOfLine,
+  isBlank,
+  measurementOf,
+  scanLine,
+  skipWhite,
+  textAt,
+} from "./line-scan.ts";
 import { timeName, unescapeName, unescapeString, unescapeTag } from "./line-text.ts";
 import { GroupShape, MeasurementShape } from "./measurement-shape.ts";
 import type { FieldSlot } from "./measurement-shape.ts";
@@ -38,7 +48,6 @@ import type { Tag } from "../index/series-tags.ts";
 import { textOf, withRenamedValue } from "../index/series-tags.ts";
 import { lessonOf } from "./known-lines.ts";
 import type { Lesson } from "./known-lines.ts";
-import { measurementOf } from "./line-scan.ts";
 import { decodedName } from "./series-key.ts";
 import { beyondRetention } from "./write-report.ts";
 import { FIELDS_MAX } from "../catalog/catalog.ts";
@@ -410,7 +419,7 @@ export function tagsOf(bytes: Buffer, { tags, isEncoded }: LineParts): Tag[] {
 /** The fields that a point can have: "time" is left out. */
 export function fieldsOf(bytes: Buffer, { start, end }: Span): LineField[] {
   const fields: LineField[] = [];
-  for (let at = start; at < end; ) {
+  for (let at = start; at < end;) {
     const keyEnd = endOfFieldKey(bytes, at, end);
     const valueEnd = endOfFieldValue(bytes, keyEnd + 1, end);
     const raw = textAt(bytes, at, keyEnd);

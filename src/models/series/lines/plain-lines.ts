@@ -20,7 +20,7 @@ export function plainLines(lines: Uint8Array): Buffer {
 
 /** Whether the first line that is one, and no comment, can be read. */
 function isWhole(bytes: Buffer): boolean {
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     const next = endOfLine(bytes, at, bytes.length);
     const end = endOfContent(bytes, at, next);
     const start = skipWhite(bytes, at, end);
@@ -33,7 +33,7 @@ function isWhole(bytes: Buffer): boolean {
 
 /** Restores the values: a newline in quotes ends no line. */
 function withQuotedReturns(bytes: Buffer): Buffer {
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     const next = endOfLine(bytes, at, bytes.length);
     let quoted = bytes.indexOf(byte.newline, at);
     for (; quoted >= 0 && quoted < next; quoted = bytes.indexOf(byte.newline, quoted + 1)) {

@@ -11,16 +11,33 @@ function read(key: string): unknown {
 
 test("PlainTags reads ascending tags", () => {
   assert.deepEqual(read("m"), []);
-  assert.deepEqual(read("m,a=1,b=xy"), [["a", "1"], ["b", "xy"]]);
+  assert.deepEqual(read("m,a=1,b=xy"), [
+    ["a", "1"],
+    ["b", "xy"],
+  ]);
 });
 
 test("PlainTags gives a tag that stands where it stood before again", () => {
   const first = plainTags.read(Buffer.from("m,a=1,b=2,c=3"), 1, 13);
   const second = plainTags.read(Buffer.from("m,a=1,b=22,c=3"), 1, 14);
-  assert.deepEqual(second, [["a", "1"], ["b", "22"], ["c", "3"]]);
-  assert.deepEqual(first?.map((tag, place) => tag === second?.[place]), [true, false, true]);
-  assert.deepEqual(read("m,a=1,b=2,c=33"), [["a", "1"], ["b", "2"], ["c", "33"]]);
-  assert.deepEqual(read("m,a=1,b=2"), [["a", "1"], ["b", "2"]]);
+  assert.deepEqual(second, [
+    ["a", "1"],
+    ["b", "22"],
+    ["c", "3"],
+  ]);
+  assert.deepEqual(
+    first?.map((tag, place) => tag === second?.[place]),
+    [true, false, true],
+  );
+  assert.deepEqual(read("m,a=1,b=2,c=33"), [
+    ["a", "1"],
+    ["b", "2"],
+    ["c", "33"],
+  ]);
+  assert.deepEqual(read("m,a=1,b=2"), [
+    ["a", "1"],
+    ["b", "2"],
+  ]);
   assert.equal(read("m,b=1,b=2"), undefined);
   plainTags.forget();
   assert.deepEqual(read("m,a=1"), [["a", "1"]]);

@@ -29,7 +29,7 @@ export class PlainTags {
     const tags: Tag[] = [];
     let wasKnown = true;
     this.#tags = noTags;
-    for (this.#at = start; this.#at < end; ) {
+    for (this.#at = start; this.#at < end;) {
       const place = tags.length;
       const from = this.#at + 1;
       const isKnown = place < before.length && this.#isKnown(place, bytes, { from, end });

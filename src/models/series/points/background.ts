@@ -189,7 +189,7 @@ export class Background {
     await this.step(() => undefined);
     await this.#allDurable();
     const sealer = new Sealer(head, shard.tip, drops);
-    for (let isDone = false; !isDone && heads.all.includes(head); ) {
+    for (let isDone = false; !isDone && heads.all.includes(head);) {
       isDone = await this.freeingStep((tx) => {
         const isLast = sealer.seal(tx);
         if (isLast) tx.onDurable(() => heads.forget(head));

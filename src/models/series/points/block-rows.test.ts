@@ -28,14 +28,11 @@ test("BlockEdit keeps the statistics of the window in step with its blocks", asy
     edit.finishSeal(true);
   });
   const blocks = readBlocks(shard.tip, at, all);
-  assert.deepEqual(
-    blocks.map(({ source: block }) => [block.count, block.sequence]).sort(),
-    [
-      [1024, 3],
-      [1024, 3],
-      [452, 3],
-    ],
-  );
+  assert.deepEqual(blocks.map(({ source: block }) => [block.count, block.sequence]).sort(), [
+    [1024, 3],
+    [1024, 3],
+    [452, 3],
+  ]);
   const stats = readStats(shard.tip, at);
   const bytes = blocks.reduce((sum, block) => sum + block.source.byteLength, 0);
   const dirty = { dirtyFrom: 0, dirtyTo: 2499e9 };

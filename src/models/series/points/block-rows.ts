@@ -9,12 +9,23 @@ import { BLOCK_POINTS_MAX, BlockSource, encodeBlock, encodePoint } from "./block
 import type { Column } from "../columns/column.ts";
 import type { Head } from "./head.ts";
 import { MergedSource } from "./merged-source.ts";
-import { forgetNewest, hasNewest, NEWEST_POINTS_MIN } from "./newest-point.ts";
-import { putNewest, readNewest } from "./newest-point.ts";
+import {
+  forgetNewest,
+  hasNewest,
+  NEWEST_POINTS_MIN,
+  putNewest,
+  readNewest,
+} from "./newest-point.ts";
 import type { NewestSource } from "./newest-point.ts";
 import type { PointSource } from "./point-source.ts";
-import { allSpans, blockKeyIn, blocksBetween, blockWindowPrefix } from "../catalog/rows.ts";
-import { readBlockKey, spanOf } from "../catalog/rows.ts";
+import {
+  allSpans,
+  blockKeyIn,
+  blocksBetween,
+  blockWindowPrefix,
+  readBlockKey,
+  spanOf,
+} from "../catalog/rows.ts";
 import type { WindowPlace } from "../catalog/rows.ts";
 import { OFFSET_END } from "../catalog/series-time.ts";
 import { readStats, writeStats } from "./window-stats.ts";
@@ -195,7 +206,7 @@ export class BlockEdit {
   put(seriesId: number, source: PointSource, rows: { start: number; end: number }): void {
     if (rows.start === rows.end) return;
     const points = { source, columns: columnsOf(source) };
-    for (let { start } = rows; start < rows.end; ) {
+    for (let { start } = rows; start < rows.end;) {
       start = this.#putBlock(seriesId, points, { start, end: rows.end });
     }
   }

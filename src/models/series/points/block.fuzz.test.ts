@@ -14,7 +14,14 @@ type Values = readonly (TestValue | undefined)[];
 const safe = fc.maxSafeInteger().map(BigInt);
 const walk = fc
   .array(fc.integer({ min: -3, max: 3 }), { minLength: 1, maxLength: 400 })
-  .map((steps) => steps.map(((sum) => (step: number) => BigInt((sum += step)))(0)));
+  .map((steps) =>
+    steps.map(
+      (
+        (sum) => (step: number) =>
+          BigInt((sum += step))
+      )(0),
+    ),
+  );
 const cents = fc.integer({ min: -100_000, max: 100_000 }).map((each) => each / 100);
 const doubles = fc.double({ noNaN: true, noDefaultInfinity: true });
 const kinds: readonly fc.Arbitrary<TestValue>[] = [

@@ -21,8 +21,8 @@ import {
   putBig,
   putDouble,
   putInteger,
+  SeriesReader,
 } from "../columns/series-bytes.ts";
-import { SeriesReader } from "../columns/series-bytes.ts";
 import type { Shape, ShapeOf } from "../lines/shape.ts";
 import { WINDOW_HOURS_MAX } from "../catalog/series-time.ts";
 import type { WriteBatch } from "../lines/write-batch.ts";

@@ -65,7 +65,10 @@ test("encodePoint() gives the block of a point, if it has numbers only", () => {
     if (bytes !== undefined) assert.deepEqual(bytes, block);
     return bytes !== undefined;
   });
-  assert.deepEqual(encoded, fields.map((_, place) => place < 8));
+  assert.deepEqual(
+    encoded,
+    fields.map((_, place) => place < 8),
+  );
 });
 
 test("HeadSource keeps equal times in order when points arrive newest first", () => {
@@ -74,6 +77,12 @@ test("HeadSource keeps equal times in order when points arrive newest first", ()
   });
   const expected = points.toSorted((a, b) => Number(a.time - b.time));
   const source = sourceOf(points);
-  assert.deepEqual([...source.offsets()], expected.map(({ time }) => Number(time)));
-  assert.deepEqual([...(source.column(1)?.values ?? [])], expected.map(({ fields }) => fields[1]));
+  assert.deepEqual(
+    [...source.offsets()],
+    expected.map(({ time }) => Number(time)),
+  );
+  assert.deepEqual(
+    [...(source.column(1)?.values ?? [])],
+    expected.map(({ fields }) => fields[1]),
+  );
 });

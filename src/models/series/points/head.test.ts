@@ -34,7 +34,10 @@ test("Head.takeBack() leaves what was there before", () => {
   assert.deepEqual([rowsOf(head, 1), rowsOf(head, 2)], [[0], []]);
   head.append(seriesBatch([{ seriesId: 2, time: 2n, fields: { 1: "new" } }]));
   assert.deepEqual([rowsOf(head, 1), rowsOf(head, 2)], [[0], [1]]);
-  assert.deepEqual([0, 1].map((row) => head.text(head.valueOf(row, 0))), ["kept", "new"]);
+  assert.deepEqual(
+    [0, 1].map((row) => head.text(head.valueOf(row, 0))),
+    ["kept", "new"],
+  );
 });
 
 test("Head keeps the values of a row in one segment, however many there are", () => {

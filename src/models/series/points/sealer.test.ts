@@ -7,8 +7,14 @@ import { MemoryLog } from "../../../log/memory/memory-log.ts";
 import { BLOCK_BYTES_MAX, OPERATION_BYTES, readBlocks } from "./block-rows.ts";
 import { Drops } from "./drop.ts";
 import { Heads } from "./heads.ts";
-import { allSpans, blockPrefix, chunkPrefix, rangeOf } from "../catalog/rows.ts";
-import { readBlockKey, sealPrefix } from "../catalog/rows.ts";
+import {
+  allSpans,
+  blockPrefix,
+  chunkPrefix,
+  rangeOf,
+  readBlockKey,
+  sealPrefix,
+} from "../catalog/rows.ts";
 import { readSealed, Sealer } from "./sealer.ts";
 import { readStats } from "./window-stats.ts";
 import type { Shard } from "../../../shard/shard.ts";
@@ -67,7 +73,7 @@ test("Sealer leaves out what was dropped", async () => {
     drops.put(tx, { ...common, startHour: undefined, seriesIds: Uint32Array.of(0, 2) });
   });
   const sealer = new Sealer(heads.all[0] as (typeof heads.all)[0], shard.tip, drops);
-  for (let isLast = false; !isLast; ) isLast = shard.run((tx) => sealer.seal(tx));
+  for (let isLast = false; !isLast;) isLast = shard.run((tx) => sealer.seal(tx));
   const { start, end } = rangeOf(blockPrefix);
   const sealed = Array.from(shard.tip.range(start, end), ([key]) => readBlockKey(key));
   assert.equal(sealed.length, SERIES / 2 - 2);
@@ -105,7 +111,10 @@ test("Sealer continues within a series that is too large for one operation", asy
   const range = { from: 0, to: times.length, spans: allSpans };
   const blocks = readBlocks(shard.tip, { ...at, seriesId: 1 }, range);
   const offsets = blocks.flatMap(({ source }) => [...source.offsets()]);
-  assert.deepEqual(offsets.toSorted((a, b) => a - b), times);
+  assert.deepEqual(
+    offsets.toSorted((a, b) => a - b),
+    times,
+  );
   const { points, seals } = readStats(shard.tip, at);
   assert.deepEqual([points, seals], [2 * times.length, 1]);
   await shard.close();

@@ -4,10 +4,15 @@ import fc from "fast-check";
 import { sortByTime } from "./sort-by-time.ts";
 
 test("sortByTime() is a stable sort", () => {
-  fc.assert(fc.property(fc.array(fc.nat(30), { maxLength: 100, size: "max" }), (times) => {
-    const [rows, offsets] = [Int32Array.from(times.keys()), Float64Array.from(times)];
-    sortByTime(rows, offsets);
-    const expected = [...times.entries()].sort((a, b) => a[1] - b[1]);
-    assert.deepEqual(Array.from(rows, (row, at) => [row, offsets[at]]), expected);
-  }));
+  fc.assert(
+    fc.property(fc.array(fc.nat(30), { maxLength: 100, size: "max" }), (times) => {
+      const [rows, offsets] = [Int32Array.from(times.keys()), Float64Array.from(times)];
+      sortByTime(rows, offsets);
+      const expected = [...times.entries()].sort((a, b) => a[1] - b[1]);
+      assert.deepEqual(
+        Array.from(rows, (row, at) => [row, offsets[at]]),
+        expected,
+      );
+    }),
+  );
 });

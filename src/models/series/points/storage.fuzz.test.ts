@@ -187,19 +187,55 @@ const scans = fc.record({
   fieldIds: fc.subarray(fieldIds),
 });
 const steps: fc.Arbitrary<Step> = fc.oneof(
-  { weight: 6, arbitrary: batches.map((points): Step => (pair) => pair.write(points)) },
-  { weight: 1, arbitrary: batches.map((points): Step => (pair) => pair.writeAndThrow(points)) },
-  { weight: 1, arbitrary: batches.map((points): Step => (pair) => pair.writeAndLose(points)) },
-  { weight: 4, arbitrary: scans.map((scan): Step => (pair) => pair.checkAll(scan)) },
+  {
+    weight: 6,
+    arbitrary: batches.map(
+      (points): Step =>
+        (pair) =>
+          pair.write(points),
+    ),
+  },
+  {
+    weight: 1,
+    arbitrary: batches.map(
+      (points): Step =>
+        (pair) =>
+          pair.writeAndThrow(points),
+    ),
+  },
+  {
+    weight: 1,
+    arbitrary: batches.map(
+      (points): Step =>
+        (pair) =>
+          pair.writeAndLose(points),
+    ),
+  },
+  {
+    weight: 4,
+    arbitrary: scans.map(
+      (scan): Step =>
+        (pair) =>
+          pair.checkAll(scan),
+    ),
+  },
   { weight: 1, arbitrary: fc.constant<Step>((pair) => pair.hold()) },
   { weight: 2, arbitrary: fc.constant<Step>((pair) => pair.storage.seal()) },
   {
     weight: 1,
-    arbitrary: fc.integer({ min: -3, max: 3 }).map((at): Step => (pair) => pair.dropWindow(at)),
+    arbitrary: fc.integer({ min: -3, max: 3 }).map(
+      (at): Step =>
+        (pair) =>
+          pair.dropWindow(at),
+    ),
   },
   {
     weight: 1,
-    arbitrary: fc.constantFrom(...seriesIds).map((id): Step => (pair) => pair.dropSeries(id)),
+    arbitrary: fc.constantFrom(...seriesIds).map(
+      (id): Step =>
+        (pair) =>
+          pair.dropSeries(id),
+    ),
   },
   { weight: 1, arbitrary: fc.constant<Step>((pair) => pair.dropPolicy()) },
   { weight: 2, arbitrary: fc.constant<Step>((pair) => pair.storage.merge()) },
@@ -212,7 +248,11 @@ const steps: fc.Arbitrary<Step> = fc.oneof(
         ids: fc.subarray(seriesIds),
         value: fc.option(fc.constantFrom(0n, 1n, 2n), { nil: undefined }),
       })
-      .map((range): Step => (pair) => pair.delete(range)),
+      .map(
+        (range): Step =>
+          (pair) =>
+            pair.delete(range),
+      ),
   },
   { weight: 1, arbitrary: fc.constant<Step>((pair) => pair.reopen()) },
 );

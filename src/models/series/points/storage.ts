@@ -21,8 +21,14 @@ import { Deleter } from "./deleter.ts";
 import type { DeleteCondition } from "./deleter.ts";
 import { Drops } from "./drop.ts";
 import { Heads } from "./heads.ts";
-import { allOfWindow, blocksOfPolicy, rangeOf, windowKey } from "../catalog/rows.ts";
-import { windowPrefix, windowsOf } from "../catalog/rows.ts";
+import {
+  allOfWindow,
+  blocksOfPolicy,
+  rangeOf,
+  windowKey,
+  windowPrefix,
+  windowsOf,
+} from "../catalog/rows.ts";
 import type { KeyRange, WindowPlace } from "../catalog/rows.ts";
 import { ascendingIds } from "../index/series-ids.ts";
 import { HOUR_NS_BIG, OFFSET_END } from "../catalog/series-time.ts";

@@ -26,7 +26,7 @@ test("writeAfter() goes from record to record, through all heads", async () => {
   write();
   await shard.tipDurable();
   const seen: unknown[] = [];
-  for (let at = 0; ; ) {
+  for (let at = 0; ;) {
     const found = writeAfter(shard.durable, at);
     if (found === undefined) break;
     at = found.record;

@@ -31,7 +31,7 @@ export function writeAfter(view: ReadView, after: number): StoredWrite | undefin
 /** Key of the first chunk of a later record: heads follow each other, and so do their records. */
 function firstAfter(view: ReadView, after: number): Key | undefined {
   const all = rangeOf(chunkPrefix);
-  for (let from = all.start; ; ) {
+  for (let from = all.start; ;) {
     const [first] = view.range(from, all.end, { limit: 1 });
     if (first === undefined) return undefined;
     const { head } = readChunkKey(first[0]);

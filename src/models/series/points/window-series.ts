@@ -2,8 +2,13 @@
 import type { ReadView } from "../../../store/base-tree.ts";
 import type { Drops } from "./drop.ts";
 import type { Head } from "./head.ts";
-import { allSpans, blocksBetween, blocksOfWindow } from "../catalog/rows.ts";
-import { readBlockKey, windowsOf } from "../catalog/rows.ts";
+import {
+  allSpans,
+  blocksBetween,
+  blocksOfWindow,
+  readBlockKey,
+  windowsOf,
+} from "../catalog/rows.ts";
 import type { WindowPlace } from "../catalog/rows.ts";
 import { NO_ROW } from "../index/series-table.ts";
 import { readWindows } from "./window-stats.ts";

@@ -1,7 +1,18 @@
 /** Arithmetic on numbers of all types, and on dates as far as it makes sense. */
-import { absolute, add, divide, isInteger, isZero, modulo } from "../../../bson/arithmetic.ts";
-import { multiply, round, shortestInt, subtract } from "../../../bson/arithmetic.ts";
-import { toDouble, toWhole } from "../../../bson/arithmetic.ts";
+import {
+  absolute,
+  add,
+  divide,
+  isInteger,
+  isZero,
+  modulo,
+  multiply,
+  round,
+  shortestInt,
+  subtract,
+  toDouble,
+  toWhole,
+} from "../../../bson/arithmetic.ts";
 import type { BsonNumber } from "../../../bson/arithmetic.ts";
 import { BsonDate, Decimal128, Double, isNumeric, typeName } from "../../../bson/types.ts";
 import { mqlError } from "../../mql-error.ts";

@@ -34,7 +34,11 @@ export const arrayOperators: Operators = {
     const isSame = (element: Value): boolean => scope.compare(value, element) === 0;
     if (array.length <= SHORT_LENGTH) return array.some(isSame);
     let isFound = false;
-    return eachIndex(array.length, (at) => (isFound = isSame(array[at])), () => isFound);
+    return eachIndex(
+      array.length,
+      (at) => (isFound = isSame(array[at])),
+      () => isFound,
+    );
   }),
   $indexOfArray: variadic(indexOf, { min: 2, max: 4 }),
   $isArray: unary((value) => isArray(value)),
@@ -164,7 +168,11 @@ function range(values: readonly Value[], { name, scope }: Call): Value {
   checkElements(length, name);
   scope.work.countCopies(length);
   const numbers: number[] = [];
-  return eachIndex(length, (at) => void numbers.push(start + at * step), () => numbers);
+  return eachIndex(
+    length,
+    (at) => void numbers.push(start + at * step),
+    () => numbers,
+  );
 }
 
 /** `code` is for a wrong type; the next one is for a number that is not of 32 bits. */

@@ -4,8 +4,15 @@ import type { BsonValue } from "../../../bson/types.ts";
 import { isZero } from "../../../bson/arithmetic.ts";
 import { mqlError } from "../../mql-error.ts";
 import type { Expression } from "../expression.ts";
-import { binary, combined, constant, fieldsOf, operandsOf, parametersOf } from "../operator.ts";
-import { unary } from "../operator.ts";
+import {
+  binary,
+  combined,
+  constant,
+  fieldsOf,
+  operandsOf,
+  parametersOf,
+  unary,
+} from "../operator.ts";
 import type { Call, Operator, Operators } from "../operator.ts";
 import { checkNewVariable } from "../references.ts";
 import { isNullish } from "../scope.ts";

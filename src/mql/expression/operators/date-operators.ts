@@ -5,8 +5,14 @@ import { toWhole } from "../../../bson/arithmetic.ts";
 import { BsonDate, isNumeric, typeName } from "../../../bson/types.ts";
 import { mqlError } from "../../mql-error.ts";
 import { showValue } from "../../show-value.ts";
-import { checkedTime, timeOf, unitArgument, unitNamed } from "../date-arguments.ts";
-import { weekdayArgument, zoneArgument } from "../date-arguments.ts";
+import {
+  checkedTime,
+  timeOf,
+  unitArgument,
+  unitNamed,
+  weekdayArgument,
+  zoneArgument,
+} from "../date-arguments.ts";
 import { addUnits, countUnits, truncateTime } from "../date-steps.ts";
 import { named } from "../operator.ts";
 import type { Call, Given, Operator, Operators } from "../operator.ts";

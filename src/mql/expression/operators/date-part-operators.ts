@@ -1,6 +1,17 @@
 /** The parts of dates: $year and the like, $dateToParts and $dateFromParts. */
-import { DAY_MS, dayOf, dayOfYear, daysAt, HOUR_MS, isoWeekOf } from "../../../base/calendar.ts";
-import { MINUTE_MS, modulo, SECOND_MS, weekdayOf, weekOfYear } from "../../../base/calendar.ts";
+import {
+  DAY_MS,
+  dayOf,
+  dayOfYear,
+  daysAt,
+  HOUR_MS,
+  isoWeekOf,
+  MINUTE_MS,
+  modulo,
+  SECOND_MS,
+  weekdayOf,
+  weekOfYear,
+} from "../../../base/calendar.ts";
 import { timeOfLocal } from "../../../base/time-zone.ts";
 import { toWhole } from "../../../bson/arithmetic.ts";
 import { BsonDate, isArray, isDocument, isNumeric, typeName } from "../../../bson/types.ts";
@@ -128,7 +139,9 @@ function toParts(given: Given<"date" | "timezone" | "iso8601">): Value {
 }
 
 type PartName =
-  (typeof clockNames)[number] | (typeof naturalNames)[number] | (typeof isoNames)[number];
+  | (typeof clockNames)[number]
+  | (typeof naturalNames)[number]
+  | (typeof isoNames)[number];
 
 function compileFromParts(): Operator {
   const codes = { notDocument: 40519, unknown: 40518 };

@@ -6,8 +6,16 @@ import type { Decimal, FiniteDecimal } from "../../../bson/decimal.ts";
 import { Decimal128, doubleOf, isNumeric, typeName } from "../../../bson/types.ts";
 import { mqlError } from "../../mql-error.ts";
 import { showValue } from "../../show-value.ts";
-import { arcTangent2, decimalFunctions, expOfDecimal, logOfDecimal } from "../decimal-functions.ts";
-import { logToBase, powerOfDecimal, rootOfDecimal, turnedUnits } from "../decimal-functions.ts";
+import {
+  arcTangent2,
+  decimalFunctions,
+  expOfDecimal,
+  logOfDecimal,
+  logToBase,
+  powerOfDecimal,
+  rootOfDecimal,
+  turnedUnits,
+} from "../decimal-functions.ts";
 import { binary } from "../operator.ts";
 import type { Call, Operator, Operators } from "../operator.ts";
 import { isNullish } from "../scope.ts";

@@ -26,7 +26,11 @@ export const objectOperators: Operators = {
   },
   $mergeObjects: variadic((values) => {
     const result = new Map<string, BsonValue>();
-    return eachIndex(values.length, (at) => mergeInto(result, values[at]), () => result);
+    return eachIndex(
+      values.length,
+      (at) => mergeInto(result, values[at]),
+      () => result,
+    );
   }),
 };
 

@@ -94,7 +94,7 @@ function* replacedAll(text: string, find: string, by: string): Working<string> {
   let parts: string[] = [];
   let from = 0;
   let total = text.length;
-  for (let at = text.indexOf(find); at >= 0; ) {
+  for (let at = text.indexOf(find); at >= 0;) {
     checkText((total += by.length - find.length), "$replaceAll");
     if (parts.push(text.slice(from, at), by) >= PIECE_LENGTH) {
       result += parts.join("");

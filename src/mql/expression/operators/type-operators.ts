@@ -1,8 +1,16 @@
 /** $convert with its short forms, $type, $isNumber, and sizes of values. */
 import { isCronosError } from "../../../base/errors.ts";
 import { toWhole } from "../../../bson/arithmetic.ts";
-import { Binary, bsonTypes, isDocument, isNumeric, nameOfType } from "../../../bson/types.ts";
-import { Timestamp, typeName, typeNamed } from "../../../bson/types.ts";
+import {
+  Binary,
+  bsonTypes,
+  isDocument,
+  isNumeric,
+  nameOfType,
+  Timestamp,
+  typeName,
+  typeNamed,
+} from "../../../bson/types.ts";
 import type { BsonValue } from "../../../bson/types.ts";
 import { encodeDocument } from "../../../bson/write.ts";
 import { mongoCodeOf, mongoCodes, mqlError } from "../../mql-error.ts";

@@ -17,9 +17,11 @@ test("somePair() visits each pair of overlapping boxes once", () => {
       found.push(`${a} ${b}`);
       return false;
     });
-    const wanted = own.flatMap((box, a) => (others ?? own).flatMap((other, b) => {
-      return doOverlap(box, other) && (others !== null || a <= b) ? [`${a} ${b}`] : [];
-    }));
+    const wanted = own.flatMap((box, a) =>
+      (others ?? own).flatMap((other, b) => {
+        return doOverlap(box, other) && (others !== null || a <= b) ? [`${a} ${b}`] : [];
+      }),
+    );
     assert.deepEqual(found.sort(), wanted.sort());
   });
   fc.assert(property);

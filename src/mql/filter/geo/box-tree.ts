@@ -30,8 +30,12 @@ export function bulgeOf(squaredChord: number): number {
 export function boxOfArc({ from, to }: Arc): Box {
   const bulge = bulgeOf((from.x - to.x) ** 2 + (from.y - to.y) ** 2 + (from.z - to.z) ** 2);
   return [
-    Math.min(from.x, to.x) - bulge, Math.min(from.y, to.y) - bulge, Math.min(from.z, to.z) - bulge,
-    Math.max(from.x, to.x) + bulge, Math.max(from.y, to.y) + bulge, Math.max(from.z, to.z) + bulge,
+    Math.min(from.x, to.x) - bulge,
+    Math.min(from.y, to.y) - bulge,
+    Math.min(from.z, to.z) - bulge,
+    Math.max(from.x, to.x) + bulge,
+    Math.max(from.y, to.y) + bulge,
+    Math.max(from.z, to.z) + bulge,
   ];
 }
 

@@ -165,7 +165,10 @@ function circleOf(value: BsonValue): { readonly center: Place; readonly radius: 
 }
 
 export function boxAround({ x, y }: Place, radius: number): Area & { readonly kind: "box" } {
-  const [low, high] = [{ x: x - radius, y: y - radius }, { x: x + radius, y: y + radius }];
+  const [low, high] = [
+    { x: x - radius, y: y - radius },
+    { x: x + radius, y: y + radius },
+  ];
   return { kind: "box", low, high };
 }
 

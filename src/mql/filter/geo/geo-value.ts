@@ -88,6 +88,6 @@ export function showPlace(value: GeoValue | undefined): string {
 
 function* entriesOf(value: GeoValue): Iterable<readonly [string | number, GeoValue]> {
   if (value instanceof Encoded) {
-    for (const each = value.elements(); each.next(); ) yield [each.name, geoValueOf(each)];
+    for (const each = value.elements(); each.next();) yield [each.name, geoValueOf(each)];
   } else if (isArray(value) || isDocument(value)) yield* value.entries();
 }

@@ -1,8 +1,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { bson, documentOf, encoded } from "../../../../test/support/documents-fixture.ts";
-import { coast, islands, multiPolygon } from "../../../../test/support/large-shapes.ts";
-import { polygon, star } from "../../../../test/support/large-shapes.ts";
+import {
+  coast,
+  islands,
+  multiPolygon,
+  polygon,
+  star,
+} from "../../../../test/support/large-shapes.ts";
 import { paused, pausedResults } from "../../../../test/support/paused-steps.ts";
 import { workMeter } from "../../../base/work-meter.ts";
 import { bsonTypes } from "../../../bson/types.ts";

@@ -56,7 +56,7 @@ export function withoutPauses<T>(steps: Working<T>): T {
 export function decided<T extends boolean | number | undefined>(steps: Working<T>): T {
   if (isResumed()) return inFrame(() => finished(steps))(undefined) as T;
   if (isInterruptible()) return completed(steps);
-  for (const end = workMeter.done + UNPAUSED_WORK_MAX; workMeter.done <= end; ) {
+  for (const end = workMeter.done + UNPAUSED_WORK_MAX; workMeter.done <= end;) {
     const step = steps.next();
     if (step.done === true) return step.value;
   }

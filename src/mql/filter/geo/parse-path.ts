@@ -64,7 +64,7 @@ function places(list: BsonArray): PlaceReader {
 
 function encodedPlaces(list: Encoded): PlaceReader {
   let count = 0;
-  for (const each = list.elements(); each.next(); ) count++;
+  for (const each = list.elements(); each.next();) count++;
   countWork(count / 4);
   const elements = list.elements();
   const { buffer, byteOffset, length } = elements.bytes;

@@ -10,7 +10,11 @@ test("PlaneCells lists points outside its square under the root", () => {
 });
 
 test("the reach of a point's cell contains its distance, whatever the interval", () => {
-  const intervals = [{ min: -180, max: 180 }, { min: 3, max: 1e12 }, { min: 4, max: 4 }];
+  const intervals = [
+    { min: -180, max: 180 },
+    { min: 3, max: 1e12 },
+    { min: 4, max: 4 },
+  ];
   for (const interval of intervals) {
     const space = new PlaneCells(interval);
     const [cell = 0n] = space.cellsOf([3, 4]);

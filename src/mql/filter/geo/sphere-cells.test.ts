@@ -17,8 +17,21 @@ function areCovered(geometry: object, pairs: readonly (readonly number[])[]): re
 }
 
 test("SphereCells covers a line across the antimeridian, and little beside it", () => {
-  const line = { type: "LineString", coordinates: [[179, 0], [-179, 0]] };
-  assert.deepEqual(areCovered(line, [[180, 0], [-180, 0], [180, 0.9]]), [true, true, false]);
+  const line = {
+    type: "LineString",
+    coordinates: [
+      [179, 0],
+      [-179, 0],
+    ],
+  };
+  assert.deepEqual(
+    areCovered(line, [
+      [180, 0],
+      [-180, 0],
+      [180, 0.9],
+    ]),
+    [true, true, false],
+  );
 });
 
 test("SphereCells covers a polygon with many corners, and one that is most of the earth", () => {
@@ -26,7 +39,11 @@ test("SphereCells covers a polygon with many corners, and one that is most of th
     const angle = (2 * Math.PI * (at % 300)) / 300;
     return [Math.cos(angle), Math.sin(angle)];
   });
-  const pairs = [[0, 0], [1, 0], [9, 9]];
+  const pairs = [
+    [0, 0],
+    [1, 0],
+    [9, 9],
+  ];
   const polygon = { type: "Polygon", coordinates: [ring] };
   assert.deepEqual(areCovered(polygon, pairs), [true, true, false]);
   const crs = { type: "name", properties: { name: "urn:x-mongodb:crs:strictwinding:EPSG:4326" } };

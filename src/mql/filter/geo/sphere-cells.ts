@@ -48,17 +48,20 @@ export class SphereCells implements CellSpace {
     if (points.length > CELLS_MAX) return this.roots;
     const leaves = points.map((point) => loadS2().cellid.fromPoint(s2Point(point)));
     if (lines.length + polygons.length === 0) return leaves;
-    const shapes: readonly Geometry[] = lines.length + polygons.length > SHAPES_MAX
-      ? [{ points: [], lines, polygons }]
-      : [
-        ...lines.map((line) => ({ points: [], lines: [line], polygons: [] })),
-        ...polygons.map((polygon) => ({ points: [], lines: [], polygons: [polygon] })),
-      ];
+    const shapes: readonly Geometry[] =
+      lines.length + polygons.length > SHAPES_MAX
+        ? [{ points: [], lines, polygons }]
+        : [
+            ...lines.map((line) => ({ points: [], lines: [line], polygons: [] })),
+            ...polygons.map((polygon) => ({ points: [], lines: [], polygons: [polygon] })),
+          ];
     const limits = { maxCells: SHAPE_CELLS, maxLevel: this.shapeLevelMax };
-    return leaves.concat(shapes.flatMap((shape) => {
-      const region = regionOf(shape);
-      return region === undefined ? this.roots : [...cover(region, limits)];
-    }));
+    return leaves.concat(
+      shapes.flatMap((shape) => {
+        const region = regionOf(shape);
+        return region === undefined ? this.roots : [...cover(region, limits)];
+      }),
+    );
   }
 
   covering(area: Area): readonly CellId[] | undefined {

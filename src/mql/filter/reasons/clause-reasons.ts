@@ -2,8 +2,16 @@
  * Why a document does not match a filter, in the form that MongoDB's clients know: the clauses that
  * are in the way, each with what it is set to and the values that it was about.
  */
-import { bsonTypes, isArray, isDocument, typeName, typeOf } from "../../../bson/types.ts";
-import { BsonRegex, documentOf, nameOfType } from "../../../bson/types.ts";
+import {
+  BsonRegex,
+  bsonTypes,
+  documentOf,
+  isArray,
+  isDocument,
+  nameOfType,
+  typeName,
+  typeOf,
+} from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { compileExpression } from "../../expression/compile-expression.ts";
 import type { QueryContext } from "../../query-context.ts";
@@ -41,10 +49,12 @@ function clausesIn(name: string, value: BsonValue): readonly Clause[] {
   if (name === "$jsonSchema" && isDocument(value)) return [schemaClause(value)];
   if (name === "$expr") return [expressionClause(value)];
   if (name.startsWith("$")) {
-    return [clause(specifiedAs, (_document, isMatch) => {
-      const reason = `expression did ${isMatch ? "" : "not "}match`;
-      return documentOf({ operatorName: name, specifiedAs, reason });
-    })];
+    return [
+      clause(specifiedAs, (_document, isMatch) => {
+        const reason = `expression did ${isMatch ? "" : "not "}match`;
+        return documentOf({ operatorName: name, specifiedAs, reason });
+      }),
+    ];
   }
   if (value instanceof BsonRegex) return [valueClause(name, "$regex", specifiedAs)];
   return isConditions(value) ? fieldClauses(name, value) : [valueClause(name, "$eq", specifiedAs)];

@@ -130,12 +130,14 @@ const patternProperties: Describe = ({ wanted, value }) => {
       return matches(each.name) && isDocument(schema) && !isValid(schema, each);
     });
     if (part === undefined || !isDocument(schema)) continue;
-    details.push(documentOf({
-      propertyName: part.name,
-      ...namesOf(schema),
-      regexMatched,
-      details: schemaReasons(schema, part),
-    }));
+    details.push(
+      documentOf({
+        propertyName: part.name,
+        ...namesOf(schema),
+        regexMatched,
+        details: schemaReasons(schema, part),
+      }),
+    );
   }
   return { details };
 };

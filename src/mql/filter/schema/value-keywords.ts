@@ -2,8 +2,15 @@
 import { isZero, toDecimal } from "../../../bson/arithmetic.ts";
 import type { BsonNumber } from "../../../bson/arithmetic.ts";
 import { isZeroDecimal, remainderOfDecimals } from "../../../bson/decimal-arithmetic.ts";
-import { BsonRegex, bsonTypes, isArray, isDocument, isNumeric } from "../../../bson/types.ts";
-import { typeName, typeNamed } from "../../../bson/types.ts";
+import {
+  BsonRegex,
+  bsonTypes,
+  isArray,
+  isDocument,
+  isNumeric,
+  typeName,
+  typeNamed,
+} from "../../../bson/types.ts";
 import type { BsonValue } from "../../../bson/types.ts";
 import { compareTest } from "../compare-test.ts";
 import { typeTest } from "../property-tests.ts";

@@ -5,7 +5,10 @@ import { mongoCodeOf } from "../../mql-error.ts";
 import { TextIndex } from "./text-index.ts";
 import { textSearch } from "./text-search.ts";
 
-const weights = [["title", 10], ["notes.text", 1]] as const;
+const weights = [
+  ["title", 10],
+  ["notes.text", 1],
+] as const;
 const document = {
   title: "Coffee",
   body: "tea",
@@ -19,7 +22,13 @@ test("textsOf() has the fields of the index with their weights and languages", (
     { text: "the cake", weight: 1, ...english },
     { text: "the tea", weight: 1, language: "none" },
   ]);
-  const all = new TextIndex({ weights: [["$**", 3], ["title", 2]], language: "none" });
+  const all = new TextIndex({
+    weights: [
+      ["$**", 3],
+      ["title", 2],
+    ],
+    language: "none",
+  });
   const found = all.textsOf(encoded(document)).map(({ text, weight }) => `${text} ${weight}`);
   assert.deepEqual(found, ["Coffee 2", "tea 1", "the cake 1", "the tea 1"]);
 });

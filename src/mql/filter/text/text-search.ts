@@ -141,7 +141,9 @@ function isFound(texts: readonly TextPart[], query: TextQuery): boolean {
 }
 
 function hasTerm({ text, language }: TextPart, terms: ReadonlySet<string>): boolean {
-  return WordRules.of(language, insensitive).termsOf(text).some((term) => terms.has(term));
+  return WordRules.of(language, insensitive)
+    .termsOf(text)
+    .some((term) => terms.has(term));
 }
 
 function scoreOf({ text, language }: TextPart, wanted: ReadonlySet<string>): number {

@@ -24,7 +24,7 @@ const trueScripts = [
   "this.a - 1 - 1 === 1 && -this.a < 0 && 7 % 4 == this.a",
   "'3' == this.a && '3' !== this.a",
   "this.text + this.a === 'Bob3'",
-  "/^b/i.test(this.text) && this.text.toLowerCase().startsWith(\"bo\")",
+  '/^b/i.test(this.text) && this.text.toLowerCase().startsWith("bo")',
   "['x', 'z'].includes(this.tags[0]) // a comment",
   "this.at.getFullYear() === 2020 && this.at < 1e13",
   "this._id.str === '0123456789abcdef01234567' && this._id !== this.same",
@@ -48,9 +48,13 @@ test("$where refuses what is no expression, and what has no value", () => {
   const deep = `${"(".repeat(60)}1${")".repeat(60)}`;
   const scripts = ["", "this.a;this.b", "while (true) {}", "process.exit()", "this.a = 1", deep];
   for (const script of [...scripts, `"${"x".repeat(10_000)}"`]) {
-    assert.throws(() => compileScript(script, 0), (error) => mongoCodeOf(error) === 139, script);
+    assert.throws(
+      () => compileScript(script, 0),
+      (error) => mongoCodeOf(error) === 139,
+      script,
+    );
   }
-  const message = "TypeError: can't access property \"name\" of undefined";
+  const message = 'TypeError: can\'t access property "name" of undefined';
   assert.throws(() => matches("this.missing.name"), { message });
   assert.throws(() => matches("this.text.constructor('x')"), /knows no method constructor/);
 });

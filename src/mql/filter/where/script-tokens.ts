@@ -98,7 +98,11 @@ export class ScriptTokens {
   }
 }
 
-const escapes: ReadonlyMap<string, string> = new Map([["n", "\n"], ["r", "\r"], ["t", "\t"]]);
+const escapes: ReadonlyMap<string, string> = new Map([
+  ["n", "\n"],
+  ["r", "\r"],
+  ["t", "\t"],
+]);
 
 function unquoted(quoted: string): string {
   return quoted.slice(1, -1).replaceAll(/\\(?:u([\dA-Fa-f]{4})|([\s\S]))/g, (_all, code, other) => {

@@ -1,7 +1,14 @@
 /** Values of $where: those of BSON, which compare and add as in JavaScript. */
 import { toDouble } from "../../../bson/arithmetic.ts";
-import { BsonDate, BsonRegex, isArray, isDocument, isNumeric } from "../../../bson/types.ts";
-import { ObjectId, typeName } from "../../../bson/types.ts";
+import {
+  BsonDate,
+  BsonRegex,
+  isArray,
+  isDocument,
+  isNumeric,
+  ObjectId,
+  typeName,
+} from "../../../bson/types.ts";
 import type { BsonValue } from "../../../bson/types.ts";
 import { checkText } from "../../expression/work.ts";
 import { mqlError } from "../../mql-error.ts";
@@ -118,11 +125,7 @@ function isMatch(regex: BsonRegex, text: string): boolean {
 }
 
 /** Calls a method with its first argument. */
-export function callMethod(
-  target: ScriptValue,
-  name: string,
-  argument: ScriptValue,
-): ScriptValue {
+export function callMethod(target: ScriptValue, name: string, argument: ScriptValue): ScriptValue {
   if (name === "toString") return textOf(target);
   let method: (() => ScriptValue) | undefined;
   const own = <T>(methods: Readonly<Record<string, Method<T>>>, value: T): void => {

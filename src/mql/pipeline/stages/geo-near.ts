@@ -14,8 +14,12 @@ import { parseNear } from "../../filter/geo/near-distance.ts";
 import { nearestOf, nearestPlace } from "../../filter/geo/nearest-place.ts";
 import type { NearestPlace } from "../../filter/geo/nearest-place.ts";
 import type { SearchIndexes } from "../../filter/search-indexes.ts";
-import { interruptibleValues, isLargeValue, readInSteps } from "../../large-values.ts";
-import { valuesInSteps } from "../../large-values.ts";
+import {
+  interruptibleValues,
+  isLargeValue,
+  readInSteps,
+  valuesInSteps,
+} from "../../large-values.ts";
 import { bytesOf, hasValues } from "../../mql-document.ts";
 import type { MqlDocument } from "../../mql-document.ts";
 import { mqlError } from "../../mql-error.ts";

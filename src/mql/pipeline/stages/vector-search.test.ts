@@ -27,11 +27,13 @@ test("$vectorSearch names the option that is wrong", () => {
 test("$vectorSearch accepts or refuses any value of any option", () => {
   const names = fc.constantFrom(...Object.keys(valid), "numCandidates", "exact", "filter");
   const values = fc.jsonValue({ maxDepth: 2 }).map((each) => JSON.parse(JSON.stringify(each)));
-  fc.assert(fc.property(names, values, (name, value) => {
-    try {
-      return compile({ [name]: value }).start.kind === "vectors";
-    } catch (error) {
-      return isCronosError(error, "INVALID_ARGUMENT");
-    }
-  }));
+  fc.assert(
+    fc.property(names, values, (name, value) => {
+      try {
+        return compile({ [name]: value }).start.kind === "vectors";
+      } catch (error) {
+        return isCronosError(error, "INVALID_ARGUMENT");
+      }
+    }),
+  );
 });

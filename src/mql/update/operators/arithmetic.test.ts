@@ -19,14 +19,26 @@ test("$inc and $mul keep the types of numbers", () => {
 
 test("$inc and $mul refuse what is no number, and what does not fit", () => {
   checkUpdates([
-    ['{"_id":1,"a":{"b":"x"}}', '{"$inc":{"a.b":1}}', "14 Cannot apply $inc to a value of " +
-      "non-numeric type. {_id: 1} has the field 'b' of non-numeric type string"],
-    ['{"a":null}', '{"$mul":{"a":1}}', "14 Cannot apply $mul to a value of non-numeric type. " +
-      "{no id} has the field 'a' of non-numeric type null"],
+    [
+      '{"_id":1,"a":{"b":"x"}}',
+      '{"$inc":{"a.b":1}}',
+      "14 Cannot apply $inc to a value of " +
+        "non-numeric type. {_id: 1} has the field 'b' of non-numeric type string",
+    ],
+    [
+      '{"a":null}',
+      '{"$mul":{"a":1}}',
+      "14 Cannot apply $mul to a value of non-numeric type. " +
+        "{no id} has the field 'a' of non-numeric type null",
+    ],
     ["{}", '{"$inc":{"a":"x"}}', '14 Cannot increment with non-numeric argument: {a: "x"}'],
     ["{}", '{"$mul":{"a":null}}', "14 Cannot multiply with non-numeric argument: {a: null}"],
-    [`{"_id":1,"a":${longMax}}`, '{"$inc":{"a":1}}', "2 Failed to apply $inc operations to " +
-      "current value ((NumberLong)9223372036854775807) for document {_id: 1}"],
+    [
+      `{"_id":1,"a":${longMax}}`,
+      '{"$inc":{"a":1}}',
+      "2 Failed to apply $inc operations to " +
+        "current value ((NumberLong)9223372036854775807) for document {_id: 1}",
+    ],
   ]);
 });
 
@@ -37,15 +49,35 @@ test("$bit calculates with the bits of whole numbers", () => {
     ['{"a":-1}', '{"$bit":{"a":{"and":6,"or":1}}}', '{"a":7}'],
     ['{"a":1}', '{"$bit":{"a":{"or":1}}}', "same"],
     [`{"a":${longMax}}`, '{"$bit":{"a":{"and":3}}}', '{"a":3}'],
-    ['{"_id":1,"a":1.5}', '{"$bit":{"a":{"or":1}}}', "2 Cannot apply $bit to a value of " +
-      "non-integral type._id: 1 has the field a of non-integer type double"],
-    ["{}", '{"$bit":{"a":1}}', "2 The $bit modifier is not compatible with a int. You must pass " +
-      "in an embedded document: {$bit: {field: {and/or/xor: #}}"],
-    ["{}", '{"$bit":{"a":{}}}', "2 You must pass in at least one bitwise operation. The format " +
-      "is: {$bit: {field: {and/or/xor: #}}"],
-    ["{}", '{"$bit":{"a":{"not":1}}}', "2 The $bit modifier only supports 'and', 'or', and " +
-      "'xor', not 'not' which is an unknown operator: {not: 1}"],
-    ["{}", '{"$bit":{"a":{"or":1.5}}}', "2 The $bit modifier field must be an Integer(32/64 " +
-      "bit); a 'double' is not supported here: {or: 1.5}"],
+    [
+      '{"_id":1,"a":1.5}',
+      '{"$bit":{"a":{"or":1}}}',
+      "2 Cannot apply $bit to a value of " +
+        "non-integral type._id: 1 has the field a of non-integer type double",
+    ],
+    [
+      "{}",
+      '{"$bit":{"a":1}}',
+      "2 The $bit modifier is not compatible with a int. You must pass " +
+        "in an embedded document: {$bit: {field: {and/or/xor: #}}",
+    ],
+    [
+      "{}",
+      '{"$bit":{"a":{}}}',
+      "2 You must pass in at least one bitwise operation. The format " +
+        "is: {$bit: {field: {and/or/xor: #}}",
+    ],
+    [
+      "{}",
+      '{"$bit":{"a":{"not":1}}}',
+      "2 The $bit modifier only supports 'and', 'or', and " +
+        "'xor', not 'not' which is an unknown operator: {not: 1}",
+    ],
+    [
+      "{}",
+      '{"$bit":{"a":{"or":1.5}}}',
+      "2 The $bit modifier field must be an Integer(32/64 " +
+        "bit); a 'double' is not supported here: {or: 1.5}",
+    ],
   ]);
 });

@@ -2,8 +2,14 @@
 import { addExactly, isInteger, multiplyExactly } from "../../../bson/arithmetic.ts";
 import type { BsonNumber } from "../../../bson/arithmetic.ts";
 import { readValue } from "../../../bson/read.ts";
-import { Decimal128, isDocument, isNumeric, typeName, typeOf } from "../../../bson/types.ts";
-import { bsonTypes } from "../../../bson/types.ts";
+import {
+  bsonTypes,
+  Decimal128,
+  isDocument,
+  isNumeric,
+  typeName,
+  typeOf,
+} from "../../../bson/types.ts";
 import type { BsonValue } from "../../../bson/types.ts";
 import { encodeValue } from "../../../bson/write.ts";
 import { mqlError } from "../../mql-error.ts";

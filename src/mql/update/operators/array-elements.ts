@@ -1,8 +1,15 @@
 /** $addToSet, $pop, $pull and $pullAll. */
 import { Elements } from "../../../bson/read.ts";
 import type { RawValue } from "../../../bson/read.ts";
-import { BsonRegex, bsonTypes, isArray, isDocument, isNumeric } from "../../../bson/types.ts";
-import { nameOfType, typeName } from "../../../bson/types.ts";
+import {
+  BsonRegex,
+  bsonTypes,
+  isArray,
+  isDocument,
+  isNumeric,
+  nameOfType,
+  typeName,
+} from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { encodeValue, written } from "../../../bson/write.ts";
 import { compileFilter } from "../../filter/compile-filter.ts";

@@ -8,8 +8,11 @@ test("$push adds elements at the end", () => {
     ['{"a":[1]}', '{"$push":{"a":{"$each":[]}}}', "same"],
     ["{}", '{"$push":{"a":1,"b":{"$each":[]},"c.d":2}}', '{"a":[1],"b":[],"c":{"d":[2]}}'],
     ['{"a":[[1],5]}', '{"$push":{"a.0":2}}', '{"a":[[1,2],5]}'],
-    ['{"_id":1,"a":{"b":5}}', '{"$push":{"a.b":1}}',
-      "2 The field 'a.b' must be an array but is of type int in document {_id: 1}"],
+    [
+      '{"_id":1,"a":{"b":5}}',
+      '{"$push":{"a.b":1}}',
+      "2 The field 'a.b' must be an array but is of type int in document {_id: 1}",
+    ],
   ]);
 });
 
@@ -29,11 +32,16 @@ test("$push places, then sorts, then cuts", () => {
 
 test("$sort of $push orders documents by several fields; a missing one is null", () => {
   checkUpdates([
-    ['{"a":[{"x":{"y":2}},{"x":{"y":1}},3]}', '{"$push":{"a":{"$each":[],"$sort":{"x.y":1}}}}',
-      '{"a":[3,{"x":{"y":1}},{"x":{"y":2}}]}'],
-    ['{"a":[{"x":1,"y":1},{"x":2},{"x":1,"y":2}]}',
+    [
+      '{"a":[{"x":{"y":2}},{"x":{"y":1}},3]}',
+      '{"$push":{"a":{"$each":[],"$sort":{"x.y":1}}}}',
+      '{"a":[3,{"x":{"y":1}},{"x":{"y":2}}]}',
+    ],
+    [
+      '{"a":[{"x":1,"y":1},{"x":2},{"x":1,"y":2}]}',
       '{"$push":{"a":{"$each":[],"$sort":{"x":1,"y":-1}}}}',
-      '{"a":[{"x":1,"y":2},{"x":1,"y":1},{"x":2}]}'],
+      '{"a":[{"x":1,"y":2},{"x":1,"y":1},{"x":2}]}',
+    ],
   ]);
 });
 
@@ -50,7 +58,8 @@ test("$push refuses clauses that are not valid", () => {
     '{"$each":[],"$sort":{}}': "The sort pattern is empty when it should be a set of fields.",
     '{"$each":[],"$sort":{"a..b":1}}':
       "The $sort field is a dotted field but has an empty part: a..b",
-    '{"$each":[],"$sort":"x"}': "The $sort is invalid: use 1/-1 to sort the whole element, " +
+    '{"$each":[],"$sort":"x"}':
+      "The $sort is invalid: use 1/-1 to sort the whole element, " +
       "or {field:1/-1} to sort embedded fields",
   };
   checkUpdates(

@@ -3,8 +3,14 @@ import { compareValues } from "../../../bson/compare.ts";
 import type { CompareText } from "../../../bson/compare.ts";
 import { findElement, readValue } from "../../../bson/read.ts";
 import type { RawValue } from "../../../bson/read.ts";
-import { bsonTypes, isArray, isDocument, isNumeric, nameOfType } from "../../../bson/types.ts";
-import { typeName } from "../../../bson/types.ts";
+import {
+  bsonTypes,
+  isArray,
+  isDocument,
+  isNumeric,
+  nameOfType,
+  typeName,
+} from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { encodeValue } from "../../../bson/write.ts";
 import { toDouble } from "../../../bson/arithmetic.ts";

@@ -34,8 +34,11 @@ test("$unset removes fields, and leaves null in arrays", () => {
   checkUpdates([
     ['{"a":1,"b":2,"c":{"d":3,"e":4}}', '{"$unset":{"a":"","c.d":1}}', '{"b":2,"c":{"e":4}}'],
     ['{"a":[1,2,3]}', '{"$unset":{"a.1":""}}', '{"a":[1,null,3]}'],
-    ['{"a":5}', '{"$unset":{"b":"","a.b":"","a.b.c":""}}', "40 Updating the path 'a.b.c' would " +
-      "create a conflict at 'a.b'"],
+    [
+      '{"a":5}',
+      '{"$unset":{"b":"","a.b":"","a.b.c":""}}',
+      "40 Updating the path 'a.b.c' would " + "create a conflict at 'a.b'",
+    ],
     ['{"a":5,"d":[1]}', '{"$unset":{"b":"","a.b":"","c.d":"","d.x":"","d.5":""}}', "same"],
   ]);
 });
@@ -56,12 +59,19 @@ test("$currentDate gives dates and timestamps", () => {
   checkUpdates([
     ['{"a":5}', '{"$currentDate":{"a":true}}', date],
     ["{}", '{"$currentDate":{"a":{"$type":"date"}}}', date],
-    ["{}", '{"$currentDate":{"a":{"$type":"timestamp"}}}',
-      '{"a":{"$timestamp":{"t":1706702400,"i":1}}}'],
+    [
+      "{}",
+      '{"$currentDate":{"a":{"$type":"timestamp"}}}',
+      '{"a":{"$timestamp":{"t":1706702400,"i":1}}}',
+    ],
     ["{}", '{"$currentDate":{"a":1}}', `2 int is not valid type for $currentDate. ${use}`],
     ["{}", '{"$currentDate":{"a":{"x":1}}}', "2 Unrecognized $currentDate option: x"],
-    ["{}", '{"$currentDate":{"a":{"$type":"x"}}}', "2 The '$type' string field is required to be " +
-      "'date' or 'timestamp': {$currentDate: {field : {$type: 'date'}}}"],
+    [
+      "{}",
+      '{"$currentDate":{"a":{"$type":"x"}}}',
+      "2 The '$type' string field is required to be " +
+        "'date' or 'timestamp': {$currentDate: {field : {$type: 'date'}}}",
+    ],
   ]);
   checkUpdates(
     [["{}", '{"$currentDate":{"a":{"$type":"timestamp"}}}', '{"a":{"$timestamp":{"t":7,"i":3}}}']],

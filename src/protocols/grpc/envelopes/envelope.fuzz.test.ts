@@ -4,8 +4,13 @@ import { Metadata } from "@grpc/grpc-js";
 import fc from "fast-check";
 import { isCronosError } from "../../../base/errors.ts";
 import { messageDefinition } from "../messages/proto-file.ts";
-import { decodeMetadata, encodeEnvelopes, encodeMetadata } from "./envelope.ts";
-import { EnvelopeReader, kinds } from "./envelope.ts";
+import {
+  decodeMetadata,
+  encodeEnvelopes,
+  encodeMetadata,
+  EnvelopeReader,
+  kinds,
+} from "./envelope.ts";
 import type { Envelope } from "./envelope.ts";
 
 const bytes = fc.uint8Array({ maxLength: 300 }).map((each) => Buffer.from(each));

@@ -20,10 +20,16 @@ test("groupInfo undoes groupMessage", () => {
       group: "g",
       topic: "t",
       partitions: [0, 1],
-      committedOffsets: new Map([[0, 5], [1, Number.MAX_SAFE_INTEGER]]),
+      committedOffsets: new Map([
+        [0, 5],
+        [1, Number.MAX_SAFE_INTEGER],
+      ]),
       memberOffsets: new Map([["me", 3]]),
       lastRebalanceAt: 4,
-      lag: new Map([[0, 1], [1, 0]]),
+      lag: new Map([
+        [0, 1],
+        [1, 0],
+      ]),
       paused: true,
       limits: limit,
     };

@@ -189,7 +189,7 @@ export function configureTopicRequest(
 }
 
 const missedRuns = {
-  "skip": "MISSED_RUNS_SKIP",
+  skip: "MISSED_RUNS_SKIP",
   "fire-once": "MISSED_RUNS_FIRE_ONCE",
   "fire-all": "MISSED_RUNS_FIRE_ALL",
 } as const satisfies Record<MissedPolicy, MissedRuns>;

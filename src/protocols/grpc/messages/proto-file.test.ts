@@ -19,11 +19,21 @@ test("serviceDefinition() tells paths and streams", () => {
   const streams = [Publish, Subscribe, Replay].map((method) => {
     return [method?.requestStream, method?.responseStream];
   });
-  assert.deepEqual(streams, [[false, false], [true, true], [false, true]]);
+  assert.deepEqual(streams, [
+    [false, false],
+    [true, true],
+    [false, true],
+  ]);
 });
 
 test("what the files do not define is not found", () => {
   assert.equal(findDefinition("cronos_db.Nothing"), null);
-  assert.throws(() => messageDefinition("Nothing"), (error) => isCronosError(error, "INTERNAL"));
-  assert.throws(() => serviceOf("cronos_db.Event"), (error) => isCronosError(error, "INTERNAL"));
+  assert.throws(
+    () => messageDefinition("Nothing"),
+    (error) => isCronosError(error, "INTERNAL"),
+  );
+  assert.throws(
+    () => serviceOf("cronos_db.Event"),
+    (error) => isCronosError(error, "INTERNAL"),
+  );
 });

@@ -2,8 +2,14 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { QueryEvent } from "../../../engine/series/results/query-result.ts";
 import { messageDefinition } from "./proto-file.ts";
-import { eventMessage, eventOf, itemMessage, itemOf, queryMessage } from "./series-messages.ts";
-import { queryOf } from "./series-messages.ts";
+import {
+  eventMessage,
+  eventOf,
+  itemMessage,
+  itemOf,
+  queryMessage,
+  queryOf,
+} from "./series-messages.ts";
 import type {
   QuerySeriesPartMessage,
   QuerySeriesRequest,
@@ -18,7 +24,10 @@ function sent<Message>(name: string, message: object): Message {
 
 const chunk = {
   name: "m",
-  tags: [["a", "1"], ["b", ""]],
+  tags: [
+    ["a", "1"],
+    ["b", ""],
+  ],
   columns: ["time", "v", "s", "l"],
   types: ["time", "float", "string", "unknown"],
   rows: [
@@ -40,7 +49,10 @@ test("results of queries are the same on both ends", () => {
     const message = sent<QuerySeriesPartMessage>("QuerySeriesPart", eventMessage(event));
     assert.deepEqual(eventOf(message), event);
   }
-  for (const item of [{ kind: "rows", chunk, token: "7" }, { kind: "gap", token: "9" }] as const) {
+  for (const item of [
+    { kind: "rows", chunk, token: "7" },
+    { kind: "gap", token: "9" },
+  ] as const) {
     const message = sent<StreamSeriesPartMessage>("StreamSeriesPart", itemMessage(item));
     assert.deepEqual(itemOf(message), item);
   }

@@ -57,7 +57,10 @@ test("CommitOffset and SeekGroup move the group to what was asked for", async (t
   const seeks: readonly (readonly [object, object])[] = [
     [{ offset: -1 }, { position: "latest" }],
     [{ offset: 0 }, { position: { offset: 0 } }],
-    [{ due_ts: 5, partition_id: 0 }, { position: { time: 5 }, partition: 0 }],
+    [
+      { due_ts: 5, partition_id: 0 },
+      { position: { time: 5 }, partition: 0 },
+    ],
     [{ due_ts: 5, partition_id: -1 }, { position: { time: 5 } }],
   ];
   for (const [request, asked] of seeks) {

@@ -20,8 +20,11 @@ import { plainEventOperations } from "../../../engine/operations/event-operation
 import { gate } from "../../../engine/operations/gate.ts";
 import type { Caller } from "../../../engine/operations/gate.ts";
 import { guardedEvents } from "../../../engine/operations/guarded-events.ts";
-import { keyOperations, mapScopeOperations } from "../../../engine/operations/key-operations.ts";
-import { namespaceOperations } from "../../../engine/operations/key-operations.ts";
+import {
+  keyOperations,
+  mapScopeOperations,
+  namespaceOperations,
+} from "../../../engine/operations/key-operations.ts";
 import { notedEvents } from "../../../engine/operations/noted-events.ts";
 import { flatten, invoker } from "../../../engine/operations/operation.ts";
 import type { Arguments, Operation, Run, Table } from "../../../engine/operations/operation.ts";

@@ -5,8 +5,10 @@ import { encoded } from "../../../../test/support/documents-fixture.ts";
 import { nextOf } from "../../../../test/support/grpc-caller.ts";
 import { serveDatabase } from "../../../../test/support/grpc-database.ts";
 import { hasCode } from "../../../../test/support/test-shard.ts";
-import type { DocumentBatch } from "../../../engine/documents/library/document-source.ts";
-import type { DocumentSource } from "../../../engine/documents/library/document-source.ts";
+import type {
+  DocumentBatch,
+  DocumentSource,
+} from "../../../engine/documents/library/document-source.ts";
 
 const names = { isCommand: () => true, isCategory: () => true };
 
@@ -76,7 +78,7 @@ test("documents are read no faster than the client takes them", async (t) => {
     assert.equal(String(text).length, 1_000_000);
     // The buffers between the two fill up, and then reading stops. A round trip on the same
     // connection queues behind the data that the server may still send.
-    for (let before = -1; taken !== before; ) {
+    for (let before = -1; taken !== before;) {
       before = taken;
       for (let trip = 0; trip < 10; trip++) await remote.keys.get("k");
       assert.ok(taken < 100, `${taken} batches`);

@@ -1,8 +1,10 @@
 /** Documents of DataService that come as streams, for the library's remote client. */
 import { Metadata } from "@grpc/grpc-js";
 import type { ServerWritableStream, UntypedServiceImplementation } from "@grpc/grpc-js";
-import type { DocumentSource } from "../../../engine/documents/library/document-source.ts";
-import type { ReadingCall } from "../../../engine/documents/library/document-source.ts";
+import type {
+  DocumentSource,
+  ReadingCall,
+} from "../../../engine/documents/library/document-source.ts";
 import { documentOperations } from "../../../engine/operations/document-operations.ts";
 import { gate } from "../../../engine/operations/gate.ts";
 import { DataArguments } from "../messages/data-arguments.ts";

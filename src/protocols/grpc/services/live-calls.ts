@@ -2,8 +2,7 @@
  * Calls that may have no end of their own (subscriptions and other streams), so that a shutdown can
  * end them.
  */
-import type { status } from "@grpc/grpc-js";
-import type { ServerDuplexStream, ServerWritableStream } from "@grpc/grpc-js";
+import type { ServerDuplexStream, ServerWritableStream, status } from "@grpc/grpc-js";
 
 /** A call that the server writes to until it ends. */
 export type LiveCall<Request, Response> =

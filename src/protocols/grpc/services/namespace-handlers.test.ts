@@ -35,7 +35,10 @@ test("inCalledNamespace: lists are about the topics that the user may read", asy
   }
   await database.users.change("ann", ["on", ">s", "~mail", "+@all", "-@admin"], names);
   const { events } = await connectAs("ann", "s");
-  assert.deepEqual((await events.listTopics()).map(({ topic }) => topic), ["mail"]);
+  assert.deepEqual(
+    (await events.listTopics()).map(({ topic }) => topic),
+    ["mail"],
+  );
   const partitions = await events.listPartitions();
   assert.deepEqual([...new Set(partitions.map(({ topic }) => topic))], ["mail"]);
   assert.equal((await events.schedulerStatus()).ready, 1);
@@ -50,5 +53,8 @@ test("inCalledNamespace: lists are about the topics that the user may read", asy
     found.push(...(answer["schedules"] as readonly { readonly name: string }[]));
     token = answer["next_page_token"];
   } while (token !== "");
-  assert.deepEqual(found.map((each) => Object(each).topic + Object(each).name), ["maila", "mailb"]);
+  assert.deepEqual(
+    found.map((each) => Object(each).topic + Object(each).name),
+    ["maila", "mailb"],
+  );
 });

@@ -94,11 +94,7 @@ interface AnyCall extends Caller {
   emit(event: "error", status: StatusObject): void;
 }
 
-function partsFor(
-  engine: GrpcEngine,
-  namespace: string,
-  account: Account | undefined,
-): GrpcEngine {
+function partsFor(engine: GrpcEngine, namespace: string, account: Account | undefined): GrpcEngine {
   const scoped = engine.eventsOf?.(namespace);
   const events = scoped ?? engine.events;
   const encoded = scoped ?? engine.encoded;

@@ -38,7 +38,10 @@ export function answerInOrder(
   options: AnswerOptions,
 ): void {
   const answers = new OrderedAnswers(call, options);
-  call.on("data", inThisTrace((request: Buffer) => answers.serve(request)));
+  call.on(
+    "data",
+    inThisTrace((request: Buffer) => answers.serve(request)),
+  );
   call.on("end", () => answers.end());
   const forget = options.live.add((reason) => {
     call.removeAllListeners("data");

@@ -19,16 +19,19 @@ test("reflection is served under both of its names", async (t) => {
     const stream = caller.streamOf({ ...method, path });
     stream.write({ list_services: "*" });
     const { list_services_response: list } = await nextOf(stream);
-    assert.deepEqual((list as { service: { name: string }[] }).service.map(({ name }) => name), [
-      "cronos_db.EventService",
-      "cronos_db.ConsumerGroupService",
-      "cronos_db.PartitionService",
-      "cronos_db.TopicService",
-      "cronos_db.ScheduleService",
-      "cronos_db.DataService",
-      "cronos_db.EnvelopeService",
-      "grpc.health.v1.Health",
-    ]);
+    assert.deepEqual(
+      (list as { service: { name: string }[] }).service.map(({ name }) => name),
+      [
+        "cronos_db.EventService",
+        "cronos_db.ConsumerGroupService",
+        "cronos_db.PartitionService",
+        "cronos_db.TopicService",
+        "cronos_db.ScheduleService",
+        "cronos_db.DataService",
+        "cronos_db.EnvelopeService",
+        "grpc.health.v1.Health",
+      ],
+    );
     stream.end();
     await once(stream.resume(), "end");
   }

@@ -16,15 +16,16 @@ export function replayHandler(
   events: Pick<EncodedEventsApi, "replayEncoded">,
   live: LiveCalls,
 ): (call: ReplayCall) => void {
-  return (call) => serveParts(call, live, (stop) => ({
-    // Opened by the loop that sends, so that an invalid request becomes the status of the call.
-    [Symbol.asyncIterator]() {
-      const replay = events.replayEncoded(replayOptions(call.request))[Symbol.asyncIterator]();
-      // In a paced replay the next event may be hours away, but the client can cancel at any time.
-      stop.addEventListener("abort", () => void replay.return?.());
-      return replay;
-    },
-  }));
+  return (call) =>
+    serveParts(call, live, (stop) => ({
+      // Opened by the loop that sends, so that an invalid request becomes the status of the call.
+      [Symbol.asyncIterator]() {
+        const replay = events.replayEncoded(replayOptions(call.request))[Symbol.asyncIterator]();
+        // In a paced replay the next event may be hours away, but the client can cancel at any time.
+        stop.addEventListener("abort", () => void replay.return?.());
+        return replay;
+      },
+    }));
 }
 
 /** The engine's options for a request. */

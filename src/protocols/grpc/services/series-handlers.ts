@@ -18,8 +18,12 @@ import { parseQuery } from "../../../influxql/parse.ts";
 import { admitIn } from "./call-limits.ts";
 import type { GrpcEngine } from "./grpc-engine.ts";
 import type { LiveCalls } from "./live-calls.ts";
-import { eventMessage, itemMessage, queryOf } from "../messages/series-messages.ts";
-import { startTokenMetadata } from "../messages/series-messages.ts";
+import {
+  eventMessage,
+  itemMessage,
+  queryOf,
+  startTokenMetadata,
+} from "../messages/series-messages.ts";
 import type {
   QuerySeriesRequest,
   StreamSeriesRequest,

@@ -10,9 +10,18 @@ test("Transact holds its operations to the rules of their commands", async (t) =
   await database.users.change("default", ["resetnamespaces", "ns:global"], names);
   const denied = { code: "PERMISSION_DENIED" };
   await remote.transact((tx) => tx.keys().set("a", "1"));
-  await assert.rejects(remote.transact((tx) => tx.keys().set("b", "1")), denied);
-  await assert.rejects(remote.transact((tx) => tx.zmap().get("b")), denied);
-  await assert.rejects(remote.transact((tx) => tx.keys("shop").get("a")), denied);
+  await assert.rejects(
+    remote.transact((tx) => tx.keys().set("b", "1")),
+    denied,
+  );
+  await assert.rejects(
+    remote.transact((tx) => tx.zmap().get("b")),
+    denied,
+  );
+  await assert.rejects(
+    remote.transact((tx) => tx.keys("shop").get("a")),
+    denied,
+  );
 });
 
 test("Transact goes on after an operation that failed", async (t) => {

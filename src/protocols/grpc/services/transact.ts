@@ -42,10 +42,7 @@ const unlimited: ReadonlySet<string> = new Set([
   "events.postpone",
 ]);
 
-export function transactHandler(
-  engine: GrpcEngine,
-  live: LiveCalls,
-): (call: TransactCall) => void {
+export function transactHandler(engine: GrpcEngine, live: LiveCalls): (call: TransactCall) => void {
   return (call) => {
     if (live.draining) {
       failCall(call, { code: status.UNAVAILABLE, details: "Server is shutting down" });

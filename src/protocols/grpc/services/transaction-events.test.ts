@@ -20,7 +20,10 @@ test("events of a transaction are changed by ids, prefix and tags at commit", as
     await tx.events.cancel({ topic: "mail", meta: { to: "ann" } });
   });
   const { items } = await events.listPending({ topic: "mail" });
-  assert.deepEqual(items.map(({ id, at }) => [id, at]), [["b1", far + 1]]);
+  assert.deepEqual(
+    items.map(({ id, at }) => [id, at]),
+    [["b1", far + 1]],
+  );
 });
 
 test("events of a transaction are held to the rules of their commands", async (t) => {
@@ -47,9 +50,18 @@ test("events of a transaction: deliveries are answered by who may use their topi
   const [delivery] = await database.eventsOf("global").takeEncoded(wanted).taken;
   const { deliveryId = "" } = delivery ?? {};
   const denied = { code: "PERMISSION_DENIED" };
-  await assert.rejects(ann.transact((tx) => tx.events.ack(deliveryId)), denied);
-  await assert.rejects(ann.transact((tx) => tx.events.nack(deliveryId, "no")), denied);
-  await assert.rejects(ann.transact((tx) => tx.events.postpone(deliveryId, 1)), denied);
+  await assert.rejects(
+    ann.transact((tx) => tx.events.ack(deliveryId)),
+    denied,
+  );
+  await assert.rejects(
+    ann.transact((tx) => tx.events.nack(deliveryId, "no")),
+    denied,
+  );
+  await assert.rejects(
+    ann.transact((tx) => tx.events.postpone(deliveryId, 1)),
+    denied,
+  );
   await database.users.change("ann", ["~secret"], names);
   await ann.transact((tx) => tx.events.ack(deliveryId));
 });

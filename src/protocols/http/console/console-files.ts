@@ -34,7 +34,11 @@ const kinds: ReadonlyMap<string, readonly [type: string, caching: string]> = new
 ]);
 
 /** The smallest first. */
-const encodings = [["br", ".br"], ["gzip", ".gz"], ["identity", ""]] as const;
+const encodings = [
+  ["br", ".br"],
+  ["gzip", ".gz"],
+  ["identity", ""],
+] as const;
 
 export function serveConsole(server: FastifyInstance, web: WebSettings, disk: Disk): void {
   const get = (url: string, answer: (request: FastifyRequest, reply: FastifyReply) => unknown) => {

@@ -51,7 +51,10 @@ test("@observe looks at everything but payloads and values, and changes nothing"
   const eye = new Page(http);
   const { may, commands } = (await eye.logIn("eye", "")).json<Described>();
   const looks = /^(?:list|get|search|preview|replay|watchTopic|runCommand)|Session$/;
-  assert.deepEqual(may.filter((name) => !looks.test(name)), []);
+  assert.deepEqual(
+    may.filter((name) => !looks.test(name)),
+    [],
+  );
   const reading = routes.filter(({ name }) => /^(?:list|get|search)/.test(name));
   const refused = reading.map(({ name }) => name).filter((name) => !may.includes(name));
   const documents = "listWorkflowRuns,getWorkflowRun,getDocument";

@@ -22,9 +22,11 @@ export const Session = object(
     version: string(),
     node: string(),
     now: integer({ description: "The server's time, Unix ms" }),
-    expiresAt: optional(integer({
-      description: "When the session ends; absent without a session",
-    })),
+    expiresAt: optional(
+      integer({
+        description: "When the session ends; absent without a session",
+      }),
+    ),
     namespace: string({ description: "The requested namespace, or else the user's home" }),
     namespaces: array(string(), { description: "Namespaces that the user may use; at most 200" }),
     may: array(string(), {

@@ -46,9 +46,18 @@ interface Trial extends Asker {
 type Need = (trial: Trial) => boolean;
 
 const nothing: Need = () => true;
-const all = (...needs: readonly Need[]): Need => (trial) => needs.every((need) => need(trial));
-const any = (...needs: readonly Need[]): Need => (trial) => needs.some((need) => need(trial));
-const admin = (command: string): Need => ({ allows }) => allows(adminRequest(command));
+const all =
+  (...needs: readonly Need[]): Need =>
+  (trial) =>
+    needs.every((need) => need(trial));
+const any =
+  (...needs: readonly Need[]): Need =>
+  (trial) =>
+    needs.some((need) => need(trial));
+const admin =
+  (command: string): Need =>
+  ({ allows }) =>
+    allows(adminRequest(command));
 const figures: Need = ({ allows, namespace }) => allows(figuresRequest(namespace));
 const consuming: Need = ({ allows, name, namespace }) => {
   return allows(...consumerRequests(name, namespace));

@@ -95,7 +95,12 @@ test("with --console read-only pages change nothing, and programs what they like
       await page.ask("GET /api/v1/topics/t/subscribe?group=g"),
       await page.ask("POST /api/v1/buckets/a/aggregate", { pipeline: [{ $out: "b" }] }),
       await page.ask("POST /api/v1/series/databases/db/keys", { name: "k", access: "read" }),
-      await page.ask("POST /api/v1/command", { command: [["GET", "a"], ["DEL", "a"]] }),
+      await page.ask("POST /api/v1/command", {
+        command: [
+          ["GET", "a"],
+          ["DEL", "a"],
+        ],
+      }),
       await page.command("BUCKET.AGGREGATE", "a", '[{"$out": "b"}]'),
       await page.command("ACL", "LOG", "RESET"),
       await page.command("PUBLISH", "news", "x"),

@@ -41,8 +41,14 @@ test("changes come as lines, and end with the bucket or the server", async () =>
   await ask("buckets/b/documents", { body: { _id: 1 } });
   const watching = await fetchPath("buckets/b/watch?format=ndjson");
   await ask("buckets/b", { method: "DELETE" });
-  const lines = (await watching.text()).trim().split("\n").map((line) => JSON.parse(line));
-  assert.deepEqual(lines.map(({ kind }) => kind), [undefined, "drop", "invalidate"]);
+  const lines = (await watching.text())
+    .trim()
+    .split("\n")
+    .map((line) => JSON.parse(line));
+  assert.deepEqual(
+    lines.map(({ kind }) => kind),
+    [undefined, "drop", "invalidate"],
+  );
   const other = await fetchPath("buckets/b/watch");
   const ended = readUntil(other, "event: end");
   await close();

@@ -29,7 +29,10 @@ export function streamChanges(feed: ChangeFeed, form: DocumentForm): RouteAnswer
     isOver = true;
     feed.close();
   };
-  const body = Readable.from(texts(feed, form, () => isOver), { objectMode: false });
+  const body = Readable.from(
+    texts(feed, form, () => isOver),
+    { objectMode: false },
+  );
   body.once("close", end);
   const contentType = form.isNdjson ? ndjson : "text/event-stream";
   return { status: 200, body, contentType, finish: end };

@@ -24,7 +24,10 @@ test("pages show one state of the database, until nothing is left", async () => 
     }
     url = `${path}?after=${next}`;
   }
-  assert.deepEqual(ids, rows.map(({ _id }) => 24 - _id));
+  assert.deepEqual(
+    ids,
+    rows.map(({ _id }) => 24 - _id),
+  );
   assert.match(await ask(url), /^404 .*start from the first page/);
   assert.match(await ask(`${path}?after=x`), /^400 .*expected a page token from next/);
   assert.match(await ask(`${path}?after=x&limit=5`), /^400 .*limit: expected only pageSize/);
@@ -43,7 +46,7 @@ test("a full page has no next if it is the last, and large documents have their 
   const all = await page('pageSize=4&projection={"_id":1}');
   assert.deepEqual([all.documents.length, all.next], [4, undefined]);
   const counts: number[] = [];
-  for (let query = "pageSize=4"; ; ) {
+  for (let query = "pageSize=4"; ;) {
     const { documents, next } = await page(query);
     counts.push(documents.length);
     if (next === undefined) break;

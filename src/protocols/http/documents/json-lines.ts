@@ -1,7 +1,6 @@
 /** The lines of a body that comes as a stream. */
 import type { Readable } from "node:stream";
-import { isCronosError } from "../../../base/errors.ts";
-import { CronosError } from "../../../base/errors.ts";
+import { CronosError, isCronosError } from "../../../base/errors.ts";
 
 /** A document has at most 16 MB in BSON; as text it may take twice as much. */
 export const LINE_BYTES_MAX = 32 * 1024 * 1024;

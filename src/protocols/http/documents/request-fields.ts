@@ -5,8 +5,11 @@
 import type { CronosError } from "../../../base/errors.ts";
 import { invalid, oneOfNames } from "../../../base/invalid-argument.ts";
 import { plainText } from "../../../base/plain-text.ts";
-import { parseExtendedDocument, parseExtendedJson } from "../../../bson/extended-json.ts";
-import { printExtendedValue } from "../../../bson/extended-json.ts";
+import {
+  parseExtendedDocument,
+  parseExtendedJson,
+  printExtendedValue,
+} from "../../../bson/extended-json.ts";
 import { Double, isArray, isDocument } from "../../../bson/types.ts";
 import type { BsonArray, BsonDocument, BsonValue } from "../../../bson/types.ts";
 

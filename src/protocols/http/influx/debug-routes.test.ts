@@ -25,9 +25,12 @@ test("/debug/requests counts who writes and asks meanwhile", async () => {
   assert.equal(await watched, '{\n"127.0.0.1": {"writes":1,"queries":2}\n}\n');
   assert.equal(await watch("0"), "{\n\n}\n");
   const refused = ["x", "30000"].map(watch);
-  assert.deepEqual((await Promise.all(refused)).map((body) => JSON.parse(body) as unknown), [
-    { error: 'strconv.ParseInt: parsing "x": invalid syntax' },
-    { error: "exceeded maximum interval time: 500m > 6h" },
-  ]);
+  assert.deepEqual(
+    (await Promise.all(refused)).map((body) => JSON.parse(body) as unknown),
+    [
+      { error: 'strconv.ParseInt: parsing "x": invalid syntax' },
+      { error: "exceeded maximum interval time: 500m > 6h" },
+    ],
+  );
   await server.close();
 });

@@ -12,7 +12,11 @@ const series: ResultSeries = {
   ],
   columns: ["time", "v"],
   types: ["time", "float"],
-  rows: [[5n, 'say "x"'], [6n, 1e21], [7n, null]],
+  rows: [
+    [5n, 'say "x"'],
+    [6n, 1e21],
+    [7n, null],
+  ],
   isPartial: false,
 };
 const end = { kind: "end", statementId: 0, messages: [], error: undefined } as const;

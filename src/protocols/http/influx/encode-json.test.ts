@@ -39,10 +39,7 @@ test("jsonDocument() joins the pieces of a series and divides statements", async
   );
   const row = '["1970-01-01T00:00:01.5Z",1.5]';
   const first = `{"statement_id":0,"series":[${head}"values":[${row},${row}]}]}`;
-  assert.equal(
-    text,
-    `{"results":[${first},{"statement_id":1,"error":"a \\u003c b"}]}\n`,
-  );
+  assert.equal(text, `{"results":[${first},{"statement_id":1,"error":"a \\u003c b"}]}\n`);
   assert.equal(await textOf(jsonDocument(events(), 1n)), "{}\n");
 });
 

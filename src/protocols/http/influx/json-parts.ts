@@ -72,7 +72,7 @@ function* split(bytes: Buffer, { what, open, bytesMin }: Container): Parts<JsonP
   const end = bytes.length - 1;
   if (bytes[end] !== open + 2) throw notJson(what, `expected the end of ${kind}`);
   const place = { at: 1, depth: 0, weight: 0 };
-  for (let start = 1; start <= end; ) {
+  for (let start = 1; start <= end;) {
     const isAtComma = scan(bytes, place, Math.min(end, place.at + STEP_BYTES));
     if (place.depth < 0 || place.at > end) throw notJson(what, "a bracket or quote has no match");
     if (place.at < end && !(isAtComma && place.at - start >= bytesMin)) {

@@ -21,7 +21,11 @@ async function client(): Promise<{
   return { send, ask, close: () => server.close() };
 }
 
-const points = [[1000, 1, "a"], [2000, 2, "b"], [3000, 4, "a"]];
+const points = [
+  [1000, 1, "a"],
+  [2000, 2, "b"],
+  [3000, 4, "a"],
+];
 const cpu = JSON.stringify([{ name: "cpu", columns: ["time", "v", "h"], points }]);
 
 test("/db/{db}/series answers as 0.8: newest first, in ms, groups as columns", async () => {
@@ -69,7 +73,7 @@ test("databases and series are made, listed and dropped as in 0.8", async () => 
 test("modernQuery() leaves names and texts alone", () => {
   const cases = [
     ["select a from b order desc limit 1", "select a from b ORDER BY time desc limit 1"],
-    ["drop series \"order asc\"", "DROP MEASUREMENT \"order asc\""],
+    ['drop series "order asc"', 'DROP MEASUREMENT "order asc"'],
     ["select a from b where c = 'list series'", "select a from b where c = 'list series'"],
     ["list series", "SHOW MEASUREMENTS"],
   ] as const;

@@ -23,9 +23,19 @@ test("MsgpackWriter writes numbers as Go does", () => {
     [-(2 ** 31), "d280000000"],
     [-(2n ** 63n), "d38000000000000000"],
   ];
-  for (const [value, hex] of integers) assert.equal(hexOf((to) => to.integer(value)), hex);
-  assert.equal(hexOf((to) => to.float(1)), "cb3ff0000000000000");
-  assert.equal(hexOf((to) => to.time(-1n)), "c70c05ffffffffffffffff3b9ac9ff");
+  for (const [value, hex] of integers)
+    assert.equal(
+      hexOf((to) => to.integer(value)),
+      hex,
+    );
+  assert.equal(
+    hexOf((to) => to.float(1)),
+    "cb3ff0000000000000",
+  );
+  assert.equal(
+    hexOf((to) => to.time(-1n)),
+    "c70c05ffffffffffffffff3b9ac9ff",
+  );
 });
 
 test("MsgpackWriter writes texts and lists of any length", () => {

@@ -18,9 +18,8 @@ export function formParameters(request: InfluxRequest): ReadonlyMap<string, stri
     const form = new URLSearchParams(request.body.toString("utf8"));
     return withDefaults(firstOfEach(form), request.query);
   }
-  const [, quoted, plain] = /^multipart\/form-data\b.*?;\s*boundary=(?:"([^"]+)"|([^;\s]+))/i.exec(
-    type,
-  ) ?? [];
+  const [, quoted, plain] =
+    /^multipart\/form-data\b.*?;\s*boundary=(?:"([^"]+)"|([^;\s]+))/i.exec(type) ?? [];
   const boundary = quoted ?? plain;
   if (boundary === undefined) return request.query;
   return withDefaults(multipartFields(request.body, boundary), request.query);

@@ -163,10 +163,7 @@ async function started(events: AsyncGenerator<QueryEvent>): Promise<AsyncIterabl
   return joined(first.done === true ? [] : [first.value], events);
 }
 
-async function encoded(
-  events: AsyncGenerator<QueryEvent>,
-  asked: Asked,
-): Promise<InfluxAnswer> {
+async function encoded(events: AsyncGenerator<QueryEvent>, asked: Asked): Promise<InfluxAnswer> {
   const { request, parameters } = asked;
   const unit = epochUnit(parameters.get("epoch"));
   const type = acceptedType(request);

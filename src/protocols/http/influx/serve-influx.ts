@@ -52,7 +52,11 @@ export function serveInflux(server: FastifyInstance, options: InfluxOptions): vo
     scope.setErrorHandler((thrown, _request, reply) => sendError(thrown, reply, options));
     const paths = new Set(options.routes.map(({ path }) => path));
     for (const path of paths) {
-      addRoutes(scope, options.routes.filter((each) => each.path === path), options);
+      addRoutes(
+        scope,
+        options.routes.filter((each) => each.path === path),
+        options,
+      );
     }
   });
 }

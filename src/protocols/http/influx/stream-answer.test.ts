@@ -133,7 +133,7 @@ test("a stream that cannot be is refused like a query", async () => {
 
 test("a new stream begins with a warning about names that there are not", async () => {
   const db = await openFixture();
-  const q = "SELECT count(laod) FROM cpu WHERE host = \"a\" GROUP BY time(1m) FILL(0)";
+  const q = 'SELECT count(laod) FROM cpu WHERE host = "a" GROUP BY time(1m) FILL(0)';
   const messageOf = (name: string): string => {
     return `{"level":"warning","text":"there is no field or tag ${name}"}`;
   };

@@ -3,9 +3,11 @@ import { isArray } from "../../../bson/types.ts";
 import { printExtendedValue } from "../../../bson/extended-json.ts";
 import type { BsonValue } from "../../../bson/types.ts";
 import { bindingRequests, bindingUser } from "../../../engine/operations/binding-rights.ts";
-import type { DocumentBindings } from "../../../engine/documents/bindings/document-bindings.ts";
-import type { BindingInfo } from "../../../engine/documents/bindings/document-bindings.ts";
-import type { BindingRequest } from "../../../engine/documents/bindings/document-bindings.ts";
+import type {
+  BindingInfo,
+  BindingRequest,
+  DocumentBindings,
+} from "../../../engine/documents/bindings/document-bindings.ts";
 import { documentOperations } from "../../../engine/operations/document-operations.ts";
 import { asBody } from "../documents/document-schemas.ts";
 import { bindingsOf, documentsOf } from "../documents/http-documents.ts";
@@ -21,9 +23,11 @@ const placeFields = {
   topic: optional(string({ description: "The topic whose events are written" })),
   pattern: optional(string({ description: "Glob pattern of topics, such as orders.*" })),
   bucket: string({ description: "The bucket that is written to" }),
-  namespace: optional(string({
-    description: "Namespace of the bucket; default: the topic's namespace",
-  })),
+  namespace: optional(
+    string({
+      description: "Namespace of the bucket; default: the topic's namespace",
+    }),
+  ),
 };
 const changeFields = {
   upsert: optional(boolean({ description: "Insert a document if none matches" })),
@@ -47,9 +51,11 @@ const Binding = object(
     filter: optional({ json: { type: "object" } }),
     update: optional({ json: { description: "An object, or an array of stages" } }),
     ...changeFields,
-    user: optional(string({
-      description: "The user whose permissions apply; absent: the server's",
-    })),
+    user: optional(
+      string({
+        description: "The user whose permissions apply; absent: the server's",
+      }),
+    ),
     status: string({ description: "running, or stopped: and the reason" }),
   },
   { title: "Binding" },

@@ -4,8 +4,12 @@ import { invalid } from "../../../base/invalid-argument.ts";
 import { areEqual } from "../../../bson/compare.ts";
 import { printExtendedValue } from "../../../bson/extended-json.ts";
 import type { BsonDocument } from "../../../bson/types.ts";
-import type { BucketInfo, BucketOptions } from "../../../engine/documents/documents-api.ts";
-import type { IndexInfo, IndexRequest } from "../../../engine/documents/documents-api.ts";
+import type {
+  BucketInfo,
+  BucketOptions,
+  IndexInfo,
+  IndexRequest,
+} from "../../../engine/documents/documents-api.ts";
 import { documentOperations } from "../../../engine/operations/document-operations.ts";
 import { defaultName } from "../../../models/documents/define-index.ts";
 import { asBody, bucketName, bucketParams, IndexState } from "../documents/document-schemas.ts";

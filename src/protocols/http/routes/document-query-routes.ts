@@ -13,9 +13,19 @@ import type { Arguments, Operation } from "../../../engine/operations/operation.
 import { mqlError } from "../../../mql/mql-error.ts";
 import { isReplacement } from "../../../mql/update/compile-update.ts";
 import { answerWith, plainJson } from "../documents/document-answer.ts";
-import { asBody, bucketParams, Document, filterFields } from "../documents/document-schemas.ts";
-import { findFields, formFields, jsonStyle, Matched } from "../documents/document-schemas.ts";
-import { objectNames, optionFields, styleOf } from "../documents/document-schemas.ts";
+import {
+  asBody,
+  bucketParams,
+  Document,
+  filterFields,
+  findFields,
+  formFields,
+  jsonStyle,
+  Matched,
+  objectNames,
+  optionFields,
+  styleOf,
+} from "../documents/document-schemas.ts";
 import { ndjson, streamDocuments } from "../documents/document-stream.ts";
 import { documentsOf } from "../documents/http-documents.ts";
 import type { CallersDocuments } from "../documents/http-documents.ts";

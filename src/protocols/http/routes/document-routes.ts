@@ -6,17 +6,27 @@ import { plainText } from "../../../base/plain-text.ts";
 import { parseExtendedDocument, printExtendedJson } from "../../../bson/extended-json.ts";
 import { readDocument } from "../../../bson/read.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
-import type { FindAndModifyRequest } from "../../../engine/documents/documents-api.ts";
-import type { MaybePromise } from "../../../engine/documents/documents-api.ts";
+import type {
+  FindAndModifyRequest,
+  MaybePromise,
+} from "../../../engine/documents/documents-api.ts";
 import { firstDocument } from "../../../engine/documents/document-cursor.ts";
 import { afterwards } from "../../../engine/documents/soon.ts";
 import { documentOperations } from "../../../engine/operations/document-operations.ts";
 import { chargeBytes } from "../admit-request.ts";
 import { answerWith, plainJson } from "../documents/document-answer.ts";
 import { idsInPath } from "../documents/document-id.ts";
-import { bucketParams, document, Document, DocumentBody } from "../documents/document-schemas.ts";
-import { documentParams, extendedJson, jsonStyle } from "../documents/document-schemas.ts";
-import { RefusedDocuments, styleOf } from "../documents/document-schemas.ts";
+import {
+  bucketParams,
+  document,
+  Document,
+  DocumentBody,
+  documentParams,
+  extendedJson,
+  jsonStyle,
+  RefusedDocuments,
+  styleOf,
+} from "../documents/document-schemas.ts";
 import { documentsOf } from "../documents/http-documents.ts";
 import type { CallersDocuments } from "../documents/http-documents.ts";
 import { insertArray, insertLines, insertOne } from "../documents/insert-documents.ts";

@@ -4,12 +4,30 @@ import { CronosError } from "../../../base/errors.ts";
 import { invalid } from "../../../base/invalid-argument.ts";
 import { eventOperations } from "../../../engine/operations/event-operations.ts";
 import type { Clock } from "../../../ports/clock.ts";
-import { eventId, eventList, storedEventJson, StoredEventBody } from "../event-json.ts";
-import { dueFields, dueTime, storedFields } from "../event-json.ts";
-import { time, timesInMs, topicName } from "../event-json.ts";
+import {
+  dueFields,
+  dueTime,
+  eventId,
+  eventList,
+  StoredEventBody,
+  storedEventJson,
+  storedFields,
+  time,
+  timesInMs,
+  topicName,
+} from "../event-json.ts";
 import { json, ok, route, routeGroup } from "../route.ts";
-import { array, boolean, either, integer, object, oneOf, optional } from "../schema.ts";
-import { record, string } from "../schema.ts";
+import {
+  array,
+  boolean,
+  either,
+  integer,
+  object,
+  oneOf,
+  optional,
+  record,
+  string,
+} from "../schema.ts";
 import type { ValueOf } from "../schema.ts";
 import { lifeFields, lifeJson } from "../monitor/monitor-json.ts";
 import { monitorOf } from "../monitor/monitor-of.ts";

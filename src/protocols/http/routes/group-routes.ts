@@ -5,8 +5,17 @@ import { eventOperations } from "../../../engine/operations/event-operations.ts"
 import { time, toMs, topicName } from "../event-json.ts";
 import type { HttpBackend } from "../route.ts";
 import { json, ok, route, routeGroup } from "../route.ts";
-import { array, boolean, either, integer, object, oneOf, optional } from "../schema.ts";
-import { record, string } from "../schema.ts";
+import {
+  array,
+  boolean,
+  either,
+  integer,
+  object,
+  oneOf,
+  optional,
+  record,
+  string,
+} from "../schema.ts";
 import type { ValueOf } from "../schema.ts";
 import { groupStandingFields } from "../monitor/monitor-json.ts";
 import { findMonitor } from "../monitor/monitor-of.ts";

@@ -1,8 +1,14 @@
 /** Looking at events without touching them: what is due when, searches, errors, rates. */
 import { eventOperations } from "../../../engine/operations/event-operations.ts";
 import { deadLetterFields, storedFields, topicName } from "../event-json.ts";
-import { contentFields, errorFields, filterOf, payloadBytesMax } from "../monitor/filter-fields.ts";
-import { stateField, timeFields } from "../monitor/filter-fields.ts";
+import {
+  contentFields,
+  errorFields,
+  filterOf,
+  payloadBytesMax,
+  stateField,
+  timeFields,
+} from "../monitor/filter-fields.ts";
 import {
   listedJson,
   NoticeBody,

@@ -5,8 +5,17 @@ import { admitEvents } from "../admit-request.ts";
 import { BatchInputs } from "../batch-inputs.ts";
 import { eventInput, EventBody, topicName } from "../event-json.ts";
 import { json, ok, route, routeGroup } from "../route.ts";
-import { array, boolean, either, integer, object, oneOf, optional } from "../schema.ts";
-import { string, unchecked } from "../schema.ts";
+import {
+  array,
+  boolean,
+  either,
+  integer,
+  object,
+  oneOf,
+  optional,
+  string,
+  unchecked,
+} from "../schema.ts";
 
 /** A payload of 4 MB (the most there is) is 5.6 MB of base64; text is seldom escaped to more. */
 export const publishBytesMax = 8 * 1024 * 1024;

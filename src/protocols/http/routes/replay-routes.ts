@@ -22,9 +22,7 @@ const replayEvents = route({
     to: optional(time("schedule time before")),
     startOffset: optional(integer({ description: "Offset at or after", minimum: 0 })),
     count: optional(integer({ description: "Maximum number of events; default all", minimum: 1 })),
-    speed: optional(
-      number({ description: "1 = real time; 0 = as fast as possible", minimum: 0 }),
-    ),
+    speed: optional(number({ description: "1 = real time; 0 = as fast as possible", minimum: 0 })),
   }),
   responses: {
     200: {

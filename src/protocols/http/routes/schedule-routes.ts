@@ -7,8 +7,16 @@ import { admitEvents } from "../admit-request.ts";
 import { PREVIEW_COUNT_MAX } from "../../../models/events/schedules/cron.ts";
 import { runOutcomes } from "../../../models/events/schedules/past-runs.ts";
 import { NAME_CHARACTERS_MAX } from "../../../models/events/schedules/schedule.ts";
-import { cronLine, payloadOf, ScheduleBody, scheduleJson } from "../event-json.ts";
-import { StoredScheduleBody, time, timesInMs, topicName } from "../event-json.ts";
+import {
+  cronLine,
+  payloadOf,
+  ScheduleBody,
+  scheduleJson,
+  StoredScheduleBody,
+  time,
+  timesInMs,
+  topicName,
+} from "../event-json.ts";
 import { filterOf, timeFields } from "../monitor/filter-fields.ts";
 import { findMonitor, monitorOf } from "../monitor/monitor-of.ts";
 import type { HttpBackend, RouteAnswer } from "../route.ts";
@@ -106,9 +114,11 @@ const listScheduleRuns = route({
     topic: optional(topicName),
     name: optional(scheduleName),
     search,
-    limit: optional(integer({
-      description: `Maximum number of schedules; at most ${RUN_SCHEDULES_MAX} are returned`,
-    })),
+    limit: optional(
+      integer({
+        description: `Maximum number of schedules; at most ${RUN_SCHEDULES_MAX} are returned`,
+      }),
+    ),
     after: optional(after),
   }),
   responses: {
@@ -120,11 +130,13 @@ const listScheduleRuns = route({
   async handle({ query }, backend) {
     const now = backend.clock.now();
     const { from, to, ...rest } = filterOf(query, "query");
-    return ok(await monitorOf(backend).runs({
-      ...rest,
-      from: from ?? Math.max(0, Math.min(now, to ?? now) - DAY_MS),
-      to: to ?? Math.max(now, from ?? now) + DAY_MS,
-    }));
+    return ok(
+      await monitorOf(backend).runs({
+        ...rest,
+        from: from ?? Math.max(0, Math.min(now, to ?? now) - DAY_MS),
+        to: to ?? Math.max(now, from ?? now) + DAY_MS,
+      }),
+    );
   },
 });
 
@@ -136,9 +148,7 @@ const previewSchedule = route({
   query: object({
     cron: cronLine,
     timeZone: optional(string({ description: "IANA time zone; default UTC" })),
-    count: optional(
-      integer({ description: "Default 10", minimum: 1, maximum: PREVIEW_COUNT_MAX }),
-    ),
+    count: optional(integer({ description: "Default 10", minimum: 1, maximum: PREVIEW_COUNT_MAX })),
     from: optional(time("run times after it; default now")),
     startAt: optional(time("no run before")),
     endAt: optional(time("no run at or after")),

@@ -51,9 +51,11 @@ const listSeriesKeys = route({
   params: object({ database }),
   responses: { 200: json("In the order of their creation", object({ keys: array(KeyInfo) })) },
   async handle({ params }, backend) {
-    const keys = keysOf(backend).list(params.database).map(({ created, ...key }) => {
-      return { ...key, access: key.access === "READ" ? "read" : "write", createdAt: created };
-    });
+    const keys = keysOf(backend)
+      .list(params.database)
+      .map(({ created, ...key }) => {
+        return { ...key, access: key.access === "READ" ? "read" : "write", createdAt: created };
+      });
     return ok({ keys });
   },
 });

@@ -38,7 +38,10 @@ test("a wrong password is refused and logged; GET /session never is", async (t) 
   const { status, headers } = await new Page(http).logIn("default", "wrong");
   assert.deepEqual([status, headers["set-cookie"]], [401, undefined]);
   assert.match(String(logged), /Login from 127.* refused: wrong password for user "default"/);
-  for (const [password, user] of [["wrong", undefined], ["secret", "default"]]) {
+  for (const [password, user] of [
+    ["wrong", undefined],
+    ["secret", "default"],
+  ]) {
     const answer = await new Page(http, basic("default", password ?? "")).ask("GET /session");
     assert.deepEqual([answer.status, answer.json()["user"]], [200, user]);
   }

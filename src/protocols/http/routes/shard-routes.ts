@@ -19,9 +19,11 @@ const node = string({ description: "The --node-id of a node of the cluster", max
 const Shards = object(
   {
     isMoving: boolean({ description: "Slots, topics, replicas or leaders are still being moved" }),
-    problem: optional(string({
-      description: "What blocks the move, or why a topic was not moved",
-    })),
+    problem: optional(
+      string({
+        description: "What blocks the move, or why a topic was not moved",
+      }),
+    ),
     drainedNodes: array(string()),
     replicas: optional(integer({ description: "Nodes that store each shard; absent: all" })),
     zones: optional(array(object({ node: string(), zone: string() }))),

@@ -13,8 +13,17 @@ import { groupName } from "./group-routes.ts";
 import { publishBytesMax } from "./publish-routes.ts";
 import type { HttpBackend } from "../route.ts";
 import { json, ok, route, routeGroup } from "../route.ts";
-import { anything, array, boolean, either, integer, object, oneOf } from "../schema.ts";
-import { optional, string } from "../schema.ts";
+import {
+  anything,
+  array,
+  boolean,
+  either,
+  integer,
+  object,
+  oneOf,
+  optional,
+  string,
+} from "../schema.ts";
 
 const settledIdsMax = 10_000;
 const creditsMax = 100_000;
@@ -49,8 +58,7 @@ const subscribe = route({
     partition: optional(integer({ description: "One partition; default all", minimum: 0 })),
     from: optional(
       either(oneOf(["earliest", "latest"]), integer({ minimum: 0 }), {
-        description:
-          "Start of a group without a position: earliest, latest or an existing offset",
+        description: "Start of a group without a position: earliest, latest or an existing offset",
       }),
     ),
     replay: optional(boolean({ description: "Move the group to from even if it has a position" })),

@@ -20,9 +20,11 @@ const Webhook = object(
     concurrency: integer(),
     timeoutMs: integer(),
     headerNames: optional(array(string(), { description: "Custom headers, without values" })),
-    user: optional(string({
-      description: "The user whose permissions apply; absent: the server's",
-    })),
+    user: optional(
+      string({
+        description: "The user whose permissions apply; absent: the server's",
+      }),
+    ),
     status: string({ description: "running, or stopped: and the reason" }),
   },
   { title: "Webhook" },

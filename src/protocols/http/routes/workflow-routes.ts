@@ -6,8 +6,12 @@ import { DELAY_MS_MAX } from "../../../engine/events/check-delay.ts";
 import type { WorkflowRun } from "../../../engine/library/workflows-api.ts";
 import { eventOperations } from "../../../engine/operations/event-operations.ts";
 import { hiddenText, showsPayloads } from "../../../engine/operations/payload-rights.ts";
-import { checkWorkflowName, homeOf, runName } from "../../../jobs/workflows/run-record.ts";
-import { WORKFLOW_PREFIX } from "../../../jobs/workflows/run-record.ts";
+import {
+  checkWorkflowName,
+  homeOf,
+  runName,
+  WORKFLOW_PREFIX,
+} from "../../../jobs/workflows/run-record.ts";
 import { workflowsApi, workflowWrites } from "../../../jobs/workflows/workflows.ts";
 import { admitEvents } from "../admit-request.ts";
 import { eventIdCharsMax } from "../event-json.ts";

@@ -27,17 +27,21 @@ export function guardedStore(db: Database, caller: Caller): JobStore {
       events: guarded(data.events, eventOperations, caller),
       bucket: <T extends object>(name: string) => guardBucket(data.bucket<T>(name), name),
     }),
-    transact: (run) => db.transact(async (tx) => {
-      const writer: Writer = {
-        now: db.clock.now(),
-        isSync: false,
-        events: guarded(tx.eventsIn(namespace), eventOperations, caller),
-        bucket: <T extends object>(name: string) => {
-          return guardBucket(tx.bucket<T>(name, namespace), name);
+    transact: (run) =>
+      db.transact(
+        async (tx) => {
+          const writer: Writer = {
+            now: db.clock.now(),
+            isSync: false,
+            events: guarded(tx.eventsIn(namespace), eventOperations, caller),
+            bucket: <T extends object>(name: string) => {
+              return guardBucket(tx.bucket<T>(name, namespace), name);
+            },
+          };
+          return run(writer, tx);
         },
-      };
-      return run(writer, tx);
-    }, { tries: TRIES }),
+        { tries: TRIES },
+      ),
     write: (run) => store.transact(async (writer) => run(writer)),
   };
   return store;
@@ -47,14 +51,16 @@ type Operations = Readonly<Record<string, Operation>>;
 
 function guarded<Api extends object>(api: Api, operations: Operations, caller: Caller): Api {
   return new Proxy(api, {
-    get: (_api, name: string) => (...args: Arguments): unknown => {
-      const operation = must(operations[name]);
-      const call = (): unknown => {
-        gate(caller, operation, args);
-        return Reflect.apply(Reflect.get(api, name) as () => unknown, api, args);
-      };
-      // A write rejects instead of throwing, so that writes started before it are still awaited.
-      return operation.writes(args) ? (async () => call())() : call();
-    },
+    get:
+      (_api, name: string) =>
+      (...args: Arguments): unknown => {
+        const operation = must(operations[name]);
+        const call = (): unknown => {
+          gate(caller, operation, args);
+          return Reflect.apply(Reflect.get(api, name) as () => unknown, api, args);
+        };
+        // A write rejects instead of throwing, so that writes started before it are still awaited.
+        return operation.writes(args) ? (async () => call())() : call();
+      },
   });
 }

@@ -26,9 +26,9 @@ type Kind = (typeof kinds)[number];
 
 const fieldsOf: Readonly<Record<Kind, readonly string[]>> = {
   insert: ["insert", "document"],
-  update: (
-    "update filter updateMods multi upsert arrayFilters collation hint constants sort"
-  ).split(" "),
+  update: "update filter updateMods multi upsert arrayFilters collation hint constants sort".split(
+    " ",
+  ),
   delete: ["delete", "filter", "multi", "collation", "hint"],
 };
 

@@ -2,8 +2,11 @@
 import { areEqual } from "../../../bson/compare.ts";
 import { documentOf, isDocument } from "../../../bson/types.ts";
 import type { BsonDocument } from "../../../bson/types.ts";
-import type { IndexChange, IndexInfo } from "../../../engine/documents/documents-api.ts";
-import type { MaybePromise } from "../../../engine/documents/documents-api.ts";
+import type {
+  IndexChange,
+  IndexInfo,
+  MaybePromise,
+} from "../../../engine/documents/documents-api.ts";
 import { afterwards } from "../../../engine/documents/soon.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
 import type { Call } from "../command.ts";

@@ -3,8 +3,11 @@ import { areEqual } from "../../../bson/compare.ts";
 import { Binary, documentOf, isDocument } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { encodeDocument } from "../../../bson/write.ts";
-import type { BucketInfo, BucketOptions } from "../../../engine/documents/documents-api.ts";
-import type { MaybePromise } from "../../../engine/documents/documents-api.ts";
+import type {
+  BucketInfo,
+  BucketOptions,
+  MaybePromise,
+} from "../../../engine/documents/documents-api.ts";
 import { documentOperations } from "../../../engine/operations/document-operations.ts";
 import { invalidChoice, mqlError } from "../../../mql/mql-error.ts";
 import { afterwards } from "../../../engine/documents/soon.ts";
@@ -124,7 +127,10 @@ function renamingOf({ args }: Call): Renaming {
 }
 
 function renameOperations(call: Call): readonly OperationCall[] {
-  const { from: [namespace, bucket], to } = renamingOf(call);
+  const {
+    from: [namespace, bucket],
+    to,
+  } = renamingOf(call);
   const args = [{ namespace: to[0], bucket: to[1] }];
   return [{ namespace, bucket, operation: documentOperations.rename, args }];
 }
@@ -188,10 +194,13 @@ function listCollections(call: Call): MaybePromise<Answer> {
     const key = Buffer.from(name, "utf8").toString("latin1");
     return seesAll || access.mayUse({ key, reads: true, writes: false });
   });
-  const documents = found.map(describe).filter(matches).map((document) => {
-    if (!isNameOnly) return encodeDocument(document);
-    return encodeDocument(documentOf({ name: document.get("name"), type: document.get("type") }));
-  });
+  const documents = found
+    .map(describe)
+    .filter(matches)
+    .map((document) => {
+      if (!isNameOnly) return encodeDocument(document);
+      return encodeDocument(documentOf({ name: document.get("name"), type: document.get("type") }));
+    });
   const cursor = args.document("cursor") ?? new Map<string, BsonValue>();
   const batchSize = Fields.of("listCollections.cursor", cursor).count("batchSize");
   const ns = `${args.database}.$cmd.listCollections`;
@@ -217,20 +226,15 @@ function describe(info: BucketInfo): BsonDocument {
   });
 }
 
-const createFields = (
-  "collation autoIndexId idIndex capped size max viewOn pipeline timeseries expireAfterSeconds"
-).split(" ");
+const createFields =
+  "collation autoIndexId idIndex capped size max viewOn pipeline timeseries expireAfterSeconds".split(
+    " ",
+  );
 const validation = ["validator", "validationLevel", "validationAction"] as const;
 
 export const collectionCommands: CommandRows = {
   create: {
-    takes: [
-      ...createFields,
-      ...validation,
-      ...storageOptions,
-      ...missingKinds,
-      clusteredIndex,
-    ],
+    takes: [...createFields, ...validation, ...storageOptions, ...missingKinds, clusteredIndex],
     operations: createOperations,
     inTransaction: true,
     run: create,

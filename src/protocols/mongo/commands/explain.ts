@@ -1,8 +1,12 @@
 /** explain: how a query is done. */
 import { BsonDate, documentOf, isDocument } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
-import type { ExplainRequest, FindRequest } from "../../../engine/documents/documents-api.ts";
-import type { Explanation, MaybePromise } from "../../../engine/documents/documents-api.ts";
+import type {
+  ExplainRequest,
+  Explanation,
+  FindRequest,
+  MaybePromise,
+} from "../../../engine/documents/documents-api.ts";
 import { documentOperations } from "../../../engine/operations/document-operations.ts";
 import { invalidChoice, mqlError } from "../../../mql/mql-error.ts";
 import { afterwards } from "../../../engine/documents/soon.ts";
@@ -77,23 +81,25 @@ export function explained(
   const namespace = `${args.database}.${request.bucket}`;
   const filter = "filter" in request ? request.filter : undefined;
   const explanation = client.server.documents.explain(context, { ...request, isRun });
-  return afterwards(explanation, (found) => documentOf({
-    explainVersion: "1",
-    queryPlanner: documentOf({
-      namespace,
-      parsedQuery: filter ?? new Map<string, BsonValue>(),
-      indexFilterSet: false,
-      winningPlan: found.winningPlan,
-      rejectedPlans: found.rejectedPlans,
+  return afterwards(explanation, (found) =>
+    documentOf({
+      explainVersion: "1",
+      queryPlanner: documentOf({
+        namespace,
+        parsedQuery: filter ?? new Map<string, BsonValue>(),
+        indexFilterSet: false,
+        winningPlan: found.winningPlan,
+        rejectedPlans: found.rejectedPlans,
+      }),
+      executionStats: isRun ? executionStats(found, verbosity, request) : undefined,
+      command,
+      serverInfo: documentOf({
+        host: client.server.publicAddress ?? client.connection.reachedAt,
+        version: serverVersion,
+        localTime: new BsonDate(client.server.clock.now()),
+      }),
     }),
-    executionStats: isRun ? executionStats(found, verbosity, request) : undefined,
-    command,
-    serverInfo: documentOf({
-      host: client.server.publicAddress ?? client.connection.reachedAt,
-      version: serverVersion,
-      localTime: new BsonDate(client.server.clock.now()),
-    }),
-  }));
+  );
 }
 
 function executionStats(

@@ -137,7 +137,8 @@ function validate(call: Call): MaybePromise<BsonDocument> {
     throw mqlError("NamespaceNotFound", `Collection '${ns}' does not exist to validate.`);
   }
   if (isViewInfo(info)) throw isView(ns);
-  const skipped = client.server.documents.listIndexes(context, bucket)
+  const skipped = client.server.documents
+    .listIndexes(context, bucket)
     .filter(({ state }) => state !== "ready")
     .map(({ name, error = "it is being built" }) => `Index '${name}' was not checked: ${error}`);
   return afterwards(client.server.documents.check(context, bucket, maxTimeIn(args)), (check) => {

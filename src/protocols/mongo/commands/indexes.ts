@@ -2,8 +2,11 @@
 import { encodeDocument } from "../../../bson/write.ts";
 import { documentOf, isArray, isDocument } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
-import type { BucketInfo, IndexRequest } from "../../../engine/documents/documents-api.ts";
-import type { MaybePromise } from "../../../engine/documents/documents-api.ts";
+import type {
+  BucketInfo,
+  IndexRequest,
+  MaybePromise,
+} from "../../../engine/documents/documents-api.ts";
 import { documentOperations } from "../../../engine/operations/document-operations.ts";
 import { searchIndexOf } from "../../../models/documents/vector/vector-index.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
@@ -83,13 +86,15 @@ function createIndexes({ args, client, context }: Call): MaybePromise<Answer> {
   });
   const request = { bucket, indexes: requests, maxTimeMs: maxTimeIn(args) };
   const made = client.server.documents.createIndexesWithin(context, request);
-  return afterwards(made, ({ before, after, isNewBucket }) => documentOf({
-    numIndexesBefore: before,
-    numIndexesAfter: after,
-    createdCollectionAutomatically: before === after ? undefined : isNewBucket,
-    commitQuorum: "votingMembers",
-    note: before === after ? "all indexes already exist" : undefined,
-  }));
+  return afterwards(made, ({ before, after, isNewBucket }) =>
+    documentOf({
+      numIndexesBefore: before,
+      numIndexesAfter: after,
+      createdCollectionAutomatically: before === after ? undefined : isNewBucket,
+      commitQuorum: "votingMembers",
+      note: before === after ? "all indexes already exist" : undefined,
+    }),
+  );
 }
 
 function listIndexes(call: Call): MaybePromise<Answer> {

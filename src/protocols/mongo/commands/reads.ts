@@ -22,8 +22,13 @@ import { FoundDocuments, ListedDocuments } from "../cursors/batch-source.ts";
 import type { BatchSource } from "../cursors/batch-source.ts";
 import { TailingDocuments } from "../cursors/tailing-documents.ts";
 import { wholeNumber } from "../request/answer.ts";
-import { countedPart, countRequest, findArguments, findRequest } from "../request/find-request.ts";
-import { queryArguments } from "../request/find-request.ts";
+import {
+  countedPart,
+  countRequest,
+  findArguments,
+  findRequest,
+  queryArguments,
+} from "../request/find-request.ts";
 
 /** How long getMore of a tailable cursor waits if it does not say. */
 const AWAIT_MS = 1000;
@@ -48,14 +53,18 @@ async function tail({ client, context }: Call, request: FindRequest): Promise<Ba
   // The feed comes first: after it the session sees all that is written so far.
   const feed = documents.watch(context, { bucket });
   const found = documents.find(context, { ...request, hint: new Map([["$natural", 1]]) });
-  return afterwards(found, (cursor) => new TailingDocuments({
-    found: new FoundDocuments(cursor),
-    feed,
-    choose(document) {
-      if (!wanted.matches(document)) return undefined;
-      return shown === undefined ? document : shown.apply(document);
-    },
-  }));
+  return afterwards(
+    found,
+    (cursor) =>
+      new TailingDocuments({
+        found: new FoundDocuments(cursor),
+        feed,
+        choose(document) {
+          if (!wanted.matches(document)) return undefined;
+          return shown === undefined ? document : shown.apply(document);
+        },
+      }),
+  );
 }
 
 const find: CommandRow = {

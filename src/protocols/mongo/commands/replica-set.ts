@@ -18,17 +18,19 @@ export function replicaSetStatus(call: Call): BsonDocument {
   const { hosts, me, primary, isLeading, setName } = membership(client);
   const date = new BsonDate(server.clock.now());
   const seconds = Math.floor((server.clock.now() - server.startedAt) / 1000);
-  const members = hosts.map((name, _id) => documentOf({
-    _id,
-    name,
-    health: 1,
-    state: name === primary ? PRIMARY : SECONDARY,
-    stateStr: name === primary ? "PRIMARY" : "SECONDARY",
-    uptime: name === me ? seconds : undefined,
-    optime: name === me ? documentOf({ ts: timestampOf(date.ms), t: 1n }) : undefined,
-    optimeDate: name === me ? date : undefined,
-    self: name === me ? true : undefined,
-  }));
+  const members = hosts.map((name, _id) =>
+    documentOf({
+      _id,
+      name,
+      health: 1,
+      state: name === primary ? PRIMARY : SECONDARY,
+      stateStr: name === primary ? "PRIMARY" : "SECONDARY",
+      uptime: name === me ? seconds : undefined,
+      optime: name === me ? documentOf({ ts: timestampOf(date.ms), t: 1n }) : undefined,
+      optimeDate: name === me ? date : undefined,
+      self: name === me ? true : undefined,
+    }),
+  );
   return documentOf({ set: setName, date, myState: isLeading ? PRIMARY : SECONDARY, members });
 }
 

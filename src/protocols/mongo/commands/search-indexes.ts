@@ -6,8 +6,10 @@ import { documentOf, isDocument } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import type { IndexInfo } from "../../../engine/documents/documents-api.ts";
 import { documentOperations } from "../../../engine/operations/document-operations.ts";
-import { partsOfSearchIndex } from "../../../models/documents/vector/search-index.ts";
-import { searchIndexesIn } from "../../../models/documents/vector/search-index.ts";
+import {
+  partsOfSearchIndex,
+  searchIndexesIn,
+} from "../../../models/documents/vector/search-index.ts";
 import type { SearchIndex } from "../../../models/documents/vector/search-index.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
 import { onCollection } from "../access.ts";

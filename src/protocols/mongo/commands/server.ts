@@ -38,7 +38,11 @@ async function serverStatus({ client }: Call): Promise<BsonDocument> {
   const { clock, sessions, startedAt, relayLink } = server;
   const uptime = Math.max(0, clock.now() - startedAt);
   const asked = relayLink?.others.map((other) => {
-    return within(clock, ANSWER_MS_MAX, relayLink.service.call(other, "status").catch(() => {}));
+    return within(
+      clock,
+      ANSWER_MS_MAX,
+      relayLink.service.call(other, "status").catch(() => {}),
+    );
   });
   const others = (await Promise.all(asked ?? [])).flatMap((status) => status ?? []);
   const { operations, network, open } = others.reduce(added, server.status);

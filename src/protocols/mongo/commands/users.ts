@@ -14,8 +14,15 @@ import type { NamedPassword } from "../../../engine/auth/rules.ts";
 import type { Account } from "../../../engine/auth/users.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
 import type { Call, CommandRows } from "../command.ts";
-import { describeRole, hasOnlyRoles, rolesIn, rolesOf, textOf } from "../login/roles.ts";
-import { withChangedRoles, withOnlyRoles } from "../login/roles.ts";
+import {
+  describeRole,
+  hasOnlyRoles,
+  rolesIn,
+  rolesOf,
+  textOf,
+  withChangedRoles,
+  withOnlyRoles,
+} from "../login/roles.ts";
 import { checkDatabases, checkUser, isAdministered, onUsers } from "../login/user-admin.ts";
 
 const userArguments = ["pwd", "roles", "mechanisms", "digestPassword", "customData"] as const;

@@ -1,8 +1,11 @@
 /** insert, update and delete. */
 import { documentOf, isArray, isDocument } from "../../../bson/types.ts";
 import type { BsonArray, BsonDocument, BsonValue } from "../../../bson/types.ts";
-import type { DeleteRequest, InsertResult } from "../../../engine/documents/documents-api.ts";
-import type { UpdateRequest } from "../../../engine/documents/documents-api.ts";
+import type {
+  DeleteRequest,
+  InsertResult,
+  UpdateRequest,
+} from "../../../engine/documents/documents-api.ts";
 import { documentOperations } from "../../../engine/operations/document-operations.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
 import { afterwards } from "../../../engine/documents/soon.ts";

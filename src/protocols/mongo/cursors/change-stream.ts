@@ -133,12 +133,16 @@ function eventOf(change: DocumentChange, shown: ShownDocuments): BsonDocument {
     ns: kind === "invalidate" ? undefined : documentOf(place),
     to: to && documentOf({ db: to.namespace, coll: to.bucket }),
     documentKey: id === undefined ? undefined : documentOf({ _id: id }),
-    updateDescription: description && documentOf({
-      updatedFields: description.updatedFields,
-      removedFields: description.removedFields,
-      truncatedArrays: description.truncatedArrays.map((each) => documentOf({ ...each })),
-      disambiguatedPaths: shown.isExpanded ? (description.ambiguousPaths ?? new Map()) : undefined,
-    }),
+    updateDescription:
+      description &&
+      documentOf({
+        updatedFields: description.updatedFields,
+        removedFields: description.removedFields,
+        truncatedArrays: description.truncatedArrays.map((each) => documentOf({ ...each })),
+        disambiguatedPaths: shown.isExpanded
+          ? (description.ambiguousPaths ?? new Map())
+          : undefined,
+      }),
     fullDocumentBeforeChange: id === undefined ? undefined : before(change, shown),
     ...(shown.isExpanded && expandedFields(change)),
   });

@@ -31,14 +31,23 @@ test("Cursors: one command at a time uses a cursor, and only its user", () => {
   const cursors = new Cursors(new SimulatedClock(), new SeededRandom(1));
   const { id } = cursors.add({ ns: "d.c", source: source(() => {}), account: ann, lsid: "s" });
   assert.ok(id > 0n && id < 2n ** 63n);
-  assert.equal(codeOf(() => cursors.use(id, bob)), 13);
+  assert.equal(
+    codeOf(() => cursors.use(id, bob)),
+    13,
+  );
   const cursor = cursors.use(id, ann);
-  assert.equal(codeOf(() => cursors.use(id, ann)), 12051);
+  assert.equal(
+    codeOf(() => cursors.use(id, ann)),
+    12051,
+  );
   cursors.release(cursor);
   cursors.use(id, ann);
   assert.equal(cursors.end(id, bob), false);
   cursors.endOf("s");
-  assert.equal(codeOf(() => cursors.use(id, ann)), 43);
+  assert.equal(
+    codeOf(() => cursors.use(id, ann)),
+    43,
+  );
 });
 
 test("Cursors ends those that nobody uses", async () => {

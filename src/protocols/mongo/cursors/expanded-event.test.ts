@@ -60,7 +60,10 @@ test("showExpandedEvents tells of collections and their indexes", async (t) => {
 
 test("without showExpandedEvents a stream has none of that", async (t) => {
   const events = await eventsOf(t, commands, false);
-  assert.deepEqual(events.map((event) => event["operationType"]), ["insert", "drop", "rename"]);
+  assert.deepEqual(
+    events.map((event) => event["operationType"]),
+    ["insert", "drop", "rename"],
+  );
   assert.ok(events.every((event) => !("collectionUUID" in event)));
 });
 
@@ -80,5 +83,8 @@ test("disambiguatedPaths has the paths whose text can be misread", async (t) => 
   const told = events.slice(2).map((event) => {
     return (event["updateDescription"] as Plain)["disambiguatedPaths"];
   });
-  assert.deepEqual(told, cases.map(([, paths]) => paths));
+  assert.deepEqual(
+    told,
+    cases.map(([, paths]) => paths),
+  );
 });

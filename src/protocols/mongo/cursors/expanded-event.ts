@@ -2,8 +2,12 @@
 import { areEqual } from "../../../bson/compare.ts";
 import { Binary, documentOf } from "../../../bson/types.ts";
 import type { BsonDocument, NamedValues } from "../../../bson/types.ts";
-import type { BucketOptions, ChangedDefinition } from "../../../engine/documents/documents-api.ts";
-import type { DocumentChange, IndexRequest } from "../../../engine/documents/documents-api.ts";
+import type {
+  BucketOptions,
+  ChangedDefinition,
+  DocumentChange,
+  IndexRequest,
+} from "../../../engine/documents/documents-api.ts";
 import { describeIdIndex, describeIndex, describeOptions } from "../describe-definitions.ts";
 
 const SUBTYPE_UUID = 4;

@@ -38,7 +38,10 @@ test("rolesIn() refuses roles that do not exist", () => {
     [[5], 2],
   ];
   for (const [roles, code] of cases) {
-    assert.throws(() => rolesIn(roles, "shop"), (error) => mongoCodeOf(error) === code);
+    assert.throws(
+      () => rolesIn(roles, "shop"),
+      (error) => mongoCodeOf(error) === code,
+    );
   }
 });
 

@@ -68,7 +68,10 @@ function withNamed(state: AccessState, roles: readonly Role[]): AccessState {
     throw mqlError("BadValue", `A user may have ${ROLES_MAX} roles: got ${roles.length}`);
   }
   const ruled = ruledRoles(state);
-  return withRoles(state, roles.filter((role) => !ruled.some((own) => isSameRole(own, role))));
+  return withRoles(
+    state,
+    roles.filter((role) => !ruled.some((own) => isSameRole(own, role))),
+  );
 }
 
 function ownRights(roles: readonly Role[]): Rights {

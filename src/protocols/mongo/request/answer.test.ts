@@ -9,7 +9,14 @@ import { cursorAnswer, encodeAnswer, wholeNumber, withField } from "./answer.ts"
 test("encodeAnswer() adds ok and what every answer has", () => {
   const more = encodeDocument(bson({ time: 5 })).subarray(4, -1);
   const answer = readDocument(encodeAnswer(bson({ n: 1 }), more));
-  assert.deepEqual([...answer], [["n", 1], ["ok", new Double(1)], ["time", 5]]);
+  assert.deepEqual(
+    [...answer],
+    [
+      ["n", 1],
+      ["ok", new Double(1)],
+      ["time", 5],
+    ],
+  );
   assert.equal(readDocument(encodeAnswer(bson({ ok: 0 }))).get("ok"), 0);
 });
 

@@ -47,11 +47,26 @@ test("arguments of other types, negative counts and unknown names have MongoDB's
     foo: 1,
     lsid: 1,
   });
-  assert.equal(codeOf(() => args.count("limit")), 14);
-  assert.equal(codeOf(() => args.count("skip")), 51024);
-  assert.equal(codeOf(() => args.document("filter")), 14);
-  assert.equal(codeOf(() => args.hint()), 14);
-  assert.equal(codeOf(() => args.neededDocument("update")), 40414);
+  assert.equal(
+    codeOf(() => args.count("limit")),
+    14,
+  );
+  assert.equal(
+    codeOf(() => args.count("skip")),
+    51024,
+  );
+  assert.equal(
+    codeOf(() => args.document("filter")),
+    14,
+  );
+  assert.equal(
+    codeOf(() => args.hint()),
+    14,
+  );
+  assert.equal(
+    codeOf(() => args.neededDocument("update")),
+    40414,
+  );
   assert.throws(() => args.checkArguments(["limit", "skip", "filter", "hint"]), {
     message: "BSON field 'find.foo' is an unknown field.",
   });
@@ -62,9 +77,15 @@ test("documents are the bytes that came, in the command or behind it", () => {
   const inside = argumentsOf({ insert: "c", documents: [bson({ a: 1 }), bson({ b: 2 })] });
   assert.deepEqual(inside.documents("documents"), documents);
   assert.deepEqual(argumentsOf({ insert: "c" }, documents).documents("documents"), documents);
-  assert.equal(codeOf(() => argumentsOf({ insert: "c" }).documents("documents")), 40414);
+  assert.equal(
+    codeOf(() => argumentsOf({ insert: "c" }).documents("documents")),
+    40414,
+  );
   const wrong = argumentsOf({ insert: "c", documents: [1] });
   const text = /'insert\.documents\.0' is the wrong type 'int'/;
   assert.throws(() => wrong.documents("documents"), text);
-  assert.equal(codeOf(() => argumentsOf({ insert: "c", documents: [] }, documents)), 9);
+  assert.equal(
+    codeOf(() => argumentsOf({ insert: "c", documents: [] }, documents)),
+    9,
+  );
 });

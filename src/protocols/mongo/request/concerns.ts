@@ -38,10 +38,7 @@ export function checkConcerns(args: CommandArguments): void {
 }
 
 /** What keeps a write from being acknowledged as its client wants; undefined: nothing. */
-export function writeConcernError(
-  args: CommandArguments,
-  nodes: number,
-): BsonDocument | undefined {
+export function writeConcernError(args: CommandArguments, nodes: number): BsonDocument | undefined {
   const writeConcern = args.value("writeConcern");
   const w = isDocument(writeConcern) ? writeConcern.get("w") : undefined;
   const errInfo = documentOf({ writeConcern });

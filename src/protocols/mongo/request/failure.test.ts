@@ -43,13 +43,16 @@ test("failureAnswer() has MongoDB's number and name for every code of ours", () 
 test("writeError() has what clients read of a duplicate key", () => {
   const details = { keyPattern: bson({ a: 1 }), keyValue: bson({ a: 5 }), secret: "x" };
   const error = writeError(3, mqlError("DuplicateKey", "E11000", { details }));
-  assert.deepEqual(error, bson({
-    index: 3,
-    code: 11000,
-    errmsg: "E11000",
-    keyPattern: details.keyPattern,
-    keyValue: details.keyValue,
-  }));
+  assert.deepEqual(
+    error,
+    bson({
+      index: 3,
+      code: 11000,
+      errmsg: "E11000",
+      keyPattern: details.keyPattern,
+      keyValue: details.keyValue,
+    }),
+  );
 });
 
 test("a failed validation has its reason in errInfo, as long as there is room", () => {
@@ -61,5 +64,8 @@ test("a failed validation has its reason in errInfo, as long as there is room", 
   const errors = [failed(10), failed(2_000_000), failed(10)];
   const text = "Plan executor error :: caused by :: Document failed validation";
   assert.equal(errors[0]?.get("errmsg"), text);
-  assert.deepEqual(withinRoom(errors).map((each) => each.has("errInfo")), [true, false, false]);
+  assert.deepEqual(
+    withinRoom(errors).map((each) => each.has("errInfo")),
+    [true, false, false],
+  );
 });

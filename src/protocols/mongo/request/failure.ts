@@ -193,8 +193,10 @@ function textOf(code: number, message: string): string {
 
 function detailsOf(error: unknown): Readonly<Record<string, BsonValue>> {
   const { details } = toCronosError(error);
-  return Object.fromEntries(shownDetails.flatMap((name) => {
-    const value = details[name] as BsonValue | undefined;
-    return isDocument(value) || isArray(value) ? [[name, value]] : [];
-  }));
+  return Object.fromEntries(
+    shownDetails.flatMap((name) => {
+      const value = details[name] as BsonValue | undefined;
+      return isDocument(value) || isArray(value) ? [[name, value]] : [];
+    }),
+  );
 }

@@ -3,8 +3,7 @@
  * What is null counts as missing, as in MongoDB.
  */
 import { toDouble } from "../../../bson/arithmetic.ts";
-import { isNumeric } from "../../../bson/types.ts";
-import { isArray, isDocument, typeName } from "../../../bson/types.ts";
+import { isArray, isDocument, isNumeric, typeName } from "../../../bson/types.ts";
 import type { BsonArray, BsonDocument, BsonValue } from "../../../bson/types.ts";
 import type { CronosError } from "../../../base/errors.ts";
 import { mqlError } from "../../../mql/mql-error.ts";

@@ -9,7 +9,8 @@ export type MongoIsolation = (typeof mongoIsolations)[number];
 export function withIsolationAdvice(error: unknown, isolation: MongoIsolation): unknown {
   const isOfRead = isCronosError(error, "CONFLICT") && error.details["isOnlyRead"] === true;
   if (!isOfRead || isolation === "snapshot") return error;
-  const advice = "This transaction had read it, and transactions are serializable. Retry it, or " +
+  const advice =
+    "This transaction had read it, and transactions are serializable. Retry it, or " +
     "start the server with --mongo-isolation snapshot, where only writes conflict, as in MongoDB";
   return new CronosError("CONFLICT", `${error.message}. ${advice}`, {
     cause: error,

@@ -4,8 +4,14 @@ import { bson, opMsg } from "../../../../test/support/mongo-fixture.ts";
 import { readDocument } from "../../../bson/read.ts";
 import { encodeDocument } from "../../../bson/write.ts";
 import { compress, compressedOpcode, decompress } from "./compression.ts";
-import { answerMessage, checkSequences, commandNameOf, opcodeOf } from "./message.ts";
-import { readMessage, SMALL_BYTES } from "./message.ts";
+import {
+  answerMessage,
+  checkSequences,
+  commandNameOf,
+  opcodeOf,
+  readMessage,
+  SMALL_BYTES,
+} from "./message.ts";
 import { MessageReader } from "./message-reader.ts";
 import { ProtocolError } from "./protocol-error.ts";
 

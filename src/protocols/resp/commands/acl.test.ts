@@ -61,28 +61,28 @@ scenario("HELLO AUTH and requirepass: nothing without a password", async (admin,
   assert.equal(await other.line(), "%7");
 });
 
-scenario("who has no password yet may send little, and is told before it comes", async (
-  admin,
-  connect,
-) => {
-  const large = "x".repeat(20_000);
-  await admin.check("ACL SETUSER default >secret", "+OK\r\n");
-  const heads = [
-    ["*2\r\n$4\r\nAUTH\r\n$16385\r\n", "bulk length"],
-    ["*11\r\n", "multibulk length"],
-  ] as const;
-  for (const [head, what] of heads) {
-    const stranger = await connect();
-    stranger.send(head);
-    await stranger.expect(`-ERR Protocol error: unauthenticated ${what}\r\n`);
-    // What is still on its way is dropped: the answer arrives all the same.
-    stranger.send(large);
-    await stranger.expectEnd();
-  }
-  const client = await connect();
-  client.ask("AUTH secret", ["SET", "a", large], ["MGET", ...Array.from("abcdefghijklm")]);
-  await client.expect("+OK\r\n+OK\r\n*13\r\n");
-});
+scenario(
+  "who has no password yet may send little, and is told before it comes",
+  async (admin, connect) => {
+    const large = "x".repeat(20_000);
+    await admin.check("ACL SETUSER default >secret", "+OK\r\n");
+    const heads = [
+      ["*2\r\n$4\r\nAUTH\r\n$16385\r\n", "bulk length"],
+      ["*11\r\n", "multibulk length"],
+    ] as const;
+    for (const [head, what] of heads) {
+      const stranger = await connect();
+      stranger.send(head);
+      await stranger.expect(`-ERR Protocol error: unauthenticated ${what}\r\n`);
+      // What is still on its way is dropped: the answer arrives all the same.
+      stranger.send(large);
+      await stranger.expectEnd();
+    }
+    const client = await connect();
+    client.ask("AUTH secret", ["SET", "a", large], ["MGET", ...Array.from("abcdefghijklm")]);
+    await client.expect("+OK\r\n+OK\r\n*13\r\n");
+  },
+);
 
 scenario("what is sent behind a password waits until that is checked", async (admin, connect) => {
   await admin.check("ACL SETUSER default >secret", "+OK\r\n");
@@ -180,30 +180,30 @@ scenario("ACL names what is done to events over HTTP and gRPC alone", async (adm
   }
 });
 
-scenario("ACL rules hold for second words: without @admin nobody halts the server", async (
-  admin,
-  connect,
-) => {
-  const bob = await connect();
-  const rules = "on nopass ~* +@all -@admin -@dangerous -@scripting";
-  await admin.check(`ACL SETUSER bob ${rules}`, "+OK\r\n");
-  await bob.check("AUTH bob any", "+OK\r\n");
-  const refused = {
-    "CLIENT KILL ID 1": "client|kill",
-    "CLIENT PAUSE 1": "client|pause",
-    "CLIENT LIST": "client|list",
-    "CONFIG GET port": "config|get",
-    INFO: "info",
-    "KEYS *": "keys",
-  };
-  for (const [command, name] of Object.entries(refused)) {
-    const what = "-NOPERM this user has no permissions to run the";
-    await bob.check(command, `${what} '${name}' command\r\n`);
-  }
-  await bob.check("CLIENT SETNAME me", "+OK\r\n");
-  await bob.check("CLIENT GETNAME", "$2\r\nme\r\n");
-  await admin.check("ACL CAT geo", "*0\r\n");
-});
+scenario(
+  "ACL rules hold for second words: without @admin nobody halts the server",
+  async (admin, connect) => {
+    const bob = await connect();
+    const rules = "on nopass ~* +@all -@admin -@dangerous -@scripting";
+    await admin.check(`ACL SETUSER bob ${rules}`, "+OK\r\n");
+    await bob.check("AUTH bob any", "+OK\r\n");
+    const refused = {
+      "CLIENT KILL ID 1": "client|kill",
+      "CLIENT PAUSE 1": "client|pause",
+      "CLIENT LIST": "client|list",
+      "CONFIG GET port": "config|get",
+      INFO: "info",
+      "KEYS *": "keys",
+    };
+    for (const [command, name] of Object.entries(refused)) {
+      const what = "-NOPERM this user has no permissions to run the";
+      await bob.check(command, `${what} '${name}' command\r\n`);
+    }
+    await bob.check("CLIENT SETNAME me", "+OK\r\n");
+    await bob.check("CLIENT GETNAME", "$2\r\nme\r\n");
+    await admin.check("ACL CAT geo", "*0\r\n");
+  },
+);
 
 scenario("ACL rules may still name @cluster, which Redis does not have", async (admin, connect) => {
   const bob = await connect();

@@ -11,14 +11,24 @@ import type { RuleNames } from "../../../engine/auth/rules.ts";
 import type { Account } from "../../../engine/auth/users.ts";
 import { topicRequests } from "../../../engine/operations/guarded-events.ts";
 import { denialOf, takesFirstArgument } from "../access.ts";
-import { allCategories, categoriesOf, isRuleCategory } from "../categories.ts";
-import { ruleCategoriesOf, withSecondWords } from "../categories.ts";
+import {
+  allCategories,
+  categoriesOf,
+  isRuleCategory,
+  ruleCategoriesOf,
+  withSecondWords,
+} from "../categories.ts";
 import { unknownClientLine } from "../client-line.ts";
 import type { CommandLookup, RespClient } from "../command.ts";
 import { arityError, notAnInteger, ReplyError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
-import { asCommand, checkSubcommand, findSubcommand } from "../subcommands.ts";
-import { tooManyArguments, withSubcommands } from "../subcommands.ts";
+import {
+  asCommand,
+  checkSubcommand,
+  findSubcommand,
+  tooManyArguments,
+  withSubcommands,
+} from "../subcommands.ts";
 import type { Subcommands } from "../subcommands.ts";
 import { argumentAt, family, integerAt, isWord, keyAt } from "./arguments.ts";
 
@@ -64,7 +74,16 @@ const subcommands: Subcommands = {
   deluser: {
     arity: -3,
     summary: "Deletes users and ends their connections",
-    run: async ({ server: { engine: { users } }, account }, args, reply) => {
+    run: async (
+      {
+        server: {
+          engine: { users },
+        },
+        account,
+      },
+      args,
+      reply,
+    ) => {
       const count = await users.delete(args.map(keyFromBytes));
       const entry = { operation: "deleted the user", detail: args.join(" ") };
       if (count > 0) await users.changes.note(account, entry);
@@ -92,14 +111,17 @@ const subcommands: Subcommands = {
   },
 };
 
-export const aclCommands = family({ group: "server" }, {
-  acl: {
-    flags: ["admin", "noscript", "loading", "stale"],
-    since: "6.0.0",
-    summary: "Lists and changes users and their permissions",
-    ...withSubcommands("acl", subcommands),
+export const aclCommands = family(
+  { group: "server" },
+  {
+    acl: {
+      flags: ["admin", "noscript", "loading", "stale"],
+      since: "6.0.0",
+      summary: "Lists and changes users and their permissions",
+      ...withSubcommands("acl", subcommands),
+    },
   },
-});
+);
 
 /** Rules name what RESP has no command for, too, and what only Redis has. */
 function ruleNames(table: CommandLookup): RuleNames {

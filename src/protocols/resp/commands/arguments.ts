@@ -2,8 +2,7 @@
 import { latin1Of } from "../../../base/buffer-view.ts";
 import type { Key } from "../../../base/key.ts";
 import { parseInt64 } from "../../../models/keys/numbers.ts";
-import type { CommandFlag, CommandHandler } from "../command.ts";
-import type { CommandSpec, KeyPositions } from "../command.ts";
+import type { CommandFlag, CommandHandler, CommandSpec, KeyPositions } from "../command.ts";
 import { ReplyError } from "../reply-error.ts";
 
 interface CommandFields extends Omit<CommandSpec, "name" | "keys" | "handler"> {
@@ -87,9 +86,7 @@ export function int32At(args: readonly Buffer[], at: number): number {
 
 /** Throws for an integer out of range, with Redis' text. */
 export function outOfRange(lowest: number | bigint, highest: number | bigint): ReplyError {
-  return new ReplyError(
-    `ERR value is out of range, value must between ${lowest} and ${highest}`,
-  );
+  return new ReplyError(`ERR value is out of range, value must between ${lowest} and ${highest}`);
 }
 
 /** Whether the argument is this word, given in capitals, in any case. */

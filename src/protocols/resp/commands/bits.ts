@@ -30,58 +30,61 @@ import {
   writeSlow,
 } from "./arguments.ts";
 
-export const bitCommands = family({ group: "string", keys: firstKey }, {
-  setbit: {
-    arity: 4,
-    flags: writeSlow,
-    since: "2.2.0",
-    summary: "Sets a bit of a string and returns its previous value",
-    run: setbit,
+export const bitCommands = family(
+  { group: "string", keys: firstKey },
+  {
+    setbit: {
+      arity: 4,
+      flags: writeSlow,
+      since: "2.2.0",
+      summary: "Sets a bit of a string and returns its previous value",
+      run: setbit,
+    },
+    getbit: {
+      arity: 3,
+      flags: readFast,
+      since: "2.2.0",
+      summary: "Returns a bit of a string",
+      run: getbit,
+    },
+    bitcount: {
+      arity: -2,
+      flags: readSlow,
+      since: "2.6.0",
+      summary: "Counts the bits of a string that are 1",
+      run: bitcount,
+    },
+    bitpos: {
+      arity: -3,
+      flags: readSlow,
+      since: "2.8.7",
+      summary: "Finds the first bit that is 1, or 0",
+      run: bitpos,
+    },
+    bitop: {
+      arity: -4,
+      flags: writeSlow,
+      since: "2.6.0",
+      summary: "Combines the bits of strings into another one",
+      keys: { first: 2, last: -1, step: 1 },
+      run: bitop,
+    },
+    bitfield: {
+      arity: -2,
+      flags: writeSlow,
+      since: "3.2.0",
+      summary: "Reads and changes integers of any width in a string",
+      run: bitfield,
+    },
+    bitfield_ro: {
+      arity: -2,
+      flags: readFast,
+      since: "6.0.0",
+      summary: "Reads integers of any width in a string",
+      run: bitfieldRo,
+    },
   },
-  getbit: {
-    arity: 3,
-    flags: readFast,
-    since: "2.2.0",
-    summary: "Returns a bit of a string",
-    run: getbit,
-  },
-  bitcount: {
-    arity: -2,
-    flags: readSlow,
-    since: "2.6.0",
-    summary: "Counts the bits of a string that are 1",
-    run: bitcount,
-  },
-  bitpos: {
-    arity: -3,
-    flags: readSlow,
-    since: "2.8.7",
-    summary: "Finds the first bit that is 1, or 0",
-    run: bitpos,
-  },
-  bitop: {
-    arity: -4,
-    flags: writeSlow,
-    since: "2.6.0",
-    summary: "Combines the bits of strings into another one",
-    keys: { first: 2, last: -1, step: 1 },
-    run: bitop,
-  },
-  bitfield: {
-    arity: -2,
-    flags: writeSlow,
-    since: "3.2.0",
-    summary: "Reads and changes integers of any width in a string",
-    run: bitfield,
-  },
-  bitfield_ro: {
-    arity: -2,
-    flags: readFast,
-    since: "6.0.0",
-    summary: "Reads integers of any width in a string",
-    run: bitfieldRo,
-  },
-});
+);
 
 const offsetError = "ERR bit offset is not an integer or out of range";
 const bitError = "ERR bit is not an integer or out of range";
@@ -257,7 +260,7 @@ const overflows: readonly string[] = ["WRAP", "SAT", "FAIL"];
 function fieldSteps(args: readonly Buffer[]): FieldStep[] {
   const steps: FieldStep[] = [];
   let overflow: Overflow = "WRAP";
-  for (let at = 1; at < args.length; ) {
+  for (let at = 1; at < args.length;) {
     const kind = wordAt(args, at);
     const left = args.length - at - 1;
     if (kind === "OVERFLOW" && left >= 1) {

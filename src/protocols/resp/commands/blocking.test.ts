@@ -93,7 +93,10 @@ test("waiters on another shard get only what is durable, also of two-phase commi
   gone.close();
   await all.settle();
   await all.until(pusher.pipeline("MULTI", `SET ${a} 1`, `RPUSH ${b} x y`, "EXEC"));
-  assert.deepEqual(await all.until(Promise.all(replies.slice(1))), [[b, "x"], [b, "y"]]);
+  assert.deepEqual(await all.until(Promise.all(replies.slice(1))), [
+    [b, "x"],
+    [b, "y"],
+  ]);
 
   const lost = far.call(`BLPOP ${b} 0`);
   assert.ok(await all.waits(lost));

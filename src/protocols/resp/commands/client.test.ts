@@ -4,63 +4,63 @@ import { respDatabase } from "../../../../test/support/resp-database.ts";
 import { respScenario } from "../../../../test/support/resp-fixture.ts";
 import { untilEqual } from "../../../../test/support/until.ts";
 
-respScenario("CLIENT SETNAME, GETNAME and SETINFO are shown by LIST and INFO", async (
-  { connect },
-  client,
-) => {
-  await client.check("CLIENT GETNAME", "$-1\r\n");
-  await client.check("CLIENT SETNAME worker-1", "+OK\r\n");
-  await client.check("CLIENT GETNAME", "$8\r\nworker-1\r\n");
-  await client.check("CLIENT SETINFO LIB-NAME lib", "+OK\r\n");
-  await client.check("CLIENT SETINFO lib-ver 1.2", "+OK\r\n");
-  const refused = "-ERR Client names cannot contain spaces, newlines or special characters.\r\n";
-  await client.check(["CLIENT", "SETNAME", "a b"], refused);
-  await client.check("CLIENT SETINFO lib-x 1", "-ERR Unrecognized option 'lib-x'\r\n");
-  const other = await connect();
-  await other.check("CLIENT ID", ":2\r\n");
-  other.ask("CLIENT LIST");
-  const list = await other.match(/id=2 [^\n]*\n\r\n$/);
-  assert.match(list, /id=1 addr=127.0.0.1:\d+ .*name=worker-1 .*lib-name=lib lib-ver=1.2/);
-  other.ask("CLIENT LIST ID 1");
-  assert.doesNotMatch(await other.match(/\n\r\n$/), /id=2/);
-  other.ask("CLIENT INFO");
-  assert.match(await other.match(/\n\r\n$/), /^\$\d+\r\nid=2 .*cmd=client\|info user=default/);
-  other.close();
-});
+respScenario(
+  "CLIENT SETNAME, GETNAME and SETINFO are shown by LIST and INFO",
+  async ({ connect }, client) => {
+    await client.check("CLIENT GETNAME", "$-1\r\n");
+    await client.check("CLIENT SETNAME worker-1", "+OK\r\n");
+    await client.check("CLIENT GETNAME", "$8\r\nworker-1\r\n");
+    await client.check("CLIENT SETINFO LIB-NAME lib", "+OK\r\n");
+    await client.check("CLIENT SETINFO lib-ver 1.2", "+OK\r\n");
+    const refused = "-ERR Client names cannot contain spaces, newlines or special characters.\r\n";
+    await client.check(["CLIENT", "SETNAME", "a b"], refused);
+    await client.check("CLIENT SETINFO lib-x 1", "-ERR Unrecognized option 'lib-x'\r\n");
+    const other = await connect();
+    await other.check("CLIENT ID", ":2\r\n");
+    other.ask("CLIENT LIST");
+    const list = await other.match(/id=2 [^\n]*\n\r\n$/);
+    assert.match(list, /id=1 addr=127.0.0.1:\d+ .*name=worker-1 .*lib-name=lib lib-ver=1.2/);
+    other.ask("CLIENT LIST ID 1");
+    assert.doesNotMatch(await other.match(/\n\r\n$/), /id=2/);
+    other.ask("CLIENT INFO");
+    assert.match(await other.match(/\n\r\n$/), /^\$\d+\r\nid=2 .*cmd=client\|info user=default/);
+    other.close();
+  },
+);
 
-respScenario("CLIENT KILL closes those that all its filters name", async (
-  { connect, server },
-  client,
-) => {
-  const [one, two] = [await connect(), await connect()];
-  await one.check("PING", "+PONG\r\n");
-  await two.check("SUBSCRIBE a", "*3\r\n$9\r\nsubscribe\r\n$1\r\na\r\n:1\r\n");
-  await client.check("CLIENT KILL ID 2 TYPE pubsub", ":0\r\n");
-  await client.check("CLIENT KILL TYPE pubsub", ":1\r\n");
-  await two.expectEnd();
-  const address = server.clients.all.find(({ id }) => id === 2)?.remoteAddress ?? "";
-  await client.check(`CLIENT KILL ${address}`, "+OK\r\n");
-  await one.expectEnd();
-  await client.check("CLIENT KILL 1.2.3.4:5", "-ERR No such client\r\n");
-  await client.check("CLIENT KILL ID 0", "-ERR client-id should be greater than 0\r\n");
-  await client.check("CLIENT KILL TYPE x", "-ERR Unknown client type 'x'\r\n");
-  await client.check("CLIENT KILL ID 1", ":0\r\n");
-  await client.check("CLIENT KILL ID 1 SKIPME no", ":1\r\n");
-  await client.expectEnd();
-});
+respScenario(
+  "CLIENT KILL closes those that all its filters name",
+  async ({ connect, server }, client) => {
+    const [one, two] = [await connect(), await connect()];
+    await one.check("PING", "+PONG\r\n");
+    await two.check("SUBSCRIBE a", "*3\r\n$9\r\nsubscribe\r\n$1\r\na\r\n:1\r\n");
+    await client.check("CLIENT KILL ID 2 TYPE pubsub", ":0\r\n");
+    await client.check("CLIENT KILL TYPE pubsub", ":1\r\n");
+    await two.expectEnd();
+    const address = server.clients.all.find(({ id }) => id === 2)?.remoteAddress ?? "";
+    await client.check(`CLIENT KILL ${address}`, "+OK\r\n");
+    await one.expectEnd();
+    await client.check("CLIENT KILL 1.2.3.4:5", "-ERR No such client\r\n");
+    await client.check("CLIENT KILL ID 0", "-ERR client-id should be greater than 0\r\n");
+    await client.check("CLIENT KILL TYPE x", "-ERR Unknown client type 'x'\r\n");
+    await client.check("CLIENT KILL ID 1", ":0\r\n");
+    await client.check("CLIENT KILL ID 1 SKIPME no", ":1\r\n");
+    await client.expectEnd();
+  },
+);
 
-respScenario("CLIENT REPLY leaves out replies, errors too, and nothing else", async (
-  { server },
-  client,
-) => {
-  client.ask("CLIENT REPLY SKIP", "PING", "ECHO a");
-  await client.expect("$1\r\na\r\n");
-  client.ask("CLIENT REPLY OFF", "PING", "nonsense", "CLIENT REPLY SKIP", "PING", "PING");
-  client.ask("CLIENT REPLY ON", "ECHO b");
-  await client.expect("+OK\r\n$1\r\nb\r\n");
-  await client.check("CLIENT REPLY x", "-ERR syntax error\r\n");
-  assert.equal(server.clients.counts.commands, 12);
-});
+respScenario(
+  "CLIENT REPLY leaves out replies, errors too, and nothing else",
+  async ({ server }, client) => {
+    client.ask("CLIENT REPLY SKIP", "PING", "ECHO a");
+    await client.expect("$1\r\na\r\n");
+    client.ask("CLIENT REPLY OFF", "PING", "nonsense", "CLIENT REPLY SKIP", "PING", "PING");
+    client.ask("CLIENT REPLY ON", "ECHO b");
+    await client.expect("+OK\r\n$1\r\nb\r\n");
+    await client.check("CLIENT REPLY x", "-ERR syntax error\r\n");
+    assert.equal(server.clients.counts.commands, 12);
+  },
+);
 
 respScenario("CLIENT REPLY OFF leaves subscriptions their confirmations", async (_, client) => {
   const confirmed = (word: string, count: number): string => {
@@ -109,10 +109,7 @@ respScenario("CLIENT PAUSE lets others wait until UNPAUSE", async ({ connect }, 
   await client.check("ECHO soon", "$4\r\nsoon\r\n");
 });
 
-respScenario("CLIENT PAUSE does not hold errors", async (
-  { connect },
-  client,
-) => {
+respScenario("CLIENT PAUSE does not hold errors", async ({ connect }, client) => {
   await client.check("CLIENT PAUSE 100000 WRITE", "+OK\r\n");
   await client.check("put k", "-ERR wrong number of arguments for 'put' command\r\n");
   const other = await connect();

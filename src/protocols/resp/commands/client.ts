@@ -75,14 +75,17 @@ const subcommands: Subcommands = {
   ...trackingWords,
 };
 
-export const clientCommands = family({ group: "connection" }, {
-  client: {
-    flags: ["noscript", "loading", "stale"],
-    since: "2.4.0",
-    summary: "Lists, configures and closes connections",
-    ...withSubcommands("client", subcommands),
+export const clientCommands = family(
+  { group: "connection" },
+  {
+    client: {
+      flags: ["noscript", "loading", "stale"],
+      since: "2.4.0",
+      summary: "Lists, configures and closes connections",
+      ...withSubcommands("client", subcommands),
+    },
   },
-});
+);
 
 function list({ server }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
   const { clients } = server;
@@ -166,9 +169,7 @@ function setInfo(client: RespClient, args: readonly Buffer[], reply: ReplyWriter
     throw new ReplyError(`ERR Unrecognized option '${attribute}'`);
   }
   if (!/^[!-~]*$/.test(value)) {
-    throw new ReplyError(
-      `ERR ${name} cannot contain spaces, newlines or special characters.`,
-    );
+    throw new ReplyError(`ERR ${name} cannot contain spaces, newlines or special characters.`);
   }
   if (name === "lib-name") client.libraryName = value;
   else client.libraryVersion = value;

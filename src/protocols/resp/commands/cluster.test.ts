@@ -41,10 +41,7 @@ test("CLUSTER COUNTKEYSINSLOT and GETKEYSINSLOT find the keys of a slot", async 
     await client.check(`CLUSTER COUNTKEYSINSLOT ${slot}`, ":2\r\n");
     await client.check(`CLUSTER GETKEYSINSLOT ${slot} 1`, "*1\r\n$4\r\n{x}1\r\n");
     await client.check("CLUSTER COUNTKEYSINSLOT 16384", "-ERR Invalid slot\r\n");
-    await client.check(
-      "CLUSTER GETKEYSINSLOT 0 -1",
-      "-ERR Invalid slot or number of keys\r\n",
-    );
+    await client.check("CLUSTER GETKEYSINSLOT 0 -1", "-ERR Invalid slot or number of keys\r\n");
     await client.check("CLUSTER LINKS", "*0\r\n");
   } finally {
     await database.close();

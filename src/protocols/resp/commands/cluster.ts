@@ -31,7 +31,9 @@ const subcommands: Subcommands = {
     arity: 2,
     summary: "Returns the id of this node",
     run: (client, _args, reply) => {
-      const own = knownShards(client).flatMap(({ nodes }) => nodes).find(({ isSelf }) => isSelf);
+      const own = knownShards(client)
+        .flatMap(({ nodes }) => nodes)
+        .find(({ isSelf }) => isSelf);
       reply.text(own?.id ?? nodeId(client.server.nodeName));
     },
   },
@@ -52,22 +54,25 @@ const subcommands: Subcommands = {
   },
 };
 
-export const clusterCommands = family({ group: "cluster" }, {
-  cluster: {
-    flags: ["loading", "stale"],
-    since: "3.0.0",
-    summary: "Redis Cluster commands; a single node appears with all slots",
-    ...withSubcommands("cluster", subcommands),
+export const clusterCommands = family(
+  { group: "cluster" },
+  {
+    cluster: {
+      flags: ["loading", "stale"],
+      since: "3.0.0",
+      summary: "Redis Cluster commands; a single node appears with all slots",
+      ...withSubcommands("cluster", subcommands),
+    },
+    readonly: accepted("Allows stale reads from a follower", (client) => {
+      if (client.tracking !== undefined && client.server.leader !== undefined) throw oldReads();
+      client.readsOld = true;
+    }),
+    readwrite: accepted("Ends READONLY", (client) => {
+      client.readsOld = false;
+    }),
+    asking: accepted("Follows an ASK redirection: a no-op, the new owner serves at once", () => {}),
   },
-  readonly: accepted("Allows stale reads from a follower", (client) => {
-    if (client.tracking !== undefined && client.server.leader !== undefined) throw oldReads();
-    client.readsOld = true;
-  }),
-  readwrite: accepted("Ends READONLY", (client) => {
-    client.readsOld = false;
-  }),
-  asking: accepted("Follows an ASK redirection: a no-op, the new owner serves at once", () => {}),
-});
+);
 
 /** A command without arguments that returns OK. */
 function accepted(summary: string, run: (client: RespClient) => void): CommandRow<"group"> {
@@ -88,24 +93,28 @@ function slots(client: RespClient, _args: readonly Buffer[], reply: ReplyWriter)
     return nodes.length === 0 ? [] : ranges.map((range) => ({ range, nodes }));
   });
   all.sort((a, b) => a.range[0] - b.range[0]);
-  reply.value(all.map(({ range, nodes }) => {
-    return [...range, ...nodes.map(({ host, port, id }) => [host, port, id, []])];
-  }));
+  reply.value(
+    all.map(({ range, nodes }) => {
+      return [...range, ...nodes.map(({ host, port, id }) => [host, port, id, []])];
+    }),
+  );
 }
 
 function shards(client: RespClient, _args: readonly Buffer[], reply: ReplyWriter): void {
-  reply.value(knownShards(client).map(({ ranges, nodes, isUp }) => ({
-    slots: ranges.flat(),
-    nodes: nodes.map(({ id, host, port, isLeader, index }) => ({
-      id,
-      port,
-      ip: host,
-      endpoint: host,
-      role: isLeader ? "master" : "replica",
-      "replication-offset": index,
-      health: isUp || !isLeader ? "online" : "failed",
+  reply.value(
+    knownShards(client).map(({ ranges, nodes, isUp }) => ({
+      slots: ranges.flat(),
+      nodes: nodes.map(({ id, host, port, isLeader, index }) => ({
+        id,
+        port,
+        ip: host,
+        endpoint: host,
+        role: isLeader ? "master" : "replica",
+        "replication-offset": index,
+        health: isUp || !isLeader ? "online" : "failed",
+      })),
     })),
-  })));
+  );
 }
 
 function listNodes(client: RespClient, _args: readonly Buffer[], reply: ReplyWriter): void {
@@ -175,5 +184,9 @@ function info(client: RespClient, _args: readonly Buffer[], reply: ReplyWriter):
     cluster_stats_messages_sent: 0,
     cluster_stats_messages_received: 0,
   };
-  reply.text(Object.entries(lines).map(([name, value]) => `${name}:${value}\r\n`).join(""));
+  reply.text(
+    Object.entries(lines)
+      .map(([name, value]) => `${name}:${value}\r\n`)
+      .join(""),
+  );
 }

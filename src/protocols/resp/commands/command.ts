@@ -5,13 +5,18 @@ import { withAlias } from "../command-table.ts";
 import { isRefusedByMulti } from "../in-transaction.ts";
 import { categoriesOf, withSecondWords } from "../categories.ts";
 import { keysOf } from "../command-keys.ts";
-import type { CommandHandler, CommandSpec, KeyPositions, KeySearch } from "../command.ts";
-import type { RespClient, RespServer } from "../command.ts";
+import type {
+  CommandHandler,
+  CommandSpec,
+  KeyPositions,
+  KeySearch,
+  RespClient,
+  RespServer,
+} from "../command.ts";
 import { keyFlags } from "../key-flags.ts";
 import { ReplyError, syntaxError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
-import { asCommand, findSubcommand, helpShape } from "../subcommands.ts";
-import { withSubcommands } from "../subcommands.ts";
+import { asCommand, findSubcommand, helpShape, withSubcommands } from "../subcommands.ts";
 import type { Subcommands } from "../subcommands.ts";
 import { family } from "./arguments.ts";
 
@@ -54,16 +59,19 @@ const command: CommandHandler = (client, args, reply) => {
   return all(listed(client.server), client.server.table.size, reply);
 };
 
-export const commandCommands = family({ group: "server" }, {
-  command: {
-    arity: -1,
-    flags: ["loading", "stale"],
-    since: "2.8.13",
-    summary: "Returns all commands",
-    subcommands: container.subcommands,
-    run: command,
+export const commandCommands = family(
+  { group: "server" },
+  {
+    command: {
+      arity: -1,
+      flags: ["loading", "stale"],
+      since: "2.8.13",
+      summary: "Returns all commands",
+      subcommands: container.subcommands,
+      run: command,
+    },
   },
-});
+);
 
 function all(specs: Iterable<CommandSpec>, count: number, reply: ReplyWriter): void {
   reply.array(count);
@@ -91,7 +99,10 @@ function describe(spec: CommandSpec, reply: ReplyWriter): void {
   reply.integer(keys?.first ?? 0);
   reply.integer(keys?.last ?? 0);
   reply.integer(keys?.step ?? 0);
-  replyFlags(reply, categoriesOf(spec).map((category) => `@${category}`));
+  replyFlags(
+    reply,
+    categoriesOf(spec).map((category) => `@${category}`),
+  );
   reply.array(0); // Tips.
   const specifications = keySpecifications(spec, keys);
   reply.array(specifications.length);
@@ -186,7 +197,10 @@ function document(specs: readonly CommandSpec[], reply: ReplyWriter): void {
     }
     if (shapes === undefined) continue;
     reply.text("subcommands");
-    document([...shapes, helpShape].map((shape) => asCommand(spec, shape)), reply);
+    document(
+      [...shapes, helpShape].map((shape) => asCommand(spec, shape)),
+      reply,
+    );
   }
 }
 

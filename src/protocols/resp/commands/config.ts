@@ -159,14 +159,17 @@ const subcommands: Subcommands = {
   },
 };
 
-export const configCommands = family({ group: "server" }, {
-  config: {
-    flags: ["admin", "noscript", "loading", "stale"],
-    since: "2.0.0",
-    summary: "Returns and changes settings",
-    ...withSubcommands("config", subcommands),
+export const configCommands = family(
+  { group: "server" },
+  {
+    config: {
+      flags: ["admin", "noscript", "loading", "stale"],
+      since: "2.0.0",
+      summary: "Returns and changes settings",
+      ...withSubcommands("config", subcommands),
+    },
   },
-});
+);
 
 function fixed(value: string): Parameter {
   return { get: () => value };
@@ -303,9 +306,7 @@ function pairs(texts: readonly string[]): (readonly [string, string])[] {
 function settable(server: RespServer, name: string, value: string): Parameter {
   const parameter = Object.hasOwn(parameters, name) ? parameters[name] : undefined;
   if (parameter === undefined) {
-    throw new ReplyError(
-      `ERR Unknown option or number of arguments for CONFIG SET - '${name}'`,
-    );
+    throw new ReplyError(`ERR Unknown option or number of arguments for CONFIG SET - '${name}'`);
   }
   if (parameter.set === undefined && parameter.get(server).toLowerCase() !== value.toLowerCase()) {
     throw setFailed(name, "can't set immutable config");

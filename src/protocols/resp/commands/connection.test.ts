@@ -32,16 +32,16 @@ respScenario("PING, ECHO and SELECT answer as Redis does", async (_, client) => 
   await client.check("SELECT x", "-ERR value is not an integer or out of range\r\n");
 });
 
-respScenario("RESET and SESSION.CLOSE make a new session; only RESET goes to RESP2", async (
-  _,
-  client,
-) => {
-  await client.check("HELLO 3 SETNAME me", facts(3, 1));
-  await client.check("SESSION.ATTRIBUTE SET limit 7", "+OK\r\n");
-  await client.check("SESSION.CLOSE", "+OK\r\n");
-  await client.check("CLIENT GETNAME", "_\r\n");
-  client.ask("SESSION.ATTRIBUTE LIST");
-  await client.match(/^%4\r\n[^]*limit\r\n:100\r\n/);
-  await client.check("RESET", "+RESET\r\n");
-  await client.check("CLIENT GETNAME", "$-1\r\n");
-});
+respScenario(
+  "RESET and SESSION.CLOSE make a new session; only RESET goes to RESP2",
+  async (_, client) => {
+    await client.check("HELLO 3 SETNAME me", facts(3, 1));
+    await client.check("SESSION.ATTRIBUTE SET limit 7", "+OK\r\n");
+    await client.check("SESSION.CLOSE", "+OK\r\n");
+    await client.check("CLIENT GETNAME", "_\r\n");
+    client.ask("SESSION.ATTRIBUTE LIST");
+    await client.match(/^%4\r\n[^]*limit\r\n:100\r\n/);
+    await client.check("RESET", "+RESET\r\n");
+    await client.check("CLIENT GETNAME", "$-1\r\n");
+  },
+);

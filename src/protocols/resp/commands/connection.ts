@@ -12,66 +12,69 @@ import type { ReplyWriter } from "../reply-writer.ts";
 import { redisVersion } from "../versions.ts";
 import { family } from "./arguments.ts";
 
-export const connectionCommands = family({ group: "connection" }, {
-  ping: {
-    arity: -1,
-    flags: ["fast", "when-subscribed"],
-    since: "1.0.0",
-    summary: "Returns PONG, or the argument",
-    run: ping,
-  },
-  echo: {
-    arity: 2,
-    flags: ["fast"],
-    since: "1.0.0",
-    summary: "Returns the argument",
-    run: (_client, [message], reply) => reply.bulkOrNull(message),
-  },
-  hello: {
-    arity: -1,
-    flags: ["noscript", "loading", "stale", "fast", "no-auth"],
-    since: "6.0.0",
-    summary: "Selects the protocol version, authenticates and names the connection",
-    prepare: (client, args) => verify(client, helloLogin(args)),
-    run: hello,
-  },
-  auth: {
-    arity: -2,
-    flags: ["noscript", "loading", "stale", "fast", "no-auth"],
-    since: "1.0.0",
-    summary: "Authenticates the connection",
-    prepare: (client, args) => verify(client, args.length > 2 ? undefined : loginOf(args)),
-    run: auth,
-  },
-  quit: {
-    arity: -1,
-    flags: ["noscript", "loading", "stale", "fast", "no-auth", "when-subscribed"],
-    since: "1.0.0",
-    summary: "Closes the connection",
-    run: (client, _args, reply) => {
-      reply.ok();
-      client.connection.closeSoon();
+export const connectionCommands = family(
+  { group: "connection" },
+  {
+    ping: {
+      arity: -1,
+      flags: ["fast", "when-subscribed"],
+      since: "1.0.0",
+      summary: "Returns PONG, or the argument",
+      run: ping,
+    },
+    echo: {
+      arity: 2,
+      flags: ["fast"],
+      since: "1.0.0",
+      summary: "Returns the argument",
+      run: (_client, [message], reply) => reply.bulkOrNull(message),
+    },
+    hello: {
+      arity: -1,
+      flags: ["noscript", "loading", "stale", "fast", "no-auth"],
+      since: "6.0.0",
+      summary: "Selects the protocol version, authenticates and names the connection",
+      prepare: (client, args) => verify(client, helloLogin(args)),
+      run: hello,
+    },
+    auth: {
+      arity: -2,
+      flags: ["noscript", "loading", "stale", "fast", "no-auth"],
+      since: "1.0.0",
+      summary: "Authenticates the connection",
+      prepare: (client, args) => verify(client, args.length > 2 ? undefined : loginOf(args)),
+      run: auth,
+    },
+    quit: {
+      arity: -1,
+      flags: ["noscript", "loading", "stale", "fast", "no-auth", "when-subscribed"],
+      since: "1.0.0",
+      summary: "Closes the connection",
+      run: (client, _args, reply) => {
+        reply.ok();
+        client.connection.closeSoon();
+      },
+    },
+    reset: {
+      arity: 1,
+      flags: ["noscript", "loading", "stale", "fast", "no-auth", "when-subscribed"],
+      since: "6.2.0",
+      summary: "Resets the connection to its initial state",
+      run: (client, _args, reply) => {
+        client.reset();
+        setVersion(client, reply, 2);
+        reply.simple("RESET");
+      },
+    },
+    select: {
+      arity: 2,
+      flags: ["loading", "stale", "fast"],
+      since: "1.0.0",
+      summary: "Selects one of the 16 databases of the namespace",
+      run: select,
     },
   },
-  reset: {
-    arity: 1,
-    flags: ["noscript", "loading", "stale", "fast", "no-auth", "when-subscribed"],
-    since: "6.2.0",
-    summary: "Resets the connection to its initial state",
-    run: (client, _args, reply) => {
-      client.reset();
-      setVersion(client, reply, 2);
-      reply.simple("RESET");
-    },
-  },
-  select: {
-    arity: 2,
-    flags: ["loading", "stale", "fast"],
-    since: "1.0.0",
-    summary: "Selects one of the 16 databases of the namespace",
-    run: select,
-  },
-});
+);
 
 function ping(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
   const [message] = args;
@@ -193,7 +196,7 @@ interface HelloOptions {
 
 function helloOptions(args: readonly Buffer[]): HelloOptions {
   const options: HelloOptions = { user: defaultUser, password: undefined, name: undefined };
-  for (let at = 0; at < args.length; ) {
+  for (let at = 0; at < args.length;) {
     const option = String(args[at]);
     const left = args.length - at - 1;
     if (/^auth$/i.test(option) && left >= 2) {
@@ -218,7 +221,5 @@ function setVersion(client: RespClient, reply: ReplyWriter, version: 2 | 3): voi
 /** Throws for a name with blanks or control characters: CLIENT LIST could not show it. */
 export function checkedName(name: string): string {
   if (/^[!-~]*$/.test(name)) return name;
-  throw new ReplyError(
-    "ERR Client names cannot contain spaces, newlines or special characters.",
-  );
+  throw new ReplyError("ERR Client names cannot contain spaces, newlines or special characters.");
 }

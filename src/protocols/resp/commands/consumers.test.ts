@@ -95,7 +95,10 @@ test("EVENT.NACK: DELAY and ms are the last two words, all others are the error"
   }
   const { items } = await database.engine.events.listDeadLetters({ topic: "t" });
   const errors = cases.map(([, outcome]) => Reflect.get(outcome, "error"));
-  assert.deepEqual(items.map(({ lastError }) => lastError), errors);
+  assert.deepEqual(
+    items.map(({ lastError }) => lastError),
+    errors,
+  );
   const notInteger = "-ERR value is not an integer or out of range\r\n";
   await other.check("EVENT.NACK d DELAY soon", notInteger);
   other.ask("EVENT.NACK d DELAY -1");

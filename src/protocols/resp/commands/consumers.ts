@@ -32,44 +32,47 @@ import type { ReplyWriter } from "../reply-writer.ts";
 import { Words } from "../words.ts";
 import { family, isWord } from "./arguments.ts";
 
-export const consumerCommands = family({ group: "event", since: "0.1.0" }, {
-  "EVENT.SUBSCRIBE": {
-    arity: -2,
-    flags: ["pubsub"],
-    summary: "Subscribes to due events, which are pushed",
-    run: subscribe,
+export const consumerCommands = family(
+  { group: "event", since: "0.1.0" },
+  {
+    "EVENT.SUBSCRIBE": {
+      arity: -2,
+      flags: ["pubsub"],
+      summary: "Subscribes to due events, which are pushed",
+      run: subscribe,
+    },
+    "EVENT.UNSUBSCRIBE": {
+      arity: 2,
+      flags: ["pubsub"],
+      summary: "Ends a subscription",
+      run: unsubscribe,
+    },
+    "EVENT.ACK": {
+      arity: -2,
+      flags: ["write"],
+      summary: "Acknowledges deliveries",
+      run: (client, args, reply) => settle(client, parseAck(args), reply),
+    },
+    "EVENT.NACK": {
+      arity: -2,
+      flags: ["write"],
+      summary: "Rejects a delivery; a single word after the id is the error, even DELAY",
+      run: (client, args, reply) => settle(client, parseNack(args), reply),
+    },
+    "EVENT.POSTPONE": {
+      arity: -3,
+      flags: ["write"],
+      summary: "Delivers an event again after a delay in ms, as the same attempt",
+      run: postpone,
+    },
+    "EVENT.EXTEND": {
+      arity: -2,
+      flags: ["write"],
+      summary: "Extends the time to acknowledge, in ms; default: the topic's ack timeout",
+      run: extend,
+    },
   },
-  "EVENT.UNSUBSCRIBE": {
-    arity: 2,
-    flags: ["pubsub"],
-    summary: "Ends a subscription",
-    run: unsubscribe,
-  },
-  "EVENT.ACK": {
-    arity: -2,
-    flags: ["write"],
-    summary: "Acknowledges deliveries",
-    run: (client, args, reply) => settle(client, parseAck(args), reply),
-  },
-  "EVENT.NACK": {
-    arity: -2,
-    flags: ["write"],
-    summary: "Rejects a delivery; a single word after the id is the error, even DELAY",
-    run: (client, args, reply) => settle(client, parseNack(args), reply),
-  },
-  "EVENT.POSTPONE": {
-    arity: -3,
-    flags: ["write"],
-    summary: "Delivers an event again after a delay in ms, as the same attempt",
-    run: postpone,
-  },
-  "EVENT.EXTEND": {
-    arity: -2,
-    flags: ["write"],
-    summary: "Extends the time to acknowledge, in ms; default: the topic's ack timeout",
-    run: extend,
-  },
-});
+);
 
 async function subscribe(
   client: RespClient,

@@ -111,8 +111,14 @@ async function movingLists(t: TestContext) {
     await all.until(moved);
     const reads = listKeys.map((key) => `LRANGE ${key} 0 -1`);
     const [, ...lists] = await all.until(all.connect(1).pipeline(`SELECT ${database}`, ...reads));
-    assert.deepEqual(lists, listKeys.map((key) => [key, "x"]));
-    assert.equal(all.keyCounts().reduce((a, b) => a + b), listKeys.length);
+    assert.deepEqual(
+      lists,
+      listKeys.map((key) => [key, "x"]),
+    );
+    assert.equal(
+      all.keyCounts().reduce((a, b) => a + b),
+      listKeys.length,
+    );
   };
   return { all, assertAllIn };
 }

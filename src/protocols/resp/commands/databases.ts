@@ -8,41 +8,52 @@ import { databaseAt } from "../database-arguments.ts";
 import { ReplyError, syntaxError, TransactionError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
 import { routesItself } from "../routing/redirects.ts";
-import { family, firstKey, firstTwoKeys, int32At, isWord, keyAt } from "./arguments.ts";
-import { removeFast, writeSlow } from "./arguments.ts";
+import {
+  family,
+  firstKey,
+  firstTwoKeys,
+  int32At,
+  isWord,
+  keyAt,
+  removeFast,
+  writeSlow,
+} from "./arguments.ts";
 
 const sameObjects = "ERR source and destination objects are the same";
 
-export const databaseCommands = family({ group: "generic" }, {
-  move: {
-    arity: 3,
-    flags: removeFast,
-    since: "1.0.0",
-    summary: "Moves a key to another database",
-    keys: firstKey,
-    findDatabase: (args) => databaseAt(args, 1),
-    run: move,
+export const databaseCommands = family(
+  { group: "generic" },
+  {
+    move: {
+      arity: 3,
+      flags: removeFast,
+      since: "1.0.0",
+      summary: "Moves a key to another database",
+      keys: firstKey,
+      findDatabase: (args) => databaseAt(args, 1),
+      run: move,
+    },
+    copy: {
+      arity: -3,
+      flags: writeSlow,
+      since: "6.2.0",
+      summary: "Copies a key",
+      keys: firstTwoKeys,
+      findDatabase: (args) => copyOptions(args).database,
+      run: copy,
+    },
+    swapdb: {
+      group: "server",
+      arity: 3,
+      flags: removeFast,
+      since: "4.0.0",
+      summary: "Exchanges the keys of two databases",
+      // Rules that keep a user from FLUSHDB may be older than this command.
+      findRange: () => ({}),
+      run: swap,
+    },
   },
-  copy: {
-    arity: -3,
-    flags: writeSlow,
-    since: "6.2.0",
-    summary: "Copies a key",
-    keys: firstTwoKeys,
-    findDatabase: (args) => copyOptions(args).database,
-    run: copy,
-  },
-  swapdb: {
-    group: "server",
-    arity: 3,
-    flags: removeFast,
-    since: "4.0.0",
-    summary: "Exchanges the keys of two databases",
-    // Rules that keep a user from FLUSHDB may be older than this command.
-    findRange: () => ({}),
-    run: swap,
-  },
-});
+);
 
 function move({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
   const database = databaseAt(args, 1);

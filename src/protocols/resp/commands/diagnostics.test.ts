@@ -82,14 +82,20 @@ scenario("MONITOR shows what is done, until RESET", async (monitor, { connect })
   client.ask("MULTI", "GET k", "EXEC");
   const text = await monitor.match(/"EXEC"\r\n$/);
   const lines = text.trimEnd().split("\r\n");
-  assert.ok(lines.every((line) => /^\+\d{10}\.\d{6} \[0 127\.0\.0\.1:\d+\] "/.test(line)), text);
-  assert.deepEqual(lines.map((line) => line.replace(/^.*?\] /, "")), [
-    String.raw`"SET" "a\"b" "\r\n\x01\\"`,
-    '"AUTH" "(redacted)" "(redacted)"',
-    '"MULTI"',
-    '"GET" "k"',
-    '"EXEC"',
-  ]);
+  assert.ok(
+    lines.every((line) => /^\+\d{10}\.\d{6} \[0 127\.0\.0\.1:\d+\] "/.test(line)),
+    text,
+  );
+  assert.deepEqual(
+    lines.map((line) => line.replace(/^.*?\] /, "")),
+    [
+      String.raw`"SET" "a\"b" "\r\n\x01\\"`,
+      '"AUTH" "(redacted)" "(redacted)"',
+      '"MULTI"',
+      '"GET" "k"',
+      '"EXEC"',
+    ],
+  );
   monitor.ask("RESET");
   await monitor.match(/\+RESET\r\n/);
   client.ask("PING", "CLIENT LIST");
@@ -97,21 +103,22 @@ scenario("MONITOR shows what is done, until RESET", async (monitor, { connect })
   await monitor.check("ECHO a", "$1\r\na\r\n");
 });
 
-scenario("the classes n and m tell of new keys and of reads that find none", async (client, {
-  connect,
-}) => {
-  await client.check("CONFIG SET notify-keyspace-events E$nmg", "+OK\r\n");
-  const listener = await connect();
-  listener.ask("PSUBSCRIBE __keyevent@0__:*");
-  await listener.match(/:1\r\n$/);
-  client.ask("SET a 1", "SET a 2", "MGET a b", "GETSET c 1", "COPY a d", "OBJECT ENCODING x");
-  client.ask("BITOP AND d e a", "TTL f", "DEL a");
-  const text = await listener.match(/:del\r\n\$1\r\na\r\n$/);
-  const events = text.matchAll(/__:(\w+)\r\n\$\d+\r\n(\w+)/g);
-  const told = [...events].map(([, ...words]) => words.join(" "));
-  const [misses, changes] = [true, false].map((isMiss) => {
-    return told.filter((each) => each.startsWith("keymiss") === isMiss).join();
-  });
-  assert.equal(misses, "keymiss b,keymiss c,keymiss e,keymiss f");
-  assert.equal(changes, "new a,set a,set a,new c,set c,new d,copy_to d,set d,del a");
-});
+scenario(
+  "the classes n and m tell of new keys and of reads that find none",
+  async (client, { connect }) => {
+    await client.check("CONFIG SET notify-keyspace-events E$nmg", "+OK\r\n");
+    const listener = await connect();
+    listener.ask("PSUBSCRIBE __keyevent@0__:*");
+    await listener.match(/:1\r\n$/);
+    client.ask("SET a 1", "SET a 2", "MGET a b", "GETSET c 1", "COPY a d", "OBJECT ENCODING x");
+    client.ask("BITOP AND d e a", "TTL f", "DEL a");
+    const text = await listener.match(/:del\r\n\$1\r\na\r\n$/);
+    const events = text.matchAll(/__:(\w+)\r\n\$\d+\r\n(\w+)/g);
+    const told = [...events].map(([, ...words]) => words.join(" "));
+    const [misses, changes] = [true, false].map((isMiss) => {
+      return told.filter((each) => each.startsWith("keymiss") === isMiss).join();
+    });
+    assert.equal(misses, "keymiss b,keymiss c,keymiss e,keymiss f");
+    assert.equal(changes, "new a,set a,set a,new c,set c,new d,copy_to d,set d,del a");
+  },
+);

@@ -25,31 +25,36 @@ const latencyWords: Subcommands = {
   },
 };
 
-export const diagnosticCommands = family({ group: "server" }, {
-  latency: {
-    flags: ["admin", "noscript", "loading", "stale"],
-    since: "2.8.13",
-    summary: "Reports the latency of commands and events",
-    ...withSubcommands("latency", latencyWords),
-  },
-  monitor: {
-    arity: 1,
-    flags: ["admin", "noscript", "loading", "stale"],
-    since: "1.0.0",
-    summary: "Streams every executed command, until RESET or QUIT",
-    run: (client, _args, reply) => {
-      client.server.clients.monitors.add(client);
-      reply.ok();
+export const diagnosticCommands = family(
+  { group: "server" },
+  {
+    latency: {
+      flags: ["admin", "noscript", "loading", "stale"],
+      since: "2.8.13",
+      summary: "Reports the latency of commands and events",
+      ...withSubcommands("latency", latencyWords),
+    },
+    monitor: {
+      arity: 1,
+      flags: ["admin", "noscript", "loading", "stale"],
+      since: "1.0.0",
+      summary: "Streams every executed command, until RESET or QUIT",
+      run: (client, _args, reply) => {
+        client.server.clients.monitors.add(client);
+        reply.ok();
+      },
     },
   },
-});
+);
 
 function latest({ server }: RespClient, _args: readonly Buffer[], reply: ReplyWriter): void {
   const { latency } = server.clients;
-  reply.value(latency.names.map((name) => {
-    const last = latency.history(name).at(-1);
-    return [name, last?.at ?? 0, last?.ms ?? 0, latency.longestMs(name)];
-  }));
+  reply.value(
+    latency.names.map((name) => {
+      const last = latency.history(name).at(-1);
+      return [name, last?.at ?? 0, last?.ms ?? 0, latency.longestMs(name)];
+    }),
+  );
 }
 
 function history({ server }: RespClient, [name]: readonly Buffer[], reply: ReplyWriter): void {
@@ -78,7 +83,10 @@ function doctor({ server }: RespClient, _args: readonly Buffer[], reply: ReplyWr
 }
 
 function graph({ server }: RespClient, [word]: readonly Buffer[], reply: ReplyWriter): void {
-  const { clients: { latency }, clock } = server;
+  const {
+    clients: { latency },
+    clock,
+  } = server;
   const name = String(word);
   const samples = latency.history(name).slice(-GRAPH_COLUMNS);
   if (samples.length === 0) throw new ReplyError(`ERR No samples available for event '${name}'`);
@@ -99,7 +107,10 @@ function drawn(samples: readonly LatencySample[], now: number): string {
   });
   const rows = Math.max(...columns.map(({ length }) => length));
   const lines = Array.from({ length: rows }, (_, row) => {
-    return columns.map((column) => column[row] ?? " ").join("").trimEnd();
+    return columns
+      .map((column) => column[row] ?? " ")
+      .join("")
+      .trimEnd();
   });
   return `${lines.join("\n")}\n`;
 }

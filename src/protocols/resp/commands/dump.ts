@@ -4,21 +4,33 @@ import { restoreKey } from "../../../models/keys/rdb/restore-key.ts";
 import type { RespClient } from "../command.ts";
 import { ReplyError, syntaxError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
-import { argumentAt, family, firstKey, int64At, integerAt, keyAt } from "./arguments.ts";
-import { readSlow, wordAt, writeSlow } from "./arguments.ts";
+import {
+  argumentAt,
+  family,
+  firstKey,
+  int64At,
+  integerAt,
+  keyAt,
+  readSlow,
+  wordAt,
+  writeSlow,
+} from "./arguments.ts";
 import { expiryTime } from "./expiry-options.ts";
 
-export const dumpCommands = family({ group: "generic", since: "2.6.0", keys: firstKey }, {
-  dump: {
-    arity: 2,
-    flags: readSlow,
-    summary: "Returns the value of a key in the RDB format",
-    run: ({ session }, args, reply) => {
-      reply.bulkOrNull(dumpKey(session.view(), session.keys(), keyAt(args, 0)));
+export const dumpCommands = family(
+  { group: "generic", since: "2.6.0", keys: firstKey },
+  {
+    dump: {
+      arity: 2,
+      flags: readSlow,
+      summary: "Returns the value of a key in the RDB format",
+      run: ({ session }, args, reply) => {
+        reply.bulkOrNull(dumpKey(session.view(), session.keys(), keyAt(args, 0)));
+      },
     },
+    restore: { arity: -4, flags: writeSlow, summary: "Creates a key from a dump", run: restore },
   },
-  restore: { arity: -4, flags: writeSlow, summary: "Creates a key from a dump", run: restore },
-});
+);
 
 function restore({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
   const [options, ttl, keys] = [optionsIn(args), int64At(args, 1), session.keys()];

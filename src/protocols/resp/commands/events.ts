@@ -22,8 +22,12 @@ import { checkPublishOptions, isReplacing } from "../../../engine/events/publish
 import { guardedEvents } from "../../../engine/operations/guarded-events.ts";
 import { eventsEntry } from "../../../engine/operations/audit-texts.ts";
 import type { ChangeOfEvents } from "../../../engine/operations/audit-texts.ts";
-import type { EventSelector, EventsApi, StoredEvent } from "../../../engine/events/events-api.ts";
-import type { PublishReceipt } from "../../../engine/events/events-api.ts";
+import type {
+  EventsApi,
+  EventSelector,
+  PublishReceipt,
+  StoredEvent,
+} from "../../../engine/events/events-api.ts";
 import { topicRef } from "../../../models/events/messages/topic-ref.ts";
 import type { CommandSpec, RespClient } from "../command.ts";
 import { ReplyError, syntaxError } from "../reply-error.ts";

@@ -83,20 +83,14 @@ export interface TimeContext {
 }
 
 /** The time a key of SET and its relatives expires, Unix ms; it must be a positive one. */
-export function futureTime(
-  text: Buffer,
-  { form, now, command }: TimeContext,
-): number {
+export function futureTime(text: Buffer, { form, now, command }: TimeContext): number {
   const value = parseInt64(text);
   if (value <= 0n) throw invalidExpireTime(command);
   return expiryTime(value, { form, now, command });
 }
 
 /** The time that a number means, Unix ms; in the past too. */
-export function expiryTime(
-  value: bigint,
-  { form, now, command }: TimeContext,
-): number {
+export function expiryTime(value: bigint, { form, now, command }: TimeContext): number {
   const ms = value * BigInt(form.unitMs);
   const at = form.absolute ? ms : ms + BigInt(now);
   if (!isInt64(ms) || at > INT64_MAX) throw invalidExpireTime(command);
@@ -121,9 +115,7 @@ export function expireCondition(args: readonly Buffer[], from: number): ExpireCo
   }
   const { onlyNone, onlySome, onlyLater, onlyEarlier } = condition;
   if (onlyNone && (onlySome || onlyLater || onlyEarlier)) {
-    throw new ReplyError(
-      "ERR NX and XX, GT or LT options at the same time are not compatible",
-    );
+    throw new ReplyError("ERR NX and XX, GT or LT options at the same time are not compatible");
   }
   if (onlyLater && onlyEarlier) {
     throw new ReplyError("ERR GT and LT options at the same time are not compatible");

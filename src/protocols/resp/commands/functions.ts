@@ -14,23 +14,26 @@ import { killSubcommand } from "./scripts.ts";
 const adding = ["write", "denyoom", "noscript"] as const;
 const removing = ["write", "noscript"] as const;
 
-export const functionCommands = family({ group: "scripting", since: "7.0.0" }, {
-  function: {
-    flags: ["noscript"],
-    summary: "Manages libraries of Lua functions",
-    writes: ([word]) => ["LOAD", "DELETE", "FLUSH", "RESTORE"].some((each) => isWord(word, each)),
-    ...withSubcommands("function", {
-      load: { arity: -3, flags: adding, summary: "Stores a library", run: load },
-      delete: { arity: 3, flags: removing, summary: "Removes a library", run: remove },
-      flush: { arity: -2, flags: removing, summary: "Removes all libraries", run: flush },
-      list: { arity: -2, summary: "Returns libraries and their functions", run: list },
-      stats: { arity: 2, summary: "Returns the numbers of libraries and functions", run: stats },
-      dump: { arity: 2, summary: "Returns all libraries in the RDB format", run: dump },
-      restore: { arity: -3, flags: adding, summary: "Stores dumped libraries", run: restore },
-      kill: killSubcommand,
-    }),
+export const functionCommands = family(
+  { group: "scripting", since: "7.0.0" },
+  {
+    function: {
+      flags: ["noscript"],
+      summary: "Manages libraries of Lua functions",
+      writes: ([word]) => ["LOAD", "DELETE", "FLUSH", "RESTORE"].some((each) => isWord(word, each)),
+      ...withSubcommands("function", {
+        load: { arity: -3, flags: adding, summary: "Stores a library", run: load },
+        delete: { arity: 3, flags: removing, summary: "Removes a library", run: remove },
+        flush: { arity: -2, flags: removing, summary: "Removes all libraries", run: flush },
+        list: { arity: -2, summary: "Returns libraries and their functions", run: list },
+        stats: { arity: 2, summary: "Returns the numbers of libraries and functions", run: stats },
+        dump: { arity: 2, summary: "Returns all libraries in the RDB format", run: dump },
+        restore: { arity: -3, flags: adding, summary: "Stores dumped libraries", run: restore },
+        kill: killSubcommand,
+      }),
+    },
   },
-});
+);
 
 function load({ server, session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
   const unknown = args.slice(0, -1).find((option) => !isWord(option, "REPLACE"));

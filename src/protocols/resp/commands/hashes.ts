@@ -32,129 +32,132 @@ import {
 import { boundedSample, sampleCount } from "./member-arguments.ts";
 import { hscan } from "./scan.ts";
 
-export const hashCommands = family({ group: "hash", keys: firstKey }, {
-  hset: {
-    arity: -4,
-    itemArguments: 2,
-    flags: writeFast,
-    since: "2.0.0",
-    summary: "Stores fields and returns how many of them are new",
-    run: (client, args, reply) => reply.integer(setAll(client, args, "hset")),
-  },
-  hmset: {
-    arity: -4,
-    itemArguments: 2,
-    flags: writeFast,
-    since: "2.0.0",
-    summary: "Stores fields; the old form of HSET",
-    run: (client, args, reply) => {
-      setAll(client, args, "hmset");
-      reply.ok();
+export const hashCommands = family(
+  { group: "hash", keys: firstKey },
+  {
+    hset: {
+      arity: -4,
+      itemArguments: 2,
+      flags: writeFast,
+      since: "2.0.0",
+      summary: "Stores fields and returns how many of them are new",
+      run: (client, args, reply) => reply.integer(setAll(client, args, "hset")),
+    },
+    hmset: {
+      arity: -4,
+      itemArguments: 2,
+      flags: writeFast,
+      since: "2.0.0",
+      summary: "Stores fields; the old form of HSET",
+      run: (client, args, reply) => {
+        setAll(client, args, "hmset");
+        reply.ok();
+      },
+    },
+    hsetnx: {
+      arity: 4,
+      flags: writeFast,
+      since: "2.0.0",
+      summary: "Stores a field if it does not exist",
+      run: hsetnx,
+    },
+    hget: {
+      arity: 3,
+      flags: readFast,
+      since: "2.0.0",
+      summary: "Returns a field",
+      run: hget,
+    },
+    hmget: {
+      arity: -3,
+      flags: readFast,
+      since: "2.0.0",
+      summary: "Returns several fields",
+      run: hmget,
+    },
+    hgetall: {
+      arity: 2,
+      flags: readSlow,
+      since: "2.0.0",
+      summary: "Returns all fields with their names",
+      run: hgetall,
+    },
+    hkeys: {
+      arity: 2,
+      flags: readSlow,
+      since: "2.0.0",
+      summary: "Returns the names of all fields",
+      run: hkeys,
+    },
+    hvals: {
+      arity: 2,
+      flags: readSlow,
+      since: "2.0.0",
+      summary: "Returns all fields without their names",
+      run: hvals,
+    },
+    hlen: {
+      arity: 2,
+      flags: readFast,
+      since: "2.0.0",
+      summary: "Returns the number of fields",
+      run: ({ session }, args, reply) => {
+        reply.integer(countFields(session.view(), session.keys(), keyAt(args, 0)));
+      },
+    },
+    hstrlen: {
+      arity: 3,
+      flags: readFast,
+      since: "3.2.0",
+      summary: "Returns the length of a field",
+      run: ({ session }, args, reply) => reply.integer(fieldOf(session, args)?.length ?? 0),
+    },
+    hexists: {
+      arity: 3,
+      flags: readFast,
+      since: "2.0.0",
+      summary: "Returns whether a field exists",
+      run: ({ session }, args, reply) => {
+        reply.integer(fieldOf(session, args) === undefined ? 0 : 1);
+      },
+    },
+    hdel: {
+      arity: -3,
+      flags: removeFast,
+      since: "2.0.0",
+      summary: "Removes fields, and the key with the last one",
+      run: hdel,
+    },
+    hincrby: {
+      arity: 4,
+      flags: writeFast,
+      since: "2.0.0",
+      summary: "Adds to the integer in a field",
+      run: hincrby,
+    },
+    hincrbyfloat: {
+      arity: 4,
+      flags: writeFast,
+      since: "2.6.0",
+      summary: "Adds to the floating-point number in a field",
+      run: hincrbyfloat,
+    },
+    hrandfield: {
+      arity: -2,
+      flags: readSlow,
+      since: "6.2.0",
+      summary: "Returns random fields",
+      run: hrandfield,
+    },
+    hscan: {
+      arity: -3,
+      flags: readSlow,
+      since: "2.8.0",
+      summary: "Iterates over the fields; returns some of them and a cursor",
+      run: hscan,
     },
   },
-  hsetnx: {
-    arity: 4,
-    flags: writeFast,
-    since: "2.0.0",
-    summary: "Stores a field if it does not exist",
-    run: hsetnx,
-  },
-  hget: {
-    arity: 3,
-    flags: readFast,
-    since: "2.0.0",
-    summary: "Returns a field",
-    run: hget,
-  },
-  hmget: {
-    arity: -3,
-    flags: readFast,
-    since: "2.0.0",
-    summary: "Returns several fields",
-    run: hmget,
-  },
-  hgetall: {
-    arity: 2,
-    flags: readSlow,
-    since: "2.0.0",
-    summary: "Returns all fields with their names",
-    run: hgetall,
-  },
-  hkeys: {
-    arity: 2,
-    flags: readSlow,
-    since: "2.0.0",
-    summary: "Returns the names of all fields",
-    run: hkeys,
-  },
-  hvals: {
-    arity: 2,
-    flags: readSlow,
-    since: "2.0.0",
-    summary: "Returns all fields without their names",
-    run: hvals,
-  },
-  hlen: {
-    arity: 2,
-    flags: readFast,
-    since: "2.0.0",
-    summary: "Returns the number of fields",
-    run: ({ session }, args, reply) => {
-      reply.integer(countFields(session.view(), session.keys(), keyAt(args, 0)));
-    },
-  },
-  hstrlen: {
-    arity: 3,
-    flags: readFast,
-    since: "3.2.0",
-    summary: "Returns the length of a field",
-    run: ({ session }, args, reply) => reply.integer(fieldOf(session, args)?.length ?? 0),
-  },
-  hexists: {
-    arity: 3,
-    flags: readFast,
-    since: "2.0.0",
-    summary: "Returns whether a field exists",
-    run: ({ session }, args, reply) => {
-      reply.integer(fieldOf(session, args) === undefined ? 0 : 1);
-    },
-  },
-  hdel: {
-    arity: -3,
-    flags: removeFast,
-    since: "2.0.0",
-    summary: "Removes fields, and the key with the last one",
-    run: hdel,
-  },
-  hincrby: {
-    arity: 4,
-    flags: writeFast,
-    since: "2.0.0",
-    summary: "Adds to the integer in a field",
-    run: hincrby,
-  },
-  hincrbyfloat: {
-    arity: 4,
-    flags: writeFast,
-    since: "2.6.0",
-    summary: "Adds to the floating-point number in a field",
-    run: hincrbyfloat,
-  },
-  hrandfield: {
-    arity: -2,
-    flags: readSlow,
-    since: "6.2.0",
-    summary: "Returns random fields",
-    run: hrandfield,
-  },
-  hscan: {
-    arity: -3,
-    flags: readSlow,
-    since: "2.8.0",
-    summary: "Iterates over the fields; returns some of them and a cursor",
-    run: hscan,
-  },
-});
+);
 
 type KeySession = RespClient["session"];
 

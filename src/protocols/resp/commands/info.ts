@@ -63,7 +63,13 @@ const sections: Readonly<Record<string, (client: RespClient) => readonly Fact[]>
     ["aof_rewrite_scheduled", 0],
     ["aof_last_write_status", writeStatus(engine)],
   ],
-  stats: ({ server: { clock, clients, engine: { pubsub, keyspaceEvents } } }) => [
+  stats: ({
+    server: {
+      clock,
+      clients,
+      engine: { pubsub, keyspaceEvents },
+    },
+  }) => [
     ["total_connections_received", clients.counts.connections],
     ["total_commands_processed", clients.counts.commands],
     ["instantaneous_ops_per_sec", opsPerSecond(clients, clock)],
@@ -95,21 +101,29 @@ const sections: Readonly<Record<string, (client: RespClient) => readonly Fact[]>
       ["used_cpu_user_children", "0.000000"],
     ];
   },
-  commandstats: ({ server }) => server.clients.stats.commands.map((counts): Fact => {
-    const { name, calls, totalUs, rejected, failed } = counts;
-    const each = (totalUs / Math.max(1, calls)).toFixed(2);
-    const times = `calls=${calls},usec=${Math.round(totalUs)},usec_per_call=${each}`;
-    const errors = `rejected_calls=${rejected},failed_calls=${failed}`;
-    return [`cmdstat_${name.toLowerCase()}`, `${times},${errors}`];
-  }),
-  errorstats: ({ server }) => [...server.clients.stats.errors].map(([word, count]): Fact => {
-    return [`errorstat_${word}`, `count=${count}`];
-  }),
-  latencystats: ({ server: { clients: { stats } } }) => {
-    return stats.commands.filter(({ hasTimes }) => hasTimes).map((counts): Fact => {
-      const times = stats.percentiles.map((p) => `p${p}=${counts.percentile(p).toFixed(3)}`);
-      return [`latency_percentiles_usec_${counts.name.toLowerCase()}`, times.join(",")];
-    });
+  commandstats: ({ server }) =>
+    server.clients.stats.commands.map((counts): Fact => {
+      const { name, calls, totalUs, rejected, failed } = counts;
+      const each = (totalUs / Math.max(1, calls)).toFixed(2);
+      const times = `calls=${calls},usec=${Math.round(totalUs)},usec_per_call=${each}`;
+      const errors = `rejected_calls=${rejected},failed_calls=${failed}`;
+      return [`cmdstat_${name.toLowerCase()}`, `${times},${errors}`];
+    }),
+  errorstats: ({ server }) =>
+    [...server.clients.stats.errors].map(([word, count]): Fact => {
+      return [`errorstat_${word}`, `count=${count}`];
+    }),
+  latencystats: ({
+    server: {
+      clients: { stats },
+    },
+  }) => {
+    return stats.commands
+      .filter(({ hasTimes }) => hasTimes)
+      .map((counts): Fact => {
+        const times = stats.percentiles.map((p) => `p${p}=${counts.percentile(p).toFixed(3)}`);
+        return [`latency_percentiles_usec_${counts.name.toLowerCase()}`, times.join(",")];
+      });
   },
   cluster: ({ server }) => [["cluster_enabled", isCluster(server) ? 1 : 0]],
   keyspace: ({ session, account: { access } }) => {
@@ -181,15 +195,18 @@ const longSections = new Set(["commandstats", "latencystats"]);
 const everything = ["all", "everything"];
 const titles: Readonly<Record<string, string>> = { cpu: "CPU" };
 
-export const infoCommands = family({ group: "server" }, {
-  info: {
-    arity: -1,
-    flags: ["loading", "stale"],
-    since: "1.0.0",
-    summary: "Returns information and statistics about the server",
-    run: info,
+export const infoCommands = family(
+  { group: "server" },
+  {
+    info: {
+      arity: -1,
+      flags: ["loading", "stale"],
+      since: "1.0.0",
+      summary: "Returns information and statistics about the server",
+      run: info,
+    },
   },
-});
+);
 
 function info(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
   const wanted = new Set(args.map((name) => String(name).toLowerCase()));

@@ -7,31 +7,34 @@ import { syntaxError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
 import { family, isWord, readFast, removeSlow } from "./arguments.ts";
 
-export const keyspaceCommands = family({ group: "server", since: "1.0.0" }, {
-  dbsize: {
-    arity: 1,
-    flags: readFast,
-    summary: "Counts the keys of the namespace",
-    run: ({ session }, _args, reply) => {
-      reply.integer(countKeys(session.view(), session.keys().space));
+export const keyspaceCommands = family(
+  { group: "server", since: "1.0.0" },
+  {
+    dbsize: {
+      arity: 1,
+      flags: readFast,
+      summary: "Counts the keys of the namespace",
+      run: ({ session }, _args, reply) => {
+        reply.integer(countKeys(session.view(), session.keys().space));
+      },
+    },
+    flushdb: {
+      arity: -1,
+      flags: removeSlow,
+      summary: "Removes all keys of the namespace",
+      run: (client, args, reply) => {
+        const { space } = client.session.keys();
+        flush(client, args, { reply, remove: (tx) => removeAllKeys(tx, space) });
+      },
+    },
+    flushall: {
+      arity: -1,
+      flags: removeSlow,
+      summary: "Removes all keys of all namespaces",
+      run: (client, args, reply) => flush(client, args, { reply, remove: removeKeysEverywhere }),
     },
   },
-  flushdb: {
-    arity: -1,
-    flags: removeSlow,
-    summary: "Removes all keys of the namespace",
-    run: (client, args, reply) => {
-      const { space } = client.session.keys();
-      flush(client, args, { reply, remove: (tx) => removeAllKeys(tx, space) });
-    },
-  },
-  flushall: {
-    arity: -1,
-    flags: removeSlow,
-    summary: "Removes all keys of all namespaces",
-    run: (client, args, reply) => flush(client, args, { reply, remove: removeKeysEverywhere }),
-  },
-});
+);
 
 function flush(
   { session, server }: RespClient,

@@ -104,16 +104,19 @@ const volumeSubcommands: Subcommands = {
   replication: { arity: 4, summary: "Always an error: no standbys", run: replication },
 };
 
-export const krAdminCommands = family({ group: "server", since: "0.2.0", flags: ["admin"] }, {
-  "KR.ADMIN": {
-    summary: "Describes the cluster and its members",
-    ...withSubcommands("KR.ADMIN", { ...memberSubcommands, ...shardSubcommands }),
+export const krAdminCommands = family(
+  { group: "server", since: "0.2.0", flags: ["admin"] },
+  {
+    "KR.ADMIN": {
+      summary: "Describes the cluster and its members",
+      ...withSubcommands("KR.ADMIN", { ...memberSubcommands, ...shardSubcommands }),
+    },
+    "VOLUME.ADMIN": {
+      summary: "Describes the volume of the shard",
+      ...withSubcommands("VOLUME.ADMIN", volumeSubcommands),
+    },
   },
-  "VOLUME.ADMIN": {
-    summary: "Describes the volume of the shard",
-    ...withSubcommands("VOLUME.ADMIN", volumeSubcommands),
-  },
-});
+);
 
 /** The fields of a member besides its id. */
 function memberFacts(client: RespClient, { host, port }: KnownNode): ReplyFields {

@@ -7,8 +7,16 @@ import type { CommandHandler, RespClient } from "../command.ts";
 import { arityError, syntaxError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
 import { countedKeys } from "../command-keys.ts";
-import { family, firstKey, firstTwoKeys, isWord } from "./arguments.ts";
-import { keyAt, keysFrom, removeFast, writeSlow } from "./arguments.ts";
+import {
+  family,
+  firstKey,
+  firstTwoKeys,
+  isWord,
+  keyAt,
+  keysFrom,
+  removeFast,
+  writeSlow,
+} from "./arguments.ts";
 import { firstResult, mayWait, takeOrWait, timeoutAt } from "./blocking.ts";
 import { multiPopArguments, popCount } from "./member-arguments.ts";
 
@@ -23,62 +31,65 @@ const blockingPop = {
 const plainMove = { flags: writeSlow, keys: firstTwoKeys };
 const blockingMove = { ...plainMove, flags: [...writeSlow, "noscript", "blocking"] } as const;
 
-export const listPopCommands = family({ group: "list" }, {
-  lpop: { ...plainPop, summary: "Removes and returns the first elements", run: pop("left") },
-  rpop: { ...plainPop, summary: "Removes and returns the last elements", run: pop("right") },
-  blpop: { ...blockingPop, summary: "LPOP that waits for one of the lists", run: bpop("left") },
-  brpop: { ...blockingPop, summary: "RPOP that waits for one of the lists", run: bpop("right") },
-  lmove: {
-    ...plainMove,
-    arity: 5,
-    since: "6.2.0",
-    summary: "Moves an element from one list to another and returns it",
-    run: lmove,
-  },
-  rpoplpush: {
-    ...plainMove,
-    arity: 3,
-    since: "1.2.0",
-    summary: "The old form of LMOVE RIGHT LEFT",
-    run: lmove,
-  },
-  blmove: {
-    ...blockingMove,
-    arity: 6,
-    since: "6.2.0",
-    summary: "LMOVE that waits for an element",
-    run: blmove,
-  },
-  brpoplpush: {
-    ...blockingMove,
-    arity: 4,
-    since: "2.2.0",
-    summary: "The old form of BLMOVE RIGHT LEFT",
-    run: blmove,
-  },
-  lmpop: {
-    arity: -4,
-    flags: ["write", "movablekeys"],
-    ...countedKeys(1),
-    since: "7.0.0",
-    summary: "Removes and returns elements of the first list that exists",
-    run: (client, args, reply) => {
-      const { keys, attempt, answer } = multiPop(client, args, reply);
-      answer(firstResult(keys, attempt));
+export const listPopCommands = family(
+  { group: "list" },
+  {
+    lpop: { ...plainPop, summary: "Removes and returns the first elements", run: pop("left") },
+    rpop: { ...plainPop, summary: "Removes and returns the last elements", run: pop("right") },
+    blpop: { ...blockingPop, summary: "LPOP that waits for one of the lists", run: bpop("left") },
+    brpop: { ...blockingPop, summary: "RPOP that waits for one of the lists", run: bpop("right") },
+    lmove: {
+      ...plainMove,
+      arity: 5,
+      since: "6.2.0",
+      summary: "Moves an element from one list to another and returns it",
+      run: lmove,
+    },
+    rpoplpush: {
+      ...plainMove,
+      arity: 3,
+      since: "1.2.0",
+      summary: "The old form of LMOVE RIGHT LEFT",
+      run: lmove,
+    },
+    blmove: {
+      ...blockingMove,
+      arity: 6,
+      since: "6.2.0",
+      summary: "LMOVE that waits for an element",
+      run: blmove,
+    },
+    brpoplpush: {
+      ...blockingMove,
+      arity: 4,
+      since: "2.2.0",
+      summary: "The old form of BLMOVE RIGHT LEFT",
+      run: blmove,
+    },
+    lmpop: {
+      arity: -4,
+      flags: ["write", "movablekeys"],
+      ...countedKeys(1),
+      since: "7.0.0",
+      summary: "Removes and returns elements of the first list that exists",
+      run: (client, args, reply) => {
+        const { keys, attempt, answer } = multiPop(client, args, reply);
+        answer(firstResult(keys, attempt));
+      },
+    },
+    blmpop: {
+      arity: -5,
+      flags: ["write", "blocking", "movablekeys"],
+      ...countedKeys(2),
+      since: "7.0.0",
+      summary: "LMPOP that waits for one of the lists",
+      run: (client, args, reply) => {
+        const command = multiPop(client, args.slice(1), reply);
+        return takeOrWait(client, args, { ...command, type, timeoutMs: timeoutAt(args, 0) });
+      },
     },
   },
-  blmpop: {
-    arity: -5,
-    flags: ["write", "blocking", "movablekeys"],
-    ...countedKeys(2),
-    since: "7.0.0",
-    summary: "LMPOP that waits for one of the lists",
-    run: (client, args, reply) => {
-      const command = multiPop(client, args.slice(1), reply);
-      return takeOrWait(client, args, { ...command, type, timeoutMs: timeoutAt(args, 0) });
-    },
-  },
-});
+);
 
 interface Popped {
   readonly key: Key;

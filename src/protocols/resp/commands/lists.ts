@@ -1,77 +1,100 @@
 /** Commands on lists, as in Redis 7. Those that pop are in list-pops.ts. */
 import { noSuchKey } from "../../../models/keys/key-error.ts";
-import { findElements, getElement, getElements } from "../../../models/keys/lists/lists.ts";
-import { insertElement, listLength, pushElements } from "../../../models/keys/lists/lists.ts";
-import { removeElements, setElement, trimList } from "../../../models/keys/lists/lists.ts";
+import {
+  findElements,
+  getElement,
+  getElements,
+  insertElement,
+  listLength,
+  pushElements,
+  removeElements,
+  setElement,
+  trimList,
+} from "../../../models/keys/lists/lists.ts";
 import type { ListEnd, ListRange } from "../../../models/keys/lists/lists.ts";
 import { isInt64Text } from "../../../models/keys/numbers.ts";
 import type { CommandHandler, RespClient } from "../command.ts";
 import { ReplyError, syntaxError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
-import { argumentAt, family, firstKey, integerAt, integerFrom, isWord } from "./arguments.ts";
-import { keyAt, readFast, readSlow, removeSlow, wordAt } from "./arguments.ts";
-import { writeFast, writeSlow } from "./arguments.ts";
+import {
+  argumentAt,
+  family,
+  firstKey,
+  integerAt,
+  integerFrom,
+  isWord,
+  keyAt,
+  readFast,
+  readSlow,
+  removeSlow,
+  wordAt,
+  writeFast,
+  writeSlow,
+} from "./arguments.ts";
 
-export const listCommands = family({ group: "list", keys: firstKey, since: "1.0.0" }, {
-  lpush: {
-    arity: -3,
-    flags: writeFast,
-    summary: "Adds elements at the left end and returns the length",
-    run: pushing("left", { onlyIfExists: false }),
-  },
-  rpush: {
-    arity: -3,
-    flags: writeFast,
-    summary: "Adds elements at the right end and returns the length",
-    run: pushing("right", { onlyIfExists: false }),
-  },
-  lpushx: {
-    arity: -3,
-    flags: writeFast,
-    since: "2.2.0",
-    summary: "Adds elements at the left end if the list exists",
-    run: pushing("left", { onlyIfExists: true }),
-  },
-  rpushx: {
-    arity: -3,
-    flags: writeFast,
-    since: "2.2.0",
-    summary: "Adds elements at the right end if the list exists",
-    run: pushing("right", { onlyIfExists: true }),
-  },
-  llen: {
-    arity: 2,
-    flags: readFast,
-    summary: "Returns the number of elements",
-    run: (client, args, reply) => reply.integer(lengthOf(client, args)),
-  },
-  lindex: { arity: 3, flags: readSlow, summary: "Returns the element at an index", run: lindex },
-  lrange: {
-    arity: 4,
-    flags: readSlow,
-    summary: "Returns the elements in a range of indexes",
-    run: ({ session }, args, reply) => {
-      reply.value(getElements(session.view(), session.keys(), rangeOf(args)));
+export const listCommands = family(
+  { group: "list", keys: firstKey, since: "1.0.0" },
+  {
+    lpush: {
+      arity: -3,
+      flags: writeFast,
+      summary: "Adds elements at the left end and returns the length",
+      run: pushing("left", { onlyIfExists: false }),
     },
+    rpush: {
+      arity: -3,
+      flags: writeFast,
+      summary: "Adds elements at the right end and returns the length",
+      run: pushing("right", { onlyIfExists: false }),
+    },
+    lpushx: {
+      arity: -3,
+      flags: writeFast,
+      since: "2.2.0",
+      summary: "Adds elements at the left end if the list exists",
+      run: pushing("left", { onlyIfExists: true }),
+    },
+    rpushx: {
+      arity: -3,
+      flags: writeFast,
+      since: "2.2.0",
+      summary: "Adds elements at the right end if the list exists",
+      run: pushing("right", { onlyIfExists: true }),
+    },
+    llen: {
+      arity: 2,
+      flags: readFast,
+      summary: "Returns the number of elements",
+      run: (client, args, reply) => reply.integer(lengthOf(client, args)),
+    },
+    lindex: { arity: 3, flags: readSlow, summary: "Returns the element at an index", run: lindex },
+    lrange: {
+      arity: 4,
+      flags: readSlow,
+      summary: "Returns the elements in a range of indexes",
+      run: ({ session }, args, reply) => {
+        reply.value(getElements(session.view(), session.keys(), rangeOf(args)));
+      },
+    },
+    lpos: {
+      arity: -3,
+      flags: readSlow,
+      since: "6.0.6",
+      summary: "Returns the indexes of matching elements",
+      run: lpos,
+    },
+    lset: { arity: 4, flags: writeSlow, summary: "Replaces the element at an index", run: lset },
+    linsert: {
+      arity: 5,
+      flags: writeSlow,
+      since: "2.2.0",
+      summary: "Inserts an element before or after another",
+      run: linsert,
+    },
+    lrem: { arity: 4, flags: removeSlow, summary: "Removes matching elements", run: lrem },
+    ltrim: { arity: 4, flags: removeSlow, summary: "Keeps only a range of indexes", run: ltrim },
   },
-  lpos: {
-    arity: -3,
-    flags: readSlow,
-    since: "6.0.6",
-    summary: "Returns the indexes of matching elements",
-    run: lpos,
-  },
-  lset: { arity: 4, flags: writeSlow, summary: "Replaces the element at an index", run: lset },
-  linsert: {
-    arity: 5,
-    flags: writeSlow,
-    since: "2.2.0",
-    summary: "Inserts an element before or after another",
-    run: linsert,
-  },
-  lrem: { arity: 4, flags: removeSlow, summary: "Removes matching elements", run: lrem },
-  ltrim: { arity: 4, flags: removeSlow, summary: "Keeps only a range of indexes", run: ltrim },
-});
+);
 
 function pushing(end: ListEnd, { onlyIfExists }: { onlyIfExists: boolean }): CommandHandler {
   return ({ session }, args, reply) => {

@@ -76,14 +76,17 @@ const subcommands: Subcommands = {
   },
 };
 
-export const namespaceCommands = family({ group: "namespace" }, {
-  NAMESPACE: {
-    flags: ["write", "denyoom"],
-    since: "0.2.0",
-    summary: "Creates, selects, lists, moves and removes namespaces",
-    ...withSubcommands("NAMESPACE", subcommands),
+export const namespaceCommands = family(
+  { group: "namespace" },
+  {
+    NAMESPACE: {
+      flags: ["write", "denyoom"],
+      since: "0.2.0",
+      summary: "Creates, selects, lists, moves and removes namespaces",
+      ...withSubcommands("NAMESPACE", subcommands),
+    },
   },
-});
+);
 
 function list({ session, account }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
   if (args.length > 1) {

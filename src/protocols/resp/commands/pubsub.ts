@@ -40,73 +40,76 @@ const pubsubSubcommands: Subcommands = {
   },
 };
 
-export const pubsubCommands = family({ group: "pubsub" }, {
-  subscribe: {
-    arity: -2,
-    flags: subscriberFlags,
-    since: "2.0.0",
-    summary: "Subscribes to channels",
-    run: subscribe("channel", "subscribe"),
+export const pubsubCommands = family(
+  { group: "pubsub" },
+  {
+    subscribe: {
+      arity: -2,
+      flags: subscriberFlags,
+      since: "2.0.0",
+      summary: "Subscribes to channels",
+      run: subscribe("channel", "subscribe"),
+    },
+    psubscribe: {
+      arity: -2,
+      flags: subscriberFlags,
+      since: "2.0.0",
+      summary: "Subscribes to the channels that match patterns",
+      run: subscribe("pattern", "psubscribe"),
+    },
+    ssubscribe: {
+      arity: -2,
+      flags: subscriberFlags,
+      keys: shardKeys,
+      since: "7.0.0",
+      summary: "Subscribes to shard channels",
+      run: subscribe("shard", "ssubscribe"),
+    },
+    unsubscribe: {
+      arity: -1,
+      flags: subscriberFlags,
+      since: "2.0.0",
+      summary: "Ends subscriptions to channels, to all if none is named",
+      run: unsubscribe("channel", "unsubscribe"),
+    },
+    punsubscribe: {
+      arity: -1,
+      flags: subscriberFlags,
+      since: "2.0.0",
+      summary: "Ends subscriptions to patterns, to all if none is named",
+      run: unsubscribe("pattern", "punsubscribe"),
+    },
+    sunsubscribe: {
+      arity: -1,
+      flags: subscriberFlags,
+      keys: shardKeys,
+      since: "7.0.0",
+      summary: "Ends subscriptions to shard channels, to all if none is named",
+      run: unsubscribe("shard", "sunsubscribe"),
+    },
+    publish: {
+      arity: 3,
+      flags: ["pubsub", "loading", "stale", "fast"],
+      since: "2.0.0",
+      summary: "Sends a message to a channel",
+      run: publishTo("channel"),
+    },
+    spublish: {
+      arity: 3,
+      flags: ["pubsub", "loading", "stale", "fast"],
+      keys: { first: 1, last: 1, step: 1 },
+      since: "7.0.0",
+      summary: "Sends a message to a shard channel",
+      run: publishTo("shard"),
+    },
+    pubsub: {
+      flags: ["pubsub", "loading", "stale"],
+      since: "2.8.0",
+      summary: "Lists and counts subscriptions",
+      ...withSubcommands("pubsub", pubsubSubcommands),
+    },
   },
-  psubscribe: {
-    arity: -2,
-    flags: subscriberFlags,
-    since: "2.0.0",
-    summary: "Subscribes to the channels that match patterns",
-    run: subscribe("pattern", "psubscribe"),
-  },
-  ssubscribe: {
-    arity: -2,
-    flags: subscriberFlags,
-    keys: shardKeys,
-    since: "7.0.0",
-    summary: "Subscribes to shard channels",
-    run: subscribe("shard", "ssubscribe"),
-  },
-  unsubscribe: {
-    arity: -1,
-    flags: subscriberFlags,
-    since: "2.0.0",
-    summary: "Ends subscriptions to channels, to all if none is named",
-    run: unsubscribe("channel", "unsubscribe"),
-  },
-  punsubscribe: {
-    arity: -1,
-    flags: subscriberFlags,
-    since: "2.0.0",
-    summary: "Ends subscriptions to patterns, to all if none is named",
-    run: unsubscribe("pattern", "punsubscribe"),
-  },
-  sunsubscribe: {
-    arity: -1,
-    flags: subscriberFlags,
-    keys: shardKeys,
-    since: "7.0.0",
-    summary: "Ends subscriptions to shard channels, to all if none is named",
-    run: unsubscribe("shard", "sunsubscribe"),
-  },
-  publish: {
-    arity: 3,
-    flags: ["pubsub", "loading", "stale", "fast"],
-    since: "2.0.0",
-    summary: "Sends a message to a channel",
-    run: publishTo("channel"),
-  },
-  spublish: {
-    arity: 3,
-    flags: ["pubsub", "loading", "stale", "fast"],
-    keys: { first: 1, last: 1, step: 1 },
-    since: "7.0.0",
-    summary: "Sends a message to a shard channel",
-    run: publishTo("shard"),
-  },
-  pubsub: {
-    flags: ["pubsub", "loading", "stale"],
-    since: "2.8.0",
-    summary: "Lists and counts subscriptions",
-    ...withSubcommands("pubsub", pubsubSubcommands),
-  },
-});
+);
 
 function publishTo(kind: "channel" | "shard"): CommandHandler {
   return (client, [channel, payload = Buffer.alloc(0)], reply) => {

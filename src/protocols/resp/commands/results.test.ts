@@ -32,7 +32,10 @@ test("EVENT.RESULT waits for progress and for the result", async (t) => {
   assert.equal(await producer.call("EVENT.RESULT", "t", "unknown", "BLOCK", "0"), undefined);
 });
 
-for (const [word, state] of [["FINAL", "dead"], ["final", "retrying"]] as const) {
+for (const [word, state] of [
+  ["FINAL", "dead"],
+  ["final", "retrying"],
+] as const) {
   test(`after EVENT.NACK with the last word ${word} an event is ${state}`, async (t) => {
     const { worker, result, delivery } = await start(t);
     assert.equal(await worker.call("EVENT.NACK", delivery, "Not", word), "1");
@@ -48,7 +51,6 @@ test("EVENT.PUBLISH debounces without revoking the running delivery", async (t) 
   await fixture.advance(100);
   assert.match(await result(), /^state,ready,/);
 });
-
 
 test("EVENT.POSTPONE with KEY also holds the other events of the key", async (t) => {
   const { fixture, worker } = await start(t);

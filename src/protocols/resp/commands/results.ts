@@ -14,20 +14,23 @@ import { family } from "./arguments.ts";
 import { ifKnown } from "./consumers.ts";
 import { waitOf } from "./take.ts";
 
-export const resultCommands = family({ group: "event", since: "0.2.0" }, {
-  "EVENT.PROGRESS": {
-    arity: 3,
-    flags: ["write"],
-    summary: "Stores the progress of a delivery",
-    run: reportProgress,
+export const resultCommands = family(
+  { group: "event", since: "0.2.0" },
+  {
+    "EVENT.PROGRESS": {
+      arity: 3,
+      flags: ["write"],
+      summary: "Stores the progress of a delivery",
+      run: reportProgress,
+    },
+    "EVENT.RESULT": {
+      arity: -3,
+      flags: ["readonly", "blocking"],
+      summary: "Returns the state, result, progress and error of an event; can wait for its end",
+      run: readResult,
+    },
   },
-  "EVENT.RESULT": {
-    arity: -3,
-    flags: ["readonly", "blocking"],
-    summary: "Returns the state, result, progress and error of an event; can wait for its end",
-    run: readResult,
-  },
-});
+);
 
 async function reportProgress(client: RespClient, args: readonly Buffer[], reply: ReplyWriter) {
   const words = new Words(args);

@@ -16,26 +16,29 @@ import { ReplyError, syntaxError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
 import { argumentAt, family, integerAt, keyAt, readSlow, wordAt } from "./arguments.ts";
 
-export const scanCommands = family({ group: "generic", flags: readSlow }, {
-  keys: {
-    arity: 2,
-    since: "1.0.0",
-    summary: "Returns all keys that match a pattern",
-    run: keys,
+export const scanCommands = family(
+  { group: "generic", flags: readSlow },
+  {
+    keys: {
+      arity: 2,
+      since: "1.0.0",
+      summary: "Returns all keys that match a pattern",
+      run: keys,
+    },
+    scan: {
+      arity: -2,
+      since: "2.8.0",
+      summary: "Iterates over the keys; returns some of them and a cursor",
+      run: scan,
+    },
+    randomkey: {
+      arity: 1,
+      since: "1.0.0",
+      summary: "Returns a random key",
+      run: randomkey,
+    },
   },
-  scan: {
-    arity: -2,
-    since: "2.8.0",
-    summary: "Iterates over the keys; returns some of them and a cursor",
-    run: scan,
-  },
-  randomkey: {
-    arity: 1,
-    since: "1.0.0",
-    summary: "Returns a random key",
-    run: randomkey,
-  },
-});
+);
 
 /** Elements that a step of a listing looks at unless COUNT says otherwise, and at most. */
 const COUNT_DEFAULT = 10;
@@ -122,7 +125,10 @@ export function scanElements<T>(
   const scanned = open();
   if (scanned === undefined) return { cursor: "0", items: [] };
   const { match, count } = scanOptions(args, { from: 2, withType: false });
-  const { space, watcher: { cursors } } = session.keys();
+  const {
+    space,
+    watcher: { cursors },
+  } = session.keys();
   const of = space.hashFields(keyAt(args, 0));
   const { items, next } = scanned.page(cursors.find(cursor, of), count);
   return {

@@ -30,45 +30,48 @@ export const killSubcommand = {
   },
 };
 
-export const scriptCommands = family({ group: "scripting", since: "2.6.0" }, {
-  eval: { ...evaluating("eval"), summary: "Runs a Lua script atomically" },
-  evalsha: { ...evaluating("evalsha"), summary: "Runs the script with this SHA-1" },
-  eval_ro: { ...evaluating("eval_ro"), since: "7.0.0", summary: "Runs a read-only Lua script" },
-  evalsha_ro: {
-    ...evaluating("evalsha_ro"),
-    since: "7.0.0",
-    summary: "Runs the read-only script with this SHA-1",
-  },
-  fcall: { ...evaluating("fcall"), since: "7.0.0", summary: "Runs a function atomically" },
-  fcall_ro: { ...evaluating("fcall_ro"), since: "7.0.0", summary: "Runs a read-only function" },
-  script: {
-    flags: ["noscript"],
-    summary: "Manages stored scripts",
-    writes: ([word]) => isWord(word, "LOAD") || isWord(word, "FLUSH"),
-    // For an EVALSHA that follows in the same MULTI, on another shard.
-    prepare: (client, [word, ...args]) => void (isWord(word, "LOAD") && remember(client, args)),
-    ...withSubcommands("script", {
-      load: {
-        arity: 3,
-        flags: ["noscript", "stale"],
-        summary: "Stores a script and returns its SHA-1",
-        run: ({ server, session }, args, reply) => {
-          reply.binary(server.engine.scripts.load(session, keyAt(args, 0)).sha);
+export const scriptCommands = family(
+  { group: "scripting", since: "2.6.0" },
+  {
+    eval: { ...evaluating("eval"), summary: "Runs a Lua script atomically" },
+    evalsha: { ...evaluating("evalsha"), summary: "Runs the script with this SHA-1" },
+    eval_ro: { ...evaluating("eval_ro"), since: "7.0.0", summary: "Runs a read-only Lua script" },
+    evalsha_ro: {
+      ...evaluating("evalsha_ro"),
+      since: "7.0.0",
+      summary: "Runs the read-only script with this SHA-1",
+    },
+    fcall: { ...evaluating("fcall"), since: "7.0.0", summary: "Runs a function atomically" },
+    fcall_ro: { ...evaluating("fcall_ro"), since: "7.0.0", summary: "Runs a read-only function" },
+    script: {
+      flags: ["noscript"],
+      summary: "Manages stored scripts",
+      writes: ([word]) => isWord(word, "LOAD") || isWord(word, "FLUSH"),
+      // For an EVALSHA that follows in the same MULTI, on another shard.
+      prepare: (client, [word, ...args]) => void (isWord(word, "LOAD") && remember(client, args)),
+      ...withSubcommands("script", {
+        load: {
+          arity: 3,
+          flags: ["noscript", "stale"],
+          summary: "Stores a script and returns its SHA-1",
+          run: ({ server, session }, args, reply) => {
+            reply.binary(server.engine.scripts.load(session, keyAt(args, 0)).sha);
+          },
         },
-      },
-      exists: {
-        arity: -3,
-        summary: "Returns for each SHA-1 whether its script is known",
-        run: ({ server: { engine }, session }, args, reply) => {
-          const has = (sha: string): boolean => engine.scripts.has(session, sha.toLowerCase());
-          reply.value(keysFrom(args, 0).map(has).map(Number));
+        exists: {
+          arity: -3,
+          summary: "Returns for each SHA-1 whether its script is known",
+          run: ({ server: { engine }, session }, args, reply) => {
+            const has = (sha: string): boolean => engine.scripts.has(session, sha.toLowerCase());
+            reply.value(keysFrom(args, 0).map(has).map(Number));
+          },
         },
-      },
-      flush: { arity: -2, summary: "Removes all scripts", run: flush },
-      kill: killSubcommand,
-    }),
+        flush: { arity: -2, summary: "Removes all scripts", run: flush },
+        kill: killSubcommand,
+      }),
+    },
   },
-});
+);
 
 function flush({ server, session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
   if (args.length > 1 || !args.every((mode) => isWord(mode, "SYNC") || isWord(mode, "ASYNC"))) {

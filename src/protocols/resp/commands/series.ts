@@ -21,18 +21,21 @@ import { SeriesFeeds } from "../series-feeds.ts";
 import { Words } from "../words.ts";
 import { family } from "./arguments.ts";
 
-export const seriesCommands = family({ group: "event", since: "0.1.0", flags: ["pubsub"] }, {
-  "SERIES.STREAM": {
-    arity: -3,
-    summary: "Runs a streaming query: rows are pushed as they are written",
-    run: stream,
+export const seriesCommands = family(
+  { group: "event", since: "0.1.0", flags: ["pubsub"] },
+  {
+    "SERIES.STREAM": {
+      arity: -3,
+      summary: "Runs a streaming query: rows are pushed as they are written",
+      run: stream,
+    },
+    "SERIES.UNSTREAM": {
+      arity: 2,
+      summary: "Ends a streaming query",
+      run: unstream,
+    },
   },
-  "SERIES.UNSTREAM": {
-    arity: 2,
-    summary: "Ends a streaming query",
-    run: unstream,
-  },
-});
+);
 
 function stream(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
   const words = new Words(args);

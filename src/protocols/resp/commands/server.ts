@@ -8,40 +8,43 @@ import { family, integerAt } from "./arguments.ts";
 
 const WAIT_LOOK_MS = 50;
 
-export const serverCommands = family({ group: "server" }, {
-  time: {
-    arity: 1,
-    flags: ["loading", "stale", "fast"],
-    since: "2.6.0",
-    summary: "Returns the time: Unix seconds, and microseconds",
-    run: (client, _args, reply) => {
-      const now = client.server.clock.now();
-      reply.value([Math.floor(now / 1_000), (now % 1_000) * 1_000].map(String));
+export const serverCommands = family(
+  { group: "server" },
+  {
+    time: {
+      arity: 1,
+      flags: ["loading", "stale", "fast"],
+      since: "2.6.0",
+      summary: "Returns the time: Unix seconds, and microseconds",
+      run: (client, _args, reply) => {
+        const now = client.server.clock.now();
+        reply.value([Math.floor(now / 1_000), (now % 1_000) * 1_000].map(String));
+      },
+    },
+    TICK: {
+      arity: 2,
+      flags: ["fast"],
+      since: "0.2.0",
+      summary: "Returns the current read version of the database",
+      run: tick,
+    },
+    wait: {
+      arity: 3,
+      flags: ["noscript"],
+      group: "generic",
+      since: "3.0.0",
+      summary: "Waits until a number of followers have the writes; returns how many do",
+      run: wait,
+    },
+    role: {
+      arity: 1,
+      flags: ["noscript", "loading", "stale", "fast"],
+      since: "2.8.12",
+      summary: "Returns the role in replication, and the other nodes",
+      run: role,
     },
   },
-  TICK: {
-    arity: 2,
-    flags: ["fast"],
-    since: "0.2.0",
-    summary: "Returns the current read version of the database",
-    run: tick,
-  },
-  wait: {
-    arity: 3,
-    flags: ["noscript"],
-    group: "generic",
-    since: "3.0.0",
-    summary: "Waits until a number of followers have the writes; returns how many do",
-    run: wait,
-  },
-  role: {
-    arity: 1,
-    flags: ["noscript", "loading", "stale", "fast"],
-    since: "2.8.12",
-    summary: "Returns the role in replication, and the other nodes",
-    run: role,
-  },
-});
+);
 
 function role(client: RespClient, _args: readonly Buffer[], reply: ReplyWriter): void {
   const nodes = knownNodes(client);
@@ -66,7 +69,10 @@ function wait(
   const wanted = integerAt(args, 0);
   const timeoutMs = timeoutAt(args, 1);
   if (timeoutMs < 0) throw new ReplyError("ERR timeout is negative");
-  const { session, server: { clock } } = client;
+  const {
+    session,
+    server: { clock },
+  } = client;
   const written = session.readIndex;
   const count = (): number => {
     return knownNodes(client).filter(({ isSelf, index }) => !isSelf && index >= written).length;

@@ -7,21 +7,24 @@ import { family } from "./arguments.ts";
 /** Largest LIMIT of a query. */
 const LIMIT_MAX = 10_000;
 
-export const sessionCommands = family({ group: "session", since: "0.2.0", flags: ["fast"] }, {
-  "SESSION.ATTRIBUTE": {
-    arity: -2,
-    summary: "Returns and sets the document formats of this connection",
-    run: attribute,
-  },
-  "SESSION.CLOSE": {
-    arity: 1,
-    summary: "Resets the session to its initial state, except the protocol version",
-    run: (client, _args, reply) => {
-      client.reset();
-      reply.ok();
+export const sessionCommands = family(
+  { group: "session", since: "0.2.0", flags: ["fast"] },
+  {
+    "SESSION.ATTRIBUTE": {
+      arity: -2,
+      summary: "Returns and sets the document formats of this connection",
+      run: attribute,
+    },
+    "SESSION.CLOSE": {
+      arity: 1,
+      summary: "Resets the session to its initial state, except the protocol version",
+      run: (client, _args, reply) => {
+        client.reset();
+        reply.ok();
+      },
     },
   },
-});
+);
 
 function attribute(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
   const [action, name, value] = args.map(String);

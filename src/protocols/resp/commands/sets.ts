@@ -1,149 +1,178 @@
 /** Commands on sets, as Redis 7 has them. */
 import type { Key } from "../../../base/key.ts";
-import { addToSet, combineSets, isInteger, listMembers } from "../../../models/keys/sets/sets.ts";
-import { moveBetweenSets, ORDERED_INTEGERS_MAX } from "../../../models/keys/sets/sets.ts";
-import { popFromSet, readSet, removeFromSet, storeSet } from "../../../models/keys/sets/sets.ts";
+import {
+  addToSet,
+  combineSets,
+  isInteger,
+  listMembers,
+  moveBetweenSets,
+  ORDERED_INTEGERS_MAX,
+  popFromSet,
+  readSet,
+  removeFromSet,
+  storeSet,
+} from "../../../models/keys/sets/sets.ts";
 import type { SetOperation } from "../../../models/keys/sets/sets.ts";
 import { countedKeys } from "../command-keys.ts";
 import type { CommandHandler, RespClient } from "../command.ts";
 import { ReplyError, syntaxError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
-import { allKeys, family, firstKey, firstTwoKeys, keyAt } from "./arguments.ts";
-import { keysFrom, readFast, readSlow, removeFast, writeFast, writeSlow } from "./arguments.ts";
-import { boundedSample, cardinalityLimit, countUpTo } from "./member-arguments.ts";
-import { popCount, positiveAt, sampleCount } from "./member-arguments.ts";
+import {
+  allKeys,
+  family,
+  firstKey,
+  firstTwoKeys,
+  keyAt,
+  keysFrom,
+  readFast,
+  readSlow,
+  removeFast,
+  writeFast,
+  writeSlow,
+} from "./arguments.ts";
+import {
+  boundedSample,
+  cardinalityLimit,
+  countUpTo,
+  popCount,
+  positiveAt,
+  sampleCount,
+} from "./member-arguments.ts";
 import { ifAllShort, scanElements } from "./scan.ts";
 
-export const setCommands = family({ group: "set", keys: firstKey }, {
-  sadd: {
-    arity: -3,
-    flags: writeFast,
-    since: "1.0.0",
-    summary: "Adds members and returns how many of them are new",
-    run: changing(addToSet),
+export const setCommands = family(
+  { group: "set", keys: firstKey },
+  {
+    sadd: {
+      arity: -3,
+      flags: writeFast,
+      since: "1.0.0",
+      summary: "Adds members and returns how many of them are new",
+      run: changing(addToSet),
+    },
+    srem: {
+      arity: -3,
+      flags: removeFast,
+      since: "1.0.0",
+      summary: "Removes members and returns how many of them existed",
+      run: changing(removeFromSet),
+    },
+    scard: {
+      arity: 2,
+      flags: readFast,
+      since: "1.0.0",
+      summary: "Counts the members of a set",
+      run: (client, args, reply) => reply.integer(setAt(client, args)?.size ?? 0),
+    },
+    sismember: {
+      arity: 3,
+      flags: readFast,
+      since: "1.0.0",
+      summary: "Returns whether a set has a member",
+      run: sismember,
+    },
+    smismember: {
+      arity: -3,
+      flags: readFast,
+      since: "6.2.0",
+      summary: "Returns for each member whether a set has it",
+      run: smismember,
+    },
+    smembers: {
+      arity: 2,
+      flags: readSlow,
+      since: "1.0.0",
+      summary: "Returns all members of a set",
+      run: combining("inter"),
+    },
+    smove: {
+      arity: 4,
+      flags: removeFast,
+      since: "1.0.0",
+      summary: "Moves a member to another set",
+      keys: firstTwoKeys,
+      run: smove,
+    },
+    spop: {
+      arity: -2,
+      flags: removeFast,
+      since: "1.0.0",
+      summary: "Removes and returns random members",
+      run: spop,
+    },
+    srandmember: {
+      arity: -2,
+      flags: readSlow,
+      since: "1.0.0",
+      summary: "Returns random members",
+      run: srandmember,
+    },
+    sscan: {
+      arity: -3,
+      flags: readSlow,
+      since: "2.8.0",
+      summary: "Iterates over a set; returns some members and a cursor",
+      run: sscan,
+    },
+    sinter: {
+      arity: -2,
+      flags: readSlow,
+      since: "1.0.0",
+      summary: "Returns the intersection of sets",
+      keys: allKeys,
+      run: combining("inter"),
+    },
+    sunion: {
+      arity: -2,
+      flags: readSlow,
+      since: "1.0.0",
+      summary: "Returns the union of sets",
+      keys: allKeys,
+      run: combining("union"),
+    },
+    sdiff: {
+      arity: -2,
+      flags: readSlow,
+      since: "1.0.0",
+      summary: "Returns the members of the first set that the others lack",
+      keys: allKeys,
+      run: combining("diff"),
+    },
+    sinterstore: {
+      arity: -3,
+      flags: writeSlow,
+      since: "1.0.0",
+      summary: "Stores the intersection of sets",
+      keys: allKeys,
+      run: storing("inter"),
+    },
+    sunionstore: {
+      arity: -3,
+      flags: writeSlow,
+      since: "1.0.0",
+      summary: "Stores the union of sets",
+      keys: allKeys,
+      run: storing("union"),
+    },
+    sdiffstore: {
+      arity: -3,
+      flags: writeSlow,
+      since: "1.0.0",
+      summary: "Stores the members of the first set that the others lack",
+      keys: allKeys,
+      run: storing("diff"),
+    },
+    sintercard: {
+      arity: -3,
+      flags: ["readonly", "movablekeys"],
+      since: "7.0.0",
+      summary: "Counts the intersection of sets",
+      keys: "none",
+      ...countedKeys(1),
+      run: sintercard,
+    },
   },
-  srem: {
-    arity: -3,
-    flags: removeFast,
-    since: "1.0.0",
-    summary: "Removes members and returns how many of them existed",
-    run: changing(removeFromSet),
-  },
-  scard: {
-    arity: 2,
-    flags: readFast,
-    since: "1.0.0",
-    summary: "Counts the members of a set",
-    run: (client, args, reply) => reply.integer(setAt(client, args)?.size ?? 0),
-  },
-  sismember: {
-    arity: 3,
-    flags: readFast,
-    since: "1.0.0",
-    summary: "Returns whether a set has a member",
-    run: sismember,
-  },
-  smismember: {
-    arity: -3,
-    flags: readFast,
-    since: "6.2.0",
-    summary: "Returns for each member whether a set has it",
-    run: smismember,
-  },
-  smembers: {
-    arity: 2,
-    flags: readSlow,
-    since: "1.0.0",
-    summary: "Returns all members of a set",
-    run: combining("inter"),
-  },
-  smove: {
-    arity: 4,
-    flags: removeFast,
-    since: "1.0.0",
-    summary: "Moves a member to another set",
-    keys: firstTwoKeys,
-    run: smove,
-  },
-  spop: {
-    arity: -2,
-    flags: removeFast,
-    since: "1.0.0",
-    summary: "Removes and returns random members",
-    run: spop,
-  },
-  srandmember: {
-    arity: -2,
-    flags: readSlow,
-    since: "1.0.0",
-    summary: "Returns random members",
-    run: srandmember,
-  },
-  sscan: {
-    arity: -3,
-    flags: readSlow,
-    since: "2.8.0",
-    summary: "Iterates over a set; returns some members and a cursor",
-    run: sscan,
-  },
-  sinter: {
-    arity: -2,
-    flags: readSlow,
-    since: "1.0.0",
-    summary: "Returns the intersection of sets",
-    keys: allKeys,
-    run: combining("inter"),
-  },
-  sunion: {
-    arity: -2,
-    flags: readSlow,
-    since: "1.0.0",
-    summary: "Returns the union of sets",
-    keys: allKeys,
-    run: combining("union"),
-  },
-  sdiff: {
-    arity: -2,
-    flags: readSlow,
-    since: "1.0.0",
-    summary: "Returns the members of the first set that the others lack",
-    keys: allKeys,
-    run: combining("diff"),
-  },
-  sinterstore: {
-    arity: -3,
-    flags: writeSlow,
-    since: "1.0.0",
-    summary: "Stores the intersection of sets",
-    keys: allKeys,
-    run: storing("inter"),
-  },
-  sunionstore: {
-    arity: -3,
-    flags: writeSlow,
-    since: "1.0.0",
-    summary: "Stores the union of sets",
-    keys: allKeys,
-    run: storing("union"),
-  },
-  sdiffstore: {
-    arity: -3,
-    flags: writeSlow,
-    since: "1.0.0",
-    summary: "Stores the members of the first set that the others lack",
-    keys: allKeys,
-    run: storing("diff"),
-  },
-  sintercard: {
-    arity: -3,
-    flags: ["readonly", "movablekeys"],
-    since: "7.0.0",
-    summary: "Counts the intersection of sets",
-    keys: "none",
-    ...countedKeys(1),
-    run: sintercard,
-  },
-});
+);
 
 function setAt({ session }: RespClient, args: readonly Buffer[], at = 0) {
   return readSet(session.view(), session.keys(), keyAt(args, at));
@@ -197,16 +226,18 @@ function srandmember(client: RespClient, args: readonly Buffer[], reply: ReplyWr
 function sscan(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
   const { cursor, items } = scanElements<Key>(client, args, () => {
     const set = setAt(client, args);
-    return set && {
-      nameOf: (member) => member,
-      page: (from, limit) => {
-        if (set.size > ORDERED_INTEGERS_MAX || from !== "") return set.page(from, limit);
-        const all = ifAllShort(set.members(), (member) => member.length);
-        // Redis 7.0 packs only sets of integers, and clients choose their paging by the version.
-        if (all?.every(isInteger) !== true) return set.page(from, limit);
-        return { items: listMembers(all), next: undefined };
-      },
-    };
+    return (
+      set && {
+        nameOf: (member) => member,
+        page: (from, limit) => {
+          if (set.size > ORDERED_INTEGERS_MAX || from !== "") return set.page(from, limit);
+          const all = ifAllShort(set.members(), (member) => member.length);
+          // Redis 7.0 packs only sets of integers, and clients choose their paging by the version.
+          if (all?.every(isInteger) !== true) return set.page(from, limit);
+          return { items: listMembers(all), next: undefined };
+        },
+      }
+    );
   });
   reply.array(2);
   reply.text(cursor);

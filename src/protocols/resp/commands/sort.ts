@@ -13,31 +13,34 @@ const unknown = { type: "unknown", spec: {} };
 const keySearch = { begin: unknown, find: unknown };
 const optionArguments = new Map(Object.entries({ LIMIT: 2, BY: 1, GET: 1, STORE: 1 }));
 
-export const sortCommands = family({ group: "generic", arity: -2, keys: firstKey, keySearch }, {
-  sort: {
-    flags: [...writeSlow, "movablekeys"],
-    since: "1.0.0",
-    summary: "Returns or stores the sorted elements of a list, set or sorted set",
-    findKeys: (args) => {
-      const store = optionsIn(args).findLast(({ word }) => word === "STORE");
-      return store === undefined ? [0] : [0, store.at];
+export const sortCommands = family(
+  { group: "generic", arity: -2, keys: firstKey, keySearch },
+  {
+    sort: {
+      flags: [...writeSlow, "movablekeys"],
+      since: "1.0.0",
+      summary: "Returns or stores the sorted elements of a list, set or sorted set",
+      findKeys: (args) => {
+        const store = optionsIn(args).findLast(({ word }) => word === "STORE");
+        return store === undefined ? [0] : [0, store.at];
+      },
+      readsOtherKeys: hasPatterns,
+      run: sortAs("sort"),
     },
-    readsOtherKeys: hasPatterns,
-    run: sortAs("sort"),
+    sort_ro: {
+      flags: [...readSlow, "movablekeys"],
+      since: "7.0.0",
+      summary: "Returns the sorted elements of a list, set or sorted set",
+      readsOtherKeys: hasPatterns,
+      run: sortAs("sort_ro"),
+    },
   },
-  sort_ro: {
-    flags: [...readSlow, "movablekeys"],
-    since: "7.0.0",
-    summary: "Returns the sorted elements of a list, set or sorted set",
-    readsOtherKeys: hasPatterns,
-    run: sortAs("sort_ro"),
-  },
-});
+);
 
 /** `at` is an option's first argument. The word is empty if arguments are missing. */
 function optionsIn(args: readonly Buffer[]) {
   const options: { readonly word: string; readonly at: number }[] = [];
-  for (let at = 1; at < args.length; ) {
+  for (let at = 1; at < args.length;) {
     const word = wordAt(args, at++);
     const end = at + (optionArguments.get(word) ?? 0);
     options.push({ word: end <= args.length ? word : "", at });

@@ -19,15 +19,18 @@ import { family } from "./arguments.ts";
 /** Longest wait with an end: what a timer can count. */
 const BLOCK_MS_MAX = 2 ** 31 - 1;
 
-export const takeCommands = family({ group: "event" }, {
-  "EVENT.TAKE": {
-    arity: -4,
-    flags: ["blocking"],
-    since: "0.2.0",
-    summary: "Returns due events to process; can wait for them",
-    run: take,
+export const takeCommands = family(
+  { group: "event" },
+  {
+    "EVENT.TAKE": {
+      arity: -4,
+      flags: ["blocking"],
+      since: "0.2.0",
+      summary: "Returns due events to process; can wait for them",
+      run: take,
+    },
   },
-});
+);
 
 async function take(
   client: RespClient,

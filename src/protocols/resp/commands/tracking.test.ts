@@ -56,33 +56,34 @@ scenario("CLIENT TRACKING tells in RESP3 when a key changes that was read", asyn
   await a.check("PING", "+PONG\r\n");
 });
 
-scenario("CLIENT TRACKING redirects to a RESP2 client that is subscribed", async (a, b, {
-  connect,
-}) => {
-  const listener = await connect();
-  listener.ask("CLIENT ID", "SUBSCRIBE __redis__:invalidate");
-  await listener.match(/^:3\r\n[^]*:1\r\n$/);
-  await a.check("CLIENT TRACKING ON REDIRECT 3 NOLOOP", ok);
-  await a.check("CLIENT GETREDIR", ":3\r\n");
-  await a.check("MGET a b c", "*3\r\n$-1\r\n$-1\r\n$-1\r\n");
-  await a.check("SET a 1", ok);
-  await b.check("SET b 1", ok);
-  await b.check("SET c 1 PX 1", ok);
-  await listener.expect(message("b") + message("c"));
-  await a.check("CLIENT TRACKING OFF", ok);
-  await a.check("CLIENT TRACKING ON BCAST REDIRECT 3 PREFIX a: PREFIX b:", ok);
-  await b.check("MSET a:1 1 b:1 1 c:1 1 a:2 1", ok);
-  await listener.expect(message("a:1", "a:2") + message("b:1"));
-  listener.ask("QUIT");
-  await listener.match(/OK\r\n$/);
-  await version3(a);
-  await b.check("SET a:1 2", ok);
-  await a.expect(`>2\r\n${bulk("tracking-redir-broken")}:3\r\n`);
-  const flags = ["on", "bcast", "broken_redirect"].map(bulk).join("");
-  const info = `%3\r\n${bulk("flags")}~3\r\n${flags}`;
-  const rest = `${bulk("redirect")}:3\r\n${bulk("prefixes")}${array(["a:", "b:"])}`;
-  await a.check("CLIENT TRACKINGINFO", info + rest);
-});
+scenario(
+  "CLIENT TRACKING redirects to a RESP2 client that is subscribed",
+  async (a, b, { connect }) => {
+    const listener = await connect();
+    listener.ask("CLIENT ID", "SUBSCRIBE __redis__:invalidate");
+    await listener.match(/^:3\r\n[^]*:1\r\n$/);
+    await a.check("CLIENT TRACKING ON REDIRECT 3 NOLOOP", ok);
+    await a.check("CLIENT GETREDIR", ":3\r\n");
+    await a.check("MGET a b c", "*3\r\n$-1\r\n$-1\r\n$-1\r\n");
+    await a.check("SET a 1", ok);
+    await b.check("SET b 1", ok);
+    await b.check("SET c 1 PX 1", ok);
+    await listener.expect(message("b") + message("c"));
+    await a.check("CLIENT TRACKING OFF", ok);
+    await a.check("CLIENT TRACKING ON BCAST REDIRECT 3 PREFIX a: PREFIX b:", ok);
+    await b.check("MSET a:1 1 b:1 1 c:1 1 a:2 1", ok);
+    await listener.expect(message("a:1", "a:2") + message("b:1"));
+    listener.ask("QUIT");
+    await listener.match(/OK\r\n$/);
+    await version3(a);
+    await b.check("SET a:1 2", ok);
+    await a.expect(`>2\r\n${bulk("tracking-redir-broken")}:3\r\n`);
+    const flags = ["on", "bcast", "broken_redirect"].map(bulk).join("");
+    const info = `%3\r\n${bulk("flags")}~3\r\n${flags}`;
+    const rest = `${bulk("redirect")}:3\r\n${bulk("prefixes")}${array(["a:", "b:"])}`;
+    await a.check("CLIENT TRACKINGINFO", info + rest);
+  },
+);
 
 scenario("CLIENT CACHING chooses what is tracked", async (a, b) => {
   await version3(a);
@@ -98,30 +99,29 @@ scenario("CLIENT CACHING chooses what is tracked", async (a, b) => {
   await a.expect(invalid("b"));
 });
 
-scenario("CLIENT TRACKING hears of writes that were on their way, and of old snapshots", async (
-  a,
-  b,
-  { log, server },
-) => {
-  await version3(a);
-  const { counts } = server.clients;
-  const before = counts.commands;
-  log.hold();
-  b.ask("SET k 1", "PING");
-  await until(() => counts.commands === before + 2);
-  a.ask("ECHO a");
-  await a.expect(bulk("a"));
-  a.ask("CLIENT TRACKING ON", "GET k");
-  await until(() => server.clients.all.some(({ facts }) => facts["cmd"] === "get"));
-  log.release();
-  await a.expect(`${ok}${bulk("1")}`);
-  await a.check("BEGIN", ok);
-  await b.match(/PONG\r\n$/);
-  await b.check("SET k 2", ok);
-  a.ask("GET k");
-  await a.match(/^(?:>2[^]*)?\$1\r\n1\r\n>2[^]*\$1\r\nk\r\n$/);
-  await a.check("ROLLBACK", ok);
-});
+scenario(
+  "CLIENT TRACKING hears of writes that were on their way, and of old snapshots",
+  async (a, b, { log, server }) => {
+    await version3(a);
+    const { counts } = server.clients;
+    const before = counts.commands;
+    log.hold();
+    b.ask("SET k 1", "PING");
+    await until(() => counts.commands === before + 2);
+    a.ask("ECHO a");
+    await a.expect(bulk("a"));
+    a.ask("CLIENT TRACKING ON", "GET k");
+    await until(() => server.clients.all.some(({ facts }) => facts["cmd"] === "get"));
+    log.release();
+    await a.expect(`${ok}${bulk("1")}`);
+    await a.check("BEGIN", ok);
+    await b.match(/PONG\r\n$/);
+    await b.check("SET k 2", ok);
+    a.ask("GET k");
+    await a.match(/^(?:>2[^]*)?\$1\r\n1\r\n>2[^]*\$1\r\nk\r\n$/);
+    await a.check("ROLLBACK", ok);
+  },
+);
 
 const off =
   "before disabling tracking for this client, and then re-enabling it with a different mode.";
@@ -131,8 +131,8 @@ const refusals: Readonly<Record<string, string>> = {
   "ON REDIRECT 99": "The client ID you want redirect to does not exist",
   "ON REDIRECT x": "value is not an integer or out of range",
   "ON REDIRECT": "syntax error",
-  "maybe": "syntax error",
-  "ON": `You can't switch BCAST mode on/off ${off}`,
+  maybe: "syntax error",
+  ON: `You can't switch BCAST mode on/off ${off}`,
   "ON BCAST PREFIX ab":
     "Prefix 'ab' overlaps with an existing prefix 'a'. Prefixes for a single client must not " +
     "overlap.",

@@ -139,7 +139,10 @@ const tooLarge = /^-ERR Transaction must write at most 33554432 bytes: it writes
 /** Ten fields of 1 MiB. */
 const largeHash = ["HSET", "new", ...Array.from("abcdefghij", (name) => [name, mebibyte]).flat()];
 
-for (const [begin, end] of [["MULTI", "EXEC"], ["BEGIN", "COMMIT"]] as const) {
+for (const [begin, end] of [
+  ["MULTI", "EXEC"],
+  ["BEGIN", "COMMIT"],
+] as const) {
   scenario(`${begin}: a command that is refused for its size leaves nothing`, async (a) => {
     await a.check("HSET hash f 1", ":1\r\n");
     await a.check(begin, ok);
@@ -186,7 +189,10 @@ scenario("DBSIZE inside BEGIN counts what the transaction did", async (a, b) => 
 });
 
 scenario("FLUSHALL does not change a key that is not there", async (a, b) => {
-  for (const [key, answer] of [["missing", "*1\r\n+PONG\r\n"], ["there", "*-1\r\n"]]) {
+  for (const [key, answer] of [
+    ["missing", "*1\r\n+PONG\r\n"],
+    ["there", "*-1\r\n"],
+  ]) {
     await b.check("SET there 1", ok);
     await a.check(`WATCH ${key}`, ok);
     await b.check("FLUSHALL", ok);
@@ -261,35 +267,33 @@ scenario("GET right after NOT_COMMITTED shows what was in the way", async (a, b,
   await b.expect("$1\r\nx\r\n");
 });
 
-scenario("WATCH right after an EXEC that did nothing sees what was in the way", async (
-  a,
-  b,
-  { log },
-) => {
-  a.ask("WATCH k", "MULTI", "SET k 1");
-  await a.expect(`${ok}${ok}${queued}`);
-  log.hold();
-  b.ask("SET k 2");
-  a.ask("EXEC", "WATCH k", "GET k", "MULTI", "SET k 3", "EXEC");
-  log.release();
-  await b.expect(ok);
-  await a.expect(`*-1\r\n${ok}$1\r\n2\r\n${ok}${queued}*1\r\n${ok}`);
-});
+scenario(
+  "WATCH right after an EXEC that did nothing sees what was in the way",
+  async (a, b, { log }) => {
+    a.ask("WATCH k", "MULTI", "SET k 1");
+    await a.expect(`${ok}${ok}${queued}`);
+    log.hold();
+    b.ask("SET k 2");
+    a.ask("EXEC", "WATCH k", "GET k", "MULTI", "SET k 3", "EXEC");
+    log.release();
+    await b.expect(ok);
+    await a.expect(`*-1\r\n${ok}$1\r\n2\r\n${ok}${queued}*1\r\n${ok}`);
+  },
+);
 
-scenario("WATCH of a hash notices a changed field; an idle one costs no transaction", async (
-  a,
-  b,
-  { engine },
-) => {
-  await a.check("HSET h f 1", ":1\r\n");
-  await a.check("WATCH h k k", ok);
-  assert.equal((await engine.stats()).transactionsOpen, 0);
-  a.ask("CLIENT INFO");
-  assert.match(await a.match(/\n\r\n$/), / multi=-1 .* watch=2 .* tx-age=-1/);
-  await b.check("HSET h f 2", ":0\r\n");
-  a.ask("MULTI", "PING", "EXEC");
-  await a.expect(`${ok}${queued}*-1\r\n`);
-});
+scenario(
+  "WATCH of a hash notices a changed field; an idle one costs no transaction",
+  async (a, b, { engine }) => {
+    await a.check("HSET h f 1", ":1\r\n");
+    await a.check("WATCH h k k", ok);
+    assert.equal((await engine.stats()).transactionsOpen, 0);
+    a.ask("CLIENT INFO");
+    assert.match(await a.match(/\n\r\n$/), / multi=-1 .* watch=2 .* tx-age=-1/);
+    await b.check("HSET h f 2", ":0\r\n");
+    a.ask("MULTI", "PING", "EXEC");
+    await a.expect(`${ok}${queued}*-1\r\n`);
+  },
+);
 
 scenario("a conflict names key, field and namespace as they were typed", async (a, b) => {
   for (const client of [a, b]) client.ask("NAMESPACE CREATE shop", "NAMESPACE USE shop");
@@ -357,16 +361,20 @@ scenario(
 );
 
 // In real time the lock would end after a second without a command.
-scenario("BEGIN EXCLUSIVE lets the writes of others wait", async (a, b) => {
-  await a.check("BEGIN nonsense", "-ERR syntax error\r\n");
-  await a.check("BEGIN EXCLUSIVE", ok);
-  await a.check("GET k", "$-1\r\n");
-  b.ask("APPEND k 2");
-  await a.check("SET k 1", ok);
-  await a.check("COMMIT", ok);
-  await b.expect(":2\r\n");
-  await a.check("GET k", "$2\r\n12\r\n");
-}, new SimulatedClock());
+scenario(
+  "BEGIN EXCLUSIVE lets the writes of others wait",
+  async (a, b) => {
+    await a.check("BEGIN nonsense", "-ERR syntax error\r\n");
+    await a.check("BEGIN EXCLUSIVE", ok);
+    await a.check("GET k", "$-1\r\n");
+    b.ask("APPEND k 2");
+    await a.check("SET k 1", ok);
+    await a.check("COMMIT", ok);
+    await b.expect(":2\r\n");
+    await a.check("GET k", "$2\r\n12\r\n");
+  },
+  new SimulatedClock(),
+);
 
 scenario("COMMIT TOKEN tells later, to anybody, what COMMIT answered", async (a, b) => {
   a.ask("BEGIN", "SET k 1", "COMMIT TOKEN t RETURNING committed-version");

@@ -24,91 +24,94 @@ const none = "TRANSACTION there is no transaction in progress.";
 const notDone = "NOT_COMMITTED Transaction with this token was not applied, and never will be";
 const flags = ["noscript", "loading", "stale", "fast"] as const;
 
-export const transactionCommands = family({ group: "transactions", flags }, {
-  BEGIN: {
-    arity: -1,
-    since: "0.1.0",
-    summary: "Starts an interactive transaction; EXCLUSIVE blocks the writes of other clients",
-    run: begin,
-  },
-  COMMIT: {
-    arity: -1,
-    since: "0.1.0",
-    summary: "Commits the transaction; NOT_COMMITTED if something it read has changed",
-    run: commit,
-  },
-  ROLLBACK: {
-    arity: 1,
-    since: "0.1.0",
-    summary: "Rolls the transaction back",
-    run: rollback,
-  },
-  SNAPSHOTREAD: {
-    arity: 2,
-    since: "0.1.0",
-    summary: "ON: reads of the transaction are not checked at COMMIT",
-    run: snapshotRead,
-  },
-  GETREADVERSION: {
-    arity: 1,
-    since: "0.1.0",
-    summary: "Index of the newest record that the transaction, or the next read, sees",
-    run: ({ session }, _args, reply) => reply.integer(session.readVersion),
-  },
-  GETAPPROXIMATESIZE: {
-    arity: 1,
-    since: "0.1.0",
-    summary: "Bytes of the transaction's writes and read set",
-    run: ({ session }, _args, reply) => {
-      if (session.transaction === undefined) throw new ReplyError(none);
-      reply.integer(session.transaction.approximateSize);
+export const transactionCommands = family(
+  { group: "transactions", flags },
+  {
+    BEGIN: {
+      arity: -1,
+      since: "0.1.0",
+      summary: "Starts an interactive transaction; EXCLUSIVE blocks the writes of other clients",
+      run: begin,
+    },
+    COMMIT: {
+      arity: -1,
+      since: "0.1.0",
+      summary: "Commits the transaction; NOT_COMMITTED if something it read has changed",
+      run: commit,
+    },
+    ROLLBACK: {
+      arity: 1,
+      since: "0.1.0",
+      summary: "Rolls the transaction back",
+      run: rollback,
+    },
+    SNAPSHOTREAD: {
+      arity: 2,
+      since: "0.1.0",
+      summary: "ON: reads of the transaction are not checked at COMMIT",
+      run: snapshotRead,
+    },
+    GETREADVERSION: {
+      arity: 1,
+      since: "0.1.0",
+      summary: "Index of the newest record that the transaction, or the next read, sees",
+      run: ({ session }, _args, reply) => reply.integer(session.readVersion),
+    },
+    GETAPPROXIMATESIZE: {
+      arity: 1,
+      since: "0.1.0",
+      summary: "Bytes of the transaction's writes and read set",
+      run: ({ session }, _args, reply) => {
+        if (session.transaction === undefined) throw new ReplyError(none);
+        reply.integer(session.transaction.approximateSize);
+      },
+    },
+    multi: {
+      arity: 1,
+      since: "1.2.0",
+      summary: "Starts queueing commands",
+      run: (client, _args, reply) => {
+        if (client.queue !== undefined) throw new ReplyError("ERR MULTI calls can not be nested");
+        client.queue = new MultiQueue();
+        reply.ok();
+      },
+    },
+    exec: {
+      arity: 1,
+      flags: ["noscript", "loading", "stale"],
+      since: "1.2.0",
+      summary: "Runs the queued commands atomically, unless a watched key has changed",
+      run: exec,
+    },
+    discard: {
+      arity: 1,
+      since: "2.0.0",
+      summary: "Discards the queued commands",
+      run: (client, _args, reply) => {
+        if (client.queue === undefined) throw new ReplyError("ERR DISCARD without MULTI");
+        client.queue = undefined;
+        client.session.unwatch();
+        reply.ok();
+      },
+    },
+    watch: {
+      arity: -2,
+      keys: { first: 1, last: -1, step: 1 },
+      since: "2.2.0",
+      summary: "Makes the next EXEC fail if one of the keys changes before it",
+      run: watch,
+    },
+    unwatch: {
+      arity: 1,
+      since: "2.2.0",
+      summary: "Stops watching all keys",
+      run: ({ session }, _args, reply) => {
+        session.unwatch();
+        reply.ok();
+      },
     },
   },
-  multi: {
-    arity: 1,
-    since: "1.2.0",
-    summary: "Starts queueing commands",
-    run: (client, _args, reply) => {
-      if (client.queue !== undefined) throw new ReplyError("ERR MULTI calls can not be nested");
-      client.queue = new MultiQueue();
-      reply.ok();
-    },
-  },
-  exec: {
-    arity: 1,
-    flags: ["noscript", "loading", "stale"],
-    since: "1.2.0",
-    summary: "Runs the queued commands atomically, unless a watched key has changed",
-    run: exec,
-  },
-  discard: {
-    arity: 1,
-    since: "2.0.0",
-    summary: "Discards the queued commands",
-    run: (client, _args, reply) => {
-      if (client.queue === undefined) throw new ReplyError("ERR DISCARD without MULTI");
-      client.queue = undefined;
-      client.session.unwatch();
-      reply.ok();
-    },
-  },
-  watch: {
-    arity: -2,
-    keys: { first: 1, last: -1, step: 1 },
-    since: "2.2.0",
-    summary: "Makes the next EXEC fail if one of the keys changes before it",
-    run: watch,
-  },
-  unwatch: {
-    arity: 1,
-    since: "2.2.0",
-    summary: "Stops watching all keys",
-    run: ({ session }, _args, reply) => {
-      session.unwatch();
-      reply.ok();
-    },
-  },
-});
+);
 
 function begin(
   client: RespClient,
@@ -152,19 +155,23 @@ function commit(
   }
   client.hasFailedBegin = false;
   if (transaction !== undefined) {
-    return transactionsOf(client).commit(transaction, token).then(
-      (place) => replyPlace(reply, returning, place?.stamp),
-      (error: unknown) => {
-        if (!isCronosError(error, "CONFLICT")) throw error;
-        throw new ReplyError(`NOT_COMMITTED ${notCommitted(error)}`);
-      },
-    );
+    return transactionsOf(client)
+      .commit(transaction, token)
+      .then(
+        (place) => replyPlace(reply, returning, place?.stamp),
+        (error: unknown) => {
+          if (!isCronosError(error, "CONFLICT")) throw error;
+          throw new ReplyError(`NOT_COMMITTED ${notCommitted(error)}`);
+        },
+      );
   }
   if (token === undefined) throw new ReplyError(none);
-  return transactionsOf(client).outcomeOf(token).then(({ stamp }) => {
-    if (stamp === undefined) throw new ReplyError(notDone);
-    replyPlace(reply, returning, stamp);
-  });
+  return transactionsOf(client)
+    .outcomeOf(token)
+    .then(({ stamp }) => {
+      if (stamp === undefined) throw new ReplyError(notDone);
+      replyPlace(reply, returning, stamp);
+    });
 }
 
 /** The token of what EXEC runs. If it cannot be given, nothing of the queue is done. */

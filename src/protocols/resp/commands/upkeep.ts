@@ -53,50 +53,53 @@ const slowlogWords: Subcommands = {
 
 const adminFlags = ["admin", "loading", "stale"] as const;
 
-export const upkeepCommands = family({ group: "server" }, {
-  memory: {
-    flags: ["readonly"],
-    since: "4.0.0",
-    summary: "Returns the size of a key, and reports on memory",
-    ...withSubcommands("memory", memoryWords),
-  },
-  slowlog: {
-    flags: adminFlags,
-    since: "2.2.12",
-    summary: "Returns and resets the log of slow commands",
-    ...withSubcommands("slowlog", slowlogWords),
-  },
-  lastsave: {
-    arity: 1,
-    flags: ["loading", "stale", "fast"],
-    since: "1.0.0",
-    summary: "Returns the time of the last save: always now, in Unix seconds",
-    run: ({ server }, _args, reply) => reply.integer(Math.floor(server.clock.now() / 1000)),
-  },
-  save: {
-    arity: 1,
-    flags: ["admin", "noscript"],
-    since: "1.0.0",
-    summary: "A no-op: every acknowledged write is already on disk",
-    run: (client, _args, reply) => {
-      noteSave(client);
-      reply.ok();
+export const upkeepCommands = family(
+  { group: "server" },
+  {
+    memory: {
+      flags: ["readonly"],
+      since: "4.0.0",
+      summary: "Returns the size of a key, and reports on memory",
+      ...withSubcommands("memory", memoryWords),
+    },
+    slowlog: {
+      flags: adminFlags,
+      since: "2.2.12",
+      summary: "Returns and resets the log of slow commands",
+      ...withSubcommands("slowlog", slowlogWords),
+    },
+    lastsave: {
+      arity: 1,
+      flags: ["loading", "stale", "fast"],
+      since: "1.0.0",
+      summary: "Returns the time of the last save: always now, in Unix seconds",
+      run: ({ server }, _args, reply) => reply.integer(Math.floor(server.clock.now() / 1000)),
+    },
+    save: {
+      arity: 1,
+      flags: ["admin", "noscript"],
+      since: "1.0.0",
+      summary: "A no-op: every acknowledged write is already on disk",
+      run: (client, _args, reply) => {
+        noteSave(client);
+        reply.ok();
+      },
+    },
+    bgsave: {
+      arity: -1,
+      flags: ["admin", "noscript"],
+      since: "1.0.0",
+      summary: "A no-op: every acknowledged write is already on disk",
+      run: (client, args, reply) => {
+        if (args.length > 1 || (args.length === 1 && !isWord(args[0], "SCHEDULE"))) {
+          throw syntaxError();
+        }
+        noteSave(client);
+        reply.simple("Background saving started");
+      },
     },
   },
-  bgsave: {
-    arity: -1,
-    flags: ["admin", "noscript"],
-    since: "1.0.0",
-    summary: "A no-op: every acknowledged write is already on disk",
-    run: (client, args, reply) => {
-      if (args.length > 1 || (args.length === 1 && !isWord(args[0], "SCHEDULE"))) {
-        throw syntaxError();
-      }
-      noteSave(client);
-      reply.simple("Background saving started");
-    },
-  },
-});
+);
 
 /** Resets rdb_changes_since_last_save of INFO. */
 function noteSave({ server }: RespClient): void {
@@ -139,9 +142,18 @@ function slowlogGet({ server }: RespClient, args: readonly Buffer[], reply: Repl
   }
   const { entries } = server.clients.slowLog;
   const shown = text === "-1" ? entries : entries.slice(0, Number(text));
-  reply.value(shown.map(({ id, at, durationMs, words, client, clientName }) => {
-    return [id, Math.floor(at / 1_000), Math.round(durationMs * 1_000), words, client, clientName];
-  }));
+  reply.value(
+    shown.map(({ id, at, durationMs, words, client, clientName }) => {
+      return [
+        id,
+        Math.floor(at / 1_000),
+        Math.round(durationMs * 1_000),
+        words,
+        client,
+        clientName,
+      ];
+    }),
+  );
 }
 
 function replyOk(_client: RespClient, _args: readonly Buffer[], reply: ReplyWriter): void {

@@ -3,10 +3,19 @@
  * value is an error. Integers are added at commit: two transactions that add to the same one do not
  * conflict. Doubles and decimals are read first, and two that add to the same one do.
  */
-import { decodeD128, decodeF64, decodeI64 } from "../../../models/zmap/numbers.ts";
-import { encodeD128, encodeF64, encodeI64 } from "../../../models/zmap/numbers.ts";
-import { incrementD128, incrementF64, incrementI64 } from "../../../models/zmap/numbers.ts";
-import { parseF64, parseI64 } from "../../../models/zmap/numbers.ts";
+import {
+  decodeD128,
+  decodeF64,
+  decodeI64,
+  encodeD128,
+  encodeF64,
+  encodeI64,
+  incrementD128,
+  incrementF64,
+  incrementI64,
+  parseF64,
+  parseI64,
+} from "../../../models/zmap/numbers.ts";
 import type { Increment } from "../../../models/zmap/numbers.ts";
 import { zchange, zget, zset, zupdate } from "../../../models/zmap/zmap.ts";
 import type { CommandHandler } from "../command.ts";

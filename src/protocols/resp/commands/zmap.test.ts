@@ -128,14 +128,14 @@ scenario("ZWATCH is refused in transactions", async (a) => {
   await a.check("ZWATCH k", refused);
 });
 
-scenario("ZWATCH ends with its connection, and does not hold up the end of the server", async (
-  a,
-  b,
-) => {
-  a.ask("PING", "ZWATCH k");
-  b.ask("PING", "ZWATCH k");
-  await a.expect("+PONG\r\n");
-  await b.expect("+PONG\r\n");
-  a.end();
-  await a.expectEnd();
-});
+scenario(
+  "ZWATCH ends with its connection, and does not hold up the end of the server",
+  async (a, b) => {
+    a.ask("PING", "ZWATCH k");
+    b.ask("PING", "ZWATCH k");
+    await a.expect("+PONG\r\n");
+    await b.expect("+PONG\r\n");
+    a.end();
+    await a.expectEnd();
+  },
+);

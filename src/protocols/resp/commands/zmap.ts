@@ -9,8 +9,18 @@ import type { Key } from "../../../base/key.ts";
 import type { RespClient } from "../command.ts";
 import { arityError, notAnInteger, ReplyError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
-import { argumentAt, family, keyAt, readFast, readSlow, removeFast } from "./arguments.ts";
-import { firstKey, removeSlow, wordAt, writeFast } from "./arguments.ts";
+import {
+  argumentAt,
+  family,
+  firstKey,
+  keyAt,
+  readFast,
+  readSlow,
+  removeFast,
+  removeSlow,
+  wordAt,
+  writeFast,
+} from "./arguments.ts";
 
 const since = "0.2.0";
 
@@ -19,82 +29,85 @@ const rangeCommand = { command: "zgetrange", categories: ["read", "zmap", "slow"
 /** Most arguments of ZGETRANGE: two ends, three options with a value, REVERSE. */
 const RANGE_ARGUMENTS_MAX = 9;
 
-export const zmapCommands = family({ group: "zmap", since, keys: firstKey }, {
-  ZSET: {
-    arity: 3,
-    flags: writeFast,
-    summary: "Stores a value under a key",
-    run: ({ session }, args, reply) => {
-      const entry = { key: keyAt(args, 0), value: argumentAt(args, 1) };
-      const space = session.zmap;
-      session.write((tx) => zset(tx, space, entry));
-      reply.ok();
+export const zmapCommands = family(
+  { group: "zmap", since, keys: firstKey },
+  {
+    ZSET: {
+      arity: 3,
+      flags: writeFast,
+      summary: "Stores a value under a key",
+      run: ({ session }, args, reply) => {
+        const entry = { key: keyAt(args, 0), value: argumentAt(args, 1) };
+        const space = session.zmap;
+        session.write((tx) => zset(tx, space, entry));
+        reply.ok();
+      },
+    },
+    ZGET: {
+      arity: 2,
+      flags: readFast,
+      summary: "Returns the value under a key",
+      run: ({ session }, args, reply) => {
+        const space = session.zmap;
+        reply.bulkOrNull(zget(session.view(), space, keyAt(args, 0)));
+      },
+    },
+    ZDEL: {
+      arity: 2,
+      flags: removeFast,
+      summary: "Deletes a key, if it exists",
+      run: ({ session }, args, reply) => {
+        const space = session.zmap;
+        session.write((tx) => zdel(tx, space, keyAt(args, 0)));
+        reply.ok();
+      },
+    },
+    ZDELRANGE: {
+      arity: 3,
+      flags: removeSlow,
+      summary: "Deletes a range of keys; the end is exclusive",
+      keys: "none",
+      findRange: halfOpenRange,
+      run: ({ session }, args, reply) => {
+        const space = session.zmap;
+        session.write((tx) => zdelRange(tx, space, { begin: endAt(args, 0), end: endAt(args, 1) }));
+        reply.ok();
+      },
+    },
+    ZGETRANGE: {
+      arity: -3,
+      flags: readSlow,
+      summary: "Returns the keys and values of a range, in order",
+      keys: "none",
+      findRange: selectedRange,
+      run: getRange,
+    },
+    ZGETKEY: {
+      arity: -2,
+      flags: readFast,
+      summary: "Returns the key that a key selector selects",
+      run: getKey,
+    },
+    ZGETRANGESIZE: {
+      arity: 3,
+      flags: readSlow,
+      summary: "Estimates the size of a range, in bytes",
+      keys: "none",
+      findRange: halfOpenRange,
+      run: ({ session }, args, reply) => {
+        const space = session.zmap;
+        const range = { begin: endAt(args, 0), end: endAt(args, 1) };
+        reply.integer(estimateSize(session.view(), space, range));
+      },
+    },
+    ZMUTATE: {
+      arity: 4,
+      flags: writeFast,
+      summary: "Applies an atomic operation to a value, without conflicts",
+      run: mutate,
     },
   },
-  ZGET: {
-    arity: 2,
-    flags: readFast,
-    summary: "Returns the value under a key",
-    run: ({ session }, args, reply) => {
-      const space = session.zmap;
-      reply.bulkOrNull(zget(session.view(), space, keyAt(args, 0)));
-    },
-  },
-  ZDEL: {
-    arity: 2,
-    flags: removeFast,
-    summary: "Deletes a key, if it exists",
-    run: ({ session }, args, reply) => {
-      const space = session.zmap;
-      session.write((tx) => zdel(tx, space, keyAt(args, 0)));
-      reply.ok();
-    },
-  },
-  ZDELRANGE: {
-    arity: 3,
-    flags: removeSlow,
-    summary: "Deletes a range of keys; the end is exclusive",
-    keys: "none",
-    findRange: halfOpenRange,
-    run: ({ session }, args, reply) => {
-      const space = session.zmap;
-      session.write((tx) => zdelRange(tx, space, { begin: endAt(args, 0), end: endAt(args, 1) }));
-      reply.ok();
-    },
-  },
-  ZGETRANGE: {
-    arity: -3,
-    flags: readSlow,
-    summary: "Returns the keys and values of a range, in order",
-    keys: "none",
-    findRange: selectedRange,
-    run: getRange,
-  },
-  ZGETKEY: {
-    arity: -2,
-    flags: readFast,
-    summary: "Returns the key that a key selector selects",
-    run: getKey,
-  },
-  ZGETRANGESIZE: {
-    arity: 3,
-    flags: readSlow,
-    summary: "Estimates the size of a range, in bytes",
-    keys: "none",
-    findRange: halfOpenRange,
-    run: ({ session }, args, reply) => {
-      const space = session.zmap;
-      const range = { begin: endAt(args, 0), end: endAt(args, 1) };
-      reply.integer(estimateSize(session.view(), space, range));
-    },
-  },
-  ZMUTATE: {
-    arity: 4,
-    flags: writeFast,
-    summary: "Applies an atomic operation to a value, without conflicts",
-    run: mutate,
-  },
-});
+);
 
 const endOption = "END_KEY_SELECTOR";
 

@@ -10,15 +10,18 @@ import { family, firstKey, isWord, keyAt } from "./arguments.ts";
 /** Longest time-out: what a timer can count. */
 const TIMEOUT_MS_MAX = 2 ** 31 - 1;
 
-export const zwatchCommands = family({ group: "zmap", keys: firstKey }, {
-  ZWATCH: {
-    arity: -2,
-    flags: ["readonly", "blocking"],
-    since: "0.2.0",
-    summary: "Waits until the value of a key changes, or until a timeout in ms",
-    run: watch,
+export const zwatchCommands = family(
+  { group: "zmap", keys: firstKey },
+  {
+    ZWATCH: {
+      arity: -2,
+      flags: ["readonly", "blocking"],
+      since: "0.2.0",
+      summary: "Waits until the value of a key changes, or until a timeout in ms",
+      run: watch,
+    },
   },
-});
+);
 
 async function watch(
   client: RespClient,

@@ -16,7 +16,10 @@ test("inBucket() says in the words of BUCKET what went wrong", async () => {
     [duplicate("_id_", [["_id", 5]]), "DUPLICATEKEY Duplicate key: _id '5'"],
     [duplicate("a", [["a", "x"]]), "DUPLICATEKEY Duplicate key: 'a' x"],
     [
-      duplicate("a_b", [["a", null], ["b", new Binary(0, Buffer.from("ab"))]]),
+      duplicate("a_b", [
+        ["a", null],
+        ["b", new Binary(0, Buffer.from("ab"))],
+      ]),
       "DUPLICATEKEY Duplicate key: 'a, b' [null, 0x6162]",
     ],
     [

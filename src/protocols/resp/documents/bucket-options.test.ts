@@ -6,7 +6,11 @@ import type { OptionWord } from "./bucket-options.ts";
 const words: readonly OptionWord[] = ["SORTBY", "RESULTSORT", "LIMIT", "TOTAL", "HINT", "NEW"];
 
 function read(...args: readonly string[]): object {
-  return bucketOptions(args.map((each) => Buffer.from(each)), 0, words);
+  return bucketOptions(
+    args.map((each) => Buffer.from(each)),
+    0,
+    words,
+  );
 }
 
 test("bucketOptions() reads options in any order and any case", () => {

@@ -88,9 +88,7 @@ export function bucketOptions(
   }
   const { sortBy, resultSort } = options;
   if (sortBy !== undefined && sortBy.field === resultSort?.field) {
-    throw new ReplyError(
-      `ERR SORTBY and RESULTSORT cannot use the same field: '${sortBy.field}'`,
-    );
+    throw new ReplyError(`ERR SORTBY and RESULTSORT cannot use the same field: '${sortBy.field}'`);
   }
   if (options.isAll === true && options.limit !== undefined) {
     throw new ReplyError("ERR ALL and LIMIT cannot be used together: TOTAL limits ALL");

@@ -90,9 +90,7 @@ function checkSlice(value: BsonValue): void {
   const areWhole = numbers.every((each) => typeof each === "number" && isInt32(each));
   const isPair = !isArray(slice) || (slice.length === 2 && (slice[1] as number) > 0);
   if (areWhole && isPair) return;
-  throw new ReplyError(
-    "ERR $slice must be a whole number, or [skip, limit] with a limit above 0",
-  );
+  throw new ReplyError("ERR $slice must be a whole number, or [skip, limit] with a limit above 0");
 }
 
 /** The document with the value at a path changed; in arrays, that of every element. */

@@ -5,11 +5,7 @@ import { encodeDocument } from "../../../bson/write.ts";
 import { bucketUpdateIn, updatesFor } from "./bucket-update.ts";
 
 /** Updates for documents with the _id 0, 1, 2 …: "ids: update". */
-function groups(
-  update: string,
-  filter: string,
-  documents: readonly string[],
-): readonly string[] {
+function groups(update: string, filter: string, documents: readonly string[]): readonly string[] {
   const encoded = documents.map((text, _id) => {
     return encodeDocument(new Map([["_id", _id], ...parseExtendedDocument(text)]));
   });

@@ -24,7 +24,18 @@ test("documentIn() checks BSON", () => {
 
 test("valueIn() takes a document with the names 0, 1, 2 for an array", () => {
   assert.deepEqual(valueIn(Buffer.from("[1, 2]"), "Pipeline"), [1, 2]);
-  assert.deepEqual(valueIn(encodeDocument(new Map([["0", 1], ["1", 2]])), "Pipeline"), [1, 2]);
+  assert.deepEqual(
+    valueIn(
+      encodeDocument(
+        new Map([
+          ["0", 1],
+          ["1", 2],
+        ]),
+      ),
+      "Pipeline",
+    ),
+    [1, 2],
+  );
   assert.throws(() => valueIn(Buffer.from("5"), "Pipeline"), /an object or an array, not 5/);
 });
 

@@ -4,8 +4,12 @@
  * with its own length and ends with 0.
  */
 import { isUtf8 } from "node:buffer";
-import { parseExtendedDocument, parseExtendedJson } from "../../../bson/extended-json.ts";
-import { printExtendedJson, printExtendedValue } from "../../../bson/extended-json.ts";
+import {
+  parseExtendedDocument,
+  parseExtendedJson,
+  printExtendedJson,
+  printExtendedValue,
+} from "../../../bson/extended-json.ts";
 import { plainJsonDocument } from "../../../bson/plain-json.ts";
 import { checkDocument, findElement, int32At, readDocument } from "../../../bson/read.ts";
 import { bsonTypes, isArray, isDocument, ObjectId } from "../../../bson/types.ts";

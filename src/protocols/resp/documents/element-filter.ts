@@ -71,5 +71,5 @@ const opposites: ReadonlyMap<string, string> = new Map([
 function negated(operators: BsonDocument): BsonDocument {
   const [first] = operators;
   const opposite = first && operators.size === 1 ? opposites.get(first[0]) : undefined;
-  return new Map([[opposite ?? "$not", opposite === undefined ? operators : first?.[1] ?? null]]);
+  return new Map([[opposite ?? "$not", opposite === undefined ? operators : (first?.[1] ?? null)]]);
 }

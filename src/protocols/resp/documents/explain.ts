@@ -235,10 +235,12 @@ function predicateOf(node: FilterNode): ReplyFields {
       const children = node.filters.map(predicateOf);
       const [only] = children;
       if (only !== undefined && children.length === 1 && node.kind !== "nor") return only;
-      return children.length === 0 ? { type: "ALWAYS_TRUE" } : {
-        type: node.kind.toUpperCase(),
-        children,
-      };
+      return children.length === 0
+        ? { type: "ALWAYS_TRUE" }
+        : {
+            type: node.kind.toUpperCase(),
+            children,
+          };
     }
     case "not":
       return negated(node.filter);

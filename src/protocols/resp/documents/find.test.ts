@@ -37,7 +37,11 @@ bucketScenario("BUCKET.QUERY sorts all batches; SORTBY needs an index", async (c
     "-ERR query cannot be executed: SORTBY 'a' requires an index that provides natural ordering. " +
       "Hint: create an index on 'a'",
   );
-  const sorted = [{ a: 2, b: 1 }, { a: 1, b: 1 }, { a: 1, b: 2 }];
+  const sorted = [
+    { a: 2, b: 1 },
+    { a: 1, b: 1 },
+    { a: 1, b: 2 },
+  ];
   assert.deepEqual(await client.find("b", {}, "SORT", { a: -1, b: 1 }), sorted);
   assert.deepEqual(await client.find("b", {}, "RESULTSORT", "a", "DESC", "SKIP", 1, "LIMIT", 1), [
     { a: 1, b: 2 },
@@ -45,5 +49,8 @@ bucketScenario("BUCKET.QUERY sorts all batches; SORTBY needs an index", async (c
   await client.ask("BUCKET.INDEX", "CREATE", "b", { a: { bson_type: "int32" } });
   await client.ask("BUCKET.INSERT", "b", "DOCS", { a: 3, b: 7 });
   const both = ["SORTBY", "a", "DESC", "RESULTSORT", "b", "ASC", "LIMIT", 2];
-  assert.deepEqual(await client.find("b", {}, ...both), [{ a: 2, b: 1 }, { a: 3, b: 7 }]);
+  assert.deepEqual(await client.find("b", {}, ...both), [
+    { a: 2, b: 1 },
+    { a: 3, b: 7 },
+  ]);
 });

@@ -1,7 +1,10 @@
 /** BUCKET.QUERY, and what else finds documents with a filter and options. */
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
-import type { DocumentCursor, FindRequest } from "../../../engine/documents/documents-api.ts";
-import type { MaybePromise } from "../../../engine/documents/documents-api.ts";
+import type {
+  DocumentCursor,
+  FindRequest,
+  MaybePromise,
+} from "../../../engine/documents/documents-api.ts";
 import type { Collation } from "../../../mql/collation.ts";
 import { compileSort } from "../../../mql/compile-sort.ts";
 import { makeCollation } from "../../../mql/make-collation.ts";
@@ -89,10 +92,7 @@ export function indexForSort(
 }
 
 /** What a command asks the engine for. */
-export function findRequest(
-  client: RespClient,
-  { bucket, asked, options }: Asked,
-): FindRequest {
+export function findRequest(client: RespClient, { bucket, asked, options }: Asked): FindRequest {
   const { filter } = asked;
   const { sort, sortBy, resultSort, total, skip, collation } = options;
   const sorted = indexForSort(client, bucket, options);

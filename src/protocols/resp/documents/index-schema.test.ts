@@ -29,10 +29,7 @@ test("indexRequestsIn() names what is wrong", () => {
   const cases: readonly (readonly [schema: unknown, message: string])[] = [
     [[], "Invalid index schema"],
     [{}, "Index schemas cannot be empty"],
-    [
-      { age: 1 },
-      `Invalid index schema: 'age' must be an object such as {"bson_type": "int32"}`,
-    ],
+    [{ age: 1 }, `Invalid index schema: 'age' must be an object such as {"bson_type": "int32"}`],
     [{ a: {} }, "'bson_type' cannot be null"],
     [{ a: { bson_type: "int322" } }, "Unknown BSON type: int322"],
     [

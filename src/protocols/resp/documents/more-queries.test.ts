@@ -1,7 +1,11 @@
 import assert from "node:assert/strict";
 import { bucketScenario } from "../../../../test/support/bucket-client.ts";
 
-const people = [{ name: "Ann", age: 30 }, { name: "Bob", age: 40 }, { name: "Cid", age: 30 }];
+const people = [
+  { name: "Ann", age: 30 },
+  { name: "Bob", age: 40 },
+  { name: "Cid", age: 30 },
+];
 
 bucketScenario("BUCKET.COUNT and DISTINCT tell about documents", async (client) => {
   await client.ask("BUCKET.INSERT", "b", "DOCS", ...people);

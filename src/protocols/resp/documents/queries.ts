@@ -238,10 +238,11 @@ export function advance(
   const cursors = BucketCursors.of(client);
   const cursor = cursors.use(kind, id);
   const admission = kind === "QUERY" ? undefined : writeAdmission(client);
-  const next = (): MaybePromise<void> => afterwards(cursor.next(), (batch) => {
-    if (batch.isOver) cursors.close(kind, id);
-    writeBatch(reply, id, batch);
-  });
+  const next = (): MaybePromise<void> =>
+    afterwards(cursor.next(), (batch) => {
+      if (batch.isOver) cursors.close(kind, id);
+      writeBatch(reply, id, batch);
+    });
   return admission === undefined ? next() : admission.then(next);
 }
 
@@ -251,11 +252,7 @@ export function close(client: RespClient, args: readonly Buffer[], reply: ReplyW
   reply.ok();
 }
 
-export function listCursors(
-  client: RespClient,
-  args: readonly Buffer[],
-  reply: ReplyWriter,
-): void {
+export function listCursors(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
   if (args.length > 1) throw arityError("BUCKET.CURSORS");
   const kinds = args.length === 0 ? cursorKinds : [kindAt(args)];
   reply.map(kinds.length);

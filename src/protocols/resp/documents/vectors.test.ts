@@ -39,10 +39,7 @@ bucketScenario("BUCKET.VECTOR checks its arguments", async (client) => {
   const cases: readonly (readonly [args: readonly unknown[], message: string])[] = [
     [["x", [1]], "No vector index exists for the field 'x'"],
     [["at", [1]], "Vector must have the 3 dimensions of the index 'v': it has 1"],
-    [
-      ["at", "abc"],
-      "Vector must be an array of numbers, or little-endian 32-bit floats",
-    ],
+    [["at", "abc"], "Vector must be an array of numbers, or little-endian 32-bit floats"],
     [["at", [1, 2, 3], "TOP", -1], "TOP argument must be a non-negative integer"],
     [["at", [1, 2, 3], "OVERQUERY", 0.5], "OVERQUERY argument must be >= 1.0"],
     [

@@ -101,9 +101,7 @@ function wholeIn(
 function vectorIn(argument: Buffer): Float32Array {
   const floats = argument[0] === BRACKET ? numbersIn(argument) : floatsIn(argument);
   if (floats !== undefined) return floats;
-  throw new ReplyError(
-    "ERR Vector must be an array of numbers, or little-endian 32-bit floats",
-  );
+  throw new ReplyError("ERR Vector must be an array of numbers, or little-endian 32-bit floats");
 }
 
 function numbersIn(argument: Buffer): Float32Array | undefined {

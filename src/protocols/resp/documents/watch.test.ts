@@ -20,10 +20,16 @@ bucketScenario("BUCKET.WATCH returns changes from a token on", async (client, co
   await writer.ask("BUCKET.INSERT", "other", "DOCS", { n: 3 });
   await writer.ask("BUCKET.DELETE", "b", {});
   const first = await watch("AFTER", token, "COUNT", 2);
-  assert.deepEqual(first.changes.map(({ operation }) => operation), ["insert", "update"]);
+  assert.deepEqual(
+    first.changes.map(({ operation }) => operation),
+    ["insert", "update"],
+  );
   assert.deepEqual(first.changes[1]?.["updated"], { n: 2 });
   const rest = await watch("AFTER", first.token);
-  assert.deepEqual(rest.changes.map(({ operation }) => operation), ["delete"]);
+  assert.deepEqual(
+    rest.changes.map(({ operation }) => operation),
+    ["delete"],
+  );
 });
 
 bucketScenario("BUCKET.WATCH waits for a change", async (client, connect) => {
@@ -35,5 +41,8 @@ bucketScenario("BUCKET.WATCH waits for a change", async (client, connect) => {
   await until(async () => String(await clients()).includes("blocked_clients:1"));
   await writer.ask("BUCKET.INSERT", "b", "DOCS", { n: 1 });
   const { changes } = (await waiting) as Changes;
-  assert.deepEqual(changes.map(({ bucket }) => bucket), ["b"]);
+  assert.deepEqual(
+    changes.map(({ bucket }) => bucket),
+    ["b"],
+  );
 });

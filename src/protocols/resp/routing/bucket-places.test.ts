@@ -28,7 +28,10 @@ test("a pipeline keeps its order while its bucket moves", async (t) => {
       await db.all.time.advance(3);
     }
   }
-  assert.deepEqual(await db.all.until(Promise.all(counts)), counts.map((_, at) => `${at + 1}`));
+  assert.deepEqual(
+    await db.all.until(Promise.all(counts)),
+    counts.map((_, at) => `${at + 1}`),
+  );
 });
 
 test("a cursor is continued, listed and closed on its shard", async (t) => {

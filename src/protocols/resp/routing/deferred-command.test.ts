@@ -50,7 +50,13 @@ for (const seed of seeds(1, 30)) {
       const got = await world.done(must(clients[random.below(3)]).raw(...sent));
       assert.deepEqual([sent, got], [sent, await one.done(reference.raw(...sent))]);
     }
-    assert.deepEqual([world.homesOf("b"), world.homesOf("c")], [[2, 2, 2], [0, 1, 2]]);
+    assert.deepEqual(
+      [world.homesOf("b"), world.homesOf("c")],
+      [
+        [2, 2, 2],
+        [0, 1, 2],
+      ],
+    );
   });
 
   test(`concurrent transactions and scripts return true offsets, seed ${seed}`, async (t) => {

@@ -13,8 +13,16 @@ import type { Routes } from "../../../sharding/placement/routes.ts";
 import type { WaitEnd } from "../../clients.ts";
 import { ConnectedClient } from "../client.ts";
 import { needsRoom } from "../command-writes.ts";
-import type { ClientConnection, CommandSpec, CountedCommand, WholeScript } from "../command.ts";
-import type { CommandRouter, Message, NamedConsumption, RespClient } from "../command.ts";
+import type {
+  ClientConnection,
+  CommandRouter,
+  CommandSpec,
+  CountedCommand,
+  Message,
+  NamedConsumption,
+  RespClient,
+  WholeScript,
+} from "../command.ts";
 import { dispatch } from "../dispatch.ts";
 import { transactionRole } from "../in-transaction.ts";
 import { MultiQueue } from "../multi-queue.ts";
@@ -27,8 +35,16 @@ import { noteTime, TIMED_EVERY } from "../run-command.ts";
 import { withSecondWord } from "../subcommands.ts";
 import { endIfFailed } from "../transaction-failure.ts";
 import { runAfterHolds } from "./run-after-holds.ts";
-import { admitted, contextOf, enterContext, errorReply, isCalm, runAtCommit } from "./run-here.ts";
-import { clientGone, ownWritesSettled } from "./run-here.ts";
+import {
+  admitted,
+  clientGone,
+  contextOf,
+  enterContext,
+  errorReply,
+  isCalm,
+  ownWritesSettled,
+  runAtCommit,
+} from "./run-here.ts";
 import type { ClientContext, Here } from "./run-here.ts";
 import { fetchTopics } from "./topic-places.ts";
 

@@ -4,8 +4,10 @@ import { test } from "node:test";
 import { PipeClient } from "../../../../test/support/pipe-client.ts";
 import { randomRedisCommand, RandomWords } from "../../../../test/support/random-redis-commands.ts";
 import { memoryEngine } from "../../../../test/support/memory-engine.ts";
-import { randomCollectionCommand } from "../../../../test/support/random-collection-commands.ts";
-import { randomScript } from "../../../../test/support/random-collection-commands.ts";
+import {
+  randomCollectionCommand,
+  randomScript,
+} from "../../../../test/support/random-collection-commands.ts";
 import { randomMapCommand } from "../../../../test/support/random-map-commands.ts";
 import { createMaps, mapNamespaces } from "../../../../test/support/sharded-maps.ts";
 import { SimulatedShards } from "../../../../test/support/simulated-shards.ts";
@@ -52,7 +54,11 @@ function eventCommand(words: RandomWords): readonly string[] {
 function changingTree(words: RandomWords, round: number, draw: () => readonly string[]) {
   const path = (): string => `r${round}` + words.of(["a", "b", "a.x", "b.x", "a..x"]);
   const queue = Array.from({ length: 16 }, () => {
-    const changes = [["CREATE", path()], ["MOVE", path(), path()], ["REMOVE", path()]];
+    const changes = [
+      ["CREATE", path()],
+      ["MOVE", path(), path()],
+      ["REMOVE", path()],
+    ];
     const ofTree = words.of([...changes, ["CREATE", path()], ["USE", path()], ["USE", path()]]);
     if (words.below(8) === 0) return eventCommand(words);
     return words.below(2) === 0 ? ["NAMESPACE", ...ofTree] : draw();
@@ -60,7 +66,10 @@ function changingTree(words: RandomWords, round: number, draw: () => readonly st
   const use = ["NAMESPACE", "USE", `r${round}a`];
   // Shards remember what a path means once it is used.
   const before = [["DISCARD"], ["NAMESPACE", "CREATE", `r${round}a`], use, ["DBSIZE"], draw()];
-  const reads = [["KEYS", "*"], ["ZGETRANGE", "*", "*"]];
+  const reads = [
+    ["KEYS", "*"],
+    ["ZGETRANGE", "*", "*"],
+  ];
   return [...before, ["DISCARD"], ["MULTI"], ...queue, ["EXEC"], ...reads, use, ...reads];
 }
 

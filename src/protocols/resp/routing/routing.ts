@@ -5,7 +5,14 @@ import type { Service } from "../../../cluster/links.ts";
 import { SHARDS_MAX } from "../../../cluster/slot-map.ts";
 import type { Shards } from "../../../sharding/shards.ts";
 import type { WaitEnd } from "../../clients.ts";
-import type { CommandRouter, NamedConsumption, RespClient, RespRouting } from "../command.ts";
+import type {
+  CommandRouter,
+  Message,
+  NamedConsumption,
+  RespClient,
+  RespRouting,
+  ShardPort,
+} from "../command.ts";
 import { ReplySlab } from "../reply-writer.ts";
 import { ListeningServer } from "../resp-server.ts";
 import type { RespServerOptions } from "../resp-server.ts";
@@ -16,7 +23,6 @@ import { Router } from "./router.ts";
 import type { RouterHost } from "./router.ts";
 import { SharedClients } from "./shared-clients.ts";
 import { byProcess } from "../../../cluster/links.ts";
-import type { Message, ShardPort } from "../command.ts";
 import { deliver } from "../messages.ts";
 import { portableError } from "../transaction-failure.ts";
 

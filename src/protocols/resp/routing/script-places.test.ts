@@ -26,7 +26,11 @@ test("all shards know a script, also after restarts, until it is flushed", async
 test("a script may use undeclared keys of any shard, also in MULTI and BEGIN", async (t) => {
   const all = await SimulatedShards.start(t, { count: 3 });
   const [a, b, c] = all.keys();
-  for (const [door, key] of [[0, `{${b}}x`], [0, c], [1, c]] as const) {
+  for (const [door, key] of [
+    [0, `{${b}}x`],
+    [0, c],
+    [1, c],
+  ] as const) {
     const [client, script] = [all.connect(door), ["EVAL", counting, "1", b, key]];
     const last = async (...commands: (string | string[])[]) => {
       return String((await client.pipeline(...commands)).at(-1));

@@ -80,6 +80,10 @@ function checkTopic(client: RespClient, command: SentCommand, { keys }: Declared
   const [isMeta, hasKeys] = [links.own === META, keys.length > 0];
   // With keys on other shards the reply is QUEUED, wherever the topic is.
   if ((isMeta || !hasKeys) && canChangeHere(client, command)) return;
-  const shard = shardOfChange(topics, command, orUndefined(() => client.session.namespace.id));
+  const shard = shardOfChange(
+    topics,
+    command,
+    orUndefined(() => client.session.namespace.id),
+  );
   throw new OnOtherShard(isMeta && !hasKeys && shard !== META ? shard : undefined);
 }

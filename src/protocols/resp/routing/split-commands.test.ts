@@ -40,7 +40,10 @@ test("runSplit() reports invalid arguments before a removed namespace", async (t
   await client.pipeline("NAMESPACE CREATE n", "NAMESPACE USE n");
   const replies = await client.pipeline("MULTI", "NAMESPACE REMOVE n", ...commands, "EXEC");
   assert.deepEqual(replies.at(-1), ["OK", ...cases.map(([, error]) => error)]);
-  assert.deepEqual(await client.pipeline(...commands), cases.map(([, error]) => error));
+  assert.deepEqual(
+    await client.pipeline(...commands),
+    cases.map(([, error]) => error),
+  );
 });
 
 test("the port of a shard answers as Redis Cluster does, unless asked for more", async (t) => {

@@ -267,7 +267,12 @@ export class SpreadExec {
 
   /** A namespace that the queue creates exists only at commit, and has no other buckets. */
   #isOnBuckets({ spec }: CountedCommand): boolean {
-    const { client: { session: { assumed } }, coordinator } = this.#parts;
+    const {
+      client: {
+        session: { assumed },
+      },
+      coordinator,
+    } = this.#parts;
     const isNew = assumed && namespaceIn(coordinator.tip, assumed.name).id !== assumed.id;
     return this.#usesBuckets && spec.group === "document" && isNew !== true;
   }

@@ -19,7 +19,10 @@ test("scripts that compete for undeclared keys all succeed, also in MULTI", asyn
     return ids;
   });
   const ids = (await all.until(Promise.all(clients))).flat().sort((a, b) => a - b);
-  assert.deepEqual(ids, Array.from({ length: 54 }, (_, n) => n + 1));
+  assert.deepEqual(
+    ids,
+    Array.from({ length: 54 }, (_, n) => n + 1),
+  );
   assert.equal(await all.until(all.connect(0).call("GET c3")), "108");
 });
 
@@ -28,7 +31,10 @@ test("a script on thousands of undeclared keys needs few round trips", async (t)
   const { mock } = t.mock.method(SpreadWork.prototype, "fetch");
   const fill = "for n = 1, 2000 do redis.call('hset', n, 'f', n) redis.call('lpush', 'ids', n) end";
   const drain = "for n = 1, 2000 do redis.call('del', redis.call('rpop', 'ids')) end";
-  for (const [source, keys] of [[fill, "2001"], [drain, "0"]] as const) {
+  for (const [source, keys] of [
+    [fill, "2001"],
+    [drain, "0"],
+  ] as const) {
     mock.resetCalls();
     assert.equal((await all.connect(1).pipeline(["EVAL", source, "0"], "DBSIZE"))[1], keys);
     assert.ok(mock.callCount() < 30, `${mock.callCount()} round trips`);

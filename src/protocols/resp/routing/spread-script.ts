@@ -87,7 +87,10 @@ class SpreadScript implements ScriptHost {
 
   async complete(seed: number): Promise<Buffer> {
     const { client, coordinator } = this.#parts;
-    const { session, server: { clock } } = client;
+    const {
+      session,
+      server: { clock },
+    } = client;
     const { namespaceName } = session;
     try {
       if (hasNamespace(client)) this.#work.expect(this.#call.keys);

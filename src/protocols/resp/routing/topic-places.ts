@@ -86,7 +86,11 @@ export function canChangeHere({ router, session }: RespClient, command: SentComm
 
 /** Whether a command of the open transaction runs as a DeferredCommand. */
 export function isDeferred(parts: Parts, command: SentCommand): boolean {
-  const { shards: { topics }, coordinator, client } = parts;
+  const {
+    shards: { topics },
+    coordinator,
+    client,
+  } = parts;
   if (!changesEvents(command) || topics.places.runsEarlierRelease(META)) return false;
   if (!parts.changesTree) return true;
   // A topic of the meta shard must be changed in order with its namespace.

@@ -15,7 +15,12 @@ export function scriptCallOf(
   name: string,
   args: readonly Buffer[],
 ): ScriptCall {
-  const { session, server: { clients: { monitors } } } = client;
+  const {
+    session,
+    server: {
+      clients: { monitors },
+    },
+  } = client;
   // MONITOR shows a script before its commands.
   if (monitors.isOn) {
     const shown = { name: Buffer.from(name), spec: { flags: [] }, args };

@@ -7,7 +7,12 @@ import { ReplyError } from "../reply-error.ts";
 
 /** Returns the script and its number of keys. Errors come in the order of Redis. */
 export function findScript(
-  { session, server: { engine: { scripts } } }: RespClient,
+  {
+    session,
+    server: {
+      engine: { scripts },
+    },
+  }: RespClient,
   command: string,
   args: readonly Buffer[],
 ): { readonly script: Script; readonly count: number } {

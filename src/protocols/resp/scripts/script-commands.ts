@@ -33,7 +33,9 @@ const NAMES_MAX = 1_000;
 const harmless: ReadonlySet<string> = new Set(
   `cluster|info cluster|keyslot cluster|myid echo info lastsave memory|usage namespace|current ping
   pubsub|channels pubsub|numpat pubsub|numsub pubsub|shardchannels pubsub|shardnumsub select time
-  `.trim().split(/\s+/),
+  `
+    .trim()
+    .split(/\s+/),
 );
 const allowedByName = new Map<string, boolean>();
 /** Scripts are never nested, so one writer serves all. */

@@ -63,10 +63,12 @@ test("/v1/metrics reports rejected points, and stores the others", async () => {
   const answer = await post("/v1/metrics", body, json);
   assert.match(answer, /^200 \{"partialSuccess":\{"rejectedDataPoints":"4","errorMessage":"metric/);
   assert.deepEqual([await csv("gauge"), await csv("histogram")], ["value\n2\n", "stale\ntrue\n"]);
-  assert.deepEqual(
-    Object.fromEntries(dropped.map(({ reason, count }) => [reason, count])),
-    { not_finite: 1, invalid: 2, exemplar: 1, refused: 1 },
-  );
+  assert.deepEqual(Object.fromEntries(dropped.map(({ reason, count }) => [reason, count])), {
+    not_finite: 1,
+    invalid: 2,
+    exemplar: 1,
+    refused: 1,
+  });
   assert.match(await post("/v1/metrics", "{", json), /^400 \{"code":3,"message":"Body must be/);
   assert.match(await post("/v1/metrics?db=none", "{}", json), /^404 \{"code":5/);
   assert.match(await post("/v1/metrics", "{}", { "content-type": "text/plain" }), /^415 /);

@@ -90,7 +90,11 @@ function anyValueOf(given: unknown, level: number): AnyValue {
       case "doubleValue":
         return { json: String(doubleOf(value, kind)) };
       case "arrayValue":
-        return { json: `[${items().map((item) => anyValueOf(item, level + 1).json).join(",")}]` };
+        return {
+          json: `[${items()
+            .map((item) => anyValueOf(item, level + 1).json)
+            .join(",")}]`,
+        };
       case "kvlistValue": {
         const pairs = pairsOf(items(), level + 1);
         const members = pairs.map(([key, { json }]) => `${JSON.stringify(key)}:${json}`);

@@ -119,7 +119,10 @@ test("any label is stored, read, copied and deleted", async () => {
     return post(`/query?${query.toString()}`, "");
   };
   for (const text of ["C:\\", "a\nb", "a\r\0", '#,= "\\ ', "__proto__", "é😀"]) {
-    const labels = [{ name: "__name__", value: text }, { name: `z${text}`, value: text }];
+    const labels = [
+      { name: "__name__", value: text },
+      { name: `z${text}`, value: text },
+    ];
     const timeseries = [{ labels, samples: [{ value: 1, timestamp: 1 }] }];
     const body = packSnappy(writeRequest.encode({ timeseries }));
     assert.equal(await post("/api/v1/prom/write?db=db", body), "204 ");
@@ -160,9 +163,13 @@ test("a bad series refuses no other, and every loss is reported", async () => {
   const read = await server.inject({ method: "POST", url: "/api/v1/prom/read?db=db", body: query });
   assert.deepEqual(unpackSnappy(read.rawPayload, 1000), bytesField(1, series("time", 1)));
   assert.match(await post("/api/v1/prom/write?db=none", packSnappy(body)), /^404/);
-  assert.deepEqual(
-    Object.fromEntries(dropped.map(({ reason, count }) => [reason, count])),
-    { invalid: 3, refused: 1, not_finite: 1, exemplar: 1, native_histogram: 1, request: 1 },
-  );
+  assert.deepEqual(Object.fromEntries(dropped.map(({ reason, count }) => [reason, count])), {
+    invalid: 3,
+    refused: 1,
+    not_finite: 1,
+    exemplar: 1,
+    native_histogram: 1,
+    request: 1,
+  });
   await server.close();
 });

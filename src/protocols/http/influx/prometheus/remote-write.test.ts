@@ -40,7 +40,10 @@ test("linesOfSamples() finds the labels of version 2 in the list of texts", asyn
   for (const references of [[1], [1, 5], [0, 1], [1, 2, 1, 3]]) {
     assert.deepEqual(await read(symbolic(texts, references), 2), ["", 1]);
   }
-  const long = symbolic(["x".repeat(100_000)], Array.from({ length: 1000 }, () => 0));
+  const long = symbolic(
+    ["x".repeat(100_000)],
+    Array.from({ length: 1000 }, () => 0),
+  );
   assert.deepEqual(await read(long, 2), ["", 1]);
   const many = Buffer.alloc(3_000_003, bytesField(4, "x"));
   await assert.rejects(read(many, 2), hasCode("TOO_LARGE"));

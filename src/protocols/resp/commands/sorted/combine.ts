@@ -1,8 +1,11 @@
 /** Unions, intersections and differences of sorted sets. */
 import type { KeyContext } from "../../../../models/keys/keys.ts";
 import type { SetOperation } from "../../../../models/keys/sets/sets.ts";
-import { combined, combineSorted } from "../../../../models/keys/sorted/combine.ts";
-import { readScoredSource } from "../../../../models/keys/sorted/combine.ts";
+import {
+  combined,
+  combineSorted,
+  readScoredSource,
+} from "../../../../models/keys/sorted/combine.ts";
 import type { Combination, ScoredSource } from "../../../../models/keys/sorted/combine.ts";
 import { parseScore } from "../../../../models/keys/sorted/scores.ts";
 import { storeSorted } from "../../../../models/keys/sorted/sorted-sets.ts";
@@ -23,50 +26,53 @@ const stores = {
   ...countedKeys(2, [0]),
 } as const;
 
-export const sortedCombineCommands = family({ group: "sorted-set" }, {
-  zunion: {
-    ...reads,
-    since: "6.2.0",
-    summary: "Returns the union of sorted sets",
-    run: reading("union"),
+export const sortedCombineCommands = family(
+  { group: "sorted-set" },
+  {
+    zunion: {
+      ...reads,
+      since: "6.2.0",
+      summary: "Returns the union of sorted sets",
+      run: reading("union"),
+    },
+    zunionstore: {
+      ...stores,
+      since: "2.0.0",
+      summary: "Stores the union of sorted sets",
+      run: storing("union"),
+    },
+    zinter: {
+      ...reads,
+      since: "6.2.0",
+      summary: "Returns the intersection of sorted sets",
+      run: reading("inter"),
+    },
+    zinterstore: {
+      ...stores,
+      since: "2.0.0",
+      summary: "Stores the intersection of sorted sets",
+      run: storing("inter"),
+    },
+    zdiff: {
+      ...reads,
+      since: "6.2.0",
+      summary: "Returns the difference of sorted sets",
+      run: reading("diff"),
+    },
+    zdiffstore: {
+      ...stores,
+      since: "6.2.0",
+      summary: "Stores the difference of sorted sets",
+      run: storing("diff"),
+    },
+    zintercard: {
+      ...reads,
+      since: "7.0.0",
+      summary: "Counts the intersection of sorted sets",
+      run: zintercard,
+    },
   },
-  zunionstore: {
-    ...stores,
-    since: "2.0.0",
-    summary: "Stores the union of sorted sets",
-    run: storing("union"),
-  },
-  zinter: {
-    ...reads,
-    since: "6.2.0",
-    summary: "Returns the intersection of sorted sets",
-    run: reading("inter"),
-  },
-  zinterstore: {
-    ...stores,
-    since: "2.0.0",
-    summary: "Stores the intersection of sorted sets",
-    run: storing("inter"),
-  },
-  zdiff: {
-    ...reads,
-    since: "6.2.0",
-    summary: "Returns the difference of sorted sets",
-    run: reading("diff"),
-  },
-  zdiffstore: {
-    ...stores,
-    since: "6.2.0",
-    summary: "Stores the difference of sorted sets",
-    run: storing("diff"),
-  },
-  zintercard: {
-    ...reads,
-    since: "7.0.0",
-    summary: "Counts the intersection of sorted sets",
-    run: zintercard,
-  },
-});
+);
 
 function reading(operation: SetOperation): CommandHandler {
   return ({ session }, args, reply) => {

@@ -7,85 +7,97 @@ import type { SortedAdd } from "../../../../models/keys/sorted/sorted-sets.ts";
 import type { CommandHandler, RespClient } from "../../command.ts";
 import { arityError, ReplyError, syntaxError } from "../../reply-error.ts";
 import type { ReplyWriter } from "../../reply-writer.ts";
-import { family, firstKey, isWord, keyAt, keysFrom, readFast, readSlow } from "../arguments.ts";
-import { removeFast, writeFast } from "../arguments.ts";
+import {
+  family,
+  firstKey,
+  isWord,
+  keyAt,
+  keysFrom,
+  readFast,
+  readSlow,
+  removeFast,
+  writeFast,
+} from "../arguments.ts";
 import { boundedSample, sampleCount } from "../member-arguments.ts";
 import { ifAllShort, scanElements, WHOLE_ELEMENTS_MAX } from "../scan.ts";
 import { sortedAt, writeEntries, writeScore } from "./replies.ts";
 
-export const sortedMemberCommands = family({ group: "sorted-set", keys: firstKey }, {
-  zadd: {
-    arity: -4,
-    flags: writeFast,
-    since: "1.2.0",
-    summary: "Adds members, or changes their scores",
-    itemArguments: 2,
-    run: adding([]),
+export const sortedMemberCommands = family(
+  { group: "sorted-set", keys: firstKey },
+  {
+    zadd: {
+      arity: -4,
+      flags: writeFast,
+      since: "1.2.0",
+      summary: "Adds members, or changes their scores",
+      itemArguments: 2,
+      run: adding([]),
+    },
+    zincrby: {
+      arity: 4,
+      flags: writeFast,
+      since: "1.2.0",
+      summary: "Adds to the score of a member",
+      run: adding(["INCR"]),
+    },
+    zrem: {
+      arity: -3,
+      flags: removeFast,
+      since: "1.2.0",
+      summary: "Removes members and returns how many of them existed",
+      run: zrem,
+    },
+    zcard: {
+      arity: 2,
+      flags: readFast,
+      since: "1.2.0",
+      summary: "Counts the members of a sorted set",
+      run: (client, args, reply) => reply.integer(sortedAt(client, args)?.size ?? 0),
+    },
+    zscore: {
+      arity: 3,
+      flags: readFast,
+      since: "1.2.0",
+      summary: "Returns the score of a member",
+      run: zscore,
+    },
+    zmscore: {
+      arity: -3,
+      flags: readFast,
+      since: "6.2.0",
+      summary: "Returns the scores of several members",
+      run: zmscore,
+    },
+    zrank: {
+      arity: -3,
+      flags: readFast,
+      since: "2.0.0",
+      summary: "Returns the position of a member, from the lowest score",
+      run: ranking("zrank"),
+    },
+    zrevrank: {
+      arity: -3,
+      flags: readFast,
+      since: "2.0.0",
+      summary: "Returns the position of a member, from the highest score",
+      run: ranking("zrevrank"),
+    },
+    zrandmember: {
+      arity: -2,
+      flags: readSlow,
+      since: "6.2.0",
+      summary: "Returns random members",
+      run: zrandmember,
+    },
+    zscan: {
+      arity: -3,
+      flags: readSlow,
+      since: "2.8.0",
+      summary: "Iterates over a sorted set; returns some members and a cursor",
+      run: zscan,
+    },
   },
-  zincrby: {
-    arity: 4,
-    flags: writeFast,
-    since: "1.2.0",
-    summary: "Adds to the score of a member",
-    run: adding(["INCR"]),
-  },
-  zrem: {
-    arity: -3,
-    flags: removeFast,
-    since: "1.2.0",
-    summary: "Removes members and returns how many of them existed",
-    run: zrem,
-  },
-  zcard: {
-    arity: 2,
-    flags: readFast,
-    since: "1.2.0",
-    summary: "Counts the members of a sorted set",
-    run: (client, args, reply) => reply.integer(sortedAt(client, args)?.size ?? 0),
-  },
-  zscore: {
-    arity: 3,
-    flags: readFast,
-    since: "1.2.0",
-    summary: "Returns the score of a member",
-    run: zscore,
-  },
-  zmscore: {
-    arity: -3,
-    flags: readFast,
-    since: "6.2.0",
-    summary: "Returns the scores of several members",
-    run: zmscore,
-  },
-  zrank: {
-    arity: -3,
-    flags: readFast,
-    since: "2.0.0",
-    summary: "Returns the position of a member, from the lowest score",
-    run: ranking("zrank"),
-  },
-  zrevrank: {
-    arity: -3,
-    flags: readFast,
-    since: "2.0.0",
-    summary: "Returns the position of a member, from the highest score",
-    run: ranking("zrevrank"),
-  },
-  zrandmember: {
-    arity: -2,
-    flags: readSlow,
-    since: "6.2.0",
-    summary: "Returns random members",
-    run: zrandmember,
-  },
-  zscan: {
-    arity: -3,
-    flags: readSlow,
-    since: "2.8.0",
-    summary: "Iterates over a sorted set; returns some members and a cursor",
-    run: zscan,
-  },
-});
+);
 
 const addOptions = ["NX", "XX", "GT", "LT", "CH", "INCR"] as const;
 type AddOption = (typeof addOptions)[number];
@@ -179,14 +191,16 @@ function zrandmember(client: RespClient, args: readonly Buffer[], reply: ReplyWr
 function zscan(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
   const { cursor, items } = scanElements<Scored>(client, args, () => {
     const set = sortedAt(client, args);
-    return set && {
-      nameOf: ({ member }) => member,
-      page: (from, limit) => {
-        if (set.size > WHOLE_ELEMENTS_MAX || from !== "") return set.page(from, limit);
-        const all = ifAllShort(set.all(), ({ member }) => member.length);
-        return all ? { items: all, next: undefined } : set.page(from, limit);
-      },
-    };
+    return (
+      set && {
+        nameOf: ({ member }) => member,
+        page: (from, limit) => {
+          if (set.size > WHOLE_ELEMENTS_MAX || from !== "") return set.page(from, limit);
+          const all = ifAllShort(set.all(), ({ member }) => member.length);
+          return all ? { items: all, next: undefined } : set.page(from, limit);
+        },
+      }
+    );
   });
   reply.array(2);
   reply.text(cursor);

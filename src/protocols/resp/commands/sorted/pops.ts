@@ -22,34 +22,37 @@ const blocking = {
   since: "5.0.0",
 } as const;
 
-export const sortedPopCommands = family({ group: "sorted-set" }, {
-  zpopmin: { ...plain, summary: "Removes and returns the lowest members", run: pop("min") },
-  zpopmax: { ...plain, summary: "Removes and returns the highest members", run: pop("max") },
-  bzpopmin: { ...blocking, summary: "ZPOPMIN that waits for one of the keys", run: bpop("min") },
-  bzpopmax: { ...blocking, summary: "ZPOPMAX that waits for one of the keys", run: bpop("max") },
-  zmpop: {
-    arity: -4,
-    flags: ["write", "movablekeys"],
-    ...countedKeys(1),
-    since: "7.0.0",
-    summary: "Removes and returns members of the first sorted set that has some",
-    run: (client, args, reply) => {
-      const { keys, attempt, answer } = multiPop(client, args, reply);
-      answer(firstResult(keys, attempt));
+export const sortedPopCommands = family(
+  { group: "sorted-set" },
+  {
+    zpopmin: { ...plain, summary: "Removes and returns the lowest members", run: pop("min") },
+    zpopmax: { ...plain, summary: "Removes and returns the highest members", run: pop("max") },
+    bzpopmin: { ...blocking, summary: "ZPOPMIN that waits for one of the keys", run: bpop("min") },
+    bzpopmax: { ...blocking, summary: "ZPOPMAX that waits for one of the keys", run: bpop("max") },
+    zmpop: {
+      arity: -4,
+      flags: ["write", "movablekeys"],
+      ...countedKeys(1),
+      since: "7.0.0",
+      summary: "Removes and returns members of the first sorted set that has some",
+      run: (client, args, reply) => {
+        const { keys, attempt, answer } = multiPop(client, args, reply);
+        answer(firstResult(keys, attempt));
+      },
+    },
+    bzmpop: {
+      arity: -5,
+      flags: ["write", "blocking", "movablekeys"],
+      ...countedKeys(2),
+      since: "7.0.0",
+      summary: "ZMPOP that waits for one of the keys",
+      run: (client, args, reply) => {
+        const command = multiPop(client, args.slice(1), reply);
+        return takeOrWait(client, args, { ...command, type, timeoutMs: timeoutAt(args, 0) });
+      },
     },
   },
-  bzmpop: {
-    arity: -5,
-    flags: ["write", "blocking", "movablekeys"],
-    ...countedKeys(2),
-    since: "7.0.0",
-    summary: "ZMPOP that waits for one of the keys",
-    run: (client, args, reply) => {
-      const command = multiPop(client, args.slice(1), reply);
-      return takeOrWait(client, args, { ...command, type, timeoutMs: timeoutAt(args, 0) });
-    },
-  },
-});
+);
 
 interface Popped {
   readonly key: Key;

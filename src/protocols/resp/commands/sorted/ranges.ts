@@ -1,104 +1,126 @@
 /** Commands on ranges of sorted sets. */
 import { placesOf } from "../../../../models/keys/sorted/ranges.ts";
-import type { Bound, MemberBound, RangeQuery } from "../../../../models/keys/sorted/ranges.ts";
-import type { SortedRange, ValueRange } from "../../../../models/keys/sorted/ranges.ts";
+import type {
+  Bound,
+  MemberBound,
+  RangeQuery,
+  SortedRange,
+  ValueRange,
+} from "../../../../models/keys/sorted/ranges.ts";
 import { parseDouble } from "../../../../models/keys/sorted/scores.ts";
-import { readSorted, removeSortedRange } from "../../../../models/keys/sorted/sorted-sets.ts";
-import { sortedRange, storeSorted } from "../../../../models/keys/sorted/sorted-sets.ts";
+import {
+  readSorted,
+  removeSortedRange,
+  sortedRange,
+  storeSorted,
+} from "../../../../models/keys/sorted/sorted-sets.ts";
 import type { CommandHandler, RespClient } from "../../command.ts";
 import { ReplyError, syntaxError } from "../../reply-error.ts";
 import type { ReplyWriter } from "../../reply-writer.ts";
-import { family, firstKey, firstTwoKeys, integerAt, isWord, keyAt } from "../arguments.ts";
-import { readFast, readSlow, removeSlow, writeSlow } from "../arguments.ts";
+import {
+  family,
+  firstKey,
+  firstTwoKeys,
+  integerAt,
+  isWord,
+  keyAt,
+  readFast,
+  readSlow,
+  removeSlow,
+  writeSlow,
+} from "../arguments.ts";
 import { sortedAt, writeEntries } from "./replies.ts";
 
-export const sortedRangeCommands = family({ group: "sorted-set", keys: firstKey }, {
-  zrange: {
-    arity: -4,
-    flags: readSlow,
-    since: "1.2.0",
-    summary: "Returns a range of members by position, score or name",
-    run: reading({}),
+export const sortedRangeCommands = family(
+  { group: "sorted-set", keys: firstKey },
+  {
+    zrange: {
+      arity: -4,
+      flags: readSlow,
+      since: "1.2.0",
+      summary: "Returns a range of members by position, score or name",
+      run: reading({}),
+    },
+    zrevrange: {
+      arity: -4,
+      flags: readSlow,
+      since: "1.2.0",
+      summary: "Returns members by position, from the highest score",
+      run: reading({ by: "rank", reverse: true }),
+    },
+    zrangebyscore: {
+      arity: -4,
+      flags: readSlow,
+      since: "1.0.5",
+      summary: "Returns the members with a range of scores",
+      run: reading({ by: "score", reverse: false }),
+    },
+    zrevrangebyscore: {
+      arity: -4,
+      flags: readSlow,
+      since: "2.2.0",
+      summary: "Returns the members with a range of scores, in reverse",
+      run: reading({ by: "score", reverse: true }),
+    },
+    zrangebylex: {
+      arity: -4,
+      flags: readSlow,
+      since: "2.8.9",
+      summary: "Returns the members with a range of names",
+      run: reading({ by: "lex", reverse: false }),
+    },
+    zrevrangebylex: {
+      arity: -4,
+      flags: readSlow,
+      since: "2.8.9",
+      summary: "Returns the members with a range of names, in reverse",
+      run: reading({ by: "lex", reverse: true }),
+    },
+    zrangestore: {
+      arity: -5,
+      flags: writeSlow,
+      since: "6.2.0",
+      summary: "Stores a range of members",
+      keys: firstTwoKeys,
+      run: zrangestore,
+    },
+    zcount: {
+      arity: 4,
+      flags: readFast,
+      since: "2.0.0",
+      summary: "Counts the members with a range of scores",
+      run: counting("score"),
+    },
+    zlexcount: {
+      arity: 4,
+      flags: readFast,
+      since: "2.8.9",
+      summary: "Counts the members with a range of names",
+      run: counting("lex"),
+    },
+    zremrangebyrank: {
+      arity: 4,
+      flags: removeSlow,
+      since: "2.0.0",
+      summary: "Removes members by position",
+      run: removing("rank"),
+    },
+    zremrangebyscore: {
+      arity: 4,
+      flags: removeSlow,
+      since: "1.2.0",
+      summary: "Removes the members with a range of scores",
+      run: removing("score"),
+    },
+    zremrangebylex: {
+      arity: 4,
+      flags: removeSlow,
+      since: "2.8.9",
+      summary: "Removes the members with a range of names",
+      run: removing("lex"),
+    },
   },
-  zrevrange: {
-    arity: -4,
-    flags: readSlow,
-    since: "1.2.0",
-    summary: "Returns members by position, from the highest score",
-    run: reading({ by: "rank", reverse: true }),
-  },
-  zrangebyscore: {
-    arity: -4,
-    flags: readSlow,
-    since: "1.0.5",
-    summary: "Returns the members with a range of scores",
-    run: reading({ by: "score", reverse: false }),
-  },
-  zrevrangebyscore: {
-    arity: -4,
-    flags: readSlow,
-    since: "2.2.0",
-    summary: "Returns the members with a range of scores, in reverse",
-    run: reading({ by: "score", reverse: true }),
-  },
-  zrangebylex: {
-    arity: -4,
-    flags: readSlow,
-    since: "2.8.9",
-    summary: "Returns the members with a range of names",
-    run: reading({ by: "lex", reverse: false }),
-  },
-  zrevrangebylex: {
-    arity: -4,
-    flags: readSlow,
-    since: "2.8.9",
-    summary: "Returns the members with a range of names, in reverse",
-    run: reading({ by: "lex", reverse: true }),
-  },
-  zrangestore: {
-    arity: -5,
-    flags: writeSlow,
-    since: "6.2.0",
-    summary: "Stores a range of members",
-    keys: firstTwoKeys,
-    run: zrangestore,
-  },
-  zcount: {
-    arity: 4,
-    flags: readFast,
-    since: "2.0.0",
-    summary: "Counts the members with a range of scores",
-    run: counting("score"),
-  },
-  zlexcount: {
-    arity: 4,
-    flags: readFast,
-    since: "2.8.9",
-    summary: "Counts the members with a range of names",
-    run: counting("lex"),
-  },
-  zremrangebyrank: {
-    arity: 4,
-    flags: removeSlow,
-    since: "2.0.0",
-    summary: "Removes members by position",
-    run: removing("rank"),
-  },
-  zremrangebyscore: {
-    arity: 4,
-    flags: removeSlow,
-    since: "1.2.0",
-    summary: "Removes the members with a range of scores",
-    run: removing("score"),
-  },
-  zremrangebylex: {
-    arity: 4,
-    flags: removeSlow,
-    since: "2.8.9",
-    summary: "Removes the members with a range of names",
-    run: removing("lex"),
-  },
-});
+);
 
 /** What the command's name decides; options may decide the rest. */
 interface Form {

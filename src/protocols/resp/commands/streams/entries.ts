@@ -1,51 +1,77 @@
 /** Commands that add, list and remove the entries of streams. */
 import type { Key } from "../../../../base/key.ts";
-import { addEntry, deleteEntries, trimStream } from "../../../../models/keys/streams/entries.ts";
-import { setStreamId, tooSmall } from "../../../../models/keys/streams/entries.ts";
+import {
+  addEntry,
+  deleteEntries,
+  setStreamId,
+  tooSmall,
+  trimStream,
+} from "../../../../models/keys/streams/entries.ts";
 import { idText, lowestId, parsePart } from "../../../../models/keys/streams/stream-id.ts";
 import { BLOCK_ENTRIES, BLOCK_ENTRIES_MAX } from "../../../../models/keys/streams/stream.ts";
 import type { Trim } from "../../../../models/keys/streams/stream.ts";
 import type { CommandHandler, RespClient } from "../../command.ts";
 import { arityError, ReplyError, syntaxError } from "../../reply-error.ts";
 import type { ReplyWriter } from "../../reply-writer.ts";
-import { family, firstKey, integerAt, isWord, keyAt, readFast, readSlow } from "../arguments.ts";
-import { removeFast, removeSlow, writeFast } from "../arguments.ts";
-import { boundAt, changeStream, counterAt, idAt, idsFrom } from "./stream-arguments.ts";
-import { invalidId, readStream, writeEntries } from "./stream-arguments.ts";
+import {
+  family,
+  firstKey,
+  integerAt,
+  isWord,
+  keyAt,
+  readFast,
+  readSlow,
+  removeFast,
+  removeSlow,
+  writeFast,
+} from "../arguments.ts";
+import {
+  boundAt,
+  changeStream,
+  counterAt,
+  idAt,
+  idsFrom,
+  invalidId,
+  readStream,
+  writeEntries,
+} from "./stream-arguments.ts";
 
 /** Without LIMIT, approximate trimming removes at most so many blocks. */
 const TRIMMED_BLOCKS_MAX = 100;
 
-export const streamEntryCommands = family({ group: "stream", keys: firstKey, since: "5.0.0" }, {
-  xadd: {
-    arity: -5,
-    itemArguments: 2,
-    flags: writeFast,
-    summary: "Appends an entry and returns its id",
-    run: xadd,
+export const streamEntryCommands = family(
+  { group: "stream", keys: firstKey, since: "5.0.0" },
+  {
+    xadd: {
+      arity: -5,
+      itemArguments: 2,
+      flags: writeFast,
+      summary: "Appends an entry and returns its id",
+      run: xadd,
+    },
+    xlen: {
+      arity: 2,
+      flags: readFast,
+      summary: "Returns the number of entries",
+      run: (client, args, reply) => reply.integer(readStream(client, keyAt(args, 0))?.length ?? 0),
+    },
+    xrange: {
+      arity: -4,
+      flags: readSlow,
+      summary: "Returns the entries in a range of ids",
+      run: listing({ reverse: false }),
+    },
+    xrevrange: {
+      arity: -4,
+      flags: readSlow,
+      summary: "Returns the entries in a range of ids, newest first",
+      run: listing({ reverse: true }),
+    },
+    xdel: { arity: -3, flags: removeFast, summary: "Removes entries by id", run: xdel },
+    xtrim: { arity: -4, flags: removeSlow, summary: "Removes the oldest entries", run: xtrim },
+    xsetid: { arity: -3, flags: writeFast, summary: "Sets the last id of a stream", run: xsetid },
   },
-  xlen: {
-    arity: 2,
-    flags: readFast,
-    summary: "Returns the number of entries",
-    run: (client, args, reply) => reply.integer(readStream(client, keyAt(args, 0))?.length ?? 0),
-  },
-  xrange: {
-    arity: -4,
-    flags: readSlow,
-    summary: "Returns the entries in a range of ids",
-    run: listing({ reverse: false }),
-  },
-  xrevrange: {
-    arity: -4,
-    flags: readSlow,
-    summary: "Returns the entries in a range of ids, newest first",
-    run: listing({ reverse: true }),
-  },
-  xdel: { arity: -3, flags: removeFast, summary: "Removes entries by id", run: xdel },
-  xtrim: { arity: -4, flags: removeSlow, summary: "Removes the oldest entries", run: xtrim },
-  xsetid: { arity: -3, flags: writeFast, summary: "Sets the last id of a stream", run: xsetid },
-});
+);
 
 function xadd(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
   const options = parseOptions(args);

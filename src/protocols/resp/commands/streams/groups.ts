@@ -48,15 +48,18 @@ const subcommands: Subcommands = {
   },
 };
 
-export const streamGroupCommands = family({ group: "stream", since: "5.0.0" }, {
-  xgroup: {
-    ...withSubcommands("xgroup", subcommands),
-    flags: [],
-    keys,
-    writes: (args) => !isWord(args[0], "HELP"),
-    summary: "Manages the consumer groups of a stream",
+export const streamGroupCommands = family(
+  { group: "stream", since: "5.0.0" },
+  {
+    xgroup: {
+      ...withSubcommands("xgroup", subcommands),
+      flags: [],
+      keys,
+      writes: (args) => !isWord(args[0], "HELP"),
+      summary: "Manages the consumer groups of a stream",
+    },
   },
-});
+);
 
 function counting(
   change: (tx: Transaction, stream: Stream, args: readonly Buffer[]) => number,

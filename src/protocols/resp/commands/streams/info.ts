@@ -18,18 +18,21 @@ import { entryValue, groupIn, readStream } from "./stream-arguments.ts";
 const FULL_COUNT = 10;
 const keys = { first: 2, last: 2, step: 1 };
 
-export const streamInfoCommands = family({ group: "stream", since: "5.0.0" }, {
-  xinfo: {
-    ...withSubcommands("xinfo", {
-      stream: { arity: -3, summary: "Describes a stream", ...describing(streamInfo) },
-      groups: { arity: 3, summary: "Lists the groups of a stream", ...describing(groupsInfo) },
-      consumers: { arity: 4, summary: "Lists a group's consumers", ...describing(consumersInfo) },
-    }),
-    flags: [],
-    keys,
-    summary: "Describes a stream, its groups or their consumers",
+export const streamInfoCommands = family(
+  { group: "stream", since: "5.0.0" },
+  {
+    xinfo: {
+      ...withSubcommands("xinfo", {
+        stream: { arity: -3, summary: "Describes a stream", ...describing(streamInfo) },
+        groups: { arity: 3, summary: "Lists the groups of a stream", ...describing(groupsInfo) },
+        consumers: { arity: 4, summary: "Lists a group's consumers", ...describing(consumersInfo) },
+      }),
+      flags: [],
+      keys,
+      summary: "Describes a stream, its groups or their consumers",
+    },
   },
-});
+);
 
 function describing(describe: (stream: Stream, args: readonly Buffer[]) => ReplyValue) {
   const run: CommandHandler = (client, args, reply) => {
@@ -110,7 +113,9 @@ function positionInfo(group: ConsumerGroup): ReplyFields {
 }
 
 function consumersInfo(stream: Stream, args: readonly Buffer[]): ReplyValue {
-  return groupIn(stream, args).consumers().map(({ name, pending, seenAt }) => {
-    return { name: keyToBytes(name), pending, idle: Math.max(0, stream.now - seenAt) };
-  });
+  return groupIn(stream, args)
+    .consumers()
+    .map(({ name, pending, seenAt }) => {
+      return { name: keyToBytes(name), pending, idle: Math.max(0, stream.now - seenAt) };
+    });
 }

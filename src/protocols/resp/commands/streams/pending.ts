@@ -2,40 +2,65 @@
 import { keyToBytes } from "../../../../base/key.ts";
 import { ResultLimit } from "../../../../models/keys/result-limit.ts";
 import { ConsumerGroup } from "../../../../models/keys/streams/consumer-group.ts";
-import { acknowledge, idleMs, listPending } from "../../../../models/keys/streams/deliveries.ts";
-import { claimEntries, claimIdle } from "../../../../models/keys/streams/deliveries.ts";
+import {
+  acknowledge,
+  claimEntries,
+  claimIdle,
+  idleMs,
+  listPending,
+} from "../../../../models/keys/streams/deliveries.ts";
 import type { PendingRange } from "../../../../models/keys/streams/deliveries.ts";
 import { allIds, idText, lowestId, parseId } from "../../../../models/keys/streams/stream-id.ts";
 import type { StreamId } from "../../../../models/keys/streams/stream-id.ts";
 import type { RespClient } from "../../command.ts";
 import { ReplyError, syntaxError } from "../../reply-error.ts";
 import type { ReplyWriter } from "../../reply-writer.ts";
-import { family, firstKey, integerAt, integerFrom, isWord, keyAt } from "../arguments.ts";
-import { readSlow, removeFast, wordAt } from "../arguments.ts";
-import { boundAt, changeStream, counterAt, entryValue, groupOf } from "./stream-arguments.ts";
-import { idAt, idsFrom, readStream } from "./stream-arguments.ts";
+import {
+  family,
+  firstKey,
+  integerAt,
+  integerFrom,
+  isWord,
+  keyAt,
+  readSlow,
+  removeFast,
+  wordAt,
+} from "../arguments.ts";
+import {
+  boundAt,
+  changeStream,
+  counterAt,
+  entryValue,
+  groupOf,
+  idAt,
+  idsFrom,
+  readStream,
+} from "./stream-arguments.ts";
 
 /** The default and the bound of XAUTOCLAIM's COUNT in Redis. */
 const CLAIM_COUNT = 100;
 const CLAIM_COUNT_MAX = 2 ** 59;
 
-export const streamPendingCommands = family({ group: "stream", keys: firstKey, since: "5.0.0" }, {
-  xack: { arity: -4, flags: removeFast, summary: "Acknowledges pending entries", run: xack },
-  xpending: { arity: -3, flags: readSlow, summary: "Describes pending entries", run: xpending },
-  xclaim: {
-    arity: -6,
-    flags: removeFast,
-    summary: "Gives pending entries to another consumer",
-    run: xclaim,
+export const streamPendingCommands = family(
+  { group: "stream", keys: firstKey, since: "5.0.0" },
+  {
+    xack: { arity: -4, flags: removeFast, summary: "Acknowledges pending entries", run: xack },
+    xpending: { arity: -3, flags: readSlow, summary: "Describes pending entries", run: xpending },
+    xclaim: {
+      arity: -6,
+      flags: removeFast,
+      summary: "Gives pending entries to another consumer",
+      run: xclaim,
+    },
+    xautoclaim: {
+      arity: -6,
+      flags: removeFast,
+      since: "6.2.0",
+      summary: "Finds idle pending entries and gives them to another consumer",
+      run: xautoclaim,
+    },
   },
-  xautoclaim: {
-    arity: -6,
-    flags: removeFast,
-    since: "6.2.0",
-    summary: "Finds idle pending entries and gives them to another consumer",
-    run: xautoclaim,
-  },
-});
+);
 
 function xack(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
   const count = changeStream(client, keyAt(args, 0), (tx, stream) => {

@@ -14,8 +14,14 @@ import { ReplyError, syntaxError } from "../../reply-error.ts";
 import type { ReplyWriter } from "../../reply-writer.ts";
 import { argumentAt, family, integerAt, isWord, keyAt, wordAt } from "../arguments.ts";
 import { checkedTimeout, waitForKeys } from "../blocking.ts";
-import { changeStream, counterAt, groupOf, idAt } from "./stream-arguments.ts";
-import { readStream, writeEntries } from "./stream-arguments.ts";
+import {
+  changeStream,
+  counterAt,
+  groupOf,
+  idAt,
+  readStream,
+  writeEntries,
+} from "./stream-arguments.ts";
 
 /** Most entries for a client that has waited and has given no COUNT, as in Redis. */
 const WAITED_COUNT = 1_000;
@@ -38,24 +44,27 @@ const errors = {
   groupRemoved: "NOGROUP the consumer group this client was blocked on no longer exists",
 };
 
-export const streamReadCommands = family({ group: "stream", since: "5.0.0", findKeys }, {
-  xread: {
-    arity: -4,
-    itemArguments: 2,
-    flags: ["readonly", "blocking", "movablekeys"],
-    keySearch: afterStreams(1),
-    summary: "Returns the entries after an id in each stream; can wait for them",
-    run: xread,
+export const streamReadCommands = family(
+  { group: "stream", since: "5.0.0", findKeys },
+  {
+    xread: {
+      arity: -4,
+      itemArguments: 2,
+      flags: ["readonly", "blocking", "movablekeys"],
+      keySearch: afterStreams(1),
+      summary: "Returns the entries after an id in each stream; can wait for them",
+      run: xread,
+    },
+    xreadgroup: {
+      arity: -7,
+      itemArguments: 2,
+      flags: ["write", "blocking", "movablekeys"],
+      keySearch: afterStreams(4),
+      summary: "Delivers new or pending entries to a consumer of a group; can wait for them",
+      run: xreadgroup,
+    },
   },
-  xreadgroup: {
-    arity: -7,
-    itemArguments: 2,
-    flags: ["write", "blocking", "movablekeys"],
-    keySearch: afterStreams(4),
-    summary: "Delivers new or pending entries to a consumer of a group; can wait for them",
-    run: xreadgroup,
-  },
-});
+);
 
 function afterStreams(startfrom: number) {
   return {
@@ -66,7 +75,7 @@ function afterStreams(startfrom: number) {
 
 /** A group or a consumer may be called STREAMS, so the options are skipped one by one. */
 export function findReadOption(args: readonly Buffer[], word: "STREAMS" | "BLOCK") {
-  for (let at = 0; at < args.length; ) {
+  for (let at = 0; at < args.length;) {
     if (isWord(args[at], word)) return at;
     at += 1 + (optionArguments.get(wordAt(args, at)) ?? args.length);
   }

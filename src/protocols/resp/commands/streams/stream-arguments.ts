@@ -2,9 +2,15 @@
 import type { Key } from "../../../../base/key.ts";
 import { parseInt64 } from "../../../../models/keys/numbers.ts";
 import { ConsumerGroup } from "../../../../models/keys/streams/consumer-group.ts";
-import { adjacentId, idText, parseId } from "../../../../models/keys/streams/stream-id.ts";
-import { highestId, highestPart } from "../../../../models/keys/streams/stream-id.ts";
-import { lowestId, lowestPart } from "../../../../models/keys/streams/stream-id.ts";
+import {
+  adjacentId,
+  highestId,
+  highestPart,
+  idText,
+  lowestId,
+  lowestPart,
+  parseId,
+} from "../../../../models/keys/streams/stream-id.ts";
 import type { StreamId } from "../../../../models/keys/streams/stream-id.ts";
 import { Stream } from "../../../../models/keys/streams/stream.ts";
 import type { StreamEntry } from "../../../../models/keys/streams/stream.ts";
