@@ -54,8 +54,10 @@ export async function benchBackup(scale: number): Promise<BackupFigures> {
 }
 
 async function backupAndRestore(directory: string, scale: number) {
-  const [file, restored] = [join(directory, "a.backup"), join(directory, "restored")];
-  const [count, large] = [hundreds(EACH_KIND * scale), hundreds(LARGE_KEYS * scale)];
+  const file = join(directory, "a.backup");
+  const restored = join(directory, "restored");
+  const count = hundreds(EACH_KIND * scale);
+  const large = hundreds(LARGE_KEYS * scale);
   const { time, p99Ms } = await serving(join(directory, "data"), async (server) => {
     for (const kind of dataKinds) await fills[kind](server, count);
     await setKeys(server, { count: large, bytes: LARGE_KEY_BYTES });
@@ -124,7 +126,8 @@ async function p99While(server: ServerProcess, work: Promise<unknown>): Promise<
 /** Seconds. */
 async function timed(server: ServerProcess | undefined, run: () => Promise<unknown>) {
   const usedMs = (): number => endedChildrenMs() + (server === undefined ? 0 : cpuMs(server.pid));
-  const [start, used] = [performance.now(), usedMs()];
+  const start = performance.now();
+  const used = usedMs();
   await run();
   return { wall: (performance.now() - start) / 1000, processor: (usedMs() - used) / 1000 };
 }

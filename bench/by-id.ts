@@ -70,7 +70,8 @@ export function benchById(count: number, calls = 200): Promise<ByIdResult> {
       // It renews the entries of old events in the index of ids, and drops the old entries.
       await db.events.runRetention();
       const old = await measure(db.events, { count, calls, round: 1 });
-      const [stalls, start] = [new Stalls(), performance.now()];
+      const stalls = new Stalls();
+      const start = performance.now();
       const cancelled = await db.events.cancel({ topic, meta: { campaign: "autumn" } });
       const byTag = { cancelled, ms: performance.now() - start, waitMs: stalls.end().longest };
       return { events: count, young, old, byTag };
@@ -91,7 +92,8 @@ async function measure(
     const times: number[] = [];
     for (let call = 0; call < calls; call++) {
       const n = Math.floor((call * count) / calls) + round * all.length + index;
-      const [known, unknown] = [eventOf(n, count), eventOf(count + n, count)];
+      const known = eventOf(n, count);
+      const unknown = eventOf(count + n, count);
       const start = performance.now();
       const isRight = await operation(events, known, unknown);
       times.push(performance.now() - start);

@@ -188,7 +188,8 @@ export function formatComparison({ systems: names, figures }: Comparison): strin
     figures[load][name]?.[figure] ?? 0;
   const ahead = rivals.filter(([name]) => names.includes("cronosdb") && names.includes(name));
   const ratio = (name: System, row: (typeof rows)[number]): string => {
-    const [ours, theirs] = [value("cronosdb", row), value(name, row)];
+    const ours = value("cronosdb", row);
+    const theirs = value(name, row);
     if (row.better === undefined) return "";
     return `${formatFigure(row.better === "more" ? ours / theirs : theirs / ours)} ×`;
   };

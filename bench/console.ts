@@ -84,7 +84,8 @@ if (process.argv[1] === import.meta.filename) {
   } as const;
   const { values } = parseArgs({ options });
   console.log(`${formatMachine(machine())}; ${values.events} events\n`);
-  const [shop, browser] = [await startShop(Number(values.events)), await startBrowser()];
+  const shop = await startShop(Number(values.events));
+  const browser = await startBrowser();
   try {
     await untilCounted(shop);
     const rows = [["page", "first content, ms", "polling, % of a core"]];

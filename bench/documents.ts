@@ -184,7 +184,8 @@ if (process.argv[1] === import.meta.filename) {
       only: { type: "string" },
     },
   });
-  const [runs, durationMs] = [Number(values.runs), Number(values.seconds) * 1000];
+  const runs = Number(values.runs);
+  const durationMs = Number(values.seconds) * 1000;
   console.log(`${formatMachine(machine())}; medians of ${runs}\n`);
   if (values.only !== "mongod") console.log(`${await benchDocuments({ runs, durationMs })}\n`);
   if (values.only !== "postgres") {

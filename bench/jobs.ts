@@ -69,7 +69,8 @@ export async function benchJobs({ runs, scale, only }: Options): Promise<string>
     const { embedded, server } = sidesOf(load, scale);
     const rates = await medianRates([embedded, server, ...rivals], runs);
     for (const [index, mode] of ["embedded", "server"].entries()) {
-      const [ours, theirs] = [must(rates[index]), must(rates[2 + index] ?? rates[2])];
+      const ours = must(rates[index]);
+      const theirs = must(rates[2 + index] ?? rates[2]);
       const compared = [`${rival}: ${formatFigure(theirs)}`, `${(ours / theirs).toFixed(2)} ×`];
       const cells = theirs === 0 ? [`${rival}: not installed`, ""] : compared;
       rows.push([`${load}/s, ${mode}`, formatFigure(ours), ...cells]);
@@ -97,7 +98,8 @@ if (process.argv[1] === import.meta.filename) {
       only: { type: "string" },
     },
   });
-  const [runs, scale] = [Number(values.runs), Number(values.scale)];
+  const runs = Number(values.runs);
+  const scale = Number(values.scale);
   console.log(`${formatMachine(machine())}; medians of ${runs}\n`);
   console.log(await benchJobs({ runs, scale, only: values.only?.split(",") }));
 }

@@ -247,12 +247,14 @@ function medians(figures: { readonly ours: Figures[]; readonly theirs: Figures[]
 export function formatRedisBench({ rows, etcd }: RedisBenchResult): string {
   const head = ["", "CronosDB/s", "redis-server/s", "ratio", "bar", "p99 ms", "us", "MB"];
   const pair = (row: RedisBenchRow, name: string): string => {
-    const [ours, theirs] = [row.ours[name], row.theirs[name]];
+    const ours = row.ours[name];
+    const theirs = row.theirs[name];
     if (ours === undefined || theirs === undefined) return "";
     return `${formatFigure(ours)}, ${formatFigure(theirs)}`;
   };
   const body = rows.map((row) => {
-    const [ours, theirs] = [row.ours["perSecond"] ?? 0, row.theirs["perSecond"] ?? 0];
+    const ours = row.ours["perSecond"] ?? 0;
+    const theirs = row.theirs["perSecond"] ?? 0;
     const bar = row.bar === undefined ? "" : `≥ ${row.bar}`;
     const figures = [ours, theirs].map(formatFigure);
     const ratio = (ours / theirs).toFixed(2);

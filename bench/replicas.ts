@@ -49,8 +49,10 @@ export async function benchStorage(options: ReplicaOptions): Promise<Figures> {
       await Promise.all(nodes.map((node) => node.stop()));
       return nodes.map(({ directory }) => storedMb(directory));
     });
-  const [three, six] = [await sizesOn(3), await sizesOn(6)];
-  const [onThree, onSix] = [sum(three) / 3, sum(six) / 6];
+  const three = await sizesOn(3);
+  const six = await sizesOn(6);
+  const onThree = sum(three) / 3;
+  const onSix = sum(six) / 6;
   return {
     "MB per node, 3 nodes": onThree,
     "MB per node, 6 nodes": onSix,
@@ -103,7 +105,8 @@ export function benchCosts({ shards, steadyMs }: ReplicaOptions): Promise<Figure
     const ownMb = (pids: readonly number[]): number => sum(pids.map((pid) => residentMb(pid).own));
     await sleep(steadyMs);
     const idle = await usedMs(() => sleep(steadyMs));
-    const [replicasMb, natsMb] = [ownMb(replicas), ownMb(nats.pids)];
+    const replicasMb = ownMb(replicas);
+    const natsMb = ownMb(nats.pids);
     let sent = 0;
     await announce(nats, steadyMs);
     const busy = await usedMs(async () => (sent = await announce(nats, steadyMs)));
@@ -189,7 +192,9 @@ if (process.argv[1] === import.meta.filename) {
       only: { type: "string", multiple: true },
     },
   });
-  const [shards, keys, rate] = [Number(values.shards), Number(values.keys), Number(values.rate)];
+  const shards = Number(values.shards);
+  const keys = Number(values.keys);
+  const rate = Number(values.rate);
   const options = { shards, keys, rate, steadyMs: 5_000 };
   const parts = { storage: benchStorage, moves: benchMoves, costs: benchCosts };
   for (const [part, measure] of Object.entries(parts)) {

@@ -39,9 +39,11 @@ function newLines(first: number, count: number): Buffer {
 async function create(engine: Engine, series: number): Promise<SeriesIndexFigures> {
   await ask(engine, `CREATE DATABASE ${DATABASE}`);
   const stalls = new Stalls();
-  const [start, cpu] = [performance.now(), process.cpuUsage()];
+  const start = performance.now();
+  const cpu = process.cpuUsage();
   let slowest = Number.POSITIVE_INFINITY;
-  let [made, making] = [0, 0];
+  let made = 0;
+  let making = 0;
   while (made < series) {
     const part = Math.max(LINES_PER_BODY, Math.min(series - made, 100_000));
     const partStart = performance.now();

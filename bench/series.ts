@@ -189,7 +189,9 @@ async function measure(bench: Bench, values: number): Promise<SeriesResult> {
 
 export async function benchSeries(values: number): Promise<SeriesResult> {
   const folder = mkdtempSync(join(tmpdir(), "cronosdb-series-"));
-  const [clock, disk, random] = [new RealClock(), new RealDisk(), new SeededRandom(1)];
+  const clock = new RealClock();
+  const disk = new RealDisk();
+  const random = new SeededRandom(1);
   const log = await openSegmentLog(join(folder, "log"), { disk, clock, random });
   await disk.makeDirectory(join(folder, "store"));
   const base = await openFileTree(disk, join(folder, "store"), {

@@ -71,7 +71,8 @@ async function transferOnce(
 ): Promise<boolean> {
   const isRedis = dialect === "redis";
   await client.call(isRedis ? encode("WATCH", from, to) : encode("BEGIN"));
-  const [a, b] = [await client.call(encode("GET", from)), await client.call(encode("GET", to))];
+  const a = await client.call(encode("GET", from));
+  const b = await client.call(encode("GET", to));
   if (isRedis) await client.call(encode("MULTI"));
   await client.call(encode("SET", from, String(balance(a) - 1)));
   await client.call(encode("SET", to, String(balance(b) + 1)));
@@ -164,7 +165,8 @@ if (process.argv[1] === import.meta.filename) {
       seconds: { type: "string", default: "10" },
     },
   });
-  const [runs, durationMs] = [Number(values.runs), Number(values.seconds) * 1000];
+  const runs = Number(values.runs);
+  const durationMs = Number(values.seconds) * 1000;
   console.log(`${formatMachine(machine())}; medians of ${runs}\n`);
   console.log(await benchTransactions({ runs, durationMs }));
 }

@@ -91,7 +91,8 @@ async function load(
   const values = rowCount(shape) * cpuFields.length;
   const unsent = files.values();
   const agent = new Agent({ keepAlive: true, maxSockets: CONNECTIONS });
-  const [cpuBefore, start] = [cpuMs(engine.pid), performance.now()];
+  const cpuBefore = cpuMs(engine.pid);
+  const start = performance.now();
   const connection = async (): Promise<void> => {
     for (const file of unsent) await write(engine, agent, readFileSync(file));
   };
@@ -130,7 +131,8 @@ function write({ url }: MetricsEngine, agent: Agent, body: Buffer): Promise<void
 }
 
 async function settledBytes(engine: MetricsEngine): Promise<number> {
-  let [bytes, same] = [diskBytes(engine), 0];
+  let bytes = diskBytes(engine);
+  let same = 0;
   for (let second = 0; second < SETTLE_SECONDS_MAX && same < SETTLED_SECONDS; second++) {
     await sleep(1000);
     const now = diskBytes(engine);

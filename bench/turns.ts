@@ -111,7 +111,8 @@ export async function benchTurns(size: number, only: readonly string[] = []): Pr
     const series = db.series("m");
     await series.createDatabase();
     const now = Date.now();
-    const [points, lines] = [pointsOf(size, now), linesOf(size, now)];
+    const points = pointsOf(size, now);
+    const lines = linesOf(size, now);
     const data: Data = { db, series, size, now, points, lines };
     const found: Turns[] = [];
     for (const [name, run] of cases) {
@@ -131,11 +132,14 @@ async function longestTurn(run: () => Promise<unknown>): Promise<Omit<Turns, "na
   let longestMs = 0;
   let isDone = false;
   const start = performance.now();
-  let [wall, busy] = [start, processorMs()];
+  let wall = start;
+  let busy = processorMs();
   const note = (): void => {
-    const [wallNow, busyNow] = [performance.now(), processorMs()];
+    const wallNow = performance.now();
+    const busyNow = processorMs();
     longestMs = Math.max(longestMs, Math.min(wallNow - wall, busyNow - busy));
-    [wall, busy] = [wallNow, busyNow];
+    wall = wallNow;
+    busy = busyNow;
     if (!isDone) setImmediate(note);
   };
   setImmediate(note);

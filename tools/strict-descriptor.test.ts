@@ -50,7 +50,8 @@ test("strictFileDescriptor names map entries as protobuf demands", () => {
 });
 
 test("strictFileDescriptor keeps everything else", () => {
-  const [before, after] = [files[0], files.map(strictFileDescriptor)[0]];
+  const before = files[0];
+  const after = files.map(strictFileDescriptor)[0];
   assert.ok(before !== undefined && after !== undefined);
   assert.deepEqual(contents(after, 6), contents(before, 6));
   assert.deepEqual(message(after, "PublishRequest"), message(before, "PublishRequest"));

@@ -41,7 +41,8 @@ export function formatSingle(rows: SingleComparison): string {
   const head = ["one job per call", "CronosDB", "BullMQ", "ratio", ...times, "handled twice"];
   const body = rows.map(({ load, cronosdb, always }) => {
     const figure = load === "idle" ? "medianMs" : "perSecond";
-    const [ours, theirs] = [cronosdb[figure] ?? 0, always[figure] ?? 0];
+    const ours = cronosdb[figure] ?? 0;
+    const theirs = always[figure] ?? 0;
     const wrong = (cronosdb["wrong"] ?? 0) + (always["wrong"] ?? 0);
     const figures = [ours, theirs, ours / theirs, micros(cronosdb), micros(always), wrong];
     return [titles[load], ...figures.map((each) => formatFigure(each))];

@@ -60,7 +60,8 @@ export async function dividedLoad(server: ServerProcess, load: SpreadLoad): Prom
     if (!load.limit()) return {};
     const figures: Record<string, number> = {};
     for (const work of all) {
-      const [before, began] = [load.pids.map(cpuMs), performance.now()];
+      const before = load.pids.map(cpuMs);
+      const began = performance.now();
       const amount = (await runFor(work, MS.measured)) * work.amount * 1_000;
       figures[work.name] = amount / (performance.now() - began);
       const used = load.pids.map((pid, at) => cpuMs(pid) - (before[at] ?? 0));
@@ -93,7 +94,8 @@ function reading(count: number): Work[] {
 
 function routed(db: Awaited<ReturnType<typeof connect>>, count: number): Work[] {
   const bucket = (name: string) => db.namespace("bench").bucket<ReturnType<typeof sample>>(name);
-  const [read, single] = [bucket("read"), bucket("single")];
+  const read = bucket("read");
+  const single = bucket("single");
   let id = 0;
   const find = () => read.findOne({ _id: Math.floor(Math.random() * count) });
   const insert = () => single.insertOne(sample(id++, id % BATCH));

@@ -41,7 +41,8 @@ export async function withEtcd<T>(
   return withDirectory(async (directory) => {
     const places: Member[] = [];
     for (let member = 0; member < members; member++) {
-      const [client, peer] = [await freePort(), await freePort()];
+      const client = await freePort();
+      const peer = await freePort();
       places.push({ name: `m${member}`, client, peer: `http://127.0.0.1:${peer}` });
     }
     const all = places.map(({ name, peer }) => `${name}=${peer}`).join(",");

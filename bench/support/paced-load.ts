@@ -82,7 +82,8 @@ export class PacedLoad {
   }
 
   async during(name: string, work: () => Promise<unknown>): Promise<Figures> {
-    const [began, state] = [performance.now(), { isOver: false, failed: 0 }];
+    const began = performance.now();
+    const state = { isOver: false, failed: 0 };
     const answers: Promise<{ readonly client: string; readonly ms: number }>[] = [];
     const fail = (error: unknown): void => {
       if (state.failed++ === 0) console.error(`${name}: ${String(error)}`);

@@ -28,7 +28,8 @@ export function residentMb(pid: number): { readonly own: number; readonly mapped
 
 /** Share of one core over the next `ms`, in percent. */
 export async function cpuPercent(pid: number, ms: number): Promise<number> {
-  const [before, start] = [cpuMs(pid), performance.now()];
+  const before = cpuMs(pid);
+  const start = performance.now();
   await sleep(ms);
   return ((cpuMs(pid) - before) / (performance.now() - start)) * 100;
 }

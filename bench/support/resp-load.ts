@@ -32,7 +32,8 @@ export async function runTransactions(load: TransactionLoad, dialect: Dialect): 
   const start = performance.now();
   const run = async (client: RespClient, number: number): Promise<void> => {
     while (performance.now() - start < load.durationMs) {
-      const [a, b] = [keyOf(number), keyOf(number)];
+      const a = keyOf(number);
+      const b = keyOf(number);
       let last = "";
       for (const command of commandsOf(dialect, a, b)) last = await client.call(command);
       if (last.startsWith("-NOT_COMMITTED") || last.startsWith("*-1")) counts.conflicts++;

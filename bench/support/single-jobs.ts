@@ -61,7 +61,8 @@ export function measureSingleJobs(
 
 async function cronosQueue(address: string, checkout: Checkout): Promise<JobQueue> {
   const { connect } = await libraryOf(checkout);
-  const [{ events }, workers] = [await connect(address), await connect(address)];
+  const { events } = await connect(address);
+  const workers = await connect(address);
   return {
     publish: (id) => events.publish({ topic, id, payload }),
     fill: (ids) => events.publishBatch(ids.map((id) => ({ topic, id, payload }))),
@@ -161,7 +162,9 @@ async function measure({ server, checkout, load, scale }: LoadOptions): Promise<
   const run = (name: string, count: number): Promise<Figures> => {
     const ids = Array.from({ length: Math.ceil(count) }, (_, index) => `${name}-${index}`);
     const timed = async (part: () => Promise<Figures>): Promise<Figures> => {
-      const [start, own, served] = [performance.now(), process.cpuUsage(), cpuMs(server.pid)];
+      const start = performance.now();
+      const own = process.cpuUsage();
+      const served = cpuMs(server.pid);
       const figures = await part();
       const { user, system } = process.cpuUsage(own);
       return {

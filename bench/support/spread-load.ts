@@ -39,7 +39,8 @@ export async function publishLoad(server: ServerProcess, load: SpreadLoad): Prom
   const warmingS = Math.ceil(PUBLISH_S.warming * load.scale);
   const measuredS = Math.ceil(PUBLISH_S.measured * load.scale);
   const marks: { stored: number; elapsedMs: number; used: number[] }[] = [];
-  let [seconds, isLimited] = [0, false];
+  let seconds = 0;
+  let isLimited = false;
   const clients = { publishers: 48, connections: 12, subscribers: 0 };
   const options = { address: must(server.ready.grpc), topics: 12, ...clients };
   const times = { delayMs: 3_600_000, durationMs: (warmingS + measuredS + 1.5) * 1_000 };
@@ -50,7 +51,8 @@ export async function publishLoad(server: ServerProcess, load: SpreadLoad): Prom
     },
   });
   await Promise.all([running, spreadTopics({ http: must(server.ready.http) }, 12, running)]);
-  const [first, last] = [marks[0], marks[measuredS] ?? marks.at(-1)];
+  const first = marks[0];
+  const last = marks[measuredS] ?? marks.at(-1);
   if (!isLimited || first === undefined || last === undefined) return {};
   const busiest = Math.max(1, ...last.used.map((ms, at) => ms - (first.used[at] ?? 0)));
   const events = (last.stored - first.stored) * 1_000;
@@ -85,7 +87,8 @@ export async function spreadLoad(server: ServerProcess, load: SpreadLoad): Promi
     await Promise.all(Array.from({ length: ASKING_CLIENTS }, client));
   };
   const rates = async (name: string, amount: number, work: () => Promise<void>) => {
-    const [before, began] = [load.pids.map(cpuMs), performance.now()];
+    const before = load.pids.map(cpuMs);
+    const began = performance.now();
     await work();
     const ms = performance.now() - began;
     const busiest = Math.max(1, ...load.pids.map((pid, at) => cpuMs(pid) - (before[at] ?? 0)));

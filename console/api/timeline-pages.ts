@@ -29,10 +29,14 @@ export async function readTimeline(
       const key = `${bin.from} ${bin.to}`;
       const sum = (kind: "due" | "waiting" | "done" | "dead") =>
         bin[kind] + (sums.get(key)?.[kind] ?? 0);
-      const [due, waiting, done, dead] = [sum("due"), sum("waiting"), sum("done"), sum("dead")];
+      const due = sum("due");
+      const waiting = sum("waiting");
+      const done = sum("done");
+      const dead = sum("dead");
       sums.set(key, { ...bin, due, waiting, done, dead });
     }
-    [after, limit] = [page.next, limit - page.topics.length];
+    after = page.next;
+    limit = limit - page.topics.length;
     complete &&= page.complete;
   } while (after !== undefined && limit > 0 && performance.now() - began < READ_MS_MAX);
   const bins = [...sums.values()].sort((a, b) => a.from - b.from);

@@ -14,21 +14,24 @@ const SEARCH_CHARACTERS = 100;
 type Found = readonly [kind: string, name: string, href: string];
 
 export function Finder() {
-  const [text, chosen] = [useSignal(""), useSignal(0)];
+  const text = useSignal("");
+  const chosen = useSignal(0);
   const found = useFound(text.value.trim());
   const take = ([, , href]: Found): void => {
     close();
     go(href);
   };
   const onKeyDown = (event: KeyboardEvent): void => {
-    const [step, each] = [{ ArrowDown: 1, ArrowUp: -1 }[event.key], found[chosen.value]];
+    const step = { ArrowDown: 1, ArrowUp: -1 }[event.key];
+    const each = found[chosen.value];
     if (step !== undefined) chosen.value = (chosen.value + step + found.length) % found.length;
     else if (event.key === "Enter" && each !== undefined) take(each);
     else return;
     event.preventDefault();
   };
   const onInput = ({ currentTarget }: { currentTarget: HTMLInputElement }): void => {
-    [text.value, chosen.value] = [currentTarget.value, 0];
+    text.value = currentTarget.value;
+    chosen.value = 0;
   };
   return (
     <Modal title="Go to">

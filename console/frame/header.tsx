@@ -18,7 +18,8 @@ export function Header() {
   const enter = (name: string): void =>
     go(link(innerPages.get(page.value)?.[1] ?? page.value, { namespace: name }));
   const names = [...new Set([namespace, ...namespaces])].sort();
-  const [place, offset] = [city(viewerZone), offsetOf(Date.now(), viewerZone)];
+  const place = city(viewerZone);
+  const offset = offsetOf(Date.now(), viewerZone);
   return (
     <header>
       <button type="button" class="find" onClick={find}>

@@ -8,7 +8,9 @@ import { logIn } from "../state/session.ts";
 import { Brand } from "./menu.tsx";
 
 export function Login() {
-  const [user, password, error] = [useSignal(""), useSignal(""), useSignal<ApiError>()];
+  const user = useSignal("");
+  const password = useSignal("");
+  const error = useSignal<ApiError>();
   const onSubmit = (event: Event): void => {
     event.preventDefault();
     logIn(user.value || "default", password.value).catch(

@@ -70,7 +70,8 @@ interface LaneProps {
 
 export function Lane({ axis, bins, counts, height, selected, onSelect }: LaneProps) {
   const [element, width] = useWidth();
-  const [over, begun] = [useSignal<number>(), useSignal<number>()];
+  const over = useSignal<number>();
+  const begun = useSignal<number>();
   const time = tick.value;
   const x = (at: number): number => Math.min(Math.max(placeOf(axis, at - time), 0), 1) * width;
   const binAt = ({ clientX }: PointerEvent): number => {
@@ -130,7 +131,9 @@ interface BarsProps extends Pick<LaneProps, "bins" | "height"> {
 }
 
 /** Pixels: of the shortest bar, above the highest one, and that a label of the scale needs. */
-const [BAR_MIN, HEADROOM, LABEL_HEIGHT] = [2.5, 6, 12];
+const BAR_MIN = 2.5;
+const HEADROOM = 6;
+const LABEL_HEIGHT = 12;
 
 function Bars({ counts, bins, x, height }: BarsProps) {
   const line = Math.round(height * 0.78);
@@ -144,7 +147,8 @@ function Bars({ counts, bins, x, height }: BarsProps) {
   const { heightOf, marks } = rateScale(rates.map(({ total, dead }) => Math.max(total, dead)));
   const paths = { done: "", waiting: "", due: "", dead: "" };
   for (const { bin, total, ...of } of rates) {
-    const [left, right] = [x(bin.from), x(bin.to)];
+    const left = x(bin.from);
+    const right = x(bin.to);
     const [start, width] = [left, Math.max(right - left - 1, 1)].map((each) => each.toFixed(1));
     const bar = (top: number, length: number): string =>
       `M${start} ${top.toFixed(1)}h${width}v${length.toFixed(1)}H${start}z`;

@@ -38,12 +38,14 @@ interface DialogProps {
 }
 
 export function Dialog({ title, children, action, isDanger, confirm, onSubmit }: DialogProps) {
-  const [error, isBusy] = [useSignal<ApiError>(), useSignal(false)];
+  const error = useSignal<ApiError>();
+  const isBusy = useSignal(false);
   const word =
     typeof confirm !== "number" ? confirm : confirm > CAREFUL_ABOVE ? `${confirm}` : undefined;
   const submit = async (element: HTMLFormElement): Promise<void> => {
     if (isBusy.value || action === undefined || onSubmit === undefined) return;
-    const [data, shown] = [new FormData(element), dialog.peek()];
+    const data = new FormData(element);
+    const shown = dialog.peek();
     const form: Form = (name) => String(data.get(name) ?? "");
     isBusy.value = true;
     try {
@@ -99,7 +101,8 @@ export function askFirst({ text, ...question }: Question, work: () => Promise<st
 }
 
 export function Modal({ title, children }: Pick<DialogProps, "title" | "children">) {
-  const [element, id] = [useRef<HTMLDialogElement>(null), useId()];
+  const element = useRef<HTMLDialogElement>(null);
+  const id = useId();
   useLayoutEffect(() => {
     const opener = document.activeElement;
     element.current?.showModal();

@@ -30,7 +30,8 @@ interface FieldProps {
 
 export function Field(props: FieldProps) {
   const { label, name, initial, hint, isRequired, rows, password, suggestions, options } = props;
-  const [id, own] = [useId(), useSignal(initial ?? options?.[0]?.[0] ?? "")];
+  const id = useId();
+  const own = useSignal(initial ?? options?.[0]?.[0] ?? "");
   const text = props.text ?? own;
   const common = {
     id,
@@ -123,7 +124,8 @@ interface FilterProps {
 }
 
 export function Filter({ label, name, example, resets, isSecond }: FilterProps) {
-  const [input, timer] = [useRef<HTMLInputElement>(null), useRef<number>(undefined)];
+  const input = useRef<HTMLInputElement>(null);
+  const timer = useRef<number>(undefined);
   const value = param(name) ?? "";
   useEffect(() => {
     if (input.current !== null && timer.current === undefined) input.current.value = value;

@@ -137,7 +137,8 @@ function useWindow(
   body: RefObject<HTMLElement | null>,
   length: number,
 ): { first: number; height: number } {
-  const [first, height] = [useSignal(0), useSignal(30)];
+  const first = useSignal(0);
+  const height = useSignal(30);
   const isLong = length > WINDOW;
   useEffect(() => {
     if (!isLong) return undefined;

@@ -4,7 +4,8 @@ import type { RefObject } from "preact";
 import { useLayoutEffect, useRef } from "preact/hooks";
 
 export function useWidth(): [RefObject<HTMLDivElement | null>, number] {
-  const [element, width] = [useRef<HTMLDivElement>(null), useSignal(0)];
+  const element = useRef<HTMLDivElement>(null);
+  const width = useSignal(0);
   useLayoutEffect(() => {
     const measure = (): void => void (width.value = element.current?.clientWidth ?? 0);
     const observer = new ResizeObserver(measure);

@@ -60,7 +60,8 @@ export class Pages<Item> {
       for (let turn = 1; ; turn++) {
         const page = await this.load(next, ended);
         if (ended.aborted) return;
-        [items, next] = [[...items, ...page.items], page.next];
+        items = [...items, ...page.items];
+        next = page.next;
         scanned += page.scanned ?? 0;
         const isEnough = next === undefined || items.length - from.items.length >= SCREEN_ROWS;
         const phase = isEnough ? "idle" : turn === SEARCH_PAGES ? "searched" : "loading";

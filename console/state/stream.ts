@@ -25,21 +25,25 @@ export function useStream<Item>(
   key: string,
   stream: Stream<Item>,
 ): { readonly error: ApiError | undefined; readonly isOpen: boolean } {
-  const [error, isOpen, attempt] = [useSignal<ApiError>(), useSignal(false), useSignal(0)];
+  const error = useSignal<ApiError>();
+  const isOpen = useSignal(false);
+  const attempt = useSignal(0);
   const latest = useRef(stream);
   latest.current = stream;
   const isWanted = stream.open !== undefined && isVisible.value;
   useEffect(() => {
     const { open } = latest.current;
     if (!isWanted || open === undefined) return undefined;
-    const [ending, come]: [AbortController, Item[]] = [new AbortController(), []];
+    const ending: AbortController = new AbortController();
+    const come: Item[] = [];
     const drawing = setInterval(
       () => come.length > 0 && latest.current.take(come.splice(0)),
       DRAW_MS,
     );
     const read = async (): Promise<void> => {
       const items = await open(ending.signal);
-      [error.value, isOpen.value] = [undefined, true];
+      error.value = undefined;
+      isOpen.value = true;
       for await (const item of items) come.push(item);
     };
     void read()

@@ -32,7 +32,8 @@ export function duration(ms: number): string {
   if (ms < 10_000) return `${about(ms / 1000)} s`;
   const at = units.findIndex(([, length]) => ms >= length);
   const [[unit, length] = units[3], [small, smallLength] = ["", Infinity]] = units.slice(at);
-  const [whole, rest] = [Math.floor(ms / length), Math.floor((ms % length) / smallLength)];
+  const whole = Math.floor(ms / length);
+  const rest = Math.floor((ms % length) / smallLength);
   return whole < 10 && rest > 0 ? `${whole} ${unit} ${rest} ${small}` : `${count(whole)} ${unit}`;
 }
 

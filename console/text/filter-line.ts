@@ -14,7 +14,8 @@ const word = new RegExp(String.raw`(?:(id:)|(${quoted}|[^\s"=]+)=)?(${quoted}|\S
 
 export function parseFilterLine(line: string): LineFilter {
   let prefix: string | undefined;
-  const [tags, texts]: [[string, string][], string[]] = [[], []];
+  const tags: [string, string][] = [];
+  const texts: string[] = [];
   for (const [, id, tag, value = ""] of line.matchAll(word)) {
     if (id !== undefined) prefix = unquoted(value);
     else if (tag !== undefined) tags.push([unquoted(tag), unquoted(value)]);

@@ -28,15 +28,18 @@ export function indented(json: string): string {
 /** The fields of an object, or the items of an array by their numbers, each without spaces. */
 export function membersOf(json: string): Map<string, string> {
   const members = new Map<string, string>();
-  let [level, text] = [0, ""];
+  let level = 0;
+  let text = "";
   let name: string | undefined;
   for (const [token] of json.matchAll(tokens)) {
     if (token === "}" || token === "]") level--;
     if ((level === 1 && token === ",") || (level === 0 && text !== "")) {
       members.set(name ?? String(members.size), text);
       text = "";
-    } else if (level === 1 && token === ":") [name, text] = [JSON.parse(text), ""];
-    else if (level > 0) text += token;
+    } else if (level === 1 && token === ":") {
+      name = JSON.parse(text);
+      text = "";
+    } else if (level > 0) text += token;
     if (token === "{" || token === "[") level++;
   }
   return members;

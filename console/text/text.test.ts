@@ -188,7 +188,8 @@ test("any bytes can be shown in a line, and typed again", () => {
 });
 
 test("the axis has room for the next minute and the next month, and ticks that fit", () => {
-  const [middle, minute] = [placeOf(logAxis, 0), placeOf(logAxis, 60_000)];
+  const middle = placeOf(logAxis, 0);
+  const minute = placeOf(logAxis, 60_000);
   assert.ok(middle > 0.45 && middle < 0.5 && minute - middle > 0.05);
   assert.deepEqual(
     [placeOf(logAxis, logAxis.from), placeOf(linearAxis, 0), placeOf(logAxis, logAxis.to)],

@@ -2,7 +2,9 @@
 
 /** Closer to now than this it is nearly linear; the server makes its bins by the same curve. */
 const NEAR_MS = 20_000;
-const [MINUTE, HOUR, DAY] = [60_000, 3_600_000, 86_400_000] as const;
+const MINUTE = 60_000;
+const HOUR = 3_600_000;
+const DAY = 86_400_000;
 
 /** Its ends are distances from now. */
 export interface Axis {

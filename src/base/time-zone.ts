@@ -52,7 +52,8 @@ export function townOf(name: string): string {
 export function timeOfLocal(zone: TimeZone, local: number): number {
   if (!(Math.abs(local) <= TIME_MAX)) return Number.NaN;
   if (zone.isUtc) return local;
-  const [before, after] = [zone.offsetAt(local - DAY_MS), zone.offsetAt(local + DAY_MS)];
+  const before = zone.offsetAt(local - DAY_MS);
+  const after = zone.offsetAt(local + DAY_MS);
   if (before === after || zone.offsetAt(local - before) === before) return local - before;
   return zone.offsetAt(local - after) === after ? local - after : local - before;
 }
@@ -88,8 +89,10 @@ class IntlZone implements NamedZone {
 
   /** Finds the change by bisection. Changes are at whole seconds. */
   #addSpan(number: number): Span {
-    let [low, high] = [number * SPAN_MS, (number + 1) * SPAN_MS - SECOND_MS];
-    const [before, after] = [this.#readOffset(low), this.#readOffset(high)];
+    let low = number * SPAN_MS;
+    let high = (number + 1) * SPAN_MS - SECOND_MS;
+    const before = this.#readOffset(low);
+    const after = this.#readOffset(high);
     if (before === after) high = low;
     while (high - low > SECOND_MS) {
       const middle = low + Math.floor((high - low) / (2 * SECOND_MS)) * SECOND_MS;

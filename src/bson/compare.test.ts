@@ -68,7 +68,8 @@ test("compareValues() has MongoDB's order, which is that of orderedKey()", () =>
     for (const b of all) {
       const shown = `${a.at} ${b.at}`;
       assert.equal(Math.sign(compareValues(a.value, b.value)), Math.sign(a.at - b.at), shown);
-      const [x, y] = [orderedKey(a.value), orderedKey(b.value)];
+      const x = orderedKey(a.value);
+      const y = orderedKey(b.value);
       assert.equal(Number(x > y) - Number(x < y), Math.sign(a.at - b.at), shown);
     }
   }

@@ -75,7 +75,8 @@ function compareAny(a: BsonValue, b: BsonValue, compareText: CompareText): numbe
   if (order !== 0) return order;
   switch (classOfA) {
     case typeClasses.number: {
-      const [x, y] = [plainNumber(a), plainNumber(b)];
+      const x = plainNumber(a);
+      const y = plainNumber(b);
       return x === undefined || y === undefined ? compareDecimals(a, b) : compareNumbers(x, y);
     }
     case typeClasses.string:
@@ -98,10 +99,12 @@ export function compareUtf8(a: string, b: string): number {
   const length = Math.min(a.length, b.length);
   countWork(length >> 5);
   for (let at = length > BLOCK_LENGTH ? equalBlocksEnd(a, b, length) : 0; at < length; at++) {
-    const [x, y] = [a.charCodeAt(at), b.charCodeAt(at)];
+    const x = a.charCodeAt(at);
+    const y = b.charCodeAt(at);
     if (x === y) continue;
     // Surrogates stand for code points above all others.
-    const [isHighX, isHighY] = [(x & 0xf800) === 0xd800, (y & 0xf800) === 0xd800];
+    const isHighX = (x & 0xf800) === 0xd800;
+    const isHighY = (y & 0xf800) === 0xd800;
     return isHighX === isHighY ? x - y : isHighX ? 1 : -1;
   }
   return a.length - b.length;

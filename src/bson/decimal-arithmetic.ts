@@ -25,7 +25,8 @@ type Parts = Omit<FiniteDecimal, "kind">;
 export function roundedDecimal({ isNegative, coefficient, exponent }: Parts): Decimal {
   const digits = countDigits(coefficient);
   const extra = Math.max(digits - DIGITS_MAX, EXPONENT_MIN - exponent, 0);
-  let [rounded, power] = [coefficient, exponent + extra];
+  let rounded = coefficient;
+  let power = exponent + extra;
   if (extra > digits) rounded = 0n;
   else if (extra > 0) rounded = divideToEven(coefficient, 10n ** BigInt(extra));
   if (rounded === fullCoefficient) {
@@ -77,7 +78,8 @@ export function addDecimals(a: Decimal, b: Decimal): Decimal {
   }
   if (b.kind === "infinity") return b;
   const [high, low] = a.exponent >= b.exponent ? [a, b] : [b, a];
-  let [small, exponent] = [signedCoefficient(low), low.exponent];
+  let small = signedCoefficient(low);
+  let exponent = low.exponent;
   if (high.exponent - exponent > FAR_BELOW && high.coefficient !== 0n) {
     if (small !== 0n) small = small < 0n ? -1n : 1n;
     exponent = high.exponent - FAR_BELOW;

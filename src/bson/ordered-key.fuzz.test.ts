@@ -11,12 +11,14 @@ const values = bsonValues();
 test("orderedKey() has the order of compareValues()", () => {
   fc.assert(
     fc.property(values, values, (a, b) => {
-      const [x, y] = [orderedKey(a), orderedKey(b)];
+      const x = orderedKey(a);
+      const y = orderedKey(b);
       const order = x === y ? 0 : x < y ? -1 : 1;
       assert.equal(order, Math.sign(compareValues(a, b)));
       assert.equal(areEqual(a, b), order === 0);
       // One key is never the beginning of another one: so the inverted ones are in opposite order.
-      const [u, v] = [invertedKey(x), invertedKey(y)];
+      const u = invertedKey(x);
+      const v = invertedKey(y);
       assert.equal(u === v ? 0 : u < v ? 1 : -1, order);
       if (order !== 0) assert.ok(!x.startsWith(y) && !y.startsWith(x));
     }),

@@ -270,7 +270,8 @@ function compareToDouble(
   double: number,
 ): number {
   if (!Number.isFinite(double)) return double > 0 ? -1 : 1;
-  let [left, right] = [isNegative ? -coefficient : coefficient, 0n];
+  let left = isNegative ? -coefficient : coefficient;
+  let right = 0n;
   const { mantissa, power } = partsOf(double);
   right = mantissa;
   // left * 10^exponent against right * 2^power, both made whole.

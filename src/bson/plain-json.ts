@@ -17,9 +17,18 @@ const NAMES_MAX = 64;
 /** Whole numbers of fewer digits are int32. */
 const INT32_DIGITS = 9;
 
-const [quote, comma, minus, colon] = [0x22, 0x2c, 0x2d, 0x3a];
-const [openBracket, backslash, closeBracket] = [0x5b, 0x5c, 0x5d];
-const [openBrace, closeBrace, dollar, zero, nine] = [0x7b, 0x7d, 0x24, 0x30, 0x39];
+const quote = 0x22;
+const comma = 0x2c;
+const minus = 0x2d;
+const colon = 0x3a;
+const openBracket = 0x5b;
+const backslash = 0x5c;
+const closeBracket = 0x5d;
+const openBrace = 0x7b;
+const closeBrace = 0x7d;
+const dollar = 0x24;
+const zero = 0x30;
+const nine = 0x39;
 
 const plainNumber = /^-?(?:0|[1-9]\d*)(?:\.\d+)?(?:[eE][+-]?\d+)?$/;
 

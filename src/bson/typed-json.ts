@@ -192,7 +192,8 @@ function readTimestamp(value: BsonValue): BsonValue | undefined {
 
 function readRegex(value: BsonValue): BsonValue | undefined {
   if (!isDocument(value) || value.size !== 2) return undefined;
-  const [pattern, options] = [value.get("pattern"), value.get("options")];
+  const pattern = value.get("pattern");
+  const options = value.get("options");
   return isText(pattern) && isText(options) ? regexOf(pattern, options) : undefined;
 }
 
@@ -210,6 +211,7 @@ function readCode(value: BsonValue, object: BsonDocument): BsonValue | undefined
 
 function readDbPointer(value: BsonValue): BsonValue | undefined {
   if (!isDocument(value) || value.size !== 2) return undefined;
-  const [name, id] = [value.get("$ref"), value.get("$id")];
+  const name = value.get("$ref");
+  const id = value.get("$id");
   return isText(name) && id instanceof ObjectId ? new DbPointer(name, id) : undefined;
 }

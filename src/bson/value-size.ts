@@ -78,7 +78,8 @@ export class ValueMeter {
     if (!isArray(value) && !isDocument(value)) return { bytes: sizeOfScalar(value), depth: 0 };
     const known = this.#known.get(value);
     if (known !== undefined) return known;
-    let [bytes, depth] = [DOCUMENT_BYTES, 0];
+    let bytes = DOCUMENT_BYTES;
+    let depth = 0;
     const parts = isArray(value) ? value.entries() : value;
     for (const [name, each] of parts) {
       countWork(2);

@@ -14,7 +14,8 @@ function answerOf(bytes: Buffer, encoding?: "gzip"): HttpAnswer {
 }
 
 test("HttpAnswer reads lines, also compressed, and refuses a truncated body", async () => {
-  const [plain, packed] = [Buffer.from("a\nbé\nc"), gzipSync("a\nbé\nc")];
+  const plain = Buffer.from("a\nbé\nc");
+  const packed = gzipSync("a\nbé\nc");
   for (const answer of [answerOf(plain), answerOf(packed, "gzip")]) {
     const found: string[] = [];
     for await (const lines of answer.lines()) found.push(...lines);

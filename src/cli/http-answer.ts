@@ -52,7 +52,8 @@ export class HttpAnswer {
 
   /** Throws NoConnection and the signal's reason. Time in the caller's loop is not silence. */
   async *#parts<Part>(encoding?: "utf8"): AsyncGenerator<Part> {
-    const [{ message }, { shown, signal, silenceMs }] = [this, this.#reading];
+    const { message } = this;
+    const { shown, signal, silenceMs } = this.#reading;
     const isPacked = message.headers["content-encoding"] === "gzip" && this.status !== 204;
     const body: Readable = isPacked ? pipeline(message, createGunzip(), () => {}) : message;
     const end = () => body.destroy(new Error(`nothing came for ${silenceMs / 1000} s`));

@@ -4,7 +4,8 @@ import { loginOf } from "./http-target.ts";
 
 test("loginOf() prefers flags to the URL, and that to the environment", () => {
   const env = { CRONOS_PASSWORD: "hidden" };
-  const [plain, named] = [new URL("http://db"), new URL("http://ann:50%25@db")];
+  const plain = new URL("http://db");
+  const named = new URL("http://ann:50%25@db");
   assert.equal(loginOf(plain, {}, {}), undefined);
   assert.deepEqual(loginOf(plain, {}, env), { user: "default", password: "hidden" });
   assert.deepEqual(loginOf(named, {}, env), { user: "ann", password: "50%" });

@@ -24,11 +24,9 @@ const { reply } = fc.letrec<{ reply: string }>((tie) => ({
 for (const seed of seeds(1, 20)) {
   test(`ReplyReader finds each reply in parts of any size, seed ${seed}`, () => {
     const isFound = (replies: string[], size: number): void => {
-      const [frames, bytes, found] = [
-        new ReplyReader({ isRaw: true }),
-        Buffer.from(replies.join("")),
-        [] as unknown[],
-      ];
+      const frames = new ReplyReader({ isRaw: true });
+      const bytes = Buffer.from(replies.join(""));
+      const found: unknown[] = [];
       for (let at = 0; at < bytes.length; at += size)
         found.push(...frames.add(bytes.subarray(at, at + size)));
       assert.deepEqual(found.map(String), replies);

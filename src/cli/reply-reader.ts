@@ -18,7 +18,9 @@ export type RespReply = Buffer | string | number | null | RespError | readonly R
 const REPLY_BYTES_MAX = 1024 * 1024 * 1024;
 const LEVELS_MAX = 128;
 
-const [scalarTypes, textTypes, listTypes] = ["+-:_#,(", "$=", "*~>%"];
+const scalarTypes = "+-:_#,(";
+const textTypes = "$=";
+const listTypes = "*~>%";
 const allTypes = scalarTypes + textTypes + listTypes;
 
 export class ReplyReader {
@@ -46,8 +48,10 @@ export class ReplyReader {
     }
     // A long text or line is not looked at again with each part.
     if (this.#bytes < this.#needed || (this.#needed > 0 && !part.includes(0x0a))) return [];
-    const [bytes, replies] = [Buffer.concat(this.#parts), new Array<RespReply>()];
-    let [begin, at] = [0, 0];
+    const bytes = Buffer.concat(this.#parts);
+    const replies = new Array<RespReply>();
+    let begin = 0;
+    let at = 0;
     while (at < bytes.length) {
       const item = this.#item(bytes, at);
       if (at + this.#needed > bytes.length) break;
@@ -57,11 +61,13 @@ export class ReplyReader {
       if (reply === undefined) continue;
       const raw = this.#read && Buffer.concat([...this.#read.splice(0), bytes.subarray(begin, at)]);
       replies.push(raw ?? reply);
-      [begin, this.#readBytes] = [at, 0];
+      begin = at;
+      this.#readBytes = 0;
     }
     this.#read?.push(bytes.subarray(begin, at));
     this.#readBytes += at - begin;
-    [this.#parts, this.#bytes] = [[bytes.subarray(at)], bytes.length - at];
+    this.#parts = [bytes.subarray(at)];
+    this.#bytes = bytes.length - at;
     return replies;
   }
 

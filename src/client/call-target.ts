@@ -13,7 +13,8 @@ import { parseFilter } from "../mql/filter/parse-filter.ts";
 import { directOperations } from "../protocols/grpc/messages/direct-calls.ts";
 import type { DataRequest } from "../protocols/grpc/messages/messages.ts";
 
-const [documentName, filterName] = [Buffer.from("document"), Buffer.from("filter")];
+const documentName = Buffer.from("document");
+const filterName = Buffer.from("filter");
 
 /** A number is the slot of a key. A call on a bucket has its arguments, as BSON. */
 export type CallTarget = readonly [...Located, args?: Uint8Array | undefined] | number;

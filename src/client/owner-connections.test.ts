@@ -5,7 +5,8 @@ import { SimulatedClock } from "../ports/simulated-clock.ts";
 import { OwnerConnections, SEARCH_AGAIN_MS } from "./owner-connections.ts";
 
 function connections(tokens: Readonly<Record<string, readonly string[]>>) {
-  const [clock, fake] = [new SimulatedClock(), fakeProcesses(tokens)];
+  const clock = new SimulatedClock();
+  const fake = fakeProcesses(tokens);
   return { ...fake, clock, owners: new OwnerConnections({ ...fake, clock, addresses: ["proxy"] }) };
 }
 

@@ -9,9 +9,11 @@ import { CALLS_MIN, OwnerRoutes } from "./owner-routes.ts";
 const topic = ["topic", "", "t"] as const;
 
 function routed() {
-  const [clock, tokens] = [new SimulatedClock(), ["a", "b", "c"]];
+  const clock = new SimulatedClock();
+  const tokens = ["a", "b", "c"];
   const { open, connected } = fakeProcesses({ server: tokens });
-  const [home, server] = [open("server"), { owner: 1, asked: 0 }];
+  const home = open("server");
+  const server = { owner: 1, asked: 0 };
   const routes = new OwnerRoutes({
     clock,
     open,

@@ -100,7 +100,8 @@ export class OwnerRoutes {
       return this.#table?.slots.ownerOf(target);
     }
     const located: Located = [target[0], target[1], target[2]];
-    const [name, args] = [nameOf(located), target[3]];
+    const name = nameOf(located);
+    const args = target[3];
     if (this.#wanted.size < LOCATED_MAX) this.#wanted.set(name, located);
     const layout = this.#table?.layouts.get(name);
     return (layout && args && shardOfCall(layout, asBuffer(args))) ?? this.#table?.owners.get(name);
@@ -124,7 +125,8 @@ export class OwnerRoutes {
     if (wanted.length === LOCATED_MAX) this.#wanted.clear();
     const located = await this.#parts.locate(wanted, this.#closing.signal);
     const { processes = [], owners = [], slots: ranges = [] } = located ?? {};
-    const [home, connections] = [this.#parts.home(), this.#connections];
+    const home = this.#parts.home();
+    const connections = this.#connections;
     const { token: homeToken } = channelOf(home);
     connections.keepOnly(new Set(processes.flatMap((each) => each?.token ?? [])));
     const slots = new SlotMap({ version: 0, ranges });

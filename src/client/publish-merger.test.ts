@@ -16,7 +16,9 @@ function job(id: string, topic = "jobs", at = later) {
 
 /** A merger whose calls are noted. A request is one byte, and `refusal` ends each PublishEach. */
 function merging(refusal?: Error) {
-  const [pending, clock, sent] = [new PendingCalls(), new SimulatedClock(), [] as string[]];
+  const pending = new PendingCalls();
+  const clock = new SimulatedClock();
+  const sent: string[] = [];
   const call = async (_service: string, rpc: string, request: Buffer) => {
     sent.push(`${rpc} ${[...request].join()}`);
     if (rpc === "Publish") return { offset: request[0] };

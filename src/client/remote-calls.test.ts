@@ -97,7 +97,8 @@ test("a call that was not sent goes to the next server, whatever it does", async
 });
 
 test("a write that a node refuses, because it does not lead, goes to the next one", async (t) => {
-  const [former, leader] = [await serveDatabase(t), await serveDatabase(t)];
+  const former = await serveDatabase(t);
+  const leader = await serveDatabase(t);
   const db = await connect([former.address, leader.address]);
   t.after(() => db.close());
   assert.equal(await db.keys.increment("n"), 1n);

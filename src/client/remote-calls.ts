@@ -444,7 +444,8 @@ export class RemoteCalls {
   #watched<Stream extends EventEmitter>(open: (client: Client) => Stream, owner?: Client): Stream {
     const { channel, pending, routes } = this.#parts;
     pending.release();
-    const [client, { address }] = [owner ?? channel.client, channel];
+    const client = owner ?? channel.client;
+    const { address } = channel;
     const stream = open(client);
     clients.set(stream, client);
     // This listener runs before those of the caller.
@@ -462,7 +463,8 @@ export class RemoteCalls {
 
 function locatorOver(channel: ServerChannel, metadata: Metadata) {
   return async (wanted: readonly Located[], signal: AbortSignal) => {
-    const [{ client }, method] = [channel, methodOf("DataService", "Locate")];
+    const { client } = channel;
+    const method = methodOf("DataService", "Locate");
     const request = { arguments: wanted.map(encodeData) };
     const outcome = await callOnce(channelOf(client), { method, request, metadata, signal });
     if ("answer" in outcome) return decodeData(outcome.answer) as ShardLocations | undefined;

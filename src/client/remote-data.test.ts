@@ -107,7 +107,8 @@ test("remote ZMapApi.watch ends with a change, and with its signal", async (t) =
 test("WatchMap ends at once if the value is not the known one", async (t) => {
   const { remote, caller } = await serveDatabase(t);
   await remote.zmap().set("k", "new");
-  const [old, empty] = [{ bytes: Buffer.from("old") }, { bytes: Buffer.alloc(0) }];
+  const old = { bytes: Buffer.from("old") };
+  const empty = { bytes: Buffer.alloc(0) };
   for (const [key, known] of [
     ["k", {}],
     ["k", old],

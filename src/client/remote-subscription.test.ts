@@ -177,7 +177,8 @@ test("an acknowledgement goes to another server when one does not lead any more"
 });
 
 test("RemoteSubscription goes on when the node that calls have left ends later", async (t) => {
-  const [former, leader] = [await serveFakeEvents(t), await serveFakeEvents(t)];
+  const former = await serveFakeEvents(t);
+  const leader = await serveFakeEvents(t);
   const relay = await TcpRelay.to(t, former.listener.address);
   const database = await connect([relay.address, leader.listener.address]);
   t.after(() => database.close());

@@ -227,7 +227,8 @@ test("a remote transaction is rolled back when its connection is lost", async (t
 
 for (const step of ["begin", "write", "commit"] as const) {
   test(`remote transact() goes to the next node when one does not lead at ${step}`, async (t) => {
-    const [former, leader] = [await serveDatabase(t), await serveDatabase(t)];
+    const former = await serveDatabase(t);
+    const leader = await serveDatabase(t);
     const db = await connect([former.address, leader.address]);
     t.after(() => db.close());
     const { database } = former;

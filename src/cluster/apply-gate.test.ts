@@ -5,7 +5,8 @@ import { ApplyGate } from "./apply-gate.ts";
 
 /** A follower that is held at record 0, while it has the records up to `last` to apply. */
 function held(last: number) {
-  const [clock, state] = [new SimulatedClock(), { index: 0 }];
+  const clock = new SimulatedClock();
+  const state = { index: 0 };
   const gate = new ApplyGate(clock, 1_000, () => state.index);
   assert.equal(gate.hold(), 0);
   const follow = async (): Promise<void> => {

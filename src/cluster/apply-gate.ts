@@ -66,7 +66,8 @@ export class ApplyGate {
   }
 
   open(): void {
-    const [reader, isThere] = [this.#reader, this.#index() === this.#limit];
+    const reader = this.#reader;
+    const isThere = this.#index() === this.#limit;
     this.#timer?.cancel();
     this.#timer = this.#reader = undefined;
     this.#limit = Infinity;

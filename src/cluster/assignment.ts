@@ -5,7 +5,8 @@
 import { firstShards, META } from "./slot-map.ts";
 
 /** With one replica, trimmed records would be on a single disk. JetStream allows five copies. */
-export const [REPLICAS_MIN, REPLICAS_MAX] = [2, 5];
+export const REPLICAS_MIN = 2;
+export const REPLICAS_MAX = 5;
 
 export type ReplicaCount = number | "all";
 

@@ -48,7 +48,8 @@ export async function readMonitor(
 /** What is left of the server's `max_file_store`; Infinity if it does not answer. */
 export async function readFreeBytes(url: string, timeoutMs: number): Promise<number> {
   const jsz = (await readJson(`${url}/jsz`, timeoutMs)) as Jsz | undefined;
-  const [limit, used] = [jsz?.config?.max_storage, jsz?.storage];
+  const limit = jsz?.config?.max_storage;
+  const used = jsz?.storage;
   const isKnown = typeof limit === "number" && typeof used === "number" && limit > 0;
   return isKnown ? limit - used : Infinity;
 }

@@ -44,7 +44,8 @@ export async function checkedCopy(
     if (node !== source && (await isLost(mark))) {
       throw new CronosError("UNAVAILABLE", `Node ${node} has records that ${log.name} lacks`);
     }
-    [source, hasPages] = [node, true];
+    source = node;
+    hasPages = true;
     history.replace(mark);
     newest = Math.max(newest, mark?.index ?? sources.newestIndex());
     return page;

@@ -268,7 +268,8 @@ export class ClusterNode {
    */
   holdLog(after: number = this.#options.base.appliedIndex): HeldLog {
     this.#assertCopyable();
-    const [stream, { wholeFrom }] = [this.#options.log, this.#rows];
+    const stream = this.#options.log;
+    const { wholeFrom } = this.#rows;
     const newest = Math.max(this.index, this.#members.newestIndex);
     return { stream, wholeFrom, newest, release: this.#holds.add(after) };
   }
@@ -407,7 +408,8 @@ export class ClusterNode {
 
   async #copy(): Promise<void> {
     this.#become("joining");
-    const [tick, isClosed] = [() => this.#pause(TICK_MS), () => this.#isClosed];
+    const tick = () => this.#pause(TICK_MS);
+    const isClosed = () => this.#isClosed;
     await copyFromOthers(this.#rows, { members: this.#members, tick, isClosed });
   }
 
@@ -458,7 +460,8 @@ export class ClusterNode {
 
   async #endLeading(): Promise<void> {
     const { clock } = this.#options;
-    const [leader, log] = [this.#leader, this.#log];
+    const leader = this.#leader;
+    const log = this.#log;
     // In order, what is on its way is answered first. Else another node may lead already.
     const isInOrder = (this.#isRetired || this.#next !== undefined) && this.#lease.isHeld;
     if (!isInOrder) this.#lease.end();

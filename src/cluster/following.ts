@@ -53,7 +53,8 @@ export class Following {
     };
     const from = logIndex(replica.index + 1);
     const source = new StreamFollower({ stream, clock, from, history, onFound });
-    [this.follower, this.#source] = [follower, source];
+    this.follower = follower;
+    this.#source = source;
     try {
       while (!source.isClosed) {
         serve();

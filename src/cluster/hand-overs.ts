@@ -29,7 +29,8 @@ export function handOvers(replicas: readonly ShardReplica[], wishes: LeaderWishe
   const loadOf = (node: string): number => {
     return leaders.filter((each) => each.node === node && busy.includes(each.shard)).length;
   };
-  const [needed, evening]: [HandOver[], HandOver[]] = [[], []];
+  const needed: HandOver[] = [];
+  const evening: HandOver[] = [];
   for (const leader of leaders) {
     const { shard, node } = leader;
     const mayLead = (name: string): boolean => {
@@ -41,7 +42,8 @@ export function handOvers(replicas: readonly ShardReplica[], wishes: LeaderWishe
       .map((each) => each.node)
       .filter((each) => mayLead(each))
       .sort((a, b) => loadOf(a) - loadOf(b) || (a < b ? -1 : 1));
-    const [least, pin] = [able[0], pinned.get(shard)];
+    const least = able[0];
+    const pin = pinned.get(shard);
     if (least === undefined || (pin === node && mayLead(node))) continue;
     if (pin !== undefined && able.includes(pin)) needed.push({ leader, to: pin });
     else if (!mayLead(node)) needed.push({ leader, to: least });

@@ -21,7 +21,8 @@ function open(stream: SimulatedStream, time: SimulatedClock, node: string): Lead
 test("LeaderLease ends for its holder before others can take it", async () => {
   const time = new SimulatedClock();
   const stream = new SimulatedStream();
-  const [a, b] = [open(stream, time, "a"), open(stream, time, "b")];
+  const a = open(stream, time, "a");
+  const b = open(stream, time, "b");
   assert.equal(await untilSettled(time, a.take(7)), true);
   assert.deepEqual([a.isHeld, a.claim.epoch, a.claim.node], [true, 8, "a"]);
   await untilSettled(time, b.look());
@@ -77,7 +78,9 @@ test("LeaderLease is free at once when it is given back, and not for a new proce
 test("LeaderLease can be given to a node; others wait as if it had taken it", async () => {
   const time = new SimulatedClock();
   const stream = new SimulatedStream();
-  const [a, b, c] = [open(stream, time, "a"), open(stream, time, "b"), open(stream, time, "c")];
+  const a = open(stream, time, "a");
+  const b = open(stream, time, "b");
+  const c = open(stream, time, "c");
   await untilSettled(time, a.take(0));
   await untilSettled(time, a.giveBack("b"));
   await untilSettled(time, Promise.all([b.look(), c.look()]));

@@ -8,7 +8,8 @@ import { LeaderNetwork } from "./leader-network.ts";
 import { peerName, Roster } from "./roster.ts";
 
 async function leaders() {
-  const [clock, random] = [new SimulatedClock(), new SeededRandom(1)];
+  const clock = new SimulatedClock();
+  const random = new SeededRandom(1);
   const all = new SimulatedNetwork(random);
   const start = async (shard: number, node: string, epoch: number) => {
     const own = () => ({ shard, node, role: "leading", epoch, index: 0 }) as const;

@@ -39,7 +39,8 @@ test("Links serves the own process at once, and dials until the other listens", 
 
 test("requests wait for a process that starts again, but not for ever", async () => {
   const { clock, start } = processes();
-  const [first, second] = [await start(0), await start(1)];
+  const first = await start(0);
+  const second = await start(1);
   await clock.advance(100);
   assert.equal(first.links.whenUp(1), undefined);
   second.host.die();

@@ -91,7 +91,8 @@ test("a log that is larger than the room is trimmed, past a backup only if refus
 test("records that outrun the trimming are refused before the limit, claims are not", async () => {
   const clock = new SimulatedClock();
   const limitBytes = 16_000_000;
-  let [bytes, isFlushed] = [0, false];
+  let bytes = 0;
+  let isFlushed = false;
   const stream = {
     name: "log",
     state: async () => ({ firstSequence: 1, lastSequence: 100, bytes }),

@@ -133,7 +133,8 @@ export class LogRoom {
 
   async #makeRoom(): Promise<void> {
     const { stream, applied, held } = this.#parts;
-    const [isRefused, isFull] = [this.#refusedBy !== undefined, this.#refusedBy === "servers"];
+    const isRefused = this.#refusedBy !== undefined;
+    const isFull = this.#refusedBy === "servers";
     this.#refusedBy = undefined;
     if (isFull) await this.#learnLimit((await stream.state()).bytes);
     const { bytes, freeBytes } = await this.#measure();

@@ -101,7 +101,8 @@ test("moveLog() begins a log in the middle, which a new node finds trimmed", asy
 
 test("moveLog() goes on where it was interrupted, and leaves other logs alone", async () => {
   const cluster = new Cluster();
-  const [own, other] = [await ownLog("a", 40), await ownLog("b", 40)];
+  const own = await ownLog("a", 40);
+  const other = await ownLog("b", 40);
   const broken = cluster.connect();
   broken.faults = { ...noFaults, delayMsMax: 10 };
   const moving = cluster.move(own, "n1", broken);

@@ -55,7 +55,8 @@ test("NodeStream breaks at both ends when a frame is missing", async () => {
 
 test("NodeStream returns a client with the requests that were still on their way", async () => {
   const [near, far] = pair(() => true);
-  const [unread, state] = [Buffer.alloc(3_000_000, "request\n"), { user: "ann" }];
+  const unread = Buffer.alloc(3_000_000, "request\n");
+  const state = { user: "ann" };
   near.allowReturn();
   await until(() => far.isReturnable);
   far.write(Buffer.alloc(2_000_000));

@@ -40,7 +40,8 @@ export async function probeFreeBytes(
   if (hasSome !== true) return hasSome === false ? 0 : undefined;
   const hasEnough = await fits(probe, enoughBytes);
   if (hasEnough !== false) return hasEnough ? Infinity : undefined;
-  let [low, high] = [BYTES_MIN, enoughBytes];
+  let low = BYTES_MIN;
+  let high = enoughBytes;
   while (high > low * PRECISION) {
     const middle = Math.round(Math.sqrt(low * high));
     if (await fits(probe, middle)) low = middle;

@@ -17,7 +17,8 @@ export interface RangeHash {
 /** Throws CORRUPTION when a row cannot be read. */
 export function hashRange(view: ReadView, start: Key): RangeHash {
   const hash = createHash("sha256");
-  let [rows, bytes] = [0, 0];
+  let rows = 0;
+  let bytes = 0;
   for (const [key, value] of view.range(start, undefined)) {
     if (rows >= ROWS_MAX || bytes >= BYTES_MAX) {
       // With the next key, so that a row between two ranges cannot hide.

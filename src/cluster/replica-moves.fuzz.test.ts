@@ -28,7 +28,7 @@ test("nextHolders() ends with zones apart and even nodes, and removes no holder 
       const wishes = { replicas, count, stored: count, drained, pinned, isLost };
       let holders: Holders = [[], ...first];
       // A new replica needs one step to catch up.
-      for (let [before, steps] = [holders, 0]; ; steps++) {
+      for (let before = holders, steps = 0; ; steps++) {
         assert.ok(steps < 300, "The replicas move for ever");
         const running = [names, ...holders.slice(1)].flatMap((nodes, shard) => {
           return nodes
@@ -55,7 +55,8 @@ test("nextHolders() ends with zones apart and even nodes, and removes no holder 
           assert.ok(current.filter(({ node }) => nodes.includes(node)).length >= replicas);
         }
         if (isDeepStrictEqual([before, holders], [next, next])) break;
-        [before, holders] = [holders, next];
+        before = holders;
+        holders = next;
       }
       const zoneCount = (nodes: readonly string[]): number => new Set(nodes.map(zoneOf)).size;
       for (const nodes of holders.slice(1)) {

@@ -11,7 +11,8 @@ import { ReplicaProcess } from "./replica-process.ts";
 import type { ReplicaParts } from "./replica-process.ts";
 
 function twoShards() {
-  const [clock, random] = [new SimulatedClock(), new SeededRandom(1)];
+  const clock = new SimulatedClock();
+  const random = new SeededRandom(1);
   const network = new SimulatedNetwork(random);
   const held = new Set<object>();
   const node: ReplicaParts["node"] = {
@@ -79,7 +80,8 @@ test("ReplicaProcess sends its store to another node, and never the beginning tw
   start(2, "b", { readStore });
   await clock.advance(500);
   const open = async () => must((await soon(meta.holdLog(2, 0, meta.sourceOf(2)))).readStore)();
-  const [whole, broken] = [await open(), await open()];
+  const whole = await open();
+  const broken = await open();
   for (const expected of [...pieces, { min: 3, max: 4 }]) {
     assert.deepEqual((await soon(whole.next())).value, expected);
   }

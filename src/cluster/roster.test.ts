@@ -6,12 +6,14 @@ import { SimulatedClock } from "../ports/simulated-clock.ts";
 import { leaderAmong, missingShard, Roster } from "./roster.ts";
 
 test("Roster knows who runs, takes the newest leader, and passes over old news", async () => {
-  const [clock, network] = [new SimulatedClock(), new SimulatedNetwork(new SeededRandom(1))];
+  const clock = new SimulatedClock();
+  const network = new SimulatedNetwork(new SeededRandom(1));
   const join = (node: string, epoch: number): Roster => {
     const own = { shard: 1, node, role: "leading", epoch, index: 0 } as const;
     return new Roster(network.connect(node, clock), clock, () => own);
   };
-  const [old, next] = [join("a", 1), join("b", 2)];
+  const old = join("a", 1);
+  const next = join("b", 2);
   for (const news of ["{", "null", '{"shard":1}'])
     network.connect("c", clock).tell(Buffer.from(news));
   await clock.advance(500);

@@ -101,7 +101,8 @@ export class SlotMap {
     // A slot has one source: keys that are still at an earlier one would be lost.
     assert(!this.isMoving, "A move of slots must end before the next one begins");
     const ranges = rangesOf((slot) => {
-      const [owner, source] = [wanted.ownerOf(slot), this.ownerOf(slot)];
+      const owner = wanted.ownerOf(slot);
+      const source = this.ownerOf(slot);
       return owner === source ? [owner] : [owner, source];
     });
     const next = new SlotMap({ version: this.version + 1, ranges });

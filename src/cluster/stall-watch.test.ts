@@ -66,7 +66,8 @@ class World {
 
   /** The first one holds the lease. */
   async start(): Promise<[Node, Node]> {
-    const [a, b] = [new Node(this, "a"), new Node(this, "b")];
+    const a = new Node(this, "a");
+    const b = new Node(this, "b");
     await untilSettled(this.time, a.lease.take(0));
     for (const node of [a, b]) void node.run();
     await this.time.advance(1_000);

@@ -18,7 +18,8 @@ for (const [name, fail] of Object.entries(failures)) {
     const state = async () => (elapsedMs() === 2_000 ? answer : fail());
     const giveUp = (): void => void giveUps.push(elapsedMs());
     const parts = { clock, leases: { state }, timeoutMs: 1_000, giveUp };
-    const [running, ended] = [new StopPatience(parts), new StopPatience(parts)];
+    const running = new StopPatience(parts);
+    const ended = new StopPatience(parts);
     for (const patience of [running, running, ended]) patience.begin();
     ended.end();
     await clock.advance(20_000);

@@ -40,7 +40,8 @@ export function expectedNodes(nodes: readonly NodeView[], assignment: Assignment
 export async function verifyReplicas(parts: VerifyParts, after = "0:"): Promise<Verification> {
   const { clock, shardCount, nodesOf, compare } = parts;
   const until = clock.monotonic() + STEP_MS;
-  const [differing, notCompared] = [new Set<string>(), new Set<string>()];
+  const differing = new Set<string>();
+  const notCompared = new Set<string>();
   let { shard, start } = placeOf(after);
   let rows = 0;
   const named = (node: string): string => (shardCount > 1 ? `${node}, shard ${shard}` : node);

@@ -187,7 +187,9 @@ export class Engine implements EmbeddedDatabase, StatsSource {
       },
     });
     const scopeOf = (tx: Transaction): CoreScope => {
-      const [model, buckets, series] = [this.#model, this.#buckets, this.seriesWrites];
+      const model = this.#model;
+      const buckets = this.#buckets;
+      const series = this.seriesWrites;
       return transactionScope(tx, { keys: this.#keyParts, model, buckets, series });
     };
     this.#transactor = new Transactor({ ...parts, shard: running.shard, scopeOf });
@@ -199,7 +201,8 @@ export class Engine implements EmbeddedDatabase, StatsSource {
     });
     const { clock, warn } = parts;
     this.seriesModels = openSeries(running.shard, parts);
-    const [models, max] = [this.seriesModels, seriesMaxima(parts.settings)];
+    const models = this.seriesModels;
+    const max = seriesMaxima(parts.settings);
     this.seriesWrites = new SeriesWriteService({ shard: running.shard, clock, models, max });
     const { catalog: series } = this.seriesModels;
     this.seriesUsers = new SeriesUsers(this.users, series);
@@ -404,7 +407,9 @@ export class Engine implements EmbeddedDatabase, StatsSource {
 
   /** The same with the operations of the library. */
   converse(): Conversation {
-    const [shard, namespaces, watches] = [this.#keysShard, this.#namespaces, this.#zmapWatches];
+    const shard = this.#keysShard;
+    const namespaces = this.#namespaces;
+    const watches = this.#zmapWatches;
     const session = this.openSession();
     return new Conversation({
       session,
@@ -462,7 +467,9 @@ export class Engine implements EmbeddedDatabase, StatsSource {
 
   zmap(name: string = globalNamespace.name): ZMapApi {
     this.#transactor.checkOutside();
-    const [shard, namespaces, watches] = [this.#keysShard, this.#namespaces, this.#zmapWatches];
+    const shard = this.#keysShard;
+    const namespaces = this.#namespaces;
+    const watches = this.#zmapWatches;
     const own = { shard, namespaces, watches, namespace: name };
     return this.shards?.zmapOf(name) ?? namespaceZMap(own);
   }
@@ -537,16 +544,21 @@ export class Engine implements EmbeddedDatabase, StatsSource {
     const own = { zmapWatches: this.#zmapWatches, openSession: () => this.openSession() };
     const { seriesModels: models, seriesWrites: writes, seriesWork, monitors } = this;
     const rights = { users: this.users, access: this.seriesAccess };
-    const [shard, memory] = [this.#shard, this.#queryMemory];
+    const shard = this.#shard;
+    const memory = this.#queryMemory;
     const series = { shard, models, writes, rights, bypass: seriesWork.bypass, memory };
-    const [model, events, { webhooks }] = [this.#model, this.#events, this];
+    const model = this.#model;
+    const events = this.#events;
+    const { webhooks } = this;
     const topics = { shard, model, events, monitors, webhooks, metrics };
     const more = { random, warn, log, queryClock, series, topics };
     return { ...this.#keyParts, ...own, shard: this.#keysShard, ...more };
   }
 
   get #keyParts(): NamespaceKeysOptions {
-    const [shard, keys, namespaces] = [this.#keysShard, this.#keys, this.#namespaces];
+    const shard = this.#keysShard;
+    const keys = this.#keys;
+    const namespaces = this.#namespaces;
     return { shard, keys, namespaces, clock: this.#parts.clock };
   }
 

@@ -13,7 +13,8 @@ import { reachOf } from "./survey-select.ts";
 
 const SECOND = 1_000_000_000n;
 /** Seconds. Windows have 10, and the points lie around the full hour that begins a period. */
-const [FIRST, END] = [3400, 3800];
+const FIRST = 3400;
+const END = 3800;
 const SHORT_GAP = 40n * SECOND;
 const LONG_GAP = 1000n * SECOND;
 

@@ -5,7 +5,8 @@ import { contractionsIn, contractionsOf, hasAccentedLetters } from "./collation-
 const compareOf = (locale: string) => new Intl.Collator(locale).compare;
 
 test("contractionsOf() has those of the locale, and not those of others", () => {
-  const [czech, breton] = [contractionsOf(compareOf("cs")), contractionsOf(compareOf("br"))];
+  const czech = contractionsOf(compareOf("cs"));
+  const breton = contractionsOf(compareOf("br"));
   assert.deepEqual(
     ["ch", "aa", "c'h"].map((each) => czech.includes(each)),
     [true, false, false],

@@ -56,7 +56,8 @@ for (const [what, spec, texts] of cases) {
 test("texts whose equality folding does not find are different for compareText(), too", () => {
   const { compareText, foldText } = collationOf({ locale: "en" });
   // Five primes each, but no character is one of these primes alone.
-  const [a, b] = ["″‴", "‴″"];
+  const a = "″‴";
+  const b = "‴″";
   assert.equal(new Intl.Collator("en").compare(a, b), 0);
   assert.notEqual(foldText(a), foldText(b));
   assert.equal(Math.sign(compareText(a, b)), -Math.sign(compareText(b, a)));

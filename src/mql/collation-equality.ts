@@ -48,7 +48,8 @@ export function compareAndFold(levels: readonly CollationLevel[], strength: numb
   const compareFolded: CountedCompare = (a, b, spent) => {
     const what = "characters of equal but not identical strings in one comparison";
     checkCollated(spend(a, b, spent), FOLDED_LENGTH_MAX, what);
-    const [left, right] = [recentFold(a), recentFold(b)];
+    const left = recentFold(a);
+    const right = recentFold(b);
     return left === right ? 0 : compareUtf8(left, right);
   };
   const atOnce: CountedCompare = (a, b, spent) => {
@@ -126,7 +127,8 @@ const fromAccents = /[\u0300-\uffff]/;
 
 /** Strength 5: texts are equal if their normal forms are, which ICU does not always see. */
 function identicalEquality(levels: readonly CollationLevel[]): Equality {
-  const [compare, compareLong] = [limitedCompare(levels), levelsInSteps(levels)];
+  const compare = limitedCompare(levels);
+  const compareLong = levelsInSteps(levels);
   const foldText: Fold = (text) => {
     countWork(text.length >> 2);
     return decomposed(text);
@@ -141,7 +143,8 @@ function identicalEquality(levels: readonly CollationLevel[]): Equality {
     checkCollated(spend(a, b, spent), COMPARED_LENGTH_MAX, what);
     checkMarks(a);
     checkMarks(b);
-    const [left, right] = [foldText(a), foldText(b)];
+    const left = foldText(a);
+    const right = foldText(b);
     return (isPlain ? 0 : compare(left, right)) || compareUtf8(left, right);
   };
   function* foldInSteps(text: string): Working<string> {
@@ -152,7 +155,8 @@ function identicalEquality(levels: readonly CollationLevel[]): Equality {
     const isPlain = arePlain(a, b);
     const order = isPlain ? yield* compareLong(a, b) : 0;
     if (order !== 0) return order;
-    const [left, right] = [yield* foldInSteps(a), yield* foldInSteps(b)];
+    const left = yield* foldInSteps(a);
+    const right = yield* foldInSteps(b);
     if (left === right) return 0;
     return (isPlain ? 0 : yield* compareLong(left, right)) || compareUtf8(left, right);
   }

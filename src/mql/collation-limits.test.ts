@@ -23,7 +23,8 @@ test("a comparison that cannot pause folds a limited number of characters", () =
   const inOne = (word: string) => word.repeat(60_000);
   const inMany = (word: string) => ({ list: Array(300).fill(word.repeat(200)) });
   for (const make of [inOne, inMany]) {
-    const [a, b] = [{ text: make("café ") }, { text: make("CAFE ") }];
+    const a = { text: make("café ") };
+    const b = { text: make("CAFE ") };
     for (const stage of [
       { $sort: { v: 1 } },
       { $setWindowFields: { partitionBy: "$v", output: { c: { $sum: 1 } } } },

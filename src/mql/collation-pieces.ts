@@ -24,7 +24,7 @@ let baseCollator: Intl.Collator | undefined;
 /** `fold` is that of one level. */
 export function* foldInPieces(text: string, fold: Fold, length = PIECE_LENGTH): Working<string> {
   const pieces: string[] = [];
-  for (let [start, end] = [0, 0]; start < text.length;) {
+  for (let start = 0, end = 0; start < text.length;) {
     if (isTurnDue()) yield undefined;
     independent.lastIndex = end + length;
     end = independent.exec(text)?.index ?? text.length;
@@ -55,7 +55,7 @@ export function* changeInPieces(
   length = PIECE_LENGTH,
 ): Working<string> {
   const pieces: string[] = [];
-  for (let [start, end] = [0, 0]; start < text.length; start = end) {
+  for (let start = 0, end = 0; start < text.length; start = end) {
     if (isTurnDue()) yield undefined;
     noMark.lastIndex = start + length;
     end = noMark.exec(text)?.index ?? text.length;

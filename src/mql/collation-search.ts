@@ -65,7 +65,8 @@ function boundsOf(
       if (end === at && compare(unit, highestAccent) > 0) highestAccent = unit;
       const rest = bounds[end];
       if (rest === undefined) continue;
-      const [lower, higher] = [unit + SEPARATOR + rest.low, unit + SEPARATOR + rest.high];
+      const lower = unit + SEPARATOR + rest.low;
+      const higher = unit + SEPARATOR + rest.high;
       if (low === undefined || compare(lower, low) < 0) low = lower;
       if (high === undefined || compare(higher, high) > 0) high = higher;
     }

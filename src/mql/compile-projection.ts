@@ -50,7 +50,8 @@ class FindProjection implements Projection {
   constructor({ type, parts }: ProjectionSpec, context: MetaContext) {
     this.#context = context;
     this.hasExpressions = parts.some(({ kind }) => kind === "expression");
-    const [listed, computed] = [newNode(), newNode()];
+    const listed = newNode();
+    const computed = newNode();
     const isInclusion = type === "inclusion";
     for (const part of parts) {
       const expression = this.#computed(part);

@@ -26,7 +26,9 @@ const documents = Array.from({ length: 2 }, (_, id) => {
 
 /** Expressions of each type. All are valid; arrays have numbers, and stay near their length. */
 const typed = fc.letrec<Record<"list" | "number" | "text", unknown>>((tie) => {
-  const [list, number, text] = [tie("list"), tie("number"), tie("text")];
+  const list = tie("list");
+  const number = tie("number");
+  const text = tie("text");
   const of = (name: string, ...parts: fc.Arbitrary<unknown>[]) => {
     return fc.tuple(...parts).map((operands) => ({ [name]: operands }));
   };
@@ -131,9 +133,11 @@ interface Outcome {
 function run(stages: readonly unknown[], context: QueryContext, onPause = () => {}): Outcome {
   const sources = sourcesOf({ o: `[{"_id":1,"next":2},{"_id":2,"next":[1,3]}]` }, context);
   const results: Buffer[] = [];
-  let [most, last] = [0, workMeter.done];
+  let most = 0;
+  let last = workMeter.done;
   const pause = (): void => {
-    [most, last] = [Math.max(most, workMeter.done - last), workMeter.done];
+    most = Math.max(most, workMeter.done - last);
+    last = workMeter.done;
     onPause();
   };
   try {
@@ -165,7 +169,8 @@ test("pipelines pause after little work, and pauses change no result", () => {
 
 test("calls of $rand and of a collation are few between two pauses", () => {
   // These counts do not depend on what the operators report to the meter.
-  let [calls, most] = [0, 0];
+  let calls = 0;
+  let most = 0;
   const collation = makeCollation(new Map([["locale", "en"]]));
   assert.ok(collation);
   const context: QueryContext = {

@@ -13,7 +13,8 @@ function keyOf(paths: string, document: string): readonly unknown[] {
     keep: keepKey,
     keepLarge: keepLargeKey,
     compare: (a, b) => {
-      const [x, y] = [a.join(), b.join()];
+      const x = a.join();
+      const y = b.join();
       return x < y ? -1 : Number(x > y);
     },
   });

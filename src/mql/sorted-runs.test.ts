@@ -5,7 +5,8 @@ import { sortedInSteps } from "./sorted-runs.ts";
 test("sortedInSteps() sorts as toSorted() does, with few comparisons in each step", () => {
   for (const length of [0, 1, 2_048, 2_049, 4_096, 20_000]) {
     const items = Array.from({ length }, (_, place) => ({ key: (place * 7_919) % 101, place }));
-    let [compared, most] = [0, 0];
+    let compared = 0;
+    let most = 0;
     const steps = sortedInSteps(items, (a, b) => {
       most = Math.max(most, ++compared);
       return a.key - b.key;

@@ -17,7 +17,8 @@ export function* resultsOf<T>(steps: Steps<T>): Iterable<T> {
 
 /** Without the first `skip` results, and at most `limit` of the others. */
 export function* sliced<T>(steps: Steps<T>, skip: number, limit: number | undefined): Steps<T> {
-  let [skipped, count] = [0, 0];
+  let skipped = 0;
+  let count = 0;
   for (const step of steps) {
     if (step === undefined) yield undefined;
     else if (skipped < skip) skipped++;

@@ -52,7 +52,8 @@ function fieldBytes(document: BsonDocument, samples: number): number {
   const count = Math.min(document.size, Math.ceil(samples));
   if (count === 0) return 0;
   countWork(count);
-  let [bytes, left] = [0, count];
+  let bytes = 0;
+  let left = count;
   for (const [name, each] of document) {
     bytes += FIELD_BYTES + name.length + estimatedBytes(each, samples / count);
     if (--left === 0) break;

@@ -51,7 +51,8 @@ test("a handler that waits for the clock is not waited for until it goes on", as
 
 test("clocks share one AsyncLocalStorage, and each pauses only its own handler", (t) => {
   const run = t.mock.method(AsyncLocalStorage.prototype, "run");
-  const [outer, inner] = [new AwaitedWork(), new AwaitedWork()];
+  const outer = new AwaitedWork();
+  const inner = new AwaitedWork();
   void outer.handle(() => inner.handle(async () => void outer.pause()));
   assert.equal(outer.next(forEver), undefined);
   assert.ok(inner.next(forEver) !== undefined);

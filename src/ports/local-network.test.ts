@@ -8,9 +8,11 @@ import { RealClock } from "./real-clock.ts";
 
 test("LocalNetwork delivers later and in order, and tells both ends of the end once", async () => {
   const network = new LocalNetwork(new RealClock());
-  const [accepted, heard]: [Channel[], string[]] = [[], []];
+  const accepted: Channel[] = [];
+  const heard: string[] = [];
   const listening = await network.listen("0", (channel) => void accepted.push(channel));
-  const [own, other] = [await network.connect("0"), must(accepted[0])];
+  const own = await network.connect("0");
+  const other = must(accepted[0]);
   own.write(Buffer.from("early"));
   for (const channel of [own, other]) {
     channel.read({ data: (bytes) => heard.push(String(bytes)), closed: () => heard.push("end") });

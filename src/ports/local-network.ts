@@ -18,7 +18,8 @@ export class LocalNetwork implements Network {
   async connect(address: string): Promise<Channel> {
     const accept = this.#listeners.get(address);
     if (accept === undefined) throw new Error(`Nobody listens at ${address}`);
-    const [there, back] = [new Pipe(this.#clock), new Pipe(this.#clock)];
+    const there = new Pipe(this.#clock);
+    const back = new Pipe(this.#clock);
     accept(channelOf(there, back));
     return channelOf(back, there);
   }

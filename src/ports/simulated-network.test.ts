@@ -8,7 +8,8 @@ import { SimulatedNetwork } from "./simulated-network.ts";
 async function connected(seed: number) {
   const clock = new SimulatedClock();
   const network = new SimulatedNetwork({ clock, random: new SeededRandom(seed), delayMsMax: 3 });
-  const [server, client] = [network.host(), network.host()];
+  const server = network.host();
+  const client = network.host();
   const got = { text: "", ends: 0 };
   await server.listen("a", (channel) => {
     channel.read({ data: (bytes) => (got.text += String(bytes)), closed: () => got.ends++ });

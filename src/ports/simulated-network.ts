@@ -59,8 +59,10 @@ export class SimulatedNetwork {
       connect: async (address) => {
         const take = this.#listeners.get(address);
         if (take === undefined || isDead) throw new Error(`Nobody listens at ${address}`);
-        const [own, other] = [new End(this.#wires), new End(this.#wires)];
-        [own.other, other.other] = [other, own];
+        const own = new End(this.#wires);
+        const other = new End(this.#wires);
+        own.other = other;
+        other.other = own;
         ends.add(own);
         take(other);
         return own;

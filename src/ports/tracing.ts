@@ -31,7 +31,8 @@ export function isTracing(): boolean {
  * outside of its request.
  */
 export function spanTime(): number {
-  const [monotonic, wall] = [monotonicTime(), wallTime()];
+  const monotonic = monotonicTime();
+  const wall = wallTime();
   if (Math.abs(monotonic + lead - wall) > DRIFT_MS_MAX) lead = wall - monotonic;
   return monotonic + lead;
 }

@@ -14,7 +14,8 @@ import { listenResp } from "./resp/listen.ts";
 async function changingPort(t: TestContext) {
   const clock = new RealClock();
   const { engine } = await memoryEngine(clock);
-  const [admin, client] = [new PipeClient(1), new PipeClient(1)];
+  const admin = new PipeClient(1);
+  const client = new PipeClient(1);
   const kept = new Set<ClientSocket>([admin.socket, client.socket]);
   const keeper = { keeps: () => true, keep: async (socket: ClientSocket) => void kept.add(socket) };
   const listen = (meanwhile: string) => {

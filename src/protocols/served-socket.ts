@@ -26,7 +26,9 @@ export class ServedSocket {
   readonly #keeper: ClientKeeper | undefined;
 
   constructor(socket: ClientSocket, events: SocketEvents, keeper: ClientKeeper | undefined) {
-    [this.#socket, this.#events, this.#keeper] = [socket, events, keeper];
+    this.#socket = socket;
+    this.#events = events;
+    this.#keeper = keeper;
     socket.off("error", ignore).on("error", ignore);
     for (const [name, listener] of Object.entries(events)) socket.on(name, listener);
     if (socket.clientState === undefined) return;

@@ -85,7 +85,8 @@ test("TlsPort hands on who says nothing, and closes who does not finish", async 
 
 test("TlsPort.close() closes what has not come through, and nothing else", async (t) => {
   const { open, gate } = await listen(t);
-  const [silent, plain] = [await open(), await open()];
+  const silent = await open();
+  const plain = await open();
   plain.write("a");
   await expect(plain, "plain a");
   gate.close();

@@ -108,7 +108,8 @@ export class Certificate implements ListenerTls {
 
   #use(files: TlsFiles, seen: string): void {
     this.#current = readTls(files);
-    [this.#files, this.#seen] = [files, seen];
+    this.#files = files;
+    this.#seen = seen;
     const details = { tlsCert: files.cert, validTo: isoTime(this.validTo) };
     this.#parts.log.info(details, "The certificate was reloaded: new connections use it");
     this.#warn();

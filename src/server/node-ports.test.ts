@@ -56,7 +56,9 @@ test("connections wait for a server, and those of other nodes for one that leads
 
 test("connections do not wait at a node that is cut off", async () => {
   const ports = await NodePorts.open(config, new SimulatedClock());
-  const [before, during, after] = [relayed(), relayed(), relayed()];
+  const before = relayed();
+  const during = relayed();
+  const after = relayed();
   ports.acceptRelayed("http", before);
   ports.letWait(false);
   ports.acceptRelayed("http", during);

@@ -49,7 +49,8 @@ export function webhookOutbound(
     const kept = { keepAlive: true, timeout: IDLE_MS, ...options };
     return { http: new HttpAgent(kept), https: new HttpsAgent(kept) };
   };
-  const [named, guarded] = [agentsWith({}), agentsWith({ lookup: publicOnly(resolve) })];
+  const named = agentsWith({});
+  const guarded = agentsWith({ lookup: publicOnly(resolve) });
   const isNamed = (url: URL): boolean => allowing(hosts, url)?.name === url.hostname;
   const refusalOf = (url: URL): string | undefined => {
     const address = url.hostname.replaceAll(/[[\]]/g, "");

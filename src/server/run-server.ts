@@ -152,7 +152,8 @@ function tellReady(log: Logger, values: SettingValues, line: ReadyLine): void {
   const { dataDir } = config;
   const address = consoleAddress(config, line.http);
   if (address !== undefined) log.info({}, `The console is at ${address}`);
-  const [text, file] = [`${JSON.stringify(line)}\n`, values["ready-file"]];
+  const text = `${JSON.stringify(line)}\n`;
+  const file = values["ready-file"];
   const warning = file === "off" ? undefined : writeReadyFile(file, text);
   if (warning !== undefined) log.warn(warning);
   process.stdout.write(text);

@@ -67,7 +67,8 @@ export class RunningSettings {
     const before = this.#values;
     const needRestart = this.#takeNew();
     const changed = differing(before, this.#values).map((setting) => {
-      const [from, to] = [shownSetting(setting, before), shownSetting(setting, this.#values)];
+      const from = shownSetting(setting, before);
+      const to = shownSetting(setting, this.#values);
       return { setting, from, to };
     });
     // Before the listeners: one of them may make the log quiet.
@@ -94,7 +95,8 @@ export class RunningSettings {
       const isMoved = directory !== undefined && directory !== this.#config.backups?.directory;
       if (isMoved) checkBackupDirectory(directory);
       if (config.tls !== undefined) this.#parts.reloadTls?.(config.tls);
-      [this.#values, this.#config] = [values, config];
+      this.#values = values;
+      this.#config = config;
       return left;
     } catch (thrown) {
       const { code, message, details } = toCronosError(thrown);

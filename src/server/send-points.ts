@@ -51,7 +51,8 @@ async function post(
   target.pathname = `${url.pathname.replace(/\/$/, "")}/write`;
   target.search = new URLSearchParams({ db: database, rp: policy, precision: "ns" }).toString();
   const { username, password } = target;
-  [target.username, target.password] = ["", ""];
+  target.username = "";
+  target.password = "";
   const credentials = `${decodeURIComponent(username)}:${decodeURIComponent(password)}`;
   const answer = await fetch(target, {
     method: "POST",
@@ -93,7 +94,8 @@ export function datagramsOf(lines: string): Buffer[] {
     const bytes = Buffer.from(`${line}\n`);
     if (size > 0 && size + bytes.length > DATAGRAM_BYTES) {
       datagrams.push(Buffer.concat(lot));
-      [lot, size] = [[], 0];
+      lot = [];
+      size = 0;
     }
     lot.push(bytes);
     size += bytes.length;

@@ -11,7 +11,8 @@ import { ServerBackups } from "./server-backups.ts";
 test("ServerBackups makes one on request and by its schedule, then reads all rows", async (t) => {
   const parent = await mkdtemp(join(tmpdir(), "cronosdb-backups-"));
   t.after(() => rm(parent, { recursive: true }));
-  const [dataDir, directory] = [join(parent, "data"), join(parent, "backups")];
+  const dataDir = join(parent, "data");
+  const directory = join(parent, "backups");
   const db = await open(dataDir);
   await db.keys.set("k", "v");
   const log = { info() {}, warn() {}, error: (_: object, text: string) => assert.fail(text) };

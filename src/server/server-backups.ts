@@ -40,7 +40,8 @@ export class ServerBackups {
   }
 
   readonly create = async (since?: BackupEnd): Promise<AsyncIterable<Uint8Array>> => {
-    const [dataDir, parts] = [this.#dataDir, this.#parts];
+    const dataDir = this.#dataDir;
+    const parts = this.#parts;
     if (this.#node === undefined) {
       return paced(await createBackup(dataDir, parts, since), parts.clock);
     }

@@ -386,7 +386,8 @@ export class Server {
     const { clock, settings } = this.#parts;
     return {
       status: async () => {
-        const [config, listeners] = [this.#config, this.#listeners];
+        const config = this.#config;
+        const listeners = this.#listeners;
         const others = (await this.#shards?.others()) ?? [];
         const told = { eventLoopDelay: this.#delay.recent, settings: settings?.given ?? {} };
         const logSync = this.#logSyncs.percentiles;

@@ -133,7 +133,8 @@ test("DiskReserve ends who reads for long before that fills the disk", async () 
   const { shard } = parts;
   await overwrite(disk, parts);
   await put(parts, "b");
-  const [changed, same] = [shard.begin(), shard.begin()];
+  const changed = shard.begin();
+  const same = shard.begin();
   const query = shard.snapshot();
   changed.get("a1");
   same.get("b");
@@ -153,7 +154,8 @@ test("DiskReserve: on a disk that data fills, who reads goes on", async () => {
   const disk = new TestDisk();
   const parts = await disk.open();
   await fill(parts, "a");
-  const [transaction, query] = [parts.shard.begin(), parts.shard.snapshot()];
+  const transaction = parts.shard.begin();
+  const query = parts.shard.snapshot();
   transaction.get("a1");
   await parts.shard.execute((tx) => tx.deleteRange("a1", "a10"));
   await settle(parts);

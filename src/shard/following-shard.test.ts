@@ -28,7 +28,8 @@ test("FollowingShard shows one state until it is refreshed, whatever is flushed"
   const { tip } = following;
   const seen: string[] = [];
   following.attach({ rebuild: (view) => void seen.push(text(view.get("k1"))) });
-  const [first, held] = [rowsOf(shard.durable), following.snapshot()];
+  const first = rowsOf(shard.durable);
+  const held = following.snapshot();
   for (const value of ["2", "3", "4", "5"]) await write(value);
   assert.equal(rowsOf(tip), first);
   following.refresh();

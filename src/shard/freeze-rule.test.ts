@@ -28,7 +28,8 @@ test("FreezeRule lets only a memtable of small rows reach the full size", () => 
 
 test("FreezeRule freezes small rows early if they arrive sorted", () => {
   const frozenAt = (step: number): number => {
-    const [rule, store] = [new FreezeRule(20 * MB), new Store(openMemoryTree())];
+    const rule = new FreezeRule(20 * MB);
+    const store = new Store(openMemoryTree());
     const value = Buffer.alloc(200);
     for (let n = 0; !rule.isDue(store, 0); n++) store.put(keyU32(Math.imul(n, step) >>> 0), value);
     return Math.round(store.activeBytes / MB);
@@ -37,8 +38,10 @@ test("FreezeRule freezes small rows early if they arrive sorted", () => {
 });
 
 test("FreezeRule takes rows for small although another one is replaced all the time", () => {
-  const [rule, store] = [new FreezeRule(20 * MB), new Store(openMemoryTree())];
-  const [small, counts] = [Buffer.alloc(8), Buffer.alloc(500)];
+  const rule = new FreezeRule(20 * MB);
+  const store = new Store(openMemoryTree());
+  const small = Buffer.alloc(8);
+  const counts = Buffer.alloc(500);
   for (let n = 0; !rule.isDue(store, 0); n++) {
     store.put(keyU32(Math.imul(n, 0x9e3779b1) >>> 0), small);
     store.put("counts", counts);

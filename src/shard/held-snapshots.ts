@@ -99,7 +99,8 @@ export class HeldSnapshots {
   #whyEnded(snapshot: HeldSnapshot, state: string): CronosError {
     const { pinnedBytes, isOfTransaction } = snapshot;
     const ageMs = this.#ageOf(snapshot);
-    const [age, size] = [Math.ceil(ageMs / 1000), Math.ceil(pinnedBytes / 2 ** 20)];
+    const age = Math.ceil(ageMs / 1000);
+    const size = Math.ceil(pinnedBytes / 2 ** 20);
     const cost = `its snapshot is ${age} s old and prevents the reuse of ${size} MB of disk space${state}`;
     const details = { ageMs, pinnedBytes };
     if (!isOfTransaction) {

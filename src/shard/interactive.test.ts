@@ -192,7 +192,9 @@ test("InteractiveTransaction ends when what it read is lost", async () => {
   const older = shard.begin();
   log.hold();
   shard.run(put("a"));
-  const [open, reader, writer] = [shard.begin(), shard.begin(), shard.begin()];
+  const open = shard.begin();
+  const reader = shard.begin();
+  const writer = shard.begin();
   for (const transaction of [open, reader, writer]) assert.equal(rowsOf(transaction), "a=1");
   writer.put("b", bytes("1"));
   const wasRead = reader.commit();
@@ -210,7 +212,8 @@ test("InteractiveTransaction ends when what it read is lost", async () => {
 
 test("InteractiveTransaction: a retry after a conflict sees the other's write", async () => {
   const { shard, log } = await openWithRows("a");
-  const [first, second] = [shard.begin(), shard.begin()];
+  const first = shard.begin();
+  const second = shard.begin();
   for (const transaction of [first, second]) {
     transaction.put("a", bytes(`${text(transaction.get("a"))}1`));
   }

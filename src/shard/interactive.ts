@@ -422,7 +422,8 @@ export class InteractiveTransaction implements Transaction {
   #mark(steps: Hook[]): () => void {
     const size = this.#overlay.mark();
     const forgetWrites = this.#size.mark();
-    const [stepCount, undoneCount] = [steps.length, this.#undone.length];
+    const stepCount = steps.length;
+    const undoneCount = this.#undone.length;
     const later = [this.#atCommit, this.#applied, this.#durable];
     const counts = later.map(({ length }) => length);
     return () => {

@@ -25,7 +25,8 @@ test("modify() in an operation shows at once, and can remove the row", async () 
 
 test("modify() in an interactive transaction changes what is there at commit", async () => {
   const { shard } = await openTestShard();
-  const [one, two] = [shard.begin(), shard.begin()];
+  const one = shard.begin();
+  const two = shard.begin();
   one.modify("a", appended("1"));
   two.modify("a", appended("2"));
   await shard.execute((tx) => tx.put("a", bytes("0")));

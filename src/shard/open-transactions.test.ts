@@ -158,7 +158,8 @@ test("OpenTransactions: one that cannot move on is ended when it pins too much",
   const onSnapshotEnded = (why: CronosError) => ended.push(why);
   const parts = await open({ pinnedBytesMax: 2 ** 20, onSnapshotEnded });
   const { shard, clock } = parts;
-  const [stays, moves] = [shard.begin(), shard.begin()];
+  const stays = shard.begin();
+  const moves = shard.begin();
   const query = shard.snapshot();
   stays.get("b");
   moves.get("a");

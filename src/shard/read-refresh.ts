@@ -118,7 +118,8 @@ export class ReadComparison {
 
 function firstDifference(was: readonly Row[], is: readonly Row[]): Key | undefined {
   for (let at = 0; at < Math.max(was.length, is.length); at++) {
-    const [a, b] = [was[at], is[at]];
+    const a = was[at];
+    const b = is[at];
     if (a === undefined || b === undefined) return (a ?? b)?.[0];
     if (a[0] !== b[0]) return a[0] < b[0] ? a[0] : b[0];
     if (!sameBytes(a[1], b[1])) return a[0];

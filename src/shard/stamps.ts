@@ -61,7 +61,8 @@ export class Stamps {
 
   /** Operations after this one get greater stamps than the one that is given. */
   pass(tx: Transaction, stamp: Uint8Array): void {
-    const [version, { nextIndex }] = [versionOfStamp(stamp), this.#commits];
+    const version = versionOfStamp(stamp);
+    const { nextIndex } = this.#commits;
     if (this.versionOf(nextIndex) > version) return;
     tx.reserve(leadKey, VERSION_BYTES).writeUIntBE(version + 1 - nextIndex, 0, VERSION_BYTES);
     tx.onApplied(() => void (this.#mayLead = true));

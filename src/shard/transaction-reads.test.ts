@@ -10,7 +10,9 @@ const remove = (key: Key) => (tx: Transaction) => tx.delete(key);
 
 test("InteractiveTransaction commits however much others wrote since it began", async () => {
   const { shard } = await openWithRows("a", "b", "c");
-  const [same, changed, ranged] = [shard.begin(), shard.begin(), shard.begin()];
+  const same = shard.begin();
+  const changed = shard.begin();
+  const ranged = shard.begin();
   for (const transaction of [same, changed]) transaction.get("a");
   changed.get("c");
   assert.equal([...ranged.range("a", "d")].length, 3);
@@ -43,7 +45,9 @@ test("InteractiveTransaction.assume(): only what it says is checked, and mended"
     return transaction;
   };
   await begin().commit();
-  const [broken, kept, readBefore] = [begin(), begin(), shard.begin()];
+  const broken = begin();
+  const kept = begin();
+  const readBefore = shard.begin();
   readBefore.get("a");
   readBefore.get("a");
   readBefore.assume("a", { holds: () => true });
@@ -90,7 +94,8 @@ test("InteractiveTransaction.savepoint() keeps what was assumed, and mends nothi
     transaction.put("b", bytes("1"));
     return transaction;
   };
-  const [broken, unchecked] = [begin(false), begin(true)];
+  const broken = begin(false);
+  const unchecked = begin(true);
   await begin(false).commit();
   await shard.execute(remove("a"));
   await assert.rejects(broken.commit(), hasCode("CONFLICT"));

@@ -63,7 +63,8 @@ export class TransactionSize {
 
   /** Returns what forgets the writes that are added from now on. */
   mark(): () => void {
-    const [writeBytes, writtenBytes] = [this.#writeBytes, this.#writtenBytes];
+    const writeBytes = this.#writeBytes;
+    const writtenBytes = this.#writtenBytes;
     return () => {
       this.#bytes -= this.#writeBytes - writeBytes;
       this.#writeBytes = writeBytes;

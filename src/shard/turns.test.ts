@@ -75,7 +75,8 @@ test("Turns let transactions over the same rows begin one after another", async 
 test("Turns end after a second without a call, and after ten in all", async () => {
   const clock = new SimulatedClock();
   const turns = new Turns(clock);
-  const [idle, busy] = [turns.take(change("a")), turns.take(change("b"))];
+  const idle = turns.take(change("a"));
+  const busy = turns.take(change("b"));
   await turn();
   const isHeld = (key: string) => turns.inTheWay(() => area(key), undefined) !== undefined;
   assert.deepEqual([isHeld("a"), isHeld("b")], [true, true]);
@@ -123,7 +124,8 @@ test("a commit that waits for a turn fails if that changes what it read", async 
   const { shard } = await openTestShard();
   const taken = shard.turns.take(change("a"));
   await taken?.begun;
-  const [first, other] = [shard.begin({ turn: taken }), shard.begin()];
+  const first = shard.begin({ turn: taken });
+  const other = shard.begin();
   for (const transaction of [first, other]) {
     transaction.put("a", transaction.get("a") ?? bytes("1"));
   }

@@ -8,7 +8,9 @@ const row = (key: string) => ({ start: key, end: `${key}\0` });
 test("WatchedRows tells each watch whether something in its ranges was written", () => {
   const rows = new WatchedRows();
   assert.equal(rows.active, false);
-  const [one, both, later] = [rows.watch([row("b")]), rows.watch([row("b"), row("d")]), row("b")];
+  const one = rows.watch([row("b")]);
+  const both = rows.watch([row("b"), row("d")]);
+  const later = row("b");
   rows.put("a", Buffer.alloc(0));
   rows.put("b0", Buffer.alloc(0));
   rows.deleteRange("b\0", "d");

@@ -100,7 +100,8 @@ async function checkAll(path: string, warn = quiet.warn): Promise<void> {
 }
 
 test("open() makes one shard of several with all their data, and says so once", async () => {
-  const [path, said] = [copy(), [] as string[]];
+  const path = copy();
+  const said: string[] = [];
   await checkAll(path, (message) => void said.push(message));
   // What a kill leaves while the last directory is removed.
   mkdirSync(join(path, "shards/2.drained/store"), { recursive: true });
@@ -129,10 +130,12 @@ test("open() goes on after kills, and keeps its process alive until it is done",
 });
 
 test("open() refuses shards that are missing, foreign, older or in use", async () => {
-  const [path, other] = [copy(), join(folder, "other")];
+  const path = copy();
+  const other = join(folder, "other");
   await runShards(path, async (meta) => void (await meta.keys.set("key:0", "key:0")));
   await runShards(other, (_meta, shards) => shards.spreadOver(3));
-  const [own, away] = [join(path, "shards/2"), join(folder, "away")];
+  const own = join(path, "shards/2");
+  const away = join(folder, "away");
   const holder = await openEngine(own, { isShard: true });
   await assert.rejects(open(path, quiet), { code: "LOCKED" }).finally(() => holder.close());
   renameSync(own, away);

@@ -53,7 +53,8 @@ export async function gatherShards(
   // Whatever the caller risks for its own writes: these replace the only other copy.
   const settings = { ...options.settings, fsyncMode: "batch" } as const;
   // What keeps it from its end is thrown, and the open() behind it tells the rest.
-  const [{ warn }, quiet] = [reporting(options), { info: () => {}, warn: () => {} }];
+  const { warn } = reporting(options);
+  const quiet = { info: () => {}, warn: () => {} };
   const ofShard = { settings, clock: "real", isShard: true, ignoresQuotas: true } as const;
   const own = { ...options, ...quiet, ...ofShard };
   const engines = new Map<number, Engine>();

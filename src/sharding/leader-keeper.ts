@@ -68,7 +68,8 @@ export class LeaderKeeper {
   }
 
   async #handOver({ leader, to }: HandOver): Promise<void> {
-    const [clock, { links }] = [this.#clock, this.#shards];
+    const clock = this.#clock;
+    const { links } = this.#shards;
     const { shard, epoch } = leader;
     await this.#process.transfer(leader, to);
     const isOver = (): boolean => {

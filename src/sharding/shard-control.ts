@@ -86,7 +86,8 @@ export class ShardControl {
     const buckets = all.documents.placer;
     const isMoving = [balancer, leaders, keeper, placer, buckets].some((each) => each?.isMoving);
     const reports = await all.report();
-    const [{ plan }, replicas] = [balancer, leaders?.replicas ?? []];
+    const { plan } = balancer;
+    const replicas = leaders?.replicas ?? [];
     const { map, drained, pinned } = plan;
     const shards = reports.map(({ shard, slots, topics, figures }): ShardStatus => {
       const following = replicas.filter(

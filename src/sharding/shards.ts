@@ -152,10 +152,12 @@ export class Shards implements OtherShards {
     const { shard, clock, random, series } = engine.shardParts;
     const links = new Links({ ...options, clock, time: shard });
     const routes = new Routes(placementIn(shard.tip.get(mapKey)), clock);
-    const [locks, held] = [new KeyLocks(), new HeldRows(clock)];
+    const locks = new KeyLocks();
+    const held = new HeldRows(clock);
     const tasks = new BackgroundTasks({ ...engine.shardParts, links, onFault: options.onFault });
     const own: OwnShard = { ...engine.shardParts, links, routes, locks, held, tasks };
-    const [{ documents }, maps] = [engine, new MapMover(own)];
+    const { documents } = engine;
+    const maps = new MapMover(own);
     const run = Buffer.from(random.bytes(9)).toString("base64");
     const { prepared, branches, snapshots } = (this.#host = transactionsHost(own, {
       run,
@@ -166,7 +168,10 @@ export class Shards implements OtherShards {
       hasSpreadDocuments: () => this.documents.hasAway,
     }));
     const mover: Mover = new Mover(this.#host, new ArrivingFields(own));
-    [this.#own, this.links, this.routes, this.branches] = [own, links, routes, branches];
+    this.#own = own;
+    this.links = links;
+    this.routes = routes;
+    this.branches = branches;
     this.writes = shareSeries({ ...own, ...series });
     const owners = (): readonly number[] => this.balancer.owners;
     const checkCurrent = (): void => {

@@ -47,7 +47,8 @@ function keysOf(rows: Iterable<Row>): string {
 }
 
 test("LayeredView: the newest layer that knows a key decides", () => {
-  const [newest, older] = [new Memtable(), new Memtable()];
+  const newest = new Memtable();
+  const older = new Memtable();
   older.set("001", bytes("older"));
   older.set("002", bytes("older"));
   older.set("003", null);
@@ -61,7 +62,8 @@ test("LayeredView: the newest layer that knows a key decides", () => {
 });
 
 test("LayeredView: a scan jumps over deleted ranges in both directions", () => {
-  const [newest, older] = [new Memtable(), new Memtable()];
+  const newest = new Memtable();
+  const older = new Memtable();
   older.deleteRange("001", "500");
   newest.deleteRange("500", "998");
   newest.set("600", bytes("newest"));

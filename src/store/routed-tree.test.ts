@@ -12,7 +12,8 @@ function put(key: Key): Mutation {
 }
 
 function parts() {
-  const [main, routed] = [new MemoryTreeStorage(), new MemoryTreeStorage()];
+  const main = new MemoryTreeStorage();
+  const routed = new MemoryTreeStorage();
   const open = (): RoutedTree => {
     const prefixes = ["Si", "Sb"];
     return new RoutedTree({ main: openMemoryTree(main), routed: openMemoryTree(routed), prefixes });

@@ -132,7 +132,8 @@ export class RoutedTree implements BaseTree {
   }
 
   stats(): BaseTreeStats {
-    const [main, routed] = [this.#main.stats(), this.#routed.stats()];
+    const main = this.#main.stats();
+    const routed = this.#routed.stats();
     return {
       bytesOnDisk: main.bytesOnDisk + routed.bytesOnDisk,
       bytesUsed: main.bytesUsed + routed.bytesUsed,

@@ -128,7 +128,8 @@ test("Store: a key over keyBytesMax is TOO_LARGE to write and absent to everythi
 });
 
 test("Store: a flush tells a routed tree every row, and the row cache what changed", async () => {
-  const [main, routed] = [openMemoryTree(), openMemoryTree()];
+  const main = openMemoryTree();
+  const routed = openMemoryTree();
   const store = new Store(new RoutedTree({ main, routed, prefixes: ["r"] }));
   const missing = ["a", "r1", "z"].map((key) => store.view(store.mark()).get(key));
   assert.deepEqual(missing, [undefined, undefined, undefined]);

@@ -48,7 +48,8 @@ async function start(t: TestContext, count: number) {
 for (const count of [1, 3]) {
   test(`a lock has one owner until it is released or expires (shards: ${count})`, async (t) => {
     const { all, ask, keys, load, cutPower } = await start(t, count);
-    const [lock, unlock] = [await load(acquire), await load(release)];
+    const lock = await load(acquire);
+    const unlock = await load(release);
     const run = (sha: string, owner: number) => ask(`EVALSHA ${sha} 3 ${keys.join(" ")} ${owner}`);
     const tries = await Promise.all([0, 1, 2, 3].map((owner) => run(lock, owner)));
     assert.deepEqual(tries.toSorted(), ["0", "0", "0", "1"]);

@@ -8,7 +8,8 @@ export async function bothServers(t: TestContext) {
   const port = await startRedisServer(t);
   if (port === undefined) return undefined;
   const database = await respDatabase();
-  const [ours, theirs] = [new Redis(database.port, "127.0.0.1"), new Redis(port, "127.0.0.1")];
+  const ours = new Redis(database.port, "127.0.0.1");
+  const theirs = new Redis(port, "127.0.0.1");
   t.after(() => {
     for (const client of [ours, theirs]) client.disconnect();
     return database.close();

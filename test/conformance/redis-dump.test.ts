@@ -113,7 +113,8 @@ test("DUMP and RESTORE exchange values with redis-server", async (t) => {
     for (const lines of samples(6)) {
       const value = (await dumpAfter(theirs, lines)).subarray(0, -10);
       for (let round = 0; round < rounds(40, 3_000); round++) {
-        const [bytes, before] = [Buffer.from(value), await ours.dumpBuffer("k")];
+        const bytes = Buffer.from(value);
+        const before = await ours.dumpBuffer("k");
         bytes[random.below(bytes.length)] = random.below(round % 2 === 0 ? 22 : 256);
         const result = await restore(sealed(bytes)).catch(String);
         const after = await ours.dumpBuffer("k");

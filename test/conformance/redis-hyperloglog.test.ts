@@ -24,7 +24,8 @@ test("HyperLogLogs have the counts of redis-server, and each continues the other
       const value = must(await client.getBuffer("h"));
       return { value, facts: [value[4], await client.pfcount("h"), await client.pfcount("all")] };
     };
-    const [got, want] = [await add(ours), await add(theirs)];
+    const got = await add(ours);
+    const want = await add(theirs);
     assert.deepEqual(got.facts, want.facts);
     await Promise.all([ours.set("h", want.value), theirs.set("h", got.value)]);
   }

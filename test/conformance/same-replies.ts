@@ -27,7 +27,8 @@ export async function expectSameReplies(t: TestContext, grammar: Grammar): Promi
   if (port === undefined) return;
   const database = await respDatabase();
   t.after(() => database.close());
-  const [ours, theirs] = [await connect(t, database.port), await connect(t, port)];
+  const ours = await connect(t, database.port);
+  const theirs = await connect(t, port);
   const { seed, setup, normalize = (reply) => reply } = grammar;
   const from = new RandomWords(new SeededRandom(seed));
   await replayable(seed, async () => {
@@ -66,7 +67,8 @@ function randomCommand(from: RandomWords, { commands, words }: Grammar): readonl
 }
 
 async function connect(t: TestContext, port: number) {
-  const [client, listener] = [await RespConnection.open(port), await RespConnection.open(port)];
+  const client = await RespConnection.open(port);
+  const listener = await RespConnection.open(port);
   t.after(() => [client, listener].forEach((each) => each.close()));
   listener.ask("CONFIG SET notify-keyspace-events EA", "PSUBSCRIBE *");
   await listener.match(/:1\r\n$/);

@@ -7,7 +7,8 @@ import { consoleServer } from "./console-server.ts";
 import type { ConsoleServer } from "./console-server.ts";
 import { skip, startBrowser } from "./visitor.ts";
 
-const [MINUTE, HOUR] = [60_000, 3_600_000];
+const MINUTE = 60_000;
+const HOUR = 3_600_000;
 
 /** Canonical Extended JSON, as the server prints it. */
 const everyType = [

@@ -15,7 +15,9 @@ import { SimulatedClock } from "../../src/ports/simulated-clock.ts";
 import { scenarioPause } from "../support/scenario-pause.ts";
 import { ServerProcess } from "../support/server-process.ts";
 
-const [MINUTE, HOUR, DAY] = [60_000, 3_600_000, 86_400_000] as const;
+const MINUTE = 60_000;
+const HOUR = 3_600_000;
+const DAY = 86_400_000;
 const OUTAGE_MS = 14 * MINUTE;
 
 /** If a page took it for markup, it would ask for this address and run this code. */
@@ -59,7 +61,8 @@ class Traffic {
   events(count: number, dueAt: (share: number) => number): EventInput[] {
     return Array.from({ length: count }, (_, at) => {
       const topic = drawn[this.#random.below(drawn.length)] ?? "";
-      const [user, kind] = [this.#random.below(90_000), this.#random.below(3)];
+      const user = this.#random.below(90_000);
+      const kind = this.#random.below(3);
       const template = ["welcome", "receipt", "digest"][kind] ?? "";
       const payload = JSON.stringify({ to: `user-${user}@example.org`, template });
       const meta = { region: ["eu", "us", "ap"][user % 3] ?? "", customer: `${user}` };

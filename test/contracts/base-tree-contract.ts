@@ -96,7 +96,8 @@ export function baseTreeContract(
   test(`${name}: values read stay as they are`, async (context) => {
     const tree = await (await place(context))();
     await tree.write([put("a", "first"), put("b", "second")], logIndex(1));
-    const [value, rows] = [tree.get("a"), [...tree.range("", undefined)]];
+    const value = tree.get("a");
+    const rows = [...tree.range("", undefined)];
     await tree.write([put("a", "XXXXX"), put("b", "YYYYYY")], logIndex(2));
     tree.get("b");
     assert.equal(Buffer.from(value ?? []).toString(), "first");
@@ -139,7 +140,8 @@ export function baseTreeContract(
   test(`${name}: a snapshot stays as it is until its release`, async (context) => {
     const tree = await (await place(context))();
     await tree.write([put("a", "1"), put("b", "1")], logIndex(1));
-    const [first, second] = [tree.snapshot(), tree.snapshot()];
+    const first = tree.snapshot();
+    const second = tree.snapshot();
     await tree.write([removeRange(""), put("b", "2"), put("c", "2")], logIndex(2));
     const third = tree.snapshot();
     await tree.write([put("a", "3")], logIndex(3));
@@ -160,7 +162,8 @@ export function baseTreeContract(
     const tree = await (await place(context))();
     const rows = Array.from({ length: 300 }, (_, n) => put(`k${100 + n}`, "x".repeat(1000)));
     await tree.write(rows, logIndex(1));
-    const [first, second] = [tree.snapshot(), tree.snapshot()];
+    const first = tree.snapshot();
+    const second = tree.snapshot();
     assert.equal(first.pinnedBytes, 0);
     await tree.write([removeRange("k")], logIndex(2));
     const later = tree.snapshot();

@@ -225,7 +225,8 @@ class Worker {
 
 async function main(directory: string, planFile: string): Promise<void> {
   const plan = JSON.parse(readFileSync(planFile, "utf8")) as WorkerPlan;
-  const [start, cpuStart] = [performance.now(), processorMs()];
+  const start = performance.now();
+  const cpuStart = processorMs();
   const db = await open(directory, {
     settings: { fsyncMode: plan.fsyncMode, segmentBytes: 256 * 1024 },
     warn: (message) => process.stderr.write(`${message}\n`),

@@ -163,9 +163,11 @@ function mismatch(want: Holding, seen: Holding): string | undefined {
 /** The points that are not what they should be, with what is wrong with them. */
 function* mismatches(want: Holding, seen: Holding): Generator<readonly [string, string]> {
   for (const measurement of new Set([...want.keys(), ...seen.keys()])) {
-    const [wanted, found] = [want.get(measurement), seen.get(measurement)];
+    const wanted = want.get(measurement);
+    const found = seen.get(measurement);
     for (const series of new Set([...(wanted?.keys() ?? []), ...(found?.keys() ?? [])])) {
-      const [rows, others] = [wanted?.get(series), found?.get(series)];
+      const rows = wanted?.get(series);
+      const others = found?.get(series);
       for (const time of new Set([...(rows?.keys() ?? []), ...(others?.keys() ?? [])])) {
         const reason = rowMismatch(rows?.get(time), others?.get(time));
         if (reason !== undefined) yield [placeOf({ measurement, series, time }), reason];

@@ -205,7 +205,9 @@ export class SeriesWriter {
 }
 
 function figuresOf(values: readonly Cell[]): readonly number[] {
-  let [min, max, sum] = [Infinity, -Infinity, 0];
+  let min = Infinity;
+  let max = -Infinity;
+  let sum = 0;
   for (const value of values) {
     min = Math.min(min, Number(value));
     max = Math.max(max, Number(value));

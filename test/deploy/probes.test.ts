@@ -61,7 +61,8 @@ test("as process 1, every command ends at a SIGTERM that comes while it loads", 
   const asProcess1 = ["--user", "--map-root-user", "--pid", "--fork", "--kill-child"];
   if (spawnSync("unshare", [...asProcess1, "true"]).status !== 0) return t.skip("No namespaces");
   const { folder } = shardedServers(t);
-  const [bin, main] = [join(folder, "bin/cronosdb.js"), join(folder, "dist/src/cli/main.js")];
+  const bin = join(folder, "bin/cronosdb.js");
+  const main = join(folder, "dist/src/cli/main.js");
   for (const path of [bin, main]) mkdirSync(join(path, ".."), { recursive: true });
   copyFileSync(join(projectRoot, "bin/cronosdb.js"), bin);
   writeFileSync(join(folder, "package.json"), '{"type":"module"}');

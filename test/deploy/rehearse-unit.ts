@@ -15,7 +15,8 @@ function setting(name: string): string {
 
 export async function rehearseUnit(stage: Stage): Promise<void> {
   const start = stage.rooted(setting("ExecStart")).split(" ");
-  const [state, backups] = [`/var/lib/${setting("StateDirectory")}`, setting("ReadWritePaths")];
+  const state = `/var/lib/${setting("StateDirectory")}`;
+  const backups = setting("ReadWritePaths");
   const configFile = must(start[start.indexOf("--config") + 1]);
   for (const path of [dirname(configFile), stage.path(state), stage.path(backups)]) {
     mkdirSync(path, { recursive: true });

@@ -43,14 +43,12 @@ async function serve(t: TestContext) {
 
 test("topics and groups say what waits, since when, and who works on it", async (t) => {
   const { ask } = await serve(t);
-  const [
-    {
-      groups: [group],
-    },
-    {
-      topics: [topic],
-    },
-  ] = [await ask("/groups"), await ask("/topics")];
+  const {
+    groups: [group],
+  } = await ask("/groups");
+  const {
+    topics: [topic],
+  } = await ask("/topics");
   for (const { waiting, retrying, out, dead } of [group, topic]) {
     assert.deepEqual([waiting + out, retrying, dead], [3, 1, 1]);
   }

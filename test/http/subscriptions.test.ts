@@ -213,7 +213,8 @@ test("a server that stops is no fault of its consumers", async (t) => {
   const { db, subscribe, listener, answer } = await serve(t);
   const client = await subscribe("group=g");
   await publish(db, ["a", "b"]);
-  const [a, b] = [await client.next(db), await client.next(db)];
+  const a = await client.next(db);
+  const b = await client.next(db);
   assert.equal(await answer(a.deliveryId, "ack"), 200);
   await listener.close();
   await db.clock.advance(1000);

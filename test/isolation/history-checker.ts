@@ -114,7 +114,8 @@ function addRealTimeEdges(
 
 /** The place of the first one in order that began after a moment. */
 function firstAfter(began: readonly { readonly at: number }[], moment: number): number {
-  let [low, high] = [0, began.length];
+  let low = 0;
+  let high = began.length;
   while (low < high) {
     const middle = (low + high) >> 1;
     if (must(began[middle]).at > moment) high = middle;

@@ -137,7 +137,8 @@ test("a stream can begin at the time of a write, and has that", async () => {
 test("a stream from the past has the changes that nobody watched, or fails", async () => {
   const db = freshDatabase(client);
   const startAtOperationTime = (await db.command({ ping: 1 }))["operationTime"] as Timestamp;
-  const [items, large] = [db.collection<Item>("items"), db.collection("large")];
+  const items = db.collection<Item>("items");
+  const large = db.collection("large");
   for (const _id of [1, 2, 3]) await items.insertOne({ _id });
   await large.insertOne({ text: "x".repeat(3_000_000) });
   const stream = items.watch([], { startAtOperationTime });

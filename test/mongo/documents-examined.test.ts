@@ -18,7 +18,8 @@ async function costOf(collection: Collection, { filter, ...options }: RandomQuer
 
 async function compare(seed: number, ours: Collection, theirs: Collection): Promise<void> {
   const random = new RandomQueries(seed);
-  const [documents, indexes] = [random.documents(2_000), random.indexes()];
+  const documents = random.documents(2_000);
+  const indexes = random.indexes();
   for (const collection of [ours, theirs]) {
     await collection.createIndexes(indexes);
     await collection.insertMany(documents);

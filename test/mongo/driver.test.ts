@@ -247,7 +247,8 @@ test("$out passes a validator by if it is told to", async () => {
 
 test("filemd5 reads the chunks of a file in GridFS", async () => {
   const db = freshDatabase(client);
-  const [files_id, chunks] = [1, db.collection("fs.chunks")];
+  const files_id = 1;
+  const chunks = db.collection("fs.chunks");
   await chunks.insertMany([
     { files_id, n: 1, data: Buffer.from("lo") },
     { files_id, n: 0, data: Buffer.from("hel") },

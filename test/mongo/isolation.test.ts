@@ -67,12 +67,14 @@ test("snapshot: a second transaction fails at its write, and an outside writer w
   const items = freshDatabase(snapshot).collection<{ _id: number; n: number }>("items");
   await items.insertOne({ _id: 1, n: 0 });
   const add = (options: object) => items.updateOne({ _id: 1 }, { $inc: { n: 1 } }, options);
-  const [first, second] = [begin(snapshot), begin(snapshot)];
+  const first = begin(snapshot);
+  const second = begin(snapshot);
   await add({ session: first });
   await assert.rejects(add({ session: second }), isConflict(/^Write conflict/));
   await items.insertOne({ _id: 2, n: 0 }, { session: first });
   const impatient = { maxTimeMS: 20 };
-  const [ops, nsInfo] = [[{ delete: 0, filter: { _id: 1 } }], [{ ns: items.namespace }]];
+  const ops = [{ delete: 0, filter: { _id: 1 } }];
+  const nsInfo = [{ ns: items.namespace }];
   const bulkWrite = { bulkWrite: 1, ops, nsInfo, ...impatient };
   await assert.rejects(add(impatient), { code: 50 });
   await assert.rejects(items.insertOne({ _id: 2, n: 0 }, impatient), { code: 50 });

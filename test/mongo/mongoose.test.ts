@@ -129,7 +129,8 @@ test("GridFS stores files and reads parts of them", async () => {
     return Buffer.concat(parts);
   };
   assert.ok((await read({})).equals(content));
-  const [start, end] = [99_990, 200_010];
+  const start = 99_990;
+  const end = 200_010;
   assert.ok((await read({ start, end })).equals(content.subarray(start, end)));
   const [file] = await bucket.find({ filename: "file.bin" }).toArray();
   assert.deepEqual([file?.length, file?.metadata], [content.length, { kind: "test" }]);

@@ -152,7 +152,8 @@ test("large dead letters are listed and re-driven in parts", async (t) => {
 
 test("dead letters are those of their group, and go with it", async (t) => {
   const db = await EngineFixture.start(t, { topic: { ...topic, maxAttempts: 1 } });
-  const [one, two] = [await db.subscribe({ group: "one" }), await db.subscribe({ group: "two" })];
+  const one = await db.subscribe({ group: "one" });
+  const two = await db.subscribe({ group: "two" });
   await db.publishRange(0, 3);
   await db.quiet();
   await one.nackAll("no");

@@ -169,7 +169,8 @@ test("an empty group is a private one that ends with its subscription", async (t
 
 test("members of the same group share events, groups do not", async (t) => {
   const db = await EngineFixture.start(t, { topic: { partitions: 3 } });
-  const [a1, a2] = [await db.subscribe({ group: "a" }), await db.subscribe({ group: "a" })];
+  const a1 = await db.subscribe({ group: "a" });
+  const a2 = await db.subscribe({ group: "a" });
   const b = await db.subscribe({ group: "b" });
   await db.publishRange(0, 60);
   await db.quiet();

@@ -75,7 +75,8 @@ test("listPartitions() tells of what is durable", async (t) => {
 test("schedulerStatus() counts by partition, and tells lateness", async (t) => {
   const db = await EngineFixture.start(t, { topic: { partitions: 2 } });
   const byPartition = async () => {
-    const [zero, one] = [await db.events.schedulerStatus(0), await db.events.schedulerStatus(1)];
+    const zero = await db.events.schedulerStatus(0);
+    const one = await db.events.schedulerStatus(1);
     return { pending: zero.pending + one.pending, ready: zero.ready + one.ready };
   };
   await db.publishRange(0, 10, db.now + 1000);

@@ -75,7 +75,8 @@ const lookingAtAll: Requests = {
 };
 
 /** One in each namespace. */
-const [first, last] = [places.at(0) ?? assert.fail(), places.at(-1) ?? assert.fail()];
+const first = places.at(0) ?? assert.fail();
+const last = places.at(-1) ?? assert.fail();
 
 /** Puts something of every kind at every place; returns them with a delivery each. */
 export async function fill(server: RightsServer): Promise<readonly Place[]> {

@@ -27,7 +27,8 @@ const directory = await mkdtemp(join(tmpdir(), "cronosdb-backup-"));
 after(() => rm(directory, { recursive: true }));
 
 test("a backup of a running server holds all that was answered before", async (t) => {
-  const [dataDir, to] = [join(directory, "data"), join(directory, "copy")];
+  const dataDir = join(directory, "data");
+  const to = join(directory, "copy");
   const { client, http } = await start(t, dataDir);
   const writer = { keys: 0, isDone: false };
   const writing = (async () => {

@@ -22,7 +22,8 @@ async function cutOff(
   relays: BrokerRelays,
   write: () => Promise<unknown>,
 ): Promise<void> {
-  const [blocked, writing] = [await leader.connect(), await leader.connect()];
+  const blocked = await leader.connect();
+  const writing = await leader.connect();
   blocked.ask("PING", "EVENT.TAKE quiet GROUP g BLOCK 0");
   await blocked.expect("+PONG\r\n");
   relays.vanish();
@@ -60,7 +61,9 @@ test("clients of a cluster go on when its leader is killed, paused or cut off", 
   const first = await cluster.settled();
   const db = await connect(cluster.nodes.map(({ ready }) => ready.grpc));
   const over = new AbortController();
-  const [published, handled, failed]: [string[], Set<string>, unknown[]] = [[], new Set(), []];
+  const published: string[] = [];
+  const handled: Set<string> = new Set();
+  const failed: unknown[] = [];
   const onFailure = (error: unknown): void => void failed.push(error);
   db.events.work({ topic: "t", concurrency: 2, onFailure }, async ({ id }) => {
     await db.transact(async (tx) => {

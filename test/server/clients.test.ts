@@ -263,7 +263,8 @@ test("a transaction is run again when the rules of its user were changed", async
 
 test("BEGIN EXCLUSIVE shows who holds up whom, and the log tells of its limit", async (t) => {
   const { server, clock, admin } = await fixture(t);
-  const [holder, writer] = [await server.connect(), await server.connect()];
+  const holder = await server.connect();
+  const writer = await server.connect();
   await holder.check("BEGIN EXCLUSIVE", "+OK\r\n");
   writer.ask("SET a 1");
   const published = fetch(`${server.http}/api/v1/topics/t/events`, {

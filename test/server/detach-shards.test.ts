@@ -35,7 +35,8 @@ async function transfers(node: NodeProcess) {
   await must(clients[0]).call("BUCKET.CREATE", "journal");
   await must(clients[0]).call("BUCKET.DIVIDE", "journal");
   const state = { isOver: false };
-  let [done, next] = [0, 0];
+  let done = 0;
+  let next = 0;
   const run = async (at: number): Promise<void> => {
     for (; !state.isOver; await scenarioPause(PAUSE_MS)) {
       if (clients[at]?.status === "end") clients[at] = connectTo(node);
@@ -133,7 +134,8 @@ test("a node with shards is detached and backed up with whole transactions", asy
   assert.equal(await (await connect(repaired))("EXISTS", ...accounts), String(accounts.length));
   await repaired.stop();
 
-  const [file, restored] = [join(folder, "node.backup"), join(folder, "restored")];
+  const file = join(folder, "node.backup");
+  const restored = join(folder, "restored");
   const backup = await runCommand(["backup", stopped.directory, file]);
   assert.equal(backup.code, 0, backup.stderr);
   assert.equal((await runCommand(["restore", file, restored])).code, 0);

@@ -68,8 +68,10 @@ test("calls and workers change to their shard's process, in order and once", asy
 });
 
 test("with TLS and a password, calls on all kinds of data reach their owner", async (t) => {
-  const [authority, password] = [new Authority(), "a-long-test-password"];
-  const [files, ca] = [writeFiles(t, { ...authority.issue(), ca: authority.cert }), authority.cert];
+  const authority = new Authority();
+  const password = "a-long-test-password";
+  const files = writeFiles(t, { ...authority.issue(), ca: authority.cert });
+  const ca = authority.cert;
   const secured = ["--tls-cert", files.cert, "--tls-key", files.key, "--requirepass", password];
   const server = await shardedServers(t).start([...flags, ...secured]);
   await server.logged("All keys are on their shards", "ever");

@@ -27,7 +27,8 @@ test("calls bypass the node that connect() was given if it lacks their shard", a
   });
   const node = must(cluster.nodes.find(({ name }) => !holders.includes(name)));
   const proxy = await TcpRelay.to(t, `127.0.0.1:${node.ports.grpc}`);
-  const [db, redis] = [await connect(proxy.address), new Redis(node.ports.resp, "127.0.0.1")];
+  const db = await connect(proxy.address);
+  const redis = new Redis(node.ports.resp, "127.0.0.1");
   t.after(() => db.close());
   const call = await ownerCalls(db, { redis, args: [node.url("")] }).finally(() => redis.quit());
   let forwarded = 0;

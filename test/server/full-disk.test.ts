@@ -148,7 +148,8 @@ test("a transaction that only reads does not fill the disk", async (t) => {
   const disk = await smallDisk(t);
   if (disk === undefined) return;
   const server = await start(join(disk, "data"));
-  const [reader, writer] = [await connect(server), await connect(server)];
+  const reader = await connect(server);
+  const writer = await connect(server);
   const overwrite = async (round: number): Promise<void> => {
     const text = String(round).padEnd(2000, "x");
     for (let at = 0; at < 2000; at += 100) {

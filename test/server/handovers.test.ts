@@ -92,7 +92,8 @@ for (const hasTls of [false, true]) {
     });
 
     const once = { retryWrites: false, retryReads: false };
-    const [steps, ofSet] = [[] as Step[], mongoOf(nodes, once)];
+    const steps: Step[] = [];
+    const ofSet = mongoOf(nodes, once);
     for (const [at, node] of [first, ...nodes].entries()) {
       const direct = mongoOf([node], { ...once, directConnection: true });
       steps.push(await redisSteps(redisOf(node), String(at)));

@@ -69,7 +69,8 @@ setupTest("a token", async (t, program) => {
 });
 
 setupTest("an nkey", async (t, program) => {
-  const [own, other] = [userKey(), userKey()];
+  const own = userKey();
+  const other = userKey();
   const settings = `authorization { users: [{ nkey: ${own.publicKey} }] }`;
   const { address: cluster } = await startBroker(t, { program, settings });
   const files = writeFiles(t, { own: `${own.seed}\n`, other: other.seed });
@@ -86,7 +87,8 @@ setupTest("a creds file", async (t, program) => {
 });
 
 setupTest("a certificate for an IP address, but not for another one", async (t, program) => {
-  const [right, wrong] = [tlsFor(t, "127.0.0.1"), tlsFor(t, "127.0.0.2")];
+  const right = tlsFor(t, "127.0.0.1");
+  const wrong = tlsFor(t, "127.0.0.2");
   const broker = await startBroker(t, { program, settings: right.settings });
   const cluster = `tls://${broker.address}`;
   await store({ cluster, ...right.trust });

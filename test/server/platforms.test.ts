@@ -13,7 +13,8 @@ for (const platform of ["darwin", "win32"] as const) {
     if (process.platform !== "linux") return t.skip("pipes are simulated with abstract sockets");
     const environment = simulatedPlatform(platform);
     const { folder, start, connect } = shardedServers(t, { environment });
-    const [dataDir, backup] = [join(folder, "long".repeat(40)), join(folder, "all.backup")];
+    const dataDir = join(folder, "long".repeat(40));
+    const backup = join(folder, "all.backup");
     const server = await start(["--processes=2"], dataDir);
     await server.logged("All keys are on their shards", "ever");
     assert.equal(server.shards.length, 2);

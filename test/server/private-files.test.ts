@@ -65,7 +65,8 @@ async function use(server: ServerProcess): Promise<void> {
 
 test("all files that a server, a backup and a repair make are their account's alone", async (t) => {
   const parent = directoryFor(t);
-  const [data, copy] = [join(parent, "above", "data"), join(parent, "copy")];
+  const data = join(parent, "above", "data");
+  const copy = join(parent, "copy");
   const small = ["--memtable-size", "16KB", "--series-head-size", "16KB", "--segment-size", "1MB"];
   const server = await ServerProcess.start(data, small);
   await use(server);

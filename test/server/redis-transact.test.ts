@@ -69,7 +69,8 @@ async function transferAll(
   seed: number,
   transfer: (each: Transfer) => Promise<void>,
 ): Promise<Transfer[]> {
-  const [random, cuts] = [new SeededRandom(seed), new SeededRandom(seed + 1)];
+  const random = new SeededRandom(seed);
+  const cuts = new SeededRandom(seed + 1);
   let cutCount = 0;
   relay.cutWhen(() => {
     const isCut = cuts.below(cutEvery) === 0;

@@ -77,7 +77,9 @@ test("a node without a shard serves, verifies and backs up all data", async (t) 
     assert.deepEqual([await ask("MGET", ...keys), ...counts], [String(keys), "100", "2"]);
     await server.stop();
   };
-  const [n1, n2, n3] = [must(cluster.nodes[0]), must(cluster.nodes[1]), must(cluster.nodes[2])];
+  const n1 = must(cluster.nodes[0]);
+  const n2 = must(cluster.nodes[1]);
+  const n3 = must(cluster.nodes[2]);
   await settledShards(n1, 2);
   await fill(n1);
   const shown = await run("cluster", "replicas", "--count", "2", n1.url(""));

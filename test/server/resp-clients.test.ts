@@ -114,7 +114,8 @@ test("redis-cli -c finds one node with every slot", async (t) => {
 
 test("with a certificate and a password, clients need TLS and the password", async (t) => {
   const directory = await mkdtemp(join(tmpdir(), "cronosdb-tls-"));
-  const [key, cert] = [join(directory, "key.pem"), join(directory, "cert.pem")];
+  const key = join(directory, "key.pem");
+  const cert = join(directory, "cert.pem");
   t.after(() => rm(directory, { recursive: true }));
   const made = spawnSync("openssl", [
     ..."req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 1".split(" "),

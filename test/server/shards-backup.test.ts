@@ -26,7 +26,9 @@ test("increments of several shards follow a scheduled backup, and restore a mome
   const server = await start([...flags, "--backup-dir", at("own")]);
   await server.logged("Backup made", "ever");
   const [name = ""] = await readdir(at("own"));
-  const [sunday, monday, tuesday] = [at(`own/${name}`), at("mon.backup"), at("tue.backup")];
+  const sunday = at(`own/${name}`);
+  const monday = at("mon.backup");
+  const tuesday = at("tue.backup");
   const ask = await connect(server);
   const setAll = (value: string) => ask("MSET", ...keys.flatMap((key) => [key, value]));
   await setAll("monday");
@@ -57,7 +59,8 @@ test("increments of several shards follow a scheduled backup, and restore a mome
 
 test("all types of keys and scripts are restored, also to another number of shards", async (t) => {
   const { folder, start } = shardedServers(t);
-  const [backup, restored] = [join(folder, "all.backup"), join(folder, "restored")];
+  const backup = join(folder, "all.backup");
+  const restored = join(folder, "restored");
   const serve = async (processes: string, directory?: string) => {
     const server = await start(["--processes", processes], directory);
     await server.logged("All keys are on their shards", "ever");

@@ -10,7 +10,8 @@ import { until } from "../support/until.ts";
 
 /** Two at once have connections of their own. */
 async function killEndless(client: MongoClient): Promise<void> {
-  const [orders, admin] = [client.db().collection("orders"), client.db("admin")];
+  const orders = client.db().collection("orders");
+  const admin = client.db("admin");
   const numbers = { $range: ["$n", 100_000] };
   const endless = { $sum: { $map: { input: numbers, in: { $sum: numbers } } } };
   const failed = [
@@ -54,7 +55,8 @@ test("a divided bucket is served by all processes, backed up, and gathered", asy
   const metrics = async () => (await fetch(server.url("/metrics"))).text();
   await until(async () => /documents_deleted_total\S* 100$/m.test(await metrics()));
   await killEndless(client);
-  const [file, restored] = [join(servers.folder, "backup"), join(servers.folder, "restored")];
+  const file = join(servers.folder, "backup");
+  const restored = join(servers.folder, "restored");
   await run("backup", server.url(""), file);
   await run("cluster", "move", "--bucket", "orders", "--shard", "1", server.url(""));
   const ask = await servers.connect(server);

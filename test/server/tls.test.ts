@@ -174,7 +174,8 @@ test("with --tls-only HTTP and gRPC refuse plain text, and say so", async (t) =>
 
 /** Whether a client with these certificates gets an answer. */
 function isAnswered(address: string | null, given: object): Promise<boolean> {
-  const [port, host] = [portOf(address), "localhost"];
+  const port = portOf(address);
+  const host = "localhost";
   const ALPNProtocols = ["h2", "http/1.1"];
   const socket = connectTls({ port, host, ca, ALPNProtocols, ...given });
   // This is no valid request of any protocol, but servers of all of them answer it.
@@ -212,7 +213,8 @@ async function subscribe(server: ServerProcess, topic: string) {
 
 test("clients over TLS are listed, and ended one by one or with the server", async (t) => {
   const { server } = await serve(t);
-  const [first, second] = [await subscribe(server, "first"), await subscribe(server, "second")];
+  const first = await subscribe(server, "first");
+  const second = await subscribe(server, "second");
   const url = `rediss://localhost:${portOf(server.ready.resp)}`;
   const admin = await createClient({ url, socket: { tls: true, ca } }).connect();
   admin.on("error", () => {});

@@ -166,10 +166,8 @@ export async function checkBooks(all: BankWorld, { transfers, counts }: Bank): P
   }
   assert.deepEqual(await read(accounts), [...balances.values()]);
   const pairs = Array.from({ length: Math.ceil(counts.pairs / 3) + 1 }, (_, pair) => pair);
-  const [left, right] = [
-    await read(pairs.map((n) => `left:${n}`)),
-    await read(pairs.map((n) => `right:${n}`)),
-  ];
+  const left = await read(pairs.map((n) => `left:${n}`));
+  const right = await read(pairs.map((n) => `right:${n}`));
   assert.deepEqual(
     pairs.filter((pair) => left[pair] === 1 && right[pair] === 1),
     [],

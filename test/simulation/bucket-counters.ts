@@ -31,7 +31,8 @@ export class BucketCounters {
   }
 
   async work(): Promise<void> {
-    const [{ random, time }, { counts }] = [this.#all, this];
+    const { random, time } = this.#all;
+    const { counts } = this;
     for (; !this.isOver; await sleep(time, 300)) {
       const kind = random.below(4);
       const write = writes[kind];

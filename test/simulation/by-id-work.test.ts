@@ -115,7 +115,8 @@ async function costs(t: TestContext, prepare: Prepare, count: number) {
 
 for (const [state, prepare] of Object.entries(states)) {
   test(`operations by id read few rows among many ${state} events`, async (t) => {
-    const [few, many] = [await costs(t, prepare, 100), await costs(t, prepare, 3000)];
+    const few = await costs(t, prepare, 100);
+    const many = await costs(t, prepare, 3000);
     assert.ok((many.get("get, known, old") ?? 0) > 0, "Reads must be counted");
     for (const [name, rows] of many) {
       // Binary searches take a few more steps.

@@ -29,7 +29,8 @@ async function beforeLoss(seed: number) {
   await world.assertEqual();
   const behind = must(world.machines.find((machine) => machine !== world.leader));
   await behind.stop();
-  const [log, leases] = [world.log.lastSequence, world.leases.lastSequence];
+  const log = world.log.lastSequence;
+  const leases = world.leases.lastSequence;
   await write(world, named("lost", 5));
   await world.time.advance(4_000);
   const ahead = world.machines.filter((machine) => machine !== behind);

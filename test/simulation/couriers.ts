@@ -66,7 +66,8 @@ export class Couriers {
 
   async #move(client: PipeClient): Promise<void> {
     const { random } = this.#all;
-    const [from, to] = [random.below(PLACES), random.below(PLACES)];
+    const from = random.below(PLACES);
+    const to = random.below(PLACES);
     const script = ["EVAL", rotate, "1", `list:${from}`, String(from), String(to)];
     const ways = [
       [script],

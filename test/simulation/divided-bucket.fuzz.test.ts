@@ -29,15 +29,19 @@ const pipelines: readonly Plain[][] = [
 
 function randomCommand(random: SeededRandom): Plain {
   const pick = <T>(items: readonly T[]): T => items[random.below(items.length)] as T;
-  const [small, flag] = [() => random.below(8), () => random.below(2) === 0];
+  const small = () => random.below(8);
+  const flag = () => random.below(2) === 0;
   const keyed = (_id = random.below(120)) => ({ _id, k: random.below(4) ? _id % 8 : small() });
-  const [bucket, source] = [pick(["b", "b", "c"]), pick(["b", "b", "c", "view", "merged"])];
+  const bucket = pick(["b", "b", "c"]);
+  const source = pick(["b", "b", "c", "view", "merged"]);
   const narrow = [keyed(), { _id: random.below(120) }, { k: small(), n: small() }];
   const wide = [{}, { k: { $in: [small(), small()] } }, { n: { $gt: small() } }, { tags: small() }];
-  const [q, sort] = [pick([...narrow, ...wide]), { [pick(["n", "k", "tags"])]: -1, _id: 1 }];
+  const q = pick([...narrow, ...wide]);
+  const sort = { [pick(["n", "k", "tags"])]: -1, _id: 1 };
   const u = pick([{ $inc: { n: 1 } }, { $set: { n: small() } }, { $addToSet: { tags: small() } }]);
   const documents = Array.from({ length: 1 + small() }, () => ({ ...keyed(), n: small() }));
-  const [page, field] = [{ skip: random.below(3), limit: small() }, pick(["n", "k", "tags"])];
+  const page = { skip: random.below(3), limit: small() };
+  const field = pick(["n", "k", "tags"]);
   const projection = pick([{}, { n: 1 }, { _id: 0, k: 1 }]);
   const newKey = pick([{ $set: { k: small() } }, { k: small(), n: 0 }]);
   const pipeline = [{ $match: q }, ...pick(pipelines)];
@@ -74,7 +78,8 @@ function comparable(answer: Plain): Plain {
 
 for (const seed of seeds(2, 40)) {
   test(`buckets on three shards answer as on one, seed ${seed}`, async (t) => {
-    const [one, db] = [await mongoCommander(t), await BucketShards.start(t, { seed })];
+    const one = await mongoCommander(t);
+    const db = await BucketShards.start(t, { seed });
     const random = new SeededRandom(seed);
     const compare = async (command: Plain): Promise<void> => {
       const expected = comparable(await one({ ...command, $db: "global" }));

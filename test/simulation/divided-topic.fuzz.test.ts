@@ -62,7 +62,8 @@ function randomTransaction(world: TopicShards, random: SeededRandom, at: number)
 function randomCall(random: SeededRandom, start: number, hasKeys: boolean): Call {
   const id = (): string => `e${random.below(60)}`;
   const ids = Array.from({ length: 1 + random.below(6) }, id);
-  const [group, limit] = [`group-${"xy"[random.below(2)]?.repeat(5)}`, 1 + random.below(5)];
+  const group = `group-${"xy"[random.below(2)]?.repeat(5)}`;
+  const limit = 1 + random.below(5);
   const timeOf = (): number => start + (random.below(2) ? 1e9 : -1e6) + random.below(20);
   const batch = ids.map((each) => ({
     id: each,
@@ -71,7 +72,9 @@ function randomCall(random: SeededRandom, start: number, hasKeys: boolean): Call
     meta: hasKeys && random.below(2) === 0 ? { partition_key: random.below(9) } : {},
   }));
   const [first] = batch as [(typeof batch)[number]];
-  const [at, partition, offset] = [timeOf(), random.below(PARTITIONS + 1), random.below(14)];
+  const at = timeOf();
+  const partition = random.below(PARTITIONS + 1);
+  const offset = random.below(14);
   const sent = (topic: string) => batch.map((each) => ({ ...each, topic }));
   const calls: Call[] = [
     ...Array.from({ length: 5 }, (): Call => (_, topic, front) => front.publishBatch(sent(topic))),
@@ -118,7 +121,8 @@ function randomCall(random: SeededRandom, start: number, hasKeys: boolean): Call
 
 async function run(t: TestContext, seed: number): Promise<void> {
   const world = await TopicShards.start(t, { seed, delayMsMax: 2 });
-  const [random, { events }] = [new SeededRandom(seed), world];
+  const random = new SeededRandom(seed);
+  const { events } = world;
   const start = world.all.time.now();
   for (const topic of ["whole", "parts"]) {
     await world.done(events.configureTopic(topic, { partitions: PARTITIONS, maxAttempts: 1 }));

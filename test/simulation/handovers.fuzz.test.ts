@@ -24,7 +24,8 @@ for (const seed of seeds(1, 10)) {
     await all.change({ kind: "move shard", shard: 2, node: "n1" });
     const creation = ['BUCKET.INSERT b DOCS {"k":1} {"k":2} {"k":2}', "BUCKET.CREATE log"];
     await all.until(all.connect(0).pipeline(...creation, "BUCKET.DIVIDE b", "BUCKET.DIVIDE log"));
-    const [problems, run] = [[] as string[], { isOver: false, shard: 0 }];
+    const problems: string[] = [];
+    const run = { isOver: false, shard: 0 };
     const working = pipelines.map(async (commands) => {
       const client = all.connect(2);
       for (; !run.isOver && !client.isClosed; await sleep(time, random.below(100))) {

@@ -89,7 +89,8 @@ class World {
   }
 
   #started(event: Received): void {
-    const [key, number] = [event.id.charAt(0), Number(event.id.slice(1))];
+    const key = event.id.charAt(0);
+    const number = Number(event.id.slice(1));
     const earlier = this.#ids.slice(0, number).filter((id) => id.startsWith(key));
     const skipped = earlier.find((id) => !this.#ended.has(id));
     if (skipped !== undefined) this.#violations.push(`${event.id} overtook ${skipped}`);

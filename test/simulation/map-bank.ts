@@ -185,7 +185,8 @@ function checkStamps(transfers: readonly Stamped[], stamps: ReadonlyMap<string, 
       const before = stamps.get(must(answered.pop()).mark) ?? "";
       if (before > greatest) greatest = before;
     }
-    const [stamp, told] = [stamps.get(mark), JSON.stringify(transfer)];
+    const stamp = stamps.get(mark);
+    const told = JSON.stringify(transfer);
     if (outcome !== "unknown") assert.equal(stamp !== undefined, outcome === "done", told);
     if (outcome === "done") assert.equal(returned ?? stamp, stamp, told);
     assert.ok(stamp === undefined || stamp > greatest, `${told} has an old stamp`);

@@ -27,7 +27,8 @@ const ballast = { keys: Array.from({ length: 80 }, (_, n) => `b${n}`), value: "x
 async function disturb(all: ShardedCluster, fault: (typeof faults)[number], isLong: boolean) {
   const { random, time, names } = all;
   const anyNode = (): string => must(names[random.below(names.length)]);
-  const [shard, node] = [random.below(all.doors), anyNode()];
+  const shard = random.below(all.doors);
+  const node = anyNode();
   const changes: readonly ShardChange[] = [
     { kind: "drain node", node },
     { kind: "move shard", shard, node },

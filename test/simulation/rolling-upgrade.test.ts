@@ -9,7 +9,8 @@ import { ShardedCluster } from "../support/sharded-cluster.ts";
 
 test("buckets and topics stay on shard 0 until the last node is upgraded", async (t) => {
   const all = await ShardedCluster.start(t, { nodes: 2, shards: 2 });
-  const [control, client] = [await all.control(), all.connect(META)];
+  const control = await all.control();
+  const client = all.connect(META);
   const { documents, topics } = must(all.leaderOf(META)?.serving).engine.shards as Shards;
   const create = async (name: string): Promise<void> => {
     await all.until(client.call(`BUCKET.INSERT ${name} DOCS {}`));

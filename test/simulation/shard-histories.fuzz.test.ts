@@ -22,10 +22,8 @@ for (const seed of seeds(1, 100)) {
     await replayable(seed, async () => {
       const all = await SimulatedShards.start(t, { count: 4, seed, delayMsMax: 2 });
       await createMaps(all);
-      const [history, faults] = [
-        new RandomHistory({ mayEnd: true, moreLists }),
-        new ShardFaults(all, rounds(40, 200)),
-      ];
+      const history = new RandomHistory({ mayEnd: true, moreLists });
+      const faults = new ShardFaults(all, rounds(40, 200));
       const run = { isOver: false, visits: 0 };
       const work = async (): Promise<void> => {
         for (; !run.isOver; await sleep(all.time, 1 + all.random.below(20))) {

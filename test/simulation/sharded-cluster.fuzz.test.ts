@@ -22,7 +22,8 @@ async function disturb(all: ShardedCluster): Promise<void> {
   const leader = all.leaderOf(shard) ?? must(replicas[shard]);
   const hit =
     random.below(3) === 0 ? replicas.filter(({ name }) => name === leader.name) : [leader];
-  const [kind, ms] = [random.below(5), random.below(5_000)];
+  const kind = random.below(5);
+  const ms = random.below(5_000);
   if (kind <= 1) {
     for (const each of hit) each.kill();
     await time.advance(ms);
@@ -54,7 +55,8 @@ for (const seed of seeds(1, 30)) {
       const all = await ShardedCluster.start(t, { seed });
       const creating = mapNamespaces.map((name) => `NAMESPACE CREATE ${name}`);
       await all.until(all.connect(0).pipeline(...creating));
-      const [bank, maps] = [new Bank(all, 40), new MapBank(all, 40)];
+      const bank = new Bank(all, 40);
+      const maps = new MapBank(all, 40);
       const clients = Array.from({ length: CLIENTS }, () => bank.work());
       const working = Promise.all([...clients, maps.work()]);
       working.catch(() => (bank.isOver = true));

@@ -53,7 +53,9 @@ for (const seed of seeds(3, 100)) {
       const still = all.engine(0).zmap("m3");
       const keys = Array.from({ length: STILL_ENTRIES }, (_, n) => `still:${n}`);
       await all.until(Promise.all(keys.map((key) => still.set(key, key))));
-      const [bank, maps, faults] = [new Bank(all), new MapBank(all), new ShardFaults(all)];
+      const bank = new Bank(all);
+      const maps = new MapBank(all);
+      const faults = new ShardFaults(all);
       const couriers = new Couriers(all);
       await couriers.fill();
       const working = Promise.all([

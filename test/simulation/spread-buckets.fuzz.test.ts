@@ -104,7 +104,8 @@ for (const seed of seeds(1, 30)) {
     await db.run({ createIndexes: "log", indexes: [{ key: { n: 1 }, name: "n" }] });
     const resumeAfter = ((await watch({}))["cursor"] as Plain)["postBatchResumeToken"];
     await db.divide("accounts");
-    const [clients, faults] = [new Clients(db), new ShardFaults(db.all, 400)];
+    const clients = new Clients(db);
+    const faults = new ShardFaults(db.all, 400);
     const running = Promise.all([
       ...[1, 2].map((id) => clients.repeat((number) => clients.transfer(retryable(id, number)))),
       clients.repeat((number) => clients.audit(retryable(3, number))),

@@ -63,7 +63,8 @@ class Client {
 
   async #write(): Promise<void> {
     const { random } = this.#series.all;
-    const [value, field] = [++this.#value, random.below(2)];
+    const value = ++this.#value;
+    const field = random.below(2);
     const points = [...this.#states.keys()].filter((_, at) => at === 0 || random.below(3) === 0);
     const lines = points.map((point) => {
       return `${this.#name},host=${point.replace(" ", ` ${"ab"[field]}=${value} `)}`;
@@ -79,7 +80,8 @@ class Client {
 
   async #delete(): Promise<void> {
     const { random } = this.#series.all;
-    const [host, second] = [`h${random.below(HOSTS)}`, seconds[random.below(seconds.length)]];
+    const host = `h${random.below(HOSTS)}`;
+    const second = seconds[random.below(seconds.length)];
     const least = this.#value - random.below(8);
     const ways: readonly (readonly [string, (point: string, state: string) => boolean])[] = [
       [`DELETE FROM % WHERE time = ${second}s`, (point) => point.endsWith(` ${second}`)],
@@ -139,7 +141,8 @@ class Client {
 
 async function disturb({ all }: SpreadSeries): Promise<void> {
   const { random, time } = all;
-  const [shard, kind] = [random.below(SHARDS), random.below(6)];
+  const shard = random.below(SHARDS);
+  const kind = random.below(6);
   if (kind <= 1) {
     all.kill(shard, kind === 0 ? "power loss" : "kill");
     await time.advance(random.below(20));

@@ -95,7 +95,8 @@ export class RandomCommands {
   }
 
   #set(): Command {
-    const [key, value] = [this.#one(names), this.#value()];
+    const key = this.#one(names);
+    const value = this.#value();
     const px = this.#random.below(4) === 0 ? 1 + this.#random.below(2000) : undefined;
     return {
       words: ["SET", key, value, ...(px === undefined ? [] : ["PX", String(px)])],
@@ -141,7 +142,8 @@ export class RandomCommands {
   }
 
   #deleteField(): Command {
-    const [key, field] = [this.#one(names), this.#one(fieldNames)];
+    const key = this.#one(names);
+    const field = this.#one(fieldNames);
     return {
       words: ["HDEL", key, field],
       call: (tx, space) => tx.keys(space).hash.delete(key, field),
@@ -155,7 +157,8 @@ export class RandomCommands {
   }
 
   #increment(): Command {
-    const [key, by] = [this.#one(names), this.#one([1n, -7n, int64Max])];
+    const key = this.#one(names);
+    const by = this.#one([1n, -7n, int64Max]);
     return {
       words: ["INCRBY", key, String(by)],
       call: (tx, space) => tx.keys(space).increment(key, by),
@@ -168,7 +171,9 @@ export class RandomCommands {
   }
 
   #incrementField(): Command {
-    const [key, field, by] = [this.#one(names), this.#one(fieldNames), this.#one([1n, int64Max])];
+    const key = this.#one(names);
+    const field = this.#one(fieldNames);
+    const by = this.#one([1n, int64Max]);
     return {
       words: ["HINCRBY", key, field, String(by)],
       call: (tx, space) => tx.keys(space).hash.increment(key, field, by),
@@ -181,7 +186,8 @@ export class RandomCommands {
   }
 
   #rename(): Command {
-    const [from, to] = [this.#one(names), this.#one(names)];
+    const from = this.#one(names);
+    const to = this.#one(names);
     return {
       words: ["RENAME", from, to],
       apply: ({ keys }, now) => {
@@ -199,7 +205,8 @@ export class RandomCommands {
   }
 
   #setEntry(): Command {
-    const [key, value] = [this.#one(names), this.#value()];
+    const key = this.#one(names);
+    const value = this.#value();
     return {
       words: ["ZSET", key, value],
       call: (tx, space) => tx.zmap(space).set(key, value),
@@ -219,7 +226,8 @@ export class RandomCommands {
   }
 
   #addToEntry(): Command {
-    const [key, by] = [this.#one(names), this.#one([1n, int64Max])];
+    const key = this.#one(names);
+    const by = this.#one([1n, int64Max]);
     return {
       words: ["ZINC.I64", key, String(by)],
       call: (tx, space) => tx.zmap(space).i64.increment(key, by),
@@ -235,7 +243,8 @@ export class RandomCommands {
   }
 
   #publish(): Command {
-    const [id, payload] = [`e${this.#random.below(40)}`, this.#value()];
+    const id = `e${this.#random.below(40)}`;
+    const payload = this.#value();
     const at = FAR + this.#random.below(1000);
     return {
       kind: "event",

@@ -101,7 +101,8 @@ function follower(all: SimulatedShards, own: number): Pick<Copy, "engine" | "cat
   const rows = {
     index: shard.durableIndex,
     snapshot: () => {
-      const [get, range] = [state.get.bind(state), state.range.bind(state)];
+      const get = state.get.bind(state);
+      const range = state.range.bind(state);
       return { get, range, release: () => {} };
     },
   };

@@ -33,7 +33,8 @@ export class DocumentBank {
   /** The driver repeats it during a failover, but not after every lost connection. */
   async transfer(): Promise<void> {
     const _id = ++this.#last;
-    const [from, to] = [_id % ACCOUNTS, (5 * _id + 1) % ACCOUNTS];
+    const from = _id % ACCOUNTS;
+    const to = (5 * _id + 1) % ACCOUNTS;
     const done = this.#client.withSession((session) =>
       session.withTransaction(async () => {
         await this.#accounts.updateOne({ _id: from }, { $inc: { balance: -_id } }, { session });

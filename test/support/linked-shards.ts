@@ -14,8 +14,10 @@ export async function runShards(
   work: (meta: Engine, shards: Shards, engines: readonly Engine[]) => Promise<void>,
 ): Promise<void> {
   const clock = new RealClock();
-  const [network, alive] = [new LocalNetwork(clock), clock.keepAlive()];
-  const [engines, all]: [Engine[], Shards[]] = [[], []];
+  const network = new LocalNetwork(clock);
+  const alive = clock.keepAlive();
+  const engines: Engine[] = [];
+  const all: Shards[] = [];
   for (const own of [0, 1, 2]) {
     const engine = await openEngine(shardDirectory(path, own), { isShard: true });
     engines.push(engine);

@@ -16,7 +16,8 @@ export function userKey(): NatsKey {
 /** The settings of a server with an operator, and the creds file of a user with JetStream. */
 export function operatorSetup(): { readonly settings: string; readonly creds: string } {
   const operator = nkeys.createOperator();
-  const [system, account] = [nkeys.createAccount(), nkeys.createAccount()];
+  const system = nkeys.createAccount();
+  const account = nkeys.createAccount();
   const unlimited = { subs: -1, data: -1, payload: -1 };
   const limits = { ...unlimited, conn: -1, disk_storage: -1, streams: -1, consumer: -1 };
   const preload = (pair: KeyPair, claims: object): string => {

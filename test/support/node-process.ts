@@ -55,7 +55,9 @@ export class NodeProcess {
 
   /** A node whose process is not started yet. */
   static async plan(options: NodeOptions): Promise<NodeProcess> {
-    const [grpc, http, resp] = [await ownPort(), await ownPort(), await ownPort()];
+    const grpc = await ownPort();
+    const http = await ownPort();
+    const resp = await ownPort();
     const mongo = options.hasMongo === true ? { mongo: await ownPort() } : {};
     return new NodeProcess(options, { grpc, http, resp, ...mongo });
   }

@@ -33,7 +33,8 @@ export interface OneBrokerOptions {
 export async function startBroker(t: TestContext, options: OneBrokerOptions): Promise<OneBroker> {
   const { program, settings = "", host = "127.0.0.1" } = options;
   const directory = await mkdtemp(join(tmpdir(), "cronosdb-nats-"));
-  const [address, monitor] = [`${host}:${await freePort()}`, `127.0.0.1:${await freePort()}`];
+  const address = `${host}:${await freePort()}`;
+  const monitor = `127.0.0.1:${await freePort()}`;
   const path = join(directory, "nats.conf");
   const limit = options.storeMax === undefined ? "" : `, max_file_store: ${options.storeMax}`;
   const own = `server_name: one, listen: "${address}", http: "${monitor}", max_payload: 8MB

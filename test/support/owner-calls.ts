@@ -21,7 +21,8 @@ export async function ownerCalls(
     const { code, stdout, stderr } = await runCommand(command, env);
     assert.equal(code, 0, stdout + stderr);
   };
-  const [whole, divided] = [db.bucket("whole"), db.bucket("divided")];
+  const whole = db.bucket("whole");
+  const divided = db.bucket("divided");
   for (const bucket of [whole, divided]) await bucket.insert({});
   await redis.call("BUCKET.DIVIDE", "divided");
   await db.events.configureTopic("jobs", { partitions: 1 });

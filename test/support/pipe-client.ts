@@ -107,7 +107,8 @@ export class PipeClient {
 function endOf(text: string, start: number): number {
   const lineEnd = text.indexOf("\r\n", start);
   if (lineEnd < 0) return -1;
-  const [type, count] = [text.charAt(start), Number(text.slice(start + 1, lineEnd))];
+  const type = text.charAt(start);
+  const count = Number(text.slice(start + 1, lineEnd));
   let at = lineEnd + 2;
   if ("$=".includes(type) && count >= 0) return at + count + 2 <= text.length ? at + count + 2 : -1;
   const items = "*~>".includes(type) ? count : type === "%" ? 2 * count : 0;

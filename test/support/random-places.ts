@@ -41,9 +41,11 @@ export class RandomPlaces {
   /** Its corners go around a point, so it rarely crosses itself. */
   ring(): readonly Pair[] {
     const [x, y] = this.pair();
-    const [count, size] = [this.pick([3, 4, 7]), this.size * this.pick([0.1, 0.5, 1])];
+    const count = this.pick([3, 4, 7]);
+    const size = this.size * this.pick([0.1, 0.5, 1]);
     const corners = Array.from({ length: count }, (_, at) => {
-      const [angle, radius] = [(2 * Math.PI * at) / count, size * (0.3 + this.#random.next())];
+      const angle = (2 * Math.PI * at) / count;
+      const radius = size * (0.3 + this.#random.next());
       return onEarth(x + radius * Math.cos(angle), y + radius * Math.sin(angle));
     });
     return [...corners, corners[0] as Pair];
@@ -92,7 +94,8 @@ export class RandomPlaces {
   }
 
   #limits(degree: number): object {
-    const [$minDistance, $maxDistance] = [this.#length(degree / 2), this.#length(2 * degree)];
+    const $minDistance = this.#length(degree / 2);
+    const $maxDistance = this.#length(2 * degree);
     const both = { $minDistance, $maxDistance: $minDistance + $maxDistance };
     return this.pick([{}, { $maxDistance }, { $minDistance }, both]);
   }

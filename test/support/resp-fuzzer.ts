@@ -117,7 +117,8 @@ function mutate(bytes: Buffer, pick: Pick): Buffer {
   let result = bytes;
   for (let times = 1 + pick(4); times > 0; times--) {
     const at = pick(result.length + 1);
-    const [before, after] = [result.subarray(0, at), result.subarray(at)];
+    const before = result.subarray(0, at);
+    const after = result.subarray(at);
     const byte = Buffer.of(pick(3) === 0 ? pick(256) : special.charCodeAt(pick(special.length)));
     const choices = [
       () => Buffer.concat([before, byte, after]),

@@ -50,7 +50,8 @@ export async function openSeriesFixture(): Promise<SeriesFixture> {
       return shard.execute((tx) => storage.write(tx, batch));
     },
     data: () => {
-      const [snapshot, points] = [shard.snapshot(), storage.view()];
+      const snapshot = shard.snapshot();
+      const points = storage.view();
       return new StoredSelectData({ models, tags: new TagCache(index), snapshot, points });
     },
   };

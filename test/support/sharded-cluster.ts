@@ -243,7 +243,8 @@ export class ShardedCluster {
     const random = (this.random = new SeededRandom(seed));
     this.everybody = new SimulatedNetwork(random, 2);
     this.parts = firstShards(shards).map(() => {
-      const [log, leases] = [new SimulatedStream(), new SimulatedStream()];
+      const log = new SimulatedStream();
+      const leases = new SimulatedStream();
       return { log, leases, peers: new SimulatedNetwork(random) };
     });
     this.replicas = this.names.flatMap((name) => {

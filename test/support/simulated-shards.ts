@@ -106,7 +106,8 @@ export class SimulatedShards {
 
   /** What a shard has now, if all of that is still in its log. */
   async copyOf(shard: number): Promise<Storage> {
-    const [{ disk }, copy] = [must(this.storages[shard]), this.newStorage()];
+    const { disk } = must(this.storages[shard]);
+    const copy = this.newStorage();
     await copy.disk.makeDirectory("data/records");
     for (const name of await disk.list("data/records")) {
       const path = `data/records/${name}`;
@@ -182,7 +183,8 @@ export class SimulatedShards {
   }
 
   kill(shard: number, death: Death = "kill"): void {
-    const [life, storage] = [this.lives[shard], must(this.storages[shard])];
+    const life = this.lives[shard];
+    const storage = must(this.storages[shard]);
     if (life === undefined) return;
     this.lives[shard] = undefined;
     life.clock.kill();
@@ -206,7 +208,8 @@ export class SimulatedShards {
   /** A client of the port that all share, or of the shard's own. It is closed if nobody listens. */
   connect(shard: number, port: "shared" | "own" = "shared"): PipeClient {
     const number = port === "shared" ? SHARED_PORT : SHARED_PORT + 1 + shard;
-    const [client, life] = [new PipeClient(number), this.lives[shard]];
+    const client = new PipeClient(number);
+    const life = this.lives[shard];
     const acceptor = life?.ports.get(number);
     if (acceptor === undefined) client.close();
     else acceptor.acceptRelayed(client.socket);
@@ -217,7 +220,7 @@ export class SimulatedShards {
   /** The so-manyth key with this beginning that a shard owns. */
   keyOn(shard: number, prefix = "k", nth = 0): string {
     const { map } = this.shards(0).routes;
-    for (let [number, left] = [0, nth]; ; number++) {
+    for (let number = 0, left = nth; ; number++) {
       const key = `${prefix}${number}`;
       if (map.ownerOf(keySlot(Buffer.from(key))) === shard && left-- === 0) return key;
     }

@@ -139,7 +139,8 @@ export class BucketShards {
   /** Nothing that a shard writes becomes durable until the result is called. */
   holdSyncs(shard: number): () => void {
     const spread = must(this.all.engine(shard).shardParts.shard.spread);
-    const [{ copying }, { opened, open }] = [spread, latch()];
+    const { copying } = spread;
+    const { opened, open } = latch();
     spread.copying = (operation) => {
       const copy = copying(operation);
       return async () => void (await Promise.all([opened, copy?.()]));
@@ -149,7 +150,9 @@ export class BucketShards {
 
   #serverOf(life: Life): MongoServer {
     return getOrCreate(this.#servers, life, () => {
-      const [engine, relayLink, { random }] = [must(life.engine), must(life.relayLink), this.all];
+      const engine = must(life.engine);
+      const relayLink = must(life.relayLink);
+      const { random } = this.all;
       const { lives, faults } = this.all;
       const onFault = (fault: unknown) => lives.includes(life) && faults.push(fault);
       const parts = { engine, relayLink, random, clock: life.clock, isolation: this.#isolation };

@@ -69,7 +69,8 @@ test("two of five machines are lost one after the other, and no acknowledged wri
   const second = must(cluster.nodes.find((node) => node !== first && shared.includes(node.name)));
   const survivor = must(cluster.nodes.find((node) => node !== first && node !== second));
   const redis = clientOf(survivor);
-  const [acknowledged, run] = [[] as string[], { isOver: false }];
+  const acknowledged: string[] = [];
+  const run = { isOver: false };
   t.after(() => {
     run.isOver = true;
     redis.disconnect();
@@ -87,7 +88,8 @@ test("two of five machines are lost one after the other, and no acknowledged wri
     for (; !run.isOver; await scenarioPause(10)) await bank.transfer();
   })();
   const progress = (count: number) => {
-    const [keys, transfers] = [acknowledged.length + count, bank.acknowledged.length + 10];
+    const keys = acknowledged.length + count;
+    const transfers = bank.acknowledged.length + 10;
     const isMade = () => acknowledged.length > keys && bank.acknowledged.length > transfers;
     return Promise.race([cluster.until(isMade), transferring]);
   };

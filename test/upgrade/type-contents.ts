@@ -6,7 +6,8 @@ import assert from "node:assert/strict";
 import type { CoreDatabase } from "../../src/engine/library/database-api.ts";
 
 /** Seconds of two shard groups. */
-const [first, second] = [1_767_225_600, 1_768_435_200] as const;
+const first = 1_767_225_600;
+const second = 1_768_435_200;
 
 export async function writeTypes(db: CoreDatabase): Promise<void> {
   const home = db.series("home");

@@ -120,7 +120,8 @@ test("fields have the types that they had", async (t) => {
 
 test("what operators have left is there, also from a backup of format 1", async (t) => {
   const path = unpack(t, "operator");
-  const [backup, restored] = [`${path}.backup`, `${path}-restored`];
+  const backup = `${path}.backup`;
+  const restored = `${path}-restored`;
   const program = join(projectRoot, "bin/cronosdb.js");
   execFileSync(process.execPath, [program, "restore", backup, restored], { stdio: "pipe" });
   for (const each of [path, restored]) {

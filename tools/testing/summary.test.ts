@@ -3,7 +3,8 @@ import { test } from "node:test";
 import type { ProcessResult } from "./run-process.ts";
 import { progressText, summaryText } from "./summary.ts";
 
-const [cheap, costly] = ["src/a.test.ts", "src/b.test.ts"];
+const cheap = "src/a.test.ts";
+const costly = "src/b.test.ts";
 const result: ProcessResult = {
   files: [cheap, costly],
   tests: [

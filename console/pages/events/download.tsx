@@ -18,11 +18,13 @@ interface Props {
 }
 
 export function DownloadButton({ name, load }: Props) {
-  const [rows, isWanted] = [useSignal<number>(), useRef(false)];
+  const rows = useSignal<number>();
+  const isWanted = useRef(false);
   useEffect(() => () => void (isWanted.current = false), []);
   const save = async (): Promise<void> => {
     const parts: string[] = [];
-    let [after, length]: [string | undefined, number] = [undefined, 0];
+    let after: string | undefined = undefined;
+    let length = 0;
     rows.value = 0;
     do {
       const { items, next }: Page<unknown> = await load(after);
@@ -31,7 +33,8 @@ export function DownloadButton({ name, load }: Props) {
         .map((item) => `${typeof item === "string" ? item : JSON.stringify(item)}\n`)
         .join("");
       parts.push(text);
-      [after, length] = [next, length + text.length];
+      after = next;
+      length = length + text.length;
       rows.value += items.length;
     } while (after !== undefined && length < CHARACTERS_MAX);
     download(`${name}.ndjson`, parts);

@@ -49,7 +49,8 @@ export function EventList({ topic, state, id, empty }: Props) {
   const pages = usePages(key, (after, signal) =>
     call("searchEvents", { ...query, after, limit: 100, payloadBytesMax: 200 }, signal),
   );
-  const [selection, isAll] = [useSignal<ReadonlySet<string>>(new Set()), useSignal(false)];
+  const selection = useSignal<ReadonlySet<string>>(new Set());
+  const isAll = useSignal(false);
   useEffect(() => void (selection.value = new Set()), [key, changes.value]);
   useEffect(() => void (isAll.value = false), [selection.value]);
   const { items, next } = pages.state.value;

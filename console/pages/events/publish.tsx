@@ -58,7 +58,8 @@ function Publish({ topic }: Props) {
 }
 
 async function publish(form: Form): Promise<string> {
-  const [topic, id] = [form("topic"), form("id")];
+  const topic = form("topic");
+  const id = form("id");
   const body = {
     id,
     at: typedTime(form("at")),

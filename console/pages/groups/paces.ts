@@ -9,7 +9,8 @@ import type { Pace } from "./diagnosis.ts";
 
 const WINDOW_MS = 60_000;
 /** A rate is told after so long, or so many events: one event more must not double it. */
-const [SURE_MS, SURE_EVENTS] = [12_000, 10];
+const SURE_MS = 12_000;
+const SURE_EVENTS = 10;
 
 export interface PacedGroup extends Group {
   readonly pace: Pace | undefined;
@@ -60,7 +61,8 @@ function paced(
   const [first] = samples;
   samples.push({ time, totals: new Map(groups.map((group) => [keyOf(group), totalOf(group)])) });
   return groups.map((group) => {
-    const [before, after] = [first?.totals.get(keyOf(group)), totalOf(group)];
+    const before = first?.totals.get(keyOf(group));
+    const after = totalOf(group);
     // Totals begin again with the server.
     const rate = (name: keyof Pace): number =>
       Math.max(after[name] - (before?.[name] ?? 0), 0) / ((time - (first?.time ?? 0)) / 1000);

@@ -18,7 +18,8 @@ const pairs: Pairs = { noun: "Key", set: ["ZSET"], remove: ["ZDEL"] };
 export function Maps() {
   const [from, to, order = "up"] = ["from", "to", "order"].map(param);
   const pages = usePages(["map", from, to, order], async (after, signal) => {
-    const [near, far] = [unescaped(after ?? from ?? "*"), unescaped(to ?? "*")];
+    const near = unescaped(after ?? from ?? "*");
+    const far = unescaped(to ?? "*");
     const range = order === "up" ? [near, far] : [far, near, "REVERSE"];
     // One more than is shown: the next page begins with it.
     const found = await command<Pair[]>(["ZGETRANGE", ...range, "LIMIT", ROWS + 1], signal);

@@ -21,14 +21,16 @@ import type { Concern } from "./attention.ts";
 import { Figures, useRates } from "./figures.tsx";
 import { Peaks } from "./peaks.tsx";
 
-const [LINES_FIRST, LINES_MAX] = [5, 200];
+const LINES_FIRST = 5;
+const LINES_MAX = 200;
 /** More would cost the server too much for a page that stays open. */
 const SCHEDULES_MAX = 1000;
 
 export function Overview() {
   const topics = useAnswer("listTopics", {});
   const all = useConcerns(topics);
-  const [timeline, rates] = [useTopicsTimeline(), useRates({}).value];
+  const timeline = useTopicsTimeline();
+  const rates = useRates({}).value;
   const isEmpty = topics.value?.topics.length === 0;
   const title =
     all === undefined ? "Overview" : isEmpty && all.length === 0 ? "No events yet" : headline(all);

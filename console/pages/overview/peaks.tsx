@@ -11,7 +11,9 @@ import { usePoll } from "../../state/poll.ts";
 import { may } from "../../state/session.ts";
 import { about, plural, sum } from "../../text/figures.ts";
 
-const [QUARTER_MS, BINS, SHOWN] = [900_000, 96, 4];
+const QUARTER_MS = 900_000;
+const BINS = 96;
+const SHOWN = 4;
 /** More would cost the server too much for a page that stays open. */
 const TOPICS_MAX = 200;
 

@@ -64,11 +64,10 @@ function exactTime(time: number | undefined): string {
 }
 
 export function ScheduleForm({ topic, old }: Props) {
-  const [cron, zone] = [
-    useSignal(old?.cron ?? "30 6 * * *"),
-    useSignal(old?.timeZone ?? viewerZone),
-  ];
-  const [start, end] = [useSignal(exactTime(old?.startAt)), useSignal(exactTime(old?.endAt))];
+  const cron = useSignal(old?.cron ?? "30 6 * * *");
+  const zone = useSignal(old?.timeZone ?? viewerZone);
+  const start = useSignal(exactTime(old?.startAt));
+  const end = useSignal(exactTime(old?.endAt));
   // "in 2 h" counts from one moment, or the preview would be asked for anew all the time.
   const opened = useSignal(tick.peek()).value;
   const [startAt, endAt] = [start, end].map(({ value }) => parseTime(value, opened));

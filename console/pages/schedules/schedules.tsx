@@ -58,7 +58,8 @@ function useSchedules(topic: string | undefined) {
 
 /** The schedule that a link opens, if it is on another page of the list. */
 function useLinked(listed: readonly StoredSchedule[] | undefined): StoredSchedule[] {
-  const [topic, name] = [param("of"), param("name")];
+  const topic = param("of");
+  const name = param("name");
   const isMissing = topic !== undefined && name !== undefined && listed?.some(isOpen) === false;
   const load = isMissing
     ? async (signal: AbortSignal) => [await findSchedule({ topic, name }, signal)]

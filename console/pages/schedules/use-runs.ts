@@ -41,7 +41,8 @@ export function useRuns(query: Query, axis: Axis): Runs {
         const { schedules, next } = await call("listScheduleRuns", asked, ended.signal);
         const added = schedules.map((each) => [keyOf(each), each] as const);
         runs.value = { byKey: new Map([...runs.peek().byKey, ...added]) };
-        [after, limit] = [next, next === undefined ? 0 : limit - schedules.length];
+        after = next;
+        limit = next === undefined ? 0 : limit - schedules.length;
       }
     };
     const round = async (): Promise<void> => {

@@ -22,7 +22,8 @@ export async function complete(context: CompletionContext): Promise<CompletionRe
   const place = { database: param("db") };
   const tokens = tokensOf(context.state.doc.toString());
   const before = tokens.filter((token) => token.from < from);
-  const [beforeLast, last] = [before.at(-2), before.at(-1)];
+  const beforeLast = before.at(-2);
+  const last = before.at(-1);
   if (last !== undefined && last.from + last.text.length > from) return null;
   const isFrom = (token: typeof last): boolean => token?.text.toUpperCase() === "FROM";
   const measurement = unquoted(

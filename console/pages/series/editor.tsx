@@ -96,11 +96,9 @@ interface Props {
 }
 
 export function Editor({ text, errorAt, onRun }: Props) {
-  const [host, view, run] = [
-    useRef<HTMLDivElement>(null),
-    useRef<EditorView>(undefined),
-    useRef(onRun),
-  ];
+  const host = useRef<HTMLDivElement>(null);
+  const view = useRef<EditorView>(undefined);
+  const run = useRef(onRun);
   run.current = onRun;
   useLayoutEffect(() => {
     const root = host.current?.attachShadow({ mode: "open" });

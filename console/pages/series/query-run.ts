@@ -34,7 +34,8 @@ export class QueryRun {
     const { answer: oldAnswer, ends: oldEnds, tookMs } = this.outcome.peek();
     const old = { answer: oldAnswer, ends: oldEnds, tookMs };
     this.outcome.value = { ...old, isRunning: true };
-    const [answer, began] = [new Gathered(), performance.now()];
+    const answer = new Gathered();
+    const began = performance.now();
     try {
       for await (const result of results({ text: query.text, database, signal: ended })) {
         answer.add(result);

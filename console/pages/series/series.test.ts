@@ -134,7 +134,8 @@ test("a line has at most 1,000 points, and its spikes", () => {
 });
 
 test("a relative time range ends now, wherever its last point is", () => {
-  const [now, hour] = [1e9, 3_600_000];
+  const now = 1e9;
+  const hour = 3_600_000;
   const cases = [
     ["$range", [5, 7]],
     ["time > now() - 1h", [now - hour, now]],

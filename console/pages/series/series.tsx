@@ -63,7 +63,8 @@ function expanded(text: string, isOpenEnded = false): Expanded {
 /** The text of the editor, and its runs. */
 function useQuery(database: string | undefined) {
   const linked = new URLSearchParams(address.value.hash.slice(1)).get("q") ?? "";
-  const [text, run] = [useSignal(linked), useMemo(() => new QueryRun(), [])];
+  const text = useSignal(linked);
+  const run = useMemo(() => new QueryRun(), []);
   const start = (typed: string) => run.start(expanded(typed), database, endsOf(typed));
   useEffect(() => void (text.value = linked), [linked]);
   useEffect(() => {

@@ -87,7 +87,8 @@ export function rangeEnds(
     limits
       .filter(([, sign]) => sign === side)
       .map(([, , relative, terms = ""]) => (relative ? shifted(now, terms) : undefined));
-  const [lower, upper] = [timesOf(">"), timesOf("<")];
+  const lower = timesOf(">");
+  const upper = timesOf("<");
   if (words.some(({ text }) => text === "$range")) {
     lower.push(from);
     upper.push(to);
@@ -118,7 +119,8 @@ export interface Expanded {
 
 /** With the values for `$range` and `$step`. */
 export function expand(typed: string, values: ReadonlyMap<string, string>): Expanded {
-  let [text, done] = ["", 0];
+  let text = "";
+  let done = 0;
   const marks: (readonly [expanded: number, typed: number])[] = [[0, 0]];
   for (const token of tokensOf(typed)) {
     const value = token.kind === "variable" ? values.get(token.text) : undefined;

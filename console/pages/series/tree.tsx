@@ -17,7 +17,8 @@ interface Props {
 }
 
 export function Tree({ database, onQuery }: Props) {
-  const [limit, part] = [useSignal(NAMES_MAX), param("find") ?? ""];
+  const limit = useSignal(NAMES_MAX);
+  const part = param("find") ?? "";
   const poll = usePoll(
     ["measurements", database, part, limit.value],
     (signal) => measurements({ database, signal }, part, limit.value + 1),
@@ -53,7 +54,8 @@ function Measurement({ name, database, onQuery }: Props & { readonly name: strin
     30_000,
   );
   const queryOf = (key: Key): string => {
-    const [field, from] = [written(key.name), `FROM ${written(name)}`];
+    const field = written(key.name);
+    const from = `FROM ${written(name)}`;
     if (key.type === "tag") return `SHOW TAG VALUES ${from} WITH KEY = ${field} LIMIT 1000`;
     if (key.type === "string" || key.type === "boolean")
       return `SELECT ${field} ${from}\nWHERE $range\nORDER BY time DESC LIMIT 1000`;

@@ -87,7 +87,8 @@ function usePreview(job: JobRequest): {
   readonly preview: Job | undefined;
   readonly error: ApiError | undefined;
 } {
-  const [preview, error] = [useSignal<Job>(), useSignal<ApiError>()];
+  const preview = useSignal<Job>();
+  const error = useSignal<ApiError>();
   useEffect(() => {
     let isWanted = true;
     const follow = async (): Promise<void> => {

@@ -16,11 +16,9 @@ import { noteText } from "../events/life.ts";
 const ROWS_MAX = 100;
 
 export function LiveFeed({ topic }: { readonly topic: string }) {
-  const [rows, skipped, isHeld] = [
-    useSignal<readonly Notice[]>([]),
-    useSignal(0),
-    useSignal(false),
-  ];
+  const rows = useSignal<readonly Notice[]>([]);
+  const skipped = useSignal(0);
+  const isHeld = useSignal(false);
   const { error, isOpen } = useStream<Notice>(topic, {
     open: isHeld.value
       ? undefined

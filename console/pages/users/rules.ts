@@ -37,7 +37,8 @@ export function inWords(rules: readonly string[]): string {
     rule.startsWith("@")
       ? (categories[rule.slice(1)] ?? `use ${rule}`)
       : `run ${rule.toUpperCase().replace("|", " ")}`;
-  const [allowed, denied] = [after(/^\+/).map(doing), after(/^-/).map(doing)];
+  const allowed = after(/^\+/).map(doing);
+  const denied = after(/^-/).map(doing);
   const selectors = after(/^\(/).length;
   if (allowed.length === 0) return selectors > 0 ? "Only what its selectors allow" : "No commands";
   const keys = [

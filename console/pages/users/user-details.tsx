@@ -144,7 +144,8 @@ function EditRules({ user: { name, rules } }: { readonly user: User }) {
 }
 
 function Question({ name }: { readonly name: string }) {
-  const [what, object] = [useSignal("publish to the topic"), useSignal("")];
+  const what = useSignal("publish to the topic");
+  const object = useSignal("");
   const words = questions[what.value]?.(object.value) ?? [];
   const load = (signal: AbortSignal) => command<string>(["ACL", "DRYRUN", name, ...words], signal);
   const poll = usePoll(["dry run", name, words], object.value === "" ? undefined : load, Infinity);

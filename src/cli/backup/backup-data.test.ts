@@ -63,7 +63,8 @@ test("backupData() leaves nothing of a copy that failed", async (t) => {
     emptied.push(...(await readdir(path)));
     await rm(path, { recursive: true });
   };
-  const [dataDir, to] = [`${parent}/data`, `${parent}/copy`];
+  const dataDir = `${parent}/data`;
+  const to = `${parent}/copy`;
   await assert.rejects(backupData({ dataDir, to }, { ...parts, copyTree, empty }), /broken/);
   assert.deepEqual(emptied, ["restoring", "store"]);
   await mkdir(to);

@@ -16,7 +16,8 @@ const parts = { disk: new RealDisk(), clock: new RealClock(), random: new RealRa
 test("FollowedLog copies what was trimmed meanwhile, and not what is half written", async (t) => {
   const parent = await mkdtemp(join(tmpdir(), "cronosdb-followed-"));
   t.after(() => rm(parent, { recursive: true }));
-  const [directory, to] = [`${parent}/log`, `${parent}/copy`];
+  const directory = `${parent}/log`;
+  const to = `${parent}/copy`;
   await mkdir(to);
   const log = await openSegmentLog(directory, parts, { segmentBytes: 2500 });
   const append = async (count: number) => {

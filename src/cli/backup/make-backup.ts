@@ -44,7 +44,8 @@ export interface FileBackup {
 }
 
 export async function makeBackup({ from, to, since }: FileBackup): Promise<BackupSummary> {
-  const [disk, clock] = [new RealDisk(), new RealClock()];
+  const disk = new RealDisk();
+  const clock = new RealClock();
   if (to === "-" && process.stdout.isTTY) {
     const text = "Cannot write a backup to a terminal: name a file, or use a pipe";
     throw new CronosError("INVALID_ARGUMENT", text);

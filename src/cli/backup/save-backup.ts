@@ -12,7 +12,8 @@ export type Chunks = AsyncIterable<Uint8Array>;
 
 /** Leaves nothing when it fails or is interrupted. Throws ALREADY_EXISTS. */
 export async function saveToFile(chunks: Chunks, path: string, disk: Disk): Promise<BackupSummary> {
-  const [directory, name] = [dirname(resolve(path)), basename(path)];
+  const directory = dirname(resolve(path));
+  const name = basename(path);
   const partName = `${name}.${process.pid}.part`;
   const removePart = (): void => rmSync(join(directory, partName), { force: true });
   return exitOnSignal(removePart, () => saveBackup(chunks, { directory, name, partName }, disk));

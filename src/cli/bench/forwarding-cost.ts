@@ -28,7 +28,9 @@ type Clients = Readonly<Record<keyof Cost | "observer", readonly RespLink[]>>;
 
 /** Of a server with two shards at rest. */
 export async function forwardingCost(server: Addresses, timing: Timing): Promise<ForwardingCost> {
-  const [shared, portOf, [tag, otherTag]] = [placeOf(server.resp), await ownerPorts(server), TAGS];
+  const shared = placeOf(server.resp);
+  const portOf = await ownerPorts(server);
+  const [tag, otherTag] = TAGS;
   assert(portOf(tag) !== portOf(otherTag), "The tags must be on two shards");
   const measure = async (clients: Clients): Promise<ForwardingCost> => {
     for (const link of ways.flatMap((way) => clients[way])) {

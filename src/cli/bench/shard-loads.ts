@@ -75,7 +75,8 @@ const queries: Load = async (server, timing) => {
   for (let body = 0; body < QUERIED_BODIES * share; body++) {
     await post(server, "/write?db=asked&precision=s", bodyOf(body));
   }
-  const [means, end] = [FIELDS.map((name) => `mean(${name})`), QUERIED_BODIES * BODY_POINTS * 10];
+  const means = FIELDS.map((name) => `mean(${name})`);
+  const end = QUERIED_BODIES * BODY_POINTS * 10;
   const range = `time >= ${BEGIN_S}s AND time < ${BEGIN_S + end}s`;
   const text = `SELECT ${means.join()} FROM cpu WHERE ${range} GROUP BY time(1h), host`;
   const path = `/query?db=asked&q=${encodeURIComponent(text)}`;

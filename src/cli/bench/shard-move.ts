@@ -66,7 +66,8 @@ export async function moveUnderLoad(server: Addresses, bytes: number): Promise<M
 /** They are spread over its slots, as the keys of a program are. */
 async function keysOfFirstShard(server: Addresses, count: number): Promise<string[]> {
   const portOf = await ownerPorts(server);
-  const [port, keys] = [portOf(TAGS[0]), [] as string[]];
+  const port = portOf(TAGS[0]);
+  const keys: string[] = [];
   for (let at = 0; keys.length < count; at++) {
     if (portOf(`moved:${at}`) === port) keys.push(`moved:${at}`);
   }

@@ -21,7 +21,8 @@ import { clusterPlace } from "../../server/cluster-place.ts";
 import type { ServerConfig } from "../../server/config/server-config.ts";
 import { repairDirectory } from "../repair-command.ts";
 
-const [disk, clock] = [new RealDisk(), new RealClock()];
+const disk = new RealDisk();
+const clock = new RealClock();
 
 /** Resolves with the lines to show. Without `isConfirmed` nothing is changed. */
 export async function rebuildCluster(config: ServerConfig, isConfirmed: boolean) {
@@ -62,7 +63,8 @@ async function refuseLeader({ leases }: NodeConnection, leaseMs: number): Promis
 }
 
 async function hasRecordsOf(path: string, { log, logMadeAt }: NodeConnection): Promise<boolean> {
-  const [node, newest] = [await nodeFile(disk, path).read(), await historyFile(disk, path).read()];
+  const node = await nodeFile(disk, path).read();
+  const newest = await historyFile(disk, path).read();
   if (node === undefined || !isSameLog(node.log, logMadeAt)) return false;
   return newest === undefined || hasRecord(log, clock, newest);
 }

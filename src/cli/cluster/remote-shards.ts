@@ -33,7 +33,9 @@ export interface Waiting {
 /** Resolves when nothing moves, and all shards are up. */
 export async function whenMoved({ read, clock, tell }: Waiting): Promise<ShardsStatus> {
   const alive = clock.keepAlive();
-  let [heardAt, fineAt, told] = [clock.monotonic(), clock.monotonic(), ""];
+  let heardAt = clock.monotonic();
+  let fineAt = clock.monotonic();
+  let told = "";
   try {
     for (; ; await sleep(clock, LOOK_MS)) {
       const status = await read().catch((error: unknown) => {

@@ -21,7 +21,8 @@ const firedKind = firedLogPrefix(0, 0).slice(0, 2);
 /** To be called when `lost` has been deleted; a no-op for rows of other kinds. */
 export function bringGroupsBack(tx: Transaction, lost: Key): void {
   if (!lost.startsWith(firedKind)) return;
-  const [topicId, partition] = [readKeyU32(lost, 2), readKeyU16(lost, 6)];
+  const topicId = readKeyU32(lost, 2);
+  const partition = readKeyU16(lost, 6);
   const fired = firedLogPrefix(topicId, partition);
   const [last] = tx.range(fired, keyAfterPrefix(fired), { reverse: true, limit: 1 });
   if (last !== undefined && firedKeySequence(last[0]) > firedKeySequence(lost)) return;

@@ -47,7 +47,8 @@ export async function* commandsIn(
   parts: AsyncIterable<string> | Iterable<string>,
 ): AsyncGenerator<ScriptCommand> {
   const buffer = new CommandBuffer();
-  let [count, line] = [0, 0];
+  let count = 0;
+  let line = 0;
   for await (const each of linesIn(parts)) {
     count++;
     if (!buffer.isOpen) line = count;

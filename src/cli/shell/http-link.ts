@@ -34,7 +34,8 @@ export class HttpLink extends HttpClient {
     const answerMs = asked.path === "/query" ? 0 : ANSWER_MS_MAX;
     // A stream may be silent, and a command may contain a password that no other server may get.
     const answer = await this.send({ ...asked, answerMs, silenceMs: 0, redirects: 0 });
-    const [{ status }, { headers }] = [answer, answer.message];
+    const { status } = answer;
+    const { headers } = answer.message;
     if (answer.ok || status === asked.alsoTaken) return answer;
     const reason = errorIn(await answer.text()).slice(0, REASON_CHARS_MAX);
     const isOurs = headers["content-type"]?.includes("json") === true && reason !== "";

@@ -159,7 +159,8 @@ export class RedisCommands {
     const open = this.#transaction;
     const ends = open === "MULTI" ? ["exec", "discard"] : ["commit", "rollback"];
     if (open !== undefined && ends.includes(name)) {
-      [this.#transaction, this.#isWatching] = [undefined, false];
+      this.#transaction = undefined;
+      this.#isWatching = false;
     } else if (isOk && open === undefined) {
       if (name === "begin" || name === "multi")
         this.#transaction = name === "begin" ? "BEGIN" : "MULTI";

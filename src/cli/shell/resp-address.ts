@@ -8,7 +8,8 @@ import { apiPath } from "./http-link.ts";
 import type { RespAddress } from "./resp-connection.ts";
 import type { Run } from "./session.ts";
 
-const [HTTP_PORT, RESP_PORT] = [8080, 5484];
+const HTTP_PORT = 8080;
+const RESP_PORT = 5484;
 
 /** As the server listens: "host:port"; null or missing if it does not. */
 export interface OwnAddresses {

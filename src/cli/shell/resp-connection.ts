@@ -20,7 +20,8 @@ export interface RespStart extends RespAddress {
   readonly namespace: string | undefined;
 }
 
-const [ERROR, PUSH] = [0x2d, 0x3e];
+const ERROR = 0x2d;
+const PUSH = 0x3e;
 
 /** Documents would be BSON otherwise. */
 const asOverHttp = [

@@ -52,7 +52,8 @@ export class SeriesTables {
       const objectOf = (row: Row): object =>
         Object.fromEntries(keys.map((key, at) => [key, row[at]]));
       const all = names.map((key, at) => columnOf(key, at, rows));
-      [this.#table, this.#shape] = [new Table(this.#view, all, objectOf), shape];
+      this.#table = new Table(this.#view, all, objectOf);
+      this.#shape = shape;
     }
     await this.#table.add(rows);
   }

@@ -65,7 +65,8 @@ export function typedTime(text: string, setting: TimeSetting): number | undefine
  * only look so: "tomorrow 25:00" is a mistake, and not midnight and a payload.
  */
 export function continuesTime(last: string, word: string): boolean {
-  const [before, next] = [last.toLowerCase(), word.toLowerCase()];
+  const before = last.toLowerCase();
+  const next = word.toLowerCase();
   const isDay = nearDays.includes(before) || weekdayOf(before) >= 0 || /^\d+-\d+-\d+$/.test(before);
   if (isDay) return /^\d\d?(?:[:.h][\w:.+-]*|[ap]m)?$/.test(next);
   if (/^[+-]?[\d.:]+$/.test(before)) {

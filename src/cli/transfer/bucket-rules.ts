@@ -19,7 +19,8 @@ export async function bucketRules(
   { bucket, namespace }: { readonly bucket: string; readonly namespace?: string | undefined },
   tally: TransferTally,
 ): Promise<DocumentRules | undefined> {
-  const [path, query] = [bucketPath(bucket), { namespace }];
+  const path = bucketPath(bucket);
+  const query = { namespace };
   const answer = await link.ask(path, { query });
   const text = await answer.text();
   if (answer.status === 403) {

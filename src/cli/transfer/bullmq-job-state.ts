@@ -74,7 +74,8 @@ async function childrenOf(from: RespLink, job: string): Promise<Omit<JobState, "
       const [next, texts] = page as readonly [Buffer, readonly Buffer[]];
       cursor = String(next);
       for (let at = 0; at < texts.length; at += 2) {
-        const [child, text] = [JSON.stringify(String(texts[at])), String(texts[at + 1])];
+        const child = JSON.stringify(String(texts[at]));
+        const text = String(texts[at + 1]);
         // Results are JSON already, and empty if the child returned nothing.
         const member = `${child}:${end === "failed" ? JSON.stringify(text) : text || "null"}`;
         members.set(child, member);

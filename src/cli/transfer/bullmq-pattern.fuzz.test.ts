@@ -10,7 +10,8 @@ import { cronOfPattern } from "./bullmq-pattern.ts";
 const from = Date.UTC(2031, 0, 20);
 
 function field(min: number, max: number, special: readonly string[] = []): fc.Arbitrary<string> {
-  const [value, step] = [fc.integer({ min, max }), fc.integer({ min: 1, max: 70 })];
+  const value = fc.integer({ min, max });
+  const step = fc.integer({ min: 1, max: 70 });
   const range = fc.tuple(value, value).map((ends) => ends.toSorted((a, b) => a - b).join("-"));
   const start = fc.oneof(value.map(String), range, fc.constant("*"));
   const part = fc.oneof(

@@ -26,7 +26,9 @@ const bounds = [
   [1, 12],
   [0, 7],
 ] as const;
-const [DAY, MONTH, WEEKDAY] = [3, 4, 5];
+const DAY = 3;
+const MONTH = 4;
+const WEEKDAY = 5;
 /** Sunday counts twice, as 0 and 7. */
 const WEEKDAY_VALUES = 8;
 
@@ -112,7 +114,8 @@ function rangeOf(part: string, at: number): Range | undefined {
   if (found === null) return undefined;
   const [, first, last, stepText] = found;
   const isSingle = last === undefined && stepText === undefined;
-  const [from, to] = [Number(first), Number(isSingle ? first : (last ?? max))];
+  const from = Number(first);
+  const to = Number(isSingle ? first : (last ?? max));
   const step = Number(stepText ?? 1);
   return min <= from && from <= to && to <= max && step > 0
     ? { from, to, step, isSingle }

@@ -4,7 +4,8 @@ import type { Retries } from "./bullmq-target.ts";
 import { counted } from "./counted.ts";
 
 /** The largest settings of a topic. */
-const [ATTEMPTS_MAX, BACKOFF_MS_MAX] = [1_000_000, 2 ** 40];
+const ATTEMPTS_MAX = 1_000_000;
+const BACKOFF_MS_MAX = 2 ** 40;
 
 export class JobRetries {
   /** Numbers of jobs, by value. */

@@ -32,7 +32,8 @@ test("ruleOf() finds the time zone of a pattern without tz", () => {
     const facts = { own: new Map(), job, next, isNextTaken: false, isBefore6: true };
     return JSON.stringify(ruleOf({ ...facts, timeZone }));
   };
-  const [nine, midnight] = [{ pattern: "0 9 * * *" }, { pattern: "0 0 * * *" }];
+  const nine = { pattern: "0 9 * * *" };
+  const midnight = { pattern: "0 0 * * *" };
   assert.match(ruleWith(nine, "Asia/Tokyo"), /without tz: runs in Asia.Tokyo \(--time-zone\)"/);
   assert.match(ruleWith(nine, "Europe/Berlin"), /its next run in BullMQ \(2100.*\) does not fit/);
   assert.match(ruleWith({ ...midnight, utc: true }, "Asia/Tokyo"), /"timeZone":"UTC"/);

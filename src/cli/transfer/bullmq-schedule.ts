@@ -72,7 +72,8 @@ function checkedRule(repeater: Repeater): ReturnType<typeof ruleOf> {
   const { own, job, next, isNextTaken } = repeater;
   const { repeat = {} } = optionsOf(job);
   const get = (name: string) => own.get(name) ?? repeat[name]?.toString();
-  const [pattern, every] = [get("pattern") ?? get("cron"), Number(get("every"))];
+  const pattern = get("pattern") ?? get("cron");
+  const every = Number(get("every"));
   const left = Number(get("limit") ?? Infinity) - Number(get("count") ?? get("ic") ?? 1);
   if (job === undefined && (!own.has("ic") || left <= 0)) return undefined;
   if (pattern === undefined && every % 1000 !== 0) {

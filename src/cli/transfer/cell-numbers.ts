@@ -81,7 +81,8 @@ export function numberValue(number: WrittenNumber): BsonValue {
 /** Whether these are the digits of a float. Programs print many more than a float needs. */
 export function fitsFloat(text: string): boolean {
   if (text.length <= floatDigits.min && !/e/i.test(text)) return true;
-  const [value, digits] = [Number(text), significant(text)];
+  const value = Number(text);
+  const digits = significant(text);
   if (!Number.isFinite(value)) return false;
   if (digits === significant(String(value))) return true;
   const places = Math.min(digits.length, floatDigits.max) - 1;

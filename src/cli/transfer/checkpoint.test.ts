@@ -47,7 +47,8 @@ test("rows as points are resumed", async (t) => {
 });
 
 test("line protocol is resumed, of a file and of a server", async (t) => {
-  const [source, target] = [await wholeServer(t), await wholeServer(t)];
+  const source = await wholeServer(t);
+  const target = await wholeServer(t);
   const text = "x".repeat(10_000);
   // A point each hour: a copy reads a day, then 16 days, then the rest.
   const file = fileOf(t, 500, (at) => `m v=1,s="${text}" ${at}`);

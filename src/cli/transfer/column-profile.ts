@@ -116,7 +116,8 @@ export class ColumnProfile {
 
   #addNumber(example: Example, isQuoted: boolean): boolean {
     const { cell } = example;
-    const [withPoint, withComma] = [writtenNumber(cell, "."), writtenNumber(cell, ",")];
+    const withPoint = writtenNumber(cell, ".");
+    const withComma = writtenNumber(cell, ",");
     if (withPoint === undefined && withComma === undefined) return false;
     this.#addReading(".", withPoint, example);
     this.#addReading(",", withComma, example);
@@ -154,7 +155,8 @@ export class ColumnProfile {
     const { cell } = example;
     const found = readDate(cell);
     if (found === undefined) return false;
-    const [order, sign] = [dayOrderIn(cell), dateSignIn(cell)];
+    const order = dayOrderIn(cell);
+    const sign = dateSignIn(cell);
     if (sign !== undefined) this.dateSigns.add(sign);
     if (order !== undefined) this.traits[order] ??= example;
     if (found === "order") this.traits.ambiguousDate ??= example;

@@ -140,7 +140,8 @@ function kindsOf({ profile, form, options }: Candidate): string[] {
 function identifierObstacle({ name, profile, form, options }: Candidate): Obstacle | undefined {
   const { traits } = profile;
   const found = profile.numbers[form.decimal ?? "."];
-  const [integer, float] = [typeFlag(name, "integer"), typeFlag(name, "float")];
+  const integer = typeFlag(name, "integer");
+  const float = typeFlag(name, "float");
   if (found.fraction === undefined) {
     const isDotted = options.decimal === undefined && found.short === undefined;
     const grouped = traits.address ?? found.spaced ?? (isDotted ? found.dotted : undefined);

@@ -66,7 +66,8 @@ function placeOf(name: string, database: string): string {
 function isSame(a: unknown, b: unknown): boolean {
   if (typeof a !== "object" || typeof b !== "object" || a === null || b === null) return a === b;
   return Object.keys({ ...a, ...b }).every((key) => {
-    const [own, other]: unknown[] = [Reflect.get(a, key), Reflect.get(b, key)];
+    const own: unknown = Reflect.get(a, key);
+    const other: unknown = Reflect.get(b, key);
     const isImplied = (key === "database" || key === "policy") && (own === "" || other === "");
     return isImplied || key === "backfill" || isSame(own, other);
   });

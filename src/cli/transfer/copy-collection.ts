@@ -156,11 +156,14 @@ async function copyDocuments(
   const after = checkpoint.markOf(part);
   if (after === END_MARK) return;
   const ahead = new OneAhead();
-  let [batch, bytes]: [Buffer[], number] = [[], 0];
+  let batch: Buffer[] = [];
+  let bytes = 0;
   let markOfLast: (() => string) | undefined;
   const flush = async (): Promise<void> => {
-    const [send, mark] = [target.sender(batch), markOfLast?.()];
-    [batch, bytes] = [[], 0];
+    const send = target.sender(batch);
+    const mark = markOfLast?.();
+    batch = [];
+    bytes = 0;
     await ahead.send(async () => {
       await settleTaken(await send(), { collection, target }, tally);
       if (mark !== undefined) checkpoint.reach(part, mark);

@@ -19,7 +19,8 @@ lines" 7
 m,h=1 f=1e300 1`;
 
 test("copyInflux() copies databases with all that is readable, twice without harm", async () => {
-  const [source, target] = [await influxServer(), await influxServer()];
+  const source = await influxServer();
+  const target = await influxServer();
   const place = { host: "127.0.0.1", port: 0 };
   const from = new ServerLink({ server: await source.server.listen(place) });
   const to = new ServerLink({ server: await target.server.listen(place) });
@@ -43,10 +44,8 @@ test("copyInflux() copies databases with all that is readable, twice without har
     "SHOW CONTINUOUS QUERIES",
   ];
   for (const q of questions) {
-    const [expected, found] = [
-      await source.post(statement(q), ""),
-      await target.post(statement(q), ""),
-    ];
+    const expected = await source.post(statement(q), "");
+    const found = await target.post(statement(q), "");
     assert.equal(
       found.replace(/\{"name":"db".*?\},?/, ""),
       expected.replace(/\{"name":"db".*?\},?/, ""),

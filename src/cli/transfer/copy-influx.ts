@@ -74,10 +74,13 @@ async function copyPoints(
   if (mark === END_MARK) return;
   const points = new PointSink(to, tally);
   const ahead = new OneAhead();
-  let [lines, size]: [string[], number] = [[], 0];
+  let lines: string[] = [];
+  let size = 0;
   const flush = async (): Promise<void> => {
-    const [texts, reached] = [lines, mark];
-    [lines, size] = [[], 0];
+    const texts = lines;
+    const reached = mark;
+    lines = [];
+    size = 0;
     const placed = () => texts.map((text) => ({ text, place: `${database}.${measurement}` }));
     const batch = { body: texts.join("\n"), count: texts.length, lines: placed };
     await ahead.send(async () => {

@@ -13,7 +13,8 @@ const definitions = `CREATE DATABASE a; CREATE DATABASE b;
   CREATE USER ${bob} WITH PASSWORD 'x'; GRANT READ ON a TO ${bob}; GRANT WRITE ON b TO ${bob}`;
 
 test("copyUsers() creates users with their grants, who cannot log in yet", async (t) => {
-  const [source, target] = [await wholeServer(t), await wholeServer(t, { requirepass: "admin" })];
+  const source = await wholeServer(t);
+  const target = await wholeServer(t, { requirepass: "admin" });
   await ask(new ServerLink({ server: source.http }), definitions);
   const own = { server: target.http, password: "admin" };
   const to = new ServerLink(own);

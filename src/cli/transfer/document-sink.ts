@@ -89,7 +89,8 @@ export class DocumentSink {
   }
 
   async #flush(): Promise<void> {
-    const [lines, places] = [this.#lines, this.#places];
+    const lines = this.#lines;
+    const places = this.#places;
     this.#lines = [];
     this.#characters = 0;
     this.#places = [];
@@ -135,7 +136,8 @@ export class DocumentSink {
           continue;
         }
       }
-      const [id, order] = [idKey(document), sortable(this.#plannedCount++)];
+      const id = idKey(document);
+      const order = sortable(this.#plannedCount++);
       const digests = [documentDigest(document), stored?.get(id) ?? ""];
       this.#planned.add([id, order, ...digests, places[at]].join("\t"));
     }
@@ -214,7 +216,8 @@ export async function sendDocuments(
     tally.wrote(lines.length);
     return [];
   }
-  const [path, text] = [`${bucketPath(bucket)}/documents`, `${lines.join("\n")}\n`];
+  const path = `${bucketPath(bucket)}/documents`;
+  const text = `${lines.join("\n")}\n`;
   const headers = { "content-type": "application/x-ndjson" };
   const answer = await link.ask(path, { query: { namespace }, headers, body: text });
   const body = await answer.text();

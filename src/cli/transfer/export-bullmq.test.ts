@@ -40,8 +40,10 @@ test("exportBullmq() makes jobs and schedulers, which an import brings back", as
   const port = await startRedisServer(t);
   if (port === undefined) return;
   const url = `redis://127.0.0.1:${port}`;
-  const [{ http: server }, { http: other }] = [await wholeServer(t), await wholeServer(t)];
-  const [source, target] = [apiOf(server), apiOf(other)];
+  const { http: server } = await wholeServer(t);
+  const { http: other } = await wholeServer(t);
+  const source = apiOf(server);
+  const target = apiOf(other);
   await source.post("events/batch", { events });
   for (const [name, body] of Object.entries(schedules)) {
     await source.post(`schedules/${name}`, body, { method: "PUT" });
@@ -54,7 +56,8 @@ test("exportBullmq() makes jobs and schedulers, which an import brings back", as
   assert.match(summary, /no meta, except name\n.* become JSON strings\n.* get no priority\n/);
   assert.match(summary, /nightly.*\n.*often.*\n604 items written, 2 ref/);
   const queue = new Queue("mails", { connection: { host: "127.0.0.1", port } });
-  const [isPaused, job] = [await queue.isPaused(), await queue.getJob("hi")];
+  const isPaused = await queue.isPaused();
+  const job = await queue.getJob("hi");
   await queue.close();
   assert.deepEqual([isPaused, job?.opts.attempts], [true, 6]);
   assert.match(summary, /bytes of mails: its payload is no text.*\n.*rare.*not know the express/);

@@ -86,7 +86,8 @@ test("exports count objects that look like types of Extended JSON, and continue"
     yield '{"_id":"b","v":[{"$date":"2024-01-31T10:00:00Z"}]}';
     yield '{"_id":"c","v":{"$numberDecimal":"1.5"}}';
   };
-  const [source, parts] = [{ link, place: { bucket: "a" }, isPlain: true }, new Array<string>()];
+  const source = { link, place: { bucket: "a" }, isPlain: true };
+  const parts = new Array<string>();
   const write = async (part: string): Promise<void> => void parts.push(part);
   const table = await summaryOf((tally) => exportTable(source, write, tally));
   assert.match(table, /^1 item written, 2 refused\nDocument "a": it has an .*\nDocument "b"/);

@@ -15,7 +15,8 @@ a\ b\,c s="two
 lines" 7`;
 
 test("exportPoints() writes what an import makes the same database of", async () => {
-  const [source, target] = [await influxServer(), await influxServer()];
+  const source = await influxServer();
+  const target = await influxServer();
   const place = { host: "127.0.0.1", port: 0 };
   const link = new ServerLink({ server: await source.server.listen(place) });
   const to = new ServerLink({ server: await target.server.listen(place) });
@@ -67,7 +68,8 @@ test("exportPoints() writes what an import makes the same database of", async ()
 });
 
 test("a copy and an export add no policy to those of the source", async () => {
-  const [source, target] = [await influxServer(), await influxServer()];
+  const source = await influxServer();
+  const target = await influxServer();
   const place = { host: "127.0.0.1", port: 0 };
   const from = new ServerLink({ server: await source.server.listen(place) });
   const to = new ServerLink({ server: await target.server.listen(place) });

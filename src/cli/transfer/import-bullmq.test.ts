@@ -64,7 +64,8 @@ test("importBullmq() makes events of jobs, and schedules of job schedulers", asy
   await assert.rejects(run({ queue: "none" }), /No queue none at bull: found mails/);
 
   const connection = { host: "127.0.0.1", port };
-  const [flows, held] = [new FlowProducer({ connection }), new Queue("held", { connection })];
+  const flows = new FlowProducer({ connection });
+  const held = new Queue("held", { connection });
   await held.add("a", {});
   const children = [{ name: "child", queueName: "held" }];
   await flows.add({ name: "parent", queueName: "held", opts: { jobId: "p" }, children });
@@ -82,7 +83,8 @@ test("importBullmq() makes events of jobs, and schedules of job schedulers", asy
 
 /** The keys of `{ repeat }` jobs, as BullMQ 4.18 and 5.81 write them. */
 function repeatKeys(version: 4 | 5, repeat: { pattern: string }, next: number): string[][] {
-  const [queue, hash] = [`bull:v${version}`, "6edba54ec0cc5d3d2373f09b781e3815"];
+  const queue = `bull:v${version}`;
+  const hash = "6edba54ec0cc5d3d2373f09b781e3815";
   const key = version === 4 ? `report::::${repeat.pattern}` : hash;
   const job = (at: number, count: number, due: number): string[][] => {
     const id = `repeat:${hash}:${at}`;

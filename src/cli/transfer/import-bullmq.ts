@@ -147,7 +147,7 @@ async function* jobsOf({ keys }: Source, from: RespLink): AsyncGenerator<Job[], 
         return [{ id, at: state === "delayed" ? dueAt : undefined }];
       });
       const sizes = await from.run(jobs.map(({ id }) => ["HSTRLEN", `${keys}${id}`, "data"]));
-      for (let [first, at, bytes] = [0, 0, 0]; at < jobs.length; at++) {
+      for (let first = 0, at = 0, bytes = 0; at < jobs.length; at++) {
         bytes += Number(sizes[at]);
         if (at + 1 < jobs.length && bytes + Number(sizes[at + 1]) <= BATCH_BYTES) continue;
         const batch = jobs.slice(first, at + 1);
@@ -156,7 +156,8 @@ async function* jobsOf({ keys }: Source, from: RespLink): AsyncGenerator<Job[], 
         const read = batch.map((job, place) => ({ ...job, fields: fieldsOf(texts[place]) }));
         // BullMQ 4 has markers in its lists, which are no jobs.
         yield read.filter(({ fields }) => fields.size > 0);
-        [first, bytes] = [at + 1, 0];
+        first = at + 1;
+        bytes = 0;
       }
     }
   }
@@ -189,7 +190,8 @@ async function noteQueueRules({ topic, keys }: Source, { from, tally }: Parts): 
 
 /** Returns the jobs that schedules will publish themselves, and those that were published. */
 async function copyJobs(source: Source, parts: Parts): Promise<ReadonlyMap<string, NextRun>> {
-  const [{ topic, keys }, { from, to, tally }] = [source, parts];
+  const { topic, keys } = source;
+  const { from, to, tally } = parts;
   const active = (await from.ask(["LRANGE", `${keys}active`, 0, -1])) as readonly Buffer[];
   for (const id of active) tally.refuse(`Job ${id} of ${topic}`, "it is active in a worker");
   for (const state of ["completed", "failed"]) {
@@ -197,7 +199,8 @@ async function copyJobs(source: Source, parts: Parts): Promise<ReadonlyMap<strin
     const jobs = counted(count, `${state} jobs`);
     if (count > 0) tally.note(`${jobs} of ${topic} ${count === 1 ? "is" : "are"} not copied`);
   }
-  const [nextRuns, losses] = [new Map<string, NextRun>(), new JobLosses()];
+  const nextRuns = new Map<string, NextRun>();
+  const losses = new JobLosses();
   for await (const jobs of jobsOf(source, from)) {
     const events: JobEvent[] = [];
     const states = await statesOf(
@@ -291,7 +294,8 @@ function jobFault(topic: string, event: JobEvent, fields: Fields): string | unde
 
 /** Checked here, so that a dry run reports it. */
 function sizeFault(id: string, payload: string): string | undefined {
-  const [bytes, characters] = [Buffer.byteLength(payload), [...id].length];
+  const bytes = Buffer.byteLength(payload);
+  const characters = [...id].length;
   if (bytes > PAYLOAD_BYTES_MAX) {
     return `its data has ${bytes} bytes: expected at most ${PAYLOAD_BYTES_MAX}`;
   }
@@ -327,10 +331,12 @@ async function copySchedulers(source: Schedulers, { from, to, tally }: Parts): P
   const isBefore6 = !/:(?:[6-9]|\d\d)\./.test(version);
   const rules = texts.length === 0 ? undefined : await to.rulesOf(topic);
   for (let at = 0; at < texts.length; at += 2) {
-    const [key, next] = [texts[at] ?? "", Number(texts[at + 1])];
+    const key = texts[at] ?? "";
+    const next = Number(texts[at + 1]);
     const own = fieldsOf(await from.ask(["HGETALL", `${keys}repeat:${key}`]));
     const { fields: job, isTaken: isNextTaken = false, movedTo } = nextRuns.get(key) ?? {};
-    const [name, content] = [scheduleName(key), templateOf(own, job)];
+    const name = scheduleName(key);
+    const content = templateOf(own, job);
     // BullMQ 5 names a repeatable job by a hash.
     const jobName = /^[\da-f]{32}$/.test(key) ? ` (${content.meta?.name})` : "";
     const place = `Scheduler ${key}${jobName} of ${topic}`;

@@ -176,13 +176,11 @@ async function predictedRun(from: string, given: MongoGiven = {}): Promise<strin
 
 test("importMongodb() keeps the bytes of definitions, also through a dump", async (t) => {
   const db = client.db("exact");
-  const [key, zip] = [
-    new Map([
-      ["b", 1],
-      ["2024", -1],
-    ]),
-    new BSON.BSONRegExp("^ 1 $", "x"),
-  ];
+  const key = new Map([
+    ["b", 1],
+    ["2024", -1],
+  ]);
+  const zip = new BSON.BSONRegExp("^ 1 $", "x");
   await db.createCollection("o", { validator: { zip, s: { $regex: "a", $options: "i" } } });
   await db.collection("o").createIndex(key, { partialFilterExpression: { n: Long.ONE } });
   const pipeline = [{ $sort: key }, { $set: { l: Long.ONE, d: new BSON.Double(1), zip } }];
@@ -203,7 +201,8 @@ test("importMongodb() keeps the bytes of definitions, also through a dump", asyn
 });
 
 test("importMongodb() stores identical documents and those without an _id once", async (t) => {
-  const [same, bare] = [{ _id: 1, v: 1 }, { v: 2 }];
+  const same = { _id: 1, v: 1 };
+  const bare = { v: 2 };
   const folder = dumpOf(t, {
     "twins/m.bson": [same, bare, same, bare, { _id: [1] }, same],
     "twins/m.metadata.json": { options: { timeseries: { timeField: "t" } } },

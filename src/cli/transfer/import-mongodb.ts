@@ -58,7 +58,8 @@ export async function importMongodb(
       }
       const namespace = given.namespace ?? collection.database;
       const renamed = { ...collection, database: namespace };
-      const [db, stored] = [must(rehearsal?.client ?? to).db(namespace), to?.db(namespace)];
+      const db = must(rehearsal?.client ?? to).db(namespace);
+      const stored = to?.db(namespace);
       const target: CollectionTarget = isDryRun
         ? await predictingTarget({ db, stored, tally }, renamed)
         : { db, sender: senderTo({ db, link, tally }, renamed) };

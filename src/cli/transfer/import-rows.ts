@@ -60,8 +60,11 @@ export async function importRows(
   { file, given }: { readonly file: string; readonly given: RowsGiven },
   tally: TransferTally,
 ): Promise<void> {
-  const [types, zone, place] = [typesOf(given.types), zoneOf(given.tz), placeOf(given)];
-  const [link, conversions] = [new ServerLink(given), new Conversions()];
+  const types = typesOf(given.types);
+  const zone = zoneOf(given.tz);
+  const place = placeOf(given);
+  const link = new ServerLink(given);
+  const conversions = new Conversions();
   // Lines of JSON become documents in one pass, so a pipe is imported while it is written.
   const isOnePass = format === "ndjson" && place === undefined;
   const input = isOnePass ? undefined : await repeatableInput(file, tally.read);

@@ -46,7 +46,8 @@ export function withExactNumbers(
   hasUnsigned = false,
 ): string {
   if (!longNumber.test(json)) return json;
-  let [result, copied] = ["", 0];
+  let result = "";
+  let copied = 0;
   for (const { text, at } of tokensOf(json)) {
     if (!isInexact(text) && !(hasUnsigned && isUnsignedOnly(text))) continue;
     if (text.length > NUMBER_CHARACTERS_MAX || !fitsDecimal(text)) {

@@ -47,13 +47,16 @@ export async function* lineBlocks(
 ): AsyncGenerator<LineBlock | Definition, void, undefined> {
   const cutter = new Cutter(target, skipped);
   let held: Buffer[] = [];
-  let [size, wanted] = [0, BLOCK_BYTES];
+  let size = 0;
+  let wanted = BLOCK_BYTES;
   for await (const part of plainLines(parts)) {
     held.push(part);
     size += part.length;
     if (size < wanted) continue;
     const rest = yield* cutter.cut(Buffer.concat(held), false);
-    [held, size, wanted] = [[rest], rest.length, rest.length + BLOCK_BYTES];
+    held = [rest];
+    size = rest.length;
+    wanted = rest.length + BLOCK_BYTES;
   }
   yield* cutter.cut(Buffer.concat(held), true);
 }
@@ -72,7 +75,8 @@ class Cutter {
   /** Returns the incomplete line at the end. */
   *cut(bytes: Buffer, isLast: boolean): Generator<LineBlock | Definition, Buffer, undefined> {
     let points: PointLine[] = [];
-    const [quotes, backslashes] = [finder(bytes, byte.quote), finder(bytes, byte.backslash)];
+    const quotes = finder(bytes, byte.quote);
+    const backslashes = finder(bytes, byte.backslash);
     const lineFeeds = finder(bytes, byte.newline);
     let at = 0;
     while (at < bytes.length) {
@@ -83,7 +87,8 @@ class Cutter {
       const next = mayContinue ? endOfLine(bytes, at, bytes.length) : feed;
       // The parser looks two bytes ahead of a backslash.
       if (next + 2 >= bytes.length && !isLast) break;
-      const [line, end] = [this.#line++, endOfContent(bytes, at, next)];
+      const line = this.#line++;
+      const end = endOfContent(bytes, at, next);
       for (let inner = feed; inner < next; inner = lineFeeds(inner + 1)) this.#line++;
       at = next + 1;
       if (isPoint && start < end && line > this.#skipped) points.push({ line, start, end });

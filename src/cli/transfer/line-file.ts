@@ -34,7 +34,9 @@ export class LineFile {
 
   /** Each call of `parts` reads the file from its beginning. */
   async write(parts: () => AsyncIterable<Buffer>): Promise<void> {
-    const [link, tally, nowMs] = [this.#link, this.#tally, this.#nowMs];
+    const link = this.#link;
+    const tally = this.#tally;
+    const nowMs = this.#nowMs;
     const { isDryRun, ...target } = this.#target;
     const skipped = Number(tally.checkpoint.markOf(marks.line) ?? 0);
     const blocks = () => lineBlocks(parts(), target, skipped);
@@ -52,7 +54,8 @@ export class LineFile {
 
   async #sendAll(blocks: AsyncIterable<LineBlock | Definition>, survey: LineSurvey): Promise<void> {
     const { checkpoint } = this.#tally;
-    const [sink, ahead] = [new PointSink(this.#link, this.#tally), new OneAhead()];
+    const sink = new PointSink(this.#link, this.#tally);
+    const ahead = new OneAhead();
     const { database } = this.#target;
     if (database !== undefined && !(await databases(this.#link)).includes(database)) {
       await ask(this.#link, `CREATE DATABASE ${quotedName(database)}`);
@@ -92,7 +95,8 @@ export class LineFile {
     const current: { readonly text: string; readonly place: string }[] = [];
     const expired: typeof current = [];
     for (const line of block.points) {
-      const [point, place] = [reader.read(line), `Line ${line.line}`];
+      const point = reader.read(line);
+      const place = `Line ${line.line}`;
       if (typeof point === "string") this.#tally.refuse(place, point);
       else {
         const text = reader.stamped(point);

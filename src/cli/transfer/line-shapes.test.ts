@@ -27,7 +27,8 @@ test("LineShapes accepts only lines that get the verdict of an earlier one", () 
   const block = { target: { database: "d", precision: "s" }, bytes: Buffer.from(text), points };
   const first = new LinePoints(block, 0).read({ line: 0, start: 0, end: text.indexOf("\n") });
   assert.ok(typeof first !== "string");
-  const [shapes, all] = [new LineShapes(), new TimeSpan()];
+  const shapes = new LineShapes();
+  const all = new TimeSpan();
   shapes.begin(block);
   shapes.remember(first, { seconds: { from: 0, to: 100 }, all, fields: [new TimeSpan()] });
   assert.deepEqual(

@@ -56,7 +56,8 @@ export class LineShapes {
     const isSame = target.database === this.#target?.database;
     if (!isSame || target.policy !== this.#target?.policy) this.#shapes.clear();
     if (bytes !== this.#bytes) this.#text = bytes.toString("latin1");
-    [this.#target, this.#bytes] = [target, bytes];
+    this.#target = target;
+    this.#bytes = bytes;
     this.#unitNs = precisionOf(target.precision ?? "").ns;
   }
 
@@ -89,7 +90,8 @@ export class LineShapes {
       this.#patterns.set(source, new RegExp(source, "y"));
     }
     const pattern = this.#patterns.get(source);
-    const [from, to] = [BigInt(seconds.from) * SECOND_NS, BigInt(seconds.to) * SECOND_NS];
+    const from = BigInt(seconds.from) * SECOND_NS;
+    const to = BigInt(seconds.to) * SECOND_NS;
     if (pattern !== undefined) this.#shapes.set(key, { ...spans, pattern, from, to });
   }
 }

@@ -108,7 +108,8 @@ export class LineSurvey {
     const { tally } = this.#job;
     this.definitions.push({ statement, line });
     try {
-      const [plans, refused] = [new Array<Statement[] | undefined>(), tally.refused];
+      const plans = new Array<Statement[] | undefined>();
+      const refused = tally.refused;
       for (const each of parseQuery(statement)) plans.push(await this.#rules.define(each, tally));
       if (plans.every((plan) => plan !== undefined)) {
         this.planned.set(line, plans.flat().map(printStatement));

@@ -216,7 +216,8 @@ async function definitionIn(file: string): Promise<Definition & { readonly name?
   // In validators and pipelines, $regex is an operator.
   const about = parseExtendedDocument(text, { what: basename(file), isQuery: true });
   const options = documentIn(about, "options");
-  const [listed, name] = [about.get("indexes"), about.get("collectionName")];
+  const listed = about.get("indexes");
+  const name = about.get("collectionName");
   // Old versions wrote no type.
   const type = options.has("viewOn") ? "view" : String(about.get("type") || "collection");
   const indexes = isArray(listed) ? listed.filter(isDocument) : [];
@@ -230,7 +231,8 @@ export async function* documentsIn(
   file: string,
 ): AsyncGenerator<Buffer, void, undefined> {
   let held: Buffer[] = [];
-  let [bytes, needed] = [0, 4];
+  let bytes = 0;
+  let needed = 4;
   for await (const part of parts) {
     held.push(part);
     bytes += part.length;

@@ -46,7 +46,8 @@ export async function listCollections(db: Db, filter: Document = {}): Promise<Li
   const found: ListedCollection[] = [];
   for await (const bytes of asBytes(db.listCollections(filter, { nameOnly: false, raw: true }))) {
     const about = readDocument(bytes);
-    const [name, type] = [String(about.get("name")), String(about.get("type") ?? "collection")];
+    const name = String(about.get("name"));
+    const type = String(about.get("type") ?? "collection");
     found.push({ name, type, options: documentIn(about, "options") });
   }
   return found;
@@ -100,7 +101,8 @@ async function refusalOf(db: Db, command: BsonDocument): Promise<string | undefi
 export function differingOptions(a: BsonDocument, b: BsonDocument): string[] {
   const names = withoutFields(new Map([...a, ...b]), ...storageOptions.split(" ")).keys();
   return [...names].filter((name) => {
-    const [own, other] = [effectiveOption(a, name), effectiveOption(b, name)];
+    const own = effectiveOption(a, name);
+    const other = effectiveOption(b, name);
     // The type of a constant changes the result of an expression.
     if (name !== "pipeline" && name !== "validator") return !areEqual(own, other);
     const bytesOf = (value: BsonValue = null) => encodeDocument(documentFrom({ value }));

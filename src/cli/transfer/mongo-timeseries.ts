@@ -53,8 +53,10 @@ export async function* measurementsOf(
   collection: MongoCollection,
   tally: TransferTally,
 ): AsyncGenerator<MarkedDocument, void> {
-  const [lines, timeField] = [new SortedLines(), timeFieldOf(collection)];
-  let [shared, missing] = [0, 0];
+  const lines = new SortedLines();
+  const timeField = timeFieldOf(collection);
+  let shared = 0;
+  let missing = 0;
   try {
     for await (const { document } of collection.documents()) {
       const fields = readDocument(document);
@@ -108,7 +110,8 @@ function hasValidId(measurement: Buffer): boolean {
 /** A measurement that cannot keep its _id. `copy` counts the identical ones before it. */
 export function withOwnId(measurement: Buffer, copy = 0): Buffer {
   const document = readDocument(measurement);
-  const [id, digest] = [document.get("_id") ?? null, documentDigest(document)];
+  const id = document.get("_id") ?? null;
+  const digest = documentDigest(document);
   const own = documentFrom({ id, digest, ...(copy === 0 ? {} : { copy }) });
   return encodeDocument(new Map<string, BsonValue>([...document, ["_id", own]]));
 }

@@ -10,7 +10,8 @@ test("ndjsonSource() keeps for points the digits that documents lose", async () 
     const text = async function* () {
       yield json;
     };
-    const [counts, values]: [string[], unknown[]] = [[], []];
+    const counts: string[] = [];
+    const values: unknown[] = [];
     const source = ndjsonSource(text, { isSeries });
     for await (const rows of source.read((_, what) => counts.push(what))) {
       for (const row of rows) values.push(...("document" in row ? row.document.values() : []));

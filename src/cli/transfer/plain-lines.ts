@@ -6,7 +6,8 @@ import { TextDecoder } from "node:util";
 import { utf16Of } from "../../base/plain-text.ts";
 
 const mark = Buffer.from("\ufeff");
-const [lineFeed, carriageReturn] = [0x0a, 0x0d];
+const lineFeed = 0x0a;
+const carriageReturn = 0x0d;
 
 export async function* plainLines(
   parts: AsyncIterable<Buffer>,

@@ -48,9 +48,12 @@ test("a file changes no policy or query of an existing database, and reports the
 });
 
 test("a live import predicts and reports all that it leaves out, and keeps -0", async (t) => {
-  const [{ http: source }, { http: server }] = [await wholeServer(t), await wholeServer(t)];
-  const [from, to] = [new ServerLink({ server: source }), await filled(server)];
-  const [before, now] = [await valuesOf(to, policies), Math.floor(Date.now() / 1000)];
+  const { http: source } = await wholeServer(t);
+  const { http: server } = await wholeServer(t);
+  const from = new ServerLink({ server: source });
+  const to = await filled(server);
+  const before = await valuesOf(to, policies);
+  const now = Math.floor(Date.now() / 1000);
   await ask(from, `CREATE DATABASE d; ${query("same", "max")}; ${query("other", "max")}`);
   await ask(from, "CREATE RETENTION POLICY p ON d DURATION 52w REPLICATION 1 DEFAULT");
   const write = (rp: string, body: string) => {

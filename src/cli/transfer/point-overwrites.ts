@@ -64,13 +64,15 @@ export class PointOverwrites {
   find(onLost: (line: number, by: number) => void): Overwrites {
     const found = { lost: 0, merged: 0, repeated: 0, replaced: 0 };
     const sample = new Map<string, Fields[]>();
-    let [rows, characters] = [0, 0];
+    let rows = 0;
+    let characters = 0;
     let latest = new Map<string, { readonly value: string; readonly row: Row }>();
     let stored: Fields = [];
     const endPoint = (): void => {
       const isKept = stored.every(([name, value]) => (latest.get(name)?.value ?? value) === value);
       if (!isKept) found.replaced++;
-      [latest, stored] = [new Map(), []];
+      latest = new Map();
+      stored = [];
     };
     for (const { key, place, line, json, previous } of this.#shared()) {
       if (place === 0) endPoint();
@@ -94,7 +96,8 @@ export class PointOverwrites {
       const hasRoom = rows < SAMPLE_ROWS_MAX && characters < SAMPLE_CHARACTERS_MAX;
       if (!hasRoom) continue;
       sample.set(key, [...(sample.get(key) ?? []), fields]);
-      [rows, characters] = [rows + 1, characters + json.length];
+      rows = rows + 1;
+      characters = characters + json.length;
     }
     endPoint();
     return { ...found, tags: found.lost === 0 ? [] : this.#separating([...sample.values()]) };

@@ -74,7 +74,8 @@ export class RdbBytes {
   /** The parts of a value, in groups of about the size of a piece. */
   async *value(read: (input: RdbInput) => Reading<void, ValuePart>): AsyncGenerator<ValuePart[]> {
     const reading = read(this.#input);
-    let [parts, bytes]: [ValuePart[], number] = [[], 0];
+    let parts: ValuePart[] = [];
+    let bytes = 0;
     for (let step = reading.next(); step.done !== true;) {
       const { value } = step;
       if (typeof value === "number") {
@@ -84,7 +85,8 @@ export class RdbBytes {
       bytes += bytesOfPart(value);
       if (parts.push(value) === PIECE_PARTS || bytes >= PIECE_BYTES) {
         yield parts;
-        [parts, bytes] = [[], 0];
+        parts = [];
+        bytes = 0;
       }
       step = reading.next();
     }

@@ -75,7 +75,7 @@ export async function* readElements(
   now: () => number,
 ): AsyncGenerator<readonly ValuePart[], void> {
   const { command, parse } = must(types[type]);
-  for (let [page, reply] = [firstPage, unlessGone(link, first)]; reply !== null;) {
+  for (let page = firstPage, reply = unlessGone(link, first); reply !== null;) {
     const { parts, next } = parse(reply, page);
     yield parts;
     if (next === undefined) break;
@@ -100,7 +100,8 @@ async function* readGroups(
   const counters = { lastId: idOf(about.get("last-generated-id")), maxDeletedId, entriesAdded };
   yield [{ kind: "stream", ...counters }];
   for (const group of (await list("XINFO", "GROUPS", key)).map(fieldsOf)) {
-    const [name, lastId] = [group.get("name") as Buffer, idOf(group.get("last-delivered-id"))];
+    const name = group.get("name") as Buffer;
+    const lastId = idOf(group.get("last-delivered-id"));
     const entriesRead = Number(group.get("entries-read") ?? -1);
     const consumers = (await list("XINFO", "CONSUMERS", key, name)).map(fieldsOf).map((each) => {
       const seenAt = now() - Number(each.get("idle"));

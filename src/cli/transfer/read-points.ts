@@ -83,7 +83,8 @@ async function groupStep(link: ServerLink, { database, policy }: PointsPlace): P
   const policies = await valuesOf(link, `SHOW RETENTION POLICIES ON ${quotedName(database)}`);
   const duration = policies.find(([name]) => name === policy)?.[2] ?? "";
   const [, hours = 1, minutes = 0, seconds = 0] = /^(\d+)h(\d+)m(\d+)s$/.exec(duration) ?? [];
-  let [step, rest] = [DAY_SECONDS, Number(hours) * 3600 + Number(minutes) * 60 + Number(seconds)];
+  let step = DAY_SECONDS;
+  let rest = Number(hours) * 3600 + Number(minutes) * 60 + Number(seconds);
   while (rest > 0) [step, rest] = [rest, step % rest];
   return BigInt(step) * SECOND_NS;
 }

@@ -41,12 +41,14 @@ export async function* readRedis(
 async function* readPage(link: RespLink, keys: readonly Buffer[], scan: KeysScan): RedisKeys {
   // Keys of other types answer with an error.
   const sizes = await link.run(keys.map((key) => ["STRLEN", key]));
-  let [first, bytes] = [0, 0];
+  let first = 0;
+  let bytes = 0;
   for (const [at, size] of sizes.entries()) {
     bytes += typeof size === "number" ? size : 0;
     if (bytes < STRING_BYTES && at + 1 < keys.length) continue;
     yield* readKeys(link, keys.slice(first, at + 1), scan);
-    [first, bytes] = [at + 1, 0];
+    first = at + 1;
+    bytes = 0;
   }
 }
 
@@ -71,7 +73,8 @@ async function* readKeys(link: RespLink, keys: readonly Buffer[], scan: KeysScan
   const hashes = begun.filter(({ type }) => scan.hasExpiringFields === true && type === "hash");
   const expiring = await withExpiringFields(link, hashes, scan);
   for (const [at, each] of begun.entries()) {
-    const [{ key, type }, left] = [each, Number(facts[at * 2 + 1])];
+    const { key, type } = each;
+    const left = Number(facts[at * 2 + 1]);
     // It has expired or was deleted meanwhile.
     if (type === "none" || left === -2) continue;
     const expiresAt = left >= 0 ? (times.get(key) ?? askedAt + left) : undefined;

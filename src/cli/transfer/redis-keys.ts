@@ -57,12 +57,14 @@ export function bytesOfKey({ key, parts }: Pick<RedisKey, "key" | "parts">): num
 /** Each piece has at most PIECE_PARTS parts and PIECE_BYTES, or one part. */
 export function* piecesOf(whole: RedisKey): Generator<RedisKey, void> {
   const { parts, isMore = false } = whole;
-  let [first, bytes] = [0, 0];
+  let first = 0;
+  let bytes = 0;
   for (const [at, part] of parts.entries()) {
     const size = bytesOfPart(part);
     if (at > first && (bytes + size > PIECE_BYTES || at - first === PIECE_PARTS)) {
       yield { ...whole, parts: parts.slice(first, at), isMore: isMore || first > 0 };
-      [first, bytes] = [at, 0];
+      first = at;
+      bytes = 0;
     }
     bytes += size;
   }

@@ -39,12 +39,15 @@ async function inBoth(link: RespLink, run: typeof writeAllTypes | typeof readAll
 }
 
 test("all types and databases move between Redis and CronosDB, live and as dumps", async (t) => {
-  const [folder, second] = [newFolder(t), newFolder(t)];
+  const folder = newFolder(t);
+  const second = newFolder(t);
   const port = await startRedisServer(t, folder);
   if (port === undefined) return;
-  const [url, dump] = [`redis://127.0.0.1:${port}`, join(folder, "dump.rdb")];
+  const url = `redis://127.0.0.1:${port}`;
+  const dump = join(folder, "dump.rdb");
   const { resp } = await wholeServer(t, { "command-max-items": "1000" });
-  const [redis, own] = [await linkTo(t, url), await linkTo(t, `redis://${resp}`)];
+  const redis = await linkTo(t, url);
+  const own = await linkTo(t, `redis://${resp}`);
   await inBoth(redis, writeAllTypes);
   const expected = await inBoth(redis, readAllTypes);
   await redis.ask(["SAVE"]);
@@ -98,7 +101,8 @@ test("the summary mentions function libraries and a changed database number", as
   const folder = newFolder(t);
   const port = await startRedisServer(t, folder);
   if (port === undefined) return;
-  const [url, { resp }] = [`redis://127.0.0.1:${port}`, await wholeServer(t)];
+  const url = `redis://127.0.0.1:${port}`;
+  const { resp } = await wholeServer(t);
   const library = "#!lua name=one\nredis.register_function('f', function() end)";
   const load = ["FUNCTION", "LOAD", library];
   await (await linkTo(t, url)).run([load, ["SAVE"]]);

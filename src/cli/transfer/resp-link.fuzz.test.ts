@@ -38,7 +38,8 @@ test("RespLink reads nested replies in parts of any size", async (t) => {
   });
   const replies = fc.array(reply, { minLength: 1, maxLength: 3 });
   const property = fc.asyncProperty(replies, fc.integer({ min: 1, max: 20 }), async (all, size) => {
-    const [found, text] = [link.run(all.map(() => ["PING"])), all.map(encoded).join("")];
+    const found = link.run(all.map(() => ["PING"]));
+    const text = all.map(encoded).join("");
     for (let at = 0; at < text.length; at += size) {
       socket.write(text.slice(at, at + size));
       await nextTurn();

@@ -29,7 +29,8 @@ test("RespLink reads replies wherever they are cut, and tells of a lost server",
   const { port } = server.address() as AddressInfo;
   const link = await RespLink.open({ host: "127.0.0.1", port, password: "p" });
   const replies = await link.run(Array.from({ length: 6 }, () => ["GET", "é"]));
-  const [text, nothing] = [Buffer.from("a\r\nbc"), null];
+  const text = Buffer.from("a\r\nbc");
+  const nothing = null;
   const page = [Buffer.from("0"), [Buffer.from("k")]];
   assert.deepEqual(replies, ["OK", 7, nothing, text, page, new RespError("ERR no")]);
   assert.match(asked, /\*2\r\n\$3\r\nGET\r\n\$2\r\n\xc3\xa9\r\n$/);

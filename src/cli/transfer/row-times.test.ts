@@ -47,7 +47,8 @@ test("timeColumns() doubts numbers that are hardly Unix time", () => {
 });
 
 test("timeOfRow() counts dates of digits, unless the column is declared as integers", () => {
-  const [row, counts] = [rowOf({ ts: 2024013110 }), new Array<string>()];
+  const row = rowOf({ ts: 2024013110 });
+  const counts = new Array<string>();
   for (const isInteger of [() => false, () => true]) {
     const columns = timeColumns([row], undefined, { others: new Set(), isInteger });
     timeOfRow(row, columns, (_, conversion) => void counts.push(conversion));

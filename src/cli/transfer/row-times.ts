@@ -190,7 +190,8 @@ function unixTime(name: string, given: BsonValue, count: CountConversion): bigin
   const size = Math.abs(Number(whole));
   const [, factor = 1n, unit = "nanoseconds"] = units.find(([max]) => size < max) ?? [];
   count(name, unit, text);
-  const [scaled, divisor] = [BigInt(whole + fraction) * factor, 10n ** BigInt(fraction.length)];
+  const scaled = BigInt(whole + fraction) * factor;
+  const divisor = 10n ** BigInt(fraction.length);
   if (scaled % divisor !== 0n) count(name, "belowNanoseconds", text);
   return scaled / divisor;
 }

@@ -24,8 +24,10 @@ const questions = ["SELECT * FROM m", "SHOW FIELD KEYS FROM m", "SHOW RETENTION 
 
 test("runExport() copies into a real InfluxDB, and an import brings all of it back", async (t) => {
   if (requireServer(t, "influxd") === undefined) return;
-  const [{ http: server }, { http: other }] = [await wholeServer(t), await wholeServer(t)];
-  const [source, target] = [new ServerLink({ server }), new ServerLink({ server: other })];
+  const { http: server } = await wholeServer(t);
+  const { http: other } = await wholeServer(t);
+  const source = new ServerLink({ server });
+  const target = new ServerLink({ server: other });
   await ask(source, definitions);
   await source.text("/write", { query: { db: "d" }, body: lines });
   await withEngine("influxdb", async ({ url }) => {

@@ -105,7 +105,8 @@ export async function checkOverwrites(
   const overwrites = new PointOverwrites(isResumed ? [] : candidates);
   const place = { ...target, policy: rules.policy };
   try {
-    const [span, part] = [new TimeSpan(), new CountedPart(tally.checkpoint, ROWS_PART)];
+    const span = new TimeSpan();
+    const part = new CountedPart(tally.checkpoint, ROWS_PART);
     for await (const rows of readable(source)) {
       for (const { document, line } of rows) {
         const point = part.skips() ? undefined : pointIfValid(document, layout, rules);

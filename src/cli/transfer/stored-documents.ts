@@ -30,7 +30,8 @@ export async function compareWithStored(
     const id = idKeyOf(document);
     byId.set(id, [...(byId.get(id) ?? []), document]);
   }
-  const [same, different]: [Buffer[], Buffer[]] = [[], []];
+  const same: Buffer[] = [];
+  const different: Buffer[] = [];
   const filter: Document = { _id: { $in: ids } };
   try {
     for await (const stored of asBytes(collection.find(filter, { raw: true }))) {

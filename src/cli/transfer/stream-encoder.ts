@@ -22,7 +22,8 @@ export class StreamEncoder {
   #bytes = 0;
 
   add(part: StreamPart): void {
-    const [ids, group] = [this.#ids, this.#groups.at(-1)];
+    const ids = this.#ids;
+    const group = this.#groups.at(-1);
     if (part.kind === "entry") {
       if (this.#length++ === 0) ids.firstId = part.id;
       ids.lastId = part.id;
@@ -30,7 +31,8 @@ export class StreamEncoder {
       if (this.#entries.push(part) === BLOCK_ENTRIES || this.#bytes > PIECE_BYTES) this.#endNode();
     } else if (part.kind === "stream") {
       if (part.lastId > ids.lastId) ids.lastId = part.lastId;
-      [ids.maxDeletedId, this.#entriesAdded] = [part.maxDeletedId, part.entriesAdded];
+      ids.maxDeletedId = part.maxDeletedId;
+      this.#entriesAdded = part.entriesAdded;
     } else if (part.kind === "consumer") must(group).seenAt.set(part.name, part.seenAt);
     else if (part.kind === "pending") must(group).pending.push(part);
     else this.#groups.push({ ...part, pending: [], seenAt: new Map() });
@@ -38,7 +40,8 @@ export class StreamEncoder {
 
   finish(): Buffer[] {
     if (this.#entries.length > 0) this.#endNode();
-    const [end, entriesAdded] = [new RdbOutput(), Math.max(this.#entriesAdded, this.#length)];
+    const end = new RdbOutput();
+    const entriesAdded = Math.max(this.#entriesAdded, this.#length);
     writeGroups(end, { ...this.#ids, entriesAdded, length: this.#length }, this.#groups);
     return [new RdbOutput().length(this.#nodes.length).written, ...this.#nodes, end.written];
   }

@@ -9,7 +9,8 @@ import { importTableCommand } from "./table-commands.ts";
 
 test("importTableCommand() names the quota of the default namespace in a dry run", async (t) => {
   const { http: server } = await wholeServer(t);
-  const [headers, body] = [{ "content-type": "application/json" }, '{"storageBytes":900}'];
+  const headers = { "content-type": "application/json" };
+  const body = '{"storageBytes":900}';
   const request = { method: "PUT", headers, body } as const;
   await new ServerLink({ server }).text("/api/v1/limits/namespaces/global", request);
   const folder = mkdtempSync(join(tmpdir(), "cronosdb-table-"));

@@ -7,7 +7,8 @@ import type { QuotaScope } from "./unchecked-limits.ts";
 
 test("a dry run names the quotas and series limits of its target", async (t) => {
   const { http: server } = await wholeServer(t, { "max-values-per-tag": "7" });
-  const [link, headers] = [new ServerLink({ server }), { "content-type": "application/json" }];
+  const link = new ServerLink({ server });
+  const headers = { "content-type": "application/json" };
   await link.text("/api/v1/command", { headers, body: '{"command":["NAMESPACE","CREATE","a"]}' });
   await link.text("/query", { query: { q: "CREATE DATABASE d" }, body: "" });
   const put = (path: string, body: string) => link.text(path, { method: "PUT", headers, body });

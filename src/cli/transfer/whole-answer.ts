@@ -51,7 +51,8 @@ function isPartial({ error, partial, series = [] }: Result): boolean {
 }
 
 function joined(before: readonly Table[], next: readonly Table[]): readonly Table[] {
-  const [last, first] = [before.at(-1), next[0]];
+  const last = before.at(-1);
+  const first = next[0];
   if (last?.partial !== true || first === undefined) return [...before, ...next];
   const values = [...(last.values ?? []), ...(first.values ?? [])];
   return [...before.slice(0, -1), { ...first, values }, ...next.slice(1)];

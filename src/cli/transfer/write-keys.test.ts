@@ -16,7 +16,9 @@ test("writeKeys() replaces hashes once, leaves out what has expired, tells refus
       return commands.map(([, key]) => (String(key) === "no" ? new RespError("NOPERM") : "OK"));
     },
   };
-  const [h, no, one] = [Buffer.from("h"), Buffer.from("no"), Buffer.from("1")];
+  const h = Buffer.from("h");
+  const no = Buffer.from("no");
+  const one = Buffer.from("1");
   async function* keys() {
     yield { key: h, parts: [field(one)], expiresAt: undefined };
     yield { key: h, parts: [field(h)], expiresAt: 4e12, isMore: true };

@@ -46,16 +46,21 @@ export async function writeKeys(
   target: KeysTarget,
   tally: TransferTally,
 ): Promise<void> {
-  const [ahead, sender] = [new OneAhead(), new KeySender(target, tally)];
-  let [batch, bytes]: [RedisKey[], number] = [[], 0];
+  const ahead = new OneAhead();
+  const sender = new KeySender(target, tally);
+  let batch: RedisKey[] = [];
+  let bytes = 0;
   let onStored: (() => void) | undefined;
   const flush = async (): Promise<void> => {
-    const [sent, stored] = [batch, onStored];
-    [batch, bytes] = [[], 0];
+    const sent = batch;
+    const stored = onStored;
+    batch = [];
+    bytes = 0;
     await ahead.send(() => sender.send(sent).then(stored));
   };
   const kinds = new Map<string, number>();
-  let [expired, hasExpired] = [0, false];
+  let expired = 0;
+  let hasExpired = false;
   for await (const key of keys) {
     if ("onStored" in key) {
       ({ onStored } = key);
@@ -134,7 +139,8 @@ class KeySender {
     const keys = parts.flatMap(({ key }, at) => commands[at]?.map(() => key) ?? []);
     const replies = (await to?.run(commands.flat(), keys)) ?? [];
     const incomplete: RespCommand[] = [];
-    let [at, written] = [0, 0];
+    let at = 0;
+    let written = 0;
     for (const [place, { key, isMore = false }] of parts.entries()) {
       const own = replies.slice(at, (at += commands[place]?.length ?? 0)).flat();
       if (isMore && this.#isRefused) continue;
@@ -155,7 +161,8 @@ class KeySender {
 
 function limitFault(piece: RedisKey, { stringBytes, writeBytes }: KeyLimits): string | undefined {
   // piecesOf() puts a large element into a piece of its own.
-  const [[first], bytes] = [piece.parts, bytesOfKey(piece)];
+  const [first] = piece.parts;
+  const bytes = bytesOfKey(piece);
   if (first?.kind === "string" && first.value.length > stringBytes) {
     return `its value has ${first.value.length} bytes: expected at most ${stringBytes}`;
   }

@@ -27,7 +27,8 @@ export async function* writeRdb(
   let bytes = 0;
   const taken = (): Buffer => {
     const part = Buffer.concat(held);
-    [held, bytes] = [[], 0];
+    held = [];
+    bytes = 0;
     crc.add(part);
     return part;
   };

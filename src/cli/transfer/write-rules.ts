@@ -57,7 +57,8 @@ export class WriteRules {
     }
     if (kind !== "create database") return undefined;
     const { policy } = statement;
-    const [database, name] = [await this.#database(statement.name), policy?.name || autogen.name];
+    const database = await this.#database(statement.name);
+    const name = policy?.name || autogen.name;
     if (database === undefined) {
       const first = policyOf(name, policy?.durationNs, policy?.shardDurationNs);
       await this.create(statement.name, first);

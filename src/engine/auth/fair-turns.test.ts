@@ -22,7 +22,8 @@ test("FairTurns alternates between owners", async () => {
 
 test("FairTurns runs as many tasks at a time as it may", async () => {
   const turns = new FairTurns(2);
-  let [running, most] = [0, 0];
+  let running = 0;
+  let most = 0;
   const task = async (): Promise<void> => {
     most = Math.max(most, ++running);
     await new Promise(setImmediate);

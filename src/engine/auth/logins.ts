@@ -97,7 +97,8 @@ export class Logins {
   #surplus(user: string): readonly Key[] {
     const now = this.#parts.clock.now();
     const newestFirst = this.#all().sort(([, a], [, b]) => b.expiresAt - a.expiresAt);
-    let [own, all] = [1, 1];
+    let own = 1;
+    let all = 1;
     const surplus = newestFirst.filter(([, row]) => {
       if (row.expiresAt <= now) return true;
       return (row.user === user && ++own > LOGINS_OF_USER_MAX) || ++all > LOGINS_MAX;

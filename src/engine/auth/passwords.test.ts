@@ -16,7 +16,8 @@ test("Passwords.check finds out once what is right, and once what is wrong", asy
   };
   assert.equal(passwords.known(sha256("b"), stored), undefined);
   // Many at a time are one computation.
-  const [first, second] = [check("bob", "b"), check("bob", "b")];
+  const first = check("bob", "b");
+  const second = check("bob", "b");
   assert.ok(first !== undefined && first === second);
   await first;
   assert.ok(passwords.known(sha256("b"), stored) !== undefined);

@@ -111,7 +111,8 @@ export class RoleRights {
   }
 
   allows(request: AccessRequest): boolean {
-    const [namespaces, { formOf }] = [request.namespaces.map(basePath), request];
+    const namespaces = request.namespaces.map(basePath);
+    const { formOf } = request;
     const reachesFurther = request.below !== undefined || request.inOne !== undefined;
     return this.#sets.some(([set, only]) => {
       const isInside = namespaces.length > 0 && namespaces.every((name) => name === only);

@@ -71,7 +71,8 @@ export class AppendedFile {
 
   /** The next one is read while the caller looks at one. */
   async *#chunksOf(file: DiskFile): AsyncGenerator<Uint8Array, void> {
-    let [chunk, next] = [this.#filling, this.#other];
+    let chunk = this.#filling;
+    let next = this.#other;
     let count = await file.read(chunk, 0);
     for (let at = count; count > 0; at += count) {
       const reading = file.read(next, at);

@@ -81,7 +81,8 @@ export async function* blocksOfShards<Log>(
       throw new CronosError("CONFLICT", "Shards were added or removed meanwhile");
     }
     for (const [at, shard] of shards.entries()) {
-      const [{ first, blocks }, end] = [await must(cut[at])(), ends[at]];
+      const { first, blocks } = await must(cut[at])();
+      const end = ends[at];
       yield* logOfShard(shard, end ? continuing(blocks, { first, since: end }) : blocks);
     }
   } finally {

@@ -55,7 +55,8 @@ async function lastUntil(log: GrowingLog, from: TimedRecord, time: number): Prom
   const newest = await log.newest(time);
   if (newest.index <= from.index) return from;
   if (newest.time <= time) return newest;
-  let [low, high] = [from, newest.index];
+  let low = from;
+  let high = newest.index;
   while (low.index + 1 < high) {
     const index = Math.floor((low.index + high) / 2);
     const middle = { index, time: await log.timeOf(index) };

@@ -33,7 +33,8 @@ export async function* continuing(
 /** Throws INVALID_ARGUMENT unless the other backup has just these shards beside the meta shard. */
 export function checkSameShards(further: readonly number[], since: BackupEnd | undefined): void {
   if (since === undefined) return;
-  const [now, before] = [shownShards(further), shownShards(shardsOf(since))];
+  const now = shownShards(further);
+  const before = shownShards(shardsOf(since));
   if (now === before) return;
   const state = `The database has ${now}, but the previous backup has ${before}`;
   throw new CronosError("INVALID_ARGUMENT", `${state}: make a full backup`);

@@ -10,7 +10,8 @@ import { extentOf, nodeLogBlocks } from "./node-log-blocks.ts";
 import { readBackup } from "./read-backup.ts";
 
 test("nodeLogBlocks() ends at any record, also at the one before the stream", async () => {
-  const [clock, random] = [new SimulatedClock(), new SeededRandom(1)];
+  const clock = new SimulatedClock();
+  const random = new SeededRandom(1);
   const stream = new SimulatedStream().connect({ clock, random, faults: noFaults });
   const options = { stream, clock, random, epoch: epoch(1), begin: { index: 10, crc: 77 } };
   const writer = await untilSettled(clock, openStreamLog(options));

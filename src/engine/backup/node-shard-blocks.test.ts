@@ -52,7 +52,8 @@ class World {
   }
 
   async start(): Promise<this> {
-    const [clock, random] = [this.clock, this.#random];
+    const clock = this.clock;
+    const random = this.#random;
     for (const stream of this.#skews.map(() => new SimulatedStream())) {
       const own = stream.connect({ clock, random, faults: noFaults });
       const opening = openStreamLog({ stream: own, clock, random, epoch: epoch(1) });
@@ -92,7 +93,8 @@ class World {
   }
 
   async backup(since?: BackupEnd, more?: Partial<NodeBackupParts>): Promise<Buffer[]> {
-    const [clock, random] = [this.clock, this.#random];
+    const clock = this.clock;
+    const random = this.#random;
     const hold = (shard: number): HeldLog => {
       const leader = must(this.leaders[shard]);
       const stream = leader.stream.connect({ clock, random, faults: this.faults });

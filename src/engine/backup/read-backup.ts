@@ -185,7 +185,9 @@ class BackupReader {
   }
 
   summary(): Omit<BackupSummary, "further"> {
-    const [before, last, until] = [this.#before, this.#last, this.#until];
+    const before = this.#before;
+    const last = this.#last;
+    const until = this.#until;
     if (before === undefined || last === undefined || until === undefined) {
       throw this.#damaged("it has no end");
     }
@@ -214,7 +216,8 @@ class BackupReader {
       if (!isIncrement || !isOfMany) return;
       throw refused(`has only changes after record ${before.index}: list earlier backups first`);
     }
-    const [{ name }, last] = [previous, must(endOfShard(previous.end, this.#shard))];
+    const { name } = previous;
+    const last = must(endOfShard(previous.end, this.#shard));
     // Behind a shard that had no record yet, all of it is new.
     if (this.#shard !== META && this.#files + last.index + before.index === 0) return;
     if (!isIncrement) throw refused(`is a full backup: list it before ${name}, or alone`);

@@ -189,7 +189,8 @@ test("backups and restores are read back: a disk that changes a bit is noticed",
   const place = { directory: parent, name: "b", partName: "b.part" };
   await assert.rejects(saveBackup(once(bytes), place, faulty(".part")), hasCode("CORRUPTION"));
   for (const ending of ["base.mdb", ".segment"]) {
-    const [backups, own] = [[{ name: "x", chunks: once(bytes) }], { disk: faulty(ending) }];
+    const backups = [{ name: "x", chunks: once(bytes) }];
+    const own = { disk: faulty(ending) };
     const restoring = restoreBackup(backups, { to: `${parent}/copy` }, { ...parts, ...own });
     await assert.rejects(restoring, /reads back differently than it was written/);
   }

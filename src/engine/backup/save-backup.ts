@@ -18,7 +18,8 @@ export async function saveBackup(
   { directory, name, partName }: SavedPlace,
   disk: Disk,
 ): Promise<BackupSummary> {
-  const [path, partPath] = [`${directory}/${name}`, `${directory}/${partName}`];
+  const path = `${directory}/${name}`;
+  const partPath = `${directory}/${partName}`;
   await refuseExisting(disk, path);
   const file = await AppendedFile.create(disk, partPath);
   try {

@@ -63,7 +63,8 @@ async function cutNow(
 
 /** Now, once no record can get that time any more. */
 async function pastMoment({ clock }: BackupParts): Promise<number> {
-  const [time, alive] = [clock.now(), clock.keepAlive()];
+  const time = clock.now();
+  const alive = clock.keepAlive();
   await new Promise<void>((resolve) => clock.at(time + 1, resolve));
   alive.cancel();
   return time;

@@ -41,7 +41,8 @@ test("a sort larger than the memory uses files, which end with its cursor", asyn
   const wanted = Array.from({ length: 120 }, (_, at) => ({ at: 119 - at }));
   assert.deepEqual(await allOf(await sorted(120)), wanted);
   assert.deepEqual(await files(), []);
-  const [closed, left] = [await sorted(40), await sorted(40)];
+  const closed = await sorted(40);
+  const left = await sorted(40);
   for (const cursor of [closed, left]) await cursor.next(1, MB);
   assert.equal((await files()).length, 2);
   closed.close();

@@ -387,7 +387,8 @@ class ObjectIds {
     }
     this.#counter = (this.#counter + 1) % COUNTER_MAX;
     this.#second = Math.max(this.#second, Math.floor(this.#clock.now() / 1000));
-    const [time, counter] = [hex(this.#second % 2 ** 32, 8), hex(this.#counter, 6)];
+    const time = hex(this.#second % 2 ** 32, 8);
+    const counter = hex(this.#counter, 6);
     return new ObjectId(time + this.#process + counter);
   }
 }

@@ -57,7 +57,8 @@ test("what a feed says makes the same documents", async () => {
       const change = { ...request, update: documentOf({ ...update }), isUpsert: true };
       await documents.update(session.context, change);
     };
-    const [half, copy] = [Math.floor(given.length / 2), new Map<unknown, unknown>()];
+    const half = Math.floor(given.length / 2);
+    const copy = new Map<unknown, unknown>();
     let feed: ChangeFeed | undefined;
     const all: Promise<void>[] = [];
     for (const [at, step] of given.entries()) {

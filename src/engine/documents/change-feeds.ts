@@ -203,7 +203,8 @@ export class BucketFeed implements ChangeFeed {
     const view = this.#parts.shard.current;
     const since = this.#parts.changes.kept(this.#scope)?.since ?? Number.POSITIVE_INFINITY;
     if (since > this.#since || this.#next < oldestNumber(view)) throw historyLost();
-    let [steps, bytes] = [0, 0];
+    let steps = 0;
+    let bytes = 0;
     for (const change of changesFrom(view, this.#next)) {
       this.#next = change.number + 1;
       this.#token = tokenOf(change.number);

@@ -63,7 +63,9 @@ test("with snapshot isolation, what was only read may change", async (t) => {
 
 test("the second transaction that writes a document or a unique key fails at once", async (t) => {
   const { session, begin, add, put, counters } = await fixture(t);
-  const [first, second, third] = [await begin(), await begin(), await begin()];
+  const first = await begin();
+  const second = await begin();
+  const third = await begin();
   await add(first.own, { _id: 0 });
   await put(first.own, { _id: 3, key: "new", n: 1 });
   await add(session, { _id: 1 });
@@ -81,11 +83,9 @@ test("writers outside wait for the end of the transaction, and see its outcome",
     const holder = await begin();
     await add(holder.own, { _id: 0 });
     await put(holder.own, { _id: 3, key: 3, n: 10 }, { _id: 4, key: "taken", n: 10 });
-    const [updated, upserted, inserted] = [
-      add(engine.openSession(), { _id: 0 }),
-      add(engine.openSession(), { _id: 3 }, { isUpsert: true }),
-      put(engine.openSession(), { _id: 5, key: "taken", n: 20 }),
-    ];
+    const updated = add(engine.openSession(), { _id: 0 });
+    const upserted = add(engine.openSession(), { _id: 3 }, { isUpsert: true });
+    const inserted = put(engine.openSession(), { _id: 5, key: "taken", n: 20 });
     for (const each of [updated, upserted, inserted]) assert.ok(each instanceof Promise);
     assert.deepEqual(await counters(), [0, 0, 0]);
     await holder[end]();

@@ -15,7 +15,9 @@ test("a cursor that nobody reads is ended when others need its memory", async ()
   const cursor = (name: string, heldBytes: number) => {
     return { heldBytes, endWith: ({ message }: Error) => ended.push(`${name}: ${message}`) };
   };
-  const [small, old, young] = [cursor("small", 0), cursor("old", 7), cursor("young", 7)];
+  const small = cursor("small", 0);
+  const old = cursor("old", 7);
+  const young = cursor("young", 7);
   use.returned(1, small);
   use.returned(1, young);
   use.returned(1, old);

@@ -99,7 +99,8 @@ export class DocumentUse {
     const { examined, metrics } = this;
     metrics.count("documentsExamined", examined.documents);
     metrics.count("indexKeysExamined", examined.keys);
-    [examined.documents, examined.keys] = [0, 0];
+    examined.documents = 0;
+    examined.keys = 0;
   }
 
   /** False: all clients read, or their cursors hold nothing. */

@@ -162,7 +162,8 @@ export class DocumentsKeeper {
     const [range] = index.fields[0]?.isDescending === true ? inverted(dates) : dates;
     if (range === undefined) return undefined;
     const head = entriesHead(index.id);
-    const [start, end] = [head + range.start, head + range.end];
+    const start = head + range.start;
+    const end = head + range.end;
     const [some] = this.#parts.shard.tip.range(start, end, { limit: 1 });
     return some && { start, end };
   }

@@ -12,7 +12,8 @@ const near = { bucket: "b", field: "e", vector: Float32Array.of(0, 0), count: 3 
 test("searchVectors() sees what its transaction has written, and no other", async () => {
   const { engine } = await memoryEngine(new RealClock());
   const { documents } = engine;
-  const [one, other] = [engine.openSession(), engine.openSession()];
+  const one = engine.openSession();
+  const other = engine.openSession();
   const namesFor = async (session: typeof one): Promise<readonly unknown[]> => {
     const found = await documents.searchVectors(session.context, near);
     return found.map(({ document }) => readField(document, "n"));

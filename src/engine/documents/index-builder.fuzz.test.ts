@@ -29,7 +29,8 @@ test("writes, transactions and lost records between the steps of a build", async
     const fixture = await EngineFixture.start(t, { clock: (start) => new TickingClock(start) });
     const { engine } = fixture;
     const { documents } = engine;
-    const [own, held] = [engine.openSession(), engine.openSession()];
+    const own = engine.openSession();
+    const held = engine.openSession();
     const rows = numbered(COUNT, (id) => fieldsOf(id % 3)).map(encoded);
     await documents.insert(own.context, { bucket, documents: rows });
     documents.beginIndexes(own.context, bucket, [{ key: documentOf(key) }]);

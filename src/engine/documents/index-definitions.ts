@@ -118,8 +118,10 @@ async function build(parts: IndexParts, context: CallContext, builds: Builds): P
 
 /** The call's transaction builds the indexes of a small bucket on its shards. */
 async function buildInside(parts: IndexParts, context: CallContext, builds: Builds): Promise<void> {
-  const [{ buckets }, { bucket: name, ids, keepsFailed = false }] = [parts, builds];
-  const [namespace, transaction] = [context.namespace, must(context.transaction)];
+  const { buckets } = parts;
+  const { bucket: name, ids, keepsFailed = false } = builds;
+  const namespace = context.namespace;
+  const transaction = must(context.transaction);
   const bucket = buckets.get(transaction, context, name);
   const added = bucket.indexes.filter(({ id }) => ids.includes(id));
   try {
@@ -144,7 +146,9 @@ async function buildInside(parts: IndexParts, context: CallContext, builds: Buil
 
 /** One shard's part of buildInside(). */
 export function fillIndexes(parts: WriteParts, context: CallContext, request: FillRequest): void {
-  const [{ buckets }, { bucket: name, definition }, { namespace }] = [parts, request, context];
+  const { buckets } = parts;
+  const { bucket: name, definition } = request;
+  const { namespace } = context;
   writeChecked(context, (tx) => {
     for (const index of decodeBucket(definition, namespace.id, name).indexes) {
       const bucket = buckets.get(tx, context, name);
@@ -344,7 +348,8 @@ function shareOf(first: string, last: string, at: string): number {
     }
     return value;
   };
-  const [low, high] = [number(first), number(last)];
+  const low = number(first);
+  const high = number(last);
   if (high <= low) return 0;
   return Math.min(Math.max((number(at) - low) / (high - low), 0), 1);
 }

@@ -50,7 +50,8 @@ export function ownCalls(parts: Parts, rebuilds: IndexRebuilds): DocumentCalls {
     },
     delete: pausing(parts, deleteDocuments),
     findAndModify: (context, request) => {
-      const [{ bucket, maxTimeMs }, single] = [request, { ...request, isMulti: false }];
+      const { bucket, maxTimeMs } = request;
+      const single = { ...request, isMulti: false };
       const write = { bucket, maxTimeMs, isWhole: true };
       return rebuilds.guard(context, write, () => modify(context, single));
     },
@@ -95,7 +96,8 @@ function statsOf({ buckets }: Parts, context: CallContext, name: string): Bucket
 /** Bytes of an entry of the index, for each document that has one. */
 function averageEntry(view: ReadView, indexId: number): number {
   const { start, end } = rangeOf(entriesHead(indexId));
-  let [count, bytes] = [0, 0];
+  let count = 0;
+  let bytes = 0;
   for (const [row, value] of view.range(start, end, { limit: SAMPLE_ENTRIES })) {
     count++;
     bytes += row.length + value.length;

@@ -32,7 +32,8 @@ async function compare({ documents, session }: DocumentsDatabase, filter: Fields
     const cursor = await documents.find(session.context, { ...request, hint: documentOf(hint) });
     return (await allOf(cursor)) as readonly Fields[];
   };
-  const [indexed, scanned] = [await find({}), await find({ $natural: 1 })];
+  const indexed = await find({});
+  const scanned = await find({ $natural: 1 });
   const idsOf = (found: readonly Fields[]) => found.map(({ _id }) => _id).sort();
   const shown = JSON.stringify(filter);
   assert.deepEqual(idsOf(indexed), idsOf(scanned), shown);

@@ -13,7 +13,8 @@ const index = vectorIndexRequest({ name: "v", field: "e", dimensions: 4, distanc
 test("vectors in memory are those of the rows, whatever is written", async () => {
   const { engine } = await memoryEngine(new RealClock());
   const { documents } = engine;
-  const [writer, reader] = [engine.openSession(), engine.openSession()];
+  const writer = engine.openSession();
+  const reader = engine.openSession();
   const random = new SeededRandom(7);
   const vector = () => Array.from({ length: 4 }, () => random.below(2_000) / 1_000 - 1.0001);
   const bucket = "b";

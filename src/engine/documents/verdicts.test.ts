@@ -40,7 +40,8 @@ test("maxTimeMS ends an expression wherever it stands", async () => {
   const endless = long(100_000);
   const request = { bucket: "b", maxTimeMs: 20 };
   const pipeline = bson([{ $set: { endless } }]) as BsonArray;
-  const [filter, isMulti] = [documentOf({ $expr: endless }), false];
+  const filter = documentOf({ $expr: endless });
+  const isMulti = false;
   const first = async (cursor: ReturnType<typeof documents.find>) => (await cursor).next(9, 999);
   const runs = [
     () => first(documents.aggregate(session.context, { ...request, pipeline })),

@@ -15,7 +15,8 @@ export interface ViewDefinition {
 /** Undefined: it is a bucket with documents. */
 export function viewOf({ others }: Pick<BucketOptions, "others">): ViewDefinition | undefined {
   if (others === undefined) return undefined;
-  const [viewOn, pipeline] = [others.get("viewOn"), others.get("pipeline")];
+  const viewOn = others.get("viewOn");
+  const pipeline = others.get("pipeline");
   return typeof viewOn === "string" && isArray(pipeline) ? { viewOn, pipeline } : undefined;
 }
 

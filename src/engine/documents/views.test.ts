@@ -126,9 +126,11 @@ test("distinct on a view can pause inside of a large value", async (t) => {
   createView(database, "all", { on: "b", stages: [] });
   // The reader looks at the clock wherever it can pause.
   const monotonic = clock.monotonic.bind(clock);
-  let [last, most] = [workMeter.done, 0];
+  let last = workMeter.done;
+  let most = 0;
   t.mock.method(clock, "monotonic", () => {
-    [last, most] = [workMeter.done, Math.max(most, workMeter.done - last)];
+    most = Math.max(most, workMeter.done - last);
+    last = workMeter.done;
     return monotonic();
   });
   const values = await database.documents.distinct(database.session.context, {

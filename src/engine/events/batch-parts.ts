@@ -54,7 +54,8 @@ export function encodedParts(batch: Uint8Array): EncodedParts {
   const reader = new FieldReader().over(batch, 0, batch.length);
   let options: Map<number, number> | undefined;
   let start = 0;
-  let [all, events] = [0, 0];
+  let all = 0;
+  let events = 0;
   while (reader.next()) {
     const { field, wireType, at } = reader;
     const isOption = wireType === 0 && field <= OPTION_FIELD_MAX;

@@ -40,7 +40,8 @@ test("takeEncoded() takes what is due, at most `count`, and nothing when nothing
 
 test("takeEncoded() waits for the first event, until its time is over", async (t) => {
   const db = await EngineFixture.start(t);
-  const [short, long] = [ask(db, { waitMs: 500 }), ask(db, { waitMs: forEver })];
+  const short = ask(db, { waitMs: 500 });
+  const long = ask(db, { waitMs: forEver });
   await db.publish("a", db.now + 600);
   await db.advance(499);
   assert.equal(db.events.counts().subscriptions, 2);

@@ -19,7 +19,9 @@ test("publish() tells where the event is; of a duplicate, where the first one is
 
 test("publish() of a known id tells when the stored event is due now", async (t) => {
   const db = await EngineFixture.start(t);
-  const [at, later, asked] = [db.now + 1000, db.now + 5000, db.now + 9000];
+  const at = db.now + 1000;
+  const later = db.now + 5000;
+  const asked = db.now + 9000;
   const again = async () => {
     const { at: library, duplicate } = await db.publish("a", asked);
     const transaction = await db.engine.transact((tx) => tx.events.publish(db.event("a", asked)));

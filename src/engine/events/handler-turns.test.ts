@@ -42,7 +42,8 @@ test("a handler that waits for the event loop lets the others begin", async (t) 
 test("turns come in the order in which they were asked for, one at a time", async () => {
   const turns = new HandlerTurns(new SimulatedClock());
   const seen: string[] = [];
-  const [a, b] = [{}, {}];
+  const a = {};
+  const b = {};
   turns.begin(a);
   for (const name of ["first", "second", "third"]) {
     turns.next(() => {

@@ -162,7 +162,8 @@ export class SortedInTransaction extends CollectionScope implements SortedScope 
   }
 
   rank(key: Bytes, given: Value, options?: { readonly reverse?: boolean }): number | undefined {
-    const [set, member] = [this.read(key, readSorted, keyOf(key)), memberOf(given)];
+    const set = this.read(key, readSorted, keyOf(key));
+    const member = memberOf(given);
     const score = set?.scoreOf(member);
     if (set === undefined || score === undefined) return undefined;
     const rank = set.rankOf(set.boundAt({ member, score }, "before"));

@@ -20,7 +20,8 @@ function change(tracking: KeyTracking, key: Key, by: object = others, namespaceI
 test("KeyTracking tells those who have read a key once, in its namespace", () => {
   const tracking = new KeyTracking();
   const own = {};
-  const [a, b] = [tracker(tracking), tracker(tracking, { ignored: own })];
+  const a = tracker(tracking);
+  const b = tracker(tracking, { ignored: own });
   for (const each of [a, b]) {
     tracking.add(each, []);
     tracking.remember(each, 0, ["k", "l", "k"]);

@@ -123,7 +123,8 @@ class KeysInTransaction implements KeysScope {
   }
 
   delete(...names: Bytes[]): number {
-    const [tx, keys] = [this.#tx, this.#keys];
+    const tx = this.#tx;
+    const keys = this.#keys;
     const deleted = (): Bytes[] => names.filter((name) => deleteKey(tx, keys, keyOf(name)));
     return change(tx, names[0] ?? "", () => deleted().length);
   }

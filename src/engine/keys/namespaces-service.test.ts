@@ -40,7 +40,8 @@ test("NamespacesService.purge() deletes many namespaces with keys and maps", asy
     for (let index = 0; index < 2500; index++) namespaces.create(tx, `a.n${index}`);
   });
   session.useNamespace("a.n7");
-  const [zmap, keys] = [session.zmap, session.keys()];
+  const zmap = session.zmap;
+  const keys = session.keys();
   session.write((tx) => {
     tx.put(zmap.row("k"), Buffer.from("v"));
     tx.put(keys.space.header("k"), Buffer.alloc(8));
@@ -85,7 +86,8 @@ test("Session.namespace that is removed in atomically() is gone there, too", asy
 
 test("commit() refuses to write to a namespace that was removed", async () => {
   const { engine } = await memoryEngine();
-  const [session, other] = [engine.openSession(), engine.openSession()];
+  const session = engine.openSession();
+  const other = engine.openSession();
   session.writeApart((tx) => session.namespaces.create(tx, "a"));
   await session.settled();
   session.useNamespace("a");

@@ -13,7 +13,8 @@ class Listener implements Subscriber {
 
 test("PubSub.publish() reaches channels, then patterns, and counts both", () => {
   const pubsub = new PubSub();
-  const [one, other] = [new Listener(), new Listener()];
+  const one = new Listener();
+  const other = new Listener();
   pubsub.subscribe("channel", "news", one);
   pubsub.subscribe("channel", "news", other);
   pubsub.subscribe("pattern", "n*", one);

@@ -53,7 +53,8 @@ test("ZMapWatches see ranges that are deleted", async () => {
 test("ZMapWatch.cancel() forgets it, twice too; the shard's end ends the others", async () => {
   const { shard } = await openTestShard();
   const watches = new ZMapWatches(shard);
-  const [one, other] = [watches.watch("a"), watches.watch("a")];
+  const one = watches.watch("a");
+  const other = watches.watch("a");
   one.cancel();
   one.cancel();
   assert.equal(watches.count, 1);

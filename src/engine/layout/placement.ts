@@ -50,7 +50,8 @@ export class Placement extends SlotMap {
   }
 
   override towards(wanted: SlotMap): Placement {
-    const [{ ranges }, maps] = [super.towards(wanted), this.maps.towards(wanted).ranges];
+    const { ranges } = super.towards(wanted);
+    const maps = this.maps.towards(wanted).ranges;
     const next = new Placement({ version: this.version + 1, ranges, maps });
     return next.isMoving ? next : this;
   }

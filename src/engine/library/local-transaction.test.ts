@@ -51,7 +51,8 @@ test("concurrent calls of a transaction stay in their namespaces", async (t) => 
   const db = await openLibrary(t);
   await db.namespaces.create("other");
   const seen = await db.transact(async (tx: RemoteTransaction) => {
-    const [own, other] = [tx.bucket("b"), tx.bucket("b", "other")];
+    const own = tx.bucket("b");
+    const other = tx.bucket("b", "other");
     await Promise.all([own.insert({ _id: 1 }), other.insert({ _id: 2 }), tx.keys().set("k", 1)]);
     for await (const key of tx.keys().scan()) await tx.zmap("other").set(key, "copied");
     return Promise.all([own.find().toArray(), other.find().toArray()]);

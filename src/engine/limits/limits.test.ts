@@ -90,7 +90,8 @@ test("set() forgets the debt of a rate only if its value is another", async (t) 
 test("admit() counts a connection once, and for where it is now", async (t) => {
   const { limits, refusal } = await setUp(t);
   await limits.set(team, { connections: 1 });
-  const [first, same] = [new ConnectionSlot("a:1"), new ConnectionSlot("a:1")];
+  const first = new ConnectionSlot("a:1");
+  const same = new ConnectionSlot("a:1");
   const other = new ConnectionSlot();
   assert.deepEqual(
     [first, first, same].map((slot) => refusal({ slot })),

@@ -13,7 +13,8 @@ test("PointBytes counts points before and after they are sealed, in steps", asyn
   const models = openSeriesModels(shard, { clock, onError: assert.ifError });
   const writes = new SeriesWriteService({ shard, clock, models });
   const create = (name: string) => shard.execute((tx) => models.catalog.createDatabase(tx, name));
-  const [d, e] = [await create("d"), await create("e")];
+  const d = await create("d");
+  const e = await create("e");
   const time = new HeldClock();
   const points = new PointBytes({ shard, clock: time });
   const measure = (): number => {

@@ -72,14 +72,17 @@ export class PointBytes {
       if (window !== undefined) add(window.policyId, window.stats.bytes);
     });
     yield* this.#read(chunkPrefix, (_key, value) => add(policyOfChunk(value), value.length));
-    [this.#bytes, this.#written, this.#endedAt] = [bytes, written, clock.monotonic()];
+    this.#endedAt = clock.monotonic();
+    this.#bytes = bytes;
+    this.#written = written;
   }
 
   *#read(prefix: Key, take: (key: Key, value: Uint8Array) => void): Generator<void, void> {
     const { end } = rangeOf(prefix);
     for (let start: Key | undefined = prefix; start !== undefined;) {
       const rows = this.#parts.shard.tip.range(start, end);
-      let [count, bytes] = [0, 0];
+      let count = 0;
+      let bytes = 0;
       start = undefined;
       for (const [key, value] of rows) {
         take(key, value);

@@ -127,7 +127,8 @@ test("a quota of pending events counts those that are not due", async (t) => {
 
 test("quotas of a database refuse new series, and points once it is full", async (t) => {
   const { engine, time, used } = await setUp(t);
-  const [d, e] = [engine.series("d"), engine.series("e")];
+  const d = engine.series("d");
+  const e = engine.series("e");
   await d.query("CREATE DATABASE d; CREATE DATABASE e");
   await engine.limits.set({ kind: "databases", name: "d" }, { storageBytes: 1_000, series: 2 });
   const lines = Buffer.from(["a", "b", "c"].map((tag) => `m,t=${tag} v="${kb}"`).join("\n"));

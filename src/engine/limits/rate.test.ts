@@ -14,7 +14,8 @@ test("Rate lets a second's allowance pass at once, and saves no more than that",
 test("Rate keeps the average, whatever the size of the requests", () => {
   for (const size of [1, 7, 1_000, 25_000]) {
     const rate = new Rate(1_000, 0);
-    let [now, taken] = [0, 0];
+    let now = 0;
+    let taken = 0;
     while (now < 100_000) {
       rate.take(size, now);
       taken += size;

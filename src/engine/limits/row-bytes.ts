@@ -126,7 +126,8 @@ function dataRanges(namespaceId: number): Part[] {
 
 /** Returns whether all is read. */
 function readSome(view: ReadView, reading: Reading): boolean {
-  let [rows, bytes] = [0, 0];
+  let rows = 0;
+  let bytes = 0;
   for (let part = reading.parts.at(-1); part !== undefined; part = reading.parts.at(-1)) {
     if (rows >= STEP_ROWS) return false;
     rows += RANGE_ROWS;

@@ -47,7 +47,8 @@ export function rowChanges<Owner>(
   const touched = new TouchedRows(before, owners);
   operation.peek(touched);
   for (const [key, { kind, owners: own }] of touched.rows) {
-    const [old, next] = [touched.bytesIn(before, key), touched.bytesIn(operation, key)];
+    const old = touched.bytesIn(before, key);
+    const next = touched.bytesIn(operation, key);
     if (old === next) continue;
     for (const change of touched.changesOf(own)) {
       change.rows.push([key, next - old]);

@@ -50,7 +50,9 @@ export class TopicCounts {
     const { clock, model } = this.#parts;
     const now = clock.monotonic();
     if (now - this.#countedAt < this.#restMs) return;
-    let [pending, bytes, work] = [0, 0, 0];
+    let pending = 0;
+    let bytes = 0;
+    let work = 0;
     for (const id of namespaceIdsFrom(tree, this.#path)) {
       work += NAMESPACE_PARTITIONS;
       const topics = withDatabases(id).flatMap((each) => [...model.catalog.topicsIn(each)]);
@@ -62,7 +64,9 @@ export class TopicCounts {
         }
       }
     }
-    [this.pending, this.bytes, this.#countedAt] = [pending, bytes, now];
+    this.pending = pending;
+    this.bytes = bytes;
+    this.#countedAt = now;
     this.#restMs = work <= FEW_PARTITIONS ? 0 : work / PARTITIONS_PER_MS;
   }
 }

@@ -182,7 +182,8 @@ export class Jobs {
     const all = job.topicId === undefined ? parts.allKeys?.() : undefined;
     const away = all === undefined ? parts.awayStep?.(job) : spreadStep(parts, job, all);
     const step = away === undefined ? nextStep(parts, job) : { change() {}, ...(await away) };
-    const [{ count, change }, now] = [step, this.#rows.get(job.id)];
+    const { count, change } = step;
+    const now = this.#rows.get(job.id);
     if (now === undefined) return count;
     // It may have been paused or stopped meanwhile.
     const { state, endedAt } = now.state === "running" ? step.row : now;

@@ -49,7 +49,8 @@ export async function listKeys(
   const page = new Page({ ...query, prefix }, isWanted);
   const starts = readableStarts(viewer);
   const budget = new Budget(parts);
-  const [all, place] = [parts.allKeys?.(), { namespace: viewer.namespace, prefix }];
+  const all = parts.allKeys?.();
+  const place = { namespace: viewer.namespace, prefix };
   const first = query.after === undefined ? placeOf(prefix) : placeIn(query.after, isPlace);
   for (let from = readableFrom(first, starts); from !== undefined;) {
     const taking = { from, take: (key: ListedKey) => page.take(key) };

@@ -172,7 +172,8 @@ async function firstNames(parts: MonitorParts, { topics, query }: Search, count:
   let found: Named[] = [];
   /** The last of the first ones so far. */
   let edge: Named | undefined;
-  let [total, looked] = [0, 0];
+  let total = 0;
+  let looked = 0;
   for (const key of parts.model.schedules.keys) {
     if (++looked % SLICE_NAMES === 0) await budget.goOn();
     const { topic, hasText } = byId.get(scheduleKeyTopic(key)) ?? {};

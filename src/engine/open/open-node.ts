@@ -279,10 +279,12 @@ function processOf(
   { place, clock, onSurplus, addresses, isShard = false }: OpenNodeOptions,
 ) {
   if (!isShard) return undefined;
-  const [shard, name] = [Number(place.shard), place.node];
+  const shard = Number(place.shard);
+  const name = place.node;
   const peers = connection.allPeers(peerName({ shard, node: name }));
   const own = { shard, name, zone: place.zone, readStore: () => storeBlocks(path, new RealDisk()) };
-  const [mongo, random] = [addresses?.mongo, new RealRandom()];
+  const mongo = addresses?.mongo;
+  const random = new RealRandom();
   return new ReplicaProcess({ ...own, mongo, onSurplus, node, peers, clock, random });
 }
 

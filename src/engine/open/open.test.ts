@@ -16,7 +16,8 @@ test("open() refuses a path that is none", async () => {
 });
 
 test("each database in memory is one of its own, with a clock that stands still", async () => {
-  const [one, two] = [await open(":memory:"), await open(":memory:")];
+  const one = await open(":memory:");
+  const two = await open(":memory:");
   await one.events.publish(event);
   assert.equal((await one.events.get("t", "a"))?.id, "a");
   assert.equal(await two.events.get("t", "a"), undefined);

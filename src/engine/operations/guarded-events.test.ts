@@ -33,7 +33,8 @@ test("authenticateHeader: nobody is the default user, who needs no password at f
 
 /** An Event message. */
 function encoded(topic: string): Buffer {
-  const [id, at] = [bytesField(1, "2"), varintField(2, 1)];
+  const id = bytesField(1, "2");
+  const at = varintField(2, 1);
   return Buffer.concat([id, at, bytesField(3, "x"), bytesField(4, topic)]);
 }
 

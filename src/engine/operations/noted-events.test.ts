@@ -10,7 +10,8 @@ test("changes are noted; not what fails, changes nothing, or programs do all day
     const actor = { name: "ann", isAtConsole };
     return notedEvents(db.events, { changes, actor, namespace: "global" });
   };
-  const [program, person] = [as(false), as(true)];
+  const program = as(false);
+  const person = as(true);
   await db.publishRange(0, 5, T0 + 60_000);
   await program.createGroup("g", "t");
   await program.cancelEvents({ topic: "t", ids: ["e0"] });

@@ -43,7 +43,9 @@ test("SeriesAccess.authenticate knows nobody by name until credentials are asked
 test("SeriesAccess.authorizeQuery asks for the privilege a statement needs", async () => {
   const { access, caller, refusal } = await setUp();
   access.requireCredentials();
-  const [rd, wr, ad] = [caller("rd:x"), caller("wr:x"), caller("ad:x")];
+  const rd = caller("rd:x");
+  const wr = caller("wr:x");
+  const ad = caller("ad:x");
   assert.equal(refusal(rd, "SELECT v FROM m; SHOW TAG KEYS"), "");
   assert.equal(refusal(wr, "SELECT v FROM m"), "READ on db");
   assert.equal(refusal(wr, "DELETE FROM m"), "");
@@ -81,7 +83,8 @@ test("an API key reads or writes points: no statement changes anything for it", 
     const made = await ask(`CREATE API KEY k${privilege} ON db FOR ${privilege}`);
     return caller(/cronos_[\w-]+/.exec(made)?.[0] ?? "");
   };
-  const [reads, writes] = [await keyFor("READ"), await keyFor("WRITE")];
+  const reads = await keyFor("READ");
+  const writes = await keyFor("WRITE");
   const select = "SELECT mean(v) INTO t FROM m GROUP BY time(1m)";
   const changes: readonly string[] = [
     "DROP RETENTION POLICY autogen ON db",

@@ -8,7 +8,8 @@ import { partsIn } from "../../models/keys/rdb/read-value.ts";
 import { checkTotal, libraryLimits } from "./function-rows.ts";
 import { invalid } from "./script.ts";
 
-const [LIBRARY, END] = [0xf5, 0xff];
+const LIBRARY = 0xf5;
+const END = 0xff;
 const RDB_VERSION = 10;
 
 export function dumpLibraries(sources: readonly string[]): Buffer {

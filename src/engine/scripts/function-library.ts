@@ -154,7 +154,8 @@ function fromNamed([fields]: Arguments): Registration {
     if (value === undefined) return undefined;
     return toText(value) ?? fail(`${field} ${given} must be a string`);
   });
-  const [callback, flags] = [fields.get("callback"), flagsIn(fields.get("flags"))];
+  const callback = fields.get("callback");
+  const flags = flagsIn(fields.get("flags"));
   if (name === undefined) fail(`${registerName} must get a function name argument`);
   if (callback === undefined) fail(`${registerName} must get a callback argument`);
   if (!isFunction(callback)) fail(`callback ${given} must be a function`);

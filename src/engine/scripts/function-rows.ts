@@ -23,7 +23,9 @@ import { invalid } from "./script.ts";
 export const libraryLimits = { libraries: 1_000, functions: 10_000, bytes: SOURCE_BYTES_MAX };
 
 const prefix: Key = `${loadedScriptsPrefix}f`;
-const [libraryPrefix, functionPrefix, sourcePrefix] = [`${prefix}l`, `${prefix}n`, `${prefix}s`];
+const libraryPrefix = `${prefix}l`;
+const functionPrefix = `${prefix}n`;
+const sourcePrefix = `${prefix}s`;
 
 export interface LibraryRow {
   readonly name: string;

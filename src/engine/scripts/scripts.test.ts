@@ -10,9 +10,11 @@ import { Scripts } from "./scripts.ts";
 test("run() needs no protocol, repeats with its seed, and leaves stack to the host", async (t) => {
   const { engine } = await memoryEngine();
   t.after(() => engine.close());
-  const [{ scripts }, session] = [engine, engine.openSession()];
+  const { scripts } = engine;
+  const session = engine.openSession();
   const run = (source: string, call: ScriptHost["call"], seed = 1): string => {
-    const [script, host] = [scripts.compile(session, source), { call, mayCall: () => true }];
+    const script = scripts.compile(session, source);
+    const host = { call, mayCall: () => true };
     return scripts.run(session, { script, host, seed, keys: ["k"], args: [], convert: String });
   };
   const drawing = "return redis.call(KEYS[1], math.random(1e6))";
@@ -34,9 +36,11 @@ test("run() needs no protocol, repeats with its seed, and leaves stack to the ho
 });
 
 test("run() logs a script that exceeds slowMs, and lets it finish", async (t) => {
-  const [{ engine }, clock] = [await memoryEngine(), new RealClock()];
+  const { engine } = await memoryEngine();
+  const clock = new RealClock();
   t.after(() => engine.close());
-  const [session, warn] = [engine.openSession(), t.mock.fn((_: string) => {})];
+  const session = engine.openSession();
+  const warn = t.mock.fn((_: string) => {});
   const parts = { clock, warn, random: new SeededRandom(1), settings: engineSettings({}) };
   const scripts = new Scripts(engine.shardParts.shard, parts);
   let now = 0;
@@ -54,8 +58,10 @@ test("run() logs a script that exceeds slowMs, and lets it finish", async (t) =>
 test("the cache is bounded, and keeps a script that is in use", async (t) => {
   const { engine } = await memoryEngine();
   t.after(() => engine.close());
-  const [{ scripts }, session] = [engine, engine.openSession()];
-  const [used, unused] = [scripts.compile(session, "--a"), scripts.compile(session, "--b")];
+  const { scripts } = engine;
+  const session = engine.openSession();
+  const used = scripts.compile(session, "--a");
+  const unused = scripts.compile(session, "--b");
   for (let n = 0; n < 1_100; n++) {
     scripts.remember(`return ${n}`);
     if (n % 100 === 0) assert.equal(scripts.find(session, used.sha), used);
@@ -66,7 +72,8 @@ test("the cache is bounded, and keeps a script that is in use", async (t) => {
 test("run() restores the session's namespace, however the script ends", async (t) => {
   const { engine } = await memoryEngine();
   t.after(() => engine.close());
-  const [{ scripts }, session] = [engine, engine.openSession()];
+  const { scripts } = engine;
+  const session = engine.openSession();
   const host = { call: () => void session.enterNamespace("other"), mayCall: () => true };
   const run = (rest: string): string => {
     const script = scripts.compile(session, `redis.call('x') ${rest}`);

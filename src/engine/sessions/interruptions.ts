@@ -21,7 +21,8 @@ export class Interruptions {
 
   /** For an operation that runs in another process: `pass` interrupts it there. */
   elsewhere<T>(result: Promise<T>, pass: () => void): Promise<T> {
-    const [operation, running] = [{ isInterrupted: false, pass }, (claim.by ?? this).#running];
+    const operation = { isInterrupted: false, pass };
+    const running = (claim.by ?? this).#running;
     const end = (): void => void running.delete(operation);
     running.add(operation);
     result.then(end, end);

@@ -28,7 +28,9 @@ test("SessionWatches notices every write to its keys and none to others", async 
   const { run, set, watch } = await opened();
   set("a");
   run((tx, keys) => setFields(tx, keys, { key: "h", fields: [["f", value]] }));
-  const [a, h, absent] = [watch("a", "a"), watch("h"), watch("b")];
+  const a = watch("a", "a");
+  const h = watch("h");
+  const absent = watch("b");
   assert.equal(a.watches.size, 1);
   set("c");
   assert.deepEqual([a.changed(), h.changed(), absent.changed()], [false, false, false]);

@@ -72,7 +72,8 @@ export class SessionWatches {
     if (pending === undefined) return false;
     return names.some((key) => {
       const row = keys.space.header(key);
-      const [newest, shown] = [tip.get(row), durable.get(row)];
+      const newest = tip.get(row);
+      const shown = durable.get(row);
       if (newest === undefined || shown === undefined) return newest !== shown;
       // Elements may change while the header keeps its bytes.
       if (typeRowOf(newest).rowsBy !== undefined) return true;

@@ -16,7 +16,8 @@ const text = (bytes: Uint8Array | undefined): string | undefined => {
 
 test("Session.view shows own writes at once, those of others when durable", async () => {
   const { log, engine, open } = await fixture();
-  const [writer, reader] = [open(), open()];
+  const writer = open();
+  const reader = open();
   log.hold();
   writer.write((tx) => tx.put("a", value("1")));
   assert.equal(text(writer.view().get("a")), "1");
@@ -34,7 +35,8 @@ test("Session.view shows own writes at once, those of others when durable", asyn
 
 test("Session.settled() waits for what its reads saw of others beside its own writes", async () => {
   const { log, engine, open } = await fixture();
-  const [one, other] = [open(), open()];
+  const one = open();
+  const other = open();
   log.hold();
   one.write((tx) => tx.put("a", value("1")));
   const own = one.settled();
@@ -96,7 +98,8 @@ test("Session.write() passes a throw on and leaves no trace", async () => {
 
 test("Session.within() works in an operation that is running", async () => {
   const { engine, open } = await fixture();
-  const [session, shared] = [open(), open()];
+  const session = open();
+  const shared = open();
   const error = new Error("undone");
   assert.throws(() => {
     shared.write((tx) => {
@@ -133,7 +136,8 @@ test("Session.atomically() makes one operation of many", async () => {
 
 test("an error that reveals another's write waits until that is durable", async () => {
   const { log, engine, open } = await fixture();
-  const [winner, loser] = [open(), open()];
+  const winner = open();
+  const loser = open();
   log.hold();
   winner.write((tx) => tx.put("a", value("1")));
   assert.throws(() =>

@@ -26,7 +26,8 @@ test("signatures are those of the example of Standard Webhooks", () => {
 test("an event is posted when it is due, signed, and once", async (t) => {
   const { db, receiver, put } = await setUp(t);
   const { secret = "" } = await put();
-  const [createdAt, at] = [db.now, db.now + 5000];
+  const createdAt = db.now;
+  const at = db.now + 5000;
   await db.publish("a", at, { payload: new Uint8Array([255]), meta: { k: "v" } });
   await db.advance(4999);
   assert.deepEqual(receiver.take(), []);

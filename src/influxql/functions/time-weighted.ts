@@ -49,7 +49,8 @@ export class TimeWeighted implements PointFunction {
   }
 
   push(time: bigint, fieldValue: FieldValue, emit: EmitPoint): void {
-    const [before, point] = [this.#before, { time, value: floatOf(fieldValue) }];
+    const before = this.#before;
+    const point = { time, value: floatOf(fieldValue) };
     this.#before = point;
     if (before !== undefined) this.#addLine(before, point, emit);
     const { from, to } = this.#options;
@@ -72,11 +73,13 @@ export class TimeWeighted implements PointFunction {
       const part = Number(time - early.time) / Number(late.time - early.time);
       return early.value + (late.value - early.value) * part;
     };
-    let [low, high] = [maxOf(early.time, this.#start), minOf(late.time, this.#end)];
+    let low = maxOf(early.time, this.#start);
+    let high = minOf(late.time, this.#end);
     while (low < high) {
       const inside = isAscending ? low : high - 1n;
       const { start = low, end = high } = windowOf?.(inside) ?? {};
-      const [from, to] = [maxOf(low, start), minOf(high, end)];
+      const from = maxOf(low, start);
+      const to = minOf(high, end);
       const open = this.#enter(inside, emit);
       open.area += 0.5 * (valueAt(from) + valueAt(to)) * Number(to - from);
       open.duration += to - from;

@@ -66,7 +66,8 @@ class Sorter {
       }
       const { middle, wasPartitioned } = this.#partition(a, b, pivot);
       isPartitioned = wasPartitioned;
-      const [left, right] = [middle - a, b - middle];
+      const left = middle - a;
+      const right = b - middle;
       isBalanced = Math.min(left, right) >= length >> 3;
       if (left < right) {
         yield* this.sort(a, middle, badMax);

@@ -153,7 +153,8 @@ function authenticatorOf(credentials: () => NatsCredentials) {
  */
 function tlsOptions(chosenHost: () => string, tls: NatsTls = {}) {
   const checkIdentity = (name: string, certificate: PeerCertificate): Error | undefined => {
-    const [problem, host] = [checkServerIdentity(name, certificate), chosenHost()];
+    const problem = checkServerIdentity(name, certificate);
+    const host = chosenHost();
     // The name still counts: servers that were learnt by address have that of a configured one,
     // and earlier releases accepted only "localhost" for an address.
     if (problem === undefined || isIP(host) === 0) return problem;

@@ -11,7 +11,8 @@ import type { OwnHistory, RecordMark } from "./own-history.ts";
 
 /** A stream with three records, which then loses the third. */
 async function afterLoss() {
-  const [servers, clock] = [new SimulatedStream(), new SimulatedClock()];
+  const servers = new SimulatedStream();
+  const clock = new SimulatedClock();
   const random = new SeededRandom(1);
   const stream = servers.connect({ clock, random, faults: noFaults });
   const marks: RecordMark[] = [];

@@ -7,7 +7,8 @@ import { decodeReference, isReference } from "./parts-reference.ts";
 import { StoredParts } from "./stored-parts.ts";
 
 test("StoredParts continues after another writer's part, and never stores twice", async () => {
-  const [clock, stream] = [new SimulatedClock(), new SimulatedStream()];
+  const clock = new SimulatedClock();
+  const stream = new SimulatedStream();
   const connection = stream.connect({ clock, random: new SeededRandom(1), faults: noFaults });
   const publish = connection.publish.bind(connection);
   connection.publish = (sequence, fence, data) => {

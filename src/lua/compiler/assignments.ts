@@ -67,7 +67,8 @@ export function compileAssignment({ variables, init }: Assignment, scope: Scope)
     // In `i, t[i] = 1, 2`, the key is the old i.
     const stores = targets.map((target): Store => {
       if (typeof target === "function") return target;
-      const [base, key] = [target.base(frame), target.key(frame)];
+      const base = target.base(frame);
+      const key = target.key(frame);
       return (_frame, value) => target.assign(base, key, value);
     });
     const values = list(frame);

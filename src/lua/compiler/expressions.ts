@@ -97,7 +97,9 @@ function compileVariable(node: ast.Identifier, scope: Scope): Evaluate {
   if (fixed !== undefined) return () => fixed.value;
   const variable = scope.resolve(node.name);
   if (variable === undefined) {
-    const [{ globals }, name, site] = [scope.unit, interned(node.name), scope.site(node)];
+    const { globals } = scope.unit;
+    const name = interned(node.name);
+    const site = scope.site(node);
     return () => index(globals, name, site);
   }
   const slot = typeof variable === "number" ? variable : variable.slot;
@@ -199,7 +201,8 @@ export function compileCall(node: Call, scope: Scope, isTail = false): Evaluate<
   const list = compileList(argumentsOf(node), scope, node);
   if (base.type === "MemberExpression" && base.indexer === ":") {
     const receiver = compileValue(base.base, scope);
-    const [name, lookup] = [interned(base.identifier.name), scope.site(base, base.base)];
+    const name = interned(base.identifier.name);
+    const lookup = scope.site(base, base.base);
     return (frame) => {
       const self = receiver(frame);
       const method = index(self, name, lookup);
@@ -233,7 +236,8 @@ function compileTable(node: ast.TableConstructorExpression, scope: Scope): Evalu
     );
     return (frame) => new Table(list(frame));
   }
-  const [fields, site] = [compileFields(node, scope), scope.site(node)];
+  const fields = compileFields(node, scope);
+  const site = scope.site(node);
   return (frame) => {
     const items: Value[] = [];
     const entries: Value[] = [];

@@ -97,7 +97,8 @@ export class Scope {
 
   /** Variables that `compile` declares end with it. */
   block<T>(compile: () => T): T {
-    const [{ length }, { steps }] = [this.#locals, this];
+    const { length } = this.#locals;
+    const { steps } = this;
     this.steps = 1;
     const compiled = compile();
     this.#locals.length = length;

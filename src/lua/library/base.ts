@@ -50,7 +50,9 @@ export const baseFunctions: Functions = {
   rawequal: (args) => rawEquals(valueAt(args, 0), valueAt(args, 1)),
   rawget: (args) => tableAt(args, 0).get(valueAt(args, 1)),
   rawset: (args) => {
-    const [table, key, value] = [tableAt(args, 0), valueAt(args, 1), valueAt(args, 2)];
+    const table = tableAt(args, 0);
+    const key = valueAt(args, 1);
+    const value = valueAt(args, 2);
     checkKey(key);
     return writable(table).set(key, value);
   },
@@ -126,7 +128,8 @@ function select(args: Arguments): Results {
 }
 
 function setmetatable(args: Arguments): Results {
-  const [table, metatable] = [tableAt(args, 0), args[1]];
+  const table = tableAt(args, 0);
+  const metatable = args[1];
   if (args.length < 2 || (metatable !== undefined && !(metatable instanceof Table))) {
     throw badArgument(1, "nil or table expected");
   }

@@ -38,7 +38,8 @@ interface Directive {
 export function format(args: Arguments): string {
   const template = stringAt(args, 0);
   const result = new TextBuilder();
-  let [from, argument] = [0, 0];
+  let from = 0;
+  let argument = 0;
   for (let at = template.indexOf("%"); at >= 0; at = template.indexOf("%", from)) {
     result.add(template.slice(from, at));
     if (template[at + 1] === "%") {

@@ -176,7 +176,9 @@ export class Matcher {
   }
 
   #balanced(from: number, item: number): number {
-    const [text, opener, closer] = [this.#text, this.#pattern[item], this.#pattern[item + 1]];
+    const text = this.#text;
+    const opener = this.#pattern[item];
+    const closer = this.#pattern[item + 1];
     if (closer === undefined) throw libraryError("unbalanced pattern");
     if (text[from] !== opener) return NO_MATCH;
     for (let at = from + 1, level = 1; at < text.length; at++) {

@@ -94,7 +94,8 @@ function switchCase(text: string, isAffected: (byte: number) => boolean): string
 }
 
 function find(args: Arguments): Results {
-  const [text, pattern] = [stringAt(args, 0), stringAt(args, 1)];
+  const text = stringAt(args, 0);
+  const pattern = stringAt(args, 1);
   const from = searchStart(args, text);
   spend(pattern.length);
   if (isTruthy(args[3]) || !/[$%(*+\-.?[^]/.test(beforeZero(pattern))) {
@@ -136,7 +137,8 @@ function gsub(args: Arguments): Results {
     throw badArgument(2, "string/function/table expected");
   }
   const result = new TextBuilder();
-  let [count, copied] = [0, 0];
+  let count = 0;
+  let copied = 0;
   for (let from = 0; count < countMax && matcher.search(from); from = matcher.resumeAt) {
     result.add(text.slice(copied, matcher.start));
     if (template === undefined) result.add(replacementFrom(args[2], matcher));

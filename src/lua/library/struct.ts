@@ -25,7 +25,8 @@ interface Field {
 export const structFunctions: Functions = { pack, unpack, size: sizeOf };
 
 function* fieldsOf(layout: string, { skipsUnknownLetters = false } = {}): Iterable<Field> {
-  let [isLittleEndian, alignmentMax] = [true, 1];
+  let isLittleEndian = true;
+  let alignmentMax = 1;
   spend(layout.length);
   for (const [option] of beforeZero(layout).matchAll(/[iIc!]\d*|./gs)) {
     spend(FIELD_STEPS);
@@ -106,7 +107,8 @@ function unpackNumber(packed: string, field: Field): number {
 }
 
 function unpack(args: Arguments): Results {
-  const [layout, data] = [stringAt(args, 0), stringAt(args, 1)];
+  const layout = stringAt(args, 0);
+  const data = stringAt(args, 1);
   let at = integerAt(args, 2, 1) - 1;
   if (at < 0) throw badArgument(2, "offset must be 1 or greater");
   const take = (size: number): string => {

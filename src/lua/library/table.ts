@@ -33,7 +33,8 @@ export const tableFunctions: Functions = {
 function concat(args: Arguments): Results {
   const separator = stringAt(args, 1, "");
   const table = tableAt(args, 0);
-  const [first, last] = [int32At(args, 2, 1), int32At(args, 3, table.length)];
+  const first = int32At(args, 2, 1);
+  const last = int32At(args, 3, table.length);
   const result = new TextBuilder();
   for (let at = first; at <= last; at++) {
     const text = toText(table.get(at));
@@ -52,7 +53,8 @@ function* positions(count: number): Iterable<number> {
 }
 
 function visit(args: Arguments, keys: Iterable<Value>): Results {
-  const [table, visitor] = [tableAt(args, 0), functionAt(args, 1)];
+  const table = tableAt(args, 0);
+  const visitor = functionAt(args, 1);
   for (const key of keys) {
     const result = firstOf(callBack(visitor, [key, table.get(key)]));
     if (result !== undefined) return result;

@@ -157,6 +157,7 @@ function sharedHandler(left: Value, right: Value, event: string): Value {
 }
 
 function notComparable(left: Value, right: Value, site: Site | undefined): LuaError {
-  const [a, b] = [typeName(left), typeName(right)];
+  const a = typeName(left);
+  const b = typeName(right);
   return errorAt(site, `attempt to compare ${a === b ? `two ${a} values` : `${a} with ${b}`}`);
 }

@@ -108,8 +108,10 @@ function decode(row: Key, value: Buffer): Binding {
 }
 
 function updateIn(fields: BsonDocument): BoundUpdate | undefined {
-  const [filter, update] = [fields.get("filter"), fields.get("update")];
+  const filter = fields.get("filter");
+  const update = fields.get("update");
   if (!isDocument(filter) || !(isDocument(update) || isArray(update))) return undefined;
-  const [isUpsert, isMulti] = [fields.get("upsert") === true, fields.get("multi") === true];
+  const isUpsert = fields.get("upsert") === true;
+  const isMulti = fields.get("multi") === true;
   return { filter, update, isUpsert, isMulti };
 }

@@ -35,7 +35,9 @@ async function fixture() {
 
 test("a writer keeps entries, figures and what the planner must know", async () => {
   const { shard, catalog, write, written } = await fixture();
-  const [one, two, long] = [{ _id: 1, a: 1 }, { _id: 2, a: 2 }, { _id: "x".repeat(2_000) }];
+  const one = { _id: 1, a: 1 };
+  const two = { _id: 2, a: 2 };
+  const long = { _id: "x".repeat(2_000) };
   write((writer) => [one, two, long].forEach((each) => writer.insert(encoded(each))));
   write((writer) => {
     writer.replace(encoded(one), encoded({ _id: 1, a: [5, 6] }));

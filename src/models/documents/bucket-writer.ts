@@ -386,7 +386,8 @@ export function withId(document: Buffer, newId: () => BsonValue): Buffer {
   }
   if (found.type === bsonTypes.document) checkIdDocument(document, found.at);
   if (found.nameAt === 5) return document;
-  const [start, end] = [found.nameAt - 1, found.end];
+  const start = found.nameAt - 1;
+  const end = found.end;
   return written((writer) => {
     writer.elements(document, start, end);
     writer.elements(document, 4, start);

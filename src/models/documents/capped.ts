@@ -84,7 +84,8 @@ function* oldIds(
   { oldCount, oldFrom, reverse }: State & { readonly reverse: boolean },
 ): Steps<Key> {
   if (oldCount === 0) return;
-  const [head, positions] = [documentsHead(bucketId), positionsHead(bucketId)];
+  const head = documentsHead(bucketId);
+  const positions = positionsHead(bucketId);
   let steps = 0;
   for (const [row] of view.range(head + oldFrom, rangeOf(head).end, { reverse })) {
     if (++steps % STEP_ROWS === 0) yield undefined;
@@ -117,7 +118,8 @@ export class CappedOrder {
   }
 
   add(idKey: Key): void {
-    const [tx, id] = [this.#tx, this.#bucketId];
+    const tx = this.#tx;
+    const id = this.#bucketId;
     const position = this.#own.next++;
     tx.put(orderHead(id) + keyU48(position), keyToBytes(idKey));
     tx.reserve(positionsHead(id) + idKey, NUMBER_BYTES).writeUIntLE(position, 0, NUMBER_BYTES);
@@ -126,7 +128,8 @@ export class CappedOrder {
   }
 
   remove(idKey: Key): void {
-    const [tx, id] = [this.#tx, this.#bucketId];
+    const tx = this.#tx;
+    const id = this.#bucketId;
     const value = tx.get(positionsHead(id) + idKey);
     if (value === undefined) {
       this.#own.oldCount--;
@@ -142,7 +145,8 @@ export class CappedOrder {
    * caller must delete it. The newest document stays, even if it is too large alone.
    */
   takeExcess(added: Figures): Buffer | undefined {
-    const [tx, id] = [this.#tx, this.#bucketId];
+    const tx = this.#tx;
+    const id = this.#bucketId;
     const { bytesMax, documentsMax = Infinity } = this.#limits;
     const before = (this.#figures ??= figuresOf(tx, id));
     const documents = before.documents + added.documents;
@@ -158,7 +162,9 @@ export class CappedOrder {
 
   /** Moves the state behind it, so that no later search passes the rows that were deleted. */
   #oldest(): Key | undefined {
-    const [tx, id, state] = [this.#tx, this.#bucketId, this.#own];
+    const tx = this.#tx;
+    const id = this.#bucketId;
+    const state = this.#own;
     for (const idKey of oldIds(tx, id, { ...state, reverse: false })) {
       if (idKey !== undefined) return (state.oldFrom = idKey);
     }

@@ -135,7 +135,9 @@ export class ChangeLog {
    */
   handOver(tx: Transaction, scope: WatchedScope, bytesMax: number): RecentPart {
     this.#timesIn(tx);
-    const [watched, recent, { now }] = [new Map(readWatched(tx)), this.#recent, tx];
+    const watched = new Map(readWatched(tx));
+    const recent = this.#recent;
+    const { now } = tx;
     // Shard 0 has discarded the changes of a scope that it did not watch.
     const hasGap = [...watched].some(([each, { until }]) => {
       return containsScope(each, scope) || (until < FOLLOWED && overlaps(each, scope));
@@ -242,7 +244,8 @@ export class ChangeLog {
     let end: number | undefined;
     let count = 0;
     for (const [row, value] of tx.range(changes.start, changes.end, { limit: PRUNED_MAX })) {
-      const [number, bytes] = [readChangeKey(row), asBuffer(value)];
+      const number = readChangeKey(row);
+      const bytes = asBuffer(value);
       const isKept = watched.size > 0 && number + KEPT_MAX >= next;
       if (number >= readBefore && isKept && timeOf(bytes) + KEPT_MS > now) break;
       for (const { namespace, bucket } of placesOf(bytes)) {
@@ -397,7 +400,8 @@ function decodeWatched(bytes: Uint8Array, view?: ReadView): WatchedScopes {
   const watched = new Map<WatchedScope, Watched>();
   for (const entry of readDocument(asBuffer(bytes)).values()) {
     const [scope, first, last, time] = entry as readonly [Binary, bigint, bigint, bigint?];
-    const [since, until] = [Number(first), Number(last)];
+    const since = Number(first);
+    const until = Number(last);
     // Earlier versions have no time: it is that of the oldest change, or of the last watch.
     const oldest = time === undefined && view?.range(changeKey(since), changes.end, { limit: 1 });
     const [row] = oldest || [];

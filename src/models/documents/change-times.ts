@@ -37,8 +37,10 @@ export class ChangeTimes {
     this.#all = untracked;
     for (const [row, value] of view.range(allKey, end)) {
       const time = asBuffer(value).readUIntLE(0, TIME_BYTES) - 1;
-      if (row === allKey) [this.#all, this.#isAllStored] = [time, true];
-      else this.#times.set(keyToBytes(row.slice(watchedKey.length)).toString(), time);
+      if (row === allKey) {
+        this.#all = time;
+        this.#isAllStored = true;
+      } else this.#times.set(keyToBytes(row.slice(watchedKey.length)).toString(), time);
     }
   }
 
@@ -71,7 +73,8 @@ export class ChangeTimes {
     const before = [this.#all, this.#isAllStored] as const;
     put(tx, allKey, time);
     // At once: a later note of the same operation must not write the older time again.
-    [this.#all, this.#isAllStored] = [time, true];
+    this.#all = time;
+    this.#isAllStored = true;
     tx.onUndone(() => ([this.#all, this.#isAllStored] = before));
   }
 }

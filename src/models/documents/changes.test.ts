@@ -13,7 +13,8 @@ test("changes are read as they were added, numbered in their order", async () =>
     removedFields: ["b"],
     truncatedArrays: [{ field: "c", newSize: 2 }],
   };
-  const [before, after] = [encoded({ _id: 1 }), encoded({ _id: 1, a: 1 })];
+  const before = encoded({ _id: 1 });
+  const after = encoded({ _id: 1, a: 1 });
   const update = { kind: "update", ...place, id: 1, before, after, description } as const;
   const rename = { kind: "rename", ...place, to: { namespace: "n", bucket: "c" } } as const;
   shard.run((tx) => appendChanges(tx, [update, rename]));

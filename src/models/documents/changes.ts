@@ -139,7 +139,8 @@ export function oldestNumber(view: ReadView): number {
 
 /** The number of the first change that was stored at or after a time. */
 export function numberAt(view: ReadView, time: number): number {
-  let [low, high] = [oldestNumber(view), nextNumber(view)];
+  let low = oldestNumber(view);
+  let high = nextNumber(view);
   while (low < high) {
     const middle = Math.floor((low + high) / 2);
     const [row] = view.range(changeKey(middle), changes.end, { limit: 1 });
@@ -163,7 +164,8 @@ export function timeOf(bytes: Buffer): number {
 /** The places of a stored change, without decoding its documents. */
 export function placesOf(bytes: Buffer): readonly BucketPlace[] {
   if (readField(bytes, "k") === "watch") return [];
-  const [namespace, bucket] = [readField(bytes, "n") as string, readField(bytes, "b") as string];
+  const namespace = readField(bytes, "n") as string;
+  const bucket = readField(bytes, "b") as string;
   const to = readField(bytes, "r") as readonly [string, string] | undefined;
   return [{ namespace, bucket }, ...(to ? [{ namespace: to[0], bucket: to[1] }] : [])];
 }
@@ -204,7 +206,8 @@ export function decodeChange(number: number, bytes: Buffer): NumberedChange {
   const fields = readDocument(bytes);
   const to = fields.get("r") as readonly [string, string] | undefined;
   const bytesOf = (name: string) => (fields.get(name) as Binary | undefined)?.bytes;
-  const [before, after] = [bytesOf("o"), bytesOf("d")];
+  const before = bytesOf("o");
+  const after = bytesOf("d");
   const document = after ?? before;
   const bucket = fields.get("b") as string;
   const definition = (name: string): Bucket | undefined => {

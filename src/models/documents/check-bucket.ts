@@ -51,7 +51,10 @@ export function* checkBucket(view: ReadView, bucket: Bucket): Steps<BucketCheck>
   const expected = rules.withEntries
     .filter(({ index }) => index.state === "ready")
     .map((each): Expected => ({ rules: each, keys: 0, missing: 0 }));
-  let [documents, bytes, misplaced, invalid] = [0, 0, 0, 0];
+  let documents = 0;
+  let bytes = 0;
+  let misplaced = 0;
+  let invalid = 0;
   const { start, end } = rangeOf(documentsHead(bucket.id));
   for (const [row, value] of view.range(start, end)) {
     if (++documents % STEP_ROWS === 0) yield undefined;

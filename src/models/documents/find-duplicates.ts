@@ -25,15 +25,18 @@ export function* findDuplicates(
     return { id: (document && readField(document, "_id")) ?? null, isFirst };
   };
   const { start, end } = rangeOf(entriesHead(indexId));
-  let [lastKey, rows] = ["", 0];
+  let lastKey = "";
+  let rows = 0;
   /** Of the document before, while no other one has its key. */
   let alone: Key | undefined;
   for (const [row, value] of view.range(start, end)) {
     if (++rows % STEP_ROWS === 0) yield undefined;
     const at = idKeyAt(row, value);
-    const [key, idKey] = [row.slice(0, at), row.slice(at)];
+    const key = row.slice(0, at);
+    const idKey = row.slice(at);
     if (key !== lastKey) {
-      [lastKey, alone] = [key, idKey];
+      lastKey = key;
+      alone = idKey;
       continue;
     }
     if (alone !== undefined) yield duplicate(alone, true);

@@ -119,7 +119,8 @@ export class IndexFill {
       const idKey = idKeyOf(document);
       for (const key of keysOf(document)) this.#entries.add(key, idKey);
     };
-    let [count, bytes] = [0, 0];
+    let count = 0;
+    let bytes = 0;
     // Adds most documents without a copy of them. The loop adds the others, and those that fail.
     const where = (value: Uint8Array): boolean => {
       bytes += value.length;
@@ -133,7 +134,8 @@ export class IndexFill {
     };
     for (const [row, value] of tx.range(start, rangeOf(head).end, { where })) {
       add(asBuffer(value));
-      [count, bytes] = [0, 0];
+      count = 0;
+      bytes = 0;
       this.#lastRead = row.slice(HEAD_BYTES);
       const isFull = this.#entries.bytes >= bytesMax;
       if (!isFull && !isOver()) continue;
@@ -168,7 +170,8 @@ export class IndexFill {
   }
 
   #withoutRemoved(view: ReadView, entries: readonly BatchEntry[]): readonly BatchEntry[] {
-    const [first, last] = [entries[0], entries.at(-1)];
+    const first = entries[0];
+    const last = entries.at(-1);
     if (first === undefined || last === undefined) return entries;
     const head = removedHead(this.#place.indexId);
     const rowOf = ({ row }: BatchEntry): Key => head + row.slice(HEAD_BYTES);

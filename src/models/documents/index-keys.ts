@@ -177,7 +177,8 @@ export class KeyFinder {
     const expected = types?.[at] ?? type;
     if (type === expected || type === bsonTypes.null) return;
     if (widerTypes.get(type)?.includes(expected) === true) return;
-    const [wanted, got] = [nameOfType(expected), nameOfType(type)];
+    const wanted = nameOfType(expected);
+    const got = nameOfType(type);
     const path = this.#paths[at]?.text;
     throw mqlError(
       "TypeMismatch",

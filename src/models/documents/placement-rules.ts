@@ -30,7 +30,8 @@ export function checkLayout(bucket: Bucket, layout: Layout): void {
 
 /** Throws unless the shard may write the document. `details.owner` is the shard that may. */
 export function checkOwner(bucket: Bucket, shard: number, written: Written): void {
-  const [placement, { before, after }] = [placementOf(bucket), written];
+  const placement = placementOf(bucket);
+  const { before, after } = written;
   const { shards, move } = placement;
   if (move?.phase === "fenced" || !shards.includes(shard)) throw bucketAway(bucket.name);
   if (shards.length === 1 || after === undefined) return;
@@ -56,7 +57,8 @@ export function rowIdsOf({ id, indexes, placement }: Bucket): readonly number[] 
 
 /** The bucket after its move. Undefined: it has no move, or its indexes have changed since. */
 export function movedBucket(bucket: Bucket): Bucket | undefined {
-  const [{ move }, ids] = [placementOf(bucket), bucket.indexes.map(({ id }) => id)];
+  const { move } = placementOf(bucket);
+  const ids = bucket.indexes.map(({ id }) => id);
   if (move === undefined || String(ids) !== String(move.indexIds)) return undefined;
   const indexes = bucket.indexes.map((index, at) => ({ ...index, id: move.id + 1 + at }));
   return { ...bucket, id: move.id, indexes, placement: { shards: move.shards, key: move.key } };

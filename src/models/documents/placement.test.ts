@@ -13,7 +13,8 @@ test("decodePlacement() returns what was stored, with a move in progress", () =>
 });
 
 test("shardOfDocument() reads no key of a bucket with one part", () => {
-  const [key, document] = [hashedKey(["a"]), encoded({ a: [1] })];
+  const key = hashedKey(["a"]);
+  const document = encoded({ a: [1] });
   assert.equal(shardOfDocument({ shards: [2], key }, document), 2);
   assert.throws(() => shardOfDocument({ shards: [1, 2], key }, document), /is an array/);
 });

@@ -6,7 +6,8 @@ import { UnwatchedWrites } from "./recent-changes.ts";
 
 test("prepared writes come back in their order, or as too many", () => {
   const place = { namespace: "shop", bucket: "orders", uuid: Buffer.alloc(16, 7) };
-  const [first, second] = [encoded({ _id: 1 }), encoded({ _id: 1, n: 2 })];
+  const first = encoded({ _id: 1 });
+  const second = encoded({ _id: 1, n: 2 });
   const writes = new UnwatchedWrites();
   writes.add({ kind: "insert", before: undefined, after: first });
   writes.add({ kind: "update", before: first, after: second });

@@ -32,7 +32,8 @@ export function decodeWrites(bytes: Buffer): [ChangedPlace, UnwatchedWrites] {
     at += length;
     return length === none.length ? undefined : bytes.subarray(at - length, at);
   };
-  const [{ namespace, bucket, kinds }, writes] = [head, new UnwatchedWrites()];
+  const { namespace, bucket, kinds } = head;
+  const writes = new UnwatchedWrites();
   if (kinds === undefined) writes.count = Infinity;
   for (const kind of kinds?.split(",") ?? []) {
     writes.add({ kind: kind as WrittenDocument["kind"], before: next(), after: next() });

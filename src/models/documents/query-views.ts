@@ -36,7 +36,8 @@ export function viewForFilter(view: CheckedView, read: FilteredRead): ReadView {
   const affects = (key: Key, states: QueryStates): boolean => {
     const idKey = key.startsWith(head) ? key.slice(HEAD_BYTES) : idKeyInEntry(key, states);
     if (idKey === undefined) return !key.startsWith(entryKind);
-    const [before, after] = [states.before.get(head + idKey), states.after.get(head + idKey)];
+    const before = states.before.get(head + idKey);
+    const after = states.after.get(head + idKey);
     if (sameBytes(before, after)) return false;
     const test = (mayMatch ??= quickTestOf(filter));
     const [did, does] = [before, after].map((row) => row !== undefined && test(asBuffer(row)));

@@ -201,7 +201,8 @@ export function hasReceipts(view: ReadView): boolean {
 /** Deletes some that are too old, from a key on. Returns where to go on; undefined: at the end. */
 export function pruneReceipts(tx: Transaction, from: Key = receiptKind): Key | undefined {
   const old: Key[] = [];
-  let [count, bytes] = [0, 0];
+  let count = 0;
+  let bytes = 0;
   let next: Key | undefined;
   for (const [key, value] of tx.range(from, rangeOf(receiptKind).end)) {
     if (count === PRUNED_MAX || bytes > PRUNED_BYTES) {

@@ -186,9 +186,11 @@ export class RecentChanges {
     };
     for (let left = count; left > 0; left--) {
       const kind = kinds[ring[at] as number] as WrittenDocument["kind"];
-      const [old, fresh] = [ring.readUInt32LE(at + 1), ring.readUInt32LE(at + 5)];
+      const old = ring.readUInt32LE(at + 1);
+      const fresh = ring.readUInt32LE(at + 5);
       at += HEADER_BYTES;
-      const [before, after] = [next(old), next(fresh)];
+      const before = next(old);
+      const after = next(fresh);
       const id = readField((after ?? before) as Buffer, "_id") ?? null;
       const description = kind === "update" && before && after ? compare(before, after) : undefined;
       yield { ...place, kind, id, before, after, description, happenedAt: time };

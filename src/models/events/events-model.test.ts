@@ -92,11 +92,9 @@ test("seek() voids what is out and hands it out from the first attempt", async (
 
 test("members are told why their group ends", async (t) => {
   const { model, shard } = await opened(t);
-  const [g, h, i] = [
-    await subscribeInbox(model, { group: "g" }),
-    await subscribeInbox(model, { group: "h", topic: "other" }),
-    await subscribeInbox(model, { group: "i", topic: "third" }),
-  ];
+  const g = await subscribeInbox(model, { group: "g" });
+  const h = await subscribeInbox(model, { group: "h", topic: "other" });
+  const i = await subscribeInbox(model, { group: "i", topic: "third" });
   await model.consumers.removeGroup(g.member.group);
   const moved = model.consumers.seek(g.member.group, undefined, "latest");
   await assert.rejects(moved, hasCode("NOT_FOUND"));

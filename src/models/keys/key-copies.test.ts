@@ -7,7 +7,8 @@ import { countKeys, countTimedKeys } from "./keys.ts";
 import { expiryPrefixEnd } from "./rows.ts";
 
 test("replaceKey() makes a key of its copy, with expiry and count, and tells nobody", async (t) => {
-  const [{ engine: from }, { engine: to }] = [await memoryEngine(), await memoryEngine()];
+  const { engine: from } = await memoryEngine();
+  const { engine: to } = await memoryEngine();
   t.after(() => Promise.all([from.close(), to.close()]));
   const key = "long".repeat(300);
   await from.keys.hash.set(key, { a: "1", b: "2", c: "3" });
@@ -15,7 +16,8 @@ test("replaceKey() makes a key of its copy, with expiry and count, and tells nob
   await to.keys.hash.set(key, { old: "1" });
   to.keyspaceEvents.setting = "KEAn";
   to.pubsub.subscribe("pattern", "*", { receive: () => assert.fail("It was told") });
-  const [source, target] = [from.openSession(), to.openSession()];
+  const source = from.openSession();
+  const target = to.openSession();
   const { space } = source.keys();
   const header = must(source.view().get(space.header(key)));
   assert.equal(copyOf(source.view(), space, { key, header, bytesMax: 1 }).fields.length, 1);

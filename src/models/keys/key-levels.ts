@@ -55,7 +55,8 @@ export function scanKeySlice(
   const start = placeOf(prefix);
   const end = keyAfterPrefix(space.headers + start) as Key;
   const begin = space.headers + (from > start ? from : start);
-  let [scanned, bytes] = [0, 0];
+  let scanned = 0;
+  let bytes = 0;
   for (const [row, value] of begin < end ? view.range(begin, end) : []) {
     const place = row.slice(space.headers.length);
     if (scanned === SLICE_ROWS || bytes > SLICE_BYTES) return { scanned, next: place };

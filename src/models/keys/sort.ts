@@ -43,8 +43,10 @@ export function sortKey(view: ReadView, keys: KeyContext, request: SortRequest):
   const elements = elementsOf(view, keys, request);
   const ordered = isSorted ? sorted(elements, lookup(view, keys, by), request) : elements;
   const getters = (get.length === 0 ? ["#"] : get).map((each) => lookup(view, keys, each));
-  const [results, limit]: [Found[], ResultLimit] = [[], new ResultLimit()];
-  let [skipped, taken] = [0, 0];
+  const results: Found[] = [];
+  const limit: ResultLimit = new ResultLimit();
+  let skipped = 0;
+  let taken = 0;
   for (const element of ordered) {
     if (skipped++ < offset) continue;
     if (taken++ === count) break;

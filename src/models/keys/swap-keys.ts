@@ -16,7 +16,8 @@ const BYTES_MAX = 15 * 1024 * 1024;
 export function swapKeys(tx: Transaction, first: KeyContext, second: KeyContext): void {
   if (first.space.namespaceId === second.space.namespaceId) return;
   checkSize(tx, [first.space, second.space]);
-  const [ofFirst, ofSecond] = [takeAll(tx, first.space), takeAll(tx, second.space)];
+  const ofFirst = takeAll(tx, first.space);
+  const ofSecond = takeAll(tx, second.space);
   for (const taken of ofFirst) replaceKey(tx, second, taken);
   for (const taken of ofSecond) replaceKey(tx, first, taken);
 }
@@ -31,7 +32,8 @@ function takeAll(tx: Transaction, space: Keyspace) {
 }
 
 function checkSize(view: ReadView, spaces: readonly Keyspace[]): void {
-  let [rows, bytes] = [0, 0];
+  let rows = 0;
+  let bytes = 0;
   for (const { start, end } of spaces.flatMap((space) => space.ranges)) {
     for (const [row, value] of view.range(start, end)) {
       bytes += row.length + value.length;

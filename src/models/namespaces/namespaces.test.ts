@@ -176,7 +176,8 @@ for (const [what, run, word, message] of refusals) {
 
 test("moveNamespace() takes along what is below, under the same ids", () => {
   const store = storeWith("a.b.c");
-  const [b, c] = [findNamespace(store, "a.b"), findNamespace(store, "a.b.c")];
+  const b = findNamespace(store, "a.b");
+  const c = findNamespace(store, "a.b.c");
   store.run((tx) => moveNamespace(tx, "a.b", "new.place"));
   assert.equal(findNamespace(store, "new.place"), b);
   assert.equal(findNamespace(store, "new.place.c"), c);

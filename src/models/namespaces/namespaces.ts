@@ -152,7 +152,8 @@ export function namespacePaths(view: ReadView): Map<number, string> {
 
 /** Moves a namespace, with everything in and below it, to another path. */
 export function moveNamespace(tx: Transaction, from: string, to: string): void {
-  const [source, target] = [parsePath(from), parsePath(to)];
+  const source = parsePath(from);
+  const target = parsePath(to);
   refuseDefault(from, "move");
   const row = lookup(tx, from, source);
   if (row === undefined) throw noSuchNamespace(from);
@@ -173,7 +174,8 @@ export function removeNamespace(tx: Transaction, path: string): void {
   refuseDefault(path, "remove");
   const row = lookup(tx, path, names);
   if (row === undefined) throw noSuchNamespace(path);
-  const [key, removed] = [rowKey(tx, names), encodeNamespace({ id: row.id, isRemoved: true })];
+  const key = rowKey(tx, names);
+  const removed = encodeNamespace({ id: row.id, isRemoved: true });
   tx.put(key, removed);
   tx.useReserve(key.length + removed.length);
 }

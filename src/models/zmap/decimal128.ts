@@ -39,7 +39,8 @@ export function parseDecimal(text: string): Decimal {
 /** The exact sum; both must have come from decodeDecimal128() or be encodable. */
 export function addDecimals(a: Decimal, b: Decimal): Decimal {
   // Otherwise an extreme exponent would need a number of a million digits.
-  const [x, y] = [fitted(a), fitted(b)];
+  const x = fitted(a);
+  const y = fitted(b);
   const exponent = Math.min(x.exponent, y.exponent);
   const coefficient =
     signedCoefficient(x) * 10n ** BigInt(x.exponent - exponent) +

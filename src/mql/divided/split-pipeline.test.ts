@@ -40,7 +40,8 @@ test("filters, limits and groups reduce what the shards send", async (t) => {
 
 test("searches keep their order and their scores", async (t) => {
   const compare = await dividedQueries(t);
-  const [filter, score] = [{ $text: { $search: "red" } }, { s: { $meta: "textScore" } }];
+  const filter = { $text: { $search: "red" } };
+  const score = { s: { $meta: "textScore" } };
   const vectors = { index: "v", path: "place", queryVector: [9.3, 0], limit: 4 };
   const queries = [
     { filter, sort: score, projection: score, limit: 4 },

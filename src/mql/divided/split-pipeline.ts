@@ -67,7 +67,8 @@ export function splitPipeline(stages: BsonArray, context: QueryContext): SplitPi
 function splitStages(stages: BsonArray, whole: Pipeline, context: QueryContext): Halves {
   const specs = parseStages(stages, undefined);
   const dependent = specs.findIndex(({ name }) => !independent.has(name));
-  const [first, next] = [dependent < 0 ? specs : specs.slice(0, dependent), specs[dependent]];
+  const first = dependent < 0 ? specs : specs.slice(0, dependent);
+  const next = specs[dependent];
   const group = next && partialGroup(next);
   if (group !== undefined) {
     const rest = compilePipeline([...group.combining, ...stages.slice(dependent + 1)], context);

@@ -92,7 +92,9 @@ function partsOf(name: ChosenName, argument: BsonValue): Parts {
     if (each === "sortBy" || each === "output" || (hasCount && each === "n")) continue;
     throw mqlError(5788002, `Unknown argument to ${name} '${each}'`);
   }
-  const [n, output, sortBy] = [argument.get("n"), argument.get("output"), argument.get("sortBy")];
+  const n = argument.get("n");
+  const output = argument.get("output");
+  const sortBy = argument.get("sortBy");
   if (hasCount && n === undefined) throw mqlError(5788003, "Missing value for 'n'");
   if (output === undefined) throw mqlError(5788004, "Missing value for 'output'");
   if (sortBy === undefined) throw mqlError(5788005, "Missing value for 'sortBy'");

@@ -44,7 +44,8 @@ export class FirstByKey<Key> {
 
   /** As add(), for a large key. `compare` compares it with another key. */
   *addInSteps(key: Key, value: BsonValue, compare: (other: Key) => Working<number>): Working<void> {
-    let [low, high] = [0, this.#keys.length];
+    let low = 0;
+    let high = this.#keys.length;
     while (low < high) {
       const middle = (low + high) >>> 1;
       if ((yield* compare(this.#keys[middle] as Key)) >= 0) low = middle + 1;
@@ -55,7 +56,8 @@ export class FirstByKey<Key> {
   }
 
   #insert(place: number, key: Key, value: BsonValue): void {
-    const [keys, values] = [this.#keys, this.#values];
+    const keys = this.#keys;
+    const values = this.#values;
     countWork(16 + ((keys.length - place) >> 4));
     keys.splice(place, 0, key);
     values.splice(place, 0, value);

@@ -43,7 +43,8 @@ export function addUnits(
   const days = daysAt(local);
   const { year, month, day } = dayOf(days);
   const total = year * 12 + month - 1 + amount * months;
-  const [newYear, newMonth] = [Math.floor(total / 12), modulo(total, 12) + 1];
+  const newYear = Math.floor(total / 12);
+  const newMonth = modulo(total, 12) + 1;
   const newDay = Math.min(day, daysInMonth(newYear, newMonth));
   const moved = daysOf({ year: newYear, month: newMonth, day: newDay });
   return timeOfLocal(zone, local + (moved - days) * DAY_MS);
@@ -61,7 +62,8 @@ export function countUnits(
   [start, end]: readonly [number, number],
   { unit, zone, startOfWeek }: UnitOfPlace,
 ): number {
-  const [before, after] = [zone.offsetAt(start), zone.offsetAt(end)];
+  const before = zone.offsetAt(start);
+  const after = zone.offsetAt(end);
   const length = lengths[unit];
   if (length !== undefined) {
     // Clocks that were changed meanwhile do not count.

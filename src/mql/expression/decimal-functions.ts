@@ -62,7 +62,8 @@ export function rootOfDecimal({ coefficient, exponent }: FiniteDecimal): Decimal
 
 /** Sum of the terms that `next` makes of each other, until they are 0. */
 function series(first: bigint, next: (term: bigint, index: bigint) => bigint): bigint {
-  let [sum, term] = [first, first];
+  let sum = first;
+  let term = first;
   for (let index = 1n; term !== 0n; index++) {
     term = next(term, index);
     sum += term;
@@ -73,7 +74,8 @@ function series(first: bigint, next: (term: bigint, index: bigint) => bigint): b
 /** Sum of z^(2n + 1) / (2n + 1), with changing signs for the arc tangent. */
 function arcSeries(z: bigint, sign: 1n | -1n): bigint {
   const square = (sign * z * z) / one;
-  let [sum, power] = [z, z];
+  let sum = z;
+  let power = z;
   for (let divisor = 3n; power !== 0n; divisor += 2n) {
     power = (power * square) / one;
     sum += power / divisor;
@@ -162,7 +164,8 @@ function wholeOf({ isNegative, coefficient, exponent }: FiniteDecimal): bigint |
 function piWith(places: number): bigint {
   const unit = 10n ** BigInt(places + 10);
   const inverse = (x: bigint): bigint => {
-    let [sum, power] = [unit / x, unit / x];
+    let sum = unit / x;
+    let power = unit / x;
     for (let divisor = 3n, sign = -1n; power !== 0n; divisor += 2n, sign = -sign) {
       power /= x * x;
       sum += (sign * power) / divisor;

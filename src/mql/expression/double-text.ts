@@ -1,7 +1,8 @@
 /** Doubles as texts: as few digits as they need, 5, 0.1, 1e+21, 1.5e-05. */
 
 /** Larger ones and very small ones have a power of 10. */
-const [EXPONENT_MIN, EXPONENT_MAX] = [-4, 15];
+const EXPONENT_MIN = -4;
+const EXPONENT_MAX = 15;
 
 export function doubleText(value: number): string {
   if (!Number.isFinite(value)) return String(value);

@@ -30,7 +30,8 @@ export function* interpolated(series: Series): Steps<BsonNumber | null> {
 }
 
 function* between({ placeAt, valueAt }: Series, left: number, right: number): Iterable<BsonNumber> {
-  const [x0, x1] = [placeAt(left), placeAt(right)];
+  const x0 = placeAt(left);
+  const x1 = placeAt(right);
   const [y0, y1] = [valueAt(left), valueAt(right)] as [BsonNumber, BsonNumber];
   for (let at = left + 1; at <= right; at++) {
     const place = placeAt(at);

@@ -129,7 +129,8 @@ const parts: readonly (readonly [RegExp, ReadPart])[] = [
 type DayTexts = readonly [string | undefined, string | undefined, string | undefined];
 
 function setDay({ fields }: ParsedDate, [year, month, day]: DayTexts): boolean {
-  const [m, d] = [Number(month), Number(day)];
+  const m = Number(month);
+  const d = Number(day);
   if (fields.day !== undefined || m < 1 || m > 12 || d < 1 || d > 31) return false;
   if (year !== undefined) fields.year = fullYear(year);
   fields.month = m;
@@ -160,7 +161,8 @@ interface ClockTexts {
 function setClock({ fields }: ParsedDate, texts: ClockTexts): boolean {
   const { half, millisecond = 0 } = texts;
   let hour = Number(texts.hour);
-  const [minute, second] = [Number(texts.minute ?? 0), Number(texts.second ?? 0)];
+  const minute = Number(texts.minute ?? 0);
+  const second = Number(texts.second ?? 0);
   if (half !== undefined) {
     if (hour < 1 || hour > 12) return false;
     hour = (hour % 12) + (half.toLowerCase() === "p" ? 12 : 0);

@@ -97,7 +97,8 @@ export class Percentile implements ValueAccumulator {
       return doubleOf(numbers.at(Math.max(0, Math.ceil(count * wanted) - 1)));
     }
     const place = wanted * (count - 1);
-    const [below, above] = [numbers.at(Math.floor(place)), numbers.at(Math.ceil(place))];
+    const below = numbers.at(Math.floor(place));
+    const above = numbers.at(Math.ceil(place));
     return doubleOf(below === above ? below : below + (above - below) * (place % 1));
   }
 }

@@ -38,7 +38,8 @@ export class RankedNumbers {
 
 /** Each round splits all runs at one number, and goes on with the side that has the rank. */
 function numberAt(all: readonly Float64Array[], wanted: number): number {
-  let [runs, rank] = [all, wanted];
+  let runs = all;
+  let rank = wanted;
   for (;;) {
     runs = runs.filter(({ length }) => length > 0);
     const middles = new Float64Array(runs.map((run) => run[run.length >> 1] as number)).sort();

@@ -5,7 +5,8 @@ import { timeZoneOf } from "./time-zone.ts";
 const hour = 3_600_000;
 
 test("timeZoneOf() knows names and offsets", () => {
-  const [winter, summer] = [Date.UTC(2024, 0, 15), Date.UTC(2024, 6, 15)];
+  const winter = Date.UTC(2024, 0, 15);
+  const summer = Date.UTC(2024, 6, 15);
   const cases = [
     ["Europe/Berlin", 1, 2],
     ["America/New_York", -5, -4],

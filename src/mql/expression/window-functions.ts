@@ -134,7 +134,8 @@ function compileMovingAverage(
 
 /** What the newest value counts: alpha, or 2 / (N + 1). */
 function weightOf(given: ReadonlyMap<string, BsonValue>): number | Decimal128 {
-  const [count, alpha] = [given.get("N"), given.get("alpha")];
+  const count = given.get("N");
+  const alpha = given.get("alpha");
   if ((count === undefined) === (alpha === undefined)) {
     const text = "$expMovingAvg requires either an 'N' field or an 'alpha' field, and not both";
     throw mqlError("FailedToParse", text);

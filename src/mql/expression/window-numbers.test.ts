@@ -52,7 +52,8 @@ test("covariances, also of large windows that slide", () => {
   const all = evaluated({ spec, points: JSON.stringify(many), window: [99, 0], result: "" });
   const last = many.slice(-100);
   const mean = (at: 0 | 1) => last.reduce((sum, each) => sum + (each[at] as number), 0) / 100;
-  const [x, y] = [mean(0), mean(1)];
+  const x = mean(0);
+  const y = mean(1);
   const expected = last.reduce((sum, [a = 0, b = 0]) => sum + (a - x) * (b - y), 0) / 100;
   const found = Number((JSON.parse(all) as { $numberDouble: string }[]).at(-1)?.$numberDouble);
   assert.ok(Math.abs(found - expected) < 1e-6, `${found} is not ${expected}`);

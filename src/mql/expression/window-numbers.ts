@@ -34,7 +34,8 @@ interface Slope {
 
 function slopeOf(argument: BsonValue, context: QueryContext, name: string): Slope {
   const given = windowParameters(name, argument, ["input", "unit"]);
-  const [input, unit] = [given.get("input"), given.get("unit")];
+  const input = given.get("input");
+  const unit = given.get("unit");
   if (input === undefined)
     throw mqlError("FailedToParse", `${name} requires an 'input' expression`);
   if (unit === undefined) return { input: compileExpression(input, context), unit };
@@ -125,7 +126,8 @@ const ENTRY_WORK = 8;
 
 /** The result of the content for each window. */
 function* slide(partition: Partition, content: Content, result: () => BsonValue): Steps<BsonValue> {
-  let [start, end] = [0, 0];
+  let start = 0;
+  let end = 0;
   for (let index = 0; index < partition.count; index++) {
     const [first, last] = partition.windowOf(index);
     const isAnew = first !== start && last - first <= ANEW_MAX;
@@ -228,7 +230,8 @@ export function covariance(missing: 0 | 1) {
       checkUse: () => undefined,
       evaluate(partition) {
         const content = new Covariance((index) => {
-          const [x, y] = [partition.inputAt(index, 0), partition.inputAt(index, 1)];
+          const x = partition.inputAt(index, 0);
+          const y = partition.inputAt(index, 1);
           return isNumeric(x) && isNumeric(y) ? [toDouble(x), toDouble(y)] : undefined;
         });
         return slide(partition, content, () => content.result(missing));

@@ -109,7 +109,8 @@ function* collatedTest(
     const isShort = int32At(bytes, at) <= PIECE_LENGTH;
     if (folded && isShort) return folded.has(fold(textAt(bytes, at)));
     // In this order, the text is not decoded again after each pause.
-    const [list, text] = [sorted(), textAt(bytes, at)];
+    const list = sorted();
+    const text = textAt(bytes, at);
     return hasEqual(list, (each) => compareText(text, textOf(each)));
   };
 }

@@ -30,7 +30,8 @@ export function sizeTest(size: number): ValueTest {
 
 /** The sign of the rest is that of the value; fractions are cut off before. */
 export function modTest({ by, rest }: { readonly by: bigint; readonly rest: bigint }): ValueTest {
-  const [smallBy, smallRest] = [Number(by), Number(rest)];
+  const smallBy = Number(by);
+  const smallRest = Number(rest);
   const isSmall = Number.isSafeInteger(smallBy) && Number.isSafeInteger(smallRest);
   return (bytes, type, at) => {
     if (isSmall && type === bsonTypes.int32) return int32At(bytes, at) % smallBy === smallRest;

@@ -16,7 +16,8 @@ export interface TakenStart {
 export function takeStart(stages: readonly StageSpec[]): TakenStart {
   const filters: BsonDocument[] = [];
   let sort: BsonDocument | undefined;
-  let [skip, limit] = [0, Number.POSITIVE_INFINITY];
+  let skip = 0;
+  let limit = Number.POSITIVE_INFINITY;
   let count = 0;
   for (const { name, argument } of stages) {
     const isWhole = skip === 0 && limit === Number.POSITIVE_INFINITY;

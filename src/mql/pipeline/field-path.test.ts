@@ -51,7 +51,8 @@ test("values at paths are read and set in BSON as in values", () => {
 });
 
 test("withDocumentsAt() puts an array of documents of both forms into one", () => {
-  const [a, b] = [parseExtendedDocument(`{"x":1}`), parseExtendedDocument(`{"y":[2]}`)];
+  const a = parseExtendedDocument(`{"x":1}`);
+  const b = parseExtendedDocument(`{"y":[2]}`);
   const document = parseExtendedDocument(`{"a":1,"b":2}`);
   for (const form of [document, encodeDocument(document)]) {
     const results = ["a", "c", "c.d"].map((path) => {

@@ -10,7 +10,8 @@ export function fieldPicker(names: Iterable<string>): (bytes: Buffer) => Buffer 
   const ranges: number[] = new Array(2 * keys.length).fill(0);
   return (bytes) => {
     const elements = new Elements(bytes);
-    let [found, size] = [0, 5];
+    let found = 0;
+    let size = 5;
     while (found < keys.length && elements.next()) {
       if (!keys.some((key) => elements.isNamed(key))) continue;
       ranges[2 * found] = elements.nameAt - 1;

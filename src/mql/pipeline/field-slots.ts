@@ -76,7 +76,8 @@ export class FieldSlots {
   raw(slot: number): RawValue | undefined {
     const type = this.#types[slot] as number;
     if (this.#document !== undefined || type === MISSING) return undefined;
-    const [at, end] = [this.#starts[slot] as number, this.#ends[slot] as number];
+    const at = this.#starts[slot] as number;
+    const end = this.#ends[slot] as number;
     return { bytes: this.#bytes, type, at, end };
   }
 
@@ -84,7 +85,8 @@ export class FieldSlots {
     if (this.#document !== undefined) return this.#document.get(this.#names[slot] as string);
     const type = this.#types[slot] as number;
     if (type === MISSING) return undefined;
-    const [bytes, at] = [this.#bytes, this.#starts[slot] as number];
+    const bytes = this.#bytes;
+    const at = this.#starts[slot] as number;
     if (type === bsonTypes.int32) return int32At(bytes, at);
     if (type === bsonTypes.double) return doubleOf(bytes.readDoubleLE(at));
     return readValue({ bytes, type, at, end: this.#ends[slot] as number });

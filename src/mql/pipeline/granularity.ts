@@ -85,7 +85,8 @@ function rounding(round: (value: number) => number): (value: BsonNumber) => Bson
 }
 
 function roundUp(value: number, digits: readonly number[]): number {
-  const [first, last] = [digits[0] as number, digits.at(-1) as number];
+  const first = digits[0] as number;
+  const last = digits.at(-1) as number;
   let power = 1;
   while (value >= last * power) power *= 10;
   while (value < first * power) {
@@ -97,7 +98,8 @@ function roundUp(value: number, digits: readonly number[]): number {
 }
 
 function roundDown(value: number, digits: readonly number[]): number {
-  const [first, last] = [digits[0] as number, digits.at(-1) as number];
+  const first = digits[0] as number;
+  const last = digits.at(-1) as number;
   let power = 1;
   while (value <= first * power) power /= 10;
   while (value > last * power) {

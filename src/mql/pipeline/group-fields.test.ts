@@ -16,7 +16,8 @@ test("GroupFields accumulates plain fields, constants and expressions", () => {
     "f":{"$first":"$b"}}`;
   const fields = new GroupFields(parseExtendedDocument(spec), context, "k");
   assert.deepEqual([...(fields.reads ?? [])].sort(), ["a", "b"]);
-  const [slots, values] = [fields.slots(), fields.create()];
+  const slots = fields.slots();
+  const values = fields.create();
   let held = 0;
   for (const text of [`{"a":1,"k":1}`, `{"b":"x","a":2.5}`]) {
     const document = parseExtendedDocument(text);

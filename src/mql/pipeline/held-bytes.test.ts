@@ -35,7 +35,8 @@ test("stages that collect documents count them for all queries until they end", 
   const sources = { find: () => foreign };
   for (const stage of stages) {
     for (const wanted of [1, Number.POSITIVE_INFINITY]) {
-      let [held, most] = [0, 0];
+      let held = 0;
+      let most = 0;
       const memory = {
         hold: (bytes: number) => (most = Math.max(most, (held += bytes))),
         release: (bytes: number) => (held -= bytes),

@@ -27,7 +27,8 @@ export function* joinValuesInSteps(document: MqlDocument, path: FieldPath): Work
 }
 
 function collect(start: BsonValue | undefined, path: FieldPath, into: BsonValue[]): void {
-  let [value, depth] = [start, 0];
+  let value = start;
+  let depth = 0;
   // A number is a place in an array.
   while (isArray(value) && depth < path.length && isPlace(path[depth] as string)) {
     value = value[Number(path[depth])];

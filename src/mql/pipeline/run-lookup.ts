@@ -131,7 +131,8 @@ function* joined(
   lookup: Lookup,
   places: Places,
 ): Steps<MqlDocument> {
-  let [size, bytes] = [1, 0];
+  let size = 1;
+  let bytes = 0;
   let batch: MqlDocument[] = [];
   for (const document of documents) {
     if (document === undefined) {
@@ -143,7 +144,8 @@ function* joined(
     if (batch.length < size && bytes < BATCH_BYTES_MAX) continue;
     yield* joinedBatch(batch, lookup, places);
     size = Math.min(2 * size, BATCH_MAX);
-    [batch, bytes] = [[], 0];
+    batch = [];
+    bytes = 0;
   }
   if (batch.length > 0) yield* joinedBatch(batch, lookup, places);
 }

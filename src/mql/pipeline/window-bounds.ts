@@ -103,7 +103,8 @@ function documentsRule(
 ): WindowRule {
   if (lower === "unbounded" && upper === "unbounded") return wholePartition;
   if (sortBy.length === 0) throw mqlError(5339901, "Document-based bounds require a sortBy");
-  const [before, behind] = [Number(lower), Number(upper)];
+  const before = Number(lower);
+  const behind = Number(upper);
   return (_, count) => (at) => {
     const start = lower === "unbounded" ? 0 : Math.min(Math.max(0, at + before), count);
     const end = upper === "unbounded" ? count : Math.min(Math.max(0, at + behind + 1), count);

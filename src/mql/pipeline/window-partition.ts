@@ -111,7 +111,8 @@ export class WindowPartition {
   }
 
   #run(output: WindowOutput, at: number): Steps<BsonValue> {
-    const [sortValues, ties] = [this.#sortValues, this.#ties];
+    const sortValues = this.#sortValues;
+    const ties = this.#ties;
     const columns = this.#columns[at] as readonly Column[];
     return output.run({
       count: ties.length,

@@ -26,18 +26,25 @@ export function* accumulatedValues(
   const moving = createSliding() && new MovingWindow(createSliding as () => Sliding, inputAt);
   // As long as a window only grows, documents are added to this one.
   let accumulator = rule.create();
-  let [from, to] = [0, 0];
-  let [lastStart, lastEnd] = [-1, -1];
+  let from = 0;
+  let to = 0;
+  let lastStart = -1;
+  let lastEnd = -1;
   let result: BsonValue | undefined;
   for (let index = 0; index < count; index++) {
     const [start, end] = windowOf(index);
     if (start !== lastStart || end !== lastEnd) {
-      [lastStart, lastEnd] = [start, end];
+      lastStart = start;
+      lastEnd = end;
       const isLong = moving !== undefined && start !== from && end - start > LONG_WINDOW;
       result = isLong ? yield* moving.moveTo(start, end) : undefined;
     }
     if (result === undefined) {
-      if (start !== from || end < to) [accumulator, from, to] = [rule.create(), start, start];
+      if (start !== from || end < to) {
+        accumulator = rule.create();
+        from = start;
+        to = start;
+      }
       for (; to < end; to++) {
         const steps = accumulator.isFull ? undefined : addOrSteps(accumulator, inputAt(to));
         if (steps !== undefined) yield* steps;
@@ -71,7 +78,9 @@ class MovingWindow {
     // Taking out doubles is not exact, so that after a while it begins anew, too.
     if (!isUsable || this.#removed > end - start) {
       this.#content = this.#create();
-      [this.#start, this.#end, this.#removed] = [start, start, 0];
+      this.#start = start;
+      this.#end = start;
+      this.#removed = 0;
     }
     const content = this.#content;
     while (this.#end < end || this.#start < start) {

@@ -75,7 +75,8 @@ export function requiredText(node: PatternNode): string {
   if (node.kind === "char") return node.text ?? "";
   const isOptional = node.kind === "repeat" ? node.min === 0 : node.kind === "choice";
   if (isOptional || (node.kind === "look" && node.isNegative)) return "";
-  let [longest, run] = ["", ""];
+  let longest = "";
+  let run = "";
   for (const child of childrenOf(node)) {
     run = child.kind === "char" && child.text !== undefined ? run + child.text : "";
     const text = run === "" ? requiredText(child) : run;

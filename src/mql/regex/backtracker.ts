@@ -87,7 +87,8 @@ export class Backtracker {
 
   /** The registers of the first match from a position on. Throws if it takes too long. */
   *find(from: number): Working<readonly number[] | undefined> {
-    const [subject, registers] = [this.#subject, this.#registers];
+    const subject = this.#subject;
+    const registers = this.#registers;
     const { bytes, end } = subject;
     const { first, isAnchored, run } = this.#program;
     registers.fill(-1);

@@ -52,7 +52,8 @@ export function inRanges(given: readonly Range[]): CharTest {
     else bounds.push(first, last + 1);
   }
   return (point) => {
-    let [low, high] = [0, bounds.length];
+    let low = 0;
+    let high = bounds.length;
     while (low < high) {
       const middle = (low + high) >> 1;
       if ((bounds[middle] as number) <= point) low = middle + 1;

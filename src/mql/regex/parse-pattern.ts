@@ -46,7 +46,8 @@ class PatternParser {
     reader.isUnicode = reader.match(/(?:\(\*(?:UCP|UTF8?)\))*/y)?.[0].includes("UCP") === true;
     const root = this.#choice();
     if (!reader.isAtEnd) throw invalidPattern("unmatched closing parenthesis");
-    const [names, groupCount] = [this.#names, this.#groupCount];
+    const names = this.#names;
+    const groupCount = this.#groupCount;
     const isDangling = (node: PatternNode): boolean => {
       if (node.kind !== "reference") return false;
       const { group } = node;

@@ -198,7 +198,8 @@ class Compiler {
 
   /** Makes the split at `at` choose between the body and what is emitted next. */
   #branch(at: number, body: number, greed: Greed): void {
-    const [split, end] = [this.code[at] as Instruction, this.code.length];
+    const split = this.code[at] as Instruction;
+    const end = this.code.length;
     [split.target, split.other] = greed === "lazy" ? [end, body] : [body, end];
   }
 

@@ -94,7 +94,8 @@ class Difference {
 
 /** False: the difference is not smaller than what is there afterwards. */
 function compareDocuments(before: RawValue, after: RawValue, difference: Difference): boolean {
-  const [old, current] = [new Elements(before.bytes, before.at), elementsAt(after)];
+  const old = new Elements(before.bytes, before.at);
+  const current = elementsAt(after);
   let hasOld = old.next();
   let hasCurrent = current.next();
   while (hasOld && hasCurrent) {
@@ -121,7 +122,8 @@ function elementsAt({ bytes, at }: RawValue): Elements {
 }
 
 function compareArrays(before: RawValue, after: RawValue, difference: Difference): boolean {
-  const [old, current] = [elementsAt(before), elementsAt(after)];
+  const old = elementsAt(before);
+  const current = elementsAt(after);
   let hasOld = old.next();
   let index = 0;
   for (; current.next(); index++) {

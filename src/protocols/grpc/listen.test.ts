@@ -22,7 +22,8 @@ test("listenGrpc answers health checks, until it drains", async (t) => {
   const stream = caller.stream("EventService", "Subscribe");
   stream.write({ topic: "t" });
   await until(() => events.encodedSubscriptions.length > 0);
-  const [draining, ended] = [nextOf(watch), once(stream, "error")];
+  const draining = nextOf(watch);
+  const ended = once(stream, "error");
   const drained = listener.drain();
   assert.equal((await draining)["status"], "NOT_SERVING");
   const [end] = await ended;

@@ -13,7 +13,9 @@ import { listenGrpc } from "./listen.ts";
 
 /** Two databases, so that it shows which one has answered. */
 async function served(t: TestContext) {
-  const [own, other, clock] = [await open(":memory:"), await open(":memory:"), new RealClock()];
+  const own = await open(":memory:");
+  const other = await open(":memory:");
+  const clock = new RealClock();
   const at = { address: "127.0.0.1:0", clock };
   const meta = await listenGrpc({ ...at, engine: other });
   const state = { isDown: false };

@@ -40,12 +40,14 @@ export class RelayedCalls {
   readonly #peers = new Map<string, Peer>();
 
   constructor(route: MetaRoute, live: LiveCalls) {
-    [this.#route, this.#live] = [route, live];
+    this.#route = route;
+    this.#live = live;
   }
 
   /** To be told each connection before its first call. */
   connected(socket: ClientSocket): void {
-    const [name, peer] = [`${socket.remoteAddress}:${socket.remotePort}`, { socket } as Peer];
+    const name = `${socket.remoteAddress}:${socket.remotePort}`;
+    const peer = { socket } as Peer;
     this.#peers.set(name, peer);
     socket.once("close", () => {
       if (this.#peers.get(name) === peer) this.#peers.delete(name);
@@ -131,7 +133,8 @@ function passAnswers(request: ClientHttp2Stream, call: Call): void {
 
 function end(call: Call, trailers: Readonly<Record<string, unknown>>): void {
   if (call.cancelled || call.writableEnded) return;
-  const [code, metadata] = [Number(trailers["grpc-status"]), metadataOf(trailers)];
+  const code = Number(trailers["grpc-status"]);
+  const metadata = metadataOf(trailers);
   if (code === status.OK) return void call.end(metadata);
   const failure = { code, details: decodeURI(String(trailers["grpc-message"] ?? "")), metadata };
   return failCall(call, failure);
@@ -144,7 +147,9 @@ function metadataOf(headers: Readonly<Record<string, unknown>>): Metadata {
 
 /** Returns what takes the bytes of a stream, in any pieces. */
 function messageReader(onMessage: (message: Buffer) => void): (piece: Buffer) => void {
-  let [pieces, length, needed] = [[] as Buffer[], 0, HEADER_BYTES];
+  let pieces: Buffer[] = [];
+  let length = 0;
+  let needed = HEADER_BYTES;
   return (piece) => {
     pieces.push(piece);
     if ((length += piece.length) < needed) return;
@@ -155,6 +160,7 @@ function messageReader(onMessage: (message: Buffer) => void): (piece: Buffer) =>
       onMessage(bytes.subarray(HEADER_BYTES, needed));
       bytes = bytes.subarray(needed);
     }
-    [pieces, length] = [bytes.length === 0 ? [] : [bytes], bytes.length];
+    pieces = bytes.length === 0 ? [] : [bytes];
+    length = bytes.length;
   };
 }

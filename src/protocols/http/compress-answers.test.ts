@@ -6,7 +6,8 @@ import { wholeServer } from "../../../test/support/whole-server.ts";
 
 test("long answers are compressed for those who take it; short ones and streams not", async (t) => {
   const { http } = await wholeServer(t);
-  const [plain, packing] = [new Page(http), new Page(http, { "accept-encoding": "gzip, br" })];
+  const plain = new Page(http);
+  const packing = new Page(http, { "accept-encoding": "gzip, br" });
   await plain.ask("POST /api/v1/topics/t/events", { id: "a", payload: "ä".repeat(10_000) });
   const line = "GET /api/v1/topics/t/events/a";
   const { bytes, headers } = await packing.ask(line);

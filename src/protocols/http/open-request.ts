@@ -130,7 +130,8 @@ class OpenRequest implements Client {
 
   /** The permissions that a request needs until it ends. Streams of time series check their own. */
   get #needs(): ReturnType<typeof consumerRequests> {
-    const [topic, bucket] = [this.#param("topic"), this.#param("bucket")];
+    const topic = this.#param("topic");
+    const bucket = this.#param("bucket");
     if (bucket !== undefined && this.#path.endsWith("/watch")) {
       return documentOperations.watch.needs([], { namespace: this.#namespace, bucket });
     }

@@ -21,7 +21,8 @@ async function named(t: TestContext, name: string) {
 }
 
 test("a front answers what programs send all the time, and passes on the rest", async (t) => {
-  const [meta, front] = [await named(t, "meta"), await named(t, "front")];
+  const meta = await named(t, "meta");
+  const front = await named(t, "front");
   let takesPoints = true;
   const route = {
     connect: async () => connect(meta.port),

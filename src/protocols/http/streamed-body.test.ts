@@ -25,7 +25,8 @@ test("a body that is a stream may take longer than other requests", async () => 
     await once(server, "request");
     return { sent, status: answered.then(([answer]) => answer.resume().statusCode) };
   };
-  const [stream, other] = [await begin("/stream"), await begin("/other")];
+  const stream = await begin("/stream");
+  const other = await begin("/other");
   // Only now, so that the headers of both requests arrive in time on a slow machine.
   server.headersTimeout = server.requestTimeout = 1;
   // The stream began earlier, so its time is over too.

@@ -8,7 +8,8 @@ import type { Fields } from "./request/fields.ts";
 
 /** The options of a collection that is to be capped; undefined: it is not. */
 export function cappedOptions(args: Fields): BsonDocument | undefined {
-  const [size, max] = [args.count("size"), args.count("max")];
+  const size = args.count("size");
+  const max = args.count("max");
   if (args.flag("capped") === true) {
     if (size !== undefined && size > 0) return documentOf({ capped: true, size, max });
     throw mqlError("InvalidOptions", "the 'size' field is required when 'capped' is true");
@@ -20,7 +21,8 @@ export function cappedOptions(args: Fields): BsonDocument | undefined {
 
 /** The limits that collMod changes. They apply from the next insert on. */
 export function changedLimits(options: BucketOptions, args: Fields): BsonDocument {
-  const [size, max] = [args.count("cappedSize"), args.count("cappedMax")];
+  const size = args.count("cappedSize");
+  const max = args.count("cappedMax");
   const changed = documentOf({ size, max });
   if (changed.size > 0 && cappedLimits(options) === undefined) {
     throw mqlError("InvalidOptions", "Collection must be capped to set cappedSize or cappedMax");

@@ -19,5 +19,9 @@ export function restoreState(client: MongoClient, { user, metadata }: ClientStat
   client.server.leader?.refresh("keys");
   const account = client.server.engine.users.find(user);
   if (account?.access.state.isOn !== true) client.end();
-  else [client.account, client.isLoggedIn, client.hasProved] = [account, true, true];
+  else {
+    client.account = account;
+    client.isLoggedIn = true;
+    client.hasProved = true;
+  }
 }

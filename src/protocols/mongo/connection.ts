@@ -236,7 +236,8 @@ export class MongoConnection implements ClientConnection {
     try {
       const plain = await decompress(message, this.#reader.bytesMax);
       if (this.#isGone) return;
-      const [read, isCompressed] = [readMessage(plain), wantsCompressed(message)];
+      const read = readMessage(plain);
+      const isCompressed = wantsCompressed(message);
       if (plain.length > SMALL_BYTES) await this.#doLarge(read, isCompressed);
       else await this.#answer(read, isCompressed);
     } catch (error) {

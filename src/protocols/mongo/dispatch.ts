@@ -305,7 +305,8 @@ function perform(call: Call, command: MongoCommand): MaybePromise<Done> {
   checkAccess(call, command.name, operations);
   checkConcerns(args);
   const { name } = command;
-  const [database, collection] = [args.database, collectionOf(args)];
+  const database = args.database;
+  const collection = collectionOf(args);
   client.running = { name, database, collection, writes, since: server.clock.monotonic() };
   const { limits } = server.engine;
   if (limits?.isOn === true) admitCall(call, { command, operations }, limits);

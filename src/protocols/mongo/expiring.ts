@@ -27,7 +27,8 @@ export interface ExpiringOptions {
 export function expiringOptions(args: Fields): ExpiringOptions {
   const timeseries = args.document("timeseries");
   const expireAfterSeconds = args.count("expireAfterSeconds");
-  let [timeField, shown] = ["_id", timeseries];
+  let timeField = "_id";
+  let shown = timeseries;
   if (timeseries !== undefined) {
     const fields = Fields.of("create.timeseries", timeseries);
     timeField = fields.text("timeField") ?? fields.missing("timeField");

@@ -129,8 +129,10 @@ export class MongoServer {
   }
 
   get status(): ProcessStatus {
-    const [{ operations, network }, connections] = [this.traffic, this.clients.countOf("mongo")];
-    const [available, memoryBytes] = [this.clientsMax - connections, this.memoryBytes()];
+    const { operations, network } = this.traffic;
+    const connections = this.clients.countOf("mongo");
+    const available = this.clientsMax - connections;
+    const memoryBytes = this.memoryBytes();
     const open = { connections, available, cursors: this.cursors.size, memoryBytes };
     return { operations, network, open };
   }

@@ -91,7 +91,8 @@ export class Relay {
     // This process reports that the cursor of one that has ended is gone.
     if (named !== undefined) return links.to(named) === undefined ? links.own : named;
     if (!onDocuments.has(name) || needsMeta(args)) return META;
-    const [bucket, context] = [args.value(args.name), this.#contextIn(args.database)];
+    const bucket = args.value(args.name);
+    const context = this.#contextIn(args.database);
     const found = typeof bucket === "string" && client.server.documents.findBucket(context, bucket);
     if (!found) return META;
     const [shard = META, other] = found.layout.shards;
@@ -101,7 +102,8 @@ export class Relay {
   }
 
   async #send(process: number, { client, args }: Asked, message: Message): Promise<Buffer> {
-    const [{ links, service }, { id, account, server }] = [this.#link, client];
+    const { links, service } = this.#link;
+    const { id, account, server } = client;
     const { remoteAddress, localAddress, reachedAt } = client.connection;
     const { context } = client.session;
     await context.settled();
@@ -112,7 +114,8 @@ export class Relay {
     if (client.hasWaited) client.cancelWait = () => service.tell(process, "cancel", id);
     const answer = this.#link.run(process, { client: id, user: account.name, ends, message });
     const { name, database } = args;
-    const [collection, since] = [collectionOf(args), server.clock.monotonic()];
+    const collection = collectionOf(args);
+    const since = server.clock.monotonic();
     client.running = { name, database, collection, since, writes: !onlyReads.has(name) };
     client.callContext = context;
     return context.interruptions
@@ -126,7 +129,8 @@ export class Relay {
       return new MongoClient(server, { ...command.ends, ...unused });
     });
     const account = server.engine.users.find(command.user);
-    [guest.isGuest, guest.isLoggedIn] = [true, account !== undefined];
+    guest.isGuest = true;
+    guest.isLoggedIn = account !== undefined;
     if (account !== undefined) guest.account = account;
     return guest;
   }

@@ -14,7 +14,8 @@ test("serverStatus has the operations and bytes that mongostat shows", async (t)
     { find: "c" },
     { serverStatus: 1 },
   ];
-  let [bytesIn, bytesOut] = [0, 0];
+  let bytesIn = 0;
+  let bytesOut = 0;
   for (const command of commands) {
     const message = opMsg({ ...command, $db: "test" });
     socket.send(message);

@@ -19,7 +19,8 @@ test("admitCommand() counts each command of MULTI where it may run", async (t) =
 
 test("admitLogin() refuses a connection too many, which is nobody else's then", async (t) => {
   const { resp, limit, report } = await limitedServer(t);
-  const [first, second] = [await resp(), await resp()];
+  const first = await resp();
+  const second = await resp();
   await first.check("ACL SETUSER ann on nopass +@all ~*", "+OK\r\n");
   await limit("users/ann", { connections: 1 });
   await first.check("AUTH ann any", "+OK\r\n");

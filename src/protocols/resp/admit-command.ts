@@ -69,7 +69,8 @@ export function admitInScript(client: RespClient, command: SentCommand, run: obj
   } = client;
   if (limits?.isOn !== true) return;
   if (freeGroups.has(command.spec.group) || freeNames.has(command.spec.name)) return;
-  const [namespaces, batch] = [[session.namespaceName], batches.get(client) ?? run];
+  const namespaces = [session.namespaceName];
+  const batch = batches.get(client) ?? run;
   limits.admit({ account, namespaces, amounts: amountsOf(command), batch });
 }
 

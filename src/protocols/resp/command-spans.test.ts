@@ -36,7 +36,8 @@ test("each command of a pipeline has a span, without its arguments", async (t) =
 test("a write that is lost is an error", async (t) => {
   const spans = new RecordedSpans(t);
   const { connect, administer, log } = await wholeServer(t);
-  const [client, admin] = [await connect(), await administer()];
+  const client = await connect();
+  const admin = await administer();
   log.hold();
   client.ask("SET a 1");
   await until(async () => (await listed(admin)).some(({ cmd }) => cmd === "set"));
@@ -48,7 +49,8 @@ test("a write that is lost is an error", async (t) => {
 test("EVENT.PUBLISH continues the trace in its META, which the consumer gets", async (t) => {
   const spans = new RecordedSpans(t);
   const { connect } = await wholeServer(t);
-  const [consumer, publisher] = [await connect(), await connect()];
+  const consumer = await connect();
+  const publisher = await connect();
   publisher.ask(`EVENT.PUBLISH t a IN 0 x META traceparent ${caller.traceparent} b c`);
   const span = await spans.ended("EVENT.PUBLISH");
   assert.equal(span.parentSpanContext?.spanId, caller.spanId);

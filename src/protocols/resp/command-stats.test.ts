@@ -16,7 +16,8 @@ test("CommandStats.of(): a time counts for the calls since the last one", () => 
     [4, 9],
     [8192, 10],
   ]);
-  const [half, most] = [counts.percentile(50), counts.percentile(99)];
+  const half = counts.percentile(50);
+  const most = counts.percentile(99);
   assert.ok(half >= 3 && half < 3.3 && most >= 5_000 && most < 5_500, `${half} and ${most} µs`);
 });
 

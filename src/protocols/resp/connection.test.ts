@@ -153,7 +153,8 @@ respScenario(
     await until(() => counts.commands > 0);
     // The server has stopped when it does nothing but these PINGs during several round trips.
     const other = await connect();
-    let [pings, done] = [0, 0];
+    let pings = 0;
+    let done = 0;
     while (done !== counts.commands - pings) {
       done = counts.commands - pings;
       for (let trip = 0; trip < 10; trip++, pings++) await other.check("PING", "+PONG\r\n");

@@ -11,11 +11,9 @@ const queued = "+QUEUED\r\n";
 async function listening(t: TestContext) {
   const database = await respDatabase();
   t.after(() => database.close());
-  const [a, b, ears] = [
-    await database.connect(),
-    await database.connect(),
-    await database.connect(),
-  ];
+  const a = await database.connect();
+  const b = await database.connect();
+  const ears = await database.connect();
   ears.ask("SUBSCRIBE news", "PSUBSCRIBE n*", "SSUBSCRIBE shard");
   await ears.match(/:2\r\n(?:.*\r\n){5}:1\r\n$/);
   const heard = async (): Promise<string> => {

@@ -24,7 +24,8 @@ export function keysMissed(
   const { session } = client;
   const read = keysRead(spec, args).map(keyFromBytes);
   if (read.length === 0) return read;
-  const [view, keys] = [session.view(), session.keys()];
+  const view = session.view();
+  const keys = session.keys();
   return read.filter((key) => findHeader(view, keys, key) === undefined);
 }
 

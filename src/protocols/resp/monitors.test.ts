@@ -4,7 +4,8 @@ import { SimulatedShards } from "../../../test/support/simulated-shards.ts";
 
 test("MONITOR shows the commands of all processes, each once", async (t) => {
   const all = await SimulatedShards.start(t, { count: 3 });
-  const [monitor, client] = [all.connect(0), all.connect(1)];
+  const monitor = all.connect(0);
+  const client = all.connect(1);
   const [, b, c] = all.keys();
   await monitor.call("MONITOR");
   for (const command of [`SET ${c} \xff`, `MGET ${b} ${c}`, `GET ${b}`]) await client.call(command);

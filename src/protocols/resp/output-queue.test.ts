@@ -32,7 +32,8 @@ const never = (): Buffer => assert.fail("Nothing was lost");
 
 test("OutputQueue sends what waits for nothing when the turn ends, the rest in order", async () => {
   const { output, sent, told } = fixture();
-  const [first, second] = [pending(), pending()];
+  const first = pending();
+  const second = pending();
   output.add(Buffer.from("a"));
   output.add(Buffer.from("A"));
   assert.equal(sent(), "");

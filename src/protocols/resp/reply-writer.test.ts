@@ -79,7 +79,8 @@ test("ReplyWriter.rewind() forgets what a failed command wrote", () => {
 
 test("ReplySlab is shared in turn: a writer that keeps its part disturbs no other", () => {
   const slab = new ReplySlab();
-  const [one, other] = [new ReplyWriter(slab), new ReplyWriter(slab)];
+  const one = new ReplyWriter(slab);
+  const other = new ReplyWriter(slab);
   one.simple("one");
   other.simple("other");
   const bytes = other.take();

@@ -29,7 +29,8 @@ test("UdpListener writes datagrams together and counts what it drops", async () 
       onDropped: (reason) => dropped.push(reason),
     });
   };
-  const [listener, nowhere] = [await listen("udp"), await listen("none")];
+  const listener = await listen("udp");
+  const nowhere = await listen("none");
   const socket = createSocket("udp4");
   const send = async (text: string, to: UdpListener): Promise<void> => {
     const before = to.counts.datagrams;

@@ -117,7 +117,8 @@ function notA(kind: "CERTIFICATE" | "PRIVATE KEY", { setting, text }: PemFile): 
   const other = kind === "CERTIFICATE" ? "PRIVATE KEY" : "CERTIFICATE";
   const isOther = text.includes(`${other}-----`);
   if (isOther && !setting.endsWith("tls-ca")) {
-    const [has, lacks] = [other.toLowerCase(), kind.toLowerCase()];
+    const has = other.toLowerCase();
+    const lacks = kind.toLowerCase();
     return `it has a ${has} and no ${lacks}: are certificate and key swapped?`;
   }
   return `expected PEM, which has a line -----BEGIN ${kind}-----`;

@@ -41,7 +41,8 @@ test("serverConfig: files for TLS to the cluster need the cluster, and each othe
   const node = { "node-id": "n1", cluster: "tls://a,b" };
   const { servers, tls } = configOf(node).cluster ?? {};
   assert.deepEqual([servers, tls], [["tls://a", "b"], {}]);
-  const [cert, key] = [{ "cluster-tls-cert": "c" }, { "cluster-tls-key": "k" }];
+  const cert = { "cluster-tls-cert": "c" };
+  const key = { "cluster-tls-key": "k" };
   const whole = { ...node, cluster: "a", "cluster-tls-ca": "ca", ...cert, ...key };
   assert.deepEqual(configOf(whole).cluster?.tls, { ca: "ca", cert: "c", key: "k" });
   assert.throws(() => configOf({ ...node, ...cert }), /-cert c: .* with --cluster-tls-key$/);

@@ -288,7 +288,8 @@ export class ServerMetrics implements EngineMetrics {
 
   /** All metrics; `source` provides the gauges. */
   async text(source: StatsSource): Promise<{ contentType: string; text: string }> {
-    const [own, shards] = [await source.stats(), await this.#shards()];
+    const own = await source.stats();
+    const shards = await this.#shards();
     // Alerts on it are for the whole database.
     const isReadOnly = shards.some(({ figures }) => figures?.notWritable !== undefined);
     const stats = isReadOnly ? { ...own, readOnly: 1 } : own;

@@ -12,8 +12,10 @@ function taker() {
 }
 
 test("a client that a process refuses, ignores or takes to its end goes to another", async (t) => {
-  const [frozen, awake] = [taker(), taker()];
-  let [takers, asked] = [[frozen, awake], 0];
+  const frozen = taker();
+  const awake = taker();
+  let takers = [frozen, awake];
+  let asked = 0;
   const ports = new ClientPorts(() => (asked++, takers));
   await ports.listen({ http: { host: "127.0.0.1", port: 0 } });
   t.after(() => ports.close());

@@ -13,7 +13,8 @@ export function startKeepers(
   node: OpenNode,
   { clock, log, config }: Pick<ListenContext, "clock" | "log" | "config">,
 ): Pick<ControlParts, "leaders" | "replicas"> {
-  const [process, { replaceAfterMs }] = [must(node.process), must(config.cluster)];
+  const process = must(node.process);
+  const { replaceAfterMs } = must(config.cluster);
   void keepStreams({
     clock,
     replaceAfterMs,

@@ -45,7 +45,8 @@ export class FrontReports {
   #timer: Timer | undefined;
 
   constructor(links: Links, clock: Clock) {
-    [this.#links, this.#clock] = [links, clock];
+    this.#links = links;
+    this.#clock = clock;
     this.#service = links.offer<Calls>("fronts", {
       served: (_from, report) => this.#receivers && replay(report, this.#receivers),
       connections: () => {

@@ -185,7 +185,8 @@ export class ShardProcess {
   async #startOtherOfNode(cluster: ClusterConfig): Promise<Stop> {
     const { openShardNode } = await import("./shard-node.ts");
     await loadProtocols(this.#config);
-    const [{ shard }, config] = [this.#place, this.#config];
+    const { shard } = this.#place;
+    const config = this.#config;
     const serve = (engine: Engine, node: OpenNode) => this.#serveClients(engine, node);
     const serveCopy = this.#serveCopy;
     const node = await openShardNode({ ...this.#parts, shard, config, cluster, serve, serveCopy });
@@ -229,7 +230,8 @@ export class ShardProcess {
   /** For the other shards. */
   async #serveClients(engine: Engine, node?: OpenNode): Promise<Stop> {
     const { clock, log, tls, settings } = this.#parts;
-    const [config, configNow] = [this.#config, () => settings?.config ?? this.#config];
+    const config = this.#config;
+    const configNow = () => settings?.config ?? this.#config;
     engine.changeSettings(configNow().engine);
     const ignoreReloads = settings?.onChange((now) => engine.changeSettings(now.engine));
     engine.limits.start();
@@ -237,7 +239,8 @@ export class ShardProcess {
     const context = { engine, clock, log, clients, config, configNow, tls };
     const resp = { ...commandParts(context), tls };
     const served = await this.#serve(engine, resp, node);
-    const [{ resp: address }, openPort] = [this.#place.ports, this.#ports.opener("resp")];
+    const { resp: address } = this.#place.ports;
+    const openPort = this.#ports.opener("resp");
     const shared = {
       routing: served.routing,
       oldReads: served.oldReads,

@@ -41,7 +41,8 @@ export class SharedPorts {
   readonly #continued = { grpc: 0, http: 0, resp: 0, mongo: 0 };
 
   constructor(place: Pick<ShardPlace, "linksDir" | "ports">, clock: Clock) {
-    [this.#place, this.#clock] = [place, clock];
+    this.#place = place;
+    this.#clock = clock;
   }
 
   /** Undefined: the listener is to have a port of its own. */

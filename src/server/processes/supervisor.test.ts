@@ -26,7 +26,8 @@ test("a database is spread, survives its processes, and becomes one shard again"
   process.kill(must(server.shards[0]).pid, "SIGKILL");
   await ready;
   assert.equal(await (await connect(server))("MGET", ...keys), String(keys));
-  const [file, copy] = [join(folder, "backup"), join(folder, "copy")];
+  const file = join(folder, "backup");
+  const copy = join(folder, "copy");
   assert.equal((await runCommand(["backup", server.url(""), file])).code, 0);
   assert.equal((await runCommand(["restore", file, join(folder, "restored")])).code, 0);
   assert.equal((await runCommand(["backup", join(folder, "restored"), copy])).code, 0);
@@ -58,7 +59,8 @@ test("shards are added and drained while the server runs, and it remembers them"
   assert.equal((await server.stop()).code, 0);
   assert.ok(existsSync(join(dataDir, "shards/2")));
 
-  const [last, copy] = [join(dataDir, "shards/2"), join(folder, "copy")];
+  const last = join(dataDir, "shards/2");
+  const copy = join(folder, "copy");
   cpSync(last, copy, { recursive: true });
   const again = await start();
   assert.equal(await (await connect(again))("MGET", ...keys), String(keys));

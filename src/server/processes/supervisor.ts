@@ -291,7 +291,8 @@ export class Supervisor {
 
   /** All that have a directory are started: one that the map does not know may have keys. */
   async #findShards(): Promise<number[]> {
-    const [{ dataDir, cluster }, disk] = [this.#config, new RealDisk()];
+    const { dataDir, cluster } = this.#config;
+    const disk = new RealDisk();
     const found = await furtherShards(disk, dataDir);
     if (found.length === 0) return [];
     await refuseHalfDetached(disk, dataDir);

@@ -7,7 +7,9 @@ import { watchChildren } from "./watch-children.ts";
 /** Shard 0 answers, shard 1 does not, and shard 2 is still starting. */
 function watched() {
   const time = new SimulatedClock();
-  const [clock, start, events] = [new NodeClock(time), time.monotonic(), [] as string[]];
+  const clock = new NodeClock(time);
+  const start = time.monotonic();
+  const events: string[] = [];
   const note = (text: string): void => void events.push(`${time.monotonic() - start}: ${text}`);
   const children = [0, 1, 2].map((shard) => ({
     isReady: shard < 2,

@@ -4,7 +4,8 @@ import type { Child } from "./child.ts";
 
 /** Pings without an answer after which a process gets no clients, is reported, and is ended. */
 export const SLOW_PINGS = 2;
-const [REPORTED_PINGS, FATAL_PINGS] = [5, 30];
+const REPORTED_PINGS = 5;
+const FATAL_PINGS = 30;
 const PING_MS = 1_000;
 
 /** Pings are counted, not time: the whole machine may have stood still. */

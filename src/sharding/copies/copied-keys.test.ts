@@ -6,7 +6,8 @@ import { SimulatedShards } from "../../../test/support/simulated-shards.ts";
 
 test("keys and ordered maps are read from the copies, and not written", async (t) => {
   const all = await SimulatedShards.start(t, { count: 3 });
-  const [keys, leader] = [all.keys(), all.engine(0)];
+  const keys = all.keys();
+  const leader = all.engine(0);
   await createMaps(all);
   for (const key of keys) await leader.keys.set(key, "old");
   for (const name of mapNamespaces) await leader.zmap(name).set("k", name);

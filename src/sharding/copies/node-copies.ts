@@ -54,7 +54,8 @@ export class NodeCopies {
     // The timers of a follower's other clock never fire.
     const clock = own.queryClock;
     const links = new Links({ ...options, clock, time, refusal, mayBeAbsent: true });
-    [this.#engine, this.links] = [engine, links];
+    this.#engine = engine;
+    this.links = links;
     this.keys = new CopiedKeys({ ...own, links });
     this.documents = new CopiedDocuments(engine, links);
     this.#topics = new CopiedTopics({ ...own, ...topics, links, isCopy: true });
@@ -83,7 +84,8 @@ export class NodeCopies {
    */
   async show(timeoutMs = defaultDeadlines.timeoutMs): Promise<boolean> {
     this.#engine.refresh();
-    const [{ version, shards }, shares] = [this.keys.map, this.#topics.shares];
+    const { version, shards } = this.keys.map;
+    const shares = this.#topics.shares;
     const shown = shards.map((shard) => {
       return this.#service.call(shard, "show", version, shares.get(shard) ?? []);
     });

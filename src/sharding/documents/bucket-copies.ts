@@ -122,7 +122,8 @@ export class BucketCopies {
 }
 
 function rowsFor(bucket: Bucket, target: number): MovingRows {
-  const [head, layout] = [documentsHead(bucket.id), must(bucket.placement?.move)];
+  const head = documentsHead(bucket.id);
+  const layout = must(bucket.placement?.move);
   return {
     ranges: [head, receiptKind].map((start) => [start, rangeOf(start).end]),
     pieceRows: PIECE_ROWS,

@@ -32,7 +32,8 @@ export class BucketLoads implements UnitKind {
 
   /** Only the meta shard has a placer, and calls the methods. */
   constructor(host: PartsHost, placer: () => BucketPlacer) {
-    [this.#host, this.#placer] = [host, placer];
+    this.#host = host;
+    this.#placer = placer;
     this.#service = host.links.offer<Calls>("bucket loads", {
       take: () => {
         return new Map(
@@ -46,7 +47,8 @@ export class BucketLoads implements UnitKind {
 
   countOn(shard: number): number {
     if (this.#counts !== undefined) return this.#counts[shard] ?? 0;
-    const [{ buckets }, counts]: [BucketPlacer, number[]] = [this.#placer(), []];
+    const { buckets }: BucketPlacer = this.#placer();
+    const counts: number[] = [];
     for (const bucket of buckets) {
       for (const each of placementOf(bucket).shards) counts[each] = (counts[each] ?? 0) + 1;
     }
@@ -59,7 +61,8 @@ export class BucketLoads implements UnitKind {
   }
 
   async measure(seconds: number): Promise<Unit[]> {
-    const [{ routes, links }, placer] = [this.#host, this.#placer()];
+    const { routes, links } = this.#host;
+    const placer = this.#placer();
     this.#counts = undefined;
     if (links.olderNode !== undefined) return [];
     const asked = routes.map.shards.map(async (shard) => {
@@ -83,7 +86,8 @@ export class BucketLoads implements UnitKind {
   }
 
   #noteTransactions(): void {
-    const [all, now] = [this.#transacted, this.#host.clock.monotonic()];
+    const all = this.#transacted;
+    const now = this.#host.clock.monotonic();
     for (const id of this.#host.traffic.takeTransacted()) all.set(id, now);
     for (const [id, at] of all) if (now - at > TRANSACTION_MS) all.delete(id);
   }

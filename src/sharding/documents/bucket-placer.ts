@@ -90,7 +90,8 @@ export class BucketPlacer {
   }
 
   #request(name: BucketName, choose: () => Layout): Promise<void> {
-    const [bucket, layout] = [this.#find(name), choose()];
+    const bucket = this.#find(name);
+    const layout = choose();
     if (bucket === undefined) throw new CronosError("NOT_FOUND", `No bucket '${name.name}'`);
     this.problem = undefined;
     if (!this.isMoving && isSame(placementOf(bucket), layout)) return Promise.resolve();

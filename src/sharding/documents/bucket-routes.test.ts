@@ -43,7 +43,8 @@ test("the library's transactions and bindings write on other shards", async (t) 
   });
   await db.all.until(done);
   for (const each of numbered(6, 6)) {
-    const [payload, at] = [JSON.stringify(each), db.all.time.now()];
+    const payload = JSON.stringify(each);
+    const at = db.all.time.now();
     await db.all.until(engine.events.publish({ topic: "t", id: `e${each["_id"]}`, at, payload }));
   }
   await db.all.time.advance(1_000);
@@ -53,7 +54,8 @@ test("the library's transactions and bindings write on other shards", async (t) 
 test("EXEC does nothing if only the meta shard has no link to a bucket's shard", async (t) => {
   const db = await BucketShards.divided(t, 12);
   await db.move("b", 2);
-  const [client, key] = [db.all.connect(1), db.all.keyOn(1)];
+  const client = db.all.connect(1);
+  const key = db.all.keyOn(1);
   const dial = t.mock.method(db.all.shards(2).links, "dial", () => {});
   db.all.shards(0).links.drop(2);
   const answers = await db.all.until(client.pipeline("MULTI", `INCR ${key}`, add, "EXEC"));
@@ -65,7 +67,8 @@ test("EXEC does nothing if only the meta shard has no link to a bucket's shard",
 test("a binding writes many events in one transaction, and skips those that fail", async (t) => {
   const db = await BucketShards.divided(t, 0);
   await db.move("b", 1);
-  const [engine, at] = [db.all.engine(0), db.all.time.now() + 100];
+  const engine = db.all.engine(0);
+  const at = db.all.time.now() + 100;
   engine.documentBindings.put(engine.openSession().context, {
     name: "in",
     topic: "t",

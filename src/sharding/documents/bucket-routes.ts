@@ -86,7 +86,8 @@ export class BucketRoutes {
   /** Repeats an attempt while it throws bucketAway(). */
   retrying<T>(context: CallContext, name: string, attempt: () => MaybePromise<T>): MaybePromise<T> {
     if (context.isAtomic) return attempt();
-    const [{ transaction }, unsynced] = [context, this.host.batches.unsynced(context)];
+    const { transaction } = context;
+    const unsynced = this.host.batches.unsynced(context);
     if (unsynced !== undefined) return unsynced.then(() => this.retrying(context, name, attempt));
     const again = (error: unknown): Promise<T> => {
       if (!isBucketAway(error)) throw error;
@@ -114,7 +115,8 @@ export class BucketRoutes {
     shard: number,
     call: PartCall<Name>,
   ): MaybePromise<ResultOf<Name>> {
-    const [{ links, held, traffic }, { context, bucket }] = [this.host, target];
+    const { links, held, traffic } = this.host;
+    const { context, bucket } = target;
     const isDirect = context.transaction === undefined ? held.isEmpty : isOnlyOn(bucket, META);
     if (shard !== links.own || !isDirect || call.mode) return this.send(target, shard, call);
     if (this.host.batches.of(context)?.links.size) return this.send(target, shard, call);
@@ -130,7 +132,8 @@ export class BucketRoutes {
     shard: number,
     { name, request, mode, snapshot, staysOnShard, locksNewest }: PartCall<Name>,
   ): Promise<ResultOf<Name>> {
-    const [{ links, clock, batches }, { context, namespace, bucket }] = [this.host, target];
+    const { links, clock, batches } = this.host;
+    const { context, namespace, bucket } = target;
     const batch = batches.of(context);
     const call = {
       name,
@@ -186,7 +189,8 @@ export class BucketRoutes {
     shard: number,
     call: AddressedCall<Name>,
   ): Promise<ResultOf<Name>> {
-    const [{ branches, parts }, own] = [this.host, must(context.transaction)];
+    const { branches, parts } = this.host;
+    const own = must(context.transaction);
     const address = branches.addressOf(context);
     // It began when all buckets were on the meta shard.
     if (address === undefined) throw bucketAway(call.request.bucket);

@@ -114,7 +114,8 @@ export class CatalogCopy {
     const note = (key: Key): void => {
       if (key === watchedKey) rows ??= new Map();
       if (!key.startsWith(definitions.start)) return;
-      const [old, row] = [this.#host.shard.tip.get(key), operation.get(key)];
+      const old = this.#host.shard.tip.get(key);
+      const row = operation.get(key);
       const placed = row !== undefined && isPlaced(row) ? Buffer.from(row) : undefined;
       // The arrays in this shard's part are no reason to disturb the transactions of others.
       if ((!placed && !isPlaced(old)) || isSameDefinition(old, row)) return;
@@ -122,7 +123,10 @@ export class CatalogCopy {
     };
     operation.peek({ put: note, delete: note, deleteRange: () => {} });
     if (rows === undefined) return undefined;
-    if (rows.size > 0) [this.#hasAway, this.wasSent] = [undefined, true];
+    if (rows.size > 0) {
+      this.#hasAway = undefined;
+      this.wasSent = true;
+    }
     const update = { rows, scopes: watchedScopes(operation), isAll: false };
     return () => this.#send(update);
   }
@@ -174,7 +178,8 @@ export class CatalogCopy {
   readonly #store = (tx: Transaction): void => {
     const { parts, links, namespaces } = this.#host;
     const { catalog } = parts.buckets;
-    const [before, after]: [Bucket[], Bucket[]] = [[], []];
+    const before: Bucket[] = [];
+    const after: Bucket[] = [];
     for (const [key, row] of this.#rows) {
       const { namespaceId, name } = readBucketKey(key);
       const own = catalog.find(tx, namespaceId, name);
@@ -195,7 +200,8 @@ export class CatalogCopy {
       // Quotas have not seen these rows, and measure again.
       if (this.#rows.size > 0) namespaces.touch();
       this.#rows.clear();
-      [this.#isStoring, this.#hasAway] = [false, undefined];
+      this.#isStoring = false;
+      this.#hasAway = undefined;
     });
   };
 

@@ -102,7 +102,8 @@ export class ChangeOutbox {
   async #sendBatch(): Promise<void> {
     const { shard } = this.#host;
     const batch: Change[] = [];
-    let [bytes, end] = [0, this.#logged];
+    let bytes = 0;
+    let end = this.#logged;
     for (const [key, row] of shard.tip.range(changeKey(this.#sent), changeKey(end))) {
       if ((bytes += row.length) > BATCH_BYTES && batch.length > 0) {
         end = readChangeKey(key);

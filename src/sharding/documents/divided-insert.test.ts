@@ -15,7 +15,8 @@ test("an ordered insert stores nothing behind a duplicate", async (t) => {
 test("a retried insert is done once, whatever layout its bucket has by then", async (t) => {
   const db = await BucketShards.start(t);
   for (const [round, to] of ["_id", "k", 1, "_id"].entries()) {
-    const [documents, ordered] = [numbered(20, 20 * round), round % 2 === 0];
+    const documents = numbered(20, 20 * round);
+    const ordered = round % 2 === 0;
     const command = { insert: "b", documents, ordered, ...retryable(1, round) };
     await db.run(command, 1);
     await db.move("b", to);

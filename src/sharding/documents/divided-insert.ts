@@ -111,11 +111,15 @@ class DividedInsert {
     target: Target,
     { request, owners }: { readonly request: InsertRequest; readonly owners: readonly number[] },
   ) {
-    [this.#routes, this.#target, this.#request, this.#owners] = [routes, target, request, owners];
+    this.#routes = routes;
+    this.#target = target;
+    this.#request = request;
+    this.#owners = owners;
   }
 
   async run(repeats: ReadonlyMap<number, number>): Promise<InsertResult> {
-    const [{ isAtomic = false, isOrdered = true }, target] = [this.#request, this.#target];
+    const { isAtomic = false, isOrdered = true } = this.#request;
+    const target = this.#target;
     if (isOrdered && !isAtomic) return this.#inOrder();
     if (!isAtomic && repeats.size > 0) {
       const outcomes = await this.#routes.together(target, () => [this.#inRounds(repeats)]);
@@ -149,7 +153,8 @@ class DividedInsert {
 
   async #inOrder(): Promise<InsertResult> {
     const outcomes: Outcome[] = [];
-    let [start, limit] = [0, this.#owners.length];
+    let start = 0;
+    let limit = this.#owners.length;
     let failed: readonly FailedStatement[] = [];
     while (start < limit) {
       const end = this.#stepEnd(start, limit);
@@ -161,8 +166,10 @@ class DividedInsert {
         if (outcomes.at(-1)?.[1].failed.length) return joined(outcomes);
         start = end;
       } catch (error) {
-        if (error instanceof Stopped) [limit, failed] = [error.at.index, [error.at]];
-        else throw start > 0 ? this.#afterSteps(error) : error;
+        if (error instanceof Stopped) {
+          limit = error.at.index;
+          failed = [error.at];
+        } else throw start > 0 ? this.#afterSteps(error) : error;
       }
     }
     return { ...joined(outcomes), failed };
@@ -178,11 +185,13 @@ class DividedInsert {
    * bucket, whose change streams would show the documents of a step shard by shard.
    */
   #stepEnd(start: number, limit: number): number {
-    const [owners, { documents }] = [this.#owners, this.#request];
+    const owners = this.#owners;
+    const { documents } = this.#request;
     const { context, namespace, bucket } = this.#target;
     const history = this.#routes.host.parts.changes.kept(scopeOf(namespace, bucket.name));
     const isOnOne = context.transaction !== undefined || history !== undefined;
-    let [end, bytes] = [start + 1, must(documents[start]).length];
+    let end = start + 1;
+    let bytes = must(documents[start]).length;
     for (; end < limit && end - start < STEP_DOCUMENTS; end++) {
       bytes += must(documents[end]).length;
       if (bytes > STEP_BYTES || (isOnOne && owners[end] !== owners[start])) break;
@@ -217,7 +226,8 @@ class DividedInsert {
 /** The results of the parts, in the order of the request. */
 function joined(outcomes: readonly Outcome[]): InsertResult {
   const ids: (BsonValue | undefined)[] = [];
-  const [failed, repeated]: [FailedStatement[], number[]] = [[], []];
+  const failed: FailedStatement[] = [];
+  const repeated: number[] = [];
   for (const [positions, result] of outcomes) {
     const reported = result.inserted + result.failed.length;
     assert(reported <= positions.length, "A part must report each document at most once");

@@ -31,7 +31,8 @@ test("text, geo and vector searches have the same results after a division", asy
   const fields = [{ type: "vector", path: "v", numDimensions: 2, similarity: "cosine" }];
   const index = { name: "v", type: "vectorSearch", definition: { fields } };
   await db.run({ createSearchIndexes: "b", indexes: [index] });
-  const [score, near] = [{ $meta: "textScore" }, { type: "Point", coordinates: [20.2, 1] }];
+  const score = { $meta: "textScore" };
+  const near = { type: "Point", coordinates: [20.2, 1] };
   const $vectorSearch = { index: "v", path: "v", queryVector: [1, 2], limit: 5, exact: true };
   const byText = { filter: { $text: { $search: "red" } }, sort: { score, _id: 1 } };
   const best = ($meta: string) => {

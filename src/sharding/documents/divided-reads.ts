@@ -49,7 +49,8 @@ export class DividedReads {
 
   /** The shards that can have matching documents; at least one, which also checks the request. */
   shardsOf({ bucket }: Target, request: FindRequest & Partial<ScanRequest>): readonly number[] {
-    const [layout, { filter }] = [placementOf(bucket), request];
+    const layout = placementOf(bucket);
+    const { filter } = request;
     if (layout.shards.length === 1) return layout.shards;
     const spec = request.collation ?? bucket.settings.collation;
     const node = request.node ?? (filter && parseFilter(filter));
@@ -94,7 +95,8 @@ export class DividedReads {
   }
 
   async distinct(target: Target, request: DistinctRequest): Promise<BsonArray> {
-    const [{ parts }, { context, bucket }] = [this.#routes.host, target];
+    const { parts } = this.#routes.host;
+    const { context, bucket } = target;
     const lists = await this.#read(target, "distinct", request);
     function* open(): Steps<Buffer> {
       for (const value of lists.flat()) yield encodeDocument(documentOf({ values: [value] }));

@@ -43,7 +43,8 @@ test("a sorted write does not take a document that another has moved in the orde
 
 test("a write that is interrupted while it looks for its document writes nothing", async (t) => {
   const db = await BucketShards.divided(t, 9);
-  const [{ documents }, session] = [db.all.engine(0), db.all.engine(0).openSession()];
+  const { documents } = db.all.engine(0);
+  const session = db.all.engine(0).openSession();
   const deleted = documents.delete(session.context, {
     bucket: "b",
     filter: new Map(),

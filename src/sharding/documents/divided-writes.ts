@@ -43,7 +43,8 @@ export class DividedWrites {
   readonly #lastTurns = new Map<number, Promise<unknown>>();
 
   constructor(routes: BucketRoutes, reads: DividedReads) {
-    [this.#routes, this.#reads] = [routes, reads];
+    this.#routes = routes;
+    this.#reads = reads;
   }
 
   async update(target: Target, request: UpdateRequest): Promise<UpdateResult> {
@@ -85,7 +86,8 @@ export class DividedWrites {
     call: PartCall<Name>,
     { shards, checkInterrupt }: { shards: readonly number[]; checkInterrupt: () => void },
   ): Promise<ResultOf<Name>> {
-    const [routes, request]: [BucketRoutes, Single] = [this.#routes, call.request];
+    const routes: BucketRoutes = this.#routes;
+    const request: Single = call.request;
     const { bucket, sort, collation, hint, maxTimeMs } = request;
     const options = { bucket, sort, collation, hint, maxTimeMs, let: request.let, limit: 1 };
     const isSorted = sort !== undefined && sort.size > 0;
@@ -170,7 +172,8 @@ export class DividedWrites {
 
   /** An update of one document that changes its shard key is repeated as a transaction. */
   async #send<Name extends SingleName>(target: Target, shard: number, call: PartCall<Name>) {
-    const [routes, { context, bucket }] = [this.#routes, target];
+    const routes = this.#routes;
+    const { context, bucket } = target;
     try {
       return await routes.send(target, shard, call);
     } catch (error) {

@@ -38,7 +38,8 @@ export class FirstWatch {
   readonly #handed = new Map<WatchedScope, Promise<void>>();
 
   constructor(host: PartsHost, outbox: ChangeOutbox) {
-    [this.#host, this.#outbox] = [host, outbox];
+    this.#host = host;
+    this.#outbox = outbox;
     this.#service = host.links.offer<Calls>("first watch", {
       handOver: (_from, scope, bytesMax) => this.#handOver(scope, bytesMax),
       confirm: (_from, scope) => {
@@ -77,7 +78,8 @@ export class FirstWatch {
   }
 
   async #store(scope: WatchedScope, shards: readonly number[]): Promise<number> {
-    const [{ shard, parts }, bytesMax] = [this.#host, BYTES_MAX / shards.length];
+    const { shard, parts } = this.#host;
+    const bytesMax = BYTES_MAX / shards.length;
     // Writes that are in progress, or that follow while the shards answer, count as new.
     const { pendingSince = shard.now + 1 } = parts.changes;
     shard.notBefore(pendingSince);

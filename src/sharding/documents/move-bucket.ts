@@ -74,7 +74,9 @@ class BucketMoveSteps implements MoveSteps<readonly Bucket[]> {
   #drains = 0;
 
   constructor(host: MovesHost, bucket: Bucket, layout: Layout) {
-    [this.#host, this.#bucket, this.#layout] = [host, bucket, layout];
+    this.#host = host;
+    this.#bucket = bucket;
+    this.#layout = layout;
     this.#name = { namespaceId: bucket.namespaceId, name: bucket.name, id: 0 };
     this.#pairs = placementOf(bucket).shards.flatMap((source) => {
       return layout.shards.map((target) => [source, target] as const);
@@ -90,7 +92,8 @@ class BucketMoveSteps implements MoveSteps<readonly Bucket[]> {
       if (bucket.indexes.some(({ state }) => state === "building")) {
         throw new CronosError("UNAVAILABLE", `An index of '${bucket.name}' is being built`);
       }
-      const [id, indexIds] = [takeId(tx), bucket.indexes.map((index) => index.id)];
+      const id = takeId(tx);
+      const indexIds = bucket.indexes.map((index) => index.id);
       for (const _ of indexIds) takeId(tx);
       this.#name = { ...this.#name, id };
       const move = { ...this.#layout, id, indexIds, phase: this.#phase };
@@ -162,7 +165,8 @@ class BucketMoveSteps implements MoveSteps<readonly Bucket[]> {
     if (phase === this.#phase) return;
     assert(this.#phase !== "fenced", "A fenced bucket must not be written again before its switch");
     assert(phase !== "fenced" || this.#phase === "held", "Calls must be held before the fence");
-    [this.#phase, this.#enteredAt] = [phase, this.#host.clock.monotonic()];
+    this.#enteredAt = this.#host.clock.monotonic();
+    this.#phase = phase;
     await executeWithoutQuotas(this.#host.shard, (tx) => {
       const bucket = this.#find(tx);
       const move = bucket?.placement?.move;

@@ -6,7 +6,9 @@ import { BucketShards } from "../../../test/support/spread-buckets.ts";
 test("the progress of an index build covers all shards", async (t) => {
   const db = await BucketShards.divided(t, 30);
   const { builder } = db.all.engine(2).documents.shardParts.parts;
-  const [{ opened, open }, build, engine] = [latch(), builder.build, db.all.engine(0)];
+  const { opened, open } = latch();
+  const build = builder.build;
+  const engine = db.all.engine(0);
   t.mock.method(builder, "build", (id: number) => opened.then(() => build.call(builder, id)));
   const progress = () =>
     engine.documents.listIndexes(engine.openSession().context, "b")[0]?.progress;

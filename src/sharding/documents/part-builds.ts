@@ -38,7 +38,8 @@ export class PartBuilds {
 
   /** For the builder of the meta shard. */
   async build(bucket: Bucket, indexId: number): Promise<void> {
-    const [{ shard, clock, parts }, service] = [this.#host, this.#service];
+    const { shard, clock, parts } = this.#host;
+    const service = this.#service;
     // Then the other shards have the definition.
     await shard.tipDurable();
     const forget = (): void => void this.progress.delete(indexId);

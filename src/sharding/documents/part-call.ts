@@ -67,7 +67,8 @@ function runInMode(
   context: CallContext,
   call: PartCall,
 ): MaybePromise<unknown> {
-  const [{ calls, parts }, { mode, request }] = [host, call];
+  const { calls, parts } = host;
+  const { mode, request } = call;
   if (mode === undefined) return callOn(calls, context, call);
   const place = { buckets: parts.buckets, context, bucket: request.bucket };
   if (mode === "leave") {

@@ -21,7 +21,8 @@ export class PartCursor implements DocumentCursor {
   #isClosed = false;
 
   constructor(first: PartBatch, source: Source) {
-    [this.#batch, this.#source] = [first, source];
+    this.#batch = first;
+    this.#source = source;
   }
 
   get isExhausted(): boolean {
@@ -43,7 +44,8 @@ export class PartCursor implements DocumentCursor {
       const document = this.#batch.documents[this.#at];
       if (document === undefined) {
         return this.#source.more().then((batch) => {
-          [this.#batch, this.#at] = [batch, 0];
+          this.#batch = batch;
+          this.#at = 0;
           return this.#fill(taken, count, left);
         });
       }

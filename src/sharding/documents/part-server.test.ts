@@ -11,7 +11,8 @@ import {
 test("a cursor keeps its state over a move, and fails when its shard restarts", async (t) => {
   const db = await BucketShards.divided(t, 900);
   const open = async () => cursorIdOf(await db.run({ find: "b", batchSize: 2 }));
-  const [kept, lost] = [await open(), await open()];
+  const kept = await open();
+  const lost = await open();
   await db.move("b", 1);
   assert.deepEqual(batchOf(await db.run({ getMore: kept, collection: "b" })), numbered(898, 2));
   await db.all.restart(2);
@@ -34,7 +35,8 @@ test("with a batchSize of 0, no shard reads before getMore", async (t) => {
 
 test("a query fails if it is interrupted while its shards answer", async (t) => {
   const db = await BucketShards.divided(t, 9);
-  const [{ documents }, session] = [db.all.engine(0), db.all.engine(0).openSession()];
+  const { documents } = db.all.engine(0);
+  const session = db.all.engine(0).openSession();
   const found = documents.find(session.context, { bucket: "b" });
   session.context.interruptions.interrupt();
   await assert.rejects(db.all.until(Promise.resolve(found)), /interrupted/);

@@ -105,8 +105,12 @@ export class PartServer {
     call: AddressedCall<Name>,
     context: CallContext,
   ): Promise<ResultOf<Name>> {
-    const [{ links }, service, { interruptions }] = [this.#host, this.#service, context];
-    const [link, id, isOwn] = [links.to(shard), ++this.#lastId, shard === links.own];
+    const { links } = this.#host;
+    const service = this.#service;
+    const { interruptions } = context;
+    const link = links.to(shard);
+    const id = ++this.#lastId;
+    const isOwn = shard === links.own;
     let isInterrupted = false;
     const interrupt = (): void => {
       isInterrupted = true;
@@ -204,7 +208,8 @@ export class PartServer {
     // An insert waits by itself, and only for the rows that it writes.
     const readsNewest = context.transaction === undefined && !context.hasSnapshot;
     if (!held.isEmpty && readsNewest && call.name !== "insert") {
-      const [rows, { start, end }] = [new RowFootprint(), rangeOf(documentsHead(bucket.id))];
+      const rows = new RowFootprint();
+      const { start, end } = rangeOf(documentsHead(bucket.id));
       rows.reads.deleteRange(start, end);
       if (!held.isFree(rows)) return held.whenFree(rows, () => this.#run(from, context, call));
     }

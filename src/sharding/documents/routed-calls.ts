@@ -54,7 +54,8 @@ export function routedCalls(
     }),
     aggregate: (context, request) => routePipeline({ routes, reads, calls }, context, request),
     distinctResults: (context, request) => {
-      const [{ host }, { path, maxTimeMs }] = [routes, request];
+      const { host } = routes;
+      const { path, maxTimeMs } = request;
       if (!usesOtherShards(host, context, request)) {
         return host.calls.distinctResults(context, request);
       }

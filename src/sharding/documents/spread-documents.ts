@@ -110,7 +110,8 @@ export class SpreadDocuments implements DocumentRouter {
 
   /** On the meta shard: begins a move. Its failure becomes the placer's problem. */
   move(wanted: BucketChange): void {
-    const [{ namespaces, shard }, placer] = [this.#host, must(this.placer)];
+    const { namespaces, shard } = this.#host;
+    const placer = must(this.placer);
     const { id: namespaceId } = namespaces.find(shard.tip, wanted.namespace);
     const name = { namespaceId, name: wanted.bucket };
     const moved =

@@ -83,7 +83,8 @@ export function routePipeline(
   context: CallContext,
   request: Request,
 ): MaybePromise<DocumentCursor> {
-  const [{ routes }, call] = [host, { name: "aggregate", request } as const];
+  const { routes } = host;
+  const call = { name: "aggregate", request } as const;
   const { links, calls, traffic, catalog } = routes.host;
   const named = bucketsInPipeline(request.pipeline);
   return routes.retrying(context, request.bucket, () => {
@@ -133,7 +134,9 @@ class SpreadPipeline implements PipelineSources {
 
   constructor(host: PipelineHost, context: CallContext, request: Request) {
     const { parts } = host.routes.host;
-    [this.#host, this.#context, this.#depth] = [host, context, request.depth ?? 0];
+    this.#host = host;
+    this.#context = context;
+    this.#depth = request.depth ?? 0;
     const { transaction, namespaceName } = context;
     this.#reader = transaction ? context : contextIn(host.routes.host, namespaceName);
     this.#parts = { ...parts, memory: parts.use.memoryOfCursor(request.allowDiskUse) };
@@ -141,7 +144,9 @@ class SpreadPipeline implements PipelineSources {
   }
 
   async run(): Promise<DocumentCursor> {
-    const [parts, context, inputs] = [this.#parts, this.#context, this.#inputs];
+    const parts = this.#parts;
+    const context = this.#context;
+    const inputs = this.#inputs;
     const {
       asked,
       environment,
@@ -161,7 +166,8 @@ class SpreadPipeline implements PipelineSources {
   }
 
   find(from: CollectionName, node: FilterNode = { kind: "always" }): Steps<Buffer> {
-    const [{ calls }, { environment }] = [this.#host, this.#compiled];
+    const { calls } = this.#host;
+    const { environment } = this.#compiled;
     const { context, source } = this.#sourceOf(from);
     const request = { ...this.#options, bucket: source?.bucket?.name ?? "" };
     if (source?.pipeline === undefined) {
@@ -198,10 +204,8 @@ class SpreadPipeline implements PipelineSources {
   }
 
   async #open(): Promise<Steps<Buffer>> {
-    const [{ routes, reads }, { asked, bucket, environment, pipeline }] = [
-      this.#host,
-      this.#compiled,
-    ];
+    const { routes, reads } = this.#host;
+    const { asked, bucket, environment, pipeline } = this.#compiled;
     const target = bucket && routes.find(this.#context, bucket.name);
     if (target === undefined || pipeline.start.kind === "none") {
       return eachBytes(pipeline.run([], this));
@@ -237,7 +241,8 @@ class SpreadPipeline implements PipelineSources {
     end: PipelineEnd,
     documents: readonly Buffer[],
   ): Promise<void> {
-    const [{ routes }, { asked }] = [this.#host, this.#compiled];
+    const { routes } = this.#host;
+    const { asked } = this.#compiled;
     const callFor = (share: readonly Buffer[]): PartCall<"aggregate"> => {
       const $documents = documentOf({ $literal: share.map((each) => readDocument(each)) });
       const pipeline = [documentOf({ $documents }), must(asked.pipeline.at(-1))];
@@ -257,7 +262,8 @@ class SpreadPipeline implements PipelineSources {
 }
 
 function checkMergeFields(layout: Layout, { argument, into }: PipelineEnd): void {
-  const [on, { paths }] = [[argument.get("on") ?? "_id"].flat(), shardKeyOf(layout)];
+  const on = [argument.get("on") ?? "_id"].flat();
+  const { paths } = shardKeyOf(layout);
   if (paths.every((path) => on.includes(path))) return;
   const text = `$merge into '${into.collection}' must have the shard key in 'on'`;
   throw mqlError(51183, `${text}: ${paths.join(", ")}`);

@@ -86,7 +86,8 @@ export class WriteBatches {
    * its shard is about to get another leader.
    */
   turnTo(batch: Batch, shard: number): Promise<void> | undefined {
-    const [{ parts, links }, { lastShard = shard }] = [this.#host, batch];
+    const { parts, links } = this.#host;
+    const { lastShard = shard } = batch;
     const syncOn = (each: number, isLast: boolean): void => {
       const sync = () => (batch.links.has(each) ? this.#sync(batch, each, isLast) : undefined);
       batch.synced = Promise.resolve(batch.synced).then(sync);

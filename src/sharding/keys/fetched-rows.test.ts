@@ -13,7 +13,8 @@ test("FetchedRows completes a long scan in either direction with few fetches", a
   const db = await keysFixture();
   const values = Array.from({ length: 5_000 }, (_, n) => Buffer.from(String(n)));
   db.run((tx, at) => pushElements(tx, at, { key: "k", end: "right", values }));
-  const [{ tip }, name] = [db.shard, db.context().space.header("k")];
+  const { tip } = db.shard;
+  const name = db.context().space.header("k");
   for (const reverse of [false, true]) {
     const scan = (view: ReadView): string[] => {
       const prefix = must(prefixOf(name, must(view.get(name))));

@@ -128,7 +128,8 @@ export class FetchedRows implements ReadView {
 
   *#scan(body: Body, rest: { start: Key; end: Key }, options: RangeOptions): Iterable<Row> {
     const { reverse = false, limit = Number.POSITIVE_INFINITY } = options;
-    let [count, scannedBytes] = [0, 0];
+    let count = 0;
+    let scannedBytes = 0;
     while (rest.start < rest.end && count < limit) {
       const span = spanAt(body, reverse ? rest.end : rest.start, reverse);
       if (span === undefined) {
@@ -136,7 +137,8 @@ export class FetchedRows implements ReadView {
         this.#miss(body, { ...rest, reverse, bytes });
         throw missedRange;
       }
-      const [from, to] = [rowsBefore(span, rest.start), rowsBefore(span, rest.end)];
+      const from = rowsBefore(span, rest.start);
+      const to = rowsBefore(span, rest.end);
       for (let n = 0; n < to - from && count < limit; n++, count++) {
         const row = span.rows[reverse ? to - 1 - n : from + n] as Row;
         scannedBytes += rowBytes(row);
@@ -172,7 +174,8 @@ function spanAt({ spans }: Body, bound: Key, reverse: boolean): Span | undefined
 }
 
 function rowsBefore({ rows }: Span, bound: Key): number {
-  let [low, high] = [0, rows.length];
+  let low = 0;
+  let high = rows.length;
   while (low < high) {
     const middle = (low + high) >>> 1;
     if ((rows[middle] as Row)[0] < bound) low = middle + 1;

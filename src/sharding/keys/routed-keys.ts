@@ -38,7 +38,8 @@ const keysOf = implement<KeysApi, Target, KeyOperation>(keyOperations, (name, op
   assert(operation.reach === "key", "An operation on several keys needs code that merges results");
   return withWaiting(name, ({ run, namespace }: Target, args) => {
     return run(async (coordinator) => {
-      const [key, isWrite] = [keyOf(args[0] as Bytes), operation.writes(args)];
+      const key = keyOf(args[0] as Bytes);
+      const isWrite = operation.writes(args);
       const use = { shard: coordinator.ownerOf(key), namespace, keys: [key], isWrite };
       return coordinator.operate(use, "call", name, args);
     });

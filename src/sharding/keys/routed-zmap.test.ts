@@ -23,8 +23,10 @@ test("the library's ordered maps are those that RESP has, also after a rename", 
 test("a watch ends with a change, with its signal, and when its map moves", async (t) => {
   const all = await SimulatedShards.start(t, { count: 4 });
   await createMaps(all);
-  const [zmap, stop] = [all.engine(0).zmap("m3"), new AbortController()];
-  const [changed, moved] = [zmap.watch("a"), (await clientIn(all, "m3", 1)).call("ZWATCH b")];
+  const zmap = all.engine(0).zmap("m3");
+  const stop = new AbortController();
+  const changed = zmap.watch("a");
+  const moved = (await clientIn(all, "m3", 1)).call("ZWATCH b");
   const stopped = zmap.watch("c", { signal: stop.signal });
   assert.ok(await all.waits(Promise.race([changed, moved, stopped])));
   stop.abort(new Error("Enough"));
@@ -39,7 +41,8 @@ test("a watch ends with a change, with its signal, and when its map moves", asyn
 test("a transaction has a map with documents and events, and one stamp", async (t) => {
   const all = await SimulatedShards.start(t, { count: 4 });
   await createMaps(all);
-  const [client, other] = [await clientIn(all, "m2", 1), await clientIn(all, "m2", 3)];
+  const client = await clientIn(all, "m2", 1);
+  const other = await clientIn(all, "m2", 3);
   await client.call("BUCKET.CREATE b");
   const writes = [stamping("a"), 'BUCKET.INSERT b DOCS {"n":1}', "EVENT.PUBLISH t id IN 0 x"];
   await client.pipeline("BEGIN", "ZGETRANGE x z", ...writes);

@@ -114,7 +114,8 @@ export class KeyPlan {
         isWrite: this.isWrite,
       });
     }
-    const [map, holdsMeta] = [this.#map, this.#holdsMeta];
+    const map = this.#map;
+    const holdsMeta = this.#holdsMeta;
     const claimed = this.#usesBuckets ? map.shards : [];
     const names = this.#topics && { names: this.#topics.names };
     return this.#coordinator.lock(locks, { map, purpose, holdsMeta, claimed, ...names });
@@ -147,7 +148,8 @@ export function together<T>(
   work: () => Promise<T>,
 ): Promise<T> {
   if (!(calls instanceof Coordinator)) return work();
-  const [plan, { session }] = [new KeyPlan(calls), calls.branch];
+  const plan = new KeyPlan(calls);
+  const { session } = calls.branch;
   plan.isWrite = isWrite;
   if (keys === undefined) return plan.addAll().atomically(work);
   if (session.namespaceName !== namespace) session.useNamespace(namespace);

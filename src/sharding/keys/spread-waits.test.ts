@@ -25,7 +25,8 @@ test("BLPOP over shards takes the first ready key, or times out", async (t) => {
 test("waiters on one and on several shards are served in order, unless gone", async (t) => {
   const all = await SimulatedShards.start(t, { count: 3 });
   const [a, b, c] = all.keys();
-  const [several, one] = [`BLPOP ${a} ${b} 0`, `BLPOP ${b} 0`];
+  const several = `BLPOP ${a} ${b} 0`;
+  const one = `BLPOP ${b} 0`;
   const move = `BLMOVE ${b} ${c} LEFT LEFT 0`;
   const { clients, answers } = await block(all, several, several, one, move, several, one);
   clients[0]?.close();
@@ -47,7 +48,9 @@ test("a waiter takes from its first key when a transaction fills several", async
 
 test("waiters follow their slots, and do not delay the move", async (t) => {
   const all = await SimulatedShards.start(t, { count: 3 });
-  const [[a, b, c], [, x, y], client] = [all.keys(), all.keys("x"), all.connect(0)];
+  const [a, b, c] = all.keys();
+  const [, x, y] = all.keys("x");
+  const client = all.connect(0);
   await all.spreadOver(1);
   await client.pipeline(`XADD ${y} 1-1 f old`, `XGROUP CREATE ${y} g $`);
   const lists = [`BLPOP ${c} 0`, `BRPOPLPUSH ${a} ${b} 0`, `BLPOP ${b} ${c} 0`];
@@ -80,7 +83,9 @@ test("a waiter over shards outlives their restarts; a dead process takes nothing
 
 test("CLIENT UNBLOCK and the removal of the namespace end a wait over shards", async (t) => {
   const all = await SimulatedShards.start(t, { count: 3 });
-  const [[, b, c], client, other] = [all.keys(), all.connect(0), all.connect(1)];
+  const [, b, c] = all.keys();
+  const client = all.connect(0);
+  const other = all.connect(1);
   const [id] = await client.pipeline("CLIENT ID", "NAMESPACE CREATE n", "NAMESPACE USE n");
   const cases = [
     [`CLIENT UNBLOCK ${String(id)} ERROR`, /^-UNBLOCKED/],

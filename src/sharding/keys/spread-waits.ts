@@ -109,7 +109,8 @@ export class SpreadWaits {
       wait.isCancelled = true;
       if (!wait.isCommitting) this.#end(wait).resolve(undefined);
     };
-    const [{ timeoutMs }, { clock }] = [request, this.#host];
+    const { timeoutMs } = request;
+    const { clock } = this.#host;
     const timer = Number.isFinite(timeoutMs) ? clock.after(timeoutMs, cancel) : undefined;
     return { result: ended.finally(() => timer?.cancel()) as Promise<T | undefined>, cancel };
   }
@@ -146,7 +147,8 @@ export class SpreadWaits {
   }
 
   #sendWatcher(wait: Wait, shard: number): void {
-    const [keys, { links, clock }] = [wait.watched.get(shard), this.#host];
+    const keys = wait.watched.get(shard);
+    const { links, clock } = this.#host;
     const link = links.to(shard);
     if (keys === undefined || link === undefined || !this.#waits.has(wait.id)) return;
     const {
@@ -164,7 +166,8 @@ export class SpreadWaits {
   }
 
   async #watch(from: number, id: number, watcher: Watcher): Promise<void> {
-    const [{ keys, clock, openSession }, watchers] = [this.#host, this.#watchers[from]];
+    const { keys, clock, openSession } = this.#host;
+    const watchers = this.#watchers[from];
     const session = openSession();
     session.enterNamespace(watcher.namespace);
     const offer = (key: Key): Promise<unknown> => {

@@ -18,7 +18,9 @@ function elementRows(all: SimulatedShards): number[] {
 test("a command over shards fetches only the rows of a large key that it needs", async (t) => {
   const all = await SimulatedShards.start(t, { count: 3 });
   const client = all.connect(0);
-  const [[, list, l2], [, set, s2], [, zset, z2]] = [all.keys("l"), all.keys("s"), all.keys("z")];
+  const [, list, l2] = all.keys("l");
+  const [, set, s2] = all.keys("s");
+  const [, zset, z2] = all.keys("z");
   const scored = members.flatMap((member, n) => [String(n), member]);
   await client.pipeline(["RPUSH", list, ...members], ["SADD", set, ...members]);
   await client.call(["ZADD", zset, ...scored]);
@@ -40,7 +42,8 @@ test("a command over shards fetches only the rows of a large key that it needs",
 
 test("RENAME takes the rows of a collection to the other shard, and leaves none", async (t) => {
   const all = await SimulatedShards.start(t, { count: 3 });
-  const [[a, b, c], client] = [all.keys(), all.connect(0)];
+  const [a, b, c] = all.keys();
+  const client = all.connect(0);
   await client.pipeline(["RPUSH", b, ...members], `SADD ${c} old`, `PEXPIRE ${b} 500`);
   await client.pipeline(`RENAME ${b} ${c}`, `COPY ${c} ${a}`, `RENAME ${a} {${c}}2`);
   assert.deepEqual(elementRows(all), [0, 0, 2 * members.length]);

@@ -163,7 +163,8 @@ export class SpreadWork {
 
   /** Hands the writes to the transaction. `isLast`: it consists of this work, which has ended. */
   async flush({ isLast = false } = {}): Promise<void> {
-    const [coordinator, { found }] = [this.#coordinator, this];
+    const coordinator = this.#coordinator;
+    const { found } = this;
     const byShard = new Map<number, RowWrite[]>();
     const add = (...write: RowWrite): void => {
       const shard = this.#ownerOfRow(write[0]);
@@ -184,11 +185,13 @@ export class SpreadWork {
 
   /** The shards that may have a key. */
   #locate(name: Key): readonly number[] {
-    const [{ map }, { tail }] = [this.#coordinator, readName(name)];
+    const { map } = this.#coordinator;
+    const { tail } = readName(name);
     const key = isLong(tail) ? this.#longKeys.get(tail) : tail;
     if (key === undefined) return map.shards;
     const slot = keySlot(keyToBytes(key));
-    const [owner, source] = [map.ownerOf(slot), map.sourceOf(slot)];
+    const owner = map.ownerOf(slot);
+    const source = map.sourceOf(slot);
     this.found.keys.set(name, key);
     this.#owners.set(name, owner);
     return source === undefined ? [owner] : [owner, source];
@@ -228,7 +231,8 @@ export class SpreadWork {
     tx.peek({ put, delete: () => {}, deleteRange: () => {} });
     for (const [name, header] of headers) {
       if (!this.#owners.has(name)) this.#locate(name);
-      const [prefix, owner] = [prefixOf(name, header), must(this.#owners.get(name))];
+      const prefix = prefixOf(name, header);
+      const owner = must(this.#owners.get(name));
       if (prefix === undefined) continue;
       if ((this.#ownerOfRow(prefix) ?? owner) === owner) {
         this.#owners.set(prefix, owner);
@@ -236,7 +240,8 @@ export class SpreadWork {
       }
       const copy = Buffer.from(header);
       writeCollectionBody(copy, collectionCount(header), this.#session.keys().watcher.newId());
-      const [target, end] = [must(prefixOf(name, copy)), keyAfterPrefix(prefix)];
+      const target = must(prefixOf(name, copy));
+      const end = keyAfterPrefix(prefix);
       this.#owners.set(target, owner);
       const rows = [...tx.range(prefix, end)];
       for (const [row, value] of rows) tx.put(target + row.slice(prefix.length), value);

@@ -36,7 +36,8 @@ for (const [name, between] of Object.entries(ways)) {
 
 test("an older meta shard takes no namespace from the others", async (t) => {
   const all = await SimulatedShards.start(t, { count: 2 });
-  const [storage, copy] = [must(all.storages[0]), await all.copyOf(0)];
+  const storage = must(all.storages[0]);
+  const copy = await all.copyOf(0);
   const commands = ["NAMESPACE USE n", `GET ${all.keyOn(1)}`];
   await all.connect(0).pipeline("NAMESPACE CREATE n", "NAMESPACE USE n", `SET ${all.keyOn(1)} 1`);
   await all.until(all.shards(0).tellEnd());

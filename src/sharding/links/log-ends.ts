@@ -98,7 +98,8 @@ export class LogEnds implements Doorman {
     const { identity, own: theirs, yours, isRefused } = greeting as Greeting;
     // meta-copy.ts refuses those. What they know is about other shards.
     if (areStrangers([links.own, this.#identity], [other, identity])) return true;
-    const [own, heard] = [this.#endFor(other), this.#heardOf(other)];
+    const own = this.#endFor(other);
+    const heard = this.#heardOf(other);
     if (own !== undefined && yours !== undefined && isBefore(own, yours)) {
       return this.#refuseOwn(olderCopy([links.own, own], [other, yours]), other, own);
     }

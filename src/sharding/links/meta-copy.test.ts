@@ -5,7 +5,8 @@ import { must } from "../../base/assert.ts";
 
 test("users and namespaces are in all processes when their change is answered", async (t) => {
   const all = await SimulatedShards.start(t, { count: 3 });
-  const [admin, ann] = [all.connect(1), all.connect(2)];
+  const admin = all.connect(1);
+  const ann = all.connect(2);
   await admin.pipeline("ACL SETUSER ann on nopass +@all ~* ns:shop", "NAMESPACE CREATE shop");
   const [, b] = all.keys();
   const answers = await ann.pipeline("AUTH ann x", "NAMESPACE USE shop", `SET ${b} 1`);

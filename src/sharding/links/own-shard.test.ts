@@ -9,7 +9,9 @@ test("executeWithoutQuotas() waits for a lock, and is refused by no quota then",
   const clock = new SimulatedClock();
   const { engine } = await memoryEngine(clock);
   t.after(() => engine.close());
-  const [{ shard }, locks, row] = [engine.shardParts, new KeyLocks(), "Z\0\0\0\0k"];
+  const { shard } = engine.shardParts;
+  const locks = new KeyLocks();
+  const row = "Z\0\0\0\0k";
   shard.spread = { check: (each) => locks.check(each), copying: () => undefined };
   shard.guard = () => assert.fail("Full");
   const lock = locks.take({ names: undefined, isWrite: false });

@@ -101,7 +101,8 @@ export class MapMover {
   /** On the meta shard: ends the move of the placement, or removes the copies for one given up. */
   async finish(): Promise<void> {
     const { routes, shard } = this.#own;
-    const [{ maps, version }, ahead] = [routes.map, shard.tip.get(aheadKey)];
+    const { maps, version } = routes.map;
+    const ahead = shard.tip.get(aheadKey);
     if (ahead === undefined) return;
     const { shards } = placementIn(ahead);
     const arriving = maps.isMoving ? maps.owners : [];

@@ -71,7 +71,8 @@ test("large collections move in pieces, also if their new owner is killed", asyn
     const { tip } = all.engine(shard).shardParts.shard;
     return [...tip.range(elementKind, keyAfterPrefix(elementKind))].length;
   };
-  const [before, rows] = [await all.until(client.pipeline(...reads)), rowsOn(0)];
+  const before = await all.until(client.pipeline(...reads));
+  const rows = rowsOn(0);
   const moved = all.shards(0).spreadOver(2);
   for (let steps = 0; rowsOn(1) === 0 && steps < 5_000; steps++) await all.time.advance(1);
   assert.deepEqual([rowsOn(1) > 0, ...all.keyCounts()], [true, 4, 0]);

@@ -173,7 +173,8 @@ export class Mover {
       ]);
       await coordinator.lock(locks, { map, purpose: "move" });
       const moved: Moved[] = [];
-      let [count, bytes] = [0, 0];
+      let count = 0;
+      let bytes = 0;
       for (const placed of keys) {
         const header = shard.tip.get(nameOf(placed));
         const each = header && (await this.#copy({ coordinator, owner }, placed, header));
@@ -204,7 +205,8 @@ export class Mover {
     header: Uint8Array,
   ): Promise<Moved> {
     const { tip } = this.#host.shard;
-    const [space, key] = [new Keyspace(placed[0]), placed[1]];
+    const space = new Keyspace(placed[0]);
+    const key = placed[1];
     const copy = copyOf(tip, space, { key, header, bytesMax: STEP_BYTES / 2 });
     const prefix = elementsPrefix(space, key, header);
     const last = { after: copy.fields.at(-1)?.[0], bytesMax: 1 };

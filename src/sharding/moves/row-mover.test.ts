@@ -29,7 +29,8 @@ async function setUp(t: TestContext) {
       },
     );
   };
-  const [source, target] = [moverOf(0), moverOf(1)];
+  const source = moverOf(0);
+  const target = moverOf(1);
   const put = (key: string) => shardOf(0).run((tx) => tx.put(key, Buffer.from("v")));
   for (const key of ["~a", "~b", "~c"]) put(key);
   await all.until(shardOf(0).tipDurable());

@@ -30,12 +30,14 @@ const models = {
 
 for (const [name, { moving, kinds, all }] of Object.entries(models)) {
   test(`the pieces of RowSender add up to a ${name} that is changed meanwhile`, async (t) => {
-    const [source, target] = [await openShard(t), await openShard(t)];
+    const source = await openShard(t);
+    const target = await openShard(t);
     for (const seed of seeds(20)) {
       const random = new SeededRandom(seed);
       const change = (tx: Transaction): void => {
         const prefix = `${kinds[random.below(kinds.length)]}${keyU32(6 + random.below(3))}`;
-        const [key, kind] = [prefix + (10 + random.below(40)), random.below(10)];
+        const key = prefix + (10 + random.below(40));
+        const kind = random.below(10);
         if (kind === 0) tx.deleteRange(key, `${key.slice(0, -1)}a`);
         else if (kind === 1) tx.delete(key);
         else tx.put(key, Buffer.from(String(random.below(1e9))));
@@ -48,7 +50,7 @@ for (const [name, { moving, kinds, all }] of Object.entries(models)) {
       await changes(200);
       const pieceRows = 1 + random.below(5);
       const sender = new RowSender(source, { ...moving, pieceRows });
-      for (let [pieces, isLast] = [0, false]; !isLast; pieces++) {
+      for (let pieces = 0, isLast = false; !isLast; pieces++) {
         // The log is sometimes read later than the rows.
         const earlier = source.durableIndex;
         if (pieces < 30) await changes(random.below(40));

@@ -158,7 +158,8 @@ export class RowSender {
   /** Adds rows that were never sent. Returns the size of the rows that it has read. */
   #scan(rows: PieceRow[]): number {
     const moving = this.#moving;
-    let [count, bytes] = [0, 0];
+    let count = 0;
+    let bytes = 0;
     const isFull = (): boolean => count >= moving.pieceRows || bytes >= PART_BYTES;
     while (this.#unread.length > 0 && !isFull()) {
       const [start, end] = this.#unread[0] as KeyRange;

@@ -18,7 +18,8 @@ test("alignShards() applies each log up to the cut, and no further", async () =>
     const follow = connection.log.follow.bind(connection.log);
     // The leaders go on when the cut is found.
     connection.log.follow = (sequence) => {
-      const [feed, written] = [follow(sequence), node.append(shard, 9)];
+      const feed = follow(sequence);
+      const written = node.append(shard, 9);
       return { next: () => written.then(() => feed.next()), close: () => feed.close() };
     };
     return connection;

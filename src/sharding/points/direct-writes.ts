@@ -155,7 +155,8 @@ export class DirectWrites {
 
   async #teach(source: LineSource): Promise<void> {
     const { writer, shard, spread } = this.#parts;
-    const [lesson, { generation }] = [writer.lessonOf(source), writer];
+    const lesson = writer.lessonOf(source);
+    const { generation } = writer;
     // Ids that are not durable could be given again after a crash.
     await shard.tipDurable().catch(() => {});
     if (generation !== writer.generation) return;
@@ -191,7 +192,8 @@ class BodyReader {
     if (body.isForeign === true) return undefined;
     const lines = this.knownIn(body.generation);
     if (this.#map.version !== body.map.version) this.#map = new SlotMap(body.map);
-    const [map, pacer] = [this.#map, new Pacer(paceOn(clock))];
+    const map = this.#map;
+    const pacer = new Pacer(paceOn(clock));
     const source = { ...body, report: new WriteReport() };
     const parts: (readonly [number, WriteBatch])[] = [];
     for (let from = 0; from < body.bytes.length;) {

@@ -109,7 +109,9 @@ export class PointMover {
   async #copy(what: Copied): Promise<void> {
     const { spread, index } = this.#models;
     let ids: Uint32Array = new Uint32Array();
-    let [generation, next, from] = [-1, 0, TIME_MIN];
+    let generation = -1;
+    let next = 0;
+    let from = TIME_MIN;
     const piece = async (): Promise<boolean> => {
       // Series that are dropped must not be copied: nothing would remove their points.
       if (generation !== index.generation) {
@@ -121,7 +123,8 @@ export class PointMover {
       const seriesIds = ids.subarray(0, PIECE_SERIES);
       const reached = await this.#copyPiece(what, seriesIds, ids[0] === next ? from : TIME_MIN);
       ids = ids.subarray(reached.done);
-      [next, from] = [ids[0] ?? Infinity, reached.from];
+      next = ids[0] ?? Infinity;
+      from = reached.from;
       return ids.length > 0;
     };
     const inTurn = (): Promise<boolean> => spread.outbox.inTurn(piece);

@@ -55,7 +55,8 @@ export function servePoints(parts: PointParts): Service<PointCalls> {
     return answer;
   };
   // A call goes on when its link has ended. It must not be overtaken by those of the next link.
-  const [changes, cleanings] = [new InOrder(), new InOrder()];
+  const changes = new InOrder();
+  const cleanings = new InOrder();
   return links.offer<PointCalls>("points", {
     apply: async (_from, deliveries, end) => {
       await Promise.all(await changes.run(() => apply(deliveries, end, parts)));

@@ -75,7 +75,8 @@ export class CheckedPublishes {
   /** All valid events of the request are of this topic. */
   async publish(topic: TopicPlace, request: PublishCall): Promise<Receipt> {
     const events = eventsOf(request, this.#parts.clock.now());
-    const [items, none] = [itemsOf(events), Promise.resolve()];
+    const items = itemsOf(events);
+    const none = Promise.resolve();
     const needsWhole = events.replace || items.some(({ at }) => events.priority[at] !== 0);
     const lane = this.#lanes.get(topic.id) ?? {
       requests: 0,
@@ -146,7 +147,8 @@ export class CheckedPublishes {
 
   /** By the position of the event; undefined: the topic is on one shard. */
   async #shardsFor(topic: Topic | undefined, job: Job): Promise<Map<number, number> | undefined> {
-    const [homes, { items }] = [topic?.homes, job];
+    const homes = topic?.homes;
+    const { items } = job;
     if (topic === undefined || homes === undefined) return undefined;
     const homeOf = ({ placement }: Item): number => homes[placement % homes.length] ?? META;
     const shards = new Map(items.map((item) => [item.at, homeOf(item)]));

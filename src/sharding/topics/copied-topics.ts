@@ -114,7 +114,8 @@ class CheckedRoutes extends TopicRoutes {
     return super.run(place, async () => {
       const check = this.#checkOf(place.topics());
       // Not one after the other: the places could change in between.
-      const [before, done] = [check(), work()];
+      const before = check();
+      const done = work();
       await Promise.allSettled([before, done]);
       await before.then(check);
       return done;

@@ -107,7 +107,8 @@ export class DecidedChanges {
   }
 
   #settle(tx: Transaction, change: StoredChange & { kind: "settle" }): ChangeResult {
-    const [{ model, shard: views }, { singleIds, outcome }] = [this.#parts, change];
+    const { model, shard: views } = this.#parts;
+    const { singleIds, outcome } = change;
     const isOut = model.dispatcher.open.find(change.deliveryId)?.isSettling === false;
     if (isOut) return applyTopicChange(tx, model, change);
     for (const deliveryId of singleIds ?? [change.deliveryId]) {

@@ -116,7 +116,8 @@ export class DeliveryQueue {
    * one leg. Returns the ids in the order in which the subscriber gets them.
    */
   rearrange(heldIds: readonly string[], homeOf?: (id: string) => number): readonly string[] {
-    const [{ group, credits, handlers = 1 }, held] = [this.#parts.options, new Set(heldIds)];
+    const { group, credits, handlers = 1 } = this.#parts.options;
+    const held = new Set(heldIds);
     const ordered = [...new Set([...(this.#window?.ids ?? []), ...held])].filter((id) =>
       held.has(id),
     );
@@ -187,7 +188,8 @@ export class DeliveryQueue {
   /** Ids of legs that have moved since know only some partitions, as do those of several legs. */
   #passed(resumeId: string | undefined): void {
     if (resumeId === undefined) return;
-    const [before, { key }] = [this.passedId, this.#parts.model.dispatcher.open];
+    const before = this.passedId;
+    const { key } = this.#parts.model.dispatcher.open;
     const isJoined = before !== undefined && this.#hadWindow;
     this.passedId = isJoined ? joinResumeIds(key, before, resumeId) : resumeId;
   }

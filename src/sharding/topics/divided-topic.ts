@@ -64,7 +64,8 @@ export class DividedTopic {
   readonly #parts: DividedParts;
 
   constructor(topic: Topic, parts: DividedParts) {
-    [this.#topic, this.#parts] = [topic, parts];
+    this.#topic = topic;
+    this.#parts = parts;
   }
 
   /** Runs an operation on the shards of the topic, and merges the results as its row says. */
@@ -136,7 +137,8 @@ export class DividedTopic {
   }
 
   async seekGroup(...args: ArgumentsOf<"seekGroup">): Promise<GroupInfo> {
-    const [[name, , { partition, position }], { groups, topicParts }] = [args, this.#parts];
+    const [name, , { partition, position }] = args;
+    const { groups, topicParts } = this.#parts;
     const offset: unknown = Reflect.get(Object(position), "offset");
     if (partition === undefined && Number.isSafeInteger(offset)) {
       const known = await topicParts.call(shardOf(this.#topic), "groups", this.#topic.id);
@@ -170,7 +172,8 @@ export class DividedTopic {
   }
 
   #ensureMeant(name: string): Promise<void> {
-    const [topic, { groups, topicParts }] = [this.#topic, this.#parts];
+    const topic = this.#topic;
+    const { groups, topicParts } = this.#parts;
     return groups.ensure(topic, name, () => {
       return topicParts.call(shardOf(topic), "refuseMistyped", topic.id, name);
     });

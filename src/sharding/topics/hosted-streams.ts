@@ -132,7 +132,8 @@ export class HostedStreams {
   async #subscribe(from: number, ...[place, options]: Parameters<StreamCalls["subscribe"]>) {
     const { id, origin, isShared, namespaceId } = place;
     let subscription: EncodedSubscription | undefined;
-    let [unreadBytes, isGivingBack] = [0, false];
+    let unreadBytes = 0;
+    let isGivingBack = false;
     const over = (...news: News): void => {
       if (this.#hosted.delete(id)) this.#tell(id, ...news);
     };

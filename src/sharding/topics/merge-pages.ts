@@ -25,7 +25,8 @@ export function mergePages<Item, Place extends Ranked>(
     .flatMap(({ items, places }) => items.map((item, at) => ({ item, place: places[at] as Place })))
     .filter(({ place }) => end === undefined || place.rank <= end.rank)
     .sort((a, b) => byRank(a.place, b.place));
-  const [room, limit] = [new PageRoom(), pageLimit(size.limit)];
+  const room = new PageRoom();
+  const limit = pageLimit(size.limit);
   const count = found.findIndex(({ item }, at) => at >= limit || !room.take(size.bytesOf(item)));
   const taken = count < 0 ? found : found.slice(0, count);
   return {

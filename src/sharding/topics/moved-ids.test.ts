@@ -9,7 +9,8 @@ const kinds = { finishTimes: 25, consumed: 26, idCheck: 27, idsKept: 28 };
 
 /** The rows of a kind on each shard, as text. */
 function rowsOf(world: TopicShards, kind: number): string[][] {
-  const [from, to] = [`E${String.fromCharCode(kind)}`, `E${String.fromCharCode(kind + 1)}`];
+  const from = `E${String.fromCharCode(kind)}`;
+  const to = `E${String.fromCharCode(kind + 1)}`;
   return [0, 1, 2].map((shard) => {
     const rows = world.all.engine(shard).shardParts.shard.tip.range(from, to);
     return Array.from(rows, ([key, value]) => key + Buffer.from(value).toString("hex"));

@@ -37,7 +37,9 @@ test("a RESP transaction finds a topic that was created after it was named", asy
 
 test("a topic is on its shard at the first reply, whatever has created it", async (t) => {
   const world = await TopicShards.start(t, { balancer: "new" });
-  const [{ events }, client, moved] = [world, world.all.connect(1), [] as string[]];
+  const { events } = world;
+  const client = world.all.connect(1);
+  const moved: string[] = [];
   world.all.shards(0).loadBalancer.leastLoadedShard = () => 2;
   world.all.shards(0).topics.onMoved = ({ topic }) => moved.push(topic);
   const calls: Record<string, (topic: string) => Promise<unknown>> = {
@@ -62,7 +64,8 @@ for (const seed of seeds(1, 30)) {
     const { random, time } = world.all;
     const soon = () => sleep(time, random.below(8)).then(() => world.eventsAt(random.below(3)));
     for (const topic of "abcdefghi") {
-      const [inbox, events] = [new Inbox(), world.eventsAt(random.below(3))];
+      const inbox = new Inbox();
+      const events = world.eventsAt(random.below(3));
       const publish = async (n: number): Promise<number> => {
         await sleep(time, 2 * n);
         const event = { topic, id: `${n}`, payload: "x", meta: { partition_key: "k" } };

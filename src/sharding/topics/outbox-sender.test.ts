@@ -6,7 +6,8 @@ import { must } from "../../base/assert.ts";
 import { isCronosError } from "../../base/errors.ts";
 import { sleep } from "../../ports/sleep.ts";
 
-const [CHILDREN, topics] = [30, ["a", "b", "join", "dead"]];
+const CHILDREN = 30;
+const topics = ["a", "b", "join", "dead"];
 
 /** Children alternate between the topics a and b. */
 async function started(world: TopicShards, onFailure: "continue" | "cancel-rest" = "continue") {
@@ -53,7 +54,8 @@ for (const seed of seeds(1, 30)) {
     await started(world);
     for (let n = 0; n < CHILDREN; n++) {
       await world.done(endOne(world, n % 2 === 0 ? "a" : "b"));
-      const [topic, shard] = [must(topics[random.below(4)]), random.below(3)];
+      const topic = must(topics[random.below(4)]);
+      const shard = random.below(3);
       if (n % 3 === 0) all.shards(0).moveTopic({ namespace: "global", topic, shard });
       await world.done(sleep(all.time, random.below(15)));
       if (random.below(2) === 0) continue;

@@ -103,7 +103,8 @@ export class OutboxSender {
 
   async #send(): Promise<void> {
     const { host, links } = this.#parts;
-    const [coordinator, found] = [new Coordinator(host, host.openSession()), new FoundLocks()];
+    const coordinator = new Coordinator(host, host.openSession());
+    const found = new FoundLocks();
     const names = new Map([[links.own, { keys: [outboxName], ranges: [] }]]);
     found.topics = { names, ready: async () => links.whenUp(META) };
     try {

@@ -107,7 +107,8 @@ export class PreparedEvents {
   }
 
   #foresee(from: number, request: ChangeRequest): ChangeAnswer {
-    const [{ branch, id }, { shard }] = [this.#branchOf(from, request), this.#parts];
+    const { branch, id } = this.#branchOf(from, request);
+    const { shard } = this.#parts;
     this.#hold(branch, { ...must(request.changes.at(-1)), foreseen: {} });
     const busy = branch.tryClaim();
     if (busy !== undefined) return { id, busy };
@@ -118,7 +119,8 @@ export class PreparedEvents {
 
   #branchOf(from: number, { client }: ChangeRequest) {
     const branch = this.#parts.host.branches.find(from, client);
-    const [transaction, id] = [branch?.session.transaction, branch?.transactionId];
+    const transaction = branch?.session.transaction;
+    const id = branch?.transactionId;
     if (!branch || !transaction || id === undefined) throw voided(processGone);
     return { branch, transaction, id };
   }
@@ -135,13 +137,11 @@ export class PreparedEvents {
 
   /** Throws CONFLICT unless the change belongs on this shard. */
   #topicOf(change: ShardChange): Topic | undefined {
-    const [
-      {
-        model: { catalog },
-        links,
-      },
-      name,
-    ] = [this.#parts, topicNameOf(change)];
+    const {
+      model: { catalog },
+      links,
+    } = this.#parts;
+    const name = topicNameOf(change);
     const named = name === undefined ? undefined : catalog.find(topicRef(change.namespaceId, name));
     const origin = change.kind === "settle" ? claimedOrigin(change.deliveryId) : undefined;
     const topic = origin === undefined ? named : catalog.byId(origin.topicId);

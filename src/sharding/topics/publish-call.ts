@@ -42,28 +42,36 @@ export function topicsOf({ call, args }: PublishCall): readonly unknown[] {
   if (call === "publishBatch") {
     return Array.isArray(args[0]) ? [...new Set(args[0].map((event) => event?.topic))] : [];
   }
-  const [bytes, event] = [asBuffer(args[0]), new FieldReader()];
+  const bytes = asBuffer(args[0]);
+  const event = new FieldReader();
   if (call === "publishEncoded") {
     return [bytes.toString("utf8", ...topicIn(event.over(bytes, 0, bytes.length)))];
   }
-  const [reader, names] = [new FieldReader().over(bytes, 0, bytes.length), new Set<string>()];
-  let [lastStart, lastEnd] = [0, -1];
+  const reader = new FieldReader().over(bytes, 0, bytes.length);
+  const names = new Set<string>();
+  let lastStart = 0;
+  let lastEnd = -1;
   while (reader.next()) {
     if (reader.field !== EVENTS || reader.wireType !== 2) continue;
     const [from, to] = topicIn(event.over(bytes, reader.start, reader.end));
     let isSame = to - from === lastEnd - lastStart;
     for (let k = 0; isSame && from + k < to; k++) isSame = bytes[from + k] === bytes[lastStart + k];
-    [lastStart, lastEnd] = [from, to];
+    lastStart = from;
+    lastEnd = to;
     if (!isSame) names.add(bytes.toString("utf8", from, to));
   }
   return [...names];
 }
 
 function topicIn(event: FieldReader): readonly [start: number, end: number] {
-  let [start, end] = [0, 0];
+  let start = 0;
+  let end = 0;
   try {
     while (event.next()) {
-      if (event.field === TOPIC && event.wireType === 2) [start, end] = [event.start, event.end];
+      if (event.field === TOPIC && event.wireType === 2) {
+        start = event.start;
+        end = event.end;
+      }
     }
   } catch {
     // Whichever shard gets it says what is wrong with it.

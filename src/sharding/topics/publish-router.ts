@@ -44,7 +44,9 @@ export class PublishRouter {
   }
 
   async publish(request: PublishCall, sender: Sender): Promise<Receipt> {
-    const [{ places }, { namespaceId }, names] = [this.#parts, sender, topicsOf(request)];
+    const { places } = this.#parts;
+    const { namespaceId } = sender;
+    const names = topicsOf(request);
     const hasNew = names.some((name) => isNewTopic(places.find(namespaceId, name)));
     const send = () => this.#send(request, sender, names);
     if (!hasNew && this.#waiting.size === 0) return send();
@@ -73,7 +75,8 @@ export class PublishRouter {
   }
 
   async #send(request: PublishCall, sender: Sender, names: readonly unknown[]): Promise<Receipt> {
-    const [{ routes, places }, { namespaceId, send }] = [this.#parts, sender];
+    const { routes, places } = this.#parts;
+    const { namespaceId, send } = sender;
     const topics = () => names.map((name) => places.find(namespaceId, name));
     let receipt: Promise<Receipt> | undefined;
     await routes.run({ topics, isPublish: true }, () => {

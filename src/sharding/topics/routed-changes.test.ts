@@ -11,7 +11,8 @@ const EVENTS = 40;
 
 /** Each event of "from" is counted in a key and passed on to "to", in one transaction. */
 function consume(world: TopicShards): void {
-  const [engine, { time, random }] = [world.all.engine(0), world.all];
+  const engine = world.all.engine(0);
+  const { time, random } = world.all;
   const handle = async ({ deliveryId }: EncodedDelivery): Promise<void> => {
     await sleep(time, random.below(100));
     const conversation = engine.converse();
@@ -47,7 +48,8 @@ async function run(t: TestContext, seed: number): Promise<void> {
   await world.publish("from", EVENTS);
   consume(world);
   for (let step = 0; step < 12; step++) {
-    const [topic, shard] = [must(["from", "to"][all.random.below(2)]), all.random.below(3)];
+    const topic = must(["from", "to"][all.random.below(2)]);
+    const shard = all.random.below(3);
     if (step % 2 === 0) all.shards(0).moveTopic({ namespace: "global", topic, shard });
     else await all.restart(shard, all.random.below(2) === 0 ? "kill" : "power loss");
     if (step % 2 === 1 && shard === 0) consume(world);

@@ -77,7 +77,9 @@ export class RoutedChanges implements Deferred {
   #bytes = 0;
 
   constructor(parts: ChangesParts, coordinator: Coordinator, found?: FoundLocks) {
-    [this.#parts, this.#coordinator, this.#isLocked] = [parts, coordinator, coordinator.isLocked];
+    this.#parts = parts;
+    this.#coordinator = coordinator;
+    this.#isLocked = coordinator.isLocked;
     this.#isUpgrading = parts.places.isUpgrading;
     this.#names = found?.topics?.names ?? new Map();
     if (found !== undefined) found.topics = { names: this.#names, ready: () => this.#ready() };
@@ -119,7 +121,8 @@ export class RoutedChanges implements Deferred {
       routes,
       preparedEvents: { service },
     } = this.#parts;
-    const [find, ref] = [() => places.find(namespaceId, topic), topicRef(namespaceId, topic)];
+    const find = () => places.find(namespaceId, topic);
+    const ref = topicRef(namespaceId, topic);
     const ask = (place: TopicPlace | undefined) => {
       return Promise.all(shardsOf(place).map((shard) => service.call(shard, "isKnown", ref, id)));
     };
@@ -165,7 +168,8 @@ export class RoutedChanges implements Deferred {
   }
 
   async #route(commit: () => Promise<Committed>): Promise<Committed> {
-    const [{ routes }, place] = [this.#parts, { topics: this.#topics }];
+    const { routes } = this.#parts;
+    const place = { topics: this.#topics };
     const work = async (): Promise<Committed | undefined> => {
       const shares = this.#shares(this.#added);
       if (shares === undefined) return undefined;
@@ -270,7 +274,8 @@ export class RoutedChanges implements Deferred {
   #newTopics(): TopicRef[] {
     const refs = new Map<string, TopicRef>();
     for (const change of this.#all) {
-      const [name, { namespaceId }] = [topicNameOf(change), change];
+      const name = topicNameOf(change);
+      const { namespaceId } = change;
       if (name === undefined || !isNewTopic(this.#topicOf(change))) continue;
       refs.set(`${namespaceId} ${name}`, topicRef(namespaceId, name));
     }

@@ -133,7 +133,8 @@ export class RoutedEvents extends DirectEvents {
   }
 
   override async subscribeEncoded(options: EncodedSubscribeOptions, subscriber: EncodedSubscriber) {
-    const [parts, { parts: own, isVisible }] = [this.streamParts, this.scope];
+    const parts = this.streamParts;
+    const { parts: own, isVisible } = this.scope;
     const warning = own.topics.mistyped(topicRef(parts.namespaceId, options.topic), isVisible);
     const wanted = { options, subscriber, events: this, isWarned: false };
     const opened = await RoutedSubscription.open(parts, wanted);

@@ -35,7 +35,9 @@ export class RoutedReplay<Event> implements AsyncIterator<Event, undefined> {
   #isOver = false;
 
   constructor(parts: StreamParts, options: ReplayOptions, convert: (each: EncodedEvent) => Event) {
-    [this.#parts, this.#options, this.#convert] = [parts, options, convert];
+    this.#parts = parts;
+    this.#options = options;
+    this.#convert = convert;
     this.#id = parts.streams.newId();
     this.#left = options.count ?? Infinity;
   }
@@ -61,7 +63,8 @@ export class RoutedReplay<Event> implements AsyncIterator<Event, undefined> {
   }
 
   async return(): Promise<IteratorResult<Event, undefined>> {
-    const [begun, { routes, streams }] = [this.#begun, this.#parts];
+    const begun = this.#begun;
+    const { routes, streams } = this.#parts;
     this.#isOver = true;
     this.#begun = undefined;
     this.#wakeUp?.();

@@ -65,7 +65,8 @@ export class RoutedSubscription implements EncodedSubscription {
   #credits: number | undefined;
 
   private constructor(parts: StreamParts, wanted: Wanted) {
-    [this.#parts, this.#wanted] = [parts, wanted];
+    this.#parts = parts;
+    this.#wanted = wanted;
     this.subscriptionId = wanted.options.subscriptionId ?? "";
     const isJoining = (): boolean => this.#joining !== undefined;
     this.#queue = new DeliveryQueue({ ...parts, ...wanted, legs: this.#legs, isJoining });
@@ -129,7 +130,8 @@ export class RoutedSubscription implements EncodedSubscription {
   };
 
   async #join(options: EncodedSubscribeOptions): Promise<void> {
-    const [{ places, namespaceId }, isUnknown] = [this.#parts, this.#topic() === undefined];
+    const { places, namespaceId } = this.#parts;
+    const isUnknown = this.#topic() === undefined;
     await this.#joinOnce(options).catch(async (error: unknown) => {
       const ref = topicRef(namespaceId, options.topic);
       if (!isUnknown || !(await places.wasCreated(ref, error))) throw error;
@@ -150,7 +152,8 @@ export class RoutedSubscription implements EncodedSubscription {
 
   /** On the shards that lack one. */
   async #addLegs(options: EncodedSubscribeOptions): Promise<void> {
-    const [topic, { moved }] = [this.#topic(), options];
+    const topic = this.#topic();
+    const { moved } = options;
     // Without it no topic is known here.
     if (!this.#parts.links.to(META)) throw shardDown(META);
     if (this.#isDirect && this.#topicId !== undefined && topic?.id !== this.#topicId) {
@@ -215,7 +218,8 @@ export class RoutedSubscription implements EncodedSubscription {
 
   /** A move closes the topic on its source and its target, before either opens it again. */
   #hasMoved(leg: Leg, member: MovedMember): void {
-    const [before, { routes, links }] = [this.#moved, this.#parts];
+    const before = this.#moved;
+    const { routes, links } = this.#parts;
     leg.forget();
     this.#legs.delete(leg.shard);
     this.#queue.hear(leg, ["holds", member.heldIds]);

@@ -7,7 +7,8 @@ test("a take waits through moves, and what it took stays with its client", async
   await world.create("t", 0);
   const take = (waitMs: number) =>
     world.events.takeEncoded({ topic: "t", group: "g", count: 1, waitMs });
-  const [waiting, cancelled] = [take(Infinity), take(60_000)];
+  const waiting = take(Infinity);
+  const cancelled = take(60_000);
   await world.move("t", 1);
   await world.move("t", 2);
   cancelled.cancel();
@@ -29,14 +30,16 @@ test("of a divided topic it takes from all shards, and never more than it asks f
   const take = (count: number, waitMs: number) => {
     return world.events.takeEncoded({ topic: "t", group: "g", count, waitMs });
   };
-  const [waiting, cancelled] = [take(1, 60_000), take(1, 60_000)];
+  const waiting = take(1, 60_000);
+  const cancelled = take(1, 60_000);
   await world.pass(20);
   cancelled.cancel();
   assert.deepEqual(await world.done(cancelled.taken), []);
   await world.publish("t", 30);
   assert.equal((await world.done(waiting.taken)).length, 1);
   await world.pass(20);
-  const [most, rest] = [await world.done(take(25, 0).taken), await world.done(take(25, 0).taken)];
+  const most = await world.done(take(25, 0).taken);
+  const rest = await world.done(take(25, 0).taken);
   assert.deepEqual([most.length, rest.length], [25, 4]);
   assert.ok([...most, ...rest].every(({ attempt }) => attempt === 1));
   assert.deepEqual(await world.done(take(1, 50).taken), []);

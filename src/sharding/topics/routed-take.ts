@@ -29,7 +29,8 @@ class RoutedTake implements EncodedTake {
   #isCancelled = false;
 
   constructor(parts: StreamParts, options: TakeOptions) {
-    [this.#parts, this.#options] = [parts, options];
+    this.#parts = parts;
+    this.#options = options;
     this.#id = parts.streams.newId();
     this.#until = parts.clock.monotonic() + options.waitMs;
     this.taken = this.#take();
@@ -63,7 +64,8 @@ class RoutedTake implements EncodedTake {
   async #collect(topic: TopicPlace | undefined): Promise<Taken> {
     if (topic?.homes === undefined) return undefined;
     const { count, group } = this.#options;
-    const [shards, taken] = [shardsOf(topic), [] as EncodedDelivery[]];
+    const shards = shardsOf(topic);
+    const taken: EncodedDelivery[] = [];
     await this.#parts.groups.admit(topic.namespaceId, { topic: topic.name, group });
     const first = this.#parts.random.below(shards.length);
     for (const shard of [...shards.slice(first), ...shards.slice(0, first)]) {

@@ -16,7 +16,8 @@ test("a webhook moves with its topic, whose shard posts each event once", async 
     };
     world.all.engine(shard).webhooks.start({ refusalOf: () => undefined, post });
   }
-  const [{ webhooks }, name] = [world.all.engine(0), { topic: "t", group: "g" }];
+  const { webhooks } = world.all.engine(0);
+  const name = { topic: "t", group: "g" };
   await world.divide("t", [1, 2]);
   await world.done(webhooks.put(caller, name, { url: "https://a.example/", concurrency: 2 }));
   await world.publish("t", 40);

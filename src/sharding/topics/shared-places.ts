@@ -51,7 +51,8 @@ export class SharedPlaces {
 
   constructor(parts: TopicParts, routes: TopicRoutes) {
     const { links, model, shard } = parts;
-    [this.#parts, this.#routes] = [parts, routes];
+    this.#parts = parts;
+    this.#routes = routes;
     this.#service = links.offer<Calls>("topic places", {
       all: (from, places, key) => {
         this.#former.clear();

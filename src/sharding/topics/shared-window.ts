@@ -18,7 +18,8 @@ export class SharedWindow {
   #passedEvents = 0;
 
   constructor({ credits, handlers }: { readonly credits: number; readonly handlers: number }) {
-    [this.#credits, this.#handlers] = [credits, handlers];
+    this.#credits = credits;
+    this.#handlers = handlers;
   }
 
   get ids(): readonly string[] {
@@ -62,7 +63,8 @@ export class SharedWindow {
    * So the time to acknowledge runs only for what a handler has.
    */
   occupiedFor(shard: number, occupied: number): number {
-    let [free, own] = [this.#handlers - occupied, 0];
+    let free = this.#handlers - occupied;
+    let own = 0;
     for (const held of this.#held.values()) {
       if (free <= 0 || !held.isPassed) return this.#handlers - own;
       free--;

@@ -72,7 +72,8 @@ export class SpreadReads implements TopicReads, AwayReads {
     });
     const byId = joined(read.flat(), joinTopicStandings);
     return ids.map((id) => {
-      const [standing, [topic]] = [byId.get(id), this.#find([id])];
+      const standing = byId.get(id);
+      const [topic] = this.#find([id]);
       const partitionShards = topic?.homes && { partitionShards: topic.homes };
       return standing && { ...standing, shard: shardOf(topic), ...partitionShards };
     });
@@ -91,7 +92,8 @@ export class SpreadReads implements TopicReads, AwayReads {
   }
 
   async timeline(ids: Ids, { from, to, bins, scale }: TimeAxis) {
-    const [axis, now] = [{ from, to, bins, scale }, this.#parts.clock.now()];
+    const axis = { from, to, bins, scale };
+    const now = this.#parts.clock.now();
     // A shard may have had no time for the rest of its topics.
     const unread = new Set<number>();
     const read = await this.#each(ids, async (shard, own) => {
@@ -113,7 +115,8 @@ export class SpreadReads implements TopicReads, AwayReads {
   search(ids: Ids, query: SearchQuery): Promise<SearchPage<FoundEvent>> {
     const { routes, clock } = this.#parts;
     return routes.run({ topics: () => this.#find(ids) }, async () => {
-      const [limit, until] = [pageLimit(query.limit), clock.monotonic() + SEARCH_MS];
+      const limit = pageLimit(query.limit);
+      const until = clock.monotonic() + SEARCH_MS;
       const runs = runsOf(this.#find(ids));
       let scanned = 0;
       for (const [at, run] of runs.entries()) {

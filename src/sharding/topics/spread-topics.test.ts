@@ -14,7 +14,9 @@ test("a RESP transaction changes topics on their shards, from any process", asyn
     [own, far].flatMap((key) => ways.map((way) => ({ door, key, way }))),
   );
   for (const [n, { door, key, way }] of cases.entries()) {
-    const [client, from, to] = [world.all.connect(door), `from${n}`, `to${n}`];
+    const client = world.all.connect(door);
+    const from = `from${n}`;
+    const to = `to${n}`;
     await world.create(from, 1);
     await world.create(to, 2);
     await world.publish(from, 1);
@@ -40,7 +42,8 @@ test("if a topic's shard is down, nothing of a MULTI is done", async (t) => {
   const world = await TopicShards.start(t);
   await world.create("t", 1);
   world.all.kill(1);
-  const [client, [key]] = [world.all.connect(0), world.all.keys()];
+  const client = world.all.connect(0);
+  const [key] = world.all.keys();
   for (const words of [["MULTI"], ["SET", key, "1"], ["EVENT.CANCEL", "t", "1"]]) {
     await world.done(client.call(words));
   }
@@ -78,7 +81,8 @@ test("the figures of a shard that is down are its last ones", async (t) => {
 for (const isOldRouter of [false, true]) {
   test(`during an upgrade, transactions use shard 0, old router: ${isOldRouter}`, async (t) => {
     const world = await TopicShards.start(t);
-    const [{ all }, topics] = [world, ["begin", "multi", "spread", "library", "source", "dead"]];
+    const { all } = world;
+    const topics = ["begin", "multi", "spread", "library", "source", "dead"];
     for (const topic of topics) await world.create(topic, 2);
     for (const shard of [0, 1, 2]) {
       Object.defineProperty(all.shards(shard).links, "olderNode", { value: "n2" });

@@ -55,12 +55,17 @@ export class SpreadTopics {
 
   constructor(given: SpreadParts) {
     const parts = { ...given, heldTopics: new HeldTopics(given.held) };
-    const [routes, calls] = [new TopicRoutes(parts), new TopicCalls(parts)];
-    const [copies, streams] = [new TopicCopies(parts), new HostedStreams(parts)];
-    const [loads, reads] = [new TopicLoads(parts), offerReads(parts)];
-    [this.#parts, this.#routes] = [parts, routes];
+    const routes = new TopicRoutes(parts);
+    const calls = new TopicCalls(parts);
+    const copies = new TopicCopies(parts);
+    const streams = new HostedStreams(parts);
+    const loads = new TopicLoads(parts);
+    const reads = offerReads(parts);
+    this.#parts = parts;
+    this.#routes = routes;
     this.counts = new TopicCounts({ ...parts, routes, calls }).read;
-    const [places, topicParts] = [new SharedPlaces(parts, routes), offerParts(parts)];
+    const places = new SharedPlaces(parts, routes);
+    const topicParts = offerParts(parts);
     this.places = places;
     const placer: RoutingParts["placer"] = {
       gather: (topic) => this.placer?.gather(topic),

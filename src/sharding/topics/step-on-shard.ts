@@ -18,7 +18,8 @@ export async function stepOnShard(
   const counts = job.dryRun === true ? { scanned: 0, matched: 0, sample: [] } : {};
   const anew = { ...job, ...atStart, ...counts, parts: homes && { homes, done: 0 } };
   const own = String(job.parts?.homes) === String(homes) ? job : anew;
-  const [shards, done] = [shardsOf(topic), own.parts?.done ?? 0];
+  const shards = shardsOf(topic);
+  const done = own.parts?.done ?? 0;
   const { row, count } = await step(shards[done] as number, own);
   const hasMore = done + 1 < shards.length && row.matched < (row.limit ?? Infinity);
   if (homes === undefined || row.state !== "done" || !hasMore) return { row, count };

@@ -82,7 +82,8 @@ export function applyTopicChange(
   model: EventsModel,
   change: TopicChange,
 ): ChangeResult {
-  const [{ namespaceId }, { results }] = [change, model];
+  const { namespaceId } = change;
+  const { results } = model;
   const events = routedScope(model, tx, namespaceId);
   if (change.kind === "publish") return { receipt: events.publish(change.event, change.options) };
   if ("selector" in change) return { count: applyChange(events, change) as number };

@@ -35,7 +35,8 @@ test("only the meta shard makes topics", async (t) => {
 });
 
 test("a shard in the wrong place is refused with its topics untouched", async (t) => {
-  const [world, other] = [await TopicShards.start(t), await TopicShards.start(t, { seed: 2 })];
+  const world = await TopicShards.start(t);
+  const other = await TopicShards.start(t, { seed: 2 });
   await world.create("t", 1);
   await world.publish("t", 1);
   for (const { all } of [world, other]) all.kill(1);

@@ -129,7 +129,8 @@ export class TopicCopies {
       suspendWebhooks: (_from, topicId) => parts.webhooks.suspend(this.#topic(topicId).id),
       quiet: (_from, topicId) => this.#quiet(topicId),
       close: (_from, topicId) => {
-        const [close, held] = [() => this.#close(topicId), parts.heldTopics];
+        const close = () => this.#close(topicId);
+        const held = parts.heldTopics;
         return held?.isCalm === false ? held.whenFree([topicId], close) : close();
       },
       receive: (...[, source, moving, topic]) => this.#receive(source, moving, topic),
@@ -178,7 +179,8 @@ export class TopicCopies {
 
   /** No move is in progress: this shard is not its source or target any more. */
   end(): void {
-    const [topic, { groups, dispatcher }] = [this.#quieted, this.#parts.model];
+    const topic = this.#quieted;
+    const { groups, dispatcher } = this.#parts.model;
     this.#interrupt();
     this.#parts.webhooks.resume();
     this.#quieted = undefined;

@@ -32,7 +32,8 @@ export class KeptMetrics implements EngineMetrics {
 
   take(): Kept {
     const kept = { counts: this.#counts, lags: this.#lags };
-    [this.#counts, this.#lags] = [new Map(), new Map()];
+    this.#counts = new Map();
+    this.#lags = new Map();
     return kept;
   }
 }

@@ -21,7 +21,8 @@ test("a topic moves with its events, ids and groups, and leaves nothing behind",
       return name === "lastRebalanceAt" ? 0 : value instanceof Map ? [...value] : value;
     });
   };
-  const [before, [blocks]] = [await text(), world.blockCounts()];
+  const before = await text();
+  const [blocks] = world.blockCounts();
   for (const shard of [1, 2, 0, 2]) {
     await world.move("t", shard);
     assert.equal(await text(), before);

@@ -208,7 +208,8 @@ export class TopicMover {
 
   /** Resolves with the row of the closed topic when the target has all of it. */
   async #copyRest(leg: Leg): Promise<TopicRow> {
-    const [{ topicId, from, to }, { service }] = [leg, this.#parts.copies];
+    const { topicId, from, to } = leg;
+    const { service } = this.#parts.copies;
     let piece = await this.#pull(leg, true);
     while (!piece.isLast) piece = await this.#pull(leg, true);
     if (!isWhole(leg)) {

@@ -31,7 +31,8 @@ test("busy topics go to the other shards, but not those that must stay", async (
 
 test("a binding brings a topic back, but a schedule, a quota or RESP does not", async (t) => {
   const world = await TopicShards.start(t);
-  const [engine, client] = [world.all.engine(0), world.all.connect(2)];
+  const engine = world.all.engine(0);
+  const client = world.all.connect(2);
   const topics = ["runs", "bound", "resp", "counted"];
   for (const topic of topics) await world.create(topic, 1);
   await world.done(

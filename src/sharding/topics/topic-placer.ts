@@ -89,7 +89,8 @@ export class TopicPlacer {
   /** Keeps a topic on one shard, whichever. What is returned resolves when it is there. */
   gather({ id }: Pick<Topic, "id">): Promise<void> | undefined {
     const { model, links, routes } = this.#parts;
-    const [topic, held] = [model.catalog.byId(id), routes.held(id)];
+    const topic = model.catalog.byId(id);
+    const held = routes.held(id);
     this.#gathered.add(id);
     if (held !== undefined) return held.then(() => this.gather({ id }));
     // An earlier release has schedules, webhooks and transactions only on the meta shard.
@@ -103,7 +104,8 @@ export class TopicPlacer {
   /** For an operator; it goes on after this returns. Throws INVALID_ARGUMENT. */
   place(topic: Topic, to: number, partitions?: readonly number[]): void {
     const { mover, routes, model, warn } = this.#parts;
-    const [{ id: topicId }, homes] = [topic, homesOf(topic)];
+    const { id: topicId } = topic;
+    const homes = homesOf(topic);
     const wrong = partitions?.findLast((each) => homes[each] === undefined);
     if (wrong !== undefined) {
       const text = `Partitions of ${topic.name} must be from 0 to ${homes.length - 1}`;

@@ -6,7 +6,8 @@ import { mapKey } from "../../engine/layout/rows.ts";
 test("a transaction reads the state of BEGIN on all shards, and is checked on each", async (t) => {
   const all = await SimulatedShards.start(t, { count: 3 });
   const [, b, c] = all.keys();
-  const [one, other] = [all.connect(0), all.connect(1)];
+  const one = all.connect(0);
+  const other = all.connect(1);
   await one.call("BEGIN");
   await other.call(`SET ${c} new`);
   assert.deepEqual(await one.pipeline(`GET ${c}`, `SET ${b} 1`), [undefined, "OK"]);
@@ -17,7 +18,9 @@ test("a transaction reads the state of BEGIN on all shards, and is checked on ea
 test("blind writes do not conflict, and neither do reads of one shard", async (t) => {
   const all = await SimulatedShards.start(t, { count: 3 });
   const [, b, c] = all.keys();
-  const [writer, reader, other] = [all.connect(0), all.connect(0), all.connect(1)];
+  const writer = all.connect(0);
+  const reader = all.connect(0);
+  const other = all.connect(1);
   await writer.pipeline("BEGIN", `MSET ${b} 1 ${c} 1`);
   await reader.pipeline("BEGIN", `GET ${c}`);
   await other.call(`MSET ${b} 2 ${c} 2`);

@@ -174,7 +174,8 @@ export class Branch {
 
   /** This shard, and the map that the branch goes by. */
   get place(): { readonly own: number; readonly map: Placement } {
-    const [open, { routes, links }] = [this.#open, this.#host];
+    const open = this.#open;
+    const { routes, links } = this.#host;
     return { own: links.own, map: (open?.lock && open.placement) ?? routes.map };
   }
 
@@ -197,7 +198,8 @@ export class Branch {
     const { locks } = this.#host;
     this.#checkMap(need.version);
     const { space } = this.session.keys();
-    const [{ keys }, spaces] = [need, this.#spacesOf(need)];
+    const { keys } = need;
+    const spaces = this.#spacesOf(need);
     const headers = keys && spaces.flatMap((each) => keys.map((key) => each.header(key)));
     const names = headers?.concat(stripesOf(space.namespaceId, need.entries));
     const lock = { names, isWrite: need.isWrite };
@@ -221,8 +223,10 @@ export class Branch {
    * key, and UNAVAILABLE if one may still be on its former shard. `admitted` keys were fetched.
    */
   require(need: KeyNeed, admitted: readonly Key[]): void {
-    const [{ keys, entries, isWrite }, spaces] = [need, this.#spacesOf(need)];
-    const [{ locks, shard }, { map }] = [this.#host, this.place];
+    const { keys, entries, isWrite } = need;
+    const spaces = this.#spacesOf(need);
+    const { locks, shard } = this.#host;
+    const { map } = this.place;
     const { space } = this.session.keys();
     const mayBeAway = (key: Key): boolean => {
       if (map.sourceOf(keySlot(keyToBytes(key))) === undefined) return false;
@@ -301,7 +305,8 @@ export class Branch {
 
   /** The previous turn ends when its transaction is prepared, before its writes are here. */
   async #awaitPredecessor(open: Open): Promise<void> {
-    const [rows, { held }] = [this.#failedRows, this.#host];
+    const rows = this.#failedRows;
+    const { held } = this.#host;
     this.#failedRows = undefined;
     if (rows === undefined || held.isFree(rows)) return;
     await held.whenFree(rows, () => this.#open === open && this.renewSnapshot());
@@ -310,7 +315,8 @@ export class Branch {
 
   /** See consistent-snapshots.ts. Undefined: the coordinator no longer waits for this. */
   renewSnapshot(): InteractiveTransaction | undefined {
-    const [open, { transaction }] = [this.#open, this.session];
+    const open = this.#open;
+    const { transaction } = this.session;
     if (open === undefined || transaction?.snapshot.renew() !== true) return undefined;
     open.doubts = new Doubts(this.#host, this.#host.prepared);
     return transaction;
@@ -327,7 +333,8 @@ export class Branch {
    * Returns them if they are not free: the transaction must begin again with them.
    */
   tryClaim(): StoredArea | undefined {
-    const [open, { held }] = [must(this.#open), this.#host];
+    const open = must(this.#open);
+    const { held } = this.#host;
     const queued = open.claim ? undefined : (open.claim = held.claim(open.rows)).granted;
     queued?.catch(() => {});
     const isFree = queued === undefined && held.isFree(open.rows) && !held.isClaimed(open.rows);
@@ -435,7 +442,8 @@ export class Branch {
     { token, stamp: offered }: CommitRequest,
     store: (operation: (tx: Transaction) => void, open: Open, lock: KeyLock) => Promise<void>,
   ): Promise<{ readonly place: CommitPlace | undefined; readonly claim: number }> {
-    const [{ shard, locks, namespaces }, { assumedPaths }] = [this.#host, this.session];
+    const { shard, locks, namespaces } = this.#host;
+    const { assumedPaths } = this.session;
     const { open, transaction } = this.#ending();
     try {
       const needed = footprintOf(transaction);
@@ -482,7 +490,8 @@ export class Branch {
   }
 
   #ending(): { readonly open: Open; readonly transaction: InteractiveTransaction } {
-    const [open, { transaction }] = [this.#open, this.session];
+    const open = this.#open;
+    const { transaction } = this.session;
     if (open === undefined || transaction === undefined) throw ended();
     const { endedBy } = transaction;
     if (endedBy !== undefined) {
@@ -512,7 +521,9 @@ export class Branch {
 
   /** A name may have got another namespace since the command was routed. */
   #checkHasMap(namespaceId: number): void {
-    const [open, { links, maps }, placement] = [this.#open, this.#host, this.place.map];
+    const open = this.#open;
+    const { links, maps } = this.#host;
+    const placement = this.place.map;
     const source = placement.sourceOfMap(namespaceId);
     if (source !== undefined && open?.awaited.includes(source) === true) this.#fail();
     const hasArrived = source === undefined || !maps.awaited.includes(source);

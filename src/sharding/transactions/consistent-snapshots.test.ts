@@ -33,7 +33,8 @@ async function transact(db: BucketShards, session: Plain, commands: readonly Pla
 
 /** What three readers see of the counters while `write` is repeated. */
 async function seenDuring(db: BucketShards, write: (number: number) => Promise<unknown>) {
-  const [seen, { time, random }] = [[] as number[][], db.all];
+  const seen: number[][] = [];
+  const { time, random } = db.all;
   const goesOn = () => seen.length < 40;
   const read = async (reader: number) => {
     for (let number = 0; goesOn(); number++) {

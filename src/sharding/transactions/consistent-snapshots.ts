@@ -89,7 +89,8 @@ export class ConsistentSnapshots {
 
   #join(id: string): Promise<readonly number[]> {
     if (this.#next === undefined) {
-      const [ids, round] = [[] as string[], ++this.#lastRound];
+      const ids: string[] = [];
+      const round = ++this.#lastRound;
       const taken = this.#taking.then(() => {
         this.#next = undefined;
         return this.#takeAll(round, ids);
@@ -113,7 +114,8 @@ export class ConsistentSnapshots {
   async #takeAll(round: number, ids: readonly string[]): Promise<Taken> {
     const { clock } = this.#host;
     for (const delayMs of DELAYS_MS) {
-      const [shards, start] = [this.#linked, clock.monotonic()];
+      const shards = this.#linked;
+      const start = clock.monotonic();
       const taken = new Map<number, readonly InDoubt[]>();
       const take = async (shard: number): Promise<void> => {
         taken.set(shard, await this.#service.call(shard, "take", round, ids, delayMs));
@@ -166,7 +168,8 @@ export class ConsistentSnapshots {
   }
 
   async #committed(round: number, ids: readonly string[]): Promise<readonly string[]> {
-    const [{ state }, { current }] = [this.#partOf(round), this.#host.shard];
+    const { state } = this.#partOf(round);
+    const { current } = this.#host.shard;
     const found = ids.filter((id) => !state.lacks(decisionKind + id));
     // Readers on other shards would not learn that a decision was lost.
     const isDurable = found.every((id) => current.get(decisionKind + id) !== undefined);
@@ -175,7 +178,8 @@ export class ConsistentSnapshots {
   }
 
   #add(round: number, ids: readonly string[]): void {
-    const [{ state, members }, writes] = [this.#partOf(round), new WriteOverlay()];
+    const { state, members } = this.#partOf(round);
+    const writes = new WriteOverlay();
     const { operation } = this.#trials.run(state.now, state, (tx) => {
       for (const id of ids) applyPrepared(tx, must(state.get(preparedKind + id)), this.#host.keys);
     });

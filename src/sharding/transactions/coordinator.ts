@@ -282,7 +282,8 @@ export class Coordinator implements Transactions {
 
   /** Adds a shard to a transaction that began with lock(). It has no keys there yet. */
   async join(shard: number): Promise<void> {
-    const [open, { links, routes }] = [this.#open, this.#host];
+    const open = this.#open;
+    const { links, routes } = this.#host;
     if (open?.isLocked !== true || open.links.has(shard)) return;
     // It must not wait for a shard while it holds locks.
     if (links.whenUp(shard) !== undefined || open.map !== routes.map) throw voided(locksNeeded);

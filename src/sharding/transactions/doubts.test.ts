@@ -9,7 +9,9 @@ import { SimulatedShards } from "../../../test/support/simulated-shards.ts";
  */
 async function halfSeen(t: TestContext, before: (key: string) => string[]) {
   const all = await SimulatedShards.start(t, { count: 4, spread: 3, delayMsMax: 1 });
-  const [[, b, c], writer, client] = [all.keys(), all.connect(3), all.connect(2)];
+  const [, b, c] = all.keys();
+  const writer = all.connect(3);
+  const client = all.connect(2);
   await all.until(client.pipeline(...before(c)));
   void writer.call(`MSET ${b} 1 ${c} 1`);
   while (all.keyCounts()[1] === 0) await all.time.advance(0.1);

@@ -15,7 +15,8 @@ const bucket = "accounts2";
 /** The shard's own bucket, without any routing. */
 function on(all: SimulatedShards, shard: number, session = all.engine(shard).openSession()) {
   const { documents } = all.engine(shard);
-  const [{ calls }, own] = [documents.shardParts, { bucket: `accounts${shard}` }];
+  const { calls } = documents.shardParts;
+  const own = { bucket: `accounts${shard}` };
   const settled = async <T>(result: T) => (await result, await session.settled(), result);
   return {
     documents,
@@ -24,7 +25,8 @@ function on(all: SimulatedShards, shard: number, session = all.engine(shard).ope
       return settled(calls.insert(session.context, { ...own, documents: rows.map(encoded) }));
     },
     add: (_id: number, n: number) => {
-      const [filter, update] = [documentOf({ _id }), documentOf({ $inc: { n } })];
+      const filter = documentOf({ _id });
+      const update = documentOf({ $inc: { n } });
       return settled(calls.update(session.context, { ...own, filter, update, isMulti: false }));
     },
     find: async (fields: Fields = {}) => {

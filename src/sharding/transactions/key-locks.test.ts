@@ -34,11 +34,9 @@ test("KeyLocks grants in the order of taking; readers do not wait for readers", 
 
 test("a lock that is given up while it waits lets nobody pass those before it", async () => {
   const locks = new KeyLocks();
-  const [first, second, third] = [
-    locks.take(write("a")),
-    locks.take(write("a")),
-    locks.take(write("a")),
-  ];
+  const first = locks.take(write("a"));
+  const second = locks.take(write("a"));
+  const third = locks.take(write("a"));
   second.release();
   assert.ok(!locks.as(third, () => locks.isFree(write("a"))));
   assert.ok(locks.as(first, () => locks.isFree(write("a"))));

@@ -48,7 +48,8 @@ export const keyOperations = {
     });
   },
   count(session: Session, names: readonly Key[]): number {
-    const [view, keys] = [session.view(), session.keys()];
+    const view = session.view();
+    const keys = session.keys();
     return names.filter((key) => typeOfKey(view, keys, key) !== undefined).length;
   },
   delete(session: Session, names: readonly Key[]): number {

@@ -65,7 +65,8 @@ export interface Footprint {
 }
 
 export function footprintOf(transaction: InteractiveTransaction): Footprint {
-  const [read, written] = [new LockNames(), new LockNames()];
+  const read = new LockNames();
+  const written = new LockNames();
   transaction.showRows(read.reads, written);
   const { stampedRows } = transaction;
   // Otherwise a greater stamp could be seen in the map before this one.

@@ -111,7 +111,8 @@ function figuresChanges(operation: Operation, tip: ReadView): FiguresChange[] {
   return [...ids].flatMap((id) => {
     // A bucket that was dropped has no figures.
     if (id === undefined || operation.get(figuresKey(id)) === undefined) return [];
-    const [before, after] = [figuresOf(tip, id), figuresOf(operation, id)];
+    const before = figuresOf(tip, id);
+    const after = figuresOf(operation, id);
     return [[id, after.documents - before.documents, after.bytes - before.bytes]];
   });
 }
@@ -121,7 +122,8 @@ function countChanges(operation: Operation, tip: ReadView): CountChange[] {
   const note = (row: Key): void => void (row.startsWith(countPrefix) && rows.add(row));
   operation.peek({ put: note, delete: note, deleteRange: () => {} });
   return [...rows].map((row) => {
-    const [before, after] = [countsOf(tip.get(row)), countsOf(operation.get(row))];
+    const before = countsOf(tip.get(row));
+    const after = countsOf(operation.get(row));
     const namespaceId = readKeyU32(row, countPrefix.length);
     return [namespaceId, after.keys - before.keys, after.timed - before.timed];
   });

@@ -19,7 +19,8 @@ async function inDoubt(t: TestContext) {
 test("Prepared holds its keys over a restart, and commits when it hears of that", async (t) => {
   const { all, b, c, commit } = await inDoubt(t);
   await all.restart(2, "power loss");
-  const [reader, other] = [all.connect(2), all.connect(2)];
+  const reader = all.connect(2);
+  const other = all.connect(2);
   const read = reader.call(`GET ${c}`);
   assert.ok(await all.waits(read));
   assert.equal(await other.call(`SET ${all.keyOn(2, "other")} 1`), "OK");

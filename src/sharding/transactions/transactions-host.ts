@@ -22,7 +22,8 @@ export function transactionsHost(
   const abort = (id: string): void => open.get(id)?.rollback();
   const decisions = new Decisions(own, { abort, prepared: () => prepared.ids });
   const prepared: Prepared = new Prepared(own, decisions, models);
-  let [lastId, lastClient] = [0, 0];
+  let lastId = 0;
+  let lastClient = 0;
   return {
     ...own,
     prepared,

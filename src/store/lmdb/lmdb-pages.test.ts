@@ -6,7 +6,8 @@ import { test } from "node:test";
 import { namesMissingPage } from "./lmdb-pages.ts";
 
 const pageBytes = 256;
-const [branch, leaf] = [1, 2];
+const branch = 1;
+const leaf = 2;
 
 /** A node of a branch: the page below it. */
 function child(page: number): Buffer {

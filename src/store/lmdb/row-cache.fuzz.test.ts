@@ -26,7 +26,8 @@ test("RowCache never answers what the tree would not", () => {
     bytesMax: fc.constantFrom(0, 50, 2048, 40_000, 4_000_000),
     steps: fc.array(step, { maxLength: 600, size: "max" }),
   });
-  let [hits, reads] = [0, 0];
+  let hits = 0;
+  let reads = 0;
   fc.assert(
     fc.property(program, ({ bytesMax, steps }) => {
       const tree = new Map<Key, Uint8Array>();

@@ -122,7 +122,8 @@ test("Store over LMDB: memory stays bounded while a large layer is flushed", asy
   const directory = await mkdtemp(join(tmpdir(), "cronosdb-store-"));
   const tree = openLmdbTree(directory);
   const rowCount = 100_000;
-  let [arrayBuffersMax, uncommittedMax] = [0, 0];
+  let arrayBuffersMax = 0;
+  let uncommittedMax = 0;
   const before = liveBufferBytes();
   function* rows(): IterableIterator<Mutation> {
     const value = Buffer.alloc(500);

@@ -189,11 +189,9 @@ test("openRunTree() makes its manifest anew before it removes runs of another", 
   await assert.rejects(store.write(windowRows(2, 10), logIndex(2)));
   const next = disk.kill();
   const changes: string[] = [];
-  const [rename, sync, remove] = [
-    next.rename.bind(next),
-    next.syncDirectory.bind(next),
-    next.remove.bind(next),
-  ];
+  const rename = next.rename.bind(next);
+  const sync = next.syncDirectory.bind(next);
+  const remove = next.remove.bind(next);
   const noted = (change: string, done: Promise<void>): Promise<void> => {
     changes.push(change);
     return done;

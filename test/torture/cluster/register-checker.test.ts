@@ -47,7 +47,8 @@ function honest(random: SeededRandom, count: number): RegisterOperation[] {
   let value: string | null = null;
   const times = Array.from({ length: count }, (_, at) => at * 10 + random.below(10));
   return times.map((effectAt, at) => {
-    const [saw, wrote] = [value, random.below(2) === 0 ? `v${at}` : undefined];
+    const saw = value;
+    const wrote = random.below(2) === 0 ? `v${at}` : undefined;
     value = wrote ?? value;
     const isAnswered = random.below(10) > 0;
     const sentAt = effectAt - random.below(40) - at / 1e6;

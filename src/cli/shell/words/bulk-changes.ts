@@ -69,7 +69,8 @@ async function change(run: Run, given: Arguments, action: JobAction): Promise<vo
 
 function requestOf(given: Arguments, action: JobAction): JobRequest {
   const filter = filterOf(given);
-  const [at, delayMs] = [given.number("at"), given.number("in")];
+  const at = given.number("at");
+  const delayMs = given.number("in");
   if (action === "move" && at === undefined && delayMs === undefined) {
     throw wrongUse("move needs the new time: at TIME or in DURATION");
   }
@@ -82,7 +83,8 @@ function requestOf(given: Arguments, action: JobAction): JobRequest {
       `Specify which events to ${action}: ${which}, a condition such as prefix TEXT, or all`,
     );
   }
-  const [perSecond, limit] = [given.number("rate"), given.number("limit")];
+  const perSecond = given.number("rate");
+  const limit = given.number("limit");
   return { action, filter, at, delayMs, perSecond, limit };
 }
 

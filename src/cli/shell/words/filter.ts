@@ -40,7 +40,8 @@ export function queryOf({ meta = {}, ...rest }: Filter): Query {
 
 export function rangeOf(given: Arguments): TimeRange {
   const now = Date.now();
-  const [next, last] = [given.number("next"), given.number("last")];
+  const next = given.number("next");
+  const last = given.number("last");
   const edge = next === undefined && last === undefined ? undefined : now;
   const from = last === undefined ? (given.number("from") ?? edge) : Math.max(0, now - last);
   const to = next === undefined ? (given.number("to") ?? edge) : now + next;

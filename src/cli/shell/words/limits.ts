@@ -29,7 +29,9 @@ export async function readLimits(run: Run): Promise<readonly LimitReport[]> {
 }
 
 export async function limits(run: Run, given: Arguments): Promise<void> {
-  const [change, word, name] = [given.text("change"), given.text("kind"), given.text("name")];
+  const change = given.text("change");
+  const word = given.text("kind");
+  const name = given.text("name");
   const values = limitNames.flatMap((limit) => {
     return given.has(limit) ? [[limit, given.number(limit)] as const] : [];
   });

@@ -69,11 +69,9 @@ async function paceOf(run: Run, { topic, group }: GroupAnswer): Promise<Pace | u
   const query = { topic, group, from: Date.now() - PACE_MS, bins: 1 };
   try {
     const rates = await run.get<Record<keyof Pace, number[]>>(apiPath`rates`, query);
-    const [[fired = 0], [acknowledged = 0], [failed = 0]] = [
-      rates.fired,
-      rates.acknowledged,
-      rates.failed,
-    ];
+    const [fired = 0] = rates.fired;
+    const [acknowledged = 0] = rates.acknowledged;
+    const [failed = 0] = rates.failed;
     return { fired, acknowledged, failed };
   } catch (error) {
     // The list is worth more than these two columns, above all on a server that is overloaded.

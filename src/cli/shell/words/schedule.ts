@@ -10,7 +10,8 @@ import { readSchedules } from "./lists.ts";
 import { givenPayload } from "./publish.ts";
 
 export async function schedule(run: Run, given: Arguments): Promise<void> {
-  const [topic, name] = [given.needed("topic"), given.needed("schedule")];
+  const topic = given.needed("topic");
+  const name = given.needed("schedule");
   // Typed jobs and workflows need a payload that is JSON.
   const payload = (await givenPayload(run, given)) ?? Buffer.from("null");
   const existing = await readSchedules(run, topic).catch(noneIfUnavailable);

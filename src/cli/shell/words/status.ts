@@ -79,7 +79,8 @@ async function readFindings(run: Run): Promise<Findings> {
     ifTold(run.get<Pick<Findings, "nodes">>(apiPath`cluster`)),
     ifTold(run.get<Pick<Findings, "webhooks">>(apiPath`webhooks`)),
   ]);
-  const [nodes, webhooks] = [cluster?.nodes, hooks?.webhooks];
+  const nodes = cluster?.nodes;
+  const webhooks = hooks?.webhooks;
   return { readiness, server, nodes, webhooks, topics, groups, schedules, limits, errors };
 }
 

@@ -19,7 +19,8 @@ import { readGroups, readTopics, topicColumns } from "./lists.ts";
 import { backlogText } from "./status.ts";
 
 const EVERY_MS = 2000;
-const [EVERY_MS_MIN, EVERY_MS_MAX] = [100, 3_600_000];
+const EVERY_MS_MIN = 100;
+const EVERY_MS_MAX = 3_600_000;
 
 interface Look {
   readonly time: number;
@@ -115,10 +116,12 @@ function linesOf<Row>(table: Table<Row>, rows: readonly Row[]): Line[] {
 }
 
 function rowsOf(last: Look, before: Look | undefined): GroupRow[] {
-  const [now, then] = [totalsOf(last), before && totalsOf(before)];
+  const now = totalsOf(last);
+  const then = before && totalsOf(before);
   const seconds = Math.max(1, last.time - (before?.time ?? 0)) / 1000;
   return last.groups.toSorted(byOldest).map((answer) => {
-    const [total, earlier] = [now.get(keyOf(answer)), then?.get(keyOf(answer))];
+    const total = now.get(keyOf(answer));
+    const earlier = then?.get(keyOf(answer));
     if (total === undefined || earlier === undefined) return { answer };
     // Totals begin again with the server.
     const rate = (name: keyof Pace): number => Math.max(0, total[name] - earlier[name]) / seconds;

@@ -27,7 +27,8 @@ test("watch follows a query without a gap, until SIGINT or a closed pipe", async
   await output(["shell", "-c", "CREATE DATABASE db"]);
   const insert = (v: number) => output(["shell", "--db", "db", "-c", `INSERT m v=${v} ${v}`]);
   const relay = await TcpRelay.to(t, new URL(server.http).host);
-  const [first, second] = [machine({ size }), machine({ size })];
+  const first = machine({ size });
+  const second = machine({ size });
   const statuses = [first, second].map((terminal) => {
     return terminal.run(
       "watch",

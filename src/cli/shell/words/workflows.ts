@@ -112,7 +112,8 @@ function factsOf(found: WorkflowRun, zone: Zone): (readonly [string, string])[] 
 }
 
 export async function workflow(run: Run, given: Arguments): Promise<void> {
-  const [action, name] = [given.needed("runAction"), givenRun(given)];
+  const action = given.needed("runAction");
+  const name = givenRun(given);
   if (action === "start") return start(run, given);
   if (given.has("payload") || given.has("file")) throw wrongUse(`${action} takes no payload`);
   if (action === "retry") {

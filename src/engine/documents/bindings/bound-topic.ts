@@ -197,7 +197,8 @@ export class BoundTopic {
 
   async #writeFirst(context: CallContext, count: number): Promise<Delivery[]> {
     const { write, clock } = this.#options;
-    const [written, began]: [Delivery[], number] = [[], clock.monotonic()];
+    const written: Delivery[] = [];
+    const began: number = clock.monotonic();
     for (const delivery of this.#waiting) {
       const [source] = delivery.events;
       if (source === undefined || !delivery.isOut) break;

@@ -163,7 +163,8 @@ export class DocumentBindings {
 
   #placesOf({ namespaceId, topic, target, update }: Binding): BoundPlaces | undefined {
     const { namespaceName } = this.#parts;
-    const [own, other] = [namespaceName(namespaceId), namespaceName(target.namespaceId)];
+    const own = namespaceName(namespaceId);
+    const other = namespaceName(target.namespaceId);
     if (own === undefined || other === undefined) return undefined;
     return {
       topic: { namespace: own, name: topic },

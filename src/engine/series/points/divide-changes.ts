@@ -66,7 +66,8 @@ export function* removalLists({ times, ...place }: SinglePoints): Generator<Remo
   let count = 0;
   const take = (): Removal[] => {
     const list = Array.from(byTime, ([time, seriesIds]) => ({ ...place, time, seriesIds }));
-    [byTime, count] = [new Map(), 0];
+    byTime = new Map();
+    count = 0;
     return list;
   };
   for (const [seriesId, own] of times) {

@@ -78,7 +78,8 @@ export class Outbox {
 
   rebuild(view: ReadView): void {
     this.#sizes.clear();
-    [this.#bytes, this.#last] = [0, ""];
+    this.#bytes = 0;
+    this.#last = "";
     const { start, end } = rangeOf(outboxPrefix);
     for (const [key, value] of view.range(start, end)) this.#note(key, value.length);
     // They need not wait for what was lost.
@@ -95,8 +96,12 @@ export class Outbox {
     }
     tx.atCommit((at) => {
       const record = outboxPrefix + keyU48(this.#shard.nextIndex);
-      if (record !== this.#record) [this.#record, this.#place] = [record, 0];
-      const [key, value] = [record + keyU32(this.#place++), encodeEntry(entry)];
+      if (record !== this.#record) {
+        this.#record = record;
+        this.#place = 0;
+      }
+      const key = record + keyU32(this.#place++);
+      const value = encodeEntry(entry);
       at.put(key, value);
       at.onApplied(() => this.#note(key, value.length));
       at.onDurable(() => this.#plan());

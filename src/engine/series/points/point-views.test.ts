@@ -41,7 +41,8 @@ async function opened(t: TestContext, count: number, bodies: readonly string[]) 
 test("the views of three shards answer the cases of SELECT as one shard does", async (t) => {
   const lines = selectLines();
   const bodies = [0, 1].map((rest) => lines.filter((_, at) => at % 2 === rest).join("\n"));
-  const [one, three] = [await opened(t, 1, bodies), await opened(t, 3, bodies)];
+  const one = await opened(t, 1, bodies);
+  const three = await opened(t, 3, bodies);
   for (const [at, [text = ""]] of selectCases.entries()) {
     const expected = await one.run(text);
     for (const way of [{}, must(ways[at % 2])]) {
@@ -121,8 +122,10 @@ for (const seed of seeds(1, 30)) {
     return replayable(seed, async () => {
       const random = new SeededRandom(seed);
       const bodies = randomBodies(random);
-      const [one, many] = [await opened(t, 1, bodies), await opened(t, 2 + (seed % 3), bodies)];
-      let [answered, asked] = [0, 0];
+      const one = await opened(t, 1, bodies);
+      const many = await opened(t, 2 + (seed % 3), bodies);
+      let answered = 0;
+      let asked = 0;
       for (; asked < rounds(100, 300); asked++) {
         const text = randomQuery(random);
         const way = random.below(2) === 0 ? {} : { fewSeries: 0, pagedValues: 2_000 };

@@ -146,7 +146,8 @@ export function pointShardsOf(views: PointViews): PointShards {
 /** From the first to the last. */
 export function rangeOfTimes(times: Iterable<bigint>): ScanRange {
   const [first = 0n] = times;
-  let [from, to] = [first, first];
+  let from = first;
+  let to = first;
   for (const time of times) {
     if (time < from) from = time;
     if (time > to) to = time;

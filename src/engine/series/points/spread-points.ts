@@ -164,7 +164,8 @@ export class SpreadPoints implements PointStore {
     return this.alone.run(async () => {
       let calls: Promise<void>[] | undefined;
       while (calls === undefined) {
-        const [service, map] = [await this.reach(), this.#map];
+        const service = await this.reach();
+        const map = this.#map;
         // The new owner can judge a point only if it has all of its fields.
         if (map.isMoving && where) await this.copyNow(where.measurementId, seriesIds);
         // Begun in turn, so that both copies of a series that moves lose the same points.

@@ -163,7 +163,8 @@ export class SeriesWriteService {
   /** Returns where the next slice starts, unless this one is the whole body and was accepted. */
   #trySlice(source: LineSource, from: number): number | "stored" {
     const { catalog, storage, points } = this.#models;
-    const [batch, isOver] = [this.#batch, (): boolean => false];
+    const batch = this.#batch;
+    const isOver = (): boolean => false;
     const bytes = Buffer.concat((source.report.definingLines ?? []).flatMap((line) => [line, eol]));
     let next = from;
     try {

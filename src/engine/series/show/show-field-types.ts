@@ -54,7 +54,8 @@ function spansOf(view: ReadView, measurement: Measurement, policyId: number): Sp
   const last = new Map<number, Span>();
   for (const group of groupsBetween(view, policyId, allSeconds)) {
     for (const id of fieldsIn(view, group, measurement)) {
-      const [field, before] = [measurement.fields[id], last.get(id)];
+      const field = measurement.fields[id];
+      const before = last.get(id);
       if (before?.to === group.from) before.to = group.to;
       else if (field !== undefined && field.isDropped !== true) {
         const span = { field, from: group.from, to: group.to };

@@ -125,7 +125,8 @@ function pointReads(
     if (!reads(batch.policyId, measurementId)) return false;
     if (names === undefined) return true;
     const fields = catalog.measurementById(measurementId)?.fields ?? [];
-    const [start, end] = [batch.fieldStart[row] as number, batch.fieldStart[row + 1] as number];
+    const start = batch.fieldStart[row] as number;
+    const end = batch.fieldStart[row + 1] as number;
     // A removed point, which may have had any field.
     if (start === end) return true;
     for (let at = start; at < end; at++) {

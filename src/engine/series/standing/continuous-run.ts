@@ -121,7 +121,8 @@ function* ringsAround(span: TimeSpan, { reached, open, interval }: RingLimits): 
     const later = { from: to, to: windowOf(interval, minOf(to + length, last) - 1n).end };
     if (from > first) yield earlier;
     if (to < last) yield later;
-    [from, to] = [earlier.from, later.to];
+    from = earlier.from;
+    to = later.to;
     count = minOf(count * RING_GROWTH, RING_WINDOWS_MAX);
   }
 }

@@ -33,7 +33,8 @@ export class LateGroups {
   add(query: string, spans: readonly TimeSpan[]): void {
     if (spans.length === 0) return;
     const all = mergeSpans([...this.of(query), ...spans]);
-    const [first, last] = [all[0], all.at(-1)];
+    const first = all[0];
+    const last = all.at(-1);
     const isTooMany = all.length > SPANS_MAX && first !== undefined && last !== undefined;
     this.#spans.set(query, isTooMany ? [{ from: first.from, to: last.to }] : all);
   }

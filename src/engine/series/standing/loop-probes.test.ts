@@ -17,7 +17,8 @@ async function openServers() {
     const request = { database, policy, lines: Buffer.from(lines) };
     await servers.get(name)?.engine.seriesWrites.write(request);
   };
-  const [a, b] = [await openSeriesEngine(send), await openSeriesEngine(send)];
+  const a = await openSeriesEngine(send);
+  const b = await openSeriesEngine(send);
   servers.set("a", a).set("b", b);
   const pass = async (ms: number): Promise<void> => {
     await a.pass(ms);

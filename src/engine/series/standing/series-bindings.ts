@@ -114,7 +114,8 @@ class BoundTopic {
   }
 
   #join(): BoundMember {
-    const [{ model }, { topic }] = [this.#options, this.#plan];
+    const { model } = this.#options;
+    const { topic } = this.#plan;
     const group = bindingGroup(this.binding.databaseId, this.binding.name);
     const warn = (message: string): void => this.#warn(message);
     // Every event is answered at once.

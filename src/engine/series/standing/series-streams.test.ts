@@ -14,7 +14,8 @@ test("a stream gives rows as they are written, or windows as they close", async 
     text: "SELECT sum(v) FROM cpu GROUP BY time(1m), host",
     database: "db",
   });
-  const [row, window] = [rows.next(), windows.next()];
+  const row = rows.next();
+  const window = windows.next();
   await db.write("mem,host=a v=0 1", "cpu,host=a v=1 1", "cpu,host=b v=5 2");
   const first = (await row).value;
   assert.deepEqual(first?.kind === "rows" && first.chunk.rows, [[BigInt(db.at(1)), 1]]);

@@ -112,7 +112,8 @@ export class DoubtedCopies {
 
 /** Whether it is another query, which may write the same values. */
 function sharesColumns(other: SelectStatement, select: SelectStatement): boolean {
-  const [a, b] = [other.into, select.into];
+  const a = other.into;
+  const b = select.into;
   if (a === undefined || b === undefined) return false;
   if (a.database !== b.database || a.policy !== b.policy) return false;
   const isPlain = [a, b].every(({ isSameName, splitBy }) => !isSameName && splitBy === undefined);

@@ -180,7 +180,8 @@ export function aboutTags(condition: Expression | undefined): Expression | undef
   if (condition?.kind !== "binary") return condition;
   const { operator, left, right } = condition;
   if (operator === "AND" || operator === "OR") {
-    const [one, two] = [aboutTags(left), aboutTags(right)];
+    const one = aboutTags(left);
+    const two = aboutTags(right);
     if (one === undefined || two === undefined) return one ?? two;
     return { ...condition, left: one, right: two };
   }

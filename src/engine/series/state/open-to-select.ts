@@ -22,7 +22,8 @@ export interface OpenToSelect {
 
 /** With the points of this shard alone: enough to plan. To be released. */
 export function storedData({ shard, models, tags }: StoredParts): StoredSelectData {
-  const [snapshot, points] = [shard.snapshot(), models.storage.view()];
+  const snapshot = shard.snapshot();
+  const points = models.storage.view();
   const lookups = models.lookups.current();
   return new StoredSelectData({ models, tags, snapshot, points, lookups });
 }

@@ -44,7 +44,8 @@ function* mergeRuns(
 ): Steps<void> {
   const middle = Math.min(start + length, from.length);
   const end = Math.min(start + 2 * length, from.length);
-  let [left, right] = [start, middle];
+  let left = start;
+  let right = middle;
   for (let at = start; at < end; at++) {
     const takesLeft =
       right === end || (left < middle && (from[left] as string) <= (from[right] as string));

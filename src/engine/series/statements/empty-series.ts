@@ -27,7 +27,8 @@ export async function removeEmptySeries(
   };
   const removed: number[] = [];
   for (let at = 0; at < seriesIds.length && isWanted();) {
-    const [{ points }, policyIds] = [models, policiesNow()];
+    const { points } = models;
+    const policyIds = policiesNow();
     const part = seriesIds.subarray(at, at + SERIES_PER_OPERATION);
     const asked = { seriesIds: part, policyIds, but: doomed?.at };
     const gone = await points.withEmpty(asked, (tx, empty) => {

@@ -140,7 +140,8 @@ class ChangeWork {
   async #copy(seriesIds: Uint32Array, policy: RetentionPolicy, names: ValueRename): Promise<void> {
     const { shard, models, clock } = this.#parts;
     const isKept = (): boolean => this.#policies.some(({ id }) => id === policy.id);
-    let [left, from] = [seriesIds, TIME_MIN];
+    let left = seriesIds;
+    let from = TIME_MIN;
     while (left.length > 0 && isKept()) {
       // A view for each piece: one that stays open keeps disk space, and slots may move.
       const views = await models.points.views(paceOn(clock));
@@ -154,7 +155,8 @@ class ChangeWork {
         if (isKept()) this.#store(tx, piece.batch, names);
       });
       // The series that the piece ended in stays the first: `from` is about it.
-      const [done, next] = [new Set(own.subarray(0, piece.done)), own[piece.done]];
+      const done = new Set(own.subarray(0, piece.done));
+      const next = own[piece.done];
       const others = left.filter((id) => !done.has(id) && id !== next);
       left = next === undefined ? others : Uint32Array.of(next, ...others);
       from = piece.from;

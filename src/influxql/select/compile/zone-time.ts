@@ -15,11 +15,15 @@ let last: { readonly name: string; readonly offsetAt: ZoneOffset } | undefined;
 export function zoneOffset(name: string): ZoneOffset {
   if (last?.name === name) return last.offsetAt;
   const zone = must(namedZone(name));
-  let [offsetMs, offsetNs] = [0, 0n];
+  let offsetMs = 0;
+  let offsetNs = 0n;
   const offsetAt: ZoneOffset = (time) => {
     const found = zone.offsetAt(Number(floorDivide(time, MS_NS)));
     // Making a bigint takes longer than the lookup.
-    if (found !== offsetMs) [offsetMs, offsetNs] = [found, BigInt(found) * MS_NS];
+    if (found !== offsetMs) {
+      offsetNs = BigInt(found) * MS_NS;
+      offsetMs = found;
+    }
     return offsetNs;
   };
   last = { name, offsetAt };

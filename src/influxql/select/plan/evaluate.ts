@@ -312,7 +312,8 @@ function computeInts(operator: BinaryOperator, a: number | bigint, b: number | b
 function computeUnsigned(operator: BinaryOperator, a: Value, b: Value): Value {
   if (!isNumber(a) || !isNumber(b)) return null;
   if (operator === "/" || operator === "%") {
-    const [x, y] = [BigInt(toUnsigned(a)), BigInt(toUnsigned(b))];
+    const x = BigInt(toUnsigned(a));
+    const y = BigInt(toUnsigned(b));
     return y === 0n ? 0 : toUnsigned(operator === "/" ? x / y : x % y);
   }
   const result = computeInts(operator, a, b);

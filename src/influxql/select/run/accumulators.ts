@@ -267,7 +267,8 @@ export class BestAccumulator implements Accumulator {
   }
 
   merge(slot: number, state: Readonly<SavedState>, at: number): number {
-    const [value, before] = [state[at], this.#values[slot]];
+    const value = state[at];
+    const before = this.#values[slot];
     if (value === undefined) return at + 1;
     const isBetter =
       before === undefined || (this.#kind === "min" ? value < before : value > before);

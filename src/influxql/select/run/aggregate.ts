@@ -122,7 +122,8 @@ export class Aggregation {
     const type = typeOf(call.args[0] ?? call, plan.typeOfReference);
     // The sum behind a mean of unsigned integers is a float: large values would overflow at once.
     const isInteger = type === "integer" || (type === "unsigned" && call.name !== "mean");
-    const [keepsPoints, tagSlots] = [this.#keepsPoints(call), tagSlotsOf(call)];
+    const keepsPoints = this.#keepsPoints(call);
+    const tagSlots = tagSlotsOf(call);
     const isShared = this.#settings.foldOnShards !== undefined;
     const accumulator = makeAccumulator(call, {
       isInteger,
@@ -228,7 +229,8 @@ export class Aggregation {
     const push = (time: bigint, value: FieldValue): void => made.push(time, value, emit);
     const neighbour = async (isLater: boolean): Promise<void> => {
       const found = await this.#neighbourOf(node, group, { isLater, pacer });
-      const [[time], [value]] = [found.times, found.values];
+      const [time] = found.times;
+      const [value] = found.values;
       if (time !== undefined && value !== undefined && value !== null) push(time, value);
     };
     await neighbour(!bounds.isAscending);

@@ -52,7 +52,8 @@ export class DeviationAccumulator implements Accumulator {
     if (count === 0) return;
     const before = this.#windows[slot];
     if (before === undefined) return void (this.#windows[slot] = more);
-    const [all, apart] = [before[0] + count, mean - before[1]];
+    const all = before[0] + count;
+    const apart = mean - before[1];
     const between = (apart ** 2 * before[0] * count) / all;
     this.#windows[slot] = [all, before[1] + (apart * count) / all, before[2] + squares + between];
   }

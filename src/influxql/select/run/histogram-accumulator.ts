@@ -51,7 +51,8 @@ export class HistogramAccumulator implements Accumulator {
 
   merge(slot: number, state: Readonly<SavedState>, at: number): number {
     const counts = (this.#windows[slot] ??= new Map<number, number>());
-    const [before, end] = [counts.size, at + 1 + 2 * Number(state[at])];
+    const before = counts.size;
+    const end = at + 1 + 2 * Number(state[at]);
     for (let i = at + 1; i < end; i += 2) {
       const start = Number(state[i]);
       counts.set(start, (counts.get(start) ?? 0) + Number(state[i + 1]));

@@ -191,7 +191,8 @@ function* inTimeOrder(all: Collected, places: readonly number[]): PausedWork<Uin
 
 /** Negative: the point at place `a` is earlier than that at `b`. */
 function timeOrder({ points, rows }: Collected, a: number, b: number): number {
-  const [ofA, ofB] = [points[a], points[b]];
+  const ofA = points[a];
+  const ofB = points[b];
   if (ofA === undefined || ofB === undefined) return 0;
   return compareTimes({ points: ofA, row: rows[a] ?? 0 }, { points: ofB, row: rows[b] ?? 0 });
 }

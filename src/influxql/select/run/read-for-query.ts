@@ -37,7 +37,8 @@ export async function scanSeries(
   const pages: SeriesPage[] = [];
   for (const asked of series) {
     const sent: SentPoints[] = [];
-    let [room, left] = [pointsMax, 0];
+    let room = pointsMax;
+    let left = 0;
     let next: bigint | undefined;
     for (const points of reader.read(asked, bounds)) {
       const count = Math.min(points.count, room);

@@ -28,7 +28,8 @@ export function transformed(
     read: async (span, take) => {
       for (let from = span.start; from < span.end;) {
         const whole = isEndless ? periodAt(from, scope) : span;
-        const [first, end] = [from, whole.end < span.end ? whole.end : span.end];
+        const first = from;
+        const end = whole.end < span.end ? whole.end : span.end;
         await compute({ start: whole.start, end }, (time, value) => {
           if (time >= first && time < end) take({ time, value });
         });

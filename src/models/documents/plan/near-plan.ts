@@ -105,7 +105,8 @@ export function* documentsByDistance(plan: NearPlan, host: NearHost): Steps<Buff
 function* after(last: Buffer | undefined, documents: Steps<Buffer>, filter: Filter): Steps<Buffer> {
   if (last === undefined) return yield* documents;
   const distanceOf = (document: Buffer): number => filter.distance?.(document) ?? 0;
-  const [distance, idKey] = [yield* pausing(distanceOf, last), idKeyOf(last)];
+  const distance = yield* pausing(distanceOf, last);
+  const idKey = idKeyOf(last);
   const isLater = (document: Buffer): boolean => {
     const own = distanceOf(document);
     return own > distance || (own === distance && idKeyOf(document) > idKey);

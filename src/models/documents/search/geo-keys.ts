@@ -111,7 +111,8 @@ function areaOf(shape: BsonDocument): Area | undefined {
 function cellsOf(document: Buffer, { space, placesOf }: GeoField): readonly CellId[] {
   const cells = new Set<CellId>();
   // Repeated cells count, because they take as long as new ones.
-  let [count, shapeCells] = [0, 0];
+  let count = 0;
+  let shapeCells = 0;
   for (const place of placesOf(document)) {
     const own = space.cellsOf(place);
     for (const cell of own) cells.add(cell);

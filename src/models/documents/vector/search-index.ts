@@ -42,7 +42,8 @@ export function partsOfSearchIndex(
   const vectors = new Map<string, SearchIndexPart>();
   const filters = new Map<string, SearchIndexPart>();
   for (const field of fields) {
-    const [type, path] = [field.get("type"), field.get("path")];
+    const type = field.get("type");
+    const path = field.get("path");
     if (type !== "vector" && type !== "filter") throw refuse("type", type, "vector or filter");
     if (typeof path !== "string" || vectors.has(path)) {
       throw refuse("path", path, "the name of a field that is not listed twice");
@@ -52,7 +53,8 @@ export function partsOfSearchIndex(
       if (path !== "_id") filters.set(path, { name: own, key: new Map([[path, 1]]), others: none });
       continue;
     }
-    const [size, similarity] = [field.get("numDimensions"), field.get("similarity")];
+    const size = field.get("numDimensions");
+    const similarity = field.get("similarity");
     const dimensions = isNumeric(size) ? toDouble(size) : 0;
     if (!Number.isInteger(dimensions) || dimensions < 1 || dimensions > DIMENSIONS_MAX) {
       throw refuse("numDimensions", size, `an integer from 1 to ${DIMENSIONS_MAX}`);
@@ -83,7 +85,8 @@ export function searchIndexesIn<Part extends { readonly others?: BsonDocument | 
   indexes: readonly Part[],
 ): readonly SearchIndex<Part>[] {
   return indexes.flatMap((index) => {
-    const [name, definition] = [searchIndexOf(index), index.others?.get("definition")];
+    const name = searchIndexOf(index);
+    const definition = index.others?.get("definition");
     if (name === undefined || !isDocument(definition)) return [];
     return { name, definition, parts: indexes.filter((each) => searchIndexOf(each) === name) };
   });

@@ -104,7 +104,8 @@ function checked(
 
 /** Whether the field has the same bytes in both documents. */
 export function isSameField(a: Buffer, b: Buffer, { field }: VectorDefinition): boolean {
-  const [x, y] = [valueAt(a, field), valueAt(b, field)];
+  const x = valueAt(a, field);
+  const y = valueAt(b, field);
   if (x === undefined || y === undefined) return x === y;
   return x.type === y.type && x.bytes.subarray(x.at, x.end).equals(y.bytes.subarray(y.at, y.end));
 }

@@ -28,8 +28,10 @@ function words(table: DedupTable): Uint32Array {
 
 function assertSorted(all: Uint32Array): void {
   for (let at = ENTRY_WORDS; at < all.length; at += ENTRY_WORDS) {
-    const [a1, a2] = [all[at - ENTRY_WORDS] as number, all[at - ENTRY_WORDS + 1] as number];
-    const [b1, b2] = [all[at] as number, all[at + 1] as number];
+    const a1 = all[at - ENTRY_WORDS] as number;
+    const a2 = all[at - ENTRY_WORDS + 1] as number;
+    const b1 = all[at] as number;
+    const b2 = all[at + 1] as number;
     assert.ok(a1 < b1 || (a1 === b1 && a2 <= b2), `entry ${at / ENTRY_WORDS}`);
   }
 }

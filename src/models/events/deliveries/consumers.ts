@@ -460,7 +460,8 @@ export class Consumers {
   #ensureGroup(tx: Transaction, request: SubscribeRequest, name: string): Group {
     const { catalog, groups } = this.#options;
     const topic = catalog.await(tx, request.topic, request.from === "earliest" ? "forget" : "keep");
-    const [ephemeral, id] = [request.group === undefined, request.privateGroup?.id];
+    const ephemeral = request.group === undefined;
+    const id = request.privateGroup?.id;
     const group = groups.ensure(tx, topic, { name, ephemeral, id });
     const partitions =
       request.partition === undefined ? topic.partitions : topic.withSameKeys(request.partition);

@@ -4,8 +4,10 @@ import type { TestContext } from "node:test";
 import { EngineFixture } from "../../../../test/support/engine-fixture.ts";
 import { must } from "../../../base/assert.ts";
 
-const [ack, nack] = [{ ok: true }, { ok: false, error: "no" }] as const;
-const [isSettled, isNotStored] = [{ isSettled: true }, {}];
+const ack = { ok: true } as const;
+const nack = { ok: false, error: "no" } as const;
+const isSettled = { isSettled: true };
+const isNotStored = {};
 
 /** The first of two events was delivered, and then the server was killed. */
 async function killed(t: TestContext, answer?: typeof ack | typeof nack) {

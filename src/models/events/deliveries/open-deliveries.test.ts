@@ -14,7 +14,9 @@ test("ids differ for each hand-out, name their event, and are found while it is 
   const at = clock.now();
   await events.publish(["a", "b"].map((id) => ({ topic: "t", id, at, payload: "p" })));
   await quiet();
-  const [first, second, both] = [single.inbox.idOf(0), single.inbox.idOf(1), batch.inbox.idOf(0)];
+  const first = single.inbox.idOf(0);
+  const second = single.inbox.idOf(1);
+  const both = batch.inbox.idOf(0);
   assert.equal(new Set([first, second, both]).size, 3);
   assert.deepEqual([open.placeOf(first)?.offset, open.placeOf(second)?.offset], [0, 1]);
   assert.equal(open.placeOf(both), undefined);

@@ -168,7 +168,8 @@ export class Limiter {
     const time = this.#hooks.time();
     this.#whole.store(tx, prefix, time);
     for (const key of this.#unstored) {
-      const [gate, row] = [this.#gates.get(key), prefix + keyText(key)];
+      const gate = this.#gates.get(key);
+      const row = prefix + keyText(key);
       if (gate === undefined) tx.delete(row);
       else gate.store(tx, row, time);
     }

@@ -102,7 +102,8 @@ function bytesOf(value: number): number {
 
 /** Behind both: each is that of a shard with a part of the topic. */
 export function joinResumeIds(key: Buffer, first: string, second: string): string {
-  const [one, other] = [decodeResumeId(key, first), decodeResumeId(key, second)];
+  const one = decodeResumeId(key, first);
+  const other = decodeResumeId(key, second);
   if (one === undefined || other === undefined) return second;
   const partitions = other.partitions.map(({ sequence, offsetMin }, at) => ({
     sequence: Math.max(sequence, one.partitions[at]?.sequence ?? 0),

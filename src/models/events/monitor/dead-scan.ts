@@ -60,7 +60,9 @@ export function scanDeadSlice(
   scan: DeadScan,
   { cursor, take }: { cursor: DeadCursor | undefined; take: (letter: FoundLetter) => boolean },
 ): DeadSlice {
-  let [next, scanned, work] = [cursor, 0, 0];
+  let next = cursor;
+  let scanned = 0;
+  let work = 0;
   for (const { group, entry } of entries(tip, scan, cursor)) {
     if (work++ >= SLICE_WORK) return { scanned, isOver: false, next };
     const { deadAt, partition, offset } = entry;
@@ -121,7 +123,8 @@ function rowsOf(
 ): Iterable<Row> {
   const prefix = deadTimesPrefix(group.topic.id, group.id);
   const keyAt = (time: number) => (time > keyU48Max ? prefixEnd(prefix) : prefix + keyU48(time));
-  let [start, end] = [keyAt(from), keyAt(to)];
+  let start = keyAt(from);
+  let end = keyAt(to);
   if (cursor !== undefined) {
     const [deadAt, groupId, partition, offset] = cursor;
     const own = deadEntryKey(group, { deadAt, partition, offset }) + (reverse ? "" : "\0");

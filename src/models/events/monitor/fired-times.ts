@@ -25,7 +25,10 @@ export class FiredTimes {
   sequencesAt(tip: ReadView, times: readonly number[], shardTime: number): number[] {
     const partition = this.#partition;
     const first = firstSequence(tip, partition);
-    if (this.#times.length > KNOWN_MAX) [this.#times, this.#sequences] = [[], []];
+    if (this.#times.length > KNOWN_MAX) {
+      this.#times = [];
+      this.#sequences = [];
+    }
     return times.map((time) => {
       if (time > shardTime || first === partition.nextSequence) return partition.nextSequence;
       const before = binOf(this.#times, time);

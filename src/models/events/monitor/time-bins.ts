@@ -23,7 +23,8 @@ export function binEdges({ from, to, bins, scale }: TimeAxis, now: number): numb
   const placeOf = (time: number): number => {
     return isLog ? Math.sign(time - now) * Math.log1p(Math.abs(time - now) / NEAR_MS) : time;
   };
-  const [start, end] = [placeOf(from), placeOf(to)];
+  const start = placeOf(from);
+  const end = placeOf(to);
   const timeAt = (edge: number): number => {
     const place = start + ((end - start) * edge) / bins;
     return isLog ? now + Math.sign(place) * Math.expm1(Math.abs(place)) * NEAR_MS : place;

@@ -85,7 +85,8 @@ function* firedOf(
   const from = reverse ? first : Math.max(first, edge);
   const to = reverse ? edge : partition.nextSequence;
   if (from >= to) return;
-  const [start, end] = [rowKeyOf(view, partition, from), partition.firedPrefix + keyU48(to)];
+  const start = rowKeyOf(view, partition, from);
+  const end = partition.firedPrefix + keyU48(to);
   for (const row of view.range(start, end, { reverse })) {
     const firedAt = firedRowTime(row);
     const spans = firedRowSpans(row);

@@ -44,10 +44,8 @@ async function newFiring() {
 
 test("spans fire when their time has come, in order of due time, not before", async () => {
   const { clock, partition, put, shard, start, takeFired } = await newFiring();
-  const [late, early] = [
-    { due: 200, offset: 0, count: 2 },
-    { due: 100, offset: 2, count: 3 },
-  ];
+  const late = { due: 200, offset: 0, count: 2 };
+  const early = { due: 100, offset: 2, count: 3 };
   await put([late, early]);
   await clock.advance(99);
   assert.equal(takeFired(), "");

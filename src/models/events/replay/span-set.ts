@@ -188,13 +188,18 @@ export class SpanSet {
 
   #grow(): void {
     const capacity = this.#due.length * 2;
-    const [due, offset] = [new Float64Array(capacity), new Float64Array(capacity)];
-    const [count, partition] = [new Uint32Array(capacity), new Uint16Array(capacity)];
+    const due = new Float64Array(capacity);
+    const offset = new Float64Array(capacity);
+    const count = new Uint32Array(capacity);
+    const partition = new Uint16Array(capacity);
     due.set(this.#due);
     offset.set(this.#offset);
     count.set(this.#count);
     partition.set(this.#partition);
-    [this.#due, this.#offset, this.#count, this.#partition] = [due, offset, count, partition];
+    this.#due = due;
+    this.#offset = offset;
+    this.#count = count;
+    this.#partition = partition;
   }
 }
 

@@ -152,7 +152,8 @@ export class BatchKeeper implements Sleeper {
 
   /** On the shard of the join's topic. */
   probe(tx: Transaction, topic: Topic | undefined, join: { id: string; number: number }): void {
-    const [{ changes, stateOf, outbox }, { id, number }] = [this.#parts, join];
+    const { changes, stateOf, outbox } = this.#parts;
+    const { id, number } = join;
     const found = topic && (stateOf(tx, topic, id) ?? changes.isKnown(topic.ref, Buffer.from(id)));
     outbox.send(tx, { kind: "probed", number, isKnown: Boolean(found) });
   }

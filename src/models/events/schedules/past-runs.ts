@@ -87,7 +87,8 @@ export function* pastRuns(
     const bytes = Buffer.from(value.buffer, value.byteOffset, value.length);
     for (let start = bytes.length - NOTE_BYTES; start >= 0; start -= NOTE_BYTES) {
       const kind = kinds[bytes[start] as number];
-      const [at, number] = [bytes.readUIntLE(start + 1, 6), bytes.readUIntLE(start + 7, 6)];
+      const at = bytes.readUIntLE(start + 1, 6);
+      const number = bytes.readUIntLE(start + 7, 6);
       if (kind === "other rule") isSameRule = false;
       else if (kind === undefined || at >= before) continue;
       else if (kind !== "missed") yield runOf(schedule.name, { kind, at, value: number });

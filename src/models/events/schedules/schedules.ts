@@ -171,7 +171,8 @@ export function publishDueOccurrences(
     const isBusy = events.length > 0 && lastRun !== undefined && isUnfinished(lastRun);
     events = isBusy ? [] : events.slice(0, 1);
   }
-  let [runs, error]: [number, CronosError | undefined] = [0, undefined];
+  let runs = 0;
+  let error: CronosError | undefined = undefined;
   try {
     if (events.length > 0) runs = tx.savepoint(() => publish(events).published);
   } catch (thrown) {

@@ -235,7 +235,8 @@ export class Catalog {
 
   /** Puts a new object in the place of a topic that is closed or opened. It may be new here. */
   replace(tx: Transaction, ref: TopicRef, row: TopicRow): Topic {
-    const [before, topic] = [this.find(ref), new Topic(ref, row)];
+    const before = this.find(ref);
+    const topic = new Topic(ref, row);
     this.#remember(topic);
     tx.onUndone(() => (before === undefined ? this.#forget(topic) : this.#remember(before)));
     this.#put(tx, topic);

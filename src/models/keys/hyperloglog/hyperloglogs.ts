@@ -47,7 +47,8 @@ function update(
   keys: KeyContext,
   { key, change }: { readonly key: Key; readonly change: (sketch: Sketch) => boolean },
 ): boolean {
-  const [before, type] = [findForWrite(tx, keys, key), keyTypes.string];
+  const before = findForWrite(tx, keys, key);
+  const type = keyTypes.string;
   requireType(before, type);
   const sketch = new Sketch(before && stringValue(before));
   if (!change(sketch) && before !== undefined) return false;

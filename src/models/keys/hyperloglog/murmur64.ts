@@ -1,6 +1,7 @@
 /** MurmurHash64A, in halves of 32 bits because BigInt is slow. */
 
-const [FACTOR_HIGH, FACTOR_LOW] = [0xc6a4a793, 0x5bd1e995];
+const FACTOR_HIGH = 0xc6a4a793;
+const FACTOR_LOW = 0x5bd1e995;
 
 export interface Halves {
   high: number;

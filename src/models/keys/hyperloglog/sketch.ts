@@ -111,7 +111,8 @@ function raiseDense(bytes: Buffer, index: number, rank: number): boolean {
 }
 
 function raiseSparse(registers: number[], index: number, rank: number): boolean {
-  let [low, high] = [0, registers.length];
+  let low = 0;
+  let high = registers.length;
   while (low < high) {
     const middle = (low + high) >> 1;
     if ((registers[middle] as number) >> 6 < index) low = middle + 1;

@@ -63,7 +63,8 @@ export class List {
         continue;
       }
       const start = reverse ? position + 1 - count : position;
-      const [first, end] = [this.#row(piece.id, start), this.#row(piece.id, start + count)];
+      const first = this.#row(piece.id, start);
+      const end = this.#row(piece.id, start + count);
       const expected = done + count;
       for (const [, value] of this.#view.range(first, end, { reverse })) {
         done++;

@@ -33,8 +33,11 @@ for (const seed of seeds(1, 1)) {
     db.run((tx, at) => removeElements(tx, at, { key, value: bytes(0), count: 0 }));
     model = model.filter((n) => n !== 0);
     for (let n = 1_000; model.length > 0; n++) {
-      const [index, side, choice] = [random.below(model.length), random.below(2), random.below(7)];
-      const [value, pivot] = [bytes(n), bytes(model[index])];
+      const index = random.below(model.length);
+      const side = random.below(2);
+      const choice = random.below(7);
+      const value = bytes(n);
+      const pivot = bytes(model[index]);
       const end = side === 0 ? "left" : "right";
       db.run((tx, at) => {
         if (choice < 3) {
@@ -64,7 +67,9 @@ for (const seed of seeds(1, 1)) {
 
 test("operations on a long list touch few rows, and its header stays small", async () => {
   const db = await listOf(Array.from({ length: 10_000 }, (_, n) => (n % 20 === 0 ? 0 : n)));
-  const [value, pivot, end] = [bytes(0), bytes(5_001), "left" as const];
+  const value = bytes(0);
+  const pivot = bytes(5_001);
+  const end = "left" as const;
   const work = rowWork.bind(undefined, db);
   const push = work((tx, at) => pushElements(tx, at, { key, end, values: [value] }));
   assert.deepEqual(push, { gets: 1, ranges: 0, writes: 2 });

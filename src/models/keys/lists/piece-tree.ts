@@ -73,7 +73,10 @@ export class PieceTree {
       if (piece === undefined) throw damagedList(`no piece has index ${index}`);
       if (offset >= piece.count) offset -= piece.count;
       else if (height-- === 0) return { piece, offset };
-      else [entries, at] = [this.#node(piece.id), 0];
+      else {
+        entries = this.#node(piece.id);
+        at = 0;
+      }
     }
   }
 

@@ -3,7 +3,8 @@
 const POLYNOMIAL = 0x95ac9329ac4bc9b5n;
 
 /** In halves: arithmetic of 64 bits is slow. */
-const [lows, highs] = [new Int32Array(256), new Int32Array(256)];
+const lows = new Int32Array(256);
+const highs = new Int32Array(256);
 for (let byte = 0; byte < 256; byte++) {
   let value = BigInt(byte);
   for (let bit = 0; bit < 8; bit++) value = (value >> 1n) ^ ((value & 1n) * POLYNOMIAL);
@@ -16,13 +17,15 @@ export class Crc64 {
   #high = 0;
 
   add(bytes: Uint8Array): void {
-    let [low, high] = [this.#low, this.#high];
+    let low = this.#low;
+    let high = this.#high;
     for (let at = 0; at < bytes.length; at++) {
       const row = (low ^ (bytes[at] ?? 0)) & 0xff;
       low = ((low >>> 8) | (high << 24)) ^ (lows[row] ?? 0);
       high = (high >>> 8) ^ (highs[row] ?? 0);
     }
-    [this.#low, this.#high] = [low, high];
+    this.#low = low;
+    this.#high = high;
   }
 
   /** Of all that was added, little-endian. */

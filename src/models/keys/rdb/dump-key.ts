@@ -18,7 +18,8 @@ import { rdbTypes } from "./value-parts.ts";
 import { writeStream } from "./write-stream.ts";
 
 /** Redis 5 reads version 9; the counters of streams need Redis 7. */
-const [VERSION, STREAM_VERSION] = [9, 10];
+const VERSION = 9;
+const STREAM_VERSION = 10;
 /** Few, because each may have megabytes. */
 const PAGE_FIELDS = 16;
 

@@ -3,7 +3,8 @@ import { KeyError } from "../key-error.ts";
 import { Crc64 } from "./crc64.ts";
 import type { RdbOutput } from "./rdb-output.ts";
 
-const [FOOTER_BYTES, CHECKSUM_BYTES] = [10, 8];
+const FOOTER_BYTES = 10;
+const CHECKSUM_BYTES = 8;
 
 export function withFooter(out: RdbOutput, version: number): Buffer {
   out.reserve(2).writeUInt16LE(version);

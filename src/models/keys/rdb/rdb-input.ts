@@ -36,7 +36,8 @@ export class RdbInput {
     const form = first & 0x3f;
     if (form < 3) return Buffer.from(String((yield 2 ** form).readIntLE(0, 2 ** form)));
     if (form !== 3) throw damaged(`it has a text of the unknown form ${form}`);
-    const [packed, size] = [yield* this.length(), yield* this.length()];
+    const packed = yield* this.length();
+    const size = yield* this.length();
     if (size > TEXT_BYTES_MAX) throw damaged(`it has a text of ${size} bytes`);
     if ((this.#unpacked += size) > this.#unpackedMax) throw dumpTooLarge(this.#unpackedMax);
     return unpackedLzf(yield packed, size);

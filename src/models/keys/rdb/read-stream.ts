@@ -27,17 +27,22 @@ const TIME_MAX = 2 ** 48 - 1;
 export const newStreamTypes = { withProducers: 26, withReleased: 27 };
 
 export function* readStream(input: RdbInput, type: number): Reading<void, StreamPart> {
-  let [count, firstId, highest] = [0, lowestId, lowestId];
+  let count = 0;
+  let firstId = lowestId;
+  let highest = lowestId;
   for (let nodes = yield* input.length(); nodes > 0; nodes--) {
     for (const entry of entriesIn(yield* input.text(), yield* input.text())) {
       if (entry.id <= highest) throw damaged("the entries of a stream are out of order");
       if (count === 0) firstId = entry.id;
-      [count, highest] = [count + 1, entry.id];
+      count = count + 1;
+      highest = entry.id;
       yield entry;
     }
   }
-  const [length, lastId] = [yield* input.length(), yield* readId(input)];
-  let [maxDeletedId, entriesAdded] = [lowestId, length];
+  const length = yield* input.length();
+  const lastId = yield* readId(input);
+  let maxDeletedId = lowestId;
+  let entriesAdded = length;
   if (type >= rdbTypes.stream) {
     yield* readId(input);
     [maxDeletedId, entriesAdded] = [yield* readId(input), yield* input.length()];
@@ -83,7 +88,8 @@ function* entriesIn(base: Buffer, listpack: Buffer) {
     if (count < 1 || count > FIELDS_MAX) throw damaged(`a stream entry has ${count} fields`);
     return Array.from({ length: count * perField }, text);
   };
-  const [count, names] = [integer() + integer(), texts(1)];
+  const count = integer() + integer();
+  const names = texts(1);
   text();
   for (let left = count; left > 0; left--) {
     const flags = Number(integer());
@@ -100,12 +106,14 @@ function* readGroup(
   type: number,
   stream: StreamCounters,
 ): Reading<void, StreamPart> {
-  const [name, lastId] = [keyFromBytes(yield* input.text()), yield* readId(input)];
+  const name = keyFromBytes(yield* input.text());
+  const lastId = yield* readId(input);
   const read = type >= rdbTypes.stream ? yield* input.length() : addedUpTo(stream, lastId);
   yield { kind: "group", name, lastId, entriesRead: read < 2 ** 63 ? read : -1 };
   const unowned = new Map<StreamId, { deliveredAt: number; deliveries: number }>();
   for (let left = yield* input.length(); left > 0; left--) {
-    const [id, deliveredAt] = [keyFromBytes(yield ID_BYTES), timeOf(yield 8)];
+    const id = keyFromBytes(yield ID_BYTES);
+    const deliveredAt = timeOf(yield 8);
     const deliveries = Math.min(yield* input.length(), Number.MAX_SAFE_INTEGER);
     unowned.set(id, { deliveredAt, deliveries });
   }

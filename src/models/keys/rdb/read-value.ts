@@ -38,7 +38,8 @@ export const valueReaders: Readonly<Record<number, ValueReader>> = {
     yield scored(yield* input.text(), (yield 8).readDoubleLE());
   }),
   [rdbTypes.zsetWithTextScores]: repeated(function* (input) {
-    const [member, size] = [yield* input.text(), (yield 1).readUInt8()];
+    const member = yield* input.text();
+    const size = (yield 1).readUInt8();
     yield scored(member, specialScores[size] ?? parseDouble(String(yield size)));
   }),
   [rdbTypes.zsetZiplist]: packed("zset", ziplistEntries),

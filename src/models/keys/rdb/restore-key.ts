@@ -82,11 +82,15 @@ export class KeyBuilder {
   #group: ConsumerGroup | undefined;
 
   constructor(tx: Transaction, keys: KeyContext, key: Key) {
-    [this.#tx, this.#keys, this.#key] = [tx, keys, key];
+    this.#tx = tx;
+    this.#keys = keys;
+    this.#key = key;
   }
 
   add(part: ValuePart): void {
-    const [tx, keys, key] = [this.#tx, this.#keys, this.#key];
+    const tx = this.#tx;
+    const keys = this.#keys;
+    const key = this.#key;
     switch (part.kind) {
       case "string":
         return setString(tx, keys, { key, value: part.value });

@@ -15,7 +15,7 @@ import { entryFlags } from "./value-parts.ts";
 export function writeStream(out: RdbOutput, stream: Stream): void {
   const nodes = Math.ceil(stream.length / BLOCK_ENTRIES);
   out.length(nodes);
-  for (let [left, after] = [nodes, lowestId]; left > 0; left--) {
+  for (let left = nodes, after = lowestId; left > 0; left--) {
     const entries = stream.after(after, BLOCK_ENTRIES);
     writeNode(out, entries);
     after = must(entries.at(-1)).id;

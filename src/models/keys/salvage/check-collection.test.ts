@@ -13,7 +13,8 @@ import { KeyBuilder, partsOfPayload } from "../rdb/restore-key.ts";
 import type { ValuePart } from "../rdb/value-parts.ts";
 import { idPart, lowestId } from "../streams/stream-id.ts";
 
-const [key, expiresAt] = ["k", Date.UTC(2090, 0, 1)];
+const key = "k";
+const expiresAt = Date.UTC(2090, 0, 1);
 /** More than one operation of a repair writes. */
 const values = Array.from({ length: 1_100 }, (_, at) => Buffer.from(`value ${at}`));
 const idOf = (at: number): string => idPart(at + 1) + idPart(0);
@@ -96,7 +97,8 @@ for (const [type, tail, loss, changed] of [
 }
 
 test("findKeysFaults() removes a key without elements, and elements without a key", async () => {
-  const [emptied, db] = [await filled("set"), await filled("set")];
+  const emptied = await filled("set");
+  const db = await filled("set");
   emptied.run((tx) => tx.deleteRange(emptied.prefix, keyAfterPrefix(emptied.prefix)));
   assert.match(repaired(emptied), /lost 1100 of 1100 elements\nNamespace 0 counts 1 keys/);
   db.run((tx, keys) => tx.delete(keys.space.header(key)));

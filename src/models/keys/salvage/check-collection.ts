@@ -100,12 +100,14 @@ function* copy({ space, key, header }: StoredKey, parts: Iterable<ValuePart>, id
 }
 
 function* batchesOf(parts: Iterable<ValuePart>): Generator<ValuePart[]> {
-  let [batch, bytes]: [ValuePart[], number] = [[], 0];
+  let batch: ValuePart[] = [];
+  let bytes = 0;
   for (const part of parts) {
     const size = bytesOfPart(part) + PART_BYTES;
     if (batch.length > 0 && bytes + size > STEP_BYTES) {
       yield batch;
-      [batch, bytes] = [[], 0];
+      batch = [];
+      bytes = 0;
     }
     batch.push(part);
     bytes += size;

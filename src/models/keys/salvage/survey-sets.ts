@@ -54,12 +54,14 @@ function areRanksRight(view: ReadView, collection: Collection): boolean {
   const index = new RankIndex(view, collection);
   const first = index.first.all();
   try {
-    let [{ start }, rank] = [index.blockOf(""), 0];
+    let { start } = index.blockOf("");
+    let rank = 0;
     for (const [place] of rowsUnder(view, collection.prefix + sortedRows.order)) {
       if (rank < first.length && first[rank] !== place) return false;
       const block = index.blockOf(place);
       if (block.start !== start && block.rank !== rank) return false;
-      [start, rank] = [block.start, rank + 1];
+      start = block.start;
+      rank = rank + 1;
     }
     return rank === collection.count;
   } catch (error) {

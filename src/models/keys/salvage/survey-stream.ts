@@ -18,7 +18,8 @@ import { countRows, rowsUnder } from "./survey.ts";
 import type { Survey } from "./survey.ts";
 
 export function surveyStream(view: ReadView, collection: Collection): Survey {
-  const [{ prefix }, state] = [collection, decodeState(collection.state)];
+  const { prefix } = collection;
+  const state = decodeState(collection.state);
   const groups = Array.from(rowsUnder(view, `${prefix}g`), ([, row]) => {
     const group = decodeGroup(row);
     return { ...group, rows: `${prefix}r${keyU48(group.number)}` };

@@ -24,7 +24,7 @@ export function* rowsUnder(
   { start = "", end }: { readonly start?: Key; readonly end?: Key | undefined } = {},
 ): Generator<[tail: Key, value: Buffer], void> {
   const last = end === undefined ? keyAfterPrefix(prefix) : prefix + end;
-  for (let [from, bytes] = [prefix + start, PAGE_BYTES]; bytes >= PAGE_BYTES;) {
+  for (let from = prefix + start, bytes = PAGE_BYTES; bytes >= PAGE_BYTES;) {
     const page: [Key, Buffer][] = [];
     bytes = 0;
     for (const [row, value] of view.range(from, last)) {

@@ -130,7 +130,8 @@ export function claimIdle(
     }
     if (idleMs(group, entry) >= claim.minIdleMs || !group.stream.has(id)) chosen.push(id);
   }
-  const [claimed, deleted]: [StreamId[], StreamId[]] = [[], []];
+  const claimed: StreamId[] = [];
+  const deleted: StreamId[] = [];
   for (const id of chosen) {
     (claimOne(tx, group, { id, claim }) === "claimed" ? claimed : deleted).push(id);
   }

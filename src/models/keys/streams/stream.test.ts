@@ -18,14 +18,16 @@ const exact = { maxLength: Infinity, minId: lowestId, isApproximate: false, limi
 
 for (const seed of seeds(1, 1)) {
   test(`a stream behaves as an array and leaves no rows, seed ${seed}`, async () => {
-    const [db, random] = [await keysFixture(), new SeededRandom(seed)];
+    const db = await keysFixture();
+    const random = new SeededRandom(seed);
     const model: string[] = [];
     for (let step = 0; step < 600; step++) {
       db.run((tx, at) => {
         const add = () => must(addEntry(tx, at, { ...entry, blockEntries: 3 }));
         model.push(...Array.from({ length: random.below(4) }, add));
         const stream = Stream.open(tx, at, key);
-        const [index, choice] = [random.below(model.length + 1), random.below(8)];
+        const index = random.below(model.length + 1);
+        const choice = random.below(8);
         const minId = model[index];
         const rule = choice === 0 && minId ? { minId } : { maxLength: model.length - index };
         if (choice < 2) {

@@ -123,7 +123,10 @@ export class Stream {
       const { lastId, openCount: count } = state;
       this.#putBlock(tx, { lastId, count, isOpen: false });
       this.#putBlock(tx, { lastId, count: 0, isOpen: true });
-      if (state.headCount === 0) [state.headLastId, state.headCount] = [lastId, count];
+      if (state.headCount === 0) {
+        state.headLastId = lastId;
+        state.headCount = count;
+      }
     }
     putFields(tx, joinKey(this.#entries, id), fields);
     if (this.#collection.count++ === 0) state.firstId = id;

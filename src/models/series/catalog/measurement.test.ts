@@ -4,11 +4,9 @@ import { Measurement } from "./measurement.ts";
 
 test("Measurement keeps the forms of a field together, the newest first", () => {
   const m = new Measurement({ id: 1, databaseId: 1, name: "m" }, {});
-  const [a, b, c] = [
-    { id: 0, name: "v", type: 1 },
-    { id: 1, name: "w", type: 1 },
-    { id: 2, name: "v", type: 2 },
-  ] as const;
+  const a = { id: 0, name: "v", type: 1 } as const;
+  const b = { id: 1, name: "w", type: 1 } as const;
+  const c = { id: 2, name: "v", type: 2 } as const;
   for (const field of [a, b, c]) m.setField(field);
   assert.equal(m.field("v"), c);
   assert.deepEqual(m.formsOf("v"), [c, a]);

@@ -27,7 +27,8 @@ test("graceAfter() begins when points would go earlier, and ends when they stay"
 
 test("expiryOf() is as before until the grace is over", () => {
   const until = 100n * hour;
-  const [duration, grace] = [hour, { duration: 10n * hour, until }];
+  const duration = hour;
+  const grace = { duration: 10n * hour, until };
   assert.equal(expiryOf({ duration: 0n }, hour), undefined);
   assert.equal(expiryOf({ duration }, 5n * hour), 6n * hour);
   assert.equal(expiryOf({ duration, grace }, 5n * hour), 15n * hour);

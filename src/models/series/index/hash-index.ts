@@ -134,7 +134,8 @@ export class HashIndex {
 
   /** To be called in an operation before it adds or removes. */
   begin(tx: Transaction): void {
-    const [count, sequence] = [this.#table.count, this.#sequence];
+    const count = this.#table.count;
+    const sequence = this.#sequence;
     tx.onUndone(() => {
       this.#table.truncate(count);
       this.#written = count;

@@ -71,7 +71,8 @@ const SPARSE_MAX = 256;
 
 /** Sorts ids and leaves out repeats. */
 function throughBits(ids: SeriesIds): SeriesIds {
-  let [min, max] = [Number.POSITIVE_INFINITY, 0];
+  let min = Number.POSITIVE_INFINITY;
+  let max = 0;
   for (let i = 0; i < ids.length; i++) {
     min = Math.min(min, ids[i] as number);
     max = Math.max(max, ids[i] as number);

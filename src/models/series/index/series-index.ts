@@ -275,7 +275,8 @@ export class SeriesIndex implements DerivedState {
    * has the tag.
    */
   renameTag(tx: Transaction, measurementId: number, names: { from: string; to: string }): void {
-    const [from, to] = [binaryOf(names.from), binaryOf(names.to)];
+    const from = binaryOf(names.from);
+    const to = binaryOf(names.to);
     const isThere = (name: string): boolean => {
       return this.#hasTag(tx, measurementId, this.#renamed.stored(measurementId, name));
     };

@@ -9,7 +9,8 @@ import type { Tag } from "./series-tags.ts";
 
 async function openLimits(max: SeriesMaxima): Promise<(...tags: Tag[]) => string> {
   const { shard } = await openTestShard();
-  const [catalog, index] = [new Catalog(shard.tip), new SeriesIndex(shard.tip)];
+  const catalog = new Catalog(shard.tip);
+  const index = new SeriesIndex(shard.tip);
   const limits = new SeriesLimits({ catalog, index, max });
   const database = shard.run((tx) => catalog.createDatabase(tx, "db"));
   return (...tags) =>

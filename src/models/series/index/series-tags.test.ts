@@ -22,7 +22,8 @@ test("tags are the same, and hash alike, in whatever order they came", () => {
   fc.assert(
     fc.property(fc.uniqueArray(tag, { selector: ([key]) => key, maxLength: 8 }), (tags) => {
       const binary = tags.map(([key, value]) => [binaryOf(key), binaryOf(value)] as const);
-      const [one, other] = [sortedTags(binary), sortedTags(binary.toReversed())];
+      const one = sortedTags(binary);
+      const other = sortedTags(binary.toReversed());
       assert.ok(isSameTags(one, other));
       assert.equal(hashTags(1, one), hashTags(1, other));
       assert.ok(!isSameTags(one, [...one, ["x", "y"]]));

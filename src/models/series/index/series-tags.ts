@@ -22,7 +22,8 @@ export function sortedTags(tags: readonly Tag[]): readonly Tag[] {
 export function isSameTags(a: readonly Tag[], b: readonly Tag[]): boolean {
   if (a.length !== b.length) return false;
   for (let i = 0; i < a.length; i++) {
-    const [one, other] = [a[i] as Tag, b[i] as Tag];
+    const one = a[i] as Tag;
+    const other = b[i] as Tag;
     if (one[0] !== other[0] || one[1] !== other[1]) return false;
   }
   return true;
@@ -30,7 +31,8 @@ export function isSameTags(a: readonly Tag[], b: readonly Tag[]): boolean {
 
 /** Binary tags, with the value of one replaced if it is `from`; the names are text. */
 export function withRenamedValue(tags: readonly Tag[], names: ValueRename): readonly Tag[] {
-  const [key, from] = [binaryOf(names.tag), binaryOf(names.from)];
+  const key = binaryOf(names.tag);
+  const from = binaryOf(names.from);
   return tags.flatMap((tag): Tag[] => {
     if (tag[0] !== key || tag[1] !== from) return [tag];
     return names.to === "" ? [] : [[key, binaryOf(names.to)]];

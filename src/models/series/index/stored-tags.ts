@@ -35,7 +35,8 @@ export class StoredTags {
 
   /** Those of all series of a measurement, by id; binary, to be read before the next. */
   *all(view: ReadView, measurementId: number): Iterable<readonly Tag[]> {
-    const [start, end] = [tagsKey(measurementId, 0), tagsKey(measurementId + 1, 0)];
+    const start = tagsKey(measurementId, 0);
+    const end = tagsKey(measurementId + 1, 0);
     for (const [key, bytes] of view.range(start, end)) {
       const block = new TagBlock(readSeriesId(key), bytes);
       while (block.next()) yield block.tags;
@@ -50,7 +51,8 @@ export class StoredTags {
 
 /** The block that has the series, if there is one. */
 function blockWith(view: ReadView, measurementId: number, seriesId: number): TagBlock | undefined {
-  const [start, end] = [tagsKey(measurementId, 0), tagsKey(measurementId, seriesId + 1)];
+  const start = tagsKey(measurementId, 0);
+  const end = tagsKey(measurementId, seriesId + 1);
   for (const [key, bytes] of view.range(start, end, { reverse: true, limit: 1 })) {
     return new TagBlock(readSeriesId(key), bytes);
   }

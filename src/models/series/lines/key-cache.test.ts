@@ -38,10 +38,8 @@ test("KeyCache forgets what was not looked up for two generations, not what was"
 
 test("KeyCache tells keys of equal hashes apart", () => {
   const cache = new KeyCache<string>();
-  const [a, b] = [
-    { ...keyOf("a"), hash: 7 },
-    { ...keyOf("b"), hash: 7 },
-  ];
+  const a = { ...keyOf("a"), hash: 7 };
+  const b = { ...keyOf("b"), hash: 7 };
   cache.add(a, { measurement: "m", seriesId: 1 });
   assert.equal(cache.find(b), undefined);
   cache.add(b, { measurement: "m", seriesId: 2 });

@@ -11,7 +11,8 @@ import { WriteReport } from "./write-report.ts";
 
 test("LineWriter refuses new series above the maximum, not known ones", async () => {
   const { shard } = await openTestShard({ memtableBytesMax: 2 ** 26 });
-  const [catalog, index] = [new Catalog(shard.tip), new SeriesIndex(shard.tip)];
+  const catalog = new Catalog(shard.tip);
+  const index = new SeriesIndex(shard.tip);
   const writer = new LineWriter({ catalog, index, max: { ...noMaxima, series: 3 } });
   const database = shard.run((tx) => catalog.createDatabase(tx, "db"));
   const write = (lines: string): string => {

@@ -265,7 +265,8 @@ export class LineWriter implements NewKeys {
     const knownType = known?.type ?? type;
     const input = `input field "${textOf(unescapeName(field.raw))}"`;
     const place = `${input} on measurement "${measurement.name}"`;
-    const [name, knownName] = [fieldTypeName(type), fieldTypeName(knownType)];
+    const name = fieldTypeName(type);
+    const knownName = fieldTypeName(knownType);
     // Numbers of both kinds are a common mixture.
     const areNumbers = isNumberType(type) && isNumberType(knownType);
     const isSet = measurement.fields[known?.id ?? -1]?.isSet === true;

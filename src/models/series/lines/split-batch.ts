@@ -22,8 +22,10 @@ function partOf(batch: WriteBatch, rows: readonly number[]): WriteBatch {
   const { policyId, windowHours, fieldStart: starts } = batch;
   const count = rows.length;
   const fieldStart = new Uint32Array(count + 1);
-  const [measurementIds, seriesIds] = [new Uint32Array(count), new Uint32Array(count)];
-  const [seconds, nanos] = [new Float64Array(count), new Float64Array(count)];
+  const measurementIds = new Uint32Array(count);
+  const seriesIds = new Uint32Array(count);
+  const seconds = new Float64Array(count);
+  const nanos = new Float64Array(count);
   for (let at = 0; at < count; at++) {
     const row = rows[at] as number;
     const size = (starts[row + 1] as number) - (starts[row] as number);
@@ -40,7 +42,8 @@ function partOf(batch: WriteBatch, rows: readonly number[]): WriteBatch {
 
 function fieldsOf(batch: WriteBatch, rows: readonly number[], count: number) {
   const { fieldStart, fieldIds: ids, fieldTypes: types, values: all } = batch;
-  const [fieldIds, fieldTypes] = [new Uint16Array(count), new Uint8Array(count)];
+  const fieldIds = new Uint16Array(count);
+  const fieldTypes = new Uint8Array(count);
   const values = new Float64Array(count);
   const texts: string[] = [];
   const bigs = new Map<number, bigint>();

@@ -225,7 +225,8 @@ export class BlockEdit {
       points = Math.ceil(points / Math.ceil(bytes.length / BLOCK_BYTES_MAX));
       bytes = encodeBlock({ offsets, columns, start, end: start + points });
     }
-    const [first, last] = [offsets[start] as number, offsets[start + points - 1] as number];
+    const first = offsets[start] as number;
+    const last = offsets[start + points - 1] as number;
     this.#putBytes(bytes, { seriesId, sequence: source.sequence, first, last, points });
     return start + points;
   }

@@ -20,7 +20,9 @@ import type { DroppedPoints } from "./drop.ts";
 import { removalOf, storedRemoval } from "./removal-note.ts";
 import type { Removal, StoredRemoval } from "./removal-note.ts";
 
-const [POINTS, DROP, REMOVALS] = [0, 1, 2];
+const POINTS = 0;
+const DROP = 1;
+const REMOVALS = 2;
 
 export type OutboxEntry =
   | { readonly kind: "points"; readonly batch: WriteBatch }
@@ -44,7 +46,8 @@ export function encodeEntry(entry: OutboxEntry): Buffer {
 
 /** Throws CORRUPTION. */
 export function decodeEntry(value: Uint8Array): OutboxEntry {
-  const [kind, rest] = [value[0], value.subarray(1)];
+  const kind = value[0];
+  const rest = value.subarray(1);
   if (kind === POINTS) return { kind: "points", batch: decodeChunk(rest) };
   if (kind === DROP) return { kind: "drop", dropped: decodeDrop(0, rest) };
   if (kind !== REMOVALS) throw corruption(`unknown kind ${kind} of outbox entry`);

@@ -6,7 +6,8 @@ import { sortByTime } from "./sort-by-time.ts";
 test("sortByTime() is a stable sort", () => {
   fc.assert(
     fc.property(fc.array(fc.nat(30), { maxLength: 100, size: "max" }), (times) => {
-      const [rows, offsets] = [Int32Array.from(times.keys()), Float64Array.from(times)];
+      const rows = Int32Array.from(times.keys());
+      const offsets = Float64Array.from(times);
       sortByTime(rows, offsets);
       const expected = [...times.entries()].sort((a, b) => a[1] - b[1]);
       assert.deepEqual(

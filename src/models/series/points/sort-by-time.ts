@@ -6,7 +6,8 @@ export function sortByTime(rows: Int32Array, offsets: Float64Array): void {
   for (let at = 1; at < rows.length; at++) {
     if ((offsets[at] as number) < (offsets[at - 1] as number)) starts.push(at);
   }
-  const [leftRows, leftOffsets] = [new Int32Array(rows.length), new Float64Array(rows.length)];
+  const leftRows = new Int32Array(rows.length);
+  const leftOffsets = new Float64Array(rows.length);
   for (let width = 1; width < starts.length; width *= 2) {
     for (let run = 0; run + width < starts.length; run += 2 * width) {
       const start = starts[run] as number;

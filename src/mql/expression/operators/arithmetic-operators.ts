@@ -128,7 +128,8 @@ function remainder(a: Value, b: Value): Value {
   throw mqlError(16611, `$mod only supports numeric types, not ${types}`);
 }
 
-const [PLACES_MIN, PLACES_MAX] = [-20, 100];
+const PLACES_MIN = -20;
+const PLACES_MAX = 100;
 
 /** $round and $trunc: [value, places]. */
 function rounding(mode: "even" | "cut"): Operator {

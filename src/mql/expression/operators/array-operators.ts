@@ -267,7 +267,8 @@ function entryIn(element: BsonValue): Entry {
     const found = `Found incorrect number of keys:${element.size}`;
     throw mqlError(40392, `${text} keys of 'k' and 'v'. ${found}`);
   }
-  const [key, value] = [element.get("k"), element.get("v")];
+  const key = element.get("k");
+  const value = element.get("v");
   if (key === undefined || value === undefined) {
     const found = `Missing either or both keys from: ${showValue(element)}`;
     throw mqlError(40393, `${text} with keys 'k' and 'v'. ${found}`);

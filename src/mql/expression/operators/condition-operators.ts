@@ -159,7 +159,8 @@ function branchParts(branch: BsonValue): readonly [BsonValue, BsonValue] {
     if (name === "case" || name === "then") continue;
     throw mqlError(40063, `$switch found an unknown argument to a branch: ${name}`);
   }
-  const [condition, then] = [branch.get("case"), branch.get("then")];
+  const condition = branch.get("case");
+  const then = branch.get("then");
   if (condition === undefined) {
     throw mqlError(40064, "$switch requires each branch have a 'case' expression");
   }

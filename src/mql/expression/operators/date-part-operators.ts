@@ -181,7 +181,8 @@ function fromParts(given: Given<PartName | "timezone">): Value {
   return new BsonDate(checkedTime(timeOfLocal(zoneOf(given), localOfFields(fields))));
 }
 
-const [SHORT_MIN, SHORT_MAX] = [-32768, 32767];
+const SHORT_MIN = -32768;
+const SHORT_MAX = 32767;
 /** Microseconds of it do not fit into 64 bits. */
 const MILLISECONDS_MAX = 2 ** 63 / 1000;
 

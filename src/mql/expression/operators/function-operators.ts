@@ -118,7 +118,8 @@ function finiteDecimals(
 ): readonly [FiniteDecimal, FiniteDecimal] | undefined {
   if (!(a instanceof Decimal128) && !(b instanceof Decimal128)) return undefined;
   countDecimals(0, call);
-  const [x, y] = [toDecimal(a), toDecimal(b)];
+  const x = toDecimal(a);
+  const y = toDecimal(b);
   return x.kind === "finite" && y.kind === "finite" ? [x, y] : undefined;
 }
 
@@ -136,7 +137,8 @@ function logarithm(value: Value, base: Value, call: Call): Value {
   if (!isNumeric(base)) {
     throw mqlError(28757, `$log's base must be numeric, not ${typeName(base)}`);
   }
-  const [number, to] = [toDouble(value), toDouble(base)];
+  const number = toDouble(value);
+  const to = toDouble(base);
   positive(28758)(number, "$log");
   if (to <= 0 || to === 1) {
     const text = "$log's base must be a positive number not equal to 1, but is";

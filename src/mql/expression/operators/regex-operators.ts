@@ -142,7 +142,8 @@ function* firstMatch(text: Subject, pattern: Pattern): Working<Value> {
 
 function* matches(text: Subject, pattern: Pattern): Steps<BsonDocument> {
   const { bytes } = text;
-  let [offset, point] = [0, 0];
+  let offset = 0;
+  let point = 0;
   for (const bounds of pattern.matchesIn(text)) {
     if (bounds === undefined) {
       yield undefined;

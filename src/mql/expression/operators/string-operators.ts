@@ -280,7 +280,8 @@ function trimming(side: "start" | "end" | "both"): Operator {
     }
     if (typeof chars === "string") countWork(chars.length);
     const removed = typeof chars === "string" ? new Set(chars) : blanks;
-    let [start, end] = [0, countedText(input, call).length];
+    let start = 0;
+    let end = countedText(input, call).length;
     let isAtStart = side !== "end";
     const visit = (): boolean => {
       if (start === end) return true;

@@ -9,7 +9,8 @@ const RINGS_MAX = 5_000;
 
 /** Each shape is a geo operator with its argument. The limits are for all of them together. */
 export function checkShapeSizes(shapes: readonly BsonDocument[]): void {
-  let [vertices, rings] = [0, 0];
+  let vertices = 0;
+  let rings = 0;
   /** Returns whether the value is a vertex. */
   const count = (value: BsonValue): boolean => {
     if (!isNested(value)) return false;

@@ -126,8 +126,10 @@ function partsOf(value: BsonValue): BsonArray {
 function withinBox(value: BsonValue): GeoCondition {
   const [a, b] = partsOf(value).map(parsePlace);
   if (a === undefined || b === undefined) throw refuse("Box must have two points");
-  const [left, right] = [Math.min(a.x, b.x), Math.max(a.x, b.x)];
-  const [low, high] = [Math.min(a.y, b.y), Math.max(a.y, b.y)];
+  const left = Math.min(a.x, b.x);
+  const right = Math.max(a.x, b.x);
+  const low = Math.min(a.y, b.y);
+  const high = Math.max(a.y, b.y);
   return onPlane([a, b], ({ x, y }) => x >= left && x <= right && y >= low && y <= high);
 }
 
@@ -165,10 +167,8 @@ function circleOf(value: BsonValue): { readonly center: Place; readonly radius: 
 }
 
 export function boxAround({ x, y }: Place, radius: number): Area & { readonly kind: "box" } {
-  const [low, high] = [
-    { x: x - radius, y: y - radius },
-    { x: x + radius, y: y + radius },
-  ];
+  const low = { x: x - radius, y: y - radius };
+  const high = { x: x + radius, y: y + radius };
   return { kind: "box", low, high };
 }
 

@@ -33,7 +33,8 @@ const intersects = ($geometry: object) => ({ $geoIntersects: { $geometry } });
 const points = (coordinates: unknown) => ({ type: "MultiPoint", coordinates });
 
 test("geo conditions pause within large shapes", () => {
-  const [outer, inner] = [coast(5_000), coast(25_000, 9.9)];
+  const outer = coast(5_000);
+  const inner = coast(25_000, 9.9);
   const cases = [
     [within(polygon(outer)), polygon(inner), true],
     [within(polygon(outer)), polygon(outer), true],

@@ -143,7 +143,8 @@ export class Path {
     const normal = other.#normalOf(others);
     if (this.dot(own, normal) >= 0 === this.dot(own + 1, normal) >= 0) return false;
     countWork(TEST_WORK);
-    const [a, b] = [this.arc(own), other.arc(others)];
+    const a = this.arc(own);
+    const b = other.arc(others);
     // For separate arcs of one great circle, the sides are only rounding errors.
     return doOverlap(boxOfArc(a), boxOfArc(b)) && doPass(a, b);
   }

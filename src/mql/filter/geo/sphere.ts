@@ -79,10 +79,13 @@ export function isOnArc(point: Point3, arc: Arc): boolean {
 
 /** Whether two arcs cross; an end that lies on the other arc counts on one side only. */
 export function doCross(a: Arc, b: Arc): boolean {
-  const [planeOfA, planeOfB] = [normalOf(a), normalOf(b)];
-  const [fromSide, toSide] = [dot(planeOfA, b.from) >= 0, dot(planeOfA, b.to) >= 0];
+  const planeOfA = normalOf(a);
+  const planeOfB = normalOf(b);
+  const fromSide = dot(planeOfA, b.from) >= 0;
+  const toSide = dot(planeOfA, b.to) >= 0;
   if (fromSide === toSide) return false;
-  const [startSide, endSide] = [dot(planeOfB, a.from) >= 0, dot(planeOfB, a.to) >= 0];
+  const startSide = dot(planeOfB, a.from) >= 0;
+  const endSide = dot(planeOfB, a.to) >= 0;
   if (startSide === endSide) return false;
   // The great circles meet at two opposite points: both arcs must go through the same one.
   return fromSide !== startSide;

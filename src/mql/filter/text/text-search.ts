@@ -103,7 +103,8 @@ function parseQuery(text: string, language: string, sensitivity: Sensitivity): T
     phrases: [],
     unwantedPhrases: [],
   };
-  let [isNegated, isAfterSpace] = [false, true];
+  let isNegated = false;
+  let isAfterSpace = true;
   for (const [token, space, minus, phrase, closingQuote] of text.matchAll(tokens)) {
     if (space !== undefined) isNegated = false;
     else if (minus !== undefined) isNegated ||= isAfterSpace;

@@ -117,7 +117,8 @@ class ScriptCompiler {
   #both(): Run {
     let left = this.#operation(0);
     while (this.#tokens.skip("&&")) {
-      const [first, right] = [left, this.#operation(0)];
+      const first = left;
+      const right = this.#operation(0);
       left = (self) => {
         const value = first(self);
         return values.isTruthy(value) ? right(self) : value;
@@ -136,7 +137,8 @@ class ScriptCompiler {
       const apply = next.kind === "sign" ? known.get(next.value) : undefined;
       if (apply === undefined) return left;
       this.#tokens.take();
-      const [first, right] = [left, this.#operation(level + 1)];
+      const first = left;
+      const right = this.#operation(level + 1);
       left = (self) => apply(first(self), right(self));
     }
   }

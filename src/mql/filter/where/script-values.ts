@@ -50,7 +50,8 @@ export function isSame(a: ScriptValue, b: ScriptValue): boolean {
 
 /** == */
 export function isAlike(a: ScriptValue, b: ScriptValue): boolean {
-  const [left, right] = [plain(a) ?? null, plain(b) ?? null];
+  const left = plain(a) ?? null;
+  const right = plain(b) ?? null;
   if (left === null || right === null || typeof left === typeof right) return left === right;
   return numberOf(left) === numberOf(right);
 }
@@ -65,7 +66,8 @@ export function isAtMost(a: ScriptValue, b: ScriptValue): boolean {
 
 export function sumOf(a: ScriptValue, b: ScriptValue): ScriptValue {
   if (typeof a !== "string" && typeof b !== "string") return numberOf(a) + numberOf(b);
-  const [left, right] = [textOf(a), textOf(b)];
+  const left = textOf(a);
+  const right = textOf(b);
   checkText(left.length + right.length, "$where");
   return left + right;
 }

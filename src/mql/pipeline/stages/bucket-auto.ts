@@ -52,7 +52,8 @@ function ruleOf(argument: BsonValue, context: StageContext): BucketRule {
       throw mqlError(40245, `Unrecognized option to $bucketAuto: ${name}.`);
     }
   }
-  const [groupBy, buckets] = [argument.get("groupBy"), argument.get("buckets")];
+  const groupBy = argument.get("groupBy");
+  const buckets = argument.get("buckets");
   if (groupBy !== undefined) checkGroupBy(groupBy, 40239, "$bucketAuto");
   const count = buckets === undefined ? undefined : countOf(buckets);
   if (groupBy === undefined || count === undefined) {

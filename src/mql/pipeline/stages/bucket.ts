@@ -111,7 +111,8 @@ function boundariesOf(given: BsonValue, context: StageContext): BsonArray {
 }
 
 function checkAscending(boundaries: BsonArray, at: number, context: StageContext): void {
-  const [lower, upper] = [boundaries[at - 1] as BsonValue, boundaries[at] as BsonValue];
+  const lower = boundaries[at - 1] as BsonValue;
+  const upper = boundaries[at] as BsonValue;
   if (classOf(lower) !== classOf(upper)) {
     const types = `${typeName(lower)} and ${typeName(upper)}`;
     const text = "All values in the the 'boundaries' option to $bucket must have the same type";
@@ -139,7 +140,8 @@ function defaultOf(
     const text = "The $bucket 'default' field must be a constant expression, but found";
     throw mqlError(40195, `${text}: ${showValue(given)}.`);
   }
-  const [lowest, highest] = [boundaries[0] as BsonValue, boundaries.at(-1) as BsonValue];
+  const lowest = boundaries[0] as BsonValue;
+  const highest = boundaries.at(-1) as BsonValue;
   const compareText = context.collation?.compareText;
   const isInside =
     classOf(value) === classOf(lowest) &&

@@ -84,7 +84,8 @@ function* facetted(
       if (batch.length < BATCH_DOCUMENTS && batchBytes < BATCH_BYTES) continue;
       for (const run of runs) yield* run.add(batch);
       if (runs.every(({ isDone }) => isDone)) break;
-      [batch, batchBytes] = [[], 0];
+      batch = [];
+      batchBytes = 0;
     }
     const writer = new BsonWriter();
     for (const [at, { name }] of facets.entries()) {
@@ -143,12 +144,14 @@ class FacetRun {
   }
 
   *add(documents: readonly MqlDocument[]): Working<void> {
-    [this.#waiting, this.#next] = [documents, 0];
+    this.#waiting = documents;
+    this.#next = 0;
     yield* this.#run(() => this.#next === documents.length);
   }
 
   *finish(documents: readonly MqlDocument[]): Working<readonly Buffer[]> {
-    [this.#waiting, this.#next] = [documents, 0];
+    this.#waiting = documents;
+    this.#next = 0;
     this.#isEnded = true;
     yield* this.#run(() => false);
     return this.#results;

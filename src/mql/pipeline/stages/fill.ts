@@ -54,7 +54,8 @@ function fillOf(name: string, spec: BsonValue): Fill {
     );
   }
   const options = new StageOptions(`$fill.output.${name}`, spec, ["method", "value"]);
-  const [method, value] = [options.get("method"), options.get("value")];
+  const method = options.get("method");
+  const value = options.get("value");
   if ((method === undefined) === (value === undefined)) {
     const text =
       "Each fill output specification must have exactly one of 'method' or 'value' fields";
@@ -68,7 +69,8 @@ function fillOf(name: string, spec: BsonValue): Fill {
 
 function windowSpec(options: StageOptions, output: BsonDocument): BsonDocument {
   const spec = new Map<string, BsonValue>([["output", output]]);
-  const [sortBy, partitionBy] = [options.get("sortBy"), options.get("partitionBy")];
+  const sortBy = options.get("sortBy");
+  const partitionBy = options.get("partitionBy");
   const fields = options.texts("partitionByFields");
   if (sortBy !== undefined) spec.set("sortBy", sortBy);
   if (partitionBy !== undefined) {

@@ -130,7 +130,8 @@ function nearOf(options: BsonDocument, context: StageContext): Near {
     if (value === undefined || (typeof value === "string" && value !== "")) return value;
     throw mqlError(code, `$geoNear requires that '${name}' option is a String`);
   };
-  const [distanceField, placeField] = [text("distanceField", 16606), text("includeLocs", 16607)];
+  const distanceField = text("distanceField", 16606);
+  const placeField = text("includeLocs", 16607);
   if (distanceField === undefined) {
     throw mqlError(16605, "$geoNear requires a 'distanceField' option as a String");
   }

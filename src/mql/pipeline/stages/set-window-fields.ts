@@ -36,7 +36,8 @@ export function compileSetWindowFields(argument: BsonValue, context: StageContex
   const spec = documentArgument(argument, "$setWindowFields");
   const options = new StageOptions("$setWindowFields", spec, ["partitionBy", "sortBy", "output"]);
   const output = options.document("output");
-  const [partitionBy, sortBy] = [options.get("partitionBy"), options.get("sortBy")];
+  const partitionBy = options.get("partitionBy");
+  const sortBy = options.get("sortBy");
   const order = sortBy === undefined ? undefined : compileSort(options.document("sortBy"), context);
   const place = { sortBy: order?.fields ?? [], context };
   const [first] = place.sortBy;

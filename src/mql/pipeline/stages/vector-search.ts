@@ -38,7 +38,8 @@ export function compileVectorSearch(
   const filter = options.get("filter") ?? undefined;
   if (filter !== undefined && !isDocument(filter)) throw wrong(options, "filter", "a document");
   if (filter !== undefined) compileFilter(filter, context);
-  const [index, field] = [textIn(options, "index"), textIn(options, "path")];
+  const index = textIn(options, "index");
+  const field = textIn(options, "path");
   const variables = context.variables as Map<string, BsonValue>;
   return {
     start: { kind: "vectors", query: { index, field, vector, count, filter } },

@@ -55,7 +55,8 @@ test("a wrong call fails alone", async (t) => {
 
 test("malformed bytes and a number in use end the exchange", async (t) => {
   const { address } = await serveDatabase(t);
-  const [malformed, doubled] = [openExchange(t, address), openExchange(t, address)];
+  const malformed = openExchange(t, address);
+  const doubled = openExchange(t, address);
   malformed.stream.write(Buffer.of(0x0a, 0x05, 0x08));
   doubled.send(opening(1, publish), opening(1, publish));
   assert.match((await malformed.ended).details, /ends inside a field/);

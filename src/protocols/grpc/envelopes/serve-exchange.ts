@@ -70,7 +70,8 @@ class Exchange implements Carrier {
   }
 
   onReceiveMetadata(): void {
-    const [headers, { token }] = [new Metadata(), this.#options];
+    const headers = new Metadata();
+    const { token } = this.#options;
     if (token !== undefined) headers.set(processMetadata, token);
     this.outer.sendMetadata(headers);
     this.outer.startRead();

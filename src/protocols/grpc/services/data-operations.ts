@@ -114,7 +114,8 @@ function waitsFor(type: "list" | "sorted"): Record<string, Run<DataCaller>> {
 
 function served(prefix: string, table: Table, apiOf: ApiOf): [string, DataOperation][] {
   return flatten(table).map(([member, operation]) => {
-    const [name, call] = [`${prefix}.${member}`, invoker(member)];
+    const name = `${prefix}.${member}`;
+    const call = invoker(member);
     const run: DataOperation["run"] = async (caller, args) => {
       gate(caller, operation, args);
       const refusal = refusalIn(operation, args, { name, itemsMax: caller.itemsMax });
@@ -127,11 +128,13 @@ function served(prefix: string, table: Table, apiOf: ApiOf): [string, DataOperat
 
 /** Their arguments are the bucket's name and a document in BSON: see document-source.ts. */
 const onBuckets = callNames.map((call): [string, DataOperation] => {
-  const [name, operation] = [`bucket.${call}`, documentOperations[call]];
+  const name = `bucket.${call}`;
+  const operation = documentOperations[call];
   const run: DataOperation["run"] = async (caller, values) => {
     gate({ ...caller, bucket: String(values[0] ?? "") }, operation);
     const given = new DataArguments(name, values);
-    const [bucket, args] = [given.text(0), checkedArguments(given.bytes(1))];
+    const bucket = given.text(0);
+    const args = checkedArguments(given.bytes(1));
     return caller.database.documentsIn(caller.namespace).call({ bucket, operation: call, args });
   };
   return [name, { operation, run }];
@@ -175,7 +178,8 @@ async function scan(caller: DataCaller, args: Arguments): Promise<DataValue> {
 /** The key that a selector selects among the readable ones. */
 async function selectedKey(caller: DataCaller, args: Arguments): Promise<DataValue> {
   const [bytes, selector] = args as Parameters<ZMapApi["key"]>;
-  const [api, access] = [mapOf(caller), caller.account?.access];
+  const api = mapOf(caller);
+  const access = caller.account?.access;
   if (access === undefined || access.isUnrestricted) return api.key(bytes, selector);
   const key = keyFromBytes(bytesOf(bytes));
   const within = access.readableAround(key);

@@ -32,7 +32,8 @@ export function locateHandler(engine: GrpcEngine): handleUnaryCall<DataRequest, 
 
 function allowed({ list }: DataValueMessage, account: Account | undefined): Located | undefined {
   const given = new DataArguments("Locate", list?.values.map((each) => decodeData(each)) ?? []);
-  const [kind, name] = [given.word(0, locatedKinds), given.text(2)];
+  const kind = given.word(0, locatedKinds);
+  const name = given.text(2);
   const namespace = namespaceOf({ namespace: given.text(1) }, account);
   const access = account?.access;
   if (access?.isUnrestricted === false) {

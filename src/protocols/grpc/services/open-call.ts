@@ -231,7 +231,10 @@ class OpenCall extends ServerInterceptingCall implements Client {
   #received(handler: Listener, message: unknown): void {
     // Bytes are events of a stream, which has no parameters: they must not be kept in memory.
     const isTelling = typeof message === "object" && message !== null && !isBytes(message);
-    if (isTelling) [this.#request, this.#last] = [this.#request ?? message, message];
+    if (isTelling) {
+      this.#request = this.#request ?? message;
+      this.#last = message;
+    }
     this.#isAsking = true;
     try {
       this.#limits?.received(message as object);

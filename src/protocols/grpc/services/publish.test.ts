@@ -11,7 +11,8 @@ function event(id: string, at = 4e12) {
 
 test("PublishEach answers for each event as Publish does", async (t) => {
   const events = [event("a"), event(""), event("b"), event("a", 5e12)];
-  const [one, other] = [await serveDatabase(t), await serveDatabase(t)];
+  const one = await serveDatabase(t);
+  const other = await serveDatabase(t);
   const expected = [];
   for (const each of events) {
     expected.push(await one.caller.call("EventService", "Publish", { event: each }));

@@ -102,7 +102,9 @@ function decodedEvents(request: Bytes): AnyEventInput[] {
 
 function eventIn(args: DataArguments): AnyEventInput {
   const { priority = 0, in: delayMs } = args.options(4, publishOptions);
-  const [topic, id, payload] = [args.text(0), args.text(1), args.bytes(3)];
+  const topic = args.text(0);
+  const id = args.text(1);
+  const payload = args.bytes(3);
   const event = { topic, id, payload, priority, meta: metaIn(args, 5) };
   return delayMs === undefined ? { ...event, at: args.number(2) } : { ...event, in: delayMs };
 }

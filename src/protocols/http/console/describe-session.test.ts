@@ -24,7 +24,8 @@ test("a session says who is logged in, where, and with which rights on time seri
   await admin.query("GRANT WRITE ON db TO bob");
   await admin.command("CONFIG", "SET", "requirepass", "secret");
   assert.deepEqual(await brief(admin), [undefined, true, "global", "", "none"]);
-  const [ann, bob] = [new Page(http), new Page(http)];
+  const ann = new Page(http);
+  const bob = new Page(http);
   await ann.logIn("änn", "pw");
   assert.deepEqual(await brief(ann), ["änn", true, "team", "team,team.a", "none"]);
   assert.equal((await brief(ann, "?namespace=team.a"))[2], "team.a");

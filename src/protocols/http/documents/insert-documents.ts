@@ -178,8 +178,11 @@ class Inserting {
   };
 
   async #insert(): Promise<void> {
-    const [documents, indexes] = [this.#documents, this.#indexes];
-    [this.#documents, this.#indexes, this.#bytes] = [[], [], 0];
+    const documents = this.#documents;
+    const indexes = this.#indexes;
+    this.#documents = [];
+    this.#indexes = [];
+    this.#bytes = 0;
     if (documents.length === 0) return;
     const { context, clock, documents: service } = this.#place;
     await context.room();

@@ -3,7 +3,9 @@ import { test } from "node:test";
 import { acceptedType } from "./accepted-type.ts";
 
 test("acceptedType() is the first known type of the largest weight, by default JSON", () => {
-  const [json, csv, msgpack] = ["application/json", "text/csv", "application/x-msgpack"];
+  const json = "application/json";
+  const csv = "text/csv";
+  const msgpack = "application/x-msgpack";
   const cases = [
     [undefined, json],
     ["", json],

@@ -116,7 +116,8 @@ test("users do what was granted to them", async () => {
   await ask(`${makeAdmin}; CREATE DATABASE h2; CREATE USER rd WITH PASSWORD 'x'`);
   await ask("CREATE USER wr WITH PASSWORD 'x'; GRANT READ ON db TO rd; GRANT WRITE ON db TO wr");
   access.requireCredentials();
-  const [rd, wr] = [basic("rd:x"), basic("wr:x")];
+  const rd = basic("rd:x");
+  const wr = basic("wr:x");
   const refused = (user: string, statement: string, what: string): string => {
     const text = `${user} not authorized to execute statement '${statement}', requires ${what}`;
     return error(403, `error authorizing query: ${text}`);

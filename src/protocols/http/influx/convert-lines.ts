@@ -32,11 +32,13 @@ export async function eachInTurns<T>(
 /** Rejects with what the steps throw, and with TOO_LARGE. */
 export async function convertLines(steps: LineSteps, signal?: CancelSignal): Promise<Buffer> {
   const pieces: Buffer[] = [];
-  let [text, length] = ["", 0];
+  let text = "";
+  let length = 0;
   const flush = (): void => {
     const piece = Buffer.from(text);
     pieces.push(piece);
-    [text, length] = ["", length + piece.length];
+    text = "";
+    length = length + piece.length;
     if (length <= LINES_BYTES_MAX) return;
     const expected = `expected at most ${LINES_BYTES_MAX} bytes, send several requests`;
     throw new CronosError("TOO_LARGE", `Points are too large as line protocol: ${expected}`);

@@ -24,7 +24,8 @@ export async function* csvText(
     const own = ["name", "tags", ...event.series.columns].map(quoted).join(",");
     const isNew = own !== header || event.statementId !== statement;
     const start = isNew ? `${header === "" ? "" : "\n"}${own}\n` : "";
-    [header, statement] = [own, event.statementId];
+    header = own;
+    statement = event.statementId;
     yield start + rowsText(event.series, unit ?? 1n);
   }
 }

@@ -34,7 +34,9 @@ export async function* jsonDocument(
   for await (const event of events) {
     if (!inStatement) {
       text += `${statements++ === 0 ? '{"results":[' : ","}{"statement_id":${event.statementId}`;
-      [inStatement, series, isOpen] = [true, 0, false];
+      inStatement = true;
+      series = 0;
+      isOpen = false;
     }
     if (event.kind === "series") {
       const rows = rowsText(event.series, unit);

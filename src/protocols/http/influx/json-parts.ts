@@ -9,8 +9,14 @@ const STEP_BYTES = 64 * 1024;
 /** Commas and brackets in what is parsed at once: some tens of milliseconds. */
 const VALUES_MAX = 140_000;
 
-const [QUOTE, COMMA, COLON, BACKSLASH] = [0x22, 0x2c, 0x3a, 0x5c];
-const [OPEN_ARRAY, CLOSE_ARRAY, OPEN_OBJECT, CLOSE_OBJECT] = [0x5b, 0x5d, 0x7b, 0x7d];
+const QUOTE = 0x22;
+const COMMA = 0x2c;
+const COLON = 0x3a;
+const BACKSLASH = 0x5c;
+const OPEN_ARRAY = 0x5b;
+const CLOSE_ARRAY = 0x5d;
+const OPEN_OBJECT = 0x7b;
+const CLOSE_OBJECT = 0x7d;
 
 export interface JsonPart {
   readonly bytes: Buffer;
@@ -123,7 +129,8 @@ export function endOfString(bytes: Buffer, start: number): number {
 }
 
 function trimmed(bytes: Buffer): Buffer {
-  let [start, end] = [0, bytes.length];
+  let start = 0;
+  let end = bytes.length;
   while (start < end && isBlank(bytes[start])) start++;
   while (end > start && isBlank(bytes[end - 1])) end--;
   return end - start === bytes.length ? bytes : bytes.subarray(start, end);

@@ -87,7 +87,8 @@ function rowFormat(name: string, columns: readonly string[], unit: bigint) {
     if (!Array.isArray(row) || row.length !== columns.length) {
       throw refused(`Invalid point of ${shown}: expected ${columns.length} values`);
     }
-    let [fields, time] = ["", ""];
+    let fields = "";
+    let time = "";
     for (const [at, column] of columns.entries()) {
       const value: unknown = row[at];
       if (value === null) continue;

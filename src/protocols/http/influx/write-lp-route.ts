@@ -76,7 +76,8 @@ async function refusal(
 }
 
 function* lineErrors(lines: Buffer, refused: readonly RefusedLine[]) {
-  let [at, number] = [0, 1];
+  let at = 0;
+  let number = 1;
   for (const { start, end, reason } of refused) {
     while (at < start) {
       const stop = Math.min(start, at + STEP_BYTES);

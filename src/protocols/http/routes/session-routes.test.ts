@@ -57,7 +57,8 @@ test("a user may change its own password, which ends its sessions", async (t) =>
 });
 
 test("the cookie is Secure behind HTTPS, and leaves those of other servers alone", async (t) => {
-  const [one, two] = [await wholeServer(t, protection), await wholeServer(t, protection)];
+  const one = await wholeServer(t, protection);
+  const two = await wholeServer(t, protection);
   const first = new Page(one.http, { "x-forwarded-proto": "https, http" });
   assert.match(String((await first.logIn("default", "secret")).headers["set-cookie"]), /; Secure$/);
   const second = first.beside({}, two.http);

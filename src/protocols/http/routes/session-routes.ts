@@ -50,7 +50,8 @@ const createSession = route({
     const { users, browser } = partsOf(backend);
     const { headers, isSecure, isReadOnly } = browser;
     if (browser.isOfOtherSite) throw otherSiteError(headers, "log in");
-    const [name, password] = [binary(body.user), binary(body.password)];
+    const name = binary(body.user);
+    const password = binary(body.password);
     await users.verify(name, password, address);
     // A password of an earlier version is stored anew at its first use, which would end the login.
     const isRight = users.authenticate(name, password) !== undefined;

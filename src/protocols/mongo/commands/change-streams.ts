@@ -114,7 +114,8 @@ function imagesOf({ client }: Call): ShownDocuments["hasImages"] {
 }
 
 function resumeToken(fields: Fields): string | undefined {
-  const [resumeAfter, startAfter] = [fields.document("resumeAfter"), fields.document("startAfter")];
+  const resumeAfter = fields.document("resumeAfter");
+  const startAfter = fields.document("startAfter");
   if (resumeAfter !== undefined && startAfter !== undefined) {
     const text = "Do not specify both 'resumeAfter' and 'startAfter' in a $changeStream stage";
     throw mqlError(50674, text);

@@ -36,7 +36,8 @@ async function digestOf(cursor: DocumentCursor): Promise<Answer> {
   let count = 0;
   while (!cursor.isExhausted) {
     for (const chunk of await cursor.next(CHUNKS_MAX, BYTES_MAX)) {
-      const [n, data] = [readField(chunk, "n"), readField(chunk, "data")];
+      const n = readField(chunk, "n");
+      const data = readField(chunk, "data");
       if (n !== count) throw mqlError("BadValue", `Chunk ${count} of the file is missing`);
       if (!(data instanceof Binary)) throw mqlError(50849, "The data of a chunk must be binary");
       hash.update(data.bytes);

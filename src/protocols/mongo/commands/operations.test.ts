@@ -10,7 +10,9 @@ const endless = bson([{ $documents: [{}] }, { $project: { n: { $max: sizes } } }
 
 test("currentOp filters operations, and a read ends when its client is gone", async (t) => {
   const fixture = await mongoFixture();
-  const [operator, idle, busy] = [fixture.connect(), fixture.connect(), fixture.connect()];
+  const operator = fixture.connect();
+  const idle = fixture.connect();
+  const busy = fixture.connect();
   t.after(() => {
     for (const socket of [operator, idle]) socket.close();
     return fixture.close();

@@ -37,7 +37,8 @@ export async function operationsInProgress(
   { withIdle, withOtherUsers }: OperationOptions,
 ): Promise<readonly BsonDocument[]> {
   const { server, userName } = call.client;
-  const [{ relayLink, clock }, user] = [server, withOtherUsers ? undefined : userName];
+  const { relayLink, clock } = server;
+  const user = withOtherUsers ? undefined : userName;
   const own = ownOperations(server, { withIdle, user }, call);
   const asked = relayLink?.others.map(async (other) => {
     const answer = relayLink.service.call(other, "operations", withIdle, user).catch(() => []);

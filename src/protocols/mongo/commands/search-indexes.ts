@@ -34,7 +34,8 @@ function idOf(name: string): string {
 }
 
 function isNamed(fields: Pick<Fields, "text">): (index: { readonly name: string }) => boolean {
-  const [name, id] = [fields.text("name"), fields.text("id")];
+  const name = fields.text("name");
+  const id = fields.text("id");
   return ({ name: own }) => (name ?? own) === own && (id === undefined || id === idOf(own));
 }
 

@@ -14,8 +14,10 @@ function collectionOf({ args }: Call): { readonly namespace: string; readonly bu
 
 async function shardCollection(call: Call): Promise<BsonDocument> {
   requireAdmin(call);
-  const [{ args, client }, { namespace, bucket }] = [call, collectionOf(call)];
-  const [{ documents }, key] = [client.server, args.neededDocument("key")];
+  const { args, client } = call;
+  const { namespace, bucket } = collectionOf(call);
+  const { documents } = client.server;
+  const key = args.neededDocument("key");
   const { paths } = new ShardKey(key);
   const context = call.context.inNamespace(namespace);
   if (args.flag("unique") === true && !key.has("_id")) {

@@ -47,7 +47,8 @@ function indexStats(call: Call, bucket: string): readonly BsonDocument[] {
   const accesses = documentOf({ ops: 0n, since: new BsonDate(clock.now()) });
   const host = client.server.publicAddress ?? client.connection.reachedAt;
   return allIndexes(call, info).map((spec) => {
-    const [name, key] = [spec.get("name"), spec.get("key")];
+    const name = spec.get("name");
+    const key = spec.get("key");
     return documentOf({ name, key, host, accesses, spec });
   });
 }

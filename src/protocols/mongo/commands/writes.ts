@@ -132,7 +132,8 @@ const update: CommandRow = {
     const { documents } = client.server;
     const upserted: BsonDocument[] = [];
     const repeated: number[] = [];
-    let [n, nModified] = [0, 0];
+    let n = 0;
+    let nModified = 0;
     const errors = runBatch(call, {
       count: requests.length,
       isOrdered: args.flag("ordered") !== false,

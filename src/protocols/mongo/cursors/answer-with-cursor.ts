@@ -72,7 +72,8 @@ function keep(
   const { cursors } = client.server;
   const { ns, source, waitMs } = request;
   const lsid = sessionIdOf(client, args);
-  const [{ account }, isSnapshot] = [client, snapshotTime !== undefined];
+  const { account } = client;
+  const isSnapshot = snapshotTime !== undefined;
   const { id } = cursors.add({ ns, source, account, lsid, waitMs, collection, isSnapshot });
   transaction?.onEnd(() => void cursors.end(id));
   return id;

@@ -12,7 +12,8 @@ import { CURSOR_IDLE_MS, Cursors } from "./cursors.ts";
 const accountOf = (name: string): Account => {
   return { name, access: new Access(everything), refused: () => {} };
 };
-const [ann, bob] = [accountOf("ann"), accountOf("bob")];
+const ann = accountOf("ann");
+const bob = accountOf("bob");
 
 function source(onClose: () => void): BatchSource {
   return { next: () => ({ documents: [], isLast: false }), close: onClose };

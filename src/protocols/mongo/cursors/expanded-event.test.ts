@@ -35,7 +35,8 @@ const commands = [
 
 test("showExpandedEvents tells of collections and their indexes", async (t) => {
   const events = await eventsOf(t, commands);
-  const [c, d] = [events[0]?.["collectionUUID"], events[6]?.["collectionUUID"]];
+  const c = events[0]?.["collectionUUID"];
+  const d = events[6]?.["collectionUUID"];
   assert.notDeepEqual(c, d);
   const told = events.map((event) => {
     return [event["operationType"], event["collectionUUID"], event["operationDescription"]];

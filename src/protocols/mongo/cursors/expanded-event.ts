@@ -49,7 +49,8 @@ function modification(was: ChangedDefinition, is: ChangedDefinition, uuid?: Bina
       stateBeforeChange: documentOf({ collectionOptions }),
     };
   }
-  const [before, after] = [indexOptionsOf(was.index), indexOptionsOf(is.index)];
+  const before = indexOptionsOf(was.index);
+  const after = indexOptionsOf(is.index);
   const changed = Object.fromEntries(difference(after, before));
   const index = documentOf({ name: is.index.name, ...changed });
   return {

@@ -39,7 +39,8 @@ test("a snapshot that is lost in the move of a bucket is SnapshotTooOld", async 
   const db = await BucketShards.start(t, { balancer: "off", delayMsMax: 3 });
   for (const insert of ["a", "b"]) await db.run({ insert, documents: numbered(900) });
   const moved = db.beginMove("b", 1);
-  const [catalog, { shard }] = [new BucketCatalog(() => {}), db.all.engine(0).shardParts];
+  const catalog = new BucketCatalog(() => {});
+  const { shard } = db.all.engine(0).shardParts;
   while (!isHeld(catalog.find(shard.tip, globalId, "b") ?? {})) await db.all.time.advance(1);
   const opened = await db.run({ find: "a", readConcern: { level: "snapshot" } });
   await db.all.until(moved);

@@ -57,7 +57,8 @@ test("a waiter that has gone, or has lost its permission, takes nothing", async 
   assert.equal(await admin.call("BLPOP a 0.001"), undefined);
   (await block("BLPOP a 0")).client.close();
   await until(() => clients.blockedCount === 0);
-  const [killed, unblocked] = [await block("BLPOP a 0"), await block("BLPOP a 0")];
+  const killed = await block("BLPOP a 0");
+  const unblocked = await block("BLPOP a 0");
   const denied = await block("BLPOP a 0", "AUTH ann secret");
   await admin.call("ACL SETUSER ann resetkeys");
   const ends = [`CLIENT KILL ID ${killed.id}`, `CLIENT UNBLOCK ${unblocked.id} ERROR`];
@@ -69,7 +70,8 @@ test("a waiter that has gone, or has lost its permission, takes nothing", async 
 test("a pause holds waiters; a removed namespace and a shutdown end them", async (t) => {
   const { admin, block, database } = await serve(t);
   const inShop = await block("BLPOP a 0", "NAMESPACE CREATE shop", "NAMESPACE USE shop");
-  const [first, second] = [await block("BLPOP a 0"), await block("BLPOP a 1e12")];
+  const first = await block("BLPOP a 0");
+  const second = await block("BLPOP a 1e12");
   await admin.pipeline("MULTI", "RPUSH a x", "CLIENT PAUSE 600000 WRITE", "EXEC");
   assert.deepEqual(await admin.pipeline("LLEN a", "CLIENT UNPAUSE"), ["1", "OK"]);
   assert.deepEqual(await first.reply, ["a", "x"]);
@@ -82,8 +84,10 @@ test("a pause holds waiters; a removed namespace and a shutdown end them", async
 test("waiters on another shard get only what is durable, also of two-phase commits", async (t) => {
   const all = await SimulatedShards.start(t, { count: 3 });
   const [a, b] = all.keys();
-  const [pusher, near] = [all.connect(0), all.connect(1)];
-  const [far, gone] = [all.connect(2), all.connect(2)];
+  const pusher = all.connect(0);
+  const near = all.connect(1);
+  const far = all.connect(2);
+  const gone = all.connect(2);
   const replies = [];
   for (const client of [gone, far, near]) {
     const reply = client.call(`BLPOP ${b} 0`);
@@ -110,7 +114,8 @@ test("an entry wakes all readers and one consumer of each group", async (t) => {
   await admin.pipeline("XGROUP CREATE s g $ MKSTREAM", "XGROUP CREATE s h $");
   const consume = (group: string) => block(`XREADGROUP GROUP ${group} c BLOCK 0 STREAMS s >`);
   const served = [await block("XREAD BLOCK 0 STREAMS s $"), await consume("g"), await consume("h")];
-  const [ofG, ofH] = [await consume("g"), await consume("h")];
+  const ofG = await consume("g");
+  const ofH = await consume("h");
   const later = await block("XREAD BLOCK 0 STREAMS s 1-0");
   await admin.pipeline("XADD s 1 f v", "XGROUP DESTROY s g", "FLUSHDB", "XADD s 2 f w");
   for (const { reply } of served) assert.deepEqual(await reply, [["s", [["1-0", ["f", "v"]]]]]);
@@ -122,7 +127,8 @@ test("an entry wakes all readers and one consumer of each group", async (t) => {
 test("consumer groups work on another shard", async (t) => {
   const all = await SimulatedShards.start(t, { count: 3 });
   const [, b] = all.keys();
-  const [producer, consumer] = [all.connect(0), all.connect(2)];
+  const producer = all.connect(0);
+  const consumer = all.connect(2);
   assert.match(String(await all.until(producer.call("XGROUP HELP"))), /^XGROUP/);
   assert.equal(await all.until(producer.call("XREAD a b c")), "-ERR syntax error");
   await all.until(producer.call(`XGROUP CREATE ${b} g $ MKSTREAM`));

@@ -31,7 +31,8 @@ respScenario(
 respScenario(
   "CLIENT KILL closes those that all its filters name",
   async ({ connect, server }, client) => {
-    const [one, two] = [await connect(), await connect()];
+    const one = await connect();
+    const two = await connect();
     await one.check("PING", "+PONG\r\n");
     await two.check("SUBSCRIBE a", "*3\r\n$9\r\nsubscribe\r\n$1\r\na\r\n:1\r\n");
     await client.check("CLIENT KILL ID 2 TYPE pubsub", ":0\r\n");

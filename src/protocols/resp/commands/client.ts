@@ -163,7 +163,8 @@ function onOff(value: Buffer | undefined): boolean {
 }
 
 function setInfo(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
-  const [attribute, value] = [String(args[0]), String(args[1])];
+  const attribute = String(args[0]);
+  const value = String(args[1]);
   const name = attribute.toLowerCase();
   if (name !== "lib-name" && name !== "lib-ver") {
     throw new ReplyError(`ERR Unrecognized option '${attribute}'`);

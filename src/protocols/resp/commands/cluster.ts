@@ -161,7 +161,8 @@ function countKeysInSlot(client: RespClient, args: readonly Buffer[], reply: Rep
 }
 
 function getKeysInSlot(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
-  const [slot, count] = [integerAt(args, 0), integerAt(args, 1)];
+  const slot = integerAt(args, 0);
+  const count = integerAt(args, 1);
   if (slot < 0 || slot >= SLOTS || count < 0) {
     throw new ReplyError("ERR Invalid slot or number of keys");
   }

@@ -61,7 +61,8 @@ test("CONFIG SET requirepass is the only password of default, and is not shown",
 test("CONFIG SET requirepass: what is refused changes nothing", async (t) => {
   const database = await respDatabase();
   t.after(() => database.close());
-  const [admin, bob] = [await database.connect(), await database.connect()];
+  const admin = await database.connect();
+  const bob = await database.connect();
   await admin.check("CONFIG SET requirepass secret", "+OK\r\n");
   await admin.check("ACL SETUSER bob on nopass +config", "+OK\r\n");
   await bob.check("AUTH bob x", "+OK\r\n");

@@ -12,7 +12,9 @@ async function last(client: PipeClient, commands: string) {
 test("databases are separate on all shards, in pipelines, MULTI and scripts", async (t) => {
   const all = await SimulatedShards.start(t, { count: 3 });
   const [a, b, c] = all.keys();
-  const [one, two, read] = [all.connect(1), all.connect(2), `MGET ${a} ${b} ${c}`];
+  const one = all.connect(1);
+  const two = all.connect(2);
+  const read = `MGET ${a} ${b} ${c}`;
   await Promise.all([last(one, `SELECT 3; SET ${c} c`), last(two, `SELECT 3; SET ${b} b`)]);
   assert.deepEqual(await one.call(read), [undefined, "b", "c"]);
   assert.equal(await last(two, `SELECT 0; SET ${a} 0; DBSIZE`), "1");
@@ -34,7 +36,9 @@ test("databases are separate on all shards, in pipelines, MULTI and scripts", as
 test("SWAPDB exchanges only keys, wakes waiters and touches watches", async (t) => {
   const all = await SimulatedShards.start(t, { count: 3 });
   const [a, b, c] = all.keys();
-  const [client, waiter, watcher] = [all.connect(0), all.connect(1), all.connect(2)];
+  const client = all.connect(0);
+  const waiter = all.connect(1);
+  const watcher = all.connect(2);
   await last(client, `SET ${a} 0 EX 5; SELECT 1; RPUSH ${b} x; HSET ${c} f v; ZSET m 1`);
   const popped = waiter.call(`BLPOP ${b} 0`);
   await watcher.call(`WATCH ${c}`);
@@ -55,7 +59,9 @@ test("SWAPDB exchanges only keys, wakes waiters and touches watches", async (t) 
 test("the permissions, quota, move and purge of a namespace cover its databases", async (t) => {
   const all = await SimulatedShards.start(t, { count: 3 });
   const [a, b] = all.keys();
-  const [admin, ann, bob] = [all.connect(0), all.connect(1), all.connect(1)];
+  const admin = all.connect(0);
+  const ann = all.connect(1);
+  const bob = all.connect(1);
   const rules = "on nopass +@all ~* resetnamespaces";
   await last(admin, `NAMESPACE CREATE team; ACL SETUSER ann ${rules} ns:team home:team`);
   await admin.call(`ACL SETUSER bob ${rules} ns:team.* ns:*5`);
@@ -76,7 +82,9 @@ test("expiry after a restart is published to the clients of the same namespace",
   const setup = `NAMESPACE CREATE global.team; SELECT 2; SET g 1 EX 50; ${enter}; SELECT 2`;
   await last(all.connect(0), `${setup}; SET t 1 EX 50`);
   await all.restart(0);
-  const [first, second, channel] = [all.connect(0), all.connect(0), "__keyevent@2__:expired"];
+  const first = all.connect(0);
+  const second = all.connect(0);
+  const channel = "__keyevent@2__:expired";
   await last(first, `CONFIG SET notify-keyspace-events Ex; SUBSCRIBE ${channel}`);
   await last(second, `${enter}; SUBSCRIBE ${channel}`);
   await all.time.advance(50_000);
@@ -87,7 +95,9 @@ test("expiry after a restart is published to the clients of the same namespace",
 
 test("SELECT writes nothing, and MONITOR shows the database", async (t) => {
   const all = await SimulatedShards.start(t, { count: 1 });
-  const [client, monitor, { shard }] = [all.connect(0), all.connect(0), all.engine(0).shardParts];
+  const client = all.connect(0);
+  const monitor = all.connect(0);
+  const { shard } = all.engine(0).shardParts;
   await monitor.call("MONITOR");
   const { written } = shard;
   assert.deepEqual(await client.pipeline("SELECT 15", "GET k"), ["OK", undefined]);

@@ -33,7 +33,9 @@ export const dumpCommands = family(
 );
 
 function restore({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
-  const [options, ttl, keys] = [optionsIn(args), int64At(args, 1), session.keys()];
+  const options = optionsIn(args);
+  const ttl = int64At(args, 1);
+  const keys = session.keys();
   if (ttl < 0n) throw new ReplyError("ERR Invalid TTL value, must be >= 0");
   const form = { unitMs: 1, absolute: options.has("ABSTTL") } as const;
   const request = {
@@ -50,7 +52,8 @@ function restore({ session }: RespClient, args: readonly Buffer[], reply: ReplyW
 function optionsIn(args: readonly Buffer[]): ReadonlySet<string> {
   const options = new Set<string>();
   for (let at = 3; at < args.length; at++) {
-    const [word, hasValue] = [wordAt(args, at), at + 1 < args.length];
+    const word = wordAt(args, at);
+    const hasValue = at + 1 < args.length;
     if (word === "IDLETIME" && hasValue && !options.has("FREQ")) {
       const seconds = integerAt(args, ++at);
       if (seconds < 0) throw new ReplyError("ERR Invalid IDLETIME value, must be >= 0");

@@ -86,7 +86,9 @@ export function parsePublish(client: RespClient, args: readonly Buffer[]) {
 
 function publish(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): Done {
   const { event, options } = parsePublish(client, args);
-  const [{ engine }, { topic, id }, replace] = [client.server, event, isReplacing(options.replace)];
+  const { engine } = client.server;
+  const { topic, id } = event;
+  const replace = isReplacing(options.replace);
   const away = awayEvents(client, topic);
   if (away !== undefined) {
     return away.publish(event, options).then((done) => writeReceipt(reply, done, replace));
@@ -182,7 +184,8 @@ function change(
   reply: ReplyWriter,
 ): Done {
   const { account, server, session } = client;
-  const [{ engine }, { id, name: namespace }] = [server, session.namespace];
+  const { engine } = server;
+  const { id, name: namespace } = session.namespace;
   const { selector, at } = wanted;
   const note = (count: number): void => {
     const entry = eventsEntry({ ...wanted, count }, account);

@@ -185,7 +185,8 @@ function del({ session }: RespClient, args: readonly Buffer[], reply: ReplyWrite
 }
 
 function exists({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
-  const [view, keys] = [session.view(), session.keys()];
+  const view = session.view();
+  const keys = session.keys();
   reply.integer(keysFrom(args, 0).filter((key) => typeOfKey(view, keys, key) !== undefined).length);
 }
 
@@ -207,7 +208,8 @@ function expireAs(form: TimeForm, command: string) {
 
 function tellExpiry({ unitMs, absolute }: TimeForm) {
   return ({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void => {
-    const [view, keys] = [session.view(), session.keys()];
+    const view = session.view();
+    const keys = session.keys();
     const expiry = expiryOfKey(view, keys, keyAt(args, 0));
     if (expiry < 0) {
       reply.integer(expiry);

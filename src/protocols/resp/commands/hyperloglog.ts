@@ -23,7 +23,8 @@ export const hyperLogLogCommands = family(
       keys: firstKey,
       summary: "Adds elements to a HyperLogLog",
       run: ({ session }, args, reply) => {
-        const [keys, added] = [session.keys(), { key: keyAt(args, 0), elements: args.slice(1) }];
+        const keys = session.keys();
+        const added = { key: keyAt(args, 0), elements: args.slice(1) };
         reply.integer(session.write((tx) => addToSketch(tx, keys, added)) ? 1 : 0);
       },
     },
@@ -40,7 +41,8 @@ export const hyperLogLogCommands = family(
       keys: allKeys,
       summary: "Merges HyperLogLogs into the first",
       run: ({ session }, args, reply) => {
-        const [keys, merge] = [session.keys(), { key: keyAt(args, 0), sources: keysFrom(args, 1) }];
+        const keys = session.keys();
+        const merge = { key: keyAt(args, 0), sources: keysFrom(args, 1) };
         session.write((tx) => mergeSketches(tx, keys, merge));
         reply.ok();
       },

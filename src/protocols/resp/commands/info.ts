@@ -130,7 +130,8 @@ const sections: Readonly<Record<string, (client: RespClient) => readonly Fact[]>
     // Clients call INFO before they select a namespace: fields without permission are left out.
     const name = Buffer.from(session.namespaceName).toString("latin1");
     if (!access.isUnrestricted && !access.mayEnter(name)) return [];
-    const [view, selected] = [session.view(), session.keys()];
+    const view = session.view();
+    const selected = session.keys();
     return Array.from({ length: DATABASES }).flatMap((_, database): Fact[] => {
       const keys = selected.inDatabase(database);
       const count = countKeys(view, keys.space);

@@ -165,7 +165,9 @@ function linsert({ session }: RespClient, args: readonly Buffer[], reply: ReplyW
   const isAfter = isWord(args[1], "AFTER");
   if (!isAfter && !isWord(args[1], "BEFORE")) throw syntaxError();
   const at = session.keys();
-  const [key, pivot, value] = [keyAt(args, 0), argumentAt(args, 2), argumentAt(args, 3)];
+  const key = keyAt(args, 0);
+  const pivot = argumentAt(args, 2);
+  const value = argumentAt(args, 3);
   reply.integer(session.write((tx) => insertElement(tx, at, { key, pivot, value, isAfter })));
 }
 
@@ -176,7 +178,8 @@ function lrem({ session }: RespClient, args: readonly Buffer[], reply: ReplyWrit
 }
 
 function ltrim({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
-  const [at, range] = [session.keys(), rangeOf(args)];
+  const at = session.keys();
+  const range = rangeOf(args);
   session.write((tx) => trimList(tx, at, range));
   reply.ok();
 }

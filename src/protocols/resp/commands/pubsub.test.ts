@@ -42,7 +42,8 @@ respScenario("a RESP2 client with subscriptions may do little else", async (_, c
 respScenario(
   "messages come as arrays in RESP2 and as pushes in RESP3",
   async ({ connect }, client) => {
-    const [two, three] = [await connect(), await connect()];
+    const two = await connect();
+    const three = await connect();
     await two.check("PSUBSCRIBE n*", subscribed("psubscribe", "n*", 1));
     three.ask("HELLO 3", "SUBSCRIBE news");
     await three.match(/:1\r\n$/);

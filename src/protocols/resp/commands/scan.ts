@@ -210,7 +210,8 @@ function cursorOf(text: Buffer): number {
 }
 
 function randomkey({ session }: RespClient, _args: readonly Buffer[], reply: ReplyWriter): void {
-  const [view, at] = [session.view(), session.keys()];
+  const view = session.view();
+  const at = session.keys();
   const key = randomKey(view, at, at.watcher.random);
   if (key === undefined || typeOfKey(view, at, key) === undefined) reply.null();
   else reply.binary(key);

@@ -96,7 +96,8 @@ test("the commands of a script need permissions, and count for rates", async (t)
 
 test("MONITOR and client tracking see the commands of a script", async (t) => {
   const { connect, ask } = await start(t);
-  const [monitor, client] = [await connect(), await connect()];
+  const monitor = await connect();
+  const client = await connect();
   await monitor.check("MONITOR", "+OK\r\n");
   client.ask("HELLO 3", "CLIENT TRACKING ON", ["EVAL", "redis.call('get', 'a') return 77", "0"]);
   await client.match(/:77\r\n/);
@@ -108,7 +109,8 @@ test("MONITOR and client tracking see the commands of a script", async (t) => {
 test("after READONLY a follower runs EVAL_RO itself, and passes EVAL on", async (t) => {
   const { led, old, connect } = await followingServer(t);
   await Promise.all([led.keys.set("a", "new"), old.keys.set("a", "old")]);
-  const [client, source] = [await connect(), "return redis.call('get', 'a')"];
+  const client = await connect();
+  const source = "return redis.call('get', 'a')";
   await client.check("READONLY", "+OK\r\n");
   await client.check(["EVAL_RO", source, "0"], "$3\r\nold\r\n");
   await client.check(["EVAL", source, "0"], "$3\r\nnew\r\n");

@@ -86,7 +86,8 @@ function remember({ server }: RespClient, args: readonly Buffer[]): undefined {
 }
 
 function evaluating(name: string) {
-  const [hasSource, isReadOnlyForm] = [/^eval(?!sha)/.test(name), name.endsWith("_ro")];
+  const hasSource = /^eval(?!sha)/.test(name);
+  const isReadOnlyForm = name.endsWith("_ro");
   const run: CommandHandler = (client, args, reply) => {
     return evaluate(client, { ...scriptCallOf(client, name, args), words: args }, reply);
   };

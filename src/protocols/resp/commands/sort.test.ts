@@ -15,10 +15,12 @@ test("SORT needs permissions for its patterns and its last STORE", async (t) => 
 
 test("with several shards SORT stores anywhere, and its patterns read any key", async (t) => {
   const all = await SimulatedShards.start(t, { count: 3 });
-  const [client, [, b, c]] = [all.connect(0), all.keys()];
+  const client = all.connect(0);
+  const [, b, c] = all.keys();
   await client.pipeline(`SADD ${b} 10 9`, `SORT ${b} GET # STORE ${c}`);
   assert.deepEqual(await client.call(`LRANGE ${c} 0 -1`), ["9", "10"]);
-  const [near, far] = [`{${b}}w`, `{${c}}${"w".repeat(1_000)}`];
+  const near = `{${b}}w`;
+  const far = `{${c}}${"w".repeat(1_000)}`;
   await client.call(`MSET ${far}9 2 ${far}10 1 ${near}9 nine`);
   const sort = `SORT_RO ${b} BY ${far}* GET # GET ${near}*`;
   const script = ["EVAL", "return redis.call(unpack(ARGV))", "1", b, ...sort.split(" ")];

@@ -87,7 +87,8 @@ function parse(client: RespClient, command: string, args: readonly Buffer[]) {
     else if (word === "LIMIT") {
       [request.offset, request.count] = [integerAt(args, at), integerAt(args, at + 1)];
     } else if (word === "STORE" && command === "sort") {
-      [store, request.ordersSets] = [keyAt(args, at), true];
+      store = keyAt(args, at);
+      request.ordersSets = true;
     } else if (word === "BY" || word === "GET") {
       const pattern = keyAt(args, at);
       const reason = whyDenied(client, command, pattern);

@@ -49,7 +49,8 @@ async function takes(client: RespConnection, options = "BLOCK 0") {
 
 test("EVENT.TAKE replies with due events, which any connection answers for", async (t) => {
   const { database, publish } = await serve(t);
-  const [client, other] = [await database.connect(), await database.connect()];
+  const client = await database.connect();
+  const other = await database.connect();
   await client.check("EVENT.TAKE t GROUP g", nothing);
   await client.check("EVENT.TAKE t GROUP g BLOCK 20", nothing);
   client.ask("EVENT.TAKE t BLOCK 0 COUNT 2 GROUP g", "PING");
@@ -144,7 +145,8 @@ test("events whose reply never left go to the next one at once, as the same atte
 
 test("CLIENT UNBLOCK ends a wait", async (t) => {
   const { database, waiting } = await serve(t);
-  const [client, other] = [await database.connect(), await database.connect()];
+  const client = await database.connect();
+  const other = await database.connect();
   client.ask("CLIENT ID");
   const id = (await client.line()).slice(1);
   await other.check(`CLIENT UNBLOCK ${id}`, ":0\r\n");

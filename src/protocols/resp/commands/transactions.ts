@@ -227,7 +227,8 @@ function exec(client: RespClient, _args: readonly Buffer[], reply: ReplyWriter):
     session.unwatch();
     throw new ReplyError("EXECABORT Transaction discarded because of previous errors.");
   }
-  const [before, { namespaceName }] = [reply.length, session];
+  const before = reply.length;
+  const { namespaceName } = session;
   try {
     session.atomically(() => {
       if (session.watchedChanged()) reply.nullArray();

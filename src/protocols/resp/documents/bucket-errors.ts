@@ -108,7 +108,8 @@ function plain(value: BsonValue): string {
 function indexMismatch({ details }: CronosError): ReplyError | undefined {
   const { index, path, expected, type } = details;
   if (typeof expected !== "number" || typeof type !== "number") return undefined;
-  const [wanted, found] = [typeWord(expected), typeWord(type)];
+  const wanted = typeWord(expected);
+  const found = typeWord(type);
   return new ReplyError(
     `INDEXTYPE_MISMATCH Index type mismatch: index '${String(index)}' expects '${wanted}', ` +
       `but selector '${String(path)}' matched a value of type '${found}'`,

@@ -100,7 +100,8 @@ function checkNew(known: readonly IndexInfo[], indexes: readonly RequestedIndex[
 
 /** The same fields in the same order, whatever their directions. */
 function isSameKey(a: BsonDocument, b: BsonDocument): boolean {
-  const [fields, others] = [[...a.keys()], [...b.keys()]];
+  const fields = [...a.keys()];
+  const others = [...b.keys()];
   const [kind, other] = [a, b].map((key) => typeof key.get(fields[0] ?? ""));
   return (
     fields.length === others.length &&

@@ -234,7 +234,8 @@ export function advance(
   args: readonly Buffer[],
   reply: ReplyWriter,
 ): MaybePromise<void> {
-  const [kind, id] = [kindAt(args), cursorAt(args)];
+  const kind = kindAt(args);
+  const id = cursorAt(args);
   const cursors = BucketCursors.of(client);
   const cursor = cursors.use(kind, id);
   const admission = kind === "QUERY" ? undefined : writeAdmission(client);
@@ -247,7 +248,8 @@ export function advance(
 }
 
 export function close(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
-  const [kind, id] = [kindAt(args), cursorAt(args)];
+  const kind = kindAt(args);
+  const id = cursorAt(args);
   if (!BucketCursors.of(client).close(kind, id)) throw new ReplyError("ERR no cursor found");
   reply.ok();
 }

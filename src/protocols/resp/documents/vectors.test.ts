@@ -15,11 +15,9 @@ bucketScenario("BUCKET.VECTOR finds the most similar documents", async (client) 
     const shape = ["PROJECTION", { name: 1, _id: 0 }];
     return client.ask("BUCKET.VECTOR", "b", "at", vector, ...options, ...shape);
   };
-  const [beta, gamma, alpha] = [
-    { score: 1, entry: { name: "beta" } },
-    { score: 0.9990954399108887, entry: { name: "gamma" } },
-    { score: 0.9873158931732178, entry: { name: "alpha" } },
-  ];
+  const beta = { score: 1, entry: { name: "beta" } };
+  const gamma = { score: 0.9990954399108887, entry: { name: "gamma" } };
+  const alpha = { score: 0.9873158931732178, entry: { name: "alpha" } };
   const vector = [0.4, 0.5, 0.6];
   assert.deepEqual(await search(vector), [beta, gamma, alpha]);
   assert.deepEqual(await search(Buffer.from(Float32Array.from(vector).buffer), "TOP", 1), [beta]);

@@ -32,11 +32,9 @@ export async function watch(
   reply: ReplyWriter,
 ): Promise<void> {
   const options = new Words(args.slice(1)).options(["AFTER", "COUNT", "TIMEOUT"]);
-  const [after, count, timeoutMs] = [
-    options.text("AFTER"),
-    Math.min(options.integer("COUNT") || COUNT, COUNT_MAX),
-    Math.min(options.integer("TIMEOUT") ?? TIMEOUT_MS_MAX, TIMEOUT_MS_MAX),
-  ];
+  const after = options.text("AFTER");
+  const count = Math.min(options.integer("COUNT") || COUNT, COUNT_MAX);
+  const timeoutMs = Math.min(options.integer("TIMEOUT") ?? TIMEOUT_MS_MAX, TIMEOUT_MS_MAX);
   const argument = argumentAt(args, 0);
   const isAll = argument.toString("latin1") === "*";
   const bucket = isAll ? undefined : openBucket(client, argument).name;

@@ -18,7 +18,8 @@ test("the commands of a pipeline share the syncs of their bucket's shard", async
 test("a pipeline keeps its order while its bucket moves", async (t) => {
   const db = await BucketShards.start(t, { delayMsMax: 3 });
   await db.run({ create: "b" });
-  const [client, counts] = [db.all.connect(1), [] as Promise<unknown>[]];
+  const client = db.all.connect(1);
+  const counts: Promise<unknown>[] = [];
   for (const to of [2, 1, 0, "_id", 1]) {
     const state = { isMoving: true };
     void db.beginMove("b", to).then(() => (state.isMoving = false));

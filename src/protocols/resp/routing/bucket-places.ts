@@ -33,7 +33,8 @@ export class BucketPlaces {
   readonly #used = new Set([META]);
 
   placeOf(parts: Parts, command: SentCommand): BucketPlace {
-    const [{ session, server }, { spec, args }] = [parts.client, command];
+    const { session, server } = parts.client;
+    const { spec, args } = command;
     if (parts.coordinator.isOpen || !onOneBucket.test(spec.name)) {
       return { shard: cursorShard(parts, command), isNarrow: spec.name === "BUCKET.CLOSE" };
     }

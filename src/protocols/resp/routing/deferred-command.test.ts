@@ -18,7 +18,8 @@ function transactionOf(commands: string[][], kind: number): string[][] {
 }
 
 function randomChange(random: SeededRandom): string[] {
-  const [topic, id] = ["abcn".charAt(random.below(4)), `e${random.below(15)}`];
+  const topic = "abcn".charAt(random.below(4));
+  const id = `e${random.below(15)}`;
   const commands = [
     publish(topic, id),
     publish(topic, id),
@@ -35,7 +36,8 @@ function randomChange(random: SeededRandom): string[] {
 for (const seed of seeds(1, 30)) {
   test(`RESP transactions answer as on one shard, and move no topic, seed ${seed}`, async (t) => {
     const world = await TopicShards.start(t, { seed, balancer: "new" });
-    const [one, random] = [await TopicShards.start(t, { count: 1 }), new SeededRandom(seed)];
+    const one = await TopicShards.start(t, { count: 1 });
+    const random = new SeededRandom(seed);
     const clients = [0, 1, 2].map((shard) => world.all.connect(shard));
     const reference = one.all.connect(0);
     for (const topic of "abc") await one.divide(topic, [0, 0, 0]);
@@ -67,7 +69,8 @@ for (const seed of seeds(1, 30)) {
     const write = async (writer: number): Promise<void> => {
       const client = all.connect(writer % 3);
       for (let n = 0; n < 8; n++) {
-        const [id, kind] = [`${writer}.${n}`, all.random.below(3)];
+        const id = `${writer}.${n}`;
+        const kind = all.random.below(3);
         const both = [publish("a", id), publish("b", id)];
         const sent = kind === 1 ? both : transactionOf([...both, ["INCR", `k${n % 3}`]], kind);
         const replies = String(await client.pipeline(...sent));

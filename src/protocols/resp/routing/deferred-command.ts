@@ -76,7 +76,8 @@ export class DeferredCommand {
 
   /** The function is to be called after the commit. */
   atCommit(): () => Buffer {
-    const [added, { server, version }] = [this.#add(), this.#parts.client];
+    const added = this.#add();
+    const { server, version } = this.#parts.client;
     if (added !== undefined) added.wantsResult = true;
     return () => replyOf({ server, version }, (reply) => this.#write(reply, added)) as Buffer;
   }
@@ -111,7 +112,8 @@ export class DeferredCommand {
 
   #write(reply: ReplyWriter, added: AddedChange | undefined): void {
     if (added === undefined) return reply.integer(this.#own.length);
-    const [{ change }, results] = [added, [...added.results.values()]];
+    const { change } = added;
+    const results = [...added.results.values()];
     const { error, receipt } = must(results[0]);
     if (error) return reply.error(errorText(new CronosError(error.code, error.message)));
     if (change.kind === "publish") {

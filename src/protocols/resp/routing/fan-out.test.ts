@@ -8,7 +8,8 @@ test("SCAN has the keys of all shards in order, whichever process gets its curso
   const clients = [0, 1, 2].map((shard) => all.connect(shard));
   await clients[0]?.pipeline("SET other 1", ...keys.map((key) => `SET ${key} 1`));
   const found: string[] = [];
-  let [cursor, calls] = ["0", 0];
+  let cursor = "0";
+  let calls = 0;
   do {
     const page = await clients[calls++ % 3]?.call(`SCAN ${cursor} MATCH key:* COUNT 300`);
     const [next, some] = page as [string, string[]];
@@ -23,7 +24,8 @@ test("SCAN has the keys of all shards in order, whichever process gets its curso
 test("INFO, SLOWLOG and CLIENT are about all processes", async (t) => {
   const all = await SimulatedShards.start(t, { count: 3 });
   const [a, b, c] = all.keys();
-  const [admin, other] = [all.connect(1), all.connect(2)];
+  const admin = all.connect(1);
+  const other = all.connect(2);
   await other.pipeline(
     "CONFIG SET slowlog-log-slower-than 0",
     `SET ${a} 1 EX 10`,
@@ -49,7 +51,8 @@ test("INFO, SLOWLOG and CLIENT are about all processes", async (t) => {
 
 test("INFO adds up the traffic and the changes of all processes", async (t) => {
   const all = await SimulatedShards.start(t, { count: 3 });
-  const [admin, other] = [all.connect(1), all.connect(2)];
+  const admin = all.connect(1);
+  const other = all.connect(2);
   const field = async (name: string): Promise<number> => {
     return Number(new RegExp(`${name}:(\\d+)`).exec(String(await admin.call("INFO")))?.[1]);
   };

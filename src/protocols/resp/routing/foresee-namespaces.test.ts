@@ -24,7 +24,8 @@ test("clients that each make and fill a namespace in one MULTI all get their own
 
 test("a MULTI that fails has made neither its namespace nor keys for the next one", async (t) => {
   const all = await SimulatedShards.start(t, { count: 3 });
-  const [[, b, c], client] = [all.keys(), all.connect(1)];
+  const [, b, c] = all.keys();
+  const client = all.connect(1);
   await client.call("NAMESPACE CREATE full");
   await all.engine(0).limits.set({ kind: "namespaces", name: "full" }, { storageBytes: 100 });
   const made = ["NAMESPACE CREATE shop", "NAMESPACE USE shop", `SET ${b} 1`];
@@ -38,7 +39,8 @@ test("a MULTI that fails has made neither its namespace nor keys for the next on
 for (const shard of [0, 1]) {
   test(`a namespace is used at once in BEGIN and MULTI at shard ${shard}`, async (t) => {
     const all = await SimulatedShards.start(t, { count: 3 });
-    const [[, , c], client] = [all.keys(), all.connect(shard)];
+    const [, , c] = all.keys();
+    const client = all.connect(shard);
     const queue = ["NAMESPACE CREATE shop", "NAMESPACE USE shop", `SET ${c} 1`];
     const answers = await client.pipeline("BEGIN", "MULTI", ...queue, "EXEC", "COMMIT", `GET ${c}`);
     assert.deepEqual(answers.slice(-3), [["OK", "OK", "OK"], "OK", "1"]);
@@ -105,7 +107,9 @@ for (const spread of [1, 3]) {
 
 test("a client that caches hears of what it has read behind NAMESPACE USE in MULTI", async (t) => {
   const all = await SimulatedShards.start(t, { count: 3 });
-  const [[, , key], client, writer] = [all.keys(), all.connect(1), all.connect(0)];
+  const [, , key] = all.keys();
+  const client = all.connect(1);
+  const writer = all.connect(0);
   await client.pipeline("HELLO 3", "NAMESPACE CREATE n", "CLIENT TRACKING on");
   await client.pipeline("MULTI", "NAMESPACE USE n", `GET ${key}`, "EXEC");
   await writer.pipeline("NAMESPACE USE n", `SET ${key} 1`);
@@ -115,7 +119,8 @@ test("a client that caches hears of what it has read behind NAMESPACE USE in MUL
 
 test("keys that are watched in a namespace that is gone fail no EXEC", async (t) => {
   const all = await SimulatedShards.start(t, { count: 3 });
-  const [[, b, c], client] = [all.keys(), all.connect(0)];
+  const [, b, c] = all.keys();
+  const client = all.connect(0);
   await client.pipeline("NAMESPACE CREATE n", "NAMESPACE USE n", `WATCH ${c}`);
   await client.pipeline("NAMESPACE USE global", "NAMESPACE REMOVE n");
   assert.deepEqual((await client.pipeline("MULTI", `SET ${b} 1`, "EXEC")).at(-1), ["OK"]);

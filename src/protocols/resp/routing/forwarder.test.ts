@@ -20,7 +20,8 @@ test("a pipeline does not wait for a slow shard, but its replies do", async (t) 
 test("a lost read is refused, a lost write ends the connection, the next ones wait", async (t) => {
   const all = await SimulatedShards.start(t, { count: 3 });
   const [, b] = all.keys();
-  const [reader, writer] = [all.connect(0), all.connect(0)];
+  const reader = all.connect(0);
+  const writer = all.connect(0);
   all.lives[1]?.clock.pause();
   const lost = Promise.all([reader.call(`GET ${b}`), writer.call(`INCR ${b}`)]);
   await all.settle();

@@ -273,7 +273,10 @@ export class Guest implements ClientConnection, Here {
     const { name, args } = this.#parser;
     const { client } = this;
     const { table, clients } = this.#parts.server;
-    if (name !== this.#knownName) [this.#knownName, this.#known] = [name, table.find(name)];
+    if (name !== this.#knownName) {
+      this.#known = table.find(name);
+      this.#knownName = name;
+    }
     const spec = must(this.#known);
     const isWrite = needsRoom({ spec, args });
     const room = isWrite && this.#kind !== "queued" ? client.session.room() : undefined;
@@ -360,7 +363,8 @@ export class Guest implements ClientConnection, Here {
   }
 
   #flush(): void {
-    const [ends, dependent] = [this.#ends, this.#dependent];
+    const ends = this.#ends;
+    const dependent = this.#dependent;
     if (ends.length > 0) {
       const { output } = this.#parts;
       const bytes = this.#reply.take() ?? Buffer.alloc(0);
@@ -370,7 +374,8 @@ export class Guest implements ClientConnection, Here {
       const settled = dependent < 0 ? undefined : this.client.session.settled();
       this.#send(settled, (failure) => {
         if (failure === undefined) return output.replies(bytes, ends);
-        const [kept, error] = [ends[dependent - 1] ?? 0, errorReply(failure.error)];
+        const kept = ends[dependent - 1] ?? 0;
+        const error = errorReply(failure.error);
         const errors = ends.slice(dependent).map(() => error);
         const others = errors.map((_, at) => kept + (at + 1) * error.length);
         const changed = Buffer.concat([bytes.subarray(0, kept), ...errors]);

@@ -42,7 +42,8 @@ function add(section: Section, name: string, value: string): void {
 }
 
 function addLists(first: string, second: string): string {
-  const [a, b] = [numbersIn(first), numbersIn(second)];
+  const a = numbersIn(first);
+  const b = numbersIn(second);
   const sum = (name: string): number => (a.get(name) ?? 0) + (b.get(name) ?? 0);
   const ttlOf = (each: typeof a): number => (each.get("avg_ttl") ?? 0) * (each.get("expires") ?? 0);
   const valueOf = (name: string): string | number => {

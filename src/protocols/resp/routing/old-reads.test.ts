@@ -8,7 +8,8 @@ import { CronosError } from "../../../base/errors.ts";
 /** The node leads shard 1, and its other copies have old values. */
 async function behind(t: TestContext) {
   const all = await SimulatedShards.start(t, { count: 3 });
-  const [keys, writer] = [all.keys(), all.connect(0)];
+  const keys = all.keys();
+  const writer = all.connect(0);
   await writer.pipeline(...keys.map((key) => `SET ${key} old`), "ZSET k old");
   const node = await CopiedNode.start(t, all, 1);
   await writer.pipeline(...keys.map((key) => `SET ${key} new`), "ZSET k new");

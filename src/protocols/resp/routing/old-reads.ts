@@ -48,7 +48,8 @@ export class CopyReads implements OldReads {
   /** Before the copies are started. `refresh` shows the newest keys of this process. */
   constructor(copies: NodeCopies, options: RespServerOptions, refresh: () => void) {
     const { engine, table, clock } = options;
-    [this.#copies, this.#refresh] = [copies, refresh];
+    this.#copies = copies;
+    this.#refresh = refresh;
     const server = new ListeningServer({ ...options, limits: undefined, routing: undefined });
     const about = { id: 0, remoteAddress: "", localAddress: "", connectedAt: clock.now() };
     const parts = {
@@ -92,7 +93,8 @@ export class CopyReads implements OldReads {
     if (shard === undefined || isBusy || client.tracking !== undefined) {
       return router === undefined ? runCommand(client, command, reply) : router.run(command, reply);
     }
-    const [{ version }, { name, args }] = [this.#copies.keys.map, command];
+    const { version } = this.#copies.keys.map;
+    const { name, args } = command;
     return this.#service.call(shard, "read", version, contextOf(client), name, args).then(
       (bytes) => runCommand(client, { ...command, run: () => passOn(bytes, reply) }, reply),
       () => (router === undefined ? Promise.reject(notInCopy) : router.run(command, reply)),
@@ -101,7 +103,8 @@ export class CopyReads implements OldReads {
 
   /** Undefined: no single copy answers it. */
   #shardOf({ session }: RespClient, command: Omit<SentCommand, "name">): number | undefined {
-    const [{ flags, group }, { keys, links }] = [command.spec, this.#copies];
+    const { flags, group } = command.spec;
+    const { keys, links } = this.#copies;
     const isRead = flags.includes("readonly") && !flags.includes("blocking");
     // Scripts and the patterns of SORT_RO may use any key.
     if (group === "scripting" || command.spec.name === "sort_ro") return undefined;

@@ -5,7 +5,8 @@ import { SimulatedShards } from "../../../../test/support/simulated-shards.ts";
 test("a client that does not read holds its guests back, and then gets everything", async (t) => {
   const all = await SimulatedShards.start(t, { count: 3 });
   const [, b, c] = all.keys();
-  const [client, value] = [all.connect(0), "x".repeat(1_000_000)];
+  const client = all.connect(0);
+  const value = "x".repeat(1_000_000);
   await client.pipeline(["SET", b, value], ["SET", c, value]);
   client.pause();
   const answers = client.pipeline(

@@ -155,7 +155,8 @@ export class RemoteGuest implements GuestOutput {
   }
 
   readonly #flush = (): void => {
-    const [batch, commands] = [this.#batch, this.#commands.take()];
+    const batch = this.#batch;
+    const commands = this.#commands.take();
     this.#batch = undefined;
     if (batch === undefined || commands === undefined || this.isLost) return;
     const { kind, mapVersion, transaction, isInExec = false } = batch.sending;

@@ -104,10 +104,8 @@ for (const seed of seeds(1, 20)) {
         const ends = [["DISCARD"], ["UNWATCH"], ["NAMESPACE", "USE", "global"]];
         const commands = [["HELLO", String(2 + (round % 2))], ...steady, ...ends];
         const spread = isMoving ? all.shards(0).spreadOver(1 + words.below(3)) : undefined;
-        const [got, want] = [
-          await clients[round % 3]?.raw(...commands),
-          await one.raw(...commands),
-        ];
+        const got = await clients[round % 3]?.raw(...commands);
+        const want = await one.raw(...commands);
         await spread;
         for (let at = 1; at < commands.length; at++) {
           if (withoutCursors(got?.[at]) === withoutCursors(want[at])) continue;

@@ -101,7 +101,8 @@ export class Router implements CommandRouter {
   }
 
   async spreadScript(call: ScriptCall, whole?: WholeScript): Promise<Buffer> {
-    const [{ parts }, { routes }] = [this.#state, this.#host.shards];
+    const { parts } = this.#state;
+    const { routes } = this.#host.shards;
     // It was routed already, and a change of the map may be waiting for it.
     routes.enter();
     try {
@@ -195,8 +196,10 @@ export class Router implements CommandRouter {
   }
 
   #onEvents(command: CountedCommand, reply: ReplyWriter): Done {
-    const [{ parts }, { routes, topics }] = [this.#state, this.#host.shards];
-    const [owner, isHere] = [shardOfTopic(parts, command), consumesHere(parts, command)];
+    const { parts } = this.#state;
+    const { routes, topics } = this.#host.shards;
+    const owner = shardOfTopic(parts, command);
+    const isHere = consumesHere(parts, command);
     // A command must not overtake another on the way to its topic's former shard.
     const { version } = topics.places;
     const idle = isHere || version !== this.#topicsVersion ? parts.forwarder.idle() : undefined;
@@ -210,7 +213,8 @@ export class Router implements CommandRouter {
   }
 
   #onDocuments(command: CountedCommand, reply: ReplyWriter): Done {
-    const [{ parts }, buckets] = [this.#state, (this.#buckets ??= new BucketPlaces())];
+    const { parts } = this.#state;
+    const buckets = (this.#buckets ??= new BucketPlaces());
     const place = buckets.placeOf(parts, command);
     const { shard, isNarrow } = place;
     const isList = command.spec.name === "BUCKET.CURSORS" && buckets.isSpread;
@@ -259,7 +263,8 @@ export class Router implements CommandRouter {
   /** A change of the map does not wait for it, so it may have to be routed again. */
   #blocking(shard: number, command: CountedCommand, reply: ReplyWriter): Done {
     if (shard === SEVERAL) return this.#spread(command, reply, runBlocking);
-    const [{ routes }, made] = [this.#host.shards, this.#made];
+    const { routes } = this.#host.shards;
+    const made = this.#made;
     const { version } = routes.map;
     return this.#onShard(shard, command, reply)?.catch(async (error: unknown) => {
       if (!isMapOutdated(error)) throw error;
@@ -427,8 +432,9 @@ export class Router implements CommandRouter {
     const made = this.#made;
     if (made === undefined) throw clientGone();
     const { parts, watches } = made;
-    const [found, isOwn] = [new FoundLocks(), !parts.coordinator.isOpen];
-    for (let [spread, tries] = [first ?? new SpreadExec(parts, commands), 1]; ; tries++) {
+    const found = new FoundLocks();
+    const isOwn = !parts.coordinator.isOpen;
+    for (let spread = first ?? new SpreadExec(parts, commands), tries = 1; ; tries++) {
       try {
         parts.found = found;
         return await spread.run(reply, watches);

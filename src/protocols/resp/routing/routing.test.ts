@@ -4,7 +4,8 @@ import { SimulatedShards } from "../../../../test/support/simulated-shards.ts";
 
 test("events are pushed to a client of another process, also after a restart", async (t) => {
   const all = await SimulatedShards.start(t, { count: 3 });
-  const [consumer, other] = [all.connect(1), all.connect(2)];
+  const consumer = all.connect(1);
+  const other = all.connect(2);
   await consumer.pipeline("HELLO 3", "EVENT.SUBSCRIBE t GROUP g");
   await all.restart(0);
   await other.call("EVENT.PUBLISH t id IN 50 payload");
@@ -15,7 +16,9 @@ test("events are pushed to a client of another process, also after a restart", a
 
 test("EVENT.TAKE waits on the meta shard, and what never left is given back", async (t) => {
   const all = await SimulatedShards.start(t, { count: 3 });
-  const [first, second, admin] = [all.connect(1), all.connect(2), all.connect(2)];
+  const first = all.connect(1);
+  const second = all.connect(2);
+  const admin = all.connect(2);
   const take = "EVENT.TAKE t GROUP g BLOCK 0";
   const waiting = first.call(take);
   assert.ok(await all.waits(waiting));

@@ -33,7 +33,8 @@ for (const shard of [0, 1]) {
 
 test("admitted() keeps the errors in a removed namespace while keys are locked", async (t) => {
   const all = await SimulatedShards.start(t, { count: 2 });
-  const [client, other] = [all.connect(0), all.connect(0)];
+  const client = all.connect(0);
+  const other = all.connect(0);
   await client.pipeline("NAMESPACE CREATE n", "NAMESPACE USE n", "NAMESPACE REMOVE n");
   const commands = all.keys().flatMap((key) => {
     return [`GETBIT ${key} -1`, `GET ${key}`];

@@ -31,7 +31,8 @@ test("a script may use undeclared keys of any shard, also in MULTI and BEGIN", a
     [0, c],
     [1, c],
   ] as const) {
-    const [client, script] = [all.connect(door), ["EVAL", counting, "1", b, key]];
+    const client = all.connect(door);
+    const script = ["EVAL", counting, "1", b, key];
     const last = async (...commands: (string | string[])[]) => {
       return String((await client.pipeline(...commands)).at(-1));
     };
@@ -72,7 +73,8 @@ test("no write of a script is lost while slots move", async (t) => {
 
 test("a script on the meta shard publishes to a topic of another shard", async (t) => {
   const all = await SimulatedShards.start(t, { count: 2 });
-  const [client, { topics }] = [all.connect(1), all.shards(0)];
+  const client = all.connect(1);
+  const { topics } = all.shards(0);
   await all.until(client.call("EVENT.PUBLISH jobs first IN 0 x"));
   topics.place(topicRef(all.engine(0).openSession().namespace.id, "jobs"), 1);
   for (let n = 0; n < 10; n++) await all.time.advance(100).then(() => all.settle());

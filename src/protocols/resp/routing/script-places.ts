@@ -77,7 +77,8 @@ export function checkIsLocal(client: RespClient, command: SentCommand, declared:
 /** A script without keys begins on the meta shard, and goes from there to its topic's shard. */
 function checkTopic(client: RespClient, command: SentCommand, { keys }: Declared): void {
   const { topics, links } = must(client.router?.shards);
-  const [isMeta, hasKeys] = [links.own === META, keys.length > 0];
+  const isMeta = links.own === META;
+  const hasKeys = keys.length > 0;
   // With keys on other shards the reply is QUEUED, wherever the topic is.
   if ((isMeta || !hasKeys) && canChangeHere(client, command)) return;
   const shard = shardOfChange(

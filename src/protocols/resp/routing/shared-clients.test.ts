@@ -4,7 +4,9 @@ import { SimulatedShards } from "../../../../test/support/simulated-shards.ts";
 
 test("messages reach the subscribers of all processes, which are counted", async (t) => {
   const all = await SimulatedShards.start(t, { count: 3 });
-  const [first, second, publisher] = [all.connect(1), all.connect(1), all.connect(2)];
+  const first = all.connect(1);
+  const second = all.connect(1);
+  const publisher = all.connect(2);
   await first.pipeline("SUBSCRIBE news", "PSUBSCRIBE n*");
   await second.call("SUBSCRIBE news");
   const answers = await publisher.pipeline("PUBLISH news 1", "PUBSUB NUMSUB news", "PUBSUB NUMPAT");
@@ -37,7 +39,9 @@ test("settings reach all processes, also one that starts again", async (t) => {
 test("a client that caches hears of all shards, at a connection of any process", async (t) => {
   const all = await SimulatedShards.start(t, { count: 3 });
   const [a, , c] = all.keys();
-  const [cache, listener, other] = [all.connect(1), all.connect(0), all.connect(0)];
+  const cache = all.connect(1);
+  const listener = all.connect(0);
+  const other = all.connect(0);
   const [id] = await listener.pipeline("CLIENT ID", "SUBSCRIBE __redis__:invalidate");
   await cache.pipeline(`CLIENT TRACKING ON REDIRECT ${String(id)} NOLOOP`, `MGET ${a} ${c}`);
   await cache.call(`SET ${a} own`);

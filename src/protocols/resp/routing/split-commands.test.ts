@@ -7,7 +7,8 @@ import { moveSlots } from "../../../sharding/placement/plan.ts";
 test("RENAME takes a hash and its expiry to another shard, and is told as ever", async (t) => {
   const all = await SimulatedShards.start(t, { count: 3 });
   const [, b, c] = all.keys();
-  const [client, listener] = [all.connect(0), all.connect(2)];
+  const client = all.connect(0);
+  const listener = all.connect(2);
   await client.pipeline(`HSET ${b} f 1 g 2`, `EXPIRE ${b} 10`, `SET ${c} old`);
   await listener.pipeline("CONFIG SET notify-keyspace-events Eg", "PSUBSCRIBE __key*");
   const answers = await client.pipeline(
@@ -72,7 +73,8 @@ test("the port of a shard answers as Redis Cluster does, unless asked for more",
 for (const seed of seeds(3, 100)) {
   test(`a shard says ASK of a slot while it moves away, then MOVED, seed ${seed}`, async (t) => {
     const all = await SimulatedShards.start(t, { count: 2, delayMsMax: 2, seed });
-    const [source, owner] = [all.connect(0, "own"), all.connect(1, "own")];
+    const source = all.connect(0, "own");
+    const owner = all.connect(1, "own");
     // An answer may need a message between the shards, which arrives only as time passes.
     const ask = (client: typeof source, ...commands: string[]) => {
       return all.until(client.pipeline(...commands), 1);

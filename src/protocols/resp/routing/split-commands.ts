@@ -45,7 +45,8 @@ export async function runSplit(
   const handle = (writer: ReplyWriter) => spec.handler(client, args, writer);
   const willFail = !hasNamespace(client) || (spec.name === "mset" && args.length % 2 !== 0);
   if (willFail) return handle(reply);
-  const [split, plan] = [splits[spec.name], () => planOf(parts, command)];
+  const split = splits[spec.name];
+  const plan = () => planOf(parts, command);
   if (split !== undefined) return (await plan().atomically(() => split(parts, command)))(reply);
   const bytes = await spreadWork(coordinator, { plan, found }, (work) => {
     return work.complete(keyNames(command), () => replyOf(client, handle) as Buffer);

@@ -17,7 +17,9 @@ test("EXEC over shards never conflicts, however many want the same keys", async 
 test("EXEC does and publishes nothing if a key of another shard has changed", async (t) => {
   const all = await SimulatedShards.start(t, { count: 3 });
   const [a, , c] = all.keys();
-  const [client, other, listener] = [all.connect(1), all.connect(0), all.connect(2)];
+  const client = all.connect(1);
+  const other = all.connect(0);
+  const listener = all.connect(2);
   await listener.call("SUBSCRIBE news");
   const exec = async (text: string) => {
     return (await client.pipeline("MULTI", `PUBLISH news ${text}`, `SET ${a} 1`, "EXEC")).at(-1);
@@ -37,7 +39,8 @@ test("EXEC does and publishes nothing if a key of another shard has changed", as
 
 test("an EXEC that fails leaves its client in the namespace where it began", async (t) => {
   const all = await SimulatedShards.start(t, { count: 3 });
-  const [[, b, c], client] = [all.keys(), all.connect(0)];
+  const [, b, c] = all.keys();
+  const client = all.connect(0);
   await client.call("NAMESPACE CREATE other");
   await all.engine(0).limits.set({ kind: "namespaces", name: "other" }, { storageBytes: 100 });
   const queue = ["NAMESPACE USE other", `SET ${b} 1`, `SET ${c} ${"x".repeat(200)}`];

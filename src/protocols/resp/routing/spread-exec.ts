@@ -71,9 +71,11 @@ export class SpreadExec {
       const assumed = this.#foreseen.get(at)?.[0];
       const selected = selectedNamespace(command, name);
       if (assumed !== undefined) {
-        [name, id] = [assumed.name, typeof assumed.id === "number" ? assumed.id : undefined];
+        name = assumed.name;
+        id = typeof assumed.id === "number" ? assumed.id : undefined;
       } else if (selected !== undefined && coordinator.idOf(selected) !== undefined) {
-        [name, id] = [selected, coordinator.idOf(selected)];
+        id = coordinator.idOf(selected);
+        name = selected;
       }
       this.namespaceIds.push(id ?? 0);
       if (place === "keys") this.plan.addKeys(id ?? 0, keyNames(command), otherDatabases(command));

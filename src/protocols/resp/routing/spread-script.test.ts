@@ -10,7 +10,8 @@ test("scripts that compete for undeclared keys all succeed, also in MULTI", asyn
     local id = redis.call('get', 'c0')
     return redis.call('incrby', 'job' .. id, id)`;
   const clients = Array.from({ length: 9 }, async (_, n) => {
-    const [client, script] = [all.connect(n % 3), ["EVAL", source, "1", `own${n}`, String(n)]];
+    const client = all.connect(n % 3);
+    const script = ["EVAL", source, "1", `own${n}`, String(n)];
     const ids: number[] = [];
     while (ids.length < 6) {
       const commands = n % 2 === 0 ? [script] : ["MULTI", script, "EXEC"];
@@ -43,7 +44,9 @@ test("a script on thousands of undeclared keys needs few round trips", async (t)
 
 test("the events, messages and keys of a script over shards are committed together", async (t) => {
   const all = await SimulatedShards.start(t, { count: 3, settings: { scriptStepsMax: 100_000 } });
-  const [[, b, c], client, listener] = [all.keys(), all.connect(2), all.connect(0)];
+  const [, b, c] = all.keys();
+  const client = all.connect(2);
+  const listener = all.connect(0);
   await listener.call("SUBSCRIBE news");
   const source = `
     redis.call('publish', 'news', ARGV[2])

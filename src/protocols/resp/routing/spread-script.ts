@@ -94,7 +94,7 @@ class SpreadScript implements ScriptHost {
     const { namespaceName } = session;
     try {
       if (hasNamespace(client)) this.#work.expect(this.#call.keys);
-      for (let [runs, spentMs] = [0, 0]; runs < RUNS_MAX; runs++) {
+      for (let runs = 0, spentMs = 0; runs < RUNS_MAX; runs++) {
         await (this.#work.isGuessing ? this.#work.fetch() : this.#sendNext());
         const since = clock.monotonic();
         const reply = this.#run(seed, spentMs);
@@ -134,7 +134,8 @@ class SpreadScript implements ScriptHost {
   #run(seed: number, spentMs: number): Buffer | undefined {
     const { client } = this.#parts;
     const { engine, clients } = client.server;
-    [this.#position, this.#guessesLeft] = [0, GUESSES_MIN];
+    this.#position = 0;
+    this.#guessesLeft = GUESSES_MIN;
     const convert = (result: Value, version: RespVersion): Buffer => {
       if (this.#next !== undefined) throw endOfRun;
       return replyOf(client, (reply) => {
@@ -171,7 +172,8 @@ class SpreadScript implements ScriptHost {
 
   /** Counts the next command, and keeps its reply. Throws errors that undo the script. */
   #record(outcome: Outcome<Buffer>): Buffer {
-    const [{ client }, command] = [this.#parts, this.#next?.command];
+    const { client } = this.#parts;
+    const command = this.#next?.command;
     let bytes: Buffer;
     try {
       const run = (): void => void valueOf(outcome);
@@ -204,7 +206,8 @@ class SpreadScript implements ScriptHost {
   }
 
   async #send(command: CountedCommand): Promise<Buffer> {
-    const [parts, { found }] = [this.#parts, this.#work];
+    const parts = this.#parts;
+    const { found } = this.#work;
     const { client, coordinator } = parts;
     if (isDeferred(parts, command)) return this.#changeEvents(command);
     const place = placeOf(command);

@@ -24,7 +24,8 @@ for (const seed of seeds(1, 30)) {
     const { all } = world;
     await world.create("t", 1);
     const client = all.connect(all.random.below(3));
-    const [sent, cancelled]: [Promise<unknown>[], Promise<unknown>[]] = [[], []];
+    const sent: Promise<unknown>[] = [];
+    const cancelled: Promise<unknown>[] = [];
     for (let n = 0; n < 200; n++) {
       const shard = all.random.below(3);
       if (n % 20 === 0) all.shards(0).moveTopic({ namespace: "global", topic: "t", shard });

@@ -74,7 +74,8 @@ export function shardOfChange(
 
 /** Whether it can do that on this shard now. */
 export function canChangeHere({ router, session }: RespClient, command: SentCommand): boolean {
-  const [{ spec, args }, { topics, links }] = [command, must(router?.shards)];
+  const { spec, args } = command;
+  const { topics, links } = must(router?.shards);
   if (ofDeliveries.has(spec.name)) {
     const ids = spec.name === "EVENT.ACK" && !isWord(args[1], "RESULT") ? args : args.slice(0, 1);
     return !ids.some((id) => topics.isDeliveryAway(String(id)));
@@ -94,7 +95,8 @@ export function isDeferred(parts: Parts, command: SentCommand): boolean {
   if (!changesEvents(command) || topics.places.runsEarlierRelease(META)) return false;
   if (!parts.changesTree) return true;
   // A topic of the meta shard must be changed in order with its namespace.
-  const [id, name] = [coordinator.idOf(client.session.namespaceName), String(command.args[0])];
+  const id = coordinator.idOf(client.session.namespaceName);
+  const name = String(command.args[0]);
   const topic = id === undefined ? undefined : topics.places.find(id, name);
   if (ofTopics.has(command.spec.name)) return topic !== undefined && isElsewhere(topic);
   return true;

@@ -38,7 +38,9 @@ function lineOf(text: string): string {
 
 /** False unless the table stands for a single value, as {ok = text} does. */
 function writeScalar(table: Table, reply: ReplyWriter): boolean {
-  const [error, status, double] = [table.get("err"), table.get("ok"), table.get("double")];
+  const error = table.get("err");
+  const status = table.get("ok");
+  const double = table.get("double");
   const bigNumber = table.get("big_number");
   if (typeof error === "string") reply.error(Buffer.from(lineOf(error), "latin1").toString());
   else if (typeof status === "string") reply.raw(Buffer.from(`+${lineOf(status)}\r\n`, "latin1"));
@@ -50,7 +52,8 @@ function writeScalar(table: Table, reply: ReplyWriter): boolean {
 
 function writeVerbatim(fields: Value, reply: ReplyWriter): boolean {
   if (!(fields instanceof Table)) return false;
-  const [format, text] = [fields.get("format"), fields.get("string")];
+  const format = fields.get("format");
+  const text = fields.get("string");
   if (typeof format !== "string" || typeof text !== "string") return false;
   allocate(text.length);
   writeTyped(reply, `=${text.length + 4}\r\n${format.slice(0, 3).padEnd(3)}:`, text);
@@ -66,7 +69,8 @@ function writeTyped(reply: ReplyWriter, header: string, text: string): void {
 function writeCollection(table: Table, output: Output, depth: number): void {
   const { reply } = output;
   spend(TABLE_STEPS);
-  const [map, set] = [table.get("map"), table.get("set")];
+  const map = table.get("map");
+  const set = table.get("set");
   let elements: readonly Value[];
   if (map instanceof Table) {
     elements = map.keys().flatMap((key) => [key, map.get(key)]);

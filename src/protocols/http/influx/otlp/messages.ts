@@ -125,7 +125,8 @@ export const jsonEncoding: Encoding = {
     for (const member of jsonMembers(bytes, what)) {
       yield;
       if (member === undefined) continue;
-      const [name, value] = [camelCase(member[0]), member[1].bytes];
+      const name = camelCase(member[0]);
+      const value = member[1].bytes;
       const [, type, isList] = fields.find(([known]) => known === name) ?? [];
       if (type === undefined || value.toString("latin1", 0, 5) === "null") continue;
       if (isList !== true) yield { name, type, bytes: value };
@@ -172,7 +173,8 @@ function wireTypeOf(type: string): number {
 
 /** The value that follows a tag. */
 function valueBytes(reader: ProtobufReader, tag: number, [name, type]: Field): Buffer {
-  const [found, expected] = [tag & 7, wireTypeOf(type)];
+  const found = tag & 7;
+  const expected = wireTypeOf(type);
   if (found !== expected) throw invalid(`${name} has wire type ${found}: expected ${expected}`);
   if (found === wireBytes) return reader.view() as Buffer;
   const start = reader.at;

@@ -138,7 +138,8 @@ function withTags(context: Context, added: readonly (readonly [string, string])[
       tags.set(key, value);
       length += key.length + value.length;
       if (length > KEY_BYTES_MAX) throw invalid(`attributes exceed ${KEY_BYTES_MAX} bytes`);
-      [key, value] = [`outer.${key}`, before === value ? undefined : before];
+      key = `outer.${key}`;
+      value = before === value ? undefined : before;
     }
   }
   return { ...context, tags };

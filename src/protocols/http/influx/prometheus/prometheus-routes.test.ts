@@ -145,7 +145,8 @@ test("any label is stored, read, copied and deleted", async () => {
 test("a bad series refuses no other, and every loss is reported", async () => {
   const { server, post, dropped } = await influxServer();
   const series = (name: string, value: number, ...more: Buffer[]): Buffer => {
-    const [labels, samples] = [[...up, { name, value: "x" }], [{ value, timestamp: 1 }]];
+    const labels = [...up, { name, value: "x" }];
+    const samples = [{ value, timestamp: 1 }];
     return bytesField(1, Buffer.concat([timeSeries.encode({ labels, samples }), ...more]));
   };
   const foreign = bytesField(1, Buffer.concat([bytesField(1, "k"), bytesField(2, Buffer.of(255))]));

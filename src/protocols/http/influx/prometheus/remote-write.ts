@@ -30,7 +30,9 @@ const tagsOf = {
   1: { series: bytesTag(1), exemplar: bytesTag(3), histogram: bytesTag(4) },
   2: { series: bytesTag(5), exemplar: bytesTag(4), histogram: bytesTag(3) },
 } as const;
-const [labelTag, sampleTag, symbolTag] = [bytesTag(1), bytesTag(2), bytesTag(4)];
+const labelTag = bytesTag(1);
+const sampleTag = bytesTag(2);
+const symbolTag = bytesTag(4);
 const singleReferenceTag = (1 << 3) | wireVarint;
 
 interface Reading {
@@ -105,7 +107,8 @@ function* linesOfSeries(bytes: Uint8Array, reading: Reading): LineSteps {
 /** The field and time of a line; undefined: the sample is dropped. */
 function sampleText(sample: Uint8Array, name: string, drops: DropTally): string | undefined {
   const reader = new ProtobufReader(sample);
-  let [value, time] = [0, 0];
+  let value = 0;
+  let time = 0;
   for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
     if (tag === ((2 << 3) | wireVarint)) time = reader.varint();
     else reader.skip(tag);

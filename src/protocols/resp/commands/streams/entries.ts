@@ -182,7 +182,8 @@ function xdel(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): 
 }
 
 function xsetid({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
-  const [key, id] = [keyAt(args, 0), idAt(args, 1)];
+  const key = keyAt(args, 0);
+  const id = idAt(args, 1);
   let entriesAdded: number | undefined;
   let maxDeletedId = lowestId;
   for (let at = 2; at < args.length; at += 2) {

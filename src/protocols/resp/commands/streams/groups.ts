@@ -33,7 +33,8 @@ const subcommands: Subcommands = {
     keys,
     summary: "Creates a consumer",
     run: counting((tx, stream, args) => {
-      const [group, name] = [groupIn(stream, args), keyAt(args, 2)];
+      const group = groupIn(stream, args);
+      const name = keyAt(args, 2);
       if (group.consumer(name) !== undefined) return 0;
       group.touchConsumer(tx, name);
       return 1;
@@ -72,7 +73,9 @@ function counting(
 
 function create({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
   const { makesStream, entriesRead } = parseOptions(args, "create");
-  const [at, key, name] = [session.keys(), keyAt(args, 0), keyAt(args, 1)];
+  const at = session.keys();
+  const key = keyAt(args, 0);
+  const name = keyAt(args, 1);
   session.write((tx) => {
     const stream = makesStream ? Stream.open(tx, at, key) : (Stream.find(tx, at, key) ?? noKey());
     const lastId = isWord(args[2], "$") ? stream.state.lastId : idAt(args, 2);

@@ -130,7 +130,8 @@ function xread(client: RespClient, args: readonly Buffer[], reply: ReplyWriter) 
   if (timeoutMs !== undefined) client.session.seeNewest();
   const limit = new ResultLimit();
   const reads = places.map((place) => {
-    const [key, at] = [keyAt(args, place), place + places.length];
+    const key = keyAt(args, place);
+    const at = place + places.length;
     const stream = readStream(client, key);
     if (isWord(args[at], ">")) throw new ReplyError(errors.newWithoutGroup);
     const after = isWord(args[at], "$") ? (stream?.state.lastId ?? lowestId) : idAt(args, at);
@@ -159,7 +160,8 @@ function xreadgroup(client: RespClient, args: readonly Buffer[], reply: ReplyWri
   const keys = client.session.keys();
   const found = client.session.write((tx) => {
     return places.flatMap((place) => {
-      const [key, at] = [keyAt(args, place), place + places.length];
+      const key = keyAt(args, place);
+      const at = place + places.length;
       const names = [argumentAt(args, place), name];
       const group = groupOf(Stream.find(tx, keys, key), names, " in XREADGROUP with GROUP option");
       if (isWord(args[at], "$")) throw new ReplyError(errors.lastInGroup);
