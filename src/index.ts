@@ -226,7 +226,7 @@ export function open<Listen extends ListenOptions>(
   path: string,
   options: OpenOptions & { readonly listen: Listen },
 ): Promise<ListeningDatabase<Listen>>;
-/** The same in memory, where `listen` needs `clock: "real"`. */
+/** Opens an in-memory database and serves it to other processes. This requires `clock: "real"`. */
 export function open<Listen extends ListenOptions>(
   path: ":memory:",
   options: InRealTime & { readonly listen: Listen },
@@ -247,7 +247,7 @@ export async function open(path: string, options?: OpenOptions): Promise<Databas
   if (options?.listen === undefined) {
     return libraryDatabase(withUsersClock(await openEmbedded(path, options)));
   }
-  // Loaded on demand: the server's code is larger than the database's.
+  // The server is loaded on demand, because its code is larger than the database's.
   const { openListening } = await import("./server/open-listening.ts");
   const { engine, addresses } = await openListening(path, options);
   return Object.assign(libraryDatabase(engine), { addresses });
@@ -261,7 +261,7 @@ export async function connect(
   address: string | readonly string[],
   options?: ConnectOptions,
 ): Promise<RemoteDatabase> {
-  // Loaded on demand: an embedded database does not need the network libraries.
+  // The client is loaded on demand, because an embedded database needs no network libraries.
   const client = await import("./client/connect.ts");
   return client.connect(address, options);
 }

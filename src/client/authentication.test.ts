@@ -7,7 +7,7 @@ import { listenGrpc } from "../protocols/grpc/listen.ts";
 
 const names = { isCommand: () => true, isCategory: () => true };
 
-test("gRPC asks for the credentials of a user, whose rules hold for everything", async (t) => {
+test("gRPC requires credentials, and applies the user's rules to every call", async (t) => {
   const db = await open(":memory:");
   const clock = new RealClock();
   const listener = await listenGrpc({ engine: db, address: "127.0.0.1:0", clock });

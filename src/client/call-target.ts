@@ -1,4 +1,6 @@
-/** The data whose owner should get a call. */
+/**
+ * Determines which data a call accesses, so that the call can go to the shard that owns the data.
+ */
 import { keySlot } from "../base/crc16.ts";
 import { fieldOf } from "../engine/operations/operation.ts";
 import { operations } from "../engine/operations/table.ts";
@@ -16,10 +18,13 @@ import type { DataRequest } from "../protocols/grpc/messages/messages.ts";
 const documentName = Buffer.from("document");
 const filterName = Buffer.from("filter");
 
-/** A number is the slot of a key. A call on a bucket has its arguments, as BSON. */
+/**
+ * The data that a call accesses: a topic, bucket or ordered map, or the slot number of a key. The
+ * target of a bucket call includes the call's arguments as BSON.
+ */
 export type CallTarget = readonly [...Located, args?: Uint8Array | undefined] | number;
 
-/** Of a request of DataService.Call. Undefined: it has no single owner. */
+/** Returns the target of a DataService.Call request, or undefined if no single shard owns it. */
 export function targetOfCall(request: DataRequest): CallTarget | undefined {
   const {
     operation,
@@ -36,9 +41,12 @@ export function targetOfCall(request: DataRequest): CallTarget | undefined {
   return keySlot(first?.bytes ?? Buffer.from(first?.text ?? ""));
 }
 
-/** Of a call on a divided bucket. Undefined: it names no single value of the shard key. */
+/**
+ * Returns the shard for a call on a divided bucket, or undefined if the arguments do not specify a
+ * single value of the shard key.
+ */
 export function shardOfCall(layout: Layout, args: Buffer): number | undefined {
-  // The server reports an invalid call.
+  // Invalid arguments are ignored here, because the server reports them.
   const slot = orUndefined(() => slotOfCall(shardKeyOf(layout), args));
   return slot === undefined ? undefined : shardOfSlot(layout, slot);
 }

@@ -1,4 +1,6 @@
-/** What users of the library see of TLS: its types must not need a package. */
+/**
+ * The public TLS options. They are declared separately so that they need no other package's types.
+ */
 
 /** TLS options of connect(). Certificates and keys are PEM contents, not file paths. */
 export interface ConnectTls {

@@ -7,7 +7,7 @@ import { until } from "../../test/support/until.ts";
 import { isCronosError } from "../base/errors.ts";
 import { connect } from "./connect.ts";
 
-test("connect rejects when no server answers in time", async () => {
+test("connect() rejects if no server responds in time", async () => {
   const connecting = connect("127.0.0.1:1", { timeoutMs: 50 });
   await assert.rejects(connecting, (error) => isCronosError(error, "UNAVAILABLE"));
 });
@@ -32,7 +32,7 @@ test("close ends the subscriptions and may be called twice", async (t) => {
   await assert.rejects(asked, (error) => isCronosError(error, "CLOSED"));
 });
 
-test("close({ timeoutMs }) gives up a server that does not answer, and warns", async (t) => {
+test("close({ timeoutMs }) abandons an unresponsive server, and warns", async (t) => {
   const { address, database } = await serveDatabase(t);
   const relay = await TcpRelay.to(t, address);
   const db = await connect(relay.address);
@@ -50,7 +50,7 @@ test("close({ timeoutMs }) gives up a server that does not answer, and warns", a
   assert.match(String(mock.calls[0]?.arguments[0]), /^Closed without an answer from 127/);
 });
 
-test("close() refuses wrong options, and can still be passed as a listener", async (t) => {
+test("close() rejects invalid options, but can be passed as an event listener", async (t) => {
   const { remote } = await serveDatabase(t);
   await assert.rejects(remote.close({ timeoutMs: -1 }), /timeoutMs.*-1/);
   await assert.rejects(Reflect.apply(remote.close, undefined, [{ timeout: 1 }]), /timeout/);

@@ -1,6 +1,7 @@
 /**
- * connect(): a CronosDB server as a database object. Everything works as in one process (open()),
- * except transactions: their functions run in the client, and so must await each operation.
+ * Implements connect(), which returns a database object for a CronosDB server. The object works
+ * like the result of open(), except that transaction functions run in the client and therefore must
+ * await each operation.
  */
 import type { AsyncTransact } from "../engine/library/async-transaction.ts";
 import { asyncTransact } from "../engine/library/async-transaction.ts";
@@ -44,7 +45,7 @@ import type { ConnectTls } from "./connect-tls.ts";
 import type { TransactOptions } from "../engine/library/run-transaction.ts";
 
 const connectTimeoutMsDefault = 5_000;
-/** With several servers: another one may be about to lead. */
+/** The default timeout with several addresses is longer, because a failover may be in progress. */
 const connectTimeoutMsOfSeveral = 30_000;
 
 /** How connect() reaches a server, and with which credentials. */
@@ -106,7 +107,7 @@ export interface RemoteTransactions {
  */
 export type RemoteDatabase = RemoteTransactions & Database;
 
-/** After the timeout of close(), the server has this long to take back the running events. */
+/** After close() times out, the server has this long to take back the events in progress. */
 const RETURN_MS = 1_000;
 
 const warn = (message: string): void => process.emitWarning(message, "CronosDB");
@@ -127,7 +128,7 @@ class Consumers {
     this.#clock = clock;
   }
 
-  /** Creates the subscriptions of one namespace. */
+  /** Returns subscribe() and work() for the namespace of `calls`. */
   over(calls: RemoteCalls): RemoteConsumers {
     const clock = this.#clock;
     const subscribe = (options: SubscribeOptions, handlers: number): RemoteSubscription => {
@@ -154,12 +155,12 @@ class Consumers {
     };
   }
 
-  /** A transaction has settled these deliveries. */
+  /** Notifies the subscriptions that a transaction has settled these deliveries. */
   answered(deliveryIds: readonly string[]): void {
     for (const subscription of this.#subscriptions) subscription.answered(deliveryIds);
   }
 
-  /** False: the server did not answer in time. */
+  /** Closes all workers and subscriptions. Returns false if the server did not respond in time. */
   async close(timeoutMs: number): Promise<boolean> {
     const closed = this.#closeAll(timeoutMs).then(() => true);
     return (await within(this.#clock, timeoutMs + RETURN_MS, closed)) ?? false;
@@ -187,8 +188,8 @@ function transactOver(calls: RemoteCalls, consumers: Consumers, clock: Clock): A
 }
 
 /**
- * Connects to "host:port", or to one of several: ["a:9000", "b:9000"] or "a:9000,b:9000".
- * UNAVAILABLE when no server answers in time.
+ * Connects to "host:port", or to one of several servers: ["a:9000", "b:9000"] or "a:9000,b:9000".
+ * Rejects with UNAVAILABLE if no server responds in time.
  */
 export async function connect(
   address: string | readonly string[],

@@ -25,7 +25,7 @@ for (const [code, details, expected] of cases) {
   });
 }
 
-test("nameServer() leaves an error of the database as it is", () => {
+test("nameServer() leaves a database error unchanged", () => {
   const failure = statusOf(new CronosError("UNAVAILABLE", "Shard 2 is down"));
   nameServer(failure, "a:1");
   assert.equal(failure.details, "Shard 2 is down");

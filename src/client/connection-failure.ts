@@ -1,12 +1,14 @@
-/** The texts of the gRPC library for a lost server do not say which server it was. */
+/** Adds the server's address to connection errors, because the gRPC library's messages omit it. */
 import { status } from "@grpc/grpc-js";
 import type { StatusObject } from "@grpc/grpc-js";
 import { isConnectionFailure, withoutEmptyNote } from "../protocols/grpc/messages/grpc-status.ts";
 
-/** The library's error for the waiting calls when ServerChannel gives up a connection attempt. */
+/**
+ * The library's error message for queued calls when ServerChannel abandons a connection attempt.
+ */
 const givenUp = "Channel closed before call started";
 
-/** Adds the address to a failure of the connection. Errors of the database stay as they are. */
+/** Adds the address to the message of a connection failure. Database errors are left unchanged. */
 export function nameServer(failure: StatusObject, address: string): void {
   if (!isConnectionFailure(failure)) return;
   const text = withoutEmptyNote(failure.details);

@@ -1,4 +1,7 @@
-/** Warns once when the connection is lost, and once when it is back, whatever works over it. */
+/**
+ * Warns once when a connection is lost and once when it is restored, regardless of how many
+ * subscriptions use the connection.
+ */
 import type { CronosError } from "../base/errors.ts";
 
 export class ConnectionWarnings {
@@ -6,13 +9,13 @@ export class ConnectionWarnings {
   readonly #warn: (message: string) => void;
   #isLost = false;
 
-  /** `server` has the address that is used now. */
+  /** `server.address` is read for each warning, because it changes after a failover. */
   constructor(server: { readonly address: string }, warn: (message: string) => void) {
     this.#server = server;
     this.#warn = warn;
   }
 
-  /** Something is tried again because of this error. Other ones are not about the connection. */
+  /** Reports the error that caused a retry. Only UNAVAILABLE counts as a lost connection. */
   failed({ code, message }: CronosError): void {
     if (this.#isLost || code !== "UNAVAILABLE") return;
     this.#isLost = true;

@@ -15,13 +15,13 @@ test("decodeSingleDelivery reads what encodeDelivery wrote", () => {
   assert.equal(Buffer.from(event.payload).toString(), "größer");
 });
 
-test("decodeSingleDelivery reads that a delivery was taken back", () => {
+test("decodeSingleDelivery decodes a revocation", () => {
   const message = encodeDelivery({ deliveryId: "d", revoked: "Event was cancelled" });
   const expected = { event: undefined, deliveryId: "d", revoked: "Event was cancelled" };
   assert.deepEqual(decodeSingleDelivery(message), expected);
 });
 
-test("decodeSingleDelivery reads where a private subscription continues", () => {
+test("decodeSingleDelivery decodes the resume id of a private subscription", () => {
   const message = Buffer.concat([encodeDelivery(fakeDelivery("d", ["a"])), encodeResumeId("r")]);
   const delivery = decodeSingleDelivery(message);
   assert.ok(delivery?.event !== undefined);
@@ -30,6 +30,6 @@ test("decodeSingleDelivery reads where a private subscription continues", () => 
   assert.deepEqual(decodeSingleDelivery(encodeResumeId("r")), start);
 });
 
-test("decodeSingleDelivery is undefined for a batch", () => {
+test("decodeSingleDelivery returns undefined for a batch", () => {
   assert.equal(decodeSingleDelivery(encodeDelivery(fakeDelivery("d", ["a", "b"]))), undefined);
 });

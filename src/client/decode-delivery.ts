@@ -1,5 +1,6 @@
 /**
- * A Delivery of one event, read by hand: it is the message a consumer gets most of.
+ * A hand-written decoder for a Delivery with one event, which is a consumer's most frequent
+ * message. The protobuf fields are:
  *
  *   1 event · 2 delivery_id · 3 attempt · 4 ack_timeout_ms · 7 resume_id · 8 last_attempt
  *   or 2 delivery_id · 6 revoked; or 7 resume_id
@@ -25,25 +26,27 @@ export interface SingleDelivery {
   readonly attempt: number;
   readonly ackTimeoutMs: number;
   readonly isLastAttempt?: true;
-  /** Of a private subscription: where another one continues behind this event; or "". */
+  /**
+   * The position after this event, from which a private subscription can resume. Empty for groups.
+   */
   readonly resumeId: string;
 }
 
-/** An earlier delivery was revoked, and why. */
+/** A notice that an earlier delivery was revoked. `revoked` is the reason. */
 export interface RevokedDelivery {
   readonly event: undefined;
   readonly deliveryId: string;
   readonly revoked: string;
 }
 
-/** Where another private subscription continues if no event comes. */
+/** The start position of a private subscription, from which it resumes if it receives no event. */
 export interface StartOfDeliveries {
   readonly event: undefined;
   readonly deliveryId: "";
   readonly resumeId: string;
 }
 
-/** Reads a message of a subscription; undefined when it has several events. */
+/** Decodes a message of a subscription. Returns undefined if the message has several events. */
 export function decodeSingleDelivery(
   message: Buffer,
 ): SingleDelivery | RevokedDelivery | StartOfDeliveries | undefined {
@@ -73,7 +76,7 @@ export function decodeSingleDelivery(
   return deliveryId === "" && resumeId !== "" ? { event, deliveryId, resumeId } : undefined;
 }
 
-/** An event with the three fields that the server appended. */
+/** Decodes an event, including the creation time, offset and partition that the server appended. */
 function decodeDelivered(bytes: Uint8Array): StoredEvent {
   const reader = new ProtobufReader(bytes);
   let createdAt = 0;

@@ -15,7 +15,7 @@ const input = fc.record({
   meta: fc.dictionary(fc.string({ minLength: 1 }), fc.string({ maxLength: 200 }), { maxKeys: 3 }),
 });
 
-test("encodePublish gives what protobuf reads as these events", () => {
+test("protobufjs decodes the output of encodePublish to the original events", () => {
   const codec = messageDefinition("PublishBatchRequest");
   fc.assert(
     fc.property(fc.array(input, { maxLength: 5 }), fc.boolean(), (events, allow) => {
@@ -33,7 +33,7 @@ test("encodePublish gives what protobuf reads as these events", () => {
   );
 });
 
-test("encodePublish leaves an event that the engine refuses empty, in its place", () => {
+test("encodePublish encodes an invalid event as an empty event at the same position", () => {
   const event = { topic: "t", id: "a", at: 5, payload: "x" };
   const wrong = { ...event, at: 1.5 };
   const codec = messageDefinition("PublishBatchRequest");

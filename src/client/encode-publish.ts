@@ -1,11 +1,12 @@
 /**
- * PublishRequest and PublishBatchRequest by hand, with the encoder of the engine.
+ * Encodes PublishRequest and PublishBatchRequest by hand, using the engine's event encoder. The
+ * protobuf fields are:
  *
- *   1 event (of a batch: once per event), then the fields of publish-options.ts
+ *   1 event (repeated in a batch), then the fields of publish-options.ts
  *
- * The server's errors name the fields of gRPC; refusalOf() finds the engine's error, as in one
- * process. An event that cannot be encoded, or whose time is in seconds (which gRPC accepts), is
- * sent as an empty one, which the server rejects at its position.
+ * An event that cannot be encoded, or whose time is in seconds (which gRPC accepts), is sent as an
+ * empty event, so that the server rejects that position. The server's errors use the gRPC field
+ * names, so refusalOf() reproduces the error that an embedded database would throw.
  */
 import type { CronosError } from "../base/errors.ts";
 import { isCronosError } from "../base/errors.ts";
@@ -22,20 +23,21 @@ import { activeTrace } from "../ports/trace-context.ts";
 
 const eventTag = (1 << 3) | wireBytes;
 
-/** Used by one call at a time: encoding waits for nothing. */
+/** All calls can share one encoder, because encoding is synchronous. */
 const encoder = new EventEncoder();
 const refused = new EventList();
 
 export interface EncodeOptions extends PublishOptions {
-  /** Unix ms. */
+  /** The current time in Unix milliseconds. */
   readonly now: number;
 }
 
-/** A request with these events; of one event it is a PublishRequest, too. */
+/** Encodes a PublishBatchRequest. With one event, the result is also a valid PublishRequest. */
 export function encodePublish(events: readonly AnyEventInput[], options: EncodeOptions): Buffer {
   const { now } = options;
   encoder.reset();
-  // Added here, it reaches the consumers whether the server traces or not.
+  // The client adds the trace context, so that it reaches consumers even if the server does not
+  // trace.
   const trace = activeTrace();
   const entries = trace && traceEntries(trace);
   const ends = new Float64Array(events.length);
@@ -74,25 +76,25 @@ function addOrLeaveEmpty(given: AnyEventInput, now: number): void {
   }
 }
 
-/** To the last event, which begins at `start`. */
+/** Appends the trace context to the last encoded event, which begins at `start`. */
 function addTraceAt(start: number, entries: Buffer): void {
   const event = encoder.bytes.subarray(start, encoder.length);
   if (event.length > 0 && takesTrace(event, entries)) encoder.addFields(entries);
 }
 
-/** The meta of a valid event, with the context of the active span as encodePublish() adds it. */
+/** Returns a valid event's `meta` plus the trace context that encodePublish() would add. */
 export function tracedMeta(event: AnyEventInput): AnyEventInput["meta"] {
   const trace = activeTrace();
   if (trace === undefined) return event.meta;
   encoder.reset();
   const { topic, id, payload, meta = {}, priority = 0 } = event;
-  // The server sets the time of a delay; none takes more bytes than this one.
+  // The server computes the due time of a delayed event, so assume the longest possible encoding.
   encoder.add({ topic, id, payload, meta, priority, at: keyU48Max });
   const isTaken = takesTrace(encoder.bytes.subarray(0, encoder.length), traceEntries(trace));
   return isTaken ? { ...event.meta, ...trace } : event.meta;
 }
 
-/** The engine's error for the event, with its own field names; undefined for a valid event. */
+/** Returns the error with which the engine would reject the event, or undefined if it is valid. */
 export function refusalOf(event: AnyEventInput, now: number): CronosError | undefined {
   refused.encodeAll([event], now);
   return refused.error[0] === eventError.none ? undefined : refused.refusal(0, event);

@@ -9,13 +9,13 @@ import { exchangePath } from "../protocols/grpc/envelopes/envelope.ts";
 import { connect } from "./connect.ts";
 import type { RemoteDatabase } from "./connect.ts";
 
-/** The rpcs that get an HTTP/2 stream from now on. */
+/** Records the rpcs that open an HTTP/2 stream from now on. */
 function watchStreams(t: TestContext): () => string[] {
   const { mock } = t.mock.method(Channel.prototype, "createCall");
   return () => mock.calls.map(({ arguments: [path] }) => must(path.split("/").at(-1)));
 }
 
-/** Begins a call of each shape at the same time. */
+/** Starts one call of each streaming type concurrently. */
 async function useEverything(db: RemoteDatabase): Promise<void> {
   const handled: string[] = [];
   const worker = db.events.work({ topic: "t" }, ({ id }) => void handled.push(id));

@@ -10,23 +10,26 @@ import { processMetadata } from "../protocols/grpc/messages/direct-calls.ts";
 import type { Call } from "./enveloped-call.ts";
 import { Exchange } from "./exchange.ts";
 
-/** Streams of much data, which would delay small calls and gain nothing. */
+/** Bulk rpcs get their own streams: sharing would delay small calls and gain nothing. */
 const bulk = /\/(?:Replay|QuerySeries|StreamSeries)$/;
 
 export interface EnvelopeChannelOptions {
   readonly credentials: ChannelCredentials;
   readonly settings: ChannelOptions;
   readonly clock: Clock;
-  /** Has the exchanges of the channel until they end. */
+  /** The set in which the channel registers each exchange until the exchange ends. */
   readonly exchanges: Set<Exchange>;
 }
 
 export class EnvelopeChannel extends Channel {
-  /** With several shards: names the process that served the last exchange. */
+  /** On a sharded server, the token of the process that served the last exchange. */
   token: string | undefined;
   readonly #options: EnvelopeChannelOptions;
   #exchange: Exchange | undefined;
-  /** Holds for this connection: the next one may reach an upgraded server. */
+  /**
+   * Whether the server lacks envelopes. Reset on reconnecting, as the server may have been
+   * upgraded.
+   */
   #isUnsupported = false;
 
   constructor(address: string, options: EnvelopeChannelOptions) {
@@ -38,12 +41,12 @@ export class EnvelopeChannel extends Channel {
     return this.getConnectivityState(false) === connectivityState.READY;
   }
 
-  /** It has calls, or had some a moment ago. */
+  /** Whether the channel has calls in progress, or had some very recently. */
   get isInUse(): boolean {
     return this.#exchange !== undefined && this.#options.exchanges.has(this.#exchange);
   }
 
-  /** Connects and sets `token`, unless that fails. No password is sent. */
+  /** Connects and sets `token`, without sending a password. Resolves even if connecting fails. */
   identify(signal: AbortSignal): Promise<void> {
     const call = this.#plainCall(exchangePath);
     const end = (): void => call.cancelWithStatus(status.CANCELLED, "Cancelled on client");
@@ -61,12 +64,15 @@ export class EnvelopeChannel extends Channel {
     });
   }
 
-  /** Ends its calls as if the connection were lost. */
+  /** Fails the calls of the current exchange as if the connection had been lost. */
   abort(): void {
     this.#exchange?.cancel(status.UNAVAILABLE);
   }
 
-  /** The client sets no deadlines, and its calls have no parents. */
+  /**
+   * Ignores the other parameters of Channel.createCall(): the client uses no deadlines or parent
+   * calls.
+   */
   override createCall(path: string): Call {
     if (!this.isReady) {
       this.#isUnsupported = false;
@@ -92,7 +98,7 @@ export class EnvelopeChannel extends Channel {
     this.token = headers.get(processMetadata)[0]?.toString();
   }
 
-  /** A call with an HTTP/2 stream of its own. */
+  /** Creates an ordinary gRPC call, with its own HTTP/2 stream. */
   #plainCall(path: string): Call {
     return super.createCall(path, Infinity, undefined, null, undefined);
   }

@@ -7,7 +7,7 @@ import { envelope, kinds } from "../protocols/grpc/envelopes/envelope.ts";
 
 const message = (text: string) => envelope(1, kinds.message, { bytes: Buffer.from(text) });
 
-test("a stream sends one message until it is known that the server takes envelopes", () => {
+test("a stream sends only one message until the server accepts the exchange", () => {
   const { begin, end, plain } = fakeExchange();
   const { send } = begin("/a");
   send("first", () => send("second"));
@@ -15,7 +15,7 @@ test("a stream sends one message until it is known that the server takes envelop
   assert.deepEqual(plain[1]?.steps, ["/a", "first", "second"]);
 });
 
-test("a refused call whose messages are not all kept fails", () => {
+test("a refused call fails if its messages cannot all be resent", () => {
   const { begin, accept, answer, plain } = fakeExchange();
   accept();
   const { send, heard } = begin("/a");

@@ -1,6 +1,6 @@
 /**
- * A call that travels in envelopes, in the form that the gRPC library expects from a channel. If
- * the server does not take it that way, it goes on as a call of its own.
+ * Implements the gRPC library's call interface on top of an exchange (exchange.ts). If the server
+ * refuses the enveloped call, the call restarts as an ordinary gRPC call.
  */
 import { Metadata, status } from "@grpc/grpc-js";
 import type { experimental, StatusObject } from "@grpc/grpc-js";
@@ -20,17 +20,19 @@ export type Call = experimental.CallStream;
 export type CallListener = Parameters<Call["start"]>[1];
 type SendContext = Parameters<Call["sendMessageWithContext"]>[0];
 
-/** A larger one would end the exchange, with all its calls. */
+/** The maximum message size. A larger message would make the server end the whole exchange. */
 const MESSAGE_BYTES_MAX = requestBytesMax - 1024;
 
 /** The exchange that a call belongs to. */
 export interface Carrier {
   readonly outbox: Pick<Outbox, "add">;
-  /** The call of the exchange itself, which knows the connection. */
+  /**
+   * The underlying gRPC call of the exchange, which provides the peer and authentication context.
+   */
   readonly outer: Call;
-  /** The server has answered that it takes envelopes. */
+  /** Whether the server has confirmed that it supports envelopes. */
   readonly isAccepted: boolean;
-  /** A call with an HTTP/2 stream of its own. */
+  /** Creates an ordinary gRPC call, with its own HTTP/2 stream. */
   plainCall(path: string): Call;
   onEnded(call: number): void;
 }
@@ -41,10 +43,10 @@ export class EnvelopedCall implements Call {
   readonly #carrier: Carrier;
   readonly #flow: CallFlow;
   #started: { readonly metadata: Metadata; readonly listener: CallListener } | undefined;
-  /** Kept for a plain call, as long as it is all that was sent and nothing was received. */
+  /** The first message, kept for a restart until another message is sent or any reply arrives. */
   #firstMessage: Buffer | undefined;
   #canStartAgain = true;
-  /** Lets the caller send its second message, once the server has accepted the exchange. */
+  /** The write callback of the first message, deferred until the server accepts the exchange. */
   #afterAccepted: (() => void) | undefined;
   #isHalfClosed = false;
   #hasMessages = false;
@@ -110,14 +112,14 @@ export class EnvelopedCall implements Call {
     return this.#id;
   }
 
-  /** Logins are metadata. */
+  /** Does nothing, because credentials are sent as metadata. */
   setCredentials(): void {}
 
   getAuthContext(): ReturnType<Call["getAuthContext"]> {
     return this.#carrier.outer.getAuthContext();
   }
 
-  /** Takes an envelope of the server. Unknown kinds are those of a later release. */
+  /** Handles an envelope from the server. Unknown kinds, from a later release, are ignored. */
   receive({ kind, bytes, number, metadata }: Envelope): void {
     if (kind === kinds.refused) return this.startAgain();
     this.#canStartAgain = false;
@@ -138,7 +140,9 @@ export class EnvelopedCall implements Call {
     callback?.();
   }
 
-  /** The server has not begun it, and will not in this exchange. */
+  /**
+   * Restarts a call that the server has not started as an ordinary call, or fails it if it cannot.
+   */
   startAgain(): void {
     const started = this.#started;
     const plain = this.#canStartAgain ? this.#plainCall() : undefined;
@@ -172,7 +176,7 @@ export class EnvelopedCall implements Call {
     plain.sendMessageWithContext({ callback }, message);
   }
 
-  /** The listener gets the status after the messages that were received. */
+  /** Ends the call. The listener receives the status after all buffered messages. */
   end(received: StatusObject): void {
     this.#status = received;
     this.#carrier.onEnded(this.#id);
@@ -185,7 +189,7 @@ export class EnvelopedCall implements Call {
   }
 
   onEnd(): void {
-    // A stream emits a failure at once, ahead of the messages in its buffer.
+    // Defer a failure by one tick, or the stream would emit it ahead of its buffered messages.
     if (this.#hasMessages && this.#status?.code !== status.OK) nextTurn(() => this.#passStatus());
     else this.#passStatus();
   }
@@ -197,7 +201,7 @@ export class EnvelopedCall implements Call {
   }
 }
 
-/** There are as many as rpcs. */
+/** A cache of encoded paths. Its size is bounded by the number of rpcs. */
 const paths = new Map<string, Buffer>();
 
 function pathBytes(path: string): Buffer {

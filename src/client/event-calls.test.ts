@@ -14,7 +14,7 @@ const minutely = { topic: "t", name: "n", cron: "* * * * *", payload: "x" };
 
 type Ask = (events: EventsApi) => Promise<unknown>;
 
-/** One for each rpc; their answers over the network must be those of the engine itself. */
+/** One case for each rpc. The results over the network must equal the engine's results. */
 const calls: Readonly<Record<Exclude<keyof EventCalls, keyof ResultsApi>, Ask>> = {
   cancel: (events) => events.cancel({ topic: "t", ids: ["a"] }),
   cancelEvents: (events) => events.cancelEvents({ topic: "t", ids: ["a"] }),
@@ -52,7 +52,7 @@ const calls: Readonly<Record<Exclude<keyof EventCalls, keyof ResultsApi>, Ask>> 
   listPartitions: (events) => events.listPartitions("orders"),
   schedulerStatus: async (events) => {
     const { delayMsAverage, ...status } = await events.schedulerStatus();
-    // The wire has whole milliseconds.
+    // The wire format has only whole milliseconds.
     return { ...status, delayMsAverage: Math.round(delayMsAverage) };
   },
   runRetention: (events) => events.runRetention({ topic: "t", maxAgeMs: 5 }),
@@ -66,7 +66,7 @@ const furtherCalls: Readonly<Record<string, Ask>> = {
 };
 
 for (const [name, call] of Object.entries({ ...calls, ...furtherCalls })) {
-  test(`eventCalls() answer as the engine does: ${name}`, async (t) => {
+  test(`eventCalls() return the same results as the engine: ${name}`, async (t) => {
     const { events: fake, listener } = await serveFakeEvents(t);
     const database = await connect(listener.address);
     t.after(() => database.close());
@@ -107,7 +107,7 @@ test("eventCalls() without rpcs use DataService, with the same results and check
   );
 });
 
-test("eventCalls() reject what the engine does not find", async (t) => {
+test("eventCalls() reject with the engine's NOT_FOUND errors", async (t) => {
   const { listener } = await serveFakeEvents(t);
   const { events, close } = await connect(listener.address);
   t.after(close);

@@ -1,7 +1,8 @@
 /**
- * The calls on events that are one request and one answer. Those with an rpc of their own use it,
- * since servers of every release have it. All others go through DataService.Call.
- * Which of them are made again when the server is lost is in retries.ts.
+ * Implements the event operations that consist of one request and one response. An operation uses
+ * its dedicated rpc if there is one, because servers of every release support it. The other
+ * operations use DataService.Call. retries.ts decides which calls are retried after a lost
+ * connection.
  */
 import { CronosError, isCronosError } from "../base/errors.ts";
 import { textsOfNumbers } from "../base/number-text.ts";
@@ -55,7 +56,9 @@ import type { ServiceName } from "../protocols/grpc/messages/proto-file.ts";
 import type { RemoteCalls } from "./remote-calls.ts";
 import { remoteCall } from "./remote-data.ts";
 
-/** Functions that are more than a request and its answer, or are called for every event. */
+/**
+ * The operations that are hand-written, because they take several messages or are on the hot path.
+ */
 type WrittenOut = "publish" | "publishBatch" | "subscribe" | "work" | "replay" | "createGroup";
 
 export type EventCalls = Omit<EventsApi, WrittenOut>;
@@ -64,9 +67,9 @@ interface Row<Args extends readonly unknown[], Result> {
   readonly service: ServiceName;
   readonly rpc: string;
   readonly request: (...args: Args) => object;
-  /** Takes what the proto file says the answer of the rpc is. */
+  /** Converts the rpc's response message to the operation's result. */
   readonly result: (answer: never) => Result;
-  /** What NOT_FOUND means; absent: an error. */
+  /** The result to return for NOT_FOUND. If omitted, NOT_FOUND is thrown. */
   readonly missing?: { readonly result: Result };
 }
 
@@ -77,7 +80,9 @@ type Rows = {
   >;
 };
 
-/** Makes rows of a service: the rpc, its request for the arguments, the result of its answer. */
+/**
+ * Returns a function that defines a service's table rows from an rpc name and its two converters.
+ */
 function rowsOf(service: ServiceName) {
   return <Args extends readonly unknown[], Answer, Result>(
     rpc: string,
@@ -187,7 +192,7 @@ const rows: Rows = {
   limitGroup: groups(
     "LimitGroup",
     (group, topic, limits) => {
-      // Zeros are no limits on the wire, and wrong here.
+      // Validate here, because a limit of 0 is invalid but would mean "no limit" on the wire.
       checkLimits(limits);
       return { group_id: group, topic, limits: groupLimitsMessage(limits) };
     },
@@ -239,7 +244,7 @@ const rows: Rows = {
   ),
 };
 
-/** The functions of the table, on a server. */
+/** Creates a function for each event operation that runs the operation on the server. */
 export function eventCalls(calls: RemoteCalls, rpcs: Rows = rows): EventCalls {
   const place = { calls, namespace: calls.namespace };
   const functions = Object.entries(plainEventOperations).map(([name, operation]) => {
@@ -263,7 +268,7 @@ function callOf(calls: RemoteCalls, row: Row<never, unknown>) {
   };
 }
 
-/** Throws the error of an answer with success = false. */
+/** Throws the error in a response whose `success` is false. */
 export function throwFailure(answer: Failure & { readonly success: boolean }): void {
   if (!answer.success) throw failureOf(answer);
 }

@@ -20,7 +20,7 @@ test("an exchange ends when it has had no calls for a while, and only then", asy
   assert.deepEqual([exchange.isOpen, plain[0]?.steps.at(-1)], [false, "cancel"]);
 });
 
-test("when the server announces its shutdown, the calls in progress go on", () => {
+test("calls in progress continue when the server announces its shutdown", () => {
   const { exchange, begin, answer, plain } = fakeExchange();
   const { heard } = begin("/a");
   answer(envelope(0, kinds.refused));
@@ -30,7 +30,7 @@ test("when the server announces its shutdown, the calls in progress go on", () =
 });
 
 for (const code of [status.OK, status.UNIMPLEMENTED]) {
-  test(`calls that an exchange left unanswered with ${status[code]} are made again`, () => {
+  test(`calls are restarted if their exchange ends with ${status[code]}`, () => {
     const { begin, end, plain } = fakeExchange();
     const { call, heard, send } = begin("/a");
     send("request");
@@ -40,7 +40,7 @@ for (const code of [status.OK, status.UNIMPLEMENTED]) {
   });
 }
 
-test("calls of an exchange that breaks fail, and are not made again", () => {
+test("the calls of a broken exchange fail and are not restarted", () => {
   const { begin, end, plain } = fakeExchange();
   const { heard, send } = begin("/a");
   send("request");

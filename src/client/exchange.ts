@@ -16,13 +16,13 @@ import { Outbox } from "../protocols/grpc/envelopes/outbox.ts";
 import { EnvelopedCall } from "./enveloped-call.ts";
 import type { Call, Carrier } from "./enveloped-call.ts";
 
-/** An exchange ends after one to two such intervals without calls. */
+/** The interval of the idle check. An exchange ends after one to two intervals without calls. */
 export const IDLE_MS = 250;
 
 export interface ExchangeOptions {
   readonly clock: Clock;
   plainCall(path: string): Call;
-  /** The server is of a release without envelopes. */
+  /** Called if the server is too old to support envelopes. */
   onUnsupported(): void;
   onAccepted?(headers: Metadata): void;
   onEnded(exchange: Exchange): void;
@@ -54,26 +54,26 @@ export class Exchange implements Carrier {
     outer.startRead();
   }
 
-  /** Whether it takes new calls. */
+  /** Whether the exchange accepts new calls. */
   get isOpen(): boolean {
     return this.#state === "open";
   }
 
-  /** The call must be started at once. */
+  /** Creates a call, which the caller must start immediately. */
   createCall(path: string): Call {
     const call = new EnvelopedCall(++this.#lastId, path, this);
     this.#calls.set(this.#lastId, call);
     return call;
   }
 
-  /** Takes no more calls; those in progress go on. */
+  /** Stops accepting calls. Calls in progress continue. */
   retire(): void {
     if (this.#state === "open") this.#state = "retired";
     this.#idle?.cancel();
     this.#endIfDone();
   }
 
-  /** Ends it with its calls. */
+  /** Ends the exchange and all its calls. */
   cancel(code = status.CANCELLED): void {
     this.#state = "ended";
     this.outer.cancelWithStatus(code, "The connection was closed");
@@ -90,7 +90,7 @@ export class Exchange implements Carrier {
     else if (this.#idle === undefined) this.#retireIfIdle();
   }
 
-  /** One timer for many calls: a timer for each would cost more than the call. */
+  /** Starts the idle timer. New calls do not reset it, which would cost more than the calls do. */
   #retireIfIdle(): void {
     const lastId = this.#lastId;
     this.#idle = this.#options.clock.after(IDLE_MS, () => {
@@ -100,7 +100,10 @@ export class Exchange implements Carrier {
     });
   }
 
-  /** Cancelled and not half-closed: a server that is frozen must not keep the process alive. */
+  /**
+   * Ends a retired exchange that has no calls. The stream is cancelled rather than half-closed, so
+   * that a frozen server cannot keep this process alive.
+   */
   #endIfDone(): void {
     if (this.#state === "retired" && this.#calls.size === 0) this.cancel();
   }

@@ -1,8 +1,9 @@
 /**
- * Further connections, each to the process of one shard.
+ * Manages a client's direct connections to the processes of individual shards.
  *
- * The processes of a server share a port and get its connections in turn, so the client connects
- * until it meets the one that it wants. That needs no other port, and also works through a proxy.
+ * The processes of a server share a port and receive its connections round-robin, so the client
+ * connects repeatedly until it reaches the right process. This needs no extra port, and also works
+ * through a proxy.
  */
 import type { Client } from "@grpc/grpc-js";
 import type { ShardProcess } from "../engine/parts/shard-locations.ts";
@@ -10,23 +11,26 @@ import type { Clock } from "../ports/clock.ts";
 import { channelOf } from "./envelope-channel.ts";
 
 const CONNECT_MS_MAX = 1_000;
-/** Connections to an address in one search, for each shard. Other clients take turns, too. */
+/**
+ * The connection attempts per address and shard in one search. One attempt is not enough, because
+ * other clients also advance the round-robin.
+ */
 const TRIES_PER_SHARD = 4;
-/** The pause after a process was not found. */
+/** The delay before searching again for a process that was not found. */
 export const SEARCH_AGAIN_MS = 30_000;
-/** The time for the last calls of a connection that is not used any more. */
+/** The grace period for calls in progress on a connection that is no longer needed. */
 const RETIRE_MS = 2_000;
 
 export interface ConnectionParts {
   readonly clock: Clock;
-  /** Those that connect() was given. */
+  /** The addresses that were passed to connect(). */
   readonly addresses: readonly string[];
   readonly open: (address: string) => Client;
 }
 
 export class OwnerConnections {
   readonly #parts: ConnectionParts;
-  /** By the token of the process. */
+  /** The open connections, keyed by process token. */
   readonly #clients = new Map<string, Client>();
   readonly #missedAt = new Map<string, number>();
   #connecting: AbortController | undefined;
@@ -56,7 +60,10 @@ export class OwnerConnections {
     }
   }
 
-  /** Tries the addresses of their nodes first. */
+  /**
+   * Connects to the wanted processes, trying their nodes' addresses before the configured
+   * addresses.
+   */
   async search(wanted: readonly ShardProcess[], shardCount: number): Promise<void> {
     const { clock, addresses } = this.#parts;
     const missing = new Map<string, string | undefined>();
@@ -76,7 +83,7 @@ export class OwnerConnections {
     for (const token of missing.keys()) this.#missedAt.set(token, clock.monotonic());
   }
 
-  /** Calls in progress go on. */
+  /** Closes all connections. Calls in progress continue. */
   close(): void {
     this.#isClosed = true;
     this.#connecting?.abort();
@@ -84,7 +91,10 @@ export class OwnerConnections {
     this.#clients.clear();
   }
 
-  /** Keeps the connection if its process is missing. False: no shard answers at the address. */
+  /**
+   * Connects once, and keeps the connection if it reached a process in `missing`. Returns false if
+   * no shard responds at the address.
+   */
   async #connect(address: string, missing: Map<string, unknown>): Promise<boolean> {
     const client = this.#parts.open(address);
     const connecting = (this.#connecting = new AbortController());

@@ -44,7 +44,7 @@ function routed() {
   return { routes, server, processOf, pass, connected };
 }
 
-test("OwnerRoutes connects only when busy, only to owners, and rests when idle", async () => {
+test("OwnerRoutes connects only when busy and only to owners, and stops refreshing when idle", async () => {
   const { server, processOf, pass, connected } = routed();
   await pass(10_000);
   assert.deepEqual([processOf(topic), server.asked], [undefined, 0]);

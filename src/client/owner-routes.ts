@@ -1,10 +1,10 @@
 /**
- * Sends the calls of a busy client straight to the shards that own their data. Any process forwards
- * any call, so a route that is missing or outdated costs only time.
+ * Sends the calls of a busy client directly to the shards that own their data. Any process can
+ * forward any call, so a missing or outdated route only costs time.
  *
- *   calls ─▶ ask where their data is ─▶ connect to the owners ─▶ await calls in progress ─▶ switch
+ *   calls ─▶ locate their data ─▶ connect to the owners ─▶ await calls in progress ─▶ switch
  *
- * Nothing of this happens with a server that has one shard, or is of an earlier release.
+ * Direct routing is not used if the server has one shard or is too old to support it.
  */
 import { isDeepStrictEqual } from "node:util";
 import type { Client } from "@grpc/grpc-js";
@@ -24,32 +24,35 @@ import { OwnerConnections } from "./owner-connections.ts";
 import type { ConnectionParts } from "./owner-connections.ts";
 import { PendingCalls } from "./pending-calls.ts";
 
-/** Fewer calls are not worth further connections. */
+/** The minimum number of calls that justifies opening direct connections. */
 export const CALLS_MIN = 50;
-/** Short at first, because topics and buckets may not exist yet. */
+/** The refresh interval starts short, because topics and buckets may not exist yet. */
 const REFRESH = { firstMs: 250, maxMs: 3_000 };
 const SWITCH_MS_MAX = 1_000;
 
 export interface RoutesParts extends ConnectionParts {
-  /** The connection that gets all other calls. */
+  /** Returns the main connection, which carries all calls without a direct route. */
   readonly home: () => Client;
   locate(wanted: readonly Located[], signal: AbortSignal): Promise<ShardLocations | undefined>;
 }
 
 interface Table {
   readonly slots: SlotMap;
-  /** By nameOf(). */
+  /** The shard that owns each topic, bucket or map, keyed by nameOf(). */
   readonly owners: ReadonlyMap<string, number | undefined>;
-  /** Of divided buckets, by the same names. */
+  /** The layout of each divided bucket, keyed by nameOf(). */
   readonly layouts: ReadonlyMap<string, Layout | undefined>;
-  /** By shard. */
+  /** The connections, indexed by shard number. */
   readonly clients: readonly (Client | undefined)[];
 }
 
 export class OwnerRoutes {
-  /** The calls with a target that are in progress. */
+  /** The routable calls that are in progress. */
   readonly sent = new PendingCalls();
-  /** New calls wait for it. Over another connection they could overtake earlier calls. */
+  /**
+   * The route switch in progress, if any. New calls wait for it, because on another connection they
+   * could overtake earlier calls.
+   */
   switching: Promise<void> | undefined;
   readonly #parts: RoutesParts;
   readonly #connections: OwnerConnections;
@@ -57,10 +60,10 @@ export class OwnerRoutes {
   readonly #wanted = new Map<string, Located>();
   #usesKeys = false;
   #table: Table | undefined;
-  /** Since the last refresh. */
+  /** The number of calls since the last refresh. */
   #calls = 0;
   #refreshes = 0;
-  /** Set from the beginning of a refresh until the next one is due. */
+  /** The refresh timer. It stays set during a refresh, and is cleared when the client is idle. */
   #timer: Timer | undefined;
 
   constructor(parts: RoutesParts) {
@@ -72,7 +75,7 @@ export class OwnerRoutes {
     return this.#table !== undefined;
   }
 
-  /** The connection to the owner, if there is one. */
+  /** Returns the connection to the target's shard, or undefined if none is ready. */
   clientFor(target: CallTarget): Client | undefined {
     const shard = this.#ownerOf(target);
     const client = shard === undefined ? undefined : this.#table?.clients[shard];
@@ -80,7 +83,7 @@ export class OwnerRoutes {
     return client !== undefined && channelOf(client).isReady ? client : undefined;
   }
 
-  /** Its calls are forwarded until the next refresh. */
+  /** Stops using a failed connection. Its calls take the main connection until the next refresh. */
   failed(client: Client): void {
     const table = this.#table;
     if (table === undefined) return;
@@ -109,7 +112,8 @@ export class OwnerRoutes {
 
   #refreshAfter(ms: number): Timer {
     const refresh = async (): Promise<void> => {
-      // Calls that wait on a silent connection end when their shard has another process.
+      // Keep refreshing while calls are in flight: a call on an unresponsive connection ends when a
+      // refresh finds that another process owns its shard.
       if (this.#calls === 0 && !this.#connections.areInUse) return void (this.#timer = undefined);
       this.#calls = 0;
       await this.#refresh().catch(() => {});
@@ -121,7 +125,7 @@ export class OwnerRoutes {
 
   async #refresh(): Promise<void> {
     const wanted = [...this.#wanted.values()];
-    // Makes room for the names that are in use now.
+    // Clear the full map, so that it refills with the names that are in use now.
     if (wanted.length === LOCATED_MAX) this.#wanted.clear();
     const located = await this.#parts.locate(wanted, this.#closing.signal);
     const { processes = [], owners = [], slots: ranges = [] } = located ?? {};
@@ -140,7 +144,8 @@ export class OwnerRoutes {
       needed.filter(({ token }) => token !== homeToken),
       processes.length,
     );
-    // Any process can route the other calls on divided data, which spares the meta shard.
+    // Data without a single owner goes to the main connection's process. Any process can route such
+    // calls, which takes load off the meta shard.
     const homeShard = processes.findIndex((each) => each !== undefined && each.token === homeToken);
     const ownerAt = (at: number) => (owners[at] === NO_OWNER ? homeShard : owners[at]);
     await this.#switchTo({
@@ -159,7 +164,7 @@ export class OwnerRoutes {
     this.switching = within(this.#parts.clock, SWITCH_MS_MAX, settled).then((isSettled) => {
       if (isSettled === true) this.#table = table;
     });
-    // This continues directly before the calls that wait, so no later call gets ahead of them.
+    // This await resumes just before the waiting calls do, so no later call can overtake them.
     await this.switching;
     this.switching = undefined;
   }

@@ -1,6 +1,6 @@
 /**
- * Counts the calls of a connection that wait for their answer, so that close() can wait too. Calls
- * that are held back to be merged count as well.
+ * Counts the calls in progress on a connection, so that close() can wait for them. The count
+ * includes calls that are held back to be merged.
  */
 import { afterPromises } from "../ports/machine-time.ts";
 
@@ -10,15 +10,15 @@ export class PendingCalls {
   readonly #held: (() => Promise<void>)[] = [];
 
   /**
-   * Runs `call` when the promises of this turn are done, or before another call begins, so that
-   * calls are sent in their order. It must not reject.
+   * Defers `call` until the microtasks of this tick have run or another call begins, so that calls
+   * are still sent in order. `call` must not reject.
    */
   hold(call: () => Promise<void>): void {
     this.#count++;
     if (this.#held.push(call) === 1) afterPromises(this.release);
   }
 
-  /** Begins the calls that are held back. */
+  /** Starts the calls that hold() deferred. */
   readonly release = (): void => {
     if (this.#held.length === 0) return;
     for (const call of this.#held.splice(0)) void call().finally(() => this.end());
@@ -33,7 +33,7 @@ export class PendingCalls {
     for (const resolve of this.#waiting.splice(0)) resolve();
   }
 
-  /** Resolves when none is left. */
+  /** Resolves when no calls are in progress. */
   async settled(): Promise<void> {
     if (this.#count > 0) await new Promise<void>((resolve) => this.#waiting.push(resolve));
   }

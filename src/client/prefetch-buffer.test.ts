@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { PrefetchBuffer } from "./prefetch-buffer.ts";
 
-test("PrefetchBuffer returns urgent items first, and says which overtake others", () => {
+test("PrefetchBuffer returns high priorities first, and reports when an item overtakes another", () => {
   const buffer = new PrefetchBuffer<string>();
   for (const [item, priority] of Object.entries({ a: 9, b: 0, c: -1, d: 9, e: 0, f: -1 })) {
     buffer.push(item, priority);

@@ -1,15 +1,17 @@
-/** Events that were received and not started: the highest priority first, then the oldest. */
+/**
+ * A queue of received events that no handler has started, ordered by priority and then by arrival.
+ */
 import { Fifo } from "../base/fifo.ts";
 
 interface Level<T> {
   readonly priority: number;
   readonly items: Fifo<T>;
-  /** The number of each item in the order of arrival. */
+  /** The arrival sequence number of each item. */
   readonly arrivals: Fifo<number>;
 }
 
 export class PrefetchBuffer<T> {
-  /** The highest priority first. Empty ones stay: there are at most 19. */
+  /** One queue per priority, highest first. Empty queues are kept, since there are at most 19. */
   #levels: Level<T>[] = [];
   #size = 0;
   #arrived = 0;

@@ -14,7 +14,10 @@ function job(id: string, topic = "jobs", at = later) {
   return { topic, id, at, payload: id };
 }
 
-/** A merger whose calls are noted. A request is one byte, and `refusal` ends each PublishEach. */
+/**
+ * Creates a merger that records its calls. A request is one byte, and each PublishEach fails with
+ * `refusal`.
+ */
 function merging(refusal?: Error) {
   const pending = new PendingCalls();
   const clock = new SimulatedClock();
@@ -33,7 +36,7 @@ function merging(refusal?: Error) {
   return { publish, sent, clock };
 }
 
-test("the publishes of a turn are one call per topic, and the first does not wait", async () => {
+test("the publishes of a tick become one call per topic, and the first publish does not wait", async () => {
   const { publish, sent } = merging();
   const done = publish(["a", "a", "b", "a", "c", "b"]);
   assert.deepEqual(sent, ["Publish 0"]);
@@ -50,7 +53,7 @@ test("a merged call has at most 250 events", async () => {
   );
 });
 
-test("an older server gets single calls, and is asked again after a minute", async () => {
+test("an older server gets single calls, and merging is retried after a minute", async () => {
   const failure = { code: status.UNIMPLEMENTED, details: "", metadata: new Metadata() };
   const { publish, sent, clock } = merging(errorOfStatus(serviceError(failure)));
   const singles = ["Publish 0", "Publish 1", "Publish 2"];
@@ -80,7 +83,7 @@ test("a batch that the user may not publish is not sent again", async () => {
   assert.deepEqual(denied.sent, ["Publish 0", "PublishEach 1,2"]);
 });
 
-test("concurrent publishes have the same results and errors as in one process", async (t) => {
+test("concurrent publishes have the same results and errors as in an embedded database", async (t) => {
   const { events } = await serveDatabase(t);
   const { database: local } = await serveDatabase(t);
   const jobs = [

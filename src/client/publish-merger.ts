@@ -1,7 +1,7 @@
 /**
- * Merges the publishes that an application makes in one turn into one PublishEach for each topic.
- * The server then stores them as a batch, at a fraction of the cost. No timer is involved, and a
- * publish while no other one is in progress is sent at once.
+ * Merges the publishes of one event loop tick into one PublishEach call per topic. The server then
+ * stores them as a batch, at a fraction of the cost. No timer is involved, and a publish is sent
+ * immediately if no other publish is in progress.
  */
 import { status } from "@grpc/grpc-js";
 import { must } from "../base/assert.ts";
@@ -16,7 +16,7 @@ import { isServerLost } from "./retries.ts";
 const EVENTS_MAX = 250;
 const BYTES_MAX = 256 * 1024;
 
-/** For so long, a server of an older release is not expected to have been upgraded. */
+/** How long merging stays disabled after the server has reported that it lacks PublishEach. */
 const UNSUPPORTED_MS = 60_000;
 
 interface Publish {
@@ -34,7 +34,10 @@ interface Batch {
 export class PublishMerger {
   readonly #calls: Pick<RemoteCalls, "call" | "hold">;
   readonly #clock: Clock;
-  /** By topic, because rights, quotas and shards apply to topics. */
+  /**
+   * The batches being filled. There is one per topic, as permissions, quotas and shards are per
+   * topic.
+   */
   readonly #open = new Map<unknown, Batch>();
   #inProgress = 0;
   #unsupportedUntil = Number.NEGATIVE_INFINITY;
@@ -44,7 +47,7 @@ export class PublishMerger {
     this.#clock = clock;
   }
 
-  /** `request` is a PublishRequest without options. */
+  /** Publishes one event. `request` is an encoded PublishRequest without options. */
   async publish(topic: unknown, request: Buffer): Promise<PublishResponse> {
     const isAlone = this.#inProgress++ === 0 || !this.#mayMerge(request);
     try {
@@ -56,7 +59,7 @@ export class PublishMerger {
   }
 
   #mayMerge(request: Buffer): boolean {
-    // A call belongs to one trace.
+    // Traced publishes are not merged, because a call can belong to only one trace.
     if (isTracing() || request.length >= BYTES_MAX) return false;
     return this.#clock.monotonic() >= this.#unsupportedUntil;
   }
@@ -89,7 +92,8 @@ export class PublishMerger {
       for (const [at, { resolve }] of publishes.entries()) resolve(must(results[at]));
     } catch (error) {
       if (isUnimplemented(error)) this.#unsupportedUntil = this.#clock.monotonic() + UNSUPPORTED_MS;
-      // The refusal may concern only some events, or only their sum. Their ids make this safe.
+      // The error may concern only some events, or only the batch's size, so retry each event
+      // separately. The event ids prevent duplicates.
       if (!appliesToAll(error)) return this.#sendEach(batch);
       for (const { reject } of publishes) reject(error);
     }
@@ -110,7 +114,7 @@ export class PublishMerger {
 /** Whether the error of a merged call is also the error of each of its publishes. */
 function appliesToAll(error: unknown): boolean {
   if (!isCronosError(error) || isServerLost(error)) return true;
-  // Rights apply to the topic, and single calls would count against the user's rates again.
+  // Permissions apply to the whole topic, and single calls would count against rate limits again.
   return error.code === "PERMISSION_DENIED" || error.details["outcome"] === "unknown";
 }
 

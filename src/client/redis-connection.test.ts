@@ -10,7 +10,7 @@ import type { RedisClient } from "./redis-connection.ts";
 
 type ClientName = "ioredis" | "node-redis";
 
-/** A client that is not connected yet; it may be used as a template all the same. */
+/** Creates a client that is not connected, which is still usable as a template. */
 function clientTo(name: ClientName, port: number): RedisClient {
   if (name === "ioredis") return new Redis({ port, lazyConnect: true });
   return createClient({ url: `redis://127.0.0.1:${port}` });
@@ -35,7 +35,7 @@ for (const name of ["ioredis", "node-redis"] as const) {
     assert.equal(await connection.ask("ROLLBACK"), "OK");
   });
 
-  test(`a RedisConnection that is lost does not come back: ${name}`, async (t) => {
+  test(`a lost RedisConnection does not reconnect: ${name}`, async (t) => {
     const connection = await connectionTo(t, name);
     await connection.ask("BEGIN");
     const isLoss = (error: unknown): boolean => !isReply(error);
@@ -54,7 +54,7 @@ for (const name of ["ioredis", "node-redis"] as const) {
   });
 }
 
-test("lendClient() lends a client that refuses everything after the end", async (t) => {
+test("lendClient() returns a client that throws on every call after end()", async (t) => {
   const { client } = await connectionTo(t, "ioredis");
   const { lent, end } = lendClient(client as Redis);
   const { set } = lent;

@@ -12,9 +12,9 @@ import { AwaitedCalls } from "../engine/library/awaited-calls.ts";
 import { isNotLeadingReply } from "../engine/library/run-transaction.ts";
 import type { Loan, TransactionConnection } from "../engine/library/run-transaction.ts";
 
-/** How long BEGIN, COMMIT and ROLLBACK may take: they wait for other transactions, and no more. */
+/** The timeout of BEGIN, COMMIT and ROLLBACK, which may have to wait for other transactions. */
 const ANSWER_MS_MAX = 60_000;
-/** How long a connection to one of several servers may take. */
+/** The connection timeout for each server, if several addresses are given. */
 const CONNECT_MS_MAX = 5_000;
 
 /** The members of an ioredis client (version 4 or newer) that transact() uses. */
@@ -55,7 +55,7 @@ export interface NodeRedisClient {
 /** An ioredis or node-redis client for a single server, not a cluster client. */
 export type RedisClient = IoredisClient | NodeRedisClient;
 
-/** A server that a connection goes to instead of that of the user's client. */
+/** A server address that overrides the address of the user's client. */
 export interface RedisAddress {
   readonly host: string;
   readonly port: number;
@@ -65,12 +65,15 @@ export function isIoredis(client: RedisClient): client is IoredisClient {
   return "call" in client;
 }
 
-/** Whether the user has it connected, or it connects just now. */
+/** Returns whether the client is connected or connecting. */
 export function isInUse(client: RedisClient): boolean {
   return isIoredis(client) ? !["wait", "end"].includes(client.status) : client.isOpen;
 }
 
-/** Its numbered database. Unlike ioredis, node-redis does not reveal a later select(). */
+/**
+ * Returns the client's database number. Unlike ioredis, node-redis does not expose a later
+ * select().
+ */
 function databaseOf(client: RedisClient): number {
   const { condition, options } = client as {
     readonly condition?: { readonly select?: number } | null;
@@ -101,7 +104,7 @@ export class RedisConnection<
   ): Promise<RedisConnection<Client>> {
     const client = duplicate(original, address) as Client;
     let cause: unknown;
-    // The commands that fail because of it are rejected as well.
+    // Only remember the error: the commands that it affects are rejected separately.
     client.on("error", (error) => (cause ??= error));
     const connection = new RedisConnection(client, original, clock);
     try {
@@ -109,13 +112,14 @@ export class RedisConnection<
       return connection;
     } catch (error) {
       connection.close();
-      // "Connection is closed", says ioredis, also about a wrong password.
+      // Prefer the emitted error: ioredis rejects with "Connection is closed" even for a wrong
+      // password.
       throw cause ?? error;
     }
   }
 
   get isLost(): boolean {
-    // Closing a client takes a moment.
+    // The client's own status lags behind close().
     if (this.#isClosed) return true;
     return isIoredis(this.client) ? this.client.status !== "ready" : !this.client.isReady;
   }
@@ -125,8 +129,9 @@ export class RedisConnection<
   }
 
   /**
-   * The previous function may have watched keys, and selected another namespace or database.
-   * Without permission for these commands it cannot have done so, and the error is ignored.
+   * Resets the connection and begins a transaction. The previous transaction function may have
+   * watched keys or selected another namespace or database. Errors from switching back to the
+   * defaults are ignored, because a user without that permission cannot have switched away.
    */
   async begin(isExclusive: boolean): Promise<void> {
     const moved = this.ask("NAMESPACE", "USE", "global").catch(() => {});
@@ -142,7 +147,7 @@ export class RedisConnection<
 
   async commit(token: string): Promise<void> {
     if ((await this.ask("COMMIT", "TOKEN", token)) === "OK") return;
-    // It was queued.
+    // The COMMIT was queued, because the function left a MULTI open.
     await this.ask("DISCARD");
     await this.rollback();
     throw new CronosError("INVALID_ARGUMENT", "Transaction function must end its MULTI with EXEC");
@@ -160,7 +165,9 @@ export class RedisConnection<
     }
   }
 
-  /** Rejects with the server's error, or when there is no answer; the connection is closed then. */
+  /**
+   * Sends a command. Rejects on an error reply; if no reply arrives, also closes the connection.
+   */
   async ask(command: string, ...args: string[]): Promise<string> {
     const { client } = this;
     const timer = this.#clock.after(ANSWER_MS_MAX, () => this.close());
@@ -182,14 +189,14 @@ export class RedisConnection<
     const { client } = this;
     if (isIoredis(client)) client.disconnect();
     else if (client.destroy !== undefined) client.destroy();
-    // It rejects when there is no connection.
+    // disconnect() rejects if the client is not connected.
     else if (client.isOpen) Promise.resolve(client.disconnect?.()).catch(() => {});
   }
 }
 
 /**
- * The client for the function of one transaction. After end() every call is an error: it would run
- * outside of the transaction, or in the next one.
+ * Wraps the client for one run of a transaction function. After end(), every call throws, because
+ * it would run outside the transaction or in the next transaction.
  */
 export function lendClient<Client extends RedisClient>(client: Client): Loan<Client> {
   const operations = new AwaitedCalls();
@@ -211,7 +218,8 @@ export function lendClient<Client extends RedisClient>(client: Client): Loan<Cli
 }
 
 /**
- * An error reply of the server: a word in capitals and a text, unlike errors of the client library.
+ * Returns whether the error is a server reply. Unlike the errors of client libraries, a reply
+ * starts with an upper-case word.
  */
 export function isReply(error: unknown): error is Error {
   return isError(error) && /^[A-Z_]{2,} /.test(error.message);
@@ -230,7 +238,10 @@ function checkGoesOn(method: string, [first]: readonly unknown[]): void {
   );
 }
 
-/** Of call("GET", …), node-redis' sendCommand(["GET", …]) and ioredis' sendCommand(command). */
+/**
+ * Returns the command name, given the first argument of call("GET", …), node-redis'
+ * sendCommand(["GET", …]) or ioredis' sendCommand(command).
+ */
 function commandName(first: unknown): string {
   if (Array.isArray(first)) return String(first[0]);
   if (typeof first === "object" && first !== null && "name" in first) return String(first.name);
@@ -256,14 +267,14 @@ function duplicate(client: RedisClient, address?: RedisAddress): unknown {
   }
   const { path: _, ...socket } = { path: undefined, ...client.options?.socket };
   return client.duplicate({
-    // An address in the URL would win.
+    // The URL would take precedence over the socket's address.
     ...(address && { url: undefined }),
     socket: {
       ...(address === undefined ? client.options?.socket : { ...socket, ...address }),
       reconnectStrategy: false,
     },
     disableOfflineQueue: true,
-    // Its client-side cache does not match the snapshot of the transaction.
+    // A client-side cache would not match the transaction's snapshot.
     clientSideCache: undefined,
   });
 }

@@ -6,13 +6,13 @@ import { respDatabase } from "../../test/support/resp-database.ts";
 import { RealClock } from "../ports/real-clock.ts";
 import { RedisConnections } from "./redis-connections.ts";
 
-test("RedisConnections stay with the address that works, and leave it when it fails", async (t) => {
+test("RedisConnections keeps using an address until it fails", async (t) => {
   const servers = [await respDatabase(), await respDatabase()] as const;
   const ports = [await freePort(), servers[0].port, servers[1].port];
   const client = new Redis({ port: ports[0] ?? 0, lazyConnect: true });
   const connections = new RedisConnections(client, new RealClock());
   const addresses = ports.map((port) => ({ host: "127.0.0.1", port }));
-  /** The port that a transaction gets, after this many addresses that failed. */
+  /** Returns the port that a transaction reaches after this many addresses have failed. */
   const reached = (): Promise<readonly [port: number | undefined, failures: number]> => {
     return connections.use(async ({ connected }) => {
       for (let failures = 0; ; failures++) {

@@ -1,10 +1,12 @@
 /**
- * The connections that the transactions of one client use, one each, kept for the next ones.
+ * The connection pool behind transact() for one Redis client. Each transaction has its own
+ * connection.
  *
- * They are closed when the client is, so that they do not keep the process alive. While it is not
- * connected, none are kept.
+ * Idle connections are closed with the client, so that they do not keep the process alive. None are
+ * kept while the client is not connected.
  *
- * With several addresses they go to the server that worked last, and after a failure to the next.
+ * With several addresses, new connections go to the server that worked last, and after a failure to
+ * the next server.
  */
 import type { Clock } from "../ports/clock.ts";
 import { TransactionSlots } from "../engine/library/transaction-slots.ts";
@@ -12,7 +14,7 @@ import { isInUse, RedisConnection } from "./redis-connection.ts";
 import type { RedisAddress, RedisClient } from "./redis-connection.ts";
 import type { Lane } from "../engine/library/run-transaction.ts";
 
-/** Most transactions of one client at a time; further ones wait. */
+/** The maximum number of concurrent transactions per client. Further transactions wait. */
 export const TRANSACTIONS_MAX = 16;
 
 export class RedisConnections<Client extends RedisClient> {
@@ -20,7 +22,9 @@ export class RedisConnections<Client extends RedisClient> {
   readonly #clock: Clock;
   readonly #idle: RedisConnection<Client>[] = [];
   readonly places = new TransactionSlots(TRANSACTIONS_MAX);
-  /** Which of several addresses is used; it only grows. */
+  /**
+   * The number of failovers so far. Modulo the number of addresses, it selects the current address.
+   */
   #turn = 0;
   readonly #turnOf = new WeakMap<RedisConnection<Client>, number>();
 
@@ -31,8 +35,8 @@ export class RedisConnections<Client extends RedisClient> {
   }
 
   /**
-   * Runs a transaction when there is a place for it. It must leave nothing open. Without addresses
-   * it goes to the client's server.
+   * Runs a transaction once a slot is free. `run` must not leave the transaction open. If
+   * `addresses` is empty, the client's own server is used.
    */
   use<Result>(
     run: (lane: Lane<Client>) => Promise<Result>,
@@ -69,7 +73,7 @@ export class RedisConnections<Client extends RedisClient> {
     }
   }
 
-  /** The next address is used, unless another transaction has seen to that. */
+  /** Advances to the next address, unless another transaction has already done so. */
   #failed(turn: number | undefined): void {
     if (turn === this.#turn) this.#turn++;
   }

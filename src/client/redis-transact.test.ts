@@ -24,7 +24,7 @@ async function clientCount(redis: Redis): Promise<number> {
     .split("\n").length;
 }
 
-test("transact() does all, and returns what the function returned", async (t) => {
+test("transact() applies all writes, and returns the function's result", async (t) => {
   const redis = await connect(t);
   const seen = await transact(redis, async (tx) => {
     await tx.set("a", "1");
@@ -35,7 +35,7 @@ test("transact() does all, and returns what the function returned", async (t) =>
   assert.equal(await redis.get("a"), "1");
 });
 
-test("transact() throws what the function threw, and nothing is done", async (t) => {
+test("transact() rethrows the function's error, and applies no writes", async (t) => {
   const redis = await connect(t);
   const refusal = new Error("Ann has not enough");
   let runs = 0;
@@ -54,7 +54,7 @@ test("transact() throws what the function threw, and nothing is done", async (t)
   assert.equal(await redis.get("a"), null);
 });
 
-test("transact() runs the function again after a conflict, as often as it may", async (t) => {
+test("transact() retries after a conflict, up to the attempt limit", async (t) => {
   const redis = await connect(t);
   let runs = 0;
   const run = async (tx: Redis): Promise<void> => {
@@ -77,7 +77,7 @@ test("transact() runs the function again when its connection is lost", async (t)
   await transact(redis, async (tx) => {
     await tx.incr("a");
     if (++runs === 1) await redis.client("KILL", "ID", await tx.client("ID"));
-    // Also one that takes no notice of it.
+    // This also holds for a function that ignores the lost connection.
     await tx.incr("b").catch(() => {});
   });
   assert.equal(runs, 2);
@@ -105,7 +105,7 @@ test("transact() refuses a function that leaves MULTI open", async (t) => {
   assert.equal(await redis.get("a"), null);
 });
 
-test("transact() keeps connections for the next ones, until the client ends", async (t) => {
+test("transact() reuses connections until the client is closed", async (t) => {
   const redis = await connect(t);
   const keys = Array.from({ length: 3 * TRANSACTIONS_MAX }, (_, n) => `key:${n}`);
   await Promise.all(keys.map((key) => transact(redis, (tx) => tx.set(key, "1"))));
@@ -119,7 +119,7 @@ test("transact() keeps connections for the next ones, until the client ends", as
   await until(async () => (await clientCount(other)) <= 1);
 });
 
-test("transact() runs the function again when the next command meets the loss", async (t) => {
+test("transact() retries when a later command discovers the lost connection", async (t) => {
   const redis = await connect(t);
   for (let round = 0; round < 10; round++) {
     let runs = 0;
@@ -133,7 +133,7 @@ test("transact() runs the function again when the next command meets the loss", 
   assert.deepEqual(await redis.mget("a", "b"), ["10", "10"]);
 });
 
-test("transact() leaves nothing of one transaction to the next", async (t) => {
+test("transact() leaks no state from one transaction to the next", async (t) => {
   const redis = await connect(t);
   await transact(redis, (tx) => tx.watch("stock"));
   await redis.set("stock", 5);
@@ -141,7 +141,7 @@ test("transact() leaves nothing of one transaction to the next", async (t) => {
   assert.deepEqual(left, [[null, 4]]);
 });
 
-test("transact() keeps the end of the transaction in its hands", async (t) => {
+test("transact() does not let the function end the transaction", async (t) => {
   const redis = await connect(t);
   const refused = /Transaction function must not call (COMMIT|quit)/;
   await assert.rejects(
@@ -162,7 +162,7 @@ test("transact() keeps the end of the transaction in its hands", async (t) => {
   assert.equal(await redis.get("bob"), null);
 });
 
-test("transact() tells a wrong password, and a client that it cannot use", async (t) => {
+test("transact() reports a wrong password and an unsupported client", async (t) => {
   const redis = await connect(t);
   const port = redis.options.port ?? 0;
   const wrong = new Redis({ port, username: "x", password: "x", lazyConnect: true });
@@ -176,7 +176,7 @@ test("transact() tells a wrong password, and a client that it cannot use", async
   await assert.rejects(used, /ioredis or node-redis client for a single server/);
 });
 
-test("transact() refuses what is no address", async (t) => {
+test("transact() rejects an invalid address", async (t) => {
   const redis = await connect(t);
   for (const addresses of [["redis://a:5484"], ["a"], [""]]) {
     const refused = transact(redis, async () => {}, { addresses });

@@ -1,6 +1,6 @@
 /**
- * transact(): transactions over RESP, with the program's existing Redis client. The retries are in
- * run-transaction.ts.
+ * Implements transact(), which runs transactions over RESP through the application's existing Redis
+ * client. The retry loop is in run-transaction.ts.
  */
 import { CronosError } from "../base/errors.ts";
 import { RealClock } from "../ports/real-clock.ts";
@@ -56,7 +56,7 @@ async function transactOn<Client extends RedisClient, Result>(
   const addresses = (options.addresses ?? []).map(redisAddress);
   const connections = connectionsFor(client);
   const call = (tx: Client): Promise<Result> => {
-    // It is the same client: nested transactions are an error.
+    // Register `tx` with the same pool, so that a nested transact(tx, …) is detected and rejected.
     connectionsOf.set(tx, connections as unknown as RedisConnections<RedisClient>);
     return connections.places.call(() => run(tx));
   };

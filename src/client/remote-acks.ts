@@ -1,8 +1,8 @@
 /**
- * The Ack stream of a connection, which all its subscriptions share. Acknowledgements are
- * pipelined: they are sent at once and answered in order.
+ * Manages the Ack stream that all subscriptions of a connection share. Acknowledgements are
+ * pipelined: they are sent immediately, and the responses arrive in order.
  *
- *   closed ──settle()──▶ open ──(stream ends)──▶ closed; what was not answered is rejected
+ *   closed ──send()──▶ open ──(stream ends)──▶ closed; requests without a response are rejected
  */
 import type { Client, ClientDuplexStream, ServiceError } from "@grpc/grpc-js";
 import { CronosError } from "../base/errors.ts";
@@ -14,11 +14,14 @@ import { channelOf } from "./envelope-channel.ts";
 import type { RemoteCalls } from "./remote-calls.ts";
 import { isNotLeading } from "./retries.ts";
 
-/** AckRequest.success; AckResponse.success, which a good answer begins with. */
+/**
+ * The encoded `success` fields of AckRequest and AckResponse. A successful response starts with its
+ * `success` field.
+ */
 const requestSuccess = varintField(3, 1);
 const answerSuccess = varintField(1, 1);
 
-/** The answer to a delivery. */
+/** A consumer's message about a delivery: an ack, a nack or a lease extension. */
 export type AckMessage =
   | { readonly isAck: true; readonly result?: string }
   | {
@@ -30,7 +33,7 @@ export type AckMessage =
       readonly postponesKey?: boolean;
       readonly isFinal?: boolean;
     }
-  /** Extends the time to acknowledge, in ms; 0: by the topic's ack timeout. */
+  /** Extends the lease by this many milliseconds, or by the topic's ack timeout if 0. */
   | { readonly extendMs: number };
 
 interface Unanswered {
@@ -38,7 +41,7 @@ interface Unanswered {
   reject(error: CronosError): void;
 }
 
-/** A stream for the usual connection, and one for each connection to the shard of a topic. */
+/** Keeps one Ack stream for the main connection, and one for each direct connection to a shard. */
 export class AckStreams {
   readonly #calls: RemoteCalls;
   readonly #streams = new Map<Client | undefined, RemoteAcks>();
@@ -47,7 +50,7 @@ export class AckStreams {
     this.#calls = calls;
   }
 
-  /** `calls` has the namespace of the topic. */
+  /** Returns the sender for the acknowledgements of a topic in the namespace of `calls`. */
   of(calls: RemoteCalls, topic: string): Pick<RemoteAcks, "send"> {
     return { send: (id, message) => this.#to(calls.ownerOf(topic)).send(id, message) };
   }
@@ -74,7 +77,7 @@ export class RemoteAcks {
   readonly #calls: RemoteCalls;
   readonly #owner: Client | undefined;
   #stream: ClientDuplexStream<Buffer, Buffer> | undefined;
-  /** In the order they were sent. */
+  /** The requests that await a response, in the order in which they were sent. */
   #unanswered = new Set<Unanswered>();
 
   constructor(calls: RemoteCalls, owner?: Client) {
@@ -82,7 +85,7 @@ export class RemoteAcks {
     this.#owner = owner;
   }
 
-  /** Resolves when the server has stored it. */
+  /** Sends a message about a delivery, and resolves when the server has stored it. */
   send(deliveryId: string, message: AckMessage): Promise<void> {
     return new Promise((resolve, reject) => {
       this.#stream ??= this.#open();
@@ -91,7 +94,7 @@ export class RemoteAcks {
     });
   }
 
-  /** Resolves when everything that was sent is answered. */
+  /** Ends the stream, and resolves when all outstanding responses have arrived. */
   async close(): Promise<void> {
     const stream = this.#stream;
     if (stream === undefined) return;
@@ -118,7 +121,7 @@ export class RemoteAcks {
       unanswered.delete(oldest);
       const error = refusalIn(answer);
       if (error === undefined) return oldest.resolve();
-      // What was sent meanwhile is still answered there.
+      // Fail over for new requests. Requests in flight still get their responses on the old stream.
       if (isNotLeading(error) && this.#stream === stream) {
         this.#stream = undefined;
         this.#calls.leave(stream);
@@ -149,7 +152,7 @@ function fieldsOf(message: AckMessage): readonly Buffer[] {
   ];
 }
 
-/** The error in an answer, if it has one. */
+/** Returns the error in an encoded AckResponse, or undefined on success. */
 function refusalIn(bytes: Buffer): CronosError | undefined {
   if (bytes.subarray(0, answerSuccess.length).equals(answerSuccess)) return undefined;
   const answer = messageDefinition("AckResponse").deserialize(bytes) as AckResponse;

@@ -19,7 +19,10 @@ function newPromise(): readonly [promise: Promise<void>, resolve: () => void] {
 
 const event = { topic: "t", id: "a", at: 5, payload: "x" };
 
-/** Two ways to one server. The first one breaks when a call has run, before its answer. */
+/**
+ * Sets up two addresses for one server. The first disconnects after a call has run, before the
+ * response.
+ */
 async function brokenOnce(t: TestContext) {
   const { listener, events } = await serveFakeEvents(t);
   const relay = await TcpRelay.to(t, listener.address);
@@ -39,24 +42,24 @@ async function brokenOnce(t: TestContext) {
   return { db, runs };
 }
 
-test("a publish without an answer is sent to the next server, and stored once", async (t) => {
+test("a publish whose response is lost is sent to the next server, and stored once", async (t) => {
   const { db, runs } = await brokenOnce(t);
   const { duplicate, offset } = await db.events.publish(event);
   assert.deepEqual([duplicate, offset], [true, 0]);
   assert.deepEqual(runs, ["publish", "publish"]);
 });
 
-test("a read without an answer is sent to the next server", async (t) => {
+test("a read whose response is lost is sent to the next server", async (t) => {
   const { db, runs } = await brokenOnce(t);
   assert.equal(await db.events.get("t", "a"), undefined);
   assert.deepEqual(runs, ["get", "get"]);
 });
 
-test("a read goes to the next server when its own one ends before the answer", async (t) => {
+test("a read goes to the next server if its server stops before responding", async (t) => {
   const server = new Server();
   const [reached, isReached] = newPromise();
   const definition = serviceDefinition("EventService") as unknown as ServiceDefinition;
-  // It never answers.
+  // This server never responds.
   server.addService(definition, { GetEvent: () => isReached() });
   const port = await new Promise<number>((resolve) => {
     const credentials = ServerCredentials.createInsecure();
@@ -77,7 +80,7 @@ const onceOnly = {
 } as const satisfies Record<string, (db: Awaited<ReturnType<typeof connect>>) => unknown>;
 
 for (const [name, call] of Object.entries(onceOnly)) {
-  test(`${name} without an answer has an unknown outcome, and is not run again`, async (t) => {
+  test(`${name} has an unknown outcome if its response is lost, and is not retried`, async (t) => {
     const { db, runs } = await brokenOnce(t);
     await assert.rejects(Promise.resolve(call(db)), {
       code: "UNAVAILABLE",
@@ -85,18 +88,18 @@ for (const [name, call] of Object.entries(onceOnly)) {
       details: { outcome: "unknown" },
     });
     assert.deepEqual(runs, [name]);
-    // The next call has a server.
+    // The next call reaches a server again.
     assert.equal(await db.events.cancel({ topic: "t", ids: ["none"] }), 0);
   });
 }
 
-test("a call that was not sent goes to the next server, whatever it does", async (t) => {
+test("a call that was not sent goes to the next server, even if it writes", async (t) => {
   const { listener } = await serveFakeEvents(t);
   const db = await lostBeforeCall(t, listener.address);
   assert.equal(await db.events.cancel({ topic: "t", ids: ["a"] }), 0);
 });
 
-test("a write that a node refuses, because it does not lead, goes to the next one", async (t) => {
+test("a write that a non-leader rejects goes to the next node", async (t) => {
   const former = await serveDatabase(t);
   const leader = await serveDatabase(t);
   const db = await connect([former.address, leader.address]);
@@ -110,7 +113,7 @@ test("a write that a node refuses, because it does not lead, goes to the next on
   assert.equal(String(await leader.database.keys.get("n")), "2");
 });
 
-test("connect() gives up an address that does not answer at all", async (t) => {
+test("connect() skips an unresponsive address", async (t) => {
   const { listener } = await serveFakeEvents(t);
   const relay = await TcpRelay.to(t, listener.address);
   relay.moveTo(new Promise(() => {}));
@@ -143,7 +146,7 @@ test("with one address a publish waits for the server to restart", async (t) => 
   assert.equal((await published).duplicate, false);
 });
 
-test("a publish that was sent has an unknown outcome, although its last try was not", async (t) => {
+test("a publish that was sent once has an unknown outcome, even if its last attempt was not sent", async (t) => {
   const { listener, events } = await serveFakeEvents(t);
   const relay = await TcpRelay.to(t, listener.address);
   const db = await connect(relay.address, { retryMs: 300 });
@@ -170,7 +173,7 @@ test("a transaction whose connection is dropped names the server", async (t) => 
   await assert.rejects(done, { code: "UNAVAILABLE", message: new RegExp(relay.address) });
 });
 
-test("writes that close() gives up have an unknown outcome, also merged ones", async (t) => {
+test("writes that close() abandons have an unknown outcome, including merged publishes", async (t) => {
   // The relay is closed first, or the server would wait for its silent connection.
   const relay = await TcpRelay.to(t, "");
   relay.moveTo(Promise.resolve((await serveDatabase(t)).address));

@@ -1,6 +1,6 @@
 /**
- * Calls of a CronosDB server: message definitions looked up by name, statuses turned into
- * CronosErrors. What reaches the server, or one of several, is in server-channel.ts.
+ * Makes gRPC calls to a CronosDB server: looks up rpcs by name, retries calls where that is safe,
+ * and converts statuses to CronosErrors. server-channel.ts chooses among the server's addresses.
  */
 import type { EventEmitter } from "node:events";
 import { Client, Metadata, status } from "@grpc/grpc-js";
@@ -45,26 +45,28 @@ import type { Rpc } from "./traced-calls.ts";
 import { callOnce } from "./unary-call.ts";
 import type { Outcome, UnaryRequest } from "./unary-call.ts";
 
-/** What a stream may have on its way to us before the server must wait. */
+/** The maximum number of bytes in flight on a stream before the server must wait. */
 const receiveWindowBytes = 8 * 1024 * 1024;
 
 /** Idle time after which a keepalive ping is sent. */
 const keepaliveMs = 20_000;
-/** With several servers another one leads when one has been silent for some seconds. */
+/** The keepalive interval for a cluster, which replaces a silent leader within seconds. */
 const keepaliveMsOfSeveral = 5_000;
 const keepaliveTimeoutMs = 10_000;
 
-/** Wait between attempts to connect: a worker continues about a second after a restart. */
+/**
+ * The delay between connection attempts. It lets a worker resume about a second after a restart.
+ */
 const reconnectMsMin = 100;
 const reconnectMsMax = 500;
 
-/** How long the reason for a connection that could not be made is waited for. */
+/** The timeout of the probe call that finds out why connecting failed. */
 const faultMsMax = 1_000;
 
-/** How long calls are made again while no server answers, unless they fail at once. */
+/** The default time for which calls are retried while no server responds. */
 const retryMsDefault = 30_000;
 
-/** Which connection a stream uses. */
+/** Maps each stream to the connection that it uses. */
 const clients = new WeakMap<object, Client>();
 
 interface CallsOptions extends Credentials {
@@ -74,24 +76,28 @@ interface CallsOptions extends Credentials {
 }
 
 export interface CallOptions {
-  /** The call rejects with its reason when it aborts. */
+  /** Cancels the call, which then rejects with the signal's reason. */
   readonly signal?: AbortSignal | undefined;
-  /** Running it twice does what running it once does. Default: whether it only reads. */
+  /** Whether the call is idempotent. By default, only reads are. */
   readonly isRepeatable?: boolean;
-  /** It may never be answered, so closing the connection does not wait for it. */
+  /**
+   * Whether the call may block indefinitely. Closing the connection does not wait for such calls.
+   */
   readonly mayBlock?: boolean;
-  /** Of a publish: the topic whose shard should get it. */
+  /** The topic of a publish, used to route the call to the topic's shard. */
   readonly topic?: unknown;
 }
 
 interface Parts {
   readonly channel: ServerChannel;
-  /** Undefined: it is switched off. */
+  /** The direct routes to shards, or undefined if direct routing is disabled. */
   readonly routes: OwnerRoutes | undefined;
   readonly clock: Clock;
   readonly retryMs: number;
   readonly publishRetryMs: number;
-  /** Those that have not ended, also to servers that are no longer used. */
+  /**
+   * All exchanges that have not ended, including exchanges with servers that are no longer used.
+   */
   readonly exchanges: ReadonlySet<Exchange>;
   readonly pending: PendingCalls;
   readonly waits: Set<AbortController>;
@@ -111,7 +117,7 @@ export class RemoteCalls {
     const addresses = serverAddresses(given);
     const isOne = addresses.length === 1;
     const { tls = false, retryMs = isOne ? 0 : retryMsDefault } = options;
-    // A job that is refused because of a restart is lost, unless its application tries again.
+    // Publishes are retried even with one address, so that a server restart does not lose jobs.
     const publishRetryMs = options.retryMs ?? retryMsDefault;
     const exchanges = new Set<Exchange>();
     const secured = new Map(addresses.map((address) => [address, channelTls(address, tls)]));
@@ -123,12 +129,12 @@ export class RemoteCalls {
         "grpc.max_send_message_length": -1,
         "grpc.keepalive_time_ms": isOne ? keepaliveMs : keepaliveMsOfSeveral,
         "grpc.keepalive_timeout_ms": keepaliveTimeoutMs,
-        // Otherwise the first call after a failover might go to the node that is gone.
+        // Ping idle connections, or the first call after a failover might go to the failed node.
         "grpc.keepalive_permit_without_calls": isOne ? 0 : 1,
         "grpc.initial_reconnect_backoff_ms": reconnectMsMin,
         "grpc.max_reconnect_backoff_ms": reconnectMsMax,
         "grpc.enable_channelz": 0,
-        // A connection of its own, which a server with several processes gives to the next one.
+        // Do not share connections: a sharded server hands each new connection to its next process.
         "grpc.use_local_subchannel_pool": 1,
         "grpc-node.flow_control_window": receiveWindowBytes,
         ...(servername === undefined ? {} : { "grpc.ssl_target_name_override": servername }),
@@ -148,29 +154,31 @@ export class RemoteCalls {
     return new RemoteCalls({ ...parts, routes }, metadata);
   }
 
-  /** The namespace of its calls; "" is the user's home. */
+  /** The namespace in which calls run. "" is the user's home namespace. */
   get namespace(): string {
     return String(this.#metadata.get(namespaceMetadata)[0] ?? "");
   }
 
-  /** The same connection, for calls that work in this namespace. */
+  /**
+   * Returns an instance that shares this connection, and makes its calls in the given namespace.
+   */
   inNamespace(name: string): RemoteCalls {
     const metadata = this.#metadata.clone();
     metadata.set(namespaceMetadata, name);
     return new RemoteCalls(this.#parts, metadata);
   }
 
-  /** Whether it has more than one address. */
+  /** Whether the client was given more than one server address. */
   get hasSeveral(): boolean {
     return this.#parts.channel.addresses.length > 1;
   }
 
-  /** The server that is used now. */
+  /** The address of the server that is currently used. */
   get address(): string {
     return this.#parts.channel.address;
   }
 
-  /** Resolves when there is a connection; UNAVAILABLE if there is none at `deadline`. */
+  /** Resolves once connected. Rejects with UNAVAILABLE if there is no connection by `deadline`. */
   async ready(deadline: number, tls: boolean | ConnectTls = false): Promise<void> {
     const { channel } = this.#parts;
     const cause = await channel.ready(deadline);
@@ -182,7 +190,9 @@ export class RemoteCalls {
     throw new CronosError("UNAVAILABLE", `Connect to ${where}: ${reason}`, { cause });
   }
 
-  /** Why there is no connection: gRPC reports the reason only to calls. */
+  /**
+   * Makes a dummy call to find out why connecting failed, because gRPC reports that only to calls.
+   */
   #lastFault(): Promise<string> {
     return new Promise((resolve) => {
       const options = { deadline: this.#parts.clock.now() + faultMsMax };
@@ -194,19 +204,19 @@ export class RemoteCalls {
     });
   }
 
-  /** How long calls are made again. */
+  /** How long calls are retried while no server responds. */
   get retryMs(): number {
     return this.#parts.retryMs;
   }
 
-  /** For one call that is to survive the loss of its server. */
+  /** Creates the retry state for one call that should survive the loss of its server. */
   retries(): Retries {
     return new Retries(this.#parts);
   }
 
   /**
-   * One request, one answer. A request that is a Buffer is encoded already. The caller says what
-   * the proto file says the answer is.
+   * Makes a unary call. A request that is a Buffer is already encoded. `Answer` is not checked, and
+   * must be the rpc's response type in the proto file.
    */
   // oxlint-disable-next-line max-params -- what is called, with what, and how
   async call<Answer>(
@@ -248,7 +258,7 @@ export class RemoteCalls {
     this.#parts.pending.hold(call);
   }
 
-  /** Resolves when no call with one answer is in progress, except watches. */
+  /** Resolves when no unary call is in progress, except calls that may block. */
   settled(): Promise<void> {
     return this.#parts.pending.settled();
   }
@@ -267,7 +277,7 @@ export class RemoteCalls {
     const isPublish = name.startsWith("Publish");
     const retries = new Retries({ channel, clock, retryMs: isPublish ? publishRetryMs : retryMs });
     const calledAt = clock.monotonic();
-    // A write that is repeated may have been run by an earlier try, whatever the last one says.
+    // An earlier attempt may have executed a write, regardless of how the last attempt failed.
     let mayHaveRun = false;
     for (;;) {
       signal?.throwIfAborted();
@@ -282,7 +292,7 @@ export class RemoteCalls {
       channel.answered(client, "answer" in outcome ? status.OK : outcome.failure.code);
       if ("answer" in outcome) return outcome.answer as Answer;
       const { wasSent } = outcome;
-      // The calls of an exchange share its status.
+      // Copy the status before changing it, because all calls of an exchange share the object.
       const ended = { ...outcome.failure };
       nameServer(ended, address);
       const failure = serviceError(ended);
@@ -294,7 +304,7 @@ export class RemoteCalls {
       const isUnanswered = (isLost || isDropped) && wasSent && !wasNotRun(error);
       mayHaveRun ||= isUnanswered && !isReading(name, request);
       if (isDropped && mayHaveRun) throw closedWithoutAnswer(name, address);
-      // A connection may have been made again, to a node of an earlier release.
+      // A direct connection may have reconnected to an older node that lacks the direct rpc.
       const isUnknown = owner !== undefined && ended.code === status.UNIMPLEMENTED;
       if (isUnknown || (client !== home && isServerLost(error))) {
         routes?.failed(client);
@@ -306,10 +316,10 @@ export class RemoteCalls {
     }
   }
 
-  /** Undefined unless the server has several shards. */
+  /** The direct routes, or undefined unless the server has several shards. */
   get #routes(): OwnerRoutes | undefined {
     const { channel, routes } = this.#parts;
-    // After a failover, the new connection names its process only with its first answer.
+    // Check the table too: after a failover, the token arrives only with the first response.
     const isSharded = routes?.hasTable === true || channelOf(channel.current).token !== undefined;
     return isSharded && !channel.isClosed ? routes : undefined;
   }
@@ -330,13 +340,13 @@ export class RemoteCalls {
     }
   }
 
-  /** The connection to the shard of a topic, unless that is the usual one or there is none. */
+  /** Returns the direct connection to a topic's shard, or undefined to use the main connection. */
   ownerOf(topic: string): Client | undefined {
     const owner = this.#routes?.clientFor(["topic", this.namespace, topic]);
     return owner === this.#parts.channel.current ? undefined : owner;
   }
 
-  /** One request, a stream of answers. */
+  /** Starts a server-streaming call. */
   read(service: ServiceName, name: string, request: object): ClientReadableStream<object> {
     const method = methodOf(service, name);
     return this.#watched((client) => {
@@ -350,7 +360,7 @@ export class RemoteCalls {
     });
   }
 
-  /** A stream in both directions. */
+  /** Starts a bidirectional streaming call. */
   converse(service: ServiceName, name: string): ClientDuplexStream<object, object> {
     const method = methodOf(service, name);
     return this.#watched((client) => {
@@ -364,8 +374,8 @@ export class RemoteCalls {
   }
 
   /**
-   * A stream in both directions, of messages that are encoded by the caller. It serves many
-   * callers, so it is part of no trace.
+   * Opens a bidirectional stream of messages that the caller encodes and decodes. The stream serves
+   * many callers, so it belongs to no trace.
    */
   stream(service: ServiceName, name: string, owner?: Client): ClientDuplexStream<Buffer, Buffer> {
     const method = methodOf(service, name);
@@ -375,8 +385,8 @@ export class RemoteCalls {
   }
 
   /**
-   * The answers to one request. When the server is lost, the request is sent again if that is safe
-   * and no answer has arrived yet. Leaving the loop cancels the call.
+   * Yields the responses of a server-streaming call. If the connection is lost before the first
+   * response, the request is retried where that is safe. Leaving the loop cancels the call.
    */
   async *answers(
     { service, name }: Rpc,
@@ -413,13 +423,16 @@ export class RemoteCalls {
     }
   }
 
-  /** Whether the stream has reached a server, which may have begun with the request. */
+  /** Returns whether the stream has reached a server, which may then have started the request. */
   hasReached(stream: { getPeer(): string }): boolean {
     const client = clients.get(stream);
     return client === undefined || hasPeer(stream, client);
   }
 
-  /** The server of this stream says that it does not lead: further calls go to another one. */
+  /**
+   * Fails over to another server, after this stream's server has reported that it is not the
+   * leader.
+   */
   leave(stream: object): void {
     const client = clients.get(stream);
     if (client === undefined) return;
@@ -427,20 +440,22 @@ export class RemoteCalls {
     this.#parts.channel.leave(client);
   }
 
-  /** Calls in progress go on. */
+  /** Closes the connections and aborts blocking waits. Other calls in progress continue. */
   close(): void {
     for (const wait of this.#parts.waits) wait.abort(connectionClosed());
     this.#parts.routes?.close();
     this.#parts.channel.close();
   }
 
-  /** Closes, and cancels the calls that wait for the server. */
+  /** Closes the connections and cancels the calls in progress. */
   drop(): void {
     this.close();
     for (const exchange of this.#parts.exchanges) exchange.cancel();
   }
 
-  /** A stream whose status tells whether the server works. */
+  /**
+   * Opens a stream, and reports its status to the channel so that a failure triggers a failover.
+   */
   #watched<Stream extends EventEmitter>(open: (client: Client) => Stream, owner?: Client): Stream {
     const { channel, pending, routes } = this.#parts;
     pending.release();
@@ -448,7 +463,7 @@ export class RemoteCalls {
     const { address } = channel;
     const stream = open(client);
     clients.set(stream, client);
-    // This listener runs before those of the caller.
+    // This listener is added first, so the caller's listeners see the amended error.
     stream.once("error", (failure: unknown) => {
       if (isServiceError(failure)) nameServer(failure, address);
     });
@@ -468,13 +483,13 @@ function locatorOver(channel: ServerChannel, metadata: Metadata) {
     const request = { arguments: wanted.map(encodeData) };
     const outcome = await callOnce(channelOf(client), { method, request, metadata, signal });
     if ("answer" in outcome) return decodeData(outcome.answer) as ShardLocations | undefined;
-    // It may be the only call that still uses this connection.
+    // Report the failure, because no other call may be using the main connection.
     channel.answered(client, outcome.failure.code);
     throw errorOfStatus(serviceError(outcome.failure));
   };
 }
 
-/** The same call for the owner of its data. */
+/** Returns the request for a direct connection, where DataService.Call has a different path. */
 function direct(rpc: string, asked: UnaryRequest): UnaryRequest {
   return rpc === "Call" ? { ...asked, method: { ...asked.method, path: directCallPath } } : asked;
 }
@@ -487,7 +502,7 @@ function authorization({ username = "default", password }: Credentials): Metadat
   return metadata;
 }
 
-/** Until a call is sent, its peer is the address that was asked for. */
+/** Returns whether a call was sent. Until then, gRPC reports the channel's target as the peer. */
 function hasPeer(call: { getPeer(): string }, client: Client): boolean {
   return call.getPeer() !== client.getChannel().getTarget();
 }

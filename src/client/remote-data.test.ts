@@ -10,7 +10,7 @@ async function listed(keys: KeysApi, options?: KeyScanOptions): Promise<string[]
   return found;
 }
 
-test("remote db.keys does what the embedded one does", async (t) => {
+test("remote db.keys behaves like embedded db.keys", async (t) => {
   const { remote, database } = await serveDatabase(t);
   const { keys } = remote;
   assert.equal(await keys.get("k"), undefined);
@@ -42,7 +42,7 @@ test("remote db.keys does what the embedded one does", async (t) => {
   assert.equal(await keys.delete("h", "x"), 1);
 });
 
-test("remote KeysApi.scan goes on behind the last key of a page", async (t) => {
+test("remote KeysApi.scan continues after the last key of a page", async (t) => {
   const { remote, database } = await serveDatabase(t);
   await database.transact((tx) => {
     for (let number = 0; number < 2500; number++) tx.keys().set(`k${10_000 + number}`, "");
@@ -58,7 +58,7 @@ test("remote KeysApi.scan goes on behind the last key of a page", async (t) => {
   ]);
 });
 
-test("remote namespaces and ordered maps do what the embedded ones do", async (t) => {
+test("remote namespaces and ordered maps behave as in an embedded database", async (t) => {
   const { remote, database } = await serveDatabase(t);
   const { zmap } = remote.namespace("shop.orders");
   await assert.rejects(zmap.set("k", "v"), { code: "NOT_FOUND" });
@@ -92,7 +92,7 @@ test("remote ZMapApi.watch ends with a change, and with its signal", async (t) =
   const { remote } = await serveDatabase(t);
   const zmap = remote.zmap();
   const changed = zmap.watch("k");
-  // The watch begins when its request has come: until then changes go unseen.
+  // The watch sees no changes until its request has reached the server.
   const over = changed.then(() => "over");
   for (let ended = ""; ended === "";) {
     await zmap.mutate("k", "APPEND_IF_FITS", "x");
@@ -104,7 +104,7 @@ test("remote ZMapApi.watch ends with a change, and with its signal", async (t) =
   await assert.rejects(stopped, RangeError);
 });
 
-test("WatchMap ends at once if the value is not the known one", async (t) => {
+test("WatchMap returns immediately if the value differs from the known value", async (t) => {
   const { remote, caller } = await serveDatabase(t);
   await remote.zmap().set("k", "new");
   const old = { bytes: Buffer.from("old") };
@@ -118,7 +118,7 @@ test("WatchMap ends at once if the value is not the known one", async (t) => {
   }
 });
 
-test("remote operations tell wrong arguments, and transact() must wait for them", async (t) => {
+test("remote operations report invalid arguments, and must be awaited in transact()", async (t) => {
   const { remote, caller } = await serveDatabase(t);
   await remote.keys.hash.set("h", { a: "1" });
   await assert.rejects(remote.keys.get("h"), (error) => isCronosError(error, "INVALID_ARGUMENT"));

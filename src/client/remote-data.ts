@@ -1,6 +1,6 @@
 /**
- * Keys, ordered maps and namespaces over gRPC: the same types, results and errors as in one
- * process. Each call is one request that names the operation, a row of
+ * Implements keys, ordered maps and namespaces over gRPC, with the same types, results and errors
+ * as an embedded database. Each call is one request that names an operation of
  * engine/operations/key-operations.ts.
  */
 import { keyToBytes } from "../base/key.ts";
@@ -24,7 +24,9 @@ import type { DataValueMessage } from "../protocols/grpc/messages/messages.ts";
 import type { RemoteCalls } from "./remote-calls.ts";
 import { watchMap } from "./watch-map.ts";
 
-/** Where the calls go: to the server, each as a transaction of its own, or into a transaction. */
+/**
+ * The transport of calls: a connection, where each call commits separately, or an open transaction.
+ */
 type Calls = Pick<RemoteCalls, "call"> & Partial<Pick<RemoteCalls, "retryMs">>;
 
 /** Stands for the user's home namespace, which is "global" unless a rule changes it. */
@@ -34,7 +36,7 @@ export interface RemotePlace extends WaitingTarget {
   readonly calls: Calls;
 }
 
-/** Keys and the ordered map of a namespace of the server. */
+/** Returns the keys and the ordered map of a namespace on the server. */
 export function remoteNamespace(
   calls: Calls,
   name: string,
@@ -44,7 +46,7 @@ export function remoteNamespace(
   return { name, keys: remoteKeys(place), zmap: remoteZMap(place) };
 }
 
-/** A wait changes nothing, so it is repeated after a lost connection, like a read. */
+/** Implements blocking waits for keys. A wait changes nothing, so it is retried like a read. */
 export function remoteWaits(calls: RemoteCalls, clock: Clock): KeyWaits {
   const until: KeyWaits["until"] = async (awaited) => {
     const { namespace, operation, key, timeoutMs } = awaited;
@@ -62,12 +64,12 @@ export function remoteWaits(calls: RemoteCalls, clock: Clock): KeyWaits {
   return { clock, until };
 }
 
-/** The tree of namespaces of the server. */
+/** Returns the API that manages the server's namespaces. */
 export function remoteNamespaces(calls: RemoteCalls): NamespacesApi {
   return remoteTree({ calls, namespace: homeNamespace });
 }
 
-/** Runs an operation of the table through DataService.Call. */
+/** Returns a function that runs the operation through DataService.Call. */
 export function remoteCall(name: string, { shapes, rest }: Operation): Run<RemotePlace> {
   return async (place, args) => {
     // Callers such as Array.map() pass more arguments than the function takes.
@@ -87,7 +89,7 @@ const remoteKeys = implement<KeysApi, RemotePlace>(keyOperations, (name, operati
   if (name === "scan") return (place, [options = {}]) => scan(place, options as KeyScanOptions);
   const run = remoteCall(`keys.${name}`, operation);
   if (name !== "set") return withWaiting(name, run);
-  // Undefined fields are not sent, but the embedded database returns this one.
+  // Undefined fields are not sent, so restore `old`, which the embedded database always returns.
   return async (place, args) => ({ old: undefined, ...((await run(place, args)) as object) });
 });
 

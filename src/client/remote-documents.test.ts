@@ -1,4 +1,6 @@
-/** Reads of documents whose server is lost. All else is in test/contracts/buckets.test.ts. */
+/**
+ * Tests document reads that lose their server. Other cases are in test/contracts/buckets.test.ts.
+ */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
@@ -11,19 +13,19 @@ async function lostBucket(t: TestContext) {
   return (await lostDuringCall(t, address, "orders")).bucket("orders");
 }
 
-test("find() without an answer is sent to the next server", async (t) => {
+test("find() is sent to the next server if its response is lost", async (t) => {
   const bucket = await lostBucket(t);
   assert.deepEqual(await bucket.find().toArray(), [{ _id: 1 }]);
 });
 
-test("a pipeline that only reads and has no answer is sent to the next server", async (t) => {
+test("a read-only pipeline is sent to the next server if its response is lost", async (t) => {
   const bucket = await lostBucket(t);
   const pipeline = [{ $replaceWith: { $mergeObjects: ["$$ROOT", { a: 2 }] } }];
   assert.deepEqual(await bucket.aggregate(pipeline).toArray(), [{ _id: 1, a: 2 }]);
 });
 
 for (const stage of ["$out", "$merge"]) {
-  test(`a pipeline with ${stage} and without an answer has an unknown outcome`, async (t) => {
+  test(`a pipeline with ${stage} has an unknown outcome if its response is lost`, async (t) => {
     const bucket = await lostBucket(t);
     await assert.rejects(bucket.aggregate([{ [stage]: "copies" }]).toArray(), {
       code: "UNAVAILABLE",

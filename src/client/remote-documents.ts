@@ -1,7 +1,7 @@
 /**
- * Documents over gRPC, for db.bucket(). They are read only as fast as the loop takes them, so the
- * server waits; leaving the loop cancels the call. A watch resumes after its last change when the
- * server is lost.
+ * Implements db.bucket() over gRPC. Documents are read only as fast as the caller's loop consumes
+ * them, and leaving the loop cancels the call. After a lost connection, a watch resumes from its
+ * last change.
  */
 import { CronosError } from "../base/errors.ts";
 import type {
@@ -21,7 +21,7 @@ import type {
 import type { RemoteCalls } from "./remote-calls.ts";
 import { resumedStream } from "./resumed-stream.ts";
 
-/** The watches of a connection, which end with it. */
+/** The open watches of a connection, which are ended when the connection closes. */
 export type OpenWatches = Set<{ return(): Promise<unknown> }>;
 
 export class RemoteDocuments implements DocumentSource {
@@ -75,10 +75,12 @@ export class RemoteDocuments implements DocumentSource {
   }
 }
 
-/** Where calls go: to the server, each as a transaction of its own, or into a transaction. */
+/**
+ * The transport of calls: a connection, where each call commits separately, or an open transaction.
+ */
 type Calls = Pick<RemoteCalls, "call">;
 
-/** Runs one of the operations bucket.* of DataService. */
+/** Runs a `bucket.*` operation through DataService.Call. */
 export async function callDocuments(
   calls: Calls,
   namespace: string,
@@ -97,7 +99,7 @@ function requestOf(namespace: string, ...args: readonly (Buffer | string | undef
   return { namespace, arguments: args.map(encodeData) };
 }
 
-/** The documents that a transaction on the server sees: one request for each batch. */
+/** Returns the document source of a remote transaction, which fetches one batch per request. */
 export function documentsInTransaction(calls: Calls, namespace: string): DocumentSource {
   const ask = async (operation: string, ...args: (string | number | Buffer)[]) => {
     const request = { operation, namespace, arguments: args.map(encodeData) };

@@ -9,7 +9,7 @@ const away = new CronosError("UNAVAILABLE", "Connection dropped");
 const unknown = new CronosError("NOT_FOUND", "Delivery is not known");
 const settled = new CronosError("NOT_FOUND", "It is settled", { details: { isSettled: true } });
 
-/** An event whose server answers with these errors, then with none. */
+/** Creates an event whose server responds with these errors, and then with success. */
 function newEvent(answers: readonly (CronosError | undefined)[], isReturning = true) {
   const clock = new SimulatedClock();
   const sent: AckMessage[] = [];
@@ -52,7 +52,7 @@ test("an acknowledgement is sent again until the server is back", async () => {
   );
 });
 
-test("one whose answer got lost is known to have arrived", async () => {
+test("a resent acknowledgement succeeds if only the first response was lost", async () => {
   const { event, clock } = newEvent([away, settled]);
   const acked = event.ack();
   await clock.advance(1000);
@@ -60,21 +60,21 @@ test("one whose answer got lost is known to have arrived", async () => {
   await assert.rejects(newEvent([settled]).event.ack(), settled);
 });
 
-test("one that is sent again fails if the server has stored neither", async () => {
+test("a resent acknowledgement fails if the server has stored neither attempt", async () => {
   const { event, clock } = newEvent([away, unknown]);
   const refused = assert.rejects(event.ack(), unknown);
   await clock.advance(1000);
   await refused;
 });
 
-test("a private subscription does not outlive its connection, nor do its answers", async () => {
+test("the acknowledgements of a private subscription are not resent after a lost connection", async () => {
   const { event, sent } = newEvent([away], false);
   await assert.rejects(event.ack(), away);
   assert.equal(sent.length, 1);
 });
 
-test("an event that outlives its private group needs no answer", async () => {
-  // The answer was on its way to the lost server, or to the next one.
+test("an event that outlives its private group needs no acknowledgement", async () => {
+  // The acknowledgement was in flight to the lost server, or to the next server.
   for (const error of [away, unknown]) {
     const { event, sent, clock, group } = newEvent([error]);
     const acked = event.ack();
@@ -99,7 +99,7 @@ test("hold() extends the event for as long as it is held", async () => {
   assert.equal(sent.length, 4);
 });
 
-test("isStillOurs() asks only after the event waited for long", async () => {
+test("isStillOurs() asks the server only if the event was buffered for long", async () => {
   const quick = newEvent([unknown]);
   assert.equal(await quick.event.isStillOurs(), true);
   assert.equal(quick.sent.length, 0);
@@ -114,7 +114,7 @@ test("isStillOurs() asks only after the event waited for long", async () => {
   }
 });
 
-test("what makes no sense is refused before it is sent", async () => {
+test("invalid arguments are rejected before anything is sent", async () => {
   const { event, sent } = newEvent([]);
   const refused = { code: "INVALID_ARGUMENT" };
   await assert.rejects(event.postpone(-1), refused);

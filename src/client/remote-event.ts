@@ -1,8 +1,8 @@
 /**
- * An event that a server delivered to this client.
+ * Represents an event that a server has delivered to this client.
  *
- * An acknowledgement is sent at once, and again if the connection breaks before the server has
- * answered: the delivery id is valid over any connection and after a restart.
+ * An acknowledgement is sent immediately, and resent if the connection breaks before the server
+ * responds. This works because a delivery id is valid on any connection and after a restart.
  */
 import { isCronosError } from "../base/errors.ts";
 import { checkDelay } from "../engine/events/check-delay.ts";
@@ -21,7 +21,7 @@ import { isNotLeading } from "./retries.ts";
 /** After this time in the client's buffer, an event may have been delivered to another consumer. */
 const FRESH_MS = 500;
 
-/** Delay between retries of an unanswered acknowledgement, and their total time. */
+/** The backoff and the total time for resending an acknowledgement that got no response. */
 const RESEND_BACKOFF = { firstMs: 200, maxMs: 1_000 };
 const RESEND_FOR_MS = 60_000;
 
@@ -29,15 +29,17 @@ interface Parts {
   readonly acks: Pick<RemoteAcks, "send">;
   readonly clock: Clock;
   readonly onAnswered: () => void;
-  /** The server has the acknowledgement, or will never get it. */
+  /** Called when the server has the acknowledgement, or sending it has failed permanently. */
   readonly onSettled: () => void;
-  /** The delivery was revoked. */
+  /** Called when the server refuses to extend the lease, because the delivery has ended. */
   readonly onLost: () => void;
-  /** Its subscription outlives the connection. */
+  /** Whether the subscription resumes after a lost connection. */
   readonly isReturning: boolean;
-  /** A private group ends with its connection, and another one continues behind its events. */
+  /**
+   * The event's group. A private group ends with its connection, and a new group resumes after it.
+   */
   readonly group: { readonly hasEnded: boolean };
-  /** When it may have arrived, monotonic ms. */
+  /** The earliest time at which the event may have arrived, in monotonic milliseconds. */
   readonly receivedAt: number;
 }
 
@@ -58,9 +60,14 @@ export class RemoteEvent implements TakenEvent {
   readonly #receivedAt: number;
   readonly #isLastAttempt: boolean;
   #isAnswered = false;
-  /** Of a private subscription: where another one continues behind it; or "". */
+  /**
+   * The position after this event, from which a private subscription can resume. Empty for groups.
+   */
   readonly resumeId: string;
-  /** The server revoked it. The handler's result is still sent, because the work may be done. */
+  /**
+   * Whether the server has revoked the delivery. The handler's result is still sent, because the
+   * work may be done.
+   */
   isTakenAway = false;
   #controller: AbortController | undefined;
   #aborted: Error | undefined;
@@ -112,8 +119,9 @@ export class RemoteEvent implements TakenEvent {
   }
 
   /**
-   * Whether the delivery is still ours. A request is made only if the event waited here for long:
-   * it may have been delivered to another consumer, and the message about that may not be read yet.
+   * Returns whether this consumer still holds the lease. The server is asked only if the event was
+   * buffered for long, since it may then have gone to another consumer while the revocation is
+   * still unread.
    */
   async isStillOurs(): Promise<boolean> {
     const waitedMs = this.#parts.clock.monotonic() - this.#receivedAt;
@@ -122,8 +130,8 @@ export class RemoteEvent implements TakenEvent {
       await this.extend();
       return !this.isTakenAway;
     } catch {
-      // If the server is unreachable, we report our events when we reconnect, and it requeues the
-      // others.
+      // Dropping the event is safe even if the server is unreachable: on reconnecting, the server
+      // requeues all events that the client does not report as held.
       return false;
     }
   }
@@ -153,7 +161,7 @@ export class RemoteEvent implements TakenEvent {
     try {
       await this.#answer({ ...postponed, postponesKey: true });
     } catch (error) {
-      // The group has no perKey limit, so the event still needs an answer.
+      // The group has no perKey limit, so the call was rejected and the event is still unsettled.
       if (isCronosError(error, "INVALID_ARGUMENT")) this.#isAnswered = false;
       throw error;
     }
@@ -164,7 +172,7 @@ export class RemoteEvent implements TakenEvent {
     if (!this.#isOnItsOwn) await this.#parts.acks.send(this.deliveryId, { extendMs: ms ?? 0 });
   }
 
-  /** Extends it at intervals, until the returned function is called. */
+  /** Extends the lease periodically, until the returned function is called. */
   hold(): () => void {
     let timer: Timer;
     const beat = (): void => {
@@ -177,19 +185,19 @@ export class RemoteEvent implements TakenEvent {
     return () => timer.cancel();
   }
 
-  /** Its private group ended with the server: nobody waits for an answer. */
+  /** Whether the event's private group has ended, so that no acknowledgement is expected. */
   get #isOnItsOwn(): boolean {
     return this.#parts.group.hasEnded;
   }
 
-  /** Reports to the server that a handler has it. */
+  /** Reports to the server that a handler is working on the event, by extending the lease. */
   keep(): void {
     this.extend().catch((error: unknown) => {
       if (isCronosError(error, "NOT_FOUND")) this.#parts.onLost();
     });
   }
 
-  /** A transaction has settled it. */
+  /** Records that a transaction has settled the delivery. */
   answeredElsewhere(): void {
     this.#isAnswered = true;
     this.#parts.onAnswered();
@@ -215,7 +223,7 @@ export class RemoteEvent implements TakenEvent {
         return;
       } catch (error) {
         if (this.#isOnItsOwn) return;
-        // The first one arrived, and its answer got lost.
+        // An earlier attempt succeeded, and only its response was lost.
         if (retries > 0 && isCronosError(error) && error.details["isSettled"] === true) return;
         const isLate = clock.monotonic() - start > RESEND_FOR_MS;
         const isPassing = isCronosError(error) && isNotLeading(error);

@@ -14,7 +14,7 @@ async function remote(t: TestContext) {
 
 const hello = { topic: "t", id: "a", at: 5, payload: "Hello", meta: { k: "v" } };
 
-test("remoteEvents().publish answers as the engine does", async (t) => {
+test("remoteEvents().publish returns the same results as the engine", async (t) => {
   const { events, fake } = await remote(t);
   const receipt = { partition: 0, offset: 0, at: 5 };
   assert.deepEqual(await events.publish(hello), { ...receipt, duplicate: false });
@@ -40,7 +40,7 @@ test("remoteEvents().publish throws the engine's errors", async (t) => {
   }
 });
 
-test("remoteEvents().publishBatch counts, and throws if nothing was looked at", async (t) => {
+test("remoteEvents().publishBatch returns counts, and throws if the whole batch is rejected", async (t) => {
   const { events, fake } = await remote(t);
   const code = "INVALID_ARGUMENT";
   const wrong = JSON.parse('{"topic": "t", "id": "b", "at": "soon", "payload": "x"}');
@@ -59,7 +59,7 @@ test("remoteEvents().publishBatch counts, and throws if nothing was looked at", 
   await assert.rejects(events.publishBatch([hello]), /too many events/);
 });
 
-test("remoteEvents().createGroup answers as the engine does", async (t) => {
+test("remoteEvents().createGroup returns the same results as the engine", async (t) => {
   const { events, fake } = await remote(t);
   const group = await events.createGroup("g", "orders");
   assert.deepEqual(group, await fake.createGroup("g", "orders"));
@@ -70,7 +70,7 @@ test("remoteEvents().getGroup finds nothing without a name", async (t) => {
   assert.deepEqual(await events.getGroup(""), []);
 });
 
-test("remoteEvents().replay gives events, may be left early, passes errors on", async (t) => {
+test("remoteEvents().replay yields events, can be left early, and propagates errors", async (t) => {
   const { events, fake } = await remote(t);
   for (let id = 0; id < 500; id++) await fake.publish({ ...hello, id: `${id}` });
   const offsets: number[] = [];

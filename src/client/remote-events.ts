@@ -1,6 +1,6 @@
 /**
- * The events interface over gRPC: the same types, results and errors as in one process. Calls that
- * are one request and one answer are rows of event-calls.ts, except publishing.
+ * Implements the events API over gRPC, with the same types, results and errors as an embedded
+ * database. Unary operations other than publishing are defined in event-calls.ts.
  */
 import { failInPart } from "../base/outcome.ts";
 import type {
@@ -29,10 +29,10 @@ import type { CallOptions, RemoteCalls } from "./remote-calls.ts";
 import { replayRemote } from "./remote-replay.ts";
 import { remoteResult } from "./remote-result.ts";
 
-/** Makes what goes on after a call. */
+/** The functions that create long-lived consumers, which the connection has to track. */
 export type RemoteConsumers = Pick<EventsApi, "subscribe" | "work">;
 
-/** The events of a server. */
+/** Returns the events API of a server. */
 export function remoteEvents(
   calls: RemoteCalls,
   consumers: RemoteConsumers,
@@ -49,7 +49,7 @@ export function remoteEvents(
     result: remoteResult(calls, clock),
     replay: (options) => replayRemote(calls, options),
     createGroup: (group, topic) => createGroup(calls, group, topic),
-    // Without a name the server lists all groups.
+    // With an empty name, the server would list all groups.
     getGroup: async (group) => (group === "" ? [] : others.getGroup(group)),
   };
 }
@@ -96,7 +96,9 @@ function publishing(calls: RemoteCalls, clock: Clock): Pick<EventsApi, "publish"
   };
 }
 
-/** The ids make a publish repeatable, unless they may be there already. */
+/**
+ * Returns whether a publish is idempotent. It is, unless the options bypass deduplication by id.
+ */
 function isRepeatable({ allowDuplicate, replace }: PublishOptions): boolean {
   return allowDuplicate !== true && !isReplacing(replace);
 }

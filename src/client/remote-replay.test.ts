@@ -10,7 +10,7 @@ function eventAt([at, partition, offset]: Place): StoredEvent {
   return { topic: "t", id: "e", payload: Buffer.alloc(0), meta: {}, createdAt: 1, ...place };
 }
 
-/** In the order of a replay. */
+/** The events, in replay order. */
 const places: readonly Place[] = [
   [1, 0, 7],
   [2, 0, 0],
@@ -20,7 +20,7 @@ const places: readonly Place[] = [
   [3, 0, 1],
 ];
 
-/** What a stream with these options gives. */
+/** Returns the events that a stream with these options would yield. */
 function streamOf({ from = 0, count = places.length }: { from?: number; count?: number }) {
   return places
     .filter(([at]) => at >= from)
@@ -30,7 +30,7 @@ function streamOf({ from = 0, count = places.length }: { from?: number; count?: 
 
 for (let lostAfter = 0; lostAfter <= places.length; lostAfter++) {
   for (const count of [undefined, 2, 4, 5]) {
-    test(`ReplayPosition goes on after ${lostAfter} events of ${count ?? "all"}`, () => {
+    test(`ReplayPosition resumes after ${lostAfter} events of ${count ?? "all"}`, () => {
       const position = new ReplayPosition({ topic: "t", ...(count && { count }) });
       const first = streamOf(position.rest()).slice(0, lostAfter);
       const passed = first.filter((event) => position.pass(event));

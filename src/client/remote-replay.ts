@@ -1,9 +1,9 @@
 /**
- * A replay over the network. The stream is read only as fast as the loop takes events, so the
- * server waits for it; leaving the loop cancels it.
+ * Implements events.replay() over gRPC. The stream is read only as fast as the caller's loop
+ * consumes events, and leaving the loop cancels it.
  *
- * When the server is lost, another stream continues behind the last event: a replay has the order
- * of (schedule time, partition, offset).
+ * After a lost connection, a new stream resumes after the last event. This works because a replay
+ * is ordered by (schedule time, partition, offset).
  */
 import { isCronosError } from "../base/errors.ts";
 import type { ReplayOptions, StoredEvent } from "../engine/events/events-api.ts";
@@ -48,14 +48,17 @@ function requestOf(options: ReplayOptions): object {
   };
 }
 
-/** How far a replay is. */
+/** Tracks the progress of a replay, so that it can resume without gaps or duplicates. */
 export class ReplayPosition {
   readonly #options: ReplayOptions;
   #last: StoredEvent | undefined;
   #passed = 0;
-  /** Those with the schedule time of the last one: a further stream begins with them. */
+  /**
+   * The number of yielded events with the last event's schedule time. A resumed stream repeats
+   * them.
+   */
   #passedAtLast = 0;
-  /** Events come that have passed already. */
+  /** Whether a resumed stream may still be repeating events that were already yielded. */
   #isAgain = false;
 
   constructor(options: ReplayOptions) {
@@ -66,7 +69,7 @@ export class ReplayPosition {
     return this.#passed === this.#options.count;
   }
 
-  /** The options of a stream with everything that has not passed. */
+  /** Returns the options for a stream that covers all remaining events. */
   rest(): ReplayOptions {
     if (this.#last === undefined) return this.#options;
     this.#isAgain = true;
@@ -75,7 +78,9 @@ export class ReplayPosition {
     return { ...this.#options, from: this.#last.at, ...left };
   }
 
-  /** Whether the event is a further one. */
+  /**
+   * Advances past the event. Returns false if the event is a repeat or exceeds the requested count.
+   */
   pass(event: StoredEvent): boolean {
     const last = this.#last;
     if (this.isAtEnd || (this.#isAgain && last !== undefined && !isBehind(event, last))) {

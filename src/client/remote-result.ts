@@ -1,6 +1,6 @@
 /**
- * events.result() over the network: a long poll that is repeated after a lost connection. The
- * result is stored, so a repeated call misses nothing.
+ * Implements events.result() as a long poll that is repeated after a lost connection. The result is
+ * stored, so a repeated call misses nothing.
  */
 import { isCronosError } from "../base/errors.ts";
 import { awaitResult } from "../engine/events/await-result.ts";
@@ -13,7 +13,9 @@ import type { DataValueMessage } from "../protocols/grpc/messages/messages.ts";
 import type { RemoteCalls } from "./remote-calls.ts";
 import { isServerLost } from "./retries.ts";
 
-/** Limits how long a server keeps the call of a client that has vanished. */
+/**
+ * The maximum duration of one poll, which bounds how long a server keeps a vanished client's call.
+ */
 const POLL_MS_MAX = 30_000;
 const RECONNECT_MS = 200;
 

@@ -4,7 +4,7 @@ import { serveDatabase } from "../../test/support/grpc-database.ts";
 import { lostBeforeCall, lostDuringCall } from "../../test/support/lost-server.ts";
 import { until } from "../../test/support/until.ts";
 
-test("remote SeriesApi.rows gives pieces as they are taken, and cancels the query", async (t) => {
+test("remote SeriesApi.rows yields chunks on demand, and cancels the query", async (t) => {
   const { database, remote } = await serveDatabase(t);
   const series = remote.series("db");
   await series.createDatabase();
@@ -66,7 +66,7 @@ test("statements and queries wait for a server, if there are several", async (t)
   assert.deepEqual((await series.query("SELECT v FROM m"))[0]?.rows.length, 1);
 });
 
-test("a query without an answer is sent to the next server", async (t) => {
+test("a query is sent to the next server if its response is lost", async (t) => {
   const { address, database } = await serveDatabase(t);
   await database.series("db").createDatabase();
   await database.series("db").write("m v=1 1000000");
@@ -74,7 +74,7 @@ test("a query without an answer is sent to the next server", async (t) => {
   assert.equal((await db.series("db").query("SELECT v FROM m"))[0]?.rows.length, 1);
 });
 
-test("a statement that writes and has no answer has an unknown outcome", async (t) => {
+test("a statement that writes has an unknown outcome if its response is lost", async (t) => {
   const { address } = await serveDatabase(t);
   const db = await lostDuringCall(t, address, "CREATE");
   await assert.rejects(db.series("db").createDatabase(), {

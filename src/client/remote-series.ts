@@ -1,6 +1,6 @@
 /**
- * Time series over gRPC, for db.series(). Results are read only as fast as the loop consumes them,
- * so the server waits; leaving a loop cancels the call.
+ * Implements db.series() over gRPC. Results are read only as fast as the caller's loop consumes
+ * them, and leaving the loop cancels the call.
  */
 import { once } from "node:events";
 import type { Metadata } from "@grpc/grpc-js";
@@ -56,11 +56,14 @@ async function* runQuery(
   }
 }
 
-/** `opened` resolves with the token of the start; "" from a server of an earlier release. */
+/**
+ * Starts a StreamSeries call. `opened` resolves with the token of the start position. An older
+ * server sends none, so it is then the requested token or "".
+ */
 function callStream(calls: RemoteCalls, { token = "", ...query }: SourceStream) {
   const stream = calls.read("DataService", "StreamSeries", { query: queryMessage(query), token });
   const parts: AsyncIterator<object> = stream[Symbol.asyncIterator]();
-  // Listens from now on, so that an error between two reads is not lost.
+  // Start reading now, so that an error before the caller's first read is not lost.
   const early = [parts.next()];
   early[0]?.catch(() => {});
   const opened = once(stream, "metadata").then(([metadata]) => {
@@ -70,7 +73,10 @@ function callStream(calls: RemoteCalls, { token = "", ...query }: SourceStream) 
   return { opened, cancel: () => stream.cancel(), next: () => early.pop() ?? parts.next() };
 }
 
-/** When the server is lost, the stream continues behind its last token, if calls are retried. */
+/**
+ * Opens a stream of points. If retries are enabled, it resumes from its last token after a lost
+ * connection.
+ */
 async function openStream(
   calls: RemoteCalls,
   request: SourceStream,

@@ -39,7 +39,7 @@ async function remote(t: TestContext, options: ConnectOptions = {}) {
   return { fake, events: database.events, held, restart, drain: () => listener.drain() };
 }
 
-test("RemoteSubscription gives events that are acknowledged one by one", async (t) => {
+test("RemoteSubscription yields events that are acknowledged individually", async (t) => {
   const { fake, events, held } = await remote(t);
   const subscription = events.subscribe({ topic: "t", group: "g", credits: 7, partition: 2 });
   const { options, subscriber } = await held(0);
@@ -77,7 +77,7 @@ test("RemoteSubscription gives events that are acknowledged one by one", async (
   await until(async () => (await held(0)).closed);
 });
 
-test("RemoteSubscription of a group comes back after the server was away", async (t) => {
+test("RemoteSubscription of a group reconnects after a server outage", async (t) => {
   const { events, held, restart } = await remote(t);
   const options = { topic: "t", group: "g", replay: true, from: 5 };
   const subscription = events.subscribe(options);
@@ -86,7 +86,7 @@ test("RemoteSubscription of a group comes back after the server was away", async
   assert.deepEqual([first.options.replay, first.options.from], [true, 5]);
   first.subscriber.deliver(fakeDelivery("a", ["a"]));
   assert.equal((await iterator.next()).value?.id, "a");
-  // Fetched, not handed out: the server gives it again.
+  // The event was buffered but not started, so the server redelivers it.
   first.subscriber.deliver(fakeDelivery("b", ["b"]));
   await restart();
   const second = await held(1);
@@ -99,7 +99,7 @@ test("RemoteSubscription of a group comes back after the server was away", async
   await subscription.close();
 });
 
-test("connect() warns once when the server goes away, and once when it is back", async (t) => {
+test("connect() warns once when the connection is lost, and once when it is restored", async (t) => {
   const warnings: string[] = [];
   const note = ({ message }: Error): void => void warnings.push(message);
   process.on("warning", note);
@@ -118,7 +118,7 @@ test("connect() warns once when the server goes away, and once when it is back",
   await Promise.all(subscriptions.map((each) => each.close()));
 });
 
-test("RemoteSubscription tells a handler that its event was given up meanwhile", async (t) => {
+test("RemoteSubscription notifies a handler whose delivery was revoked meanwhile", async (t) => {
   const { events, held, restart } = await remote(t);
   const iterator = events.subscribe({ topic: "t", group: "g" })[Symbol.asyncIterator]();
   (await held(0)).subscriber.deliver(fakeDelivery("gone", ["gone"]));
@@ -130,7 +130,7 @@ test("RemoteSubscription tells a handler that its event was given up meanwhile",
   assert.match(String(signal.reason), /or it was cancelled, replaced or moved/);
 });
 
-test("RemoteSubscription without a group ends when the server goes away", async (t) => {
+test("RemoteSubscription without a group ends when the connection is lost", async (t) => {
   const { events, held, drain } = await remote(t);
   const iterator = events.subscribe({ topic: "t" })[Symbol.asyncIterator]();
   const next = iterator.next();
@@ -139,7 +139,7 @@ test("RemoteSubscription without a group ends when the server goes away", async 
   await assert.rejects(next, (error) => isCronosError(error, "UNAVAILABLE"));
 });
 
-test("RemoteSubscription without a group continues where it was, if calls do", async (t) => {
+test("RemoteSubscription without a group resumes if retries are enabled", async (t) => {
   const { fake, events, held, restart } = await remote(t, { retryMs: 600_000 });
   const iterator = events.subscribe({ topic: "t", from: "latest" })[Symbol.asyncIterator]();
   const next = iterator.next();
@@ -152,7 +152,7 @@ test("RemoteSubscription without a group continues where it was, if calls do", a
   const { value: taken } = await next;
   assert.equal(taken?.id, "a");
   await restart();
-  // Its group is gone: it is not given again, and nobody waits for an answer.
+  // The event's group has ended, so the event is not redelivered and needs no acknowledgement.
   const third = await held(2);
   assert.equal(third.options.resumeId, "behind a");
   await taken?.ack();
@@ -162,7 +162,7 @@ test("RemoteSubscription without a group continues where it was, if calls do", a
   assert.equal((await iterator.next()).value?.id, "b");
 });
 
-test("an acknowledgement goes to another server when one does not lead any more", async (t) => {
+test("an acknowledgement goes to another server when its server is no longer the leader", async (t) => {
   const { fake, events, held } = await remote(t);
   const iterator = events.subscribe({ topic: "t", group: "g" })[Symbol.asyncIterator]();
   (await held(0)).subscriber.deliver(fakeDelivery("a", ["a"]));
@@ -176,7 +176,7 @@ test("an acknowledgement goes to another server when one does not lead any more"
   assert.deepEqual(fake.settled, ["a"]);
 });
 
-test("RemoteSubscription goes on when the node that calls have left ends later", async (t) => {
+test("RemoteSubscription continues when its node stops after calls have already failed over", async (t) => {
   const former = await serveFakeEvents(t);
   const leader = await serveFakeEvents(t);
   const relay = await TcpRelay.to(t, former.listener.address);
@@ -195,7 +195,7 @@ test("RemoteSubscription goes on when the node that calls have left ends later",
   assert.equal((await next).value?.id, "a");
 });
 
-test("RemoteSubscription ends with the reason when another takes its place", async (t) => {
+test("RemoteSubscription ends with the reason when another subscription replaces it", async (t) => {
   const { events, held } = await remote(t);
   const subscription = events.subscribe({ topic: "t", group: "g", subscriptionId: "me" });
   const next = subscription[Symbol.asyncIterator]().next();
@@ -207,7 +207,7 @@ test("RemoteSubscription ends with the reason when another takes its place", asy
   });
 });
 
-test("RemoteSubscription throws the engine's refusal", async (t) => {
+test("RemoteSubscription throws the engine's error", async (t) => {
   const { events } = await remote(t);
   const next = events.subscribe({ topic: "", group: "g" })[Symbol.asyncIterator]().next();
   await assert.rejects(next, (error) => isCronosError(error, "INVALID_ARGUMENT"));

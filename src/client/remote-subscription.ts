@@ -1,16 +1,17 @@
 /**
- * A subscription over the network.
+ * Implements a subscription over gRPC.
  *
  *   connecting ──headers──▶ open ──(connection lost)──▶ waiting ──(backoff)──▶ connecting
- *   any ──(close, or an end that trying again would not change)──▶ ended
+ *   any ──(close, or a permanent error)──▶ ended
  *
  * A member of a group reconnects under its name, reports its events in progress, and keeps them.
- * Events that were received and not started are dropped, and the server delivers them again. The
- * server forgets private subscriptions. Another one continues behind the last event that was taken,
- * if calls are made again at all; otherwise the subscription ends with the error.
+ * Buffered events are dropped, and the server delivers them again.
  *
- * One event per delivery: an event can be acknowledged separately only if it was delivered
- * separately.
+ * The server forgets a private subscription (one without a group) when it disconnects. If retries
+ * are enabled, a new subscription resumes after the last event that a handler took. Otherwise the
+ * subscription ends with the error.
+ *
+ * Each delivery has one event, because only whole deliveries can be acknowledged.
  */
 import { status } from "@grpc/grpc-js";
 import type { Client, ClientDuplexStream, Metadata, ServiceError } from "@grpc/grpc-js";
@@ -34,7 +35,7 @@ import type { RemoteAcks } from "./remote-acks.ts";
 import type { RemoteCalls } from "./remote-calls.ts";
 import { RemoteEvent } from "./remote-event.ts";
 
-/** A restart may go unnoticed for this maximum plus that of the connection (remote-calls.ts). */
+/** The delay before resubscribing. After a restart, it adds to the connection's reconnect delay. */
 const backoff = { firstMs: 50, maxMs: 400 };
 
 /**
@@ -42,23 +43,23 @@ const backoff = { firstMs: 50, maxMs: 400 };
  */
 const BLOCKED_MS = 10;
 
-/** How long close() waits for the server. Older ones do not answer. */
+/** How long close() waits for the server to confirm. Older servers never do. */
 const LEAVE_MS_MAX = 1000;
 
-/** Of a name that no other member has by chance. */
+/** The number of random bytes in a generated member name, enough to make collisions negligible. */
 const memberNameBytes = 12;
-/** Default number of events that a consumer may hold. */
+/** The default limit on the number of events that a consumer holds. */
 const creditsMax = 1000;
 
 interface Parts {
   readonly calls: RemoteCalls;
   readonly acks: Pick<RemoteAcks, "send">;
   readonly clock: Clock;
-  /** Handlers that take events, in their order. */
+  /** The number of handlers that take events concurrently. */
   readonly handlers: number;
   warn(message: string): void;
   readonly connection?: ConnectionWarnings;
-  /** The subscription is over. */
+  /** Called when the subscription has ended. */
   ended(subscription: RemoteSubscription): void;
 }
 
@@ -69,36 +70,36 @@ export class RemoteSubscription implements EventSource {
   readonly #request: SubscribeRequest;
   readonly #isPrivate: boolean;
   #stream: Stream | undefined;
-  /** The connection of the stream, if that is one to the shard of the topic. */
+  /** The stream's direct connection to the topic's shard, or undefined for the main connection. */
   #owner: Client | undefined;
-  /** Events that have left the buffer, and are not in work yet. */
+  /** The number of events that have left the buffer and whose lease is being checked. */
   #checking = 0;
   #retry: Timer | undefined;
   #retries = 0;
-  /** The server accepted the subscription at least once. */
+  /** Whether the server has accepted the subscription at least once. */
   #wasOpen = false;
-  /** Of a private subscription: where another one continues. */
+  /** The position from which a private subscription resumes after reconnecting. */
   #resumeId = "";
-  /** Shared by the events of the current connection, answered or not. */
+  /** The group state that all events of the current connection share, whether settled or not. */
   #group = { hasEnded: false };
-  /** Monotonic ms, while there is no connection. */
+  /** The monotonic time at which the connection was lost, or undefined while connected. */
   #lostAt: number | undefined;
   readonly #fetched = new PrefetchBuffer<RemoteEvent>();
-  /** The server of this connection lets urgent events overtake others in the buffer. */
+  /** Whether the current server allows buffered events to be handled in priority order. */
   #isByPriority = false;
-  /** Events that were taken and not answered, by delivery id. */
+  /** The events that handlers have taken and not yet settled, keyed by delivery id. */
   readonly #inWork = new Map<string, RemoteEvent>();
-  /** Settled events whose acknowledgement the server may not have yet, by delivery id. */
+  /** The delivery ids whose acknowledgement is still in flight. */
   readonly #unsettled = new Set<string>();
-  /** Events that were revoked while a handler works on them, by delivery id. */
+  /** The ids of revoked deliveries whose handlers are still running. */
   readonly #strays = new Set<string>();
-  /** The credits that were sent to the server; 0: none. */
+  /** The number of credits last sent to the server, or 0 if none were sent. */
   #credits = 0;
   #waiting: (() => void)[] = [];
   #isWaking = false;
-  /** When the first event of this turn of the event loop was taken. */
+  /** The time at which a handler first took an event in the current event loop tick. */
   #takenAt: number | undefined;
-  /** Nothing was read from then on until now. */
+  /** The time since which handlers have blocked the event loop, so that no messages were read. */
   #deafSince: number | undefined;
   readonly #alive: Timer;
   #end: { readonly error?: CronosError } | undefined;
@@ -108,14 +109,14 @@ export class RemoteSubscription implements EventSource {
     this.#parts = parts;
     this.#isPrivate = options.group === undefined;
     this.#request = subscribeRequest(options, parts.handlers);
-    // Also while the server is away.
+    // Keep the process alive even while disconnected.
     this.#alive = parts.clock.keepAlive();
     this.#connect();
   }
 
   async close(): Promise<void> {
     if (this.#end === undefined) {
-      // Events in progress are still ours: the server must know that before the stream ends.
+      // Before the stream ends, the server must learn which events handlers are still working on.
       for (const event of this.#inWork.values()) event.keep();
       if (!this.#isPrivate) this.#left = this.#leave();
       this.#finish({});
@@ -123,7 +124,10 @@ export class RemoteSubscription implements EventSource {
     await this.#left;
   }
 
-  /** Otherwise the server would count an attempt for events that are on their way to a handler. */
+  /**
+   * Leaves the group explicitly. Otherwise the server would count an attempt for events that have
+   * not reached a handler yet.
+   */
   async #leave(): Promise<void> {
     const stream = this.#stream;
     if (stream === undefined) return;
@@ -159,7 +163,7 @@ export class RemoteSubscription implements EventSource {
         const isOurs = await event.isStillOurs();
         this.#checking--;
         if (!isOurs) continue;
-        // It was closed meanwhile, and has given the event back.
+        // The subscription was closed meanwhile, which returned the event to the server.
         if (this.#end !== undefined) continue;
         this.#inWork.set(event.deliveryId, event);
         this.#resumeId = event.resumeId;
@@ -175,7 +179,7 @@ export class RemoteSubscription implements EventSource {
     }
   }
 
-  /** A transaction has settled these, and maybe events of other subscriptions. */
+  /** Marks deliveries that a transaction has settled. Ids of other subscriptions are ignored. */
   answered(deliveryIds: readonly string[]): void {
     for (const deliveryId of deliveryIds) this.#inWork.get(deliveryId)?.answeredElsewhere();
   }
@@ -190,15 +194,16 @@ export class RemoteSubscription implements EventSource {
   }
 
   /**
-   * Reads what came while handlers let nothing else run: events may have been taken back, or be
-   * more urgent. What they did is acknowledged, too, before the next ones do the same.
+   * Yields to the event loop if handlers have blocked it. Unread messages may revoke buffered
+   * events or bring events of higher priority. Yielding also sends pending acknowledgements before
+   * the next handlers block again.
    */
   async #readOn(): Promise<void> {
     const { clock } = this.#parts;
     const since = this.#takenAt;
     if (since === undefined || clock.monotonic() - since < BLOCKED_MS) return;
     this.#deafSince ??= since;
-    // Between two of them there is one for the sockets.
+    // Wait two ticks, because sockets are polled between them.
     for (let turn = 0; turn < 2; turn++) await new Promise<void>((done) => clock.soon(done));
     this.#deafSince = undefined;
   }
@@ -216,12 +221,17 @@ export class RemoteSubscription implements EventSource {
     });
   }
 
-  /** The server may have revoked the buffered events: see take(). */
+  /**
+   * Never returns an event, because buffered events may have been revoked. take() checks for that.
+   */
   takeAfter(): undefined {
     return undefined;
   }
 
-  /** A consumer that holds all it was given and wants more collects events before it answers. */
+  /**
+   * Raises the credits of a consumer that holds all its events and asks for another. Such a
+   * consumer collects events before it acknowledges them, and would otherwise stall.
+   */
   #askForMore(): void {
     const held = this.#inWork.size;
     if (this.#request.max_buffer_size > 0 || held < this.#parts.handlers) return;
@@ -236,14 +246,17 @@ export class RemoteSubscription implements EventSource {
     this.#stream?.write(messageDefinition("SubscribeRequest").serialize(request));
   }
 
-  /** A private subscription would end with its connection, so it does not follow its topic. */
+  /**
+   * Returns the direct connection to the topic's shard, if any. A private subscription stays on the
+   * main connection, because switching would end it.
+   */
   #currentOwner(): Client | undefined {
     return this.#isPrivate ? undefined : this.#parts.calls.ownerOf(this.#request.topic);
   }
 
   /**
-   * The old stream stays open until the new one has replaced it. Otherwise the server could give
-   * events that handlers have just begun to another consumer.
+   * Moves the subscription to the topic's current shard. The old stream stays open until the new
+   * stream has replaced it, or the server could reassign events that handlers have just started.
    */
   #followTopic(old: Stream): void {
     this.#fetched.clear();
@@ -266,8 +279,8 @@ export class RemoteSubscription implements EventSource {
       this.#lostAt = undefined;
       this.#parts.connection?.connected();
       this.#retries = 0;
-      // Events that were given up meanwhile may belong to another consumer: their handlers are
-      // notified.
+      // Leases may have expired while disconnected. Extending them detects that and notifies the
+      // handlers.
       for (const event of this.#inWork.values()) event.keep();
     });
     stream.on("data", (message: Buffer) => {
@@ -280,7 +293,7 @@ export class RemoteSubscription implements EventSource {
       this.#lost(stream, new CronosError("UNAVAILABLE", "Subscribe: the server ended the stream"));
     });
     this.#tell({
-      // Once moved, the group must not be moved again by a reconnection.
+      // `replay` moves the group's position, which must not happen again on reconnecting.
       replay: this.#request.replay && !this.#wasOpen,
       ...(this.#isPrivate && this.#retryMs > 0 ? { resume_id: this.#resumeId } : {}),
       held_delivery_ids: this.#heldIds,
@@ -323,7 +336,7 @@ export class RemoteSubscription implements EventSource {
     for (const event of this.#fetched) {
       if (event.deliveryId !== deliveryId) continue;
       event.takeAway(takenAway);
-      // The server may think that a handler has it, and keep its slot until it is answered.
+      // The server may assume that a handler has the event, and keeps its slot until it is settled.
       if (reason === cancelledReason) event.nack().catch(() => {});
     }
   }
@@ -349,13 +362,15 @@ export class RemoteSubscription implements EventSource {
     return this.#parts.calls.retryMs;
   }
 
-  /** Whether another connection can continue it. */
+  /** Whether the subscription can resume on a new connection. */
   get #isReturning(): boolean {
     if (!this.#isPrivate) return true;
     return this.#retryMs > 0 && (this.#resumeId !== "" || !this.#wasOpen);
   }
 
-  /** A group has its position in the database, and waits for as long as it takes. */
+  /**
+   * Returns whether to stop reconnecting. A group member never stops, as its position is stored.
+   */
   #isLostForGood(): boolean {
     const now = this.#parts.clock.monotonic();
     this.#lostAt ??= now;
@@ -374,7 +389,7 @@ export class RemoteSubscription implements EventSource {
   }
 }
 
-/** The server has refused to extend the lease, and keeps no record of why the delivery ended. */
+/** Explains a refused lease extension. The server keeps no record of why the delivery ended. */
 function lostReason({ isLastAttempt }: RemoteEvent): string {
   const next = isLastAttempt ? "is a dead letter" : "will run again";
   return (
@@ -387,7 +402,7 @@ function newMemberName(): string {
   return Buffer.from(new RealRandom().bytes(memberNameBytes)).toString("hex");
 }
 
-/** The server is unreachable or busy, so a retry may help. */
+/** Returns whether the server is unreachable or busy, so that a retry may help. */
 function isWorthRetrying(error: CronosError): boolean {
   const { cause } = error;
   if (error.kind === "retry") return true;

@@ -9,7 +9,7 @@ import { SeededRandom } from "../ports/seeded-random.ts";
 import { connect } from "./connect.ts";
 import type { RemoteTransaction } from "../engine/library/async-transaction-api.ts";
 
-test("remote transact() does all, in all namespaces, and returns the result", async (t) => {
+test("remote transact() applies all writes in all namespaces, and returns the result", async (t) => {
   const { remote, database } = await serveDatabase(t);
   await database.namespaces.create("shop");
   const left = await remote.transact(async (tx) => {
@@ -30,7 +30,7 @@ test("remote transact() does all, in all namespaces, and returns the result", as
   assert.equal((await database.events.listPending({ topic: "mail" })).items.length, 0);
 });
 
-test("remote transact() throws what the function threw, and nothing is done", async (t) => {
+test("remote transact() rethrows the function's error, and applies no writes", async (t) => {
   const { remote } = await serveDatabase(t);
   const refusal = new Error("Ann has not enough");
   let late: RemoteTransaction | undefined;
@@ -93,7 +93,7 @@ test("remote transact() does the work of an event once", async (t) => {
   assert.equal(String(await remote.keys.get("paid")), "30");
 });
 
-test("remote transact() answers for an event as its handler would", async (t) => {
+test("remote transact() settles an event as its handler would", async (t) => {
   const { remote, clock } = await serveDatabase(t);
   await remote.events.configureTopic("jobs", { retryBackoffMs: 1 });
   const ids = ["failed", "later"];
@@ -116,7 +116,7 @@ test("remote transact() answers for an event as its handler would", async (t) =>
   assert.deepEqual(attempts.toSorted(), ["failed 1", "failed 2", "later 1", "later 1"]);
 });
 
-test("remote transact() fails when something failed that nobody waited for", async (t) => {
+test("remote transact() fails if an operation that was not awaited fails", async (t) => {
   const { remote } = await serveDatabase(t);
   await remote.keys.set("ann", "1e3");
   const half = remote.transact(async (tx) => {
@@ -132,7 +132,7 @@ test("remote transact() fails when something failed that nobody waited for", asy
   await assert.rejects(unread, /Result of keys\.increment\(\)/);
 });
 
-test("remote transact() refuses another one inside, and says what may be in the way", async (t) => {
+test("remote transact() rejects nesting, and its errors name the likely conflict", async (t) => {
   const { remote } = await serveDatabase(t);
   const nested = remote.transact(async () => remote.transact(async () => 1));
   await assert.rejects(nested, /Transactions cannot be nested/);
@@ -146,13 +146,13 @@ test("remote transact() refuses another one inside, and says what may be in the 
   await assert.rejects(own, /run 2 times; either other clients write that often, or its own/);
 });
 
-test("remote transact() is in nobody's way when it is exclusive", async (t) => {
+test("an exclusive remote transact() is not aborted by concurrent writes", async (t) => {
   const { remote } = await serveDatabase(t);
   const others: Promise<bigint>[] = [];
   const run = async (tx: RemoteTransaction): Promise<void> => {
     const before = Number((await tx.keys().get("n")) ?? 0);
     others.push(remote.keys.increment("n"));
-    // Answered after the other one has arrived.
+    // This response arrives after the other request has reached the server.
     for (let count = 0; count < 20; count++) await tx.keys().get("n");
     await tx.keys().set("n", `${before + 10}`);
   };
@@ -162,7 +162,7 @@ test("remote transact() is in nobody's way when it is exclusive", async (t) => {
   assert.equal(String(await remote.keys.get("n")), "12");
 });
 
-test("remote transact() lets any number begin, some at a time, none after close()", async (t) => {
+test("remote transact() queues transactions beyond its limit, and starts none after close()", async (t) => {
   const { remote, database } = await serveDatabase(t);
   const ids = Array.from({ length: 200 }, (_, id) => `k${id}`);
   let open = 0;
@@ -182,7 +182,7 @@ test("remote transact() lets any number begin, some at a time, none after close(
   );
 });
 
-test("remote transact() does all once while connections are cut", async (t) => {
+test("remote transact() applies each transaction once while connections are cut", async (t) => {
   const { address, database } = await serveDatabase(t);
   const relay = await TcpRelay.to(t, address);
   const remote = await connect(relay.address);
@@ -226,7 +226,7 @@ test("a remote transaction is rolled back when its connection is lost", async (t
 });
 
 for (const step of ["begin", "write", "commit"] as const) {
-  test(`remote transact() goes to the next node when one does not lead at ${step}`, async (t) => {
+  test(`remote transact() fails over if its node is not the leader at ${step}`, async (t) => {
     const former = await serveDatabase(t);
     const leader = await serveDatabase(t);
     const db = await connect([former.address, leader.address]);

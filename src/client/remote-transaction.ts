@@ -1,8 +1,7 @@
 /**
- * Transactions over gRPC: a stream that has one at a time, with the library's operations. The
- * retries are in run-transaction.ts.
+ * Runs transactions over a gRPC stream, one at a time. The retry loop is in run-transaction.ts.
  *
- * A stream that ends does not come back, and the server has rolled back what was open on it.
+ * A stream never reconnects. When it ends, the server rolls back its open transaction.
  */
 import type { ClientDuplexStream, ServiceError } from "@grpc/grpc-js";
 import { CronosError } from "../base/errors.ts";
@@ -97,7 +96,7 @@ export class RemoteTransactionStream implements TransactionConnection<CoreTransa
     this.#stream.end();
   }
 
-  /** Resolves with the message of the answer's value. */
+  /** Sends a request. Resolves with the value in the response, or rejects with its error. */
   async #ask(request: Request): Promise<DataValueMessage> {
     const answer = await new Promise<DataValueMessage>((resolve, reject) => {
       if (this.#lost !== undefined) {
@@ -115,7 +114,7 @@ export class RemoteTransactionStream implements TransactionConnection<CoreTransa
     throw error;
   }
 
-  /** What is open there will not be committed. */
+  /** Abandons a server that is no longer the leader. The open transaction will not be committed. */
   #leave(error: CronosError): void {
     this.#end(error);
     this.#calls.leave(this.#stream);
@@ -130,7 +129,7 @@ export class RemoteTransactionStream implements TransactionConnection<CoreTransa
   }
 }
 
-/** DataRequest of the proto file. */
+/** The DataRequest message of the proto file. */
 interface Request {
   readonly operation: string;
   readonly namespace: string;
@@ -143,7 +142,7 @@ function requestOf(operation: string, args: readonly DataValue[] = [], namespace
   return { operation, namespace, arguments: args.map(encodeData) };
 }
 
-/** `answered` collects the deliveries that the transaction settles. */
+/** Builds a transaction's operations on `ask`. Settled delivery ids are appended to `answered`. */
 function dataOver(ask: Ask, answered: string[], now: number): TransactionData {
   const calls = {
     call: async <Answer>(_service: string, _name: string, request: object = {}) => {
@@ -186,7 +185,7 @@ function eventsOver(
   };
   return {
     publish: async (event, options = {}) => {
-      // Any time will do here: times in seconds are detected by the server, which has the clock.
+      // Pass a dummy current time. The server, which has the clock, detects times given in seconds.
       const refusal = refusalOf(event, 1);
       if (refusal !== undefined) throw refusal;
       const { topic, id, at, priority } = event;

@@ -1,4 +1,4 @@
-/** A stream of answers that is opened again when the server is lost, if calls are retried. */
+/** Wraps a response stream so that it reopens after a lost connection, if retries are enabled. */
 import { isCronosError } from "../base/errors.ts";
 import { errorOfFailure } from "../protocols/grpc/messages/grpc-status.ts";
 import type { RemoteCalls } from "./remote-calls.ts";
@@ -17,7 +17,10 @@ interface Resumption<Item> {
   readonly onEnd?: () => void;
 }
 
-/** Without a `first` call, the first next() opens one. return() ends a next() that waits. */
+/**
+ * Returns an iterator over the decoded responses. If `first` is omitted, the first next() opens the
+ * call. return() also ends a pending next().
+ */
 export function resumedStream<Item>(resumption: Resumption<Item>, first?: StreamCall) {
   const { retries, open, decode, canResume, onEnd } = resumption;
   let call = first;

@@ -6,7 +6,7 @@ import { dataOperations } from "../protocols/grpc/services/data-operations.ts";
 import { isReading, Retries } from "./retries.ts";
 import type { ServerChannel } from "./server-channel.ts";
 
-test("isReading() knows which operations on data only read", () => {
+test("isReading() identifies the read-only data operations", () => {
   for (const [operation, { operation: row }] of dataOperations) {
     const isKnown = isReading("Call", { operation });
     // A wait for a result is repeated by remote-result.ts, with the time that is left.
@@ -30,7 +30,7 @@ for (const [service, name, expected] of calls) {
   });
 }
 
-test("Retries counts the time that the first try has waited for a connection", async () => {
+test("Retries counts the time that the first attempt waited for a connection", async () => {
   const clock = new SimulatedClock();
   const channel = { moved: async () => {} } as ServerChannel;
   const retries = new Retries({ channel, clock, retryMs: 30_000 });

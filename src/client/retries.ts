@@ -1,7 +1,7 @@
 /**
- * Which calls are made again when the server is lost, and how long. A call that was certainly not
- * run may be made again in any case, one whose outcome is unknown only if it is repeatable: running
- * it twice does what running it once does.
+ * Decides which calls are retried after a lost connection, and for how long. A call that certainly
+ * did not run can always be retried. A call whose outcome is unknown is retried only if it is
+ * idempotent.
  */
 import { status } from "@grpc/grpc-js";
 import { isError } from "../base/any-realm.ts";
@@ -12,31 +12,36 @@ import type { Clock } from "../ports/clock.ts";
 import { operationOfRpc } from "../protocols/grpc/messages/rpc-operations.ts";
 import type { ServerChannel } from "./server-channel.ts";
 
-/** Whether the call only reads. A watch does not count: it begins anew with each call. */
+/**
+ * Returns whether the call only reads. Watches are excluded, because a retry could miss changes.
+ */
 export function isReading(rpc: string, request: object): boolean {
   const { writes, rule } = operationOfRpc(rpc, request);
   return !writes([]) && rule?.categories.includes("blocking") !== true;
 }
 
-/** Whether the reason is the server, and not the call: another server, or a later call, may do. */
+/**
+ * Returns whether the server was unavailable, so that a later call or another server may succeed.
+ */
 export function isServerLost({ code, cause }: CronosError): boolean {
   if (code === "UNAVAILABLE") return true;
   return isError(cause) && "code" in cause && cause.code === status.UNAVAILABLE;
 }
 
-/** The server lost what it needs for a write before it began: errors.md says so of each. */
+/** The error codes which guarantee that a write was not started, as errors.md documents. */
 const refusals: ReadonlySet<ErrorCode> = new Set(["READ_ONLY", "FENCED", "CLOSED", "LOCKED"]);
 
 /**
- * Whether the server has done nothing of the call. Operations on data are one transaction; others
- * may have several, of which the last one was refused.
+ * Returns whether the error proves that the call had no effect. That requires a data operation,
+ * which is a single transaction. Other calls may have committed some transactions before one was
+ * rejected.
  */
 export function isRefusal(error: CronosError, rpc: string, request: object): boolean {
   const isSaid = wasNotRun(error) || refusals.has(error.code);
   return isSaid && rpc === "Call" && !String(fieldOf(request, "operation")).startsWith("events.");
 }
 
-/** Whether a server that answered with this error may not lead any more. */
+/** Returns whether the error suggests that the server is no longer the leader. */
 export function isNotLeading({ code }: CronosError): boolean {
   return code === "UNAVAILABLE" || code === "FENCED";
 }
@@ -44,11 +49,11 @@ export function isNotLeading({ code }: CronosError): boolean {
 export interface RetriesOptions {
   readonly channel: ServerChannel;
   readonly clock: Clock;
-  /** How long after the first failure a call is still made again. */
+  /** How long after its first failure a call is still retried. */
   readonly retryMs: number;
 }
 
-/** Those of one call. */
+/** The retry state of one call. */
 export class Retries {
   readonly #options: RetriesOptions;
   #failedAt: number | undefined;
@@ -58,8 +63,9 @@ export class Retries {
   }
 
   /**
-   * Waits until the call may be made again; false: it has failed with this error for good.
-   * `unsentSince`: the try has waited for a connection since then, monotonic ms, which counts too.
+   * Waits until the call may be retried, or returns false if the error is final. `unsentSince` is
+   * the monotonic time since which the call has waited for a connection; that wait counts against
+   * `retryMs`.
    */
   async again(error: CronosError, unsentSince?: number): Promise<boolean> {
     const { channel, clock, retryMs } = this.#options;
@@ -73,7 +79,7 @@ export class Retries {
     return true;
   }
 
-  /** The server has answered: a later failure is another one. */
+  /** Records that the server has responded, so that a later failure starts a new retry period. */
   answered(): void {
     this.#failedAt = undefined;
   }

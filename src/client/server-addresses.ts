@@ -1,7 +1,9 @@
-/** The addresses that connect() is given: of one server, or of all nodes of a cluster. */
+/** Parses the addresses passed to connect(), which name one server or all nodes of a cluster. */
 import { CronosError } from "../base/errors.ts";
 
-/** "host:port" or "[::1]:port", and what gRPC has schemes for; URLs are none. */
+/**
+ * An address is "host:port", "[::1]:port" or a gRPC target with a scheme. URLs are not accepted.
+ */
 const hostAndPort = /^(?:[^\s/:,]+|\[[^\s/\]]+\]):\d{1,5}$/;
 const ofScheme = /^(?:dns|ipv[46]|unix|unix-abstract):\S+$/;
 
@@ -9,7 +11,10 @@ function isAddress(text: unknown): text is string {
   return typeof text === "string" && (hostAndPort.test(text) || ofScheme.test(text));
 }
 
-/** Each once, in their order. Throws INVALID_ARGUMENT, naming what is no address. */
+/**
+ * Returns the addresses in order, without duplicates. Throws INVALID_ARGUMENT for an invalid
+ * address.
+ */
 export function serverAddresses(given: unknown): readonly string[] {
   const parts: readonly unknown[] = Array.isArray(given) ? given : partsOf(given);
   const wrong = parts.findIndex((part) => !isAddress(part));
@@ -19,7 +24,9 @@ export function serverAddresses(given: unknown): readonly string[] {
   throw new CronosError("INVALID_ARGUMENT", text, { details: { address } });
 }
 
-/** The schemes of gRPC have commas of their own. */
+/**
+ * Splits a comma-separated list. A gRPC target with a scheme may contain commas, and is not split.
+ */
 function partsOf(given: unknown): readonly unknown[] {
   if (typeof given !== "string" || ofScheme.test(given)) return [given];
   return given.split(",").map((part) => part.trim());

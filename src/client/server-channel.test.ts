@@ -6,7 +6,7 @@ import { SeededRandom } from "../ports/seeded-random.ts";
 import { SimulatedClock } from "../ports/simulated-clock.ts";
 import { ServerChannel } from "./server-channel.ts";
 
-/** A channel whose clients are in `state`, and what it did when. */
+/** Creates a channel whose clients are in `state`, and records its actions with their times. */
 function channelTo(addresses: readonly string[], state: connectivityState) {
   const clock = new SimulatedClock();
   const opened: { readonly address: string; readonly at: number }[] = [];
@@ -20,11 +20,11 @@ function channelTo(addresses: readonly string[], state: connectivityState) {
   return { channel: new ServerChannel({ addresses, open, clock, random }), clock, opened, closed };
 }
 
-test("ServerChannel tries each address at once, then ever more rarely", async () => {
+test("ServerChannel tries each address immediately, then backs off", async () => {
   const addresses = ["a:1", "b:1", "c:1"];
   const { channel, clock, opened } = channelTo(addresses, connectivityState.READY);
   const start = clock.monotonic();
-  // As many callers as there may be: all of them are told at the same time.
+  // All waiting callers resume at the same time, however many there are.
   while (clock.monotonic() < start + 60_000) {
     const { client } = channel;
     for (let caller = 0; caller < 10; caller++) channel.answered(client, status.UNAVAILABLE);
@@ -40,14 +40,14 @@ test("ServerChannel tries each address at once, then ever more rarely", async ()
   assert.ok(new Set(pauses).size > 10, "The pauses are random");
 });
 
-test("ServerChannel stays with the server that works, whatever came before", async () => {
+test("ServerChannel stays with a working server despite earlier failures", async () => {
   const { channel, clock, opened, closed } = channelTo(["a:1", "b:1"], connectivityState.READY);
   const first = channel.client;
   channel.answered(first, status.UNAVAILABLE);
   await clock.advance(1);
   assert.deepEqual([channel.address, closed], ["b:1", ["a:1"]]);
   channel.answered(channel.client, status.OK);
-  // Late news of the first one, and a request that is wrong.
+  // Neither a late failure of the first server nor an invalid request causes a failover.
   channel.answered(first, status.UNAVAILABLE);
   channel.answered(channel.client, status.INVALID_ARGUMENT);
   await clock.advance(10_000);

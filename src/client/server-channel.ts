@@ -1,13 +1,13 @@
 /**
- * The connection to a server that has several addresses, such as the nodes of a cluster. One is
- * used until it fails, then the next one:
+ * Manages the connection to a server that may have several addresses, such as the nodes of a
+ * cluster. An address is used until it fails, and then the next address is tried:
  *
- *   used ──(connection lost, refused or not made in time, or the server says UNAVAILABLE)──▶ next
- *     ▲                                                                                       │
- *     └──────────── at once for each address, then after a growing random pause ◀─────────────┘
+ *   used ──(connection lost, refused or timed out, or the server returns UNAVAILABLE)──▶ next
+ *     ▲                                                                                   │
+ *     └──────── immediately for each address, then after a growing random pause ◀─────────┘
  *
- * Calls that are in progress over an earlier connection are not disturbed. With one address gRPC
- * connects again by itself, so the client is replaced only if its connection is not made in time.
+ * Calls in progress on an earlier connection continue. With one address, gRPC reconnects by itself,
+ * so the client is replaced only if connecting times out.
  */
 import { connectivityState, status } from "@grpc/grpc-js";
 import type { Client } from "@grpc/grpc-js";
@@ -18,10 +18,12 @@ import type { Clock } from "../ports/clock.ts";
 import type { Random } from "../ports/random.ts";
 import { sleep } from "../ports/sleep.ts";
 
-/** How long a connection may take; twice as long after each round of all addresses. */
+/** The bounds of the connection timeout, which doubles after each round through all addresses. */
 const CONNECT_MS_MIN = 2_000;
 const CONNECT_MS_MAX = 16_000;
-/** With no other server to try, giving up early would only fail the calls to a slow one. */
+/**
+ * The connection timeout with a single address, where giving up early would only fail the calls.
+ */
 const CONNECT_MS_OF_ONE = 10_000;
 
 /** The upper bound of the random pause before the next address, once all have failed. */
@@ -29,7 +31,7 @@ const BACKOFF = { firstMs: 100, maxMs: 1_000 };
 
 export interface ServerChannelOptions {
   readonly addresses: readonly string[];
-  /** A client for an address, which connects when it is used. */
+  /** Creates a client for an address. The client connects on first use. */
   readonly open: (address: string) => Client;
   readonly clock: Clock;
   readonly random: Random;
@@ -37,15 +39,15 @@ export interface ServerChannelOptions {
 
 export class ServerChannel {
   readonly #options: ServerChannelOptions;
-  /** The number of the address that is used. */
+  /** The index of the current address. */
   #at = 0;
   #client: Client;
-  /** How often in a row a server failed. */
+  /** The number of consecutive server failures. */
   #failures = 0;
   #moving: Promise<void> | undefined;
-  /** What waits for its connection, for a limited time. */
+  /** The client whose connection timeout is running. */
   #connecting: Client | undefined;
-  /** The time for the connection of the current client is over. */
+  /** Whether the current client's connection attempt has timed out. */
   #isOverdue = false;
   #isClosed = false;
 
@@ -58,7 +60,7 @@ export class ServerChannel {
     return this.#options.addresses;
   }
 
-  /** The one that is used now. */
+  /** The address that is currently used. */
   get address(): string {
     return must(this.#options.addresses[this.#at]);
   }
@@ -67,37 +69,42 @@ export class ServerChannel {
     return this.#isClosed;
   }
 
-  /** As `client`, but not for a call. */
+  /**
+   * The current client, for inspection only. Unlike `client`, this starts no timeout and never
+   * throws.
+   */
   get current(): Client {
     return this.#client;
   }
 
-  /** For the next call. Throws CLOSED after close(). */
+  /** The client for the next call. Throws CLOSED after close(). */
   get client(): Client {
     if (this.#isClosed) throw new CronosError("CLOSED", `Connection to ${this.address} is closed`);
     this.#limitConnecting();
     return this.#client;
   }
 
-  /** A call has ended, or begun to be answered, with this status. */
+  /**
+   * Records a call's status. UNAVAILABLE triggers a failover, and a response resets the backoff.
+   */
   answered(client: Client, code: status): void {
     if (client !== this.#client || code === status.CANCELLED) return;
     if (code === status.UNAVAILABLE) this.leave(client);
     else this.#failures = 0;
   }
 
-  /** The server cannot do its work: the next one is tried, if it is still this one's turn. */
+  /** Fails over to the next address, unless `client` has already been replaced. */
   leave(client: Client): void {
     if (client !== this.#client || this.#isClosed) return;
     this.#moving ??= this.#move().finally(() => (this.#moving = undefined));
   }
 
-  /** Resolves when a server may be tried: at once, or after a pause. */
+  /** Resolves when the failover in progress, if any, has finished. */
   async moved(): Promise<void> {
     await this.#moving;
   }
 
-  /** Resolves with nothing when there is a connection, or else at `deadline` with the reason. */
+  /** Resolves with undefined once connected, or with the last error at `deadline`. */
   async ready(deadline: number): Promise<Error | undefined> {
     const { clock } = this.#options;
     for (;;) {
@@ -133,13 +140,14 @@ export class ServerChannel {
     if (this.#isClosed || (addresses.length === 1 && !isStalled)) return;
     this.#at = (this.#at + 1) % addresses.length;
     this.#client = open(this.address);
-    // Its calls in progress go on; those that wait for a connection fail, as not sent.
+    // Calls in progress on the old client continue. Calls that await its connection fail as unsent.
     left.close();
   }
 
   /**
-   * A machine that is gone refuses nothing, and the kernel accepts connections for a frozen server.
-   * gRPC has no timeout for the handshake, so without this, calls would wait for ever.
+   * Starts the connection timeout. A machine that is down does not refuse connections, and the
+   * kernel accepts them for a frozen server. gRPC has no handshake timeout, so calls would
+   * otherwise wait forever.
    */
   #limitConnecting(): void {
     const client = this.#client;
@@ -162,7 +170,7 @@ function isReady(client: Client, deadline: number): Promise<Error | undefined> {
   return new Promise((resolve) => client.waitForReady(deadline, resolve));
 }
 
-/** As isReady(), but an address that refuses is not waited for. */
+/** Waits for a connection like isReady(), but gives up as soon as an attempt fails. */
 function connects(client: Client, deadline: number): Promise<Error | undefined> {
   const channel = client.getChannel();
   return new Promise((resolve) => {

@@ -96,7 +96,7 @@ const refused: readonly (readonly [string, Served | undefined, ConnectOptions["t
   ["other ones", { ...own, ca }, { ca, ...stranger.issue() }, /tls\.cert is not signed by /],
 ];
 for (const [name, served, tls = false, message] of refused) {
-  test(`connect() says why it does not reach a server with ${name}`, async (t) => {
+  test(`connect() explains why it cannot reach a server with ${name}`, async (t) => {
     const connecting = failedConnect(t, await serve(t, served), tls);
     await assert.rejects(connecting, { code: "UNAVAILABLE", message });
   });

@@ -1,4 +1,4 @@
-/** TLS of connect(): how server and client prove their identity. */
+/** Converts the TLS options of connect() to gRPC credentials, and explains failed handshakes. */
 import { isIP } from "node:net";
 import { checkServerIdentity, createSecureContext } from "node:tls";
 import { credentials } from "@grpc/grpc-js";
@@ -17,21 +17,24 @@ const connectTls = fields<ConnectTls>({
   servername: optional(someText),
 });
 
-/** true: TLS with the defaults. */
+/** Validates the `tls` option of connect(). `true` enables TLS with the defaults. */
 export const tlsOption: Shape = {
   ...connectTls,
   expected: `true or ${connectTls.expected}`,
   accepts: (given) => typeof given === "boolean" || connectTls.accepts(given),
 };
 
-/** How a channel speaks TLS, if it does. */
+/** The transport security of a channel. */
 interface ChannelTls {
   readonly credentials: ChannelCredentials;
-  /** The name that the server is given, if not that of the address. */
+  /** The server name (SNI) to send, if it differs from the host in the address. */
   readonly servername?: string | undefined;
 }
 
-/** Throws INVALID_ARGUMENT for what is no certificate or key. */
+/**
+ * Returns the credentials for an address. Throws INVALID_ARGUMENT for an invalid certificate or
+ * key.
+ */
 export function channelTls(address: string, tls: boolean | ConnectTls): ChannelTls {
   if (tls === false) return { credentials: credentials.createInsecure() };
   const { servername } = tls === true ? {} : tls;
@@ -40,14 +43,14 @@ export function channelTls(address: string, tls: boolean | ConnectTls): ChannelT
   if (isIP(host) === 0) {
     return { credentials: credentials.createFromSecureContext(context), servername };
   }
-  // An IP address may not be sent as the name, but the certificate must be for it all the same.
+  // SNI does not allow IP addresses, but the certificate must still be checked against the address.
   const identity: typeof checkServerIdentity = (_name, cert) => checkServerIdentity(host, cert);
   const options = { checkServerIdentity: identity };
   const own = credentials.createFromSecureContext(context, options);
   return { credentials: own, servername: "localhost" };
 }
 
-/** Of "host:port", "[::1]:port", "ipv4:host:port". */
+/** Returns the host in "host:port", "[::1]:port" or "ipv4:host:port". */
 function hostOf(address: string): string {
   const plain = address.replace(/^(?:dns|ipv[46]):\/*/, "");
   return plain.replace(/:\d+$/, "").replace(/^\[(.*)\]$/, "$1");
@@ -57,7 +60,7 @@ function secureContext(tls: true | ConnectTls): SecureContext {
   const { ca, cert, key } = tls === true ? {} : tls;
   const given = Object.entries({ ca, cert, key }).filter(([, part]) => part !== undefined);
   const parts = Object.fromEntries(given.map(([name, part]) => [name, Buffer.from(part ?? "")]));
-  // The library would silently ignore a path.
+  // Require PEM content, because Node would silently ignore a file path.
   const other = Object.keys(parts).find((name) => parts[name]?.includes("-----BEGIN ") !== true);
   if (other !== undefined) throw invalid(`${other} must be PEM, the content of a file`);
   if ((cert === undefined) !== (key === undefined)) throw invalid("it needs both cert and key");
@@ -70,7 +73,7 @@ function secureContext(tls: true | ConnectTls): SecureContext {
 
 const needsCertificate = "the server requires a certificate (--tls-ca): pass tls.cert and tls.key";
 
-/** Errors of the library when the TLS handshake failed, and their meaning. */
+/** Patterns for the errors of a failed TLS handshake, each with its explanation. */
 const faults: readonly (readonly [RegExp, string])[] = [
   [/has expired/, "the server's certificate has expired"],
   [/not yet valid/, "the server's certificate is not valid yet"],
@@ -83,10 +86,12 @@ const faults: readonly (readonly [RegExp, string])[] = [
   [/alert (?:certificate required|bad certificate|handshake failure|unknown ca)/, needsCertificate],
 ];
 
-/** Also seen when a write meets the end of the connection before the alert is read. */
+/**
+ * Matches a closed connection, which hides the TLS alert if a write fails before the alert is read.
+ */
 const ended = /Failed to connect|ECONNRESET|EPIPE|socket disconnected/;
 
-/** Why a connection with TLS was not made, if TLS is the reason. */
+/** Explains a failed TLS connection, or returns undefined if the failure is unrelated to TLS. */
 export function tlsFault(details: string, tls: true | ConnectTls): string | undefined {
   const known = faults.find(([pattern]) => pattern.test(details))?.[1];
   if (known !== undefined || !ended.test(details)) return known;

@@ -1,6 +1,6 @@
 /**
- * The client's side of a trace. The application's instrumentation of gRPC does not reach the copy
- * of the library that is bundled here.
+ * Creates client spans and propagates the trace context. The application's own gRPC instrumentation
+ * cannot do that, because this package bundles its copy of the library.
  */
 import { SpanKind, trace } from "@opentelemetry/api";
 import type { Metadata } from "@grpc/grpc-js";
@@ -15,14 +15,16 @@ export interface Rpc {
   readonly name: string;
 }
 
-/** Runs a call in a span, if it is part of a trace: those of the client itself are not. */
+/**
+ * Runs a call in a client span if a trace is active. The client's background calls are not traced.
+ */
 export function inCallSpan<T>(rpc: Rpc, call: () => Promise<T>): Promise<T> {
   if (!isTracing() || trace.getActiveSpan() === undefined) return call();
   const name = `${fullServiceName(rpc.service)}/${rpc.name}`;
   return inSpan(name, { kind: SpanKind.CLIENT, attributes: rpcAttributes(name) }, call);
 }
 
-/** The metadata with the context of the active span. */
+/** Returns the metadata plus the context of the active span, if there is one. */
 export function withTrace(metadata: Metadata): Metadata {
   const fields = activeTrace();
   if (fields === undefined) return metadata;

@@ -1,6 +1,7 @@
 /**
- * One request and one answer, straight on the channel. The library's client would add an event
- * emitter, interceptors and a stack trace to each call, which cost more than the call in envelopes.
+ * Makes a unary call directly on the channel. The gRPC library's client would add an event emitter,
+ * interceptors and a stack trace to each call, which together cost more than an enveloped call
+ * itself.
  */
 import { status } from "@grpc/grpc-js";
 import type { Metadata, StatusObject } from "@grpc/grpc-js";
@@ -10,13 +11,13 @@ import type { EnvelopeChannel } from "./envelope-channel.ts";
 
 export interface UnaryRequest {
   readonly method: Method;
-  /** A Buffer is encoded already. */
+  /** The request message, or a Buffer if it is already encoded. */
   readonly request: object;
   readonly metadata: Metadata;
   readonly signal: AbortSignal | undefined;
 }
 
-/** How one try of a call ended. */
+/** The result of one attempt at a call. */
 export type Outcome =
   | { readonly answer: object }
   | { readonly failure: StatusObject; readonly wasSent: boolean };
@@ -35,7 +36,7 @@ export function callOnce(channel: EnvelopeChannel, asked: UnaryRequest): Promise
       onReceiveStatus: (ended) => {
         signal?.removeEventListener("abort", abort);
         if (ended.code === status.OK) return resolve(decoded(method, answer, ended));
-        // Until a call is sent, its peer is the address that was asked for.
+        // Until a call is sent, gRPC reports the channel's target as the peer.
         return resolve({ failure: ended, wasSent: call.getPeer() !== channel.getTarget() });
       },
     });

@@ -1,6 +1,6 @@
 /**
- * zmap.watch() over the network. A client that retries calls reads the value first and sends it
- * along, so that the next server can tell whether it has changed during a failover.
+ * Implements zmap.watch() over gRPC. If retries are enabled, the client first reads the value and
+ * sends it with the watch, so that a change during a failover is detected.
  */
 import { isDeepStrictEqual } from "node:util";
 import { isCronosError } from "../base/errors.ts";
@@ -30,7 +30,7 @@ export async function watchMap(
   }
 }
 
-/** A user may be allowed to watch a key, but not to read it. */
+/** Ignores PERMISSION_DENIED, because a user may be allowed to watch a key but not to read it. */
 function unlessDenied(error: unknown): undefined {
   if (!isCronosError(error, "PERMISSION_DENIED")) throw error;
   return undefined;

@@ -5,7 +5,7 @@ import { defineJob } from "./define-job.ts";
 
 const job = defineJob<number>("t");
 
-test("add() names what is wrong with its options", async (t) => {
+test("add() names the invalid option in its error", async (t) => {
   const db = await openLibrary(t);
   const cases = [
     [{ delay: 5 }, /options.delay 5/],

@@ -17,12 +17,14 @@ import type { Awaitable, JobStore, Writer } from "./job-store.ts";
 import { allOf, andThen } from "./job-store.ts";
 import { checkJson, toJson } from "./json-values.ts";
 
-/** Of a join: the id of its batch. */
+/**
+ * The tag that holds the batch id on a join, which is the job that runs after a batch's children.
+ */
 export const BATCH_TAG = "cronos.batch";
 
 const ID_BYTES = 12;
 const random = new RealRandom();
-/** One call for many ids: asking the system for each would cost more than publishing the job. */
+/** Random bytes for many ids. A system call for each id would cost more than publishing the job. */
 const pool = { bytes: Buffer.alloc(0), used: 0 };
 
 interface Publisher extends Pick<Writer, "isSync"> {

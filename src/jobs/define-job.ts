@@ -1,4 +1,4 @@
-/** Job types: what producers and workers share. */
+/** Implements defineJob(), which declares a job type that producers and workers share. */
 import { invalidArgument } from "../base/invalid-argument.ts";
 import { checkShape, fields, optional, someText } from "../engine/common/shape.ts";
 import type { Job, JobOptions } from "../engine/library/jobs-api.ts";

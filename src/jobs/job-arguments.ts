@@ -1,4 +1,4 @@
-/** The shapes of the arguments of jobs and workflows. */
+/** Validators for the arguments of the job and workflow APIs. */
 import { types } from "node:util";
 import type { Shape } from "../engine/common/shape.ts";
 import {
@@ -31,7 +31,7 @@ export const workflowShape = definedBy("defineWorkflow()", "run");
 
 export const schemaShape = optional({
   expected: "a Standard Schema, such as one of Zod",
-  // The schemas of ArkType are functions.
+  // A schema is not always a plain object: ArkType's schemas are functions.
   accepts: (given) => func.accepts(fieldOf(Reflect.get(Object(given), "~standard"), "validate")),
 });
 

@@ -5,7 +5,7 @@ import { defineJob } from "./define-job.ts";
 
 const job = defineJob<number, number>("t", { retry: { attempts: 1 } });
 
-test("workMany() fills its calls, waits for the rest, and fails jobs one by one", async (t) => {
+test("workMany() passes full batches, delays a partial batch, and fails jobs individually", async (t) => {
   const db = await openLibrary(t);
   const sizes: number[] = [];
   db.jobs.workMany(job, { size: 4, waitMs: 1000, ...quietly }, (jobs) => {

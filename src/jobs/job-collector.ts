@@ -1,4 +1,4 @@
-/** Collects the jobs of concurrent handlers into calls of one handler, for workMany(). */
+/** Groups concurrently delivered jobs into batches for the handler of workMany(). */
 import { isError } from "../base/any-realm.ts";
 import { PermanentError } from "../base/permanent-error.ts";
 import type { DatabaseClock } from "../engine/library/database-api.ts";
@@ -29,10 +29,11 @@ export class JobCollector<Item extends { readonly run: { readonly signal: AbortS
     this.#options = options;
   }
 
-  /** Resolves with the item's result. */
+  /** Adds an item to the next batch, and resolves with the item's result. */
   add(item: Item): Promise<unknown> {
     return new Promise((resolve, reject) => {
-      // A timer for each job: a simulated clock advances only when all handlers wait for it.
+      // Each job has its own timer, because a simulated clock advances only when all handlers wait
+      // on it.
       const timer = this.#options.clock.after(this.#options.waitMs, () => {
         waiting.isDue = true;
         this.#startCalls();
@@ -43,7 +44,7 @@ export class JobCollector<Item extends { readonly run: { readonly signal: AbortS
     });
   }
 
-  /** No further jobs will come, so none waits for them. */
+  /** Stops waiting for batches to fill, because no more jobs will arrive. */
   close(): void {
     this.#isClosing = true;
     this.#startCalls();

@@ -1,7 +1,9 @@
-/** Why a job or a workflow run has no result. `cause` has the worker's stack trace. */
+/** The error of a failed or cancelled job or workflow run. `cause` has the worker's stack trace. */
 export class JobError extends Error {
   override name = "JobError";
-  /** A cancelled job leaves no trace, so an unknown or expired one counts as cancelled, too. */
+  /**
+   * How the job ended. Cancelling leaves no record, so unknown and expired jobs count as cancelled.
+   */
   readonly state: "failed" | "cancelled";
 
   constructor(state: JobError["state"], message: string, workerStack?: string) {

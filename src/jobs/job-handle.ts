@@ -1,4 +1,4 @@
-/** The producer's side of a job. Everything is read from the database when it is requested. */
+/** The handle through which a producer awaits or cancels a job. Every call reads the database. */
 import { checkShape } from "../engine/common/shape.ts";
 import type { Handle, Json } from "../engine/library/jobs-api.ts";
 import { isUnfinished } from "../models/events/changes/event-state.ts";

@@ -7,7 +7,7 @@ import { defineJob } from "./define-job.ts";
 import { JobRun } from "./job-run.ts";
 import type { JobStore } from "./job-store.ts";
 
-test("children() yields all pages, and nothing for a job that is no join", async (t) => {
+test("children() yields all pages, and nothing for a job that is not a join", async (t) => {
   const db = await openLibrary(t);
   const part = defineJob<number, number>("part");
   const total = defineJob<void, unknown[]>("total");

@@ -1,4 +1,6 @@
-/** What a handler gets beside its data. One is created for each job, so its members are lazy. */
+/**
+ * The `run` argument of a job handler. Its members are lazy, because every job creates an instance.
+ */
 import { isCronosError } from "../base/errors.ts";
 import type { EventDelivery } from "../engine/events/events-api.ts";
 import type { Page } from "../engine/events/page.ts";
@@ -29,7 +31,10 @@ export class JobRun implements Run {
     this.#policy = policy;
   }
 
-  /** The event may have been delivered before the worker had declared its policy. */
+  /**
+   * Whether no retry follows a failure. This is computed from the policy, because the event may
+   * have been delivered before the worker stored the policy.
+   */
   get isLastAttempt(): boolean {
     const own = parseRetry(this.event.meta[RETRY_TAG]);
     const attempts = own?.attempts ?? this.#policy.retry?.attempts;
@@ -53,7 +58,7 @@ export class JobRun implements Run {
     try {
       await this.#store.data().events.reportProgress(this.event.deliveryId, json);
     } catch (error) {
-      // The work is worth more than a report about it.
+      // A failed progress report should not fail the job.
       if (!isCronosError(error) || error.code === "PERMISSION_DENIED") throw error;
     }
   }

@@ -1,4 +1,4 @@
-/** What jobs and workflows use of a database, within one namespace. */
+/** The subset of a database that jobs and workflows use, within one namespace. */
 import type { BucketApi, BucketScope } from "../engine/documents/library/bucket-api.ts";
 import type { EventsScope } from "../engine/events/events-scope-api.ts";
 import type {
@@ -12,16 +12,21 @@ export type Awaitable<T> = T | Promise<T>;
 
 export interface JobStore {
   readonly clock: DatabaseClock;
-  /** Requested for each call: the database reports when it may not be used. */
+  /**
+   * Returns the events and buckets. Call it for each use: it throws when the database may not be
+   * used.
+   */
   data(): Pick<Namespace, "events" | "bucket">;
   transact<T>(run: (writer: Writer, tx: RemoteTransaction) => Promise<T>): Promise<T>;
-  /** A transaction of the cheapest kind that the database has. */
+  /** Runs a transaction of the cheapest kind that the database supports. */
   write<T>(run: (writer: Writer) => Awaitable<T>): Promise<T>;
-  /** Called when the database begins to close. */
+  /** The callbacks to run when the database begins to close. */
   readonly onClosing: Set<() => void>;
 }
 
-/** A transaction of either kind. Code that serves both chains its calls with andThen(). */
+/**
+ * A synchronous or asynchronous transaction. Code that supports both chains calls with andThen().
+ */
 export interface Writer {
   readonly now: number;
   readonly isSync: boolean;
@@ -29,7 +34,7 @@ export interface Writer {
   bucket<T extends object>(name: string): BucketScope<T> | Omit<BucketApi<T>, "watch">;
 }
 
-/** Continues at once unless the value is a promise. */
+/** Calls `next` with the value: synchronously, or after it resolves if it is a promise. */
 export function andThen<T, U>(value: Awaitable<T>, next: (value: T) => Awaitable<U>): Awaitable<U> {
   return isThenable(value) ? (value as Promise<T>).then(next) : next(value);
 }

@@ -1,4 +1,4 @@
-/** `db.jobs`: a job is an event with a JSON payload, and its topic is its type. */
+/** Implements `db.jobs`. A job is an event with a JSON payload, and its topic is its type. */
 import { checkShape, func, object } from "../engine/common/shape.ts";
 import { checkId, unknownBatch } from "../engine/events/batch-queries.ts";
 import { checkDelay } from "../engine/events/check-delay.ts";
@@ -16,7 +16,7 @@ import { parseInput, payloadText, resultToJson } from "./json-values.ts";
 import type { WorkerPlan } from "./prepared-worker.ts";
 import { preparedWorker } from "./prepared-worker.ts";
 
-/** The limit of events.work(). */
+/** The maximum concurrency that events.work() allows. */
 const JOBS_IN_PROGRESS_MAX = 10_000;
 
 export function jobsApi(store: JobStore): JobsApi {
@@ -77,7 +77,8 @@ function planOf<In>(
   const encode = (result: unknown) => resultToJson(resultField, result);
   return {
     options: { ...work.options, topic, storeResults: true },
-    // Stored with the topic, the policy also covers schedules and producers in other languages.
+    // The policy is stored with the topic, so it also covers schedules and producers in other
+    // languages.
     prepare: async () => {
       if (retry === undefined && deadLetterTopic === undefined) return;
       await store.data().events.setFailurePolicy(topic, { retry, deadLetterTopic });

@@ -1,4 +1,4 @@
-/** The data, results and signals of jobs and workflows are stored as JSON. */
+/** Encodes, decodes and validates the JSON data, results and signals of jobs and workflows. */
 import { types } from "node:util";
 import { CronosError, toCronosError } from "../base/errors.ts";
 import { invalidArgument } from "../base/invalid-argument.ts";
@@ -13,7 +13,10 @@ import { andThen } from "./job-store.ts";
 
 const ISSUES_SHOWN = 5;
 
-/** Undefined stays undefined. Throws INVALID_ARGUMENT and TOO_LARGE. */
+/**
+ * Encodes a value as JSON, except that undefined stays undefined. Throws INVALID_ARGUMENT or
+ * TOO_LARGE.
+ */
 export function toJson(field: string, value: unknown, bytesMax: number): string | undefined {
   if (value === undefined) return undefined;
   let json: string | undefined;
@@ -23,14 +26,17 @@ export function toJson(field: string, value: unknown, bytesMax: number): string 
     const text = `${field} cannot be stored as JSON: ${thrownText(cause)}`;
     throw new CronosError("INVALID_ARGUMENT", text, { cause });
   }
-  // These would silently become "{}".
+  // Maps, sets and promises would silently become "{}".
   const isLost = json === "{}" && (types.isMap(value) || types.isSet(value) || isThenable(value));
   if (json === undefined || isLost) throw invalidArgument(field, value, "a JSON value");
   checkTextSize(field, json, bytesMax);
   return json;
 }
 
-/** The same for what a handler returns. Another attempt would repeat its work and fail again. */
+/**
+ * Encodes a handler's result. Throws PermanentError, since a retry would redo the work and fail
+ * again.
+ */
 export function resultToJson(field: string, value: unknown): string | undefined {
   try {
     return toJson(field, value, RESULT_BYTES_MAX);
@@ -39,7 +45,9 @@ export function resultToJson(field: string, value: unknown): string | undefined 
   }
 }
 
-/** A worker in another language may have stored plain text, which is returned as it is. */
+/**
+ * Parses JSON. Other text, which a worker in another language may have stored, is returned as is.
+ */
 export function fromJson(json: string): Json {
   try {
     return JSON.parse(json) as Json;
@@ -67,7 +75,7 @@ export function checkJson(json: string, check: Validation<unknown>, isSync: bool
   throw fail(`${check.field} has an asynchronous schema: declare the transaction function async`);
 }
 
-/** The value for a handler. Throws PermanentError. */
+/** Parses and validates a handler's input. Throws PermanentError if the input is invalid. */
 export function parseInput<T>(json: string, check: Validation<T>): Awaitable<T> {
   let value: unknown;
   try {

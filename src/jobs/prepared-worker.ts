@@ -1,14 +1,16 @@
-/** A worker whose handlers start only after the database has been prepared for them. */
+/**
+ * Creates a worker whose handlers start only after a setup step, such as storing a retry policy.
+ */
 import type { EventDelivery, EventWorker, WorkOptions } from "../engine/events/events-api.ts";
 import type { JobStore } from "./job-store.ts";
 import { untilAvailable } from "./until-available.ts";
 
 export interface WorkerPlan {
   readonly options: WorkOptions;
-  /** Must be safe to repeat. If it fails for good, the worker ends with that error. */
+  /** Runs the setup step, which must be idempotent. A permanent error ends the worker. */
   prepare(): Promise<unknown>;
   handle(event: EventDelivery): unknown;
-  /** The worker or the database has begun to close. */
+  /** Called when the worker or the database begins to close. */
   onClosing?(): void;
 }
 
@@ -16,7 +18,7 @@ export function preparedWorker(store: JobStore, plan: WorkerPlan): EventWorker {
   const closing = new AbortController();
   let isPrepared = false;
   const prepared = untilAvailable(plan.prepare, closing.signal).then(() => (isPrepared = true));
-  // work() may throw before the error is handled below.
+  // Avoid an unhandled rejection if work() throws before the handler below is attached.
   prepared.catch(() => {});
   const worker = store.data().events.work(plan.options, (event) => {
     if (isPrepared) return plan.handle(event);

@@ -1,11 +1,11 @@
-/** Repeats a call that is safe to repeat while the database is unreachable or busy. */
+/** Retries an idempotent call while the database is unreachable or busy. */
 import { isCronosError } from "../base/errors.ts";
 import { RealClock } from "../ports/real-clock.ts";
 import { sleep } from "../ports/sleep.ts";
 
 const PAUSE_MS = 250;
 
-/** A simulated clock would not move while the call waits. */
+/** Pauses use the real clock, because a simulated clock would not advance while the call waits. */
 const realClock = new RealClock();
 
 export async function untilAvailable<T>(call: () => Promise<T>, signal?: AbortSignal): Promise<T> {

@@ -1,4 +1,4 @@
-/** Completes a database: adds jobs and workflows to it, its namespaces and its transactions. */
+/** Adds the job and workflow APIs to a database, its namespaces and its transactions. */
 import type { EmbeddedDatabase, Members } from "../engine/library/checked-database.ts";
 import { showOthers } from "../engine/common/show-others.ts";
 import type {
@@ -23,10 +23,13 @@ import type { JobStore, Writer } from "./job-store.ts";
 import { jobsApi } from "./jobs.ts";
 import { workflowsApi, workflowWrites } from "./workflows/workflows.ts";
 
-/** Many signals or children of one run may conflict with each other; one of them always commits. */
+/**
+ * The attempt limit of internal transactions. It is high because many signals or children of one
+ * run can conflict with each other, although one of them always commits.
+ */
 const OWN_TRIES = 1000;
 
-/** What open() returns. */
+/** Builds the database object that open() returns. */
 export function libraryDatabase(engine: EmbeddedDatabase): Database {
   return showOthers(engine, withJobs(checkedMembers(engine), checkedTransact(engine)));
 }
@@ -74,7 +77,8 @@ function transactWithJobs(
     sync: sync && ((operation) => sync((tx) => operation(extend(tx, storeOf) as TransactionScope))),
     async: (operation, options) => {
       return async(async (tx) => {
-        // One call of ours makes several calls, and none of them may miss the commit.
+        // A job or workflow call makes several database calls, which must all finish before the
+        // commit.
         const calls = new AwaitedCalls();
         const result = await operation(extend(tx, storeOf, calls) as RemoteTransaction);
         await calls.allDone();
@@ -84,7 +88,9 @@ function transactWithJobs(
   };
 }
 
-/** With `calls`, the new functions return promises; without, they return values. */
+/**
+ * Adds the job and workflow functions to a transaction. They return promises if `calls` is given.
+ */
 function extend(tx: CoreScope | CoreTransaction, storeOf: StoreOf, calls?: AwaitedCalls): unknown {
   const bind = <Args extends unknown[]>(
     name: string,

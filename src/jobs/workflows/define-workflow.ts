@@ -1,4 +1,6 @@
-/** Workflows: what the processes that start runs share with those that execute them. */
+/**
+ * Implements defineWorkflow(). The processes that start runs share the definition with the workers.
+ */
 import { checkShape, fields, func, number, optional } from "../../engine/common/shape.ts";
 import { checkDelay } from "../../engine/events/check-delay.ts";
 import type { Workflow, WorkflowOptions } from "../../engine/library/workflows-api.ts";

@@ -1,9 +1,10 @@
 /**
- * One call of a workflow's function: from a delivery of the run's event until the run ends, or has
- * only waiting steps left. The function is then abandoned, and its promises never settle.
+ * Executes a workflow's function once: from the delivery of the run's event until the run ends or
+ * has only waiting steps left. The function is then abandoned, and its promises never settle.
  *
- * The function gets the result of a step only after that is stored, one result at a time, and in
- * the order in which the steps ended. So a later call takes the same path, also in Promise.race().
+ * The function receives a step's result only after the result is stored, one result at a time, and
+ * in the order in which the steps ended. A replay therefore takes the same path, even through
+ * Promise.race().
  */
 import { CronosError } from "../../base/errors.ts";
 import { PermanentError } from "../../base/permanent-error.ts";
@@ -24,7 +25,9 @@ import { historyLimits, resumeEvent, runName } from "./run-record.ts";
 import { StepError } from "./step-error.ts";
 import { StepRunner } from "./step-runner.ts";
 
-/** While a step is running, news are read and the history is saved at growing intervals. */
+/**
+ * While a step runs, the history is saved and signals and children are polled at growing intervals.
+ */
 const POLL_MS_MIN = 250;
 const POLL_SHARE = 0.1;
 
@@ -32,7 +35,7 @@ export interface ExecutionParts {
   readonly store: JobStore;
   readonly history: RunHistory;
   readonly event: EventDelivery;
-  /** A timer that does not count as a handler's wait for a simulated clock. */
+  /** Starts a timer that does not make a simulated clock consider the handler idle. */
   readonly after: DatabaseClock["after"];
   isClosing(): boolean;
 }
@@ -54,7 +57,7 @@ export class Execution {
   #outcome: RunOutcome | undefined;
   #lastSettled = 0;
   #hasChanged = false;
-  /** The run is being removed from this worker, or has been. */
+  /** Whether this worker has suspended the run, or is suspending it. */
   #isSuspended = false;
   #wake = (): void => {};
 
@@ -64,7 +67,9 @@ export class Execution {
     this.#runner = new StepRunner({ ...parts, now: this.#now, onChange: this.#changed });
   }
 
-  /** The server's clock decides when the event is due, and this one may be behind it. */
+  /**
+   * Returns the time, but no earlier than the event's due time: this clock may lag the server's.
+   */
   readonly #now = (): number => Math.max(this.#parts.store.clock.now(), this.#parts.event.at);
 
   readonly #changed = (): void => {
@@ -72,7 +77,7 @@ export class Execution {
     this.#wake();
   };
 
-  /** Returns undefined if the run is waiting now. `call` returns the result as JSON. */
+  /** Returns the run's outcome, or undefined if the run was suspended. `call` returns JSON text. */
   async run(call: (flow: Flow) => Promise<string | undefined>): Promise<RunOutcome | undefined> {
     const { signal } = this.#parts.event;
     const request: FlowHost["request"] = (planOf) => this.#request(planOf);
@@ -98,7 +103,7 @@ export class Execution {
       const outcome = this.#outcome;
       if (outcome === undefined && this.#settleNext()) continue;
       if (await runner.collect()) continue;
-      // Steps that run beside a failed one may finish, so that a retry does not repeat them.
+      // After a step fails, let parallel steps finish, so that a retry does not repeat them.
       if (outcome !== undefined && !(runner.isActive && isStepFailure(outcome))) return outcome;
       const mayAdvance = outcome === undefined && !this.#parts.isClosing();
       if (mayAdvance && (await runner.advance())) continue;
@@ -121,11 +126,12 @@ export class Execution {
         this.#requested.set(this.#register(plan), { resolve, reject });
         this.#changed();
       } catch (error) {
-        // Not a rejection: a catch block for failed steps would hide the mistake.
+        // Fail the run instead of rejecting, or a catch block for failed steps would hide the
+        // mistake.
         this.#end({ error });
       }
     });
-    // The function may await it later, after other steps.
+    // Avoid an unhandled rejection: the function may await this step later, after other steps.
     promise.catch(() => {});
     return promise;
   }
@@ -193,8 +199,9 @@ export class Execution {
   }
 
   /**
-   * Replaces the event by one at the next timer. Returns false if there are news instead. They are
-   * read in the same transaction, so a signal either is seen here, or sees the run waiting.
+   * Suspends the run by replacing its event with an event that is due at the next timer. Returns
+   * false instead if a signal has arrived or a child has ended. The check is in the same
+   * transaction, so a signal is either seen here or finds the run waiting.
    */
   async #suspend(mayAdvance: boolean): Promise<boolean> {
     const { store, history, event } = this.#parts;

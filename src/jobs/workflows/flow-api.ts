@@ -1,4 +1,4 @@
-/** What the function of a workflow works with. */
+/** The public types of the `flow` argument that a workflow's function receives. */
 import type { Retry } from "../../engine/events/results-api.ts";
 import type { RemoteTransaction } from "../../engine/library/async-transaction-api.ts";
 import type { Run } from "../../engine/library/jobs-api.ts";
@@ -6,15 +6,20 @@ import type { Workflow } from "../../engine/library/workflows-api.ts";
 
 /** One attempt of a step. */
 export interface StepRun extends Omit<Run, "event" | "children"> {
-  /** The same in every attempt of this step of this run: an idempotency key for other services. */
+  /**
+   * An idempotency key for other services. It is the same in every attempt of this step of this
+   * run.
+   */
   readonly key: string;
 }
 
 /** Options of waitFor(). */
 export interface WaitOptions {
-  /** Default: no timeout. */
+  /** How long to wait for the signal. Default: no timeout. */
   readonly timeoutMs?: number;
-  /** The name of the step, to wait for the same signal more than once. Default: the signal's. */
+  /**
+   * The step's name, needed to wait for the same signal more than once. Default: the signal's name.
+   */
   readonly name?: string;
 }
 

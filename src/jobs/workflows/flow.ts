@@ -17,7 +17,7 @@ import type { Flow, StepRun, WaitOptions } from "./flow-api.ts";
 import type { NewRun } from "./run-changes.ts";
 import type { RunRef } from "./run-record.ts";
 
-/** What the workflow's code says about a step. */
+/** A step as the workflow's code has requested it. */
 export type StepPlan = { readonly name: string } & (
   | { readonly kind: "step"; readonly retry: Retry; readonly run: (run: StepRun) => unknown }
   | { readonly kind: "transact"; readonly retry: Retry; run(tx: RemoteTransaction): unknown }
@@ -28,7 +28,7 @@ export type StepPlan = { readonly name: string } & (
 
 export interface FlowHost {
   now(): number;
-  /** An error of `planOf` is a mistake in the workflow's code, and fails the run. */
+  /** Requests a step. If `planOf` throws, the workflow's code has a mistake and the run fails. */
   request<T>(planOf: () => StepPlan): Promise<T>;
 }
 
@@ -81,7 +81,9 @@ export function inputCheck({ name, schema }: Workflow<unknown, unknown>): Valida
   return { field: `Input of workflow ${name}`, schema };
 }
 
-/** Identifies a step in its namespace. It is ASCII, to be usable in an HTTP header. */
+/**
+ * Returns a key that identifies a step within its namespace. It is ASCII, for use in HTTP headers.
+ */
 export function stepKey({ workflow, id }: RunRef, step: string): string {
   const key = [workflow, id, step].map(encodeURIComponent).join("/");
   if (key.length <= ID_CHARACTERS_MAX) return key;

@@ -1,4 +1,6 @@
-/** What others do to a run: start, signal, wake, cancel and retry it. */
+/**
+ * The operations that change a workflow run from outside: start, signal, wake, cancel and retry.
+ */
 import { CronosError, isCronosError } from "../../base/errors.ts";
 import { pushTo } from "../../base/maps.ts";
 import { isUnfinished } from "../../models/events/changes/event-state.ts";
@@ -32,20 +34,23 @@ export function newRecord(run: NewRun, now: number): Omit<RunRecord, "_id"> {
   return { state: "running", input, createdAt: now, retentionMs, ...history };
 }
 
-/** Returns false if a run with the id exists. */
+/** Starts a run. Returns false if a run with this id already exists. */
 export function startRun(tx: Writer, run: NewRun): Awaitable<boolean> {
   const { parent } = run;
   const $setOnInsert = { ...newRecord(run, tx.now), ...(parent && { parent }) };
   const stored = runsIn(tx, run).updateOne({ _id: run.id }, { $setOnInsert }, { upsert: true });
   return andThen(stored, ({ matched }) => {
     if (matched > 0) return false;
-    // The document decides whether the run is new, whatever ids the topic remembers.
+    // The document alone decides whether the run is new, so bypass the topic's deduplication.
     const published: unknown = tx.events.publish(resumeEvent(run), { replace: true });
     return andThen(published, () => true);
   });
 }
 
-/** A step starts its child once, so a run with this id belongs to an expired parent. */
+/**
+ * Starts a child run, replacing any run with its id. A step starts its child only once, so such a
+ * run must belong to an expired parent.
+ */
 export async function startChild(tx: Writer, child: NewRun): Promise<void> {
   if (await startRun(tx, child)) return;
   await cancelRun(tx, child);
@@ -54,8 +59,8 @@ export async function startChild(tx: Writer, child: NewRun): Promise<void> {
 }
 
 /**
- * Tells the parent and the children that the run has ended. A parent may need the history of its
- * child at any time, so the child's retention time begins only when both have ended.
+ * Notifies the parent and the children that the run has ended. A parent may need its child's
+ * history at any time, so the child's retention period begins only when both have ended.
  */
 export function notifyRelatives(
   tx: Writer,
@@ -93,12 +98,15 @@ export function signalRun(tx: Writer, run: RunRef, signal: SignalRecord): Awaita
   });
 }
 
-/** A running run needs nothing: it looks for news in the transaction that makes it wait. */
+/**
+ * Resumes a waiting run. A running run needs no wake-up, because it checks for signals and finished
+ * children in the transaction that suspends it.
+ */
 function wakeRun(tx: Writer, run: RunRef): Awaitable<unknown> {
   const waiting = { _id: run.id, state: "waiting" } as const;
   const woken = runsIn(tx, run).updateOne(waiting, { $set: { state: "running" } });
   return andThen(woken, ({ matched }): unknown => {
-    // Its timer may just have fired, and a worker may be about to take it.
+    // The run's timer may just have fired, so do not replace an event that a worker has taken.
     return matched > 0 && tx.events.publish(resumeEvent(run), { replace: "unless-running" });
   });
 }
@@ -121,7 +129,7 @@ export function cancelRun(tx: Writer, run: RunRef): Awaitable<boolean> {
   });
 }
 
-/** Also continues a run whose event was cancelled or purged by an operator. */
+/** Retries a failed run, or resumes a run whose event an operator has cancelled or purged. */
 export async function retryRun(store: JobStore, run: RunRef): Promise<boolean> {
   const topic = homeOf(run);
   const { events } = store.data();

@@ -1,4 +1,7 @@
-/** The handle of a run. Its event shows when the run has ended, and its document how. */
+/**
+ * The handle of a workflow run. It waits on the run's event, and reads the outcome from its
+ * document.
+ */
 import { JobError } from "../job-error.ts";
 import { JobHandle } from "../job-handle.ts";
 import type { Abortable } from "../job-handle.ts";
@@ -37,7 +40,8 @@ export class RunHandle<Out> extends JobHandle<Out> {
       if (state === "completed") return (result && fromJson(result)) as Out;
       if (state === "failed") throw new JobError("failed", `${name} failed: ${error}`, stack);
       if (state === "cancelled") throw new JobError("cancelled", `${name} was cancelled`);
-      // Otherwise the run was retried between the two reads.
+      // The run is live but its event has ended. A changed revision means that the run was retried
+      // between the two reads; otherwise the event is lost.
       if (revision === previous) {
         throw new JobError("cancelled", `${name} has lost its event: retry() continues it`);
       }

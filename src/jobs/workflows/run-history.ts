@@ -1,9 +1,9 @@
 /**
- * A worker's copy of a run's document.
+ * A worker's in-memory copy of a run's document.
  *
  * Invariant: a write succeeds only if nobody has claimed or cancelled the run since the previous
- * one, and the outcome of the previous one is known. So two workers that both believe they have the
- * run never commit the same step.
+ * write, and the outcome of the previous write is known. So two workers that both believe they own
+ * the run never commit the same step.
  */
 import { must } from "../../base/assert.ts";
 import { PermanentError } from "../../base/permanent-error.ts";
@@ -18,18 +18,18 @@ export type StepEnd = Pick<StepRecord, "result" | "error" | "stack" | "received"
 type Fields = Partial<RunRecord>;
 type Source = Pick<Writer, "bucket">;
 
-/** The run was cancelled, or another worker has it. */
+/** Thrown when the run has been cancelled, or claimed by another worker. */
 export class RunTakenError extends Error {
   override name = "RunTakenError";
 }
 
 export class RunHistory {
   readonly run: RunRef;
-  /** As it was claimed. */
+  /** The document at the time when this worker claimed the run. */
   readonly record: RunRecord;
   readonly steps: StepRecord[];
   signals: readonly SignalRecord[];
-  /** The ends of children that steps wait for, by the index of the step. */
+  /** The outcomes of finished child runs, keyed by the index of the waiting step. */
   readonly childEnds = new Map<number, StepEnd & { readonly at: number }>();
   readonly #store: JobStore;
   readonly #indexes: Map<string, number>;
@@ -76,10 +76,12 @@ export class RunHistory {
     this.#unsaved.add(index);
   }
 
-  /** Throws PermanentError if the result does not fit into the history. */
+  /**
+   * Records a step's outcome. Throws PermanentError if the result does not fit into the history.
+   */
   end(index: number, end: StepEnd, now: number): void {
     const step = { ...this.at(index) };
-    // Those of an earlier attempt.
+    // Remove the error of an earlier attempt.
     delete step.error;
     delete step.stack;
     if (this.#resultBytes + Buffer.byteLength(end.result ?? "") > historyLimits.bytes) {

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { checkWorkflowName, errorFields, historyLimits } from "./run-record.ts";
 import { StepError } from "./step-error.ts";
 
-test("errorFields() bounds what a step throws, and keeps a step's own stack", () => {
+test("errorFields() truncates a step's error, and keeps the step's own stack", () => {
   const { error, stack = "" } = errorFields(new Error("😀".repeat(10_000)));
   assert.ok(error.isWellFormed() && error.length <= historyLimits.errorCharacters);
   assert.ok(stack.isWellFormed() && stack.length <= historyLimits.stackCharacters);
@@ -11,7 +11,7 @@ test("errorFields() bounds what a step throws, and keeps a step's own stack", ()
   assert.deepEqual(errorFields(new StepError("a", "No", "there")), fields);
 });
 
-test("checkWorkflowName() rejects what no bucket can be named", () => {
+test("checkWorkflowName() rejects names that are invalid for a bucket", () => {
   for (const name of ["", "a\0", "é".repeat(101), "\ud800", 5]) {
     assert.throws(() => checkWorkflowName(name), { code: "INVALID_ARGUMENT" });
   }

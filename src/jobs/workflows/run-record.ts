@@ -21,17 +21,17 @@ import { StepError } from "./step-error.ts";
 export const WORKFLOW_PREFIX = "workflow.";
 export const RETENTION_MS_DEFAULT = 7 * 86_400_000;
 
-/** The document is rewritten for each step, and must stay below 16 MiB. */
+/** The limits of a run's document, which is rewritten for each step and must stay below 16 MiB. */
 export const historyLimits = {
   steps: 1000,
   signals: 1000,
-  /** Of all step results together, and again of all signals. */
+  /** The maximum total size of the step results and, separately, of the signals. */
   bytes: 4 * 1024 * 1024,
   errorCharacters: 500,
   stackCharacters: 1000,
 } as const;
 
-/** Marks an event that continues a run. Any other event of the topic starts one. */
+/** The tag of an event that resumes a run. Any other event in the topic starts a run. */
 export const RESUME_TAG = "cronos.resume";
 
 const NAME_BYTES_MAX = 200;
@@ -43,11 +43,13 @@ export interface RunRef {
 
 export interface StepRecord extends Omit<WorkflowStep, "result"> {
   readonly result?: string;
-  /** Finished steps are numbered, and are replayed in that order. */
+  /** The position of a finished step in the order of completion, which is also the replay order. */
   readonly sequence?: number;
-  /** The sequence of the last result that the function had when it requested this step. */
+  /**
+   * The `sequence` of the last result that the function had received when it requested this step.
+   */
   readonly after: number;
-  /** The index of the signal that it has read. */
+  /** The index of the signal that this step has consumed. */
   readonly received?: number;
 }
 
@@ -66,7 +68,7 @@ export interface RunRecord {
   readonly parent?: RunRef;
   readonly steps: StepRecord[];
   readonly signals: SignalRecord[];
-  /** Grows with each write of a worker, which succeeds only if it knows the previous value. */
+  /** The optimistic lock. A worker's write increments it, and requires the previous value. */
   readonly revision: number;
   /** How often a worker has taken the run since it last made progress. */
   readonly claims: number;
@@ -75,12 +77,12 @@ export interface RunRecord {
   readonly stack?: string;
   readonly finishedAt?: number;
   readonly expiresAt?: Date;
-  /** Of a failed run: the partition and offset of its dead letter, and what a retry repeats. */
+  /** The partition and offset of a failed run's dead letter. A retry repeats the `retrySteps`. */
   readonly deadLetter?: string;
   readonly retrySteps?: string[];
 }
 
-/** What is removed when a failed run continues. */
+/** The fields to $unset when a failed run is retried. */
 export const failureFields = {
   error: "",
   stack: "",
@@ -95,7 +97,7 @@ export function checkWorkflowName(name: unknown): asserts name is string {
   throw invalidArgument("Workflow name", name, `text of 1 to ${NAME_BYTES_MAX} bytes`);
 }
 
-/** The name of the workflow's topic and bucket. */
+/** Returns the name that the workflow's topic and bucket share. */
 export function homeOf({ workflow }: Pick<RunRef, "workflow">): string {
   return WORKFLOW_PREFIX + workflow;
 }

@@ -24,7 +24,7 @@ test("a step is retried after its backoff, and its last error can be caught", as
   assert.deepEqual([days, await db.keys.get("charged")], [[0, 1, 4], undefined]);
 });
 
-test("when a signal was sent decides a timeout, not when a worker is back", async (t) => {
+test("a timeout depends on when the signal was sent, not on when a worker resumes", async (t) => {
   const db = await openLibrary(t);
   const workflow = defineWorkflow("w", async (flow) => [
     await flow.waitFor("paid", { timeoutMs: 1000 }),

@@ -1,6 +1,6 @@
 /**
- * Performs the steps that a workflow's function is waiting for. Functions of `step` run in the
- * background; everything that writes the history runs inside advance(), one write at a time.
+ * Executes the steps that a workflow's function is waiting for. The callbacks of flow.step() run in
+ * the background. The history is written only by advance() and collect(), one write at a time.
  */
 import { must } from "../../base/assert.ts";
 import type { ErrorCode } from "../../base/errors.ts";
@@ -34,7 +34,7 @@ export interface StepRunnerParts {
   readonly history: RunHistory;
   readonly event: EventDelivery;
   now(): number;
-  /** A function of `step` has ended. */
+  /** Called when a flow.step() callback has finished. */
   onChange(): void;
 }
 
@@ -42,7 +42,7 @@ export class StepRunner {
   /** The unfinished steps that the function has requested, by index. */
   readonly #plans = new Map<number, StepPlan>();
   readonly #active = new Set<number>();
-  /** Each records the end of an attempt. */
+  /** One function per finished attempt, which records the attempt's outcome in the history. */
   readonly #ended: (() => void)[] = [];
   readonly #parts: StepRunnerParts;
   readonly #history: RunHistory;
@@ -59,18 +59,18 @@ export class StepRunner {
     return this.#active.size > 0;
   }
 
-  /** A step waits for a signal or a child. */
+  /** Whether any step is waiting for a signal or a child run. */
   get awaitsOthers(): boolean {
     return [...this.#plans.values()].some(({ kind }) => kind === "signal" || kind === "child");
   }
 
-  /** When a step can continue without news from others; Infinity: never. */
+  /** The earliest time at which a step can continue without a signal or a child, or Infinity. */
   get nextAt(): number {
     const waiting = [...this.#plans.keys()].filter((index) => !this.#active.has(index));
     return Math.min(...waiting.map((index) => this.#dueAt(index)));
   }
 
-  /** A signal or the end of a child has been read, and a step waits for it. */
+  /** Whether a step can end, because its signal or its child's outcome has been read. */
   get hasNews(): boolean {
     return this.#endedWaits(Number.NEGATIVE_INFINITY).length > 0;
   }
@@ -91,7 +91,7 @@ export class StepRunner {
     return true;
   }
 
-  /** Does what is due. Returns whether the history has changed. */
+  /** Starts or ends the steps that are due. Returns whether the history has changed. */
   async advance(): Promise<boolean> {
     if (await this.#endWaits()) return true;
     for (const [index, plan] of this.#due("step")) void this.#attempt(index, plan);
@@ -125,7 +125,7 @@ export class StepRunner {
     return ended.length > 0;
   }
 
-  /** In the order in which they ended, which decides a Promise.race(). */
+  /** Returns the waits that have ended, earliest first. This order decides a Promise.race(). */
   #endedWaits(now: number): { index: number; at: number; end: StepEnd }[] {
     const { steps, signals, childEnds } = this.#history;
     const read = new Set(signals.length === 0 ? [] : steps.map(({ received }) => received));
@@ -188,7 +188,7 @@ export class StepRunner {
       history.committed();
       this.#plans.delete(index);
     } catch (error) {
-      // An unreachable or full database is no failure of the step.
+      // An unreachable or full database does not count as a failure of the step.
       if (error instanceof RunTakenError || isOutage(error)) throw error;
       history.put(index, before);
       this.#fail(index, error, retry);

@@ -4,7 +4,7 @@ import { busyFor, dayMs, openLibrary, quietly } from "../../../test/support/libr
 import { PermanentError } from "../../base/permanent-error.ts";
 import { defineWorkflow } from "./define-workflow.ts";
 
-test("a redrive repeats the failed steps, but no handled failure and no sibling", async (t) => {
+test("a redrive repeats the failed steps, but not handled failures or sibling steps", async (t) => {
   const db = await openLibrary(t);
   const ran: string[] = [];
   let isBroken = true;

@@ -1,4 +1,4 @@
-/** Takes the events of a workflow, executes their runs, and stores how they end. */
+/** Consumes the events of a workflow, executes their runs, and stores the outcomes. */
 import { AsyncResource } from "node:async_hooks";
 import type { Filter, UpdateOperators } from "../../engine/documents/library/document-types.ts";
 import type { EventDelivery, EventWorker } from "../../engine/events/events-api.ts";
@@ -19,8 +19,9 @@ import type { RunRecord, StepRecord } from "./run-record.ts";
 import { StepError } from "./step-error.ts";
 
 /**
- * The event fails only if a worker crashes or loses the database. It must not become a dead letter
- * then, which the run's document and its parent would not know about; CLAIMS_MAX is the limit.
+ * The retry policy of a run's event, which fails only if a worker crashes or loses the database.
+ * The event must not become a dead letter then, because the run's document and its parent would not
+ * be updated. CLAIMS_MAX limits the attempts instead.
  */
 const eventRetry = { attempts: 1_000_000, backoffMs: 1000, maxBackoffMs: 30_000 };
 const CLAIMS_MAX = 20;
@@ -33,7 +34,8 @@ export function workflowWorker(
   options: JobWorkOptions,
 ): EventWorker {
   const topic = homeOf({ workflow: workflow.name });
-  // Bound to the caller of work(): a simulated clock must keep waiting for a running step.
+  // Start timers in the async context of work()'s caller. In the handler's context, they would let
+  // a simulated clock advance while a step is running.
   const after = AsyncResource.bind((ms: number, fire: () => void) => store.clock.after(ms, fire));
   let isClosing = false;
   return preparedWorker(store, {
@@ -46,7 +48,7 @@ export function workflowWorker(
     onClosing: () => (isClosing = true),
     handle: async (event) => {
       const record = await claim(store, workflow, event);
-      // A second event of a run that has ended.
+      // This is a duplicate event for a run that has already ended.
       if (record === undefined || !isLive(record)) return record?.result;
       if (record.retrySteps !== undefined) await retryChildren(store, record);
       const history = new RunHistory(store, { workflow: workflow.name, id: event.id }, record);
@@ -57,7 +59,9 @@ export function workflowWorker(
   });
 }
 
-/** Makes all earlier holders of the run unable to write. A run that has ended is only read. */
+/**
+ * Claims a run, which fences off its earlier workers. A run that has ended is returned unchanged.
+ */
 async function claim(
   store: JobStore,
   workflow: AnyWorkflow,
@@ -80,11 +84,14 @@ async function claim(
   const redriven = await take({ _id: id, deadLetter: placeOf(event) }, { $unset: failureFields });
   if (redriven !== undefined) return redriven;
   const record = await runs.findOne({ _id: id });
-  // retry() may have come between these calls.
+  // retry() may have revived the run between these calls.
   return record !== undefined && isLive(record) ? claim(store, workflow, event) : record;
 }
 
-/** An expired child is not started again: its steps would take effect twice. */
+/**
+ * Retries failed child runs. An expired child is not restarted, or its steps would take effect
+ * twice.
+ */
 async function retryChildren(store: JobStore, { steps, retrySteps }: RunRecord): Promise<void> {
   for (const { name, child } of steps) {
     if (child && retrySteps?.includes(name)) await retryRun(store, child).catch(noneIfMissing);
@@ -116,7 +123,7 @@ async function finish({ store, history, event }: ExecutionParts, outcome: RunOut
       notifyRelatives(tx, history.run, { ...record, steps: history.steps }),
     ]);
   });
-  // The event is settled, so this only reaches onFailure or the log.
+  // The event is already settled, so this error only reaches onFailure or the log.
   if ("error" in outcome) throw outcome.error;
 }
 
@@ -130,14 +137,15 @@ function endOf(outcome: RunOutcome, history: RunHistory, event: EventDelivery): 
 }
 
 /**
- * The step whose error ended the run, and failed steps that nothing has followed. Other failures
- * were handled by the workflow's code, which must take the same path again.
+ * Returns the steps that a retry repeats: the step whose error ended the run, and failed steps
+ * after which no step was requested. The workflow's code handled the other failures, and must take
+ * the same path again.
  */
 function stepsToRetry(steps: readonly StepRecord[], error: unknown): string[] {
   const thrown = [error, fieldOf(error, "cause")].find((each) => each instanceof StepError);
   const lastSeen = Math.max(0, ...steps.map(({ after = 0 }) => after));
   const failed = steps.filter(({ state, name, child, sequence = 0 }) => {
-    // It may fail after its parent.
+    // A child that is still running may fail after its parent.
     if (child !== undefined && state === "waiting") return true;
     return state === "failed" && (name === thrown?.step || sequence > lastSeen);
   });

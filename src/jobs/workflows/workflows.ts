@@ -1,4 +1,4 @@
-/** `db.workflows` and `tx.workflows`. */
+/** Implements `db.workflows` and `tx.workflows`. */
 import { must } from "../../base/assert.ts";
 import { pageLimit } from "../../engine/common/page.ts";
 import {
@@ -46,7 +46,7 @@ const runQuery = fields<WorkflowRunQuery>({
   after: optional(text),
 });
 
-/** The functions that are part of a transaction. */
+/** The workflow operations that run inside a transaction. */
 export const workflowWrites = {
   start(store: JobStore, tx: Writer, ...args: Parameters<WorkflowsScope["start"]>) {
     const [workflow, id, value] = args;
@@ -73,7 +73,7 @@ export function workflowsApi(store: JobStore): WorkflowsApi {
   return {
     start: async (...args) => {
       const start = (tx: Writer) => workflowWrites.start(store, tx, ...args);
-      // A schema may be asynchronous.
+      // A schema may validate asynchronously, which requires an asynchronous transaction.
       const hasSchema = fieldOf(args[0], "schema") !== undefined;
       return hasSchema ? store.transact(async (tx) => start(tx)) : store.write(start);
     },

@@ -11,7 +11,7 @@ const publish = "cronos_db.EventService/Publish";
 const { traceparent, tracestate } = caller;
 const asIs = (bytes: Buffer): Buffer => bytes;
 
-/** A PublishRequest, which is a PublishBatchRequest, too. */
+/** Encodes a PublishRequest, which is also a valid PublishBatchRequest. */
 function requestOf(id: string): Buffer {
   const fields = [bytesField(1, id), varintField(2, 1), bytesField(3, "x"), bytesField(4, "t")];
   return bytesField(1, Buffer.concat(fields));
@@ -47,10 +47,10 @@ test("a call continues the caller's trace, down to the sync and into its event",
   assert.deepEqual(await metaOf("a"), { traceparent: traceparentOf(span), tracestate });
 });
 
-test("the events of a stream have its context, also after it was paused", async (t) => {
+test("the events of a stream carry its trace context, even after a pause", async (t) => {
   const { spans, client, metadata, metaOf } = await setUp(t);
   const stream = client.makeBidiStreamRequest(`/${publish}Stream`, asIs, asIs, metadata);
-  // More than the server takes at a time.
+  // Send more requests than the server accepts at a time.
   for (let n = 0; n < 1100; n++) stream.write(requestOf(`e${n}`));
   await once(stream.end().resume(), "end");
   const meta = { traceparent: traceparentOf(await spans.ended(`${publish}Stream`)), tracestate };

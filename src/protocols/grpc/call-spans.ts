@@ -1,4 +1,6 @@
-/** A span for each call, by OpenTelemetry's conventions for gRPC. That of a stream ends with it. */
+/**
+ * Creates a server span for each call or stream, following OpenTelemetry's conventions for gRPC.
+ */
 import { ServerInterceptingCall, status } from "@grpc/grpc-js";
 import type { Metadata, ServerInterceptor } from "@grpc/grpc-js";
 import type { Attributes } from "@opentelemetry/api";
@@ -7,7 +9,10 @@ import type { ServedRequest } from "../../ports/trace-context.ts";
 import { endSpan } from "../../ports/tracing.ts";
 import { rpcAttributes, rpcStatusAttribute } from "./messages/rpc-attributes.ts";
 
-/** Those of the conventions, and that of a full disk. The others are the client's fault. */
+/**
+ * The statuses that mark a span as failed: the conventions' server errors, plus RESOURCE_EXHAUSTED
+ * for a full disk. Other statuses are the client's fault.
+ */
 const faults: ReadonlySet<status> = new Set([
   status.UNKNOWN,
   status.DEADLINE_EXCEEDED,
@@ -18,12 +23,15 @@ const faults: ReadonlySet<status> = new Set([
   status.RESOURCE_EXHAUSTED,
 ]);
 
-/** To be the first interceptor: it sees the statuses that the others send. */
+/**
+ * Traces calls. This must be the first interceptor, to see the statuses that other interceptors
+ * send.
+ */
 export const traceCalls: ServerInterceptor = ({ path }, call) => new TracedCall(path, call);
 
 class TracedCall extends ServerInterceptingCall {
   readonly #path: string;
-  /** From its metadata until its end. */
+  /** The traced request. It is set from the arrival of the metadata until the call ends. */
   #request: ServedRequest | undefined;
 
   constructor(path: string, call: Parameters<ServerInterceptor>[1]) {

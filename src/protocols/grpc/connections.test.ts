@@ -8,7 +8,7 @@ import { takeConnections } from "./connections.ts";
 
 const clock = new RealClock();
 
-test("takeConnections() tells the port; close() drops who is connected and frees it", async () => {
+test("takeConnections() reports the port; close() drops all clients and frees it", async () => {
   const server = new Server();
   const connections = await takeConnections(server, { address: "127.0.0.1:0", clock });
   const port = Number(connections.address.split(":")[1]);
@@ -17,7 +17,7 @@ test("takeConnections() tells the port; close() drops who is connected and frees
   await assert.rejects(taken, { code: "UNAVAILABLE", message: /cannot be bound/ });
   const client = connect(port, "127.0.0.1");
   client.on("error", () => {});
-  // What the server says first.
+  // Wait for the server's first frame.
   await once(client, "data");
   const dropped = once(client, "close");
   await connections.close();

@@ -1,6 +1,6 @@
 /**
- * The port of the gRPC listener and its connections. They are accepted here and passed to the gRPC
- * library, because the library's forced shutdown waits until a client has read everything, and a
+ * Owns the gRPC listener's port and sockets. Connections are accepted here and passed to the gRPC
+ * library, because the library's forced shutdown waits until a client has read everything, which a
  * frozen client never does.
  */
 import type { Socket } from "node:net";
@@ -18,7 +18,7 @@ import { ForwardedCalls } from "./forward-calls.ts";
 import { refusePlain } from "./refuse-plain.ts";
 
 export class Connections {
-  /** "host:port" as it is bound. */
+  /** The bound address, as "host:port". */
   readonly address: string;
   readonly #port: OpenedPort;
   readonly #sockets: ReadonlySet<ClientSocket>;
@@ -41,17 +41,17 @@ export class Connections {
     return this.#sockets.size;
   }
 
-  /** Accepts no new ones. */
+  /** Stops accepting connections. */
   stop(): void {
     this.#closed ??= this.#port.close();
   }
 
-  /** Resolves when the calls that go on to another node are answered. */
+  /** Resolves when all calls that were forwarded to another node have finished. */
   async drain(): Promise<void> {
     await this.#forwarded?.drain();
   }
 
-  /** Drops all; resolves when the port is free again. */
+  /** Drops all connections, and resolves when the port is free. */
   async close(): Promise<void> {
     this.stop();
     for (const socket of this.#sockets) socket.destroy();
@@ -59,15 +59,15 @@ export class Connections {
   }
 }
 
-/** The address, and the TLS settings; without them all connections are plain. */
+/** Where and how connections are accepted. Without `tls`, all connections are plaintext. */
 export interface ConnectionOptions {
-  /** ":port" is every address of the machine. */
+  /** The address to bind. ":port" binds all interfaces. */
   readonly address: string;
   readonly tls?: ListenerTls | undefined;
   readonly clock: Clock;
-  /** Default: a port of its own. */
+  /** Opens the port. By default, this process binds it. */
   readonly openPort?: OpenPort | undefined;
-  /** On a node that follows. */
+  /** The route to the leader. It is set only on a follower. */
   readonly leader?: LeaderRoute | undefined;
   readonly onConnection?: (socket: ClientSocket) => void;
 }

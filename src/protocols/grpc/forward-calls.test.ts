@@ -5,7 +5,7 @@ import { status } from "@grpc/grpc-js";
 import { followingServer } from "../../../test/support/following-server.ts";
 import { GrpcCaller, nextOf } from "../../../test/support/grpc-caller.ts";
 
-test("forwardCalls() passes calls and streams on, with their errors", async (t) => {
+test("ForwardedCalls forwards calls and streams, with their errors", async (t) => {
   const { grpc, led, state, loseLeader } = await followingServer(t);
   const caller = new GrpcCaller(grpc);
   t.after(() => caller.close());
@@ -30,7 +30,7 @@ test("forwardCalls() passes calls and streams on, with their errors", async (t) 
   assert.equal((topics as object[]).length, 1);
 });
 
-test("forwardCalls() survives connections that end at once", async (t) => {
+test("ForwardedCalls survives connections that close immediately", async (t) => {
   const { grpc, state } = await followingServer(t);
   const caller = new GrpcCaller(grpc);
   t.after(() => caller.close());
@@ -42,7 +42,7 @@ test("forwardCalls() survives connections that end at once", async (t) => {
   await caller.call("TopicService", "ListTopics");
 });
 
-test("forwardCalls() answers calls here that take old values", async (t) => {
+test("ForwardedCalls serves stale reads locally", async (t) => {
   const { grpc, old, led, state, loseLeader } = await followingServer(t);
   await led.events.configureTopic("new", {});
   await old.events.configureTopic("old", {});

@@ -1,10 +1,10 @@
 /**
- * On a node that follows: calls go on to the node that leads, stream by stream, and their answers
- * come back with their trailers. Answered here are health and reflection, and calls whose metadata
- * has `cronos-stale: true`, which read what this node has.
+ * Forwards gRPC calls from a follower to the leader, stream by stream, and returns the responses
+ * with their trailers. Health checks, reflection and stale reads (metadata `cronos-stale: true`)
+ * are served locally.
  *
- *   client ── HTTP/2 ──> here ──┬── one session for each client ──> node that leads
- *                               └── the same within the process ──> this node
+ *   client ── HTTP/2 ──> follower ──┬── one session per client ──> leader
+ *                                   └── one in-process session per client ──> local services
  */
 import { connect, constants, createServer } from "node:http2";
 import type {
@@ -24,9 +24,11 @@ import type { ClientSocket } from "../open-port.ts";
 
 const answeredHere = /^\/grpc\.(?:health|reflection)\./;
 const staleHeader = "cronos-stale";
-/** Tells clients that nothing was run: the call can be made again (grpc-status.ts). */
+/**
+ * The trailer that marks a call as not executed, so that the client can retry it (grpc-status.ts).
+ */
 export const notRun: OutgoingHttpHeaders = { "cronos-not-run": "1" };
-/** For a call whose session ends before it is sent. */
+/** The attempt limit for a call whose upstream session closes before the call is sent. */
 const ATTEMPTS_MAX = 3;
 /** Bytes that a stream may send before the other end has read them. */
 const WINDOW_BYTES = 1024 * 1024;
@@ -34,7 +36,7 @@ export const settings = { initialWindowSize: WINDOW_BYTES, maxConcurrentStreams:
 
 export interface ForwardOptions {
   readonly leader: LeaderRoute;
-  /** Takes a connection to this node's own services. */
+  /** Hands a connection to this node's local services. */
   readonly serveHere: (connection: Duplex) => void;
 }
 
@@ -53,7 +55,7 @@ export class ForwardedCalls {
     this.#server.emit("connection", socket);
   }
 
-  /** Takes no more calls; resolves when those in progress are answered. */
+  /** Stops accepting calls, and resolves when the calls in progress have finished. */
   async drain(): Promise<void> {
     const closing = [...this.#sessions].map((session) => {
       return new Promise<void>((resolve) => session.close(resolve));
@@ -94,7 +96,7 @@ export class ForwardedCalls {
         forward(stream, request);
         return;
       } catch (error) {
-        // A session may end just then. Nothing was sent over it.
+        // The session may have just closed. Nothing was sent, so a retry is safe.
         if (attempt < ATTEMPTS_MAX && !stream.destroyed) continue;
         fail(stream, toCronosError(error).message, notRun);
         return;
@@ -103,7 +105,7 @@ export class ForwardedCalls {
   }
 }
 
-/** The sessions that continue the one of a client. */
+/** The upstream HTTP/2 sessions of one client: one to the leader and one to the local services. */
 class Upstream {
   readonly #connect: (isHere: boolean) => Promise<Duplex>;
   readonly #sessions = new Map<boolean, Promise<ClientHttp2Session>>();

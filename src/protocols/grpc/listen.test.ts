@@ -28,14 +28,14 @@ test("listenGrpc answers health checks, until it drains", async (t) => {
   assert.equal((await draining)["status"], "NOT_SERVING");
   const [end] = await ended;
   assert.equal(end.code, status.UNAVAILABLE);
-  // Its consumer did nothing wrong.
+  // The event's consumer is not at fault.
   assert.equal(events.encodedSubscriptions[0]?.released, true);
   watch.cancel();
   caller.close();
   await drained;
 });
 
-test("listenGrpc lists the health of its services, and does not know others", async (t) => {
+test("listenGrpc reports the health of its services, and rejects unknown services", async (t) => {
   const { caller } = await serveFakeEvents(t);
   const list = caller.streamOf(must(healthService["List"]));
   list.end({});

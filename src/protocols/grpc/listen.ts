@@ -1,11 +1,12 @@
 /**
- * The gRPC listener: HTTP/2, plain and over TLS, with our services, server reflection (v1 and
- * v1alpha) and the standard health service.
+ * The gRPC listener. It serves our services, server reflection (v1 and v1alpha) and the standard
+ * health service over HTTP/2, with or without TLS.
  *
  *   serving ──drain()──▶ draining ──close()──▶ closed
  *
- * Draining: no new connections or calls, health says NOT_SERVING, subscriptions and replays end
- * with UNAVAILABLE so that their clients reconnect elsewhere; calls in progress are still answered.
+ * A draining listener accepts no connections or calls, and reports NOT_SERVING. Subscriptions and
+ * replays end with UNAVAILABLE, so that their clients reconnect elsewhere. Other calls in progress
+ * still finish.
  */
 import { logVerbosity, ServerInterceptingCall, setLogVerbosity } from "@grpc/grpc-js";
 import type {
@@ -49,12 +50,11 @@ import { scheduleServiceHandlers } from "./services/schedule-service.ts";
 import { seriesHandlers } from "./services/series-handlers.ts";
 import { topicServiceHandlers } from "./services/topic-service.ts";
 
-/** Calls at the same time on one connection; a subscription is one. */
+/** The maximum number of concurrent calls on one connection. A subscription counts as a call. */
 const streamsPerConnectionMax = 100_000;
 
 /**
- * Interval of keepalive pings. A connection without an answer is dropped, because a lost network
- * does not close it.
+ * The interval and timeout of keepalive pings, which detect connections lost to a network failure.
  */
 const keepaliveDefault = { everyMs: 20_000, timeoutMs: 20_000 };
 
@@ -65,41 +65,44 @@ const serverOptions: ServerOptions = {
   "grpc.max_receive_message_length": requestBytesMax,
   "grpc.max_send_message_length": -1,
   "grpc.max_concurrent_streams": streamsPerConnectionMax,
-  // Statistics of every call and connection that nothing reads.
+  // Channelz would keep statistics for every call and connection, which nothing reads.
   "grpc.enable_channelz": 0,
 };
 
 export interface GrpcListenOptions {
   readonly engine: GrpcEngine;
-  /** "host:port" or ":port" for every address of the machine; port 0 chooses a free one. */
+  /** The address to bind: "host:port", or ":port" for all interfaces. Port 0 picks a free port. */
   readonly address: string;
   readonly clock: Clock;
   /** If set, clients that start with a TLS handshake use TLS. */
   readonly tls?: ListenerTls | undefined;
   readonly keepalive?: { readonly everyMs: number; readonly timeoutMs: number };
-  /** Those of all listeners of the server; absent: this is the only one. */
+  /**
+   * The client registry that the server's listeners share. If omitted, the listener creates its
+   * own.
+   */
   readonly clients?: Clients;
-  /** Default: a port of its own. */
+  /** Opens the port. By default, this process binds it. */
   readonly openPort?: OpenPort | undefined;
-  /** On a node that follows. */
+  /** The route to the leader. It is set only on a follower. */
   readonly leader?: LeaderRoute | undefined;
-  /** In a process of a shard other than the meta shard. */
+  /** The route to the meta shard. It is set only in the processes of the other shards. */
   readonly front?: MetaRoute | undefined;
   /** Called when a call has ended. */
   readonly onCall?: (observation: CallObservation) => void;
 }
 
 export interface GrpcListener {
-  /** "host:port" as it is bound. */
+  /** The bound address, as "host:port". */
   readonly address: string;
   connections(): number;
-  /** Ends streams without an end and waits for calls in progress, with a timeout. */
+  /** Ends long-lived streams, and waits for the other calls in progress, with a timeout. */
   drain(): Promise<void>;
   /** Drops every connection. */
   close(): Promise<void>;
 }
 
-/** Starts to serve. UNAVAILABLE when the address cannot be bound. */
+/** Starts the listener. Rejects with UNAVAILABLE if the address cannot be bound. */
 export async function listenGrpc(options: GrpcListenOptions): Promise<GrpcListener> {
   const { engine, clock } = options;
   // Errors are thrown or returned to the client; the library would also print them to stderr.
@@ -182,7 +185,7 @@ function addServices(
   const { data, seriesAccess, limits } = engine;
   if (data === undefined) return;
   const parts = { ...engineParts(engine), ...withoutUndefined({ seriesAccess, limits }), data };
-  // A reload can change the setting.
+  // Use a getter, because a configuration reload can change the setting.
   Object.defineProperty(parts, "commandItemsMax", { get: () => engine.commandItemsMax });
   const handlers = {
     ...dataServiceHandlers(parts, live),
@@ -193,7 +196,7 @@ function addServices(
   serve({ ...service, DirectCall: { ...must(service["Call"]), path: directCallPath } }, handlers);
 }
 
-/** What is checked with and worked on, taken from getters. */
+/** Copies the engine's services into a plain object, because a spread would skip its getters. */
 function engineParts(engine: GrpcEngine): GrpcEngine {
   const { events, encoded, users, shards } = engine;
   const converse = engine.converse?.bind(engine);

@@ -22,7 +22,7 @@ function connected() {
   return { sender, receiver, read };
 }
 
-test("a sender stops at the window, and goes on as the receiver reads", async () => {
+test("a sender stops at the window, and resumes as the receiver reads", async () => {
   const { sender, receiver } = connected();
   let sent = 0;
   const send = (): void => {
@@ -37,7 +37,7 @@ test("a sender stops at the window, and goes on as the receiver reads", async ()
   assert.equal(sent, 5);
 });
 
-test("the end comes after the messages, and nothing is taken after it", () => {
+test("the end follows the messages, and no message is accepted after it", () => {
   const { sender, receiver, read } = connected();
   sender.send(Buffer.of(1), undefined);
   sender.send(Buffer.of(), undefined);

@@ -1,19 +1,19 @@
 /**
- * The flow control of one call in an exchange, the same at both ends. A sender stops when the
- * receiver has not read WINDOW_BYTES of its messages. So a call that is read slowly takes bounded
+ * Implements flow control for one call in an exchange, on both the client and the server. A sender
+ * stops when WINDOW_BYTES of its messages are unread. A slowly read call therefore takes bounded
  * memory, and does not hold up the other calls of the exchange.
  */
 import { Fifo } from "../../../base/fifo.ts";
 import { envelope, kinds } from "./envelope.ts";
 import type { Outbox } from "./outbox.ts";
 
-/** Both are part of the protocol. */
+/** The window size and the overhead counted per message are both part of the wire protocol. */
 export const WINDOW_BYTES = 1024 * 1024;
 export const MESSAGE_OVERHEAD_BYTES = 64;
 
 export interface FlowReader {
   onMessage(message: Buffer): void;
-  /** The other end has ended, and all its messages were read. */
+  /** Called when the peer has ended its side and all its messages have been read. */
   onEnd(): void;
 }
 
@@ -21,11 +21,11 @@ export class CallFlow {
   readonly #call: number;
   readonly #outbox: Pick<Outbox, "add">;
   readonly #reader: FlowReader;
-  /** What was sent and is not known to be read. */
+  /** The number of bytes sent that the peer has not yet reported as read. */
   #unreadBytes = 0;
   #onRoom: (() => void) | undefined;
   readonly #received = new Fifo<Buffer>();
-  /** What was received and is not reported as read, and the part of it that was read. */
+  /** The bytes received but not yet reported as read. `#readBytes` of them have been read. */
   #receivedBytes = 0;
   #readBytes = 0;
   #isWanted = false;
@@ -43,7 +43,9 @@ export class CallFlow {
     return this.#isWanted;
   }
 
-  /** Calls `onRoom`, perhaps at once, when the next message may be sent. */
+  /**
+   * Sends a message, and calls `onRoom`, possibly synchronously, when the window allows another.
+   */
   send(message: Buffer, onRoom: (() => void) | undefined): void {
     this.#outbox.add(envelope(this.#call, kinds.message, { bytes: message }));
     this.#unreadBytes += weightOf(message);
@@ -51,7 +53,7 @@ export class CallFlow {
     this.wasRead(0);
   }
 
-  /** The other end has read this much more. */
+  /** Records that the peer has read this many more bytes. */
   wasRead(bytes: number): void {
     this.#unreadBytes -= bytes;
     const onRoom = this.#onRoom;
@@ -60,7 +62,7 @@ export class CallFlow {
     onRoom();
   }
 
-  /** False: the other end was not allowed to send it. */
+  /** Queues a message from the peer. Returns false if it exceeds the window or follows the end. */
   receive(message: Buffer): boolean {
     if (this.#end !== undefined || this.#receivedBytes >= WINDOW_BYTES) return false;
     this.#receivedBytes += weightOf(message);
@@ -74,7 +76,7 @@ export class CallFlow {
     this.#pass();
   }
 
-  /** The reader wants one more message. */
+  /** Requests one more message for the reader. */
   want(): void {
     this.#isWanted = true;
     this.#pass();
@@ -86,7 +88,10 @@ export class CallFlow {
     this.#received.clear();
   }
 
-  /** A loop, because readers call want() while they are given a message. */
+  /**
+   * Delivers queued messages. It loops instead of recursing, as readers call want() from
+   * onMessage().
+   */
   #pass(): void {
     if (this.#isPassing) return;
     this.#isPassing = true;

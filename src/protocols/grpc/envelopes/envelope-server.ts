@@ -1,4 +1,4 @@
-/** A gRPC server whose rpcs can also be called in envelopes. */
+/** A gRPC server whose rpcs can also be multiplexed over one stream (see envelope.ts). */
 import { Server, ServerInterceptingCall } from "@grpc/grpc-js";
 import type { ServerInterceptor, ServerOptions } from "@grpc/grpc-js";
 import type { LiveCalls } from "../services/live-calls.ts";
@@ -13,7 +13,7 @@ export class EnvelopeServer extends Server {
   constructor(options: ServerOptions, live: LiveCalls, token?: string) {
     const { interceptors = [] } = options;
     const rpcs = new Map<string, Rpc>();
-    // The interceptors see the calls in an exchange, and not the exchange.
+    // Interceptors apply to each call inside an exchange, but not to the exchange itself.
     const intercept: ServerInterceptor = (method, outer) => {
       if (method.path === exchangePath) {
         const parts = { rpcs, interceptors, live, token };

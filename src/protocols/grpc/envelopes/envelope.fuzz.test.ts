@@ -29,7 +29,7 @@ function readAll(message: Buffer): Envelope[] {
   return all;
 }
 
-test("envelopes are written and read as the proto file says", () => {
+test("envelopes are encoded and decoded as the proto file defines", () => {
   const codec = messageDefinition("Envelopes");
   const names = Object.keys(kinds).map((name) => name.toUpperCase());
   const property = fc.property(fc.array(anEnvelope), (made) => {
@@ -43,7 +43,7 @@ test("envelopes are written and read as the proto file says", () => {
   fc.assert(property);
 });
 
-test("any bytes are read or refused as INVALID_ARGUMENT", () => {
+test("arbitrary bytes are decoded or rejected with INVALID_ARGUMENT", () => {
   const property = fc.property(fc.array(anEnvelope), bytes, fc.nat(), (all, noise, at) => {
     const message = encodeEnvelopes(all);
     noise.copy(message, at % (message.length + 1));

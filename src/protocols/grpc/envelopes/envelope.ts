@@ -1,7 +1,9 @@
 /**
- * The messages Envelopes and Envelope of the proto file, by hand: every call of connect() passes
- * through here. An envelope is one step of a gRPC call. Many of them travel in one message of the
- * stream EnvelopeService.Exchange, which saves each call its own HTTP/2 stream and system calls.
+ * Encodes and decodes the Envelopes and Envelope messages. This is hand-written for speed, because
+ * every call of connect() passes through here.
+ *
+ * An envelope is one step of a gRPC call. Many envelopes travel in one message of the
+ * EnvelopeService.Exchange stream, which saves each call its own HTTP/2 stream and system calls.
  */
 import { Metadata } from "@grpc/grpc-js";
 import { CronosError } from "../../../base/errors.ts";
@@ -9,10 +11,10 @@ import { ProtobufReader, varintSize, writeVarint } from "../../../base/protobuf.
 
 export const exchangePath = "/cronos_db.EnvelopeService/Exchange";
 
-/** Largest request: a batch of many events, or one of 4 MB and what is around it. */
+/** The maximum request size. It fits a large batch, or a 4 MB event with its other fields. */
 export const requestBytesMax = 64 * 1024 * 1024;
 
-/** Envelope.Kind; the proto file says what `bytes` and `number` are in each. */
+/** The values of Envelope.Kind. The proto file documents `bytes` and `number` for each kind. */
 export const kinds = {
   open: 1,
   message: 2,
@@ -29,13 +31,13 @@ export interface Envelope {
   readonly kind: number;
   readonly bytes: Buffer;
   readonly number: number;
-  /** Lines of "name:value". */
+  /** The gRPC metadata, as lines of "name:value". */
   readonly metadata: Buffer;
 }
 
 export const noBytes = Buffer.alloc(0);
 
-/** As in Node's HTTP/2 server. */
+/** The maximum metadata size, which matches the header limit of Node's HTTP/2 server. */
 const METADATA_BYTES_MAX = 64 * 1024;
 
 const envelopeTag = (1 << 3) | 2;
@@ -45,13 +47,13 @@ const bytesTag = (3 << 3) | 2;
 const numberTag = 4 << 3;
 const metadataTag = (5 << 3) | 2;
 
-/** An envelope in which all have the same shape. */
+/** Creates an envelope with all fields set, so that all envelopes have the same object shape. */
 export function envelope(call: number, kind: number, more: Partial<Envelope> = {}): Envelope {
   const { bytes = noBytes, number = 0, metadata = noBytes } = more;
   return { call, kind, bytes, number, metadata };
 }
 
-/** The bytes that it takes in a message. */
+/** Returns the encoded size of an envelope, including its tag and length. */
 export function sizeOf(each: Envelope): number {
   const size = fieldsSize(each);
   return 1 + varintSize(size) + size;
@@ -102,7 +104,10 @@ export class EnvelopeReader {
     this.#reader = new ProtobufReader(message);
   }
 
-  /** Undefined at the end. Malformed bytes are INVALID_ARGUMENT. */
+  /**
+   * Returns the next envelope, or undefined at the end. Throws INVALID_ARGUMENT for malformed
+   * bytes.
+   */
   next(): Envelope | undefined {
     const reader = this.#reader;
     for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
@@ -126,14 +131,19 @@ export class EnvelopeReader {
     return found;
   }
 
-  /** A payload that the application keeps must not keep a large message in memory. */
+  /**
+   * Copies a small slice of a large message, so that a retained payload does not pin the whole
+   * message.
+   */
   #own(view: Uint8Array): Buffer {
     const isSmallPart = this.#message.length > Buffer.poolSize + 2 * view.length;
     return isSmallPart ? Buffer.from(view) : (view as Buffer);
   }
 }
 
-/** Values are printable ASCII, and binary ones are in base64, as in HTTP/2. */
+/**
+ * Encodes metadata as lines. As in HTTP/2, values are printable ASCII and binary values are base64.
+ */
 export function encodeMetadata(metadata: Metadata | null | undefined): Buffer {
   let text = "";
   for (const [name, values] of Object.entries(metadata?.toHttp2Headers() ?? {})) {
@@ -142,7 +152,7 @@ export function encodeMetadata(metadata: Metadata | null | undefined): Buffer {
   return text === "" ? noBytes : Buffer.from(text, "latin1");
 }
 
-/** Leaves out what is not valid metadata, as gRPC does. Throws TOO_LARGE. */
+/** Decodes metadata, skipping invalid entries as gRPC does. Throws TOO_LARGE. */
 export function decodeMetadata(bytes: Buffer): Metadata {
   if (bytes.length === 0) return new Metadata();
   if (bytes.length > METADATA_BYTES_MAX) {

@@ -15,7 +15,7 @@ function newOutbox() {
 
 const small = envelope(1, kinds.end);
 
-test("envelopes of one turn, and those added during a write, share a message", async () => {
+test("envelopes added in one tick, or during a write, share a message", async () => {
   const { outbox, writes, lengths } = newOutbox();
   outbox.add(small);
   await Promise.resolve();

@@ -1,19 +1,20 @@
 /**
- * Collects the envelopes of one end of an exchange, and sends them together when the promises of
- * this turn are done, or when the previous message has left. No timer delays a single call.
+ * Batches the outgoing envelopes of an exchange. They are sent together when the microtasks of this
+ * tick have run, or when the previous message has been written. No timer is used, so a lone call is
+ * not delayed.
  */
 import { Fifo } from "../../../base/fifo.ts";
 import { afterPromises } from "../../../ports/machine-time.ts";
 import { encodeEnvelopes, sizeOf } from "./envelope.ts";
 import type { Envelope } from "./envelope.ts";
 
-/** A message is larger only if it has a single envelope. */
+/** The maximum message size. Only a message with a single envelope may exceed it. */
 const MESSAGE_BYTES_MAX = 256 * 1024;
 
 export interface OutboxOptions {
   /** Sends a message, and calls `sent` when the next one may follow. */
   write(message: Buffer, sent: () => void): void;
-  /** Everything has been sent. */
+  /** Called when all queued envelopes have been sent. */
   onEmpty(): void;
 }
 
@@ -27,7 +28,7 @@ export class Outbox {
     this.#options = options;
   }
 
-  /** The size of the envelopes that wait. */
+  /** The total encoded size of the queued envelopes. */
   get bytes(): number {
     return this.#bytes;
   }

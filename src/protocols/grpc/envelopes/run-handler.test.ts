@@ -28,12 +28,12 @@ function run(responseStream: boolean, handler: Rpc["handler"]) {
   return { sent, listener };
 }
 
-test("the answer of a handler is followed by OK", () => {
+test("a handler's response is followed by OK", () => {
   const { sent } = run(false, (call, respond) => respond(null, `${call.request} answered`));
   assert.deepEqual(sent, ["request answered", "OK: OK"]);
 });
 
-test("what a handler throws is not shown to the client", () => {
+test("a handler's exception is hidden from the client", () => {
   assert.deepEqual(run(false, () => assert.fail("secret")).sent, ["UNKNOWN: Unknown error"]);
 });
 

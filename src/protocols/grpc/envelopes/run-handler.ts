@@ -1,6 +1,7 @@
 /**
- * Runs the handler of an rpc for a call that came in envelopes. The gRPC library does this for its
- * own calls, and does not export that part. Handlers get the members that ours use.
+ * Runs an rpc's handler for a call that arrived in envelopes. The gRPC library does this for
+ * ordinary calls, but does not export that code. The call objects here have only the members that
+ * our handlers use.
  */
 import { EventEmitter } from "node:events";
 import { Duplex } from "node:stream";
@@ -21,7 +22,9 @@ export function runHandler(call: InnerCall, rpc: Rpc): void {
   call.start(run);
 }
 
-/** The listener of a call. A handler of one request starts when the client has ended its side. */
+/**
+ * Connects a call to its handler. A single-request handler starts when the client has half-closed.
+ */
 class HandlerRun {
   readonly #call: InnerCall;
   readonly #rpc: Rpc;
@@ -103,7 +106,10 @@ class UnaryCall extends EventEmitter {
   }
 }
 
-/** Emitting "error" ends it with that status, after the messages that were written. */
+/**
+ * A streaming handler's call. Emitting "error" ends it with that status, after the written
+ * messages.
+ */
 class StreamCall extends Duplex {
   readonly metadata: Metadata;
   readonly request: unknown;
@@ -130,7 +136,7 @@ class StreamCall extends Duplex {
     this.#call.sendMetadata(metadata);
   }
 
-  /** The argument is the trailers. */
+  /** Ends the call, with `metadata` as its trailers. */
   override end(metadata?: unknown): this {
     if (metadata !== undefined) this.#status = { ...this.#status, metadata: metadata as Metadata };
     return super.end();

@@ -30,7 +30,7 @@ test("an exchange answers each call, and ends when its client does", async (t) =
   assert.equal((await database.events.get("t", "e1999"))?.id, "e1999");
 });
 
-test("a wrong call fails alone", async (t) => {
+test("an invalid call fails without affecting other calls", async (t) => {
   const exchange = openExchange(t, (await serveDatabase(t)).address);
   const message = { kind: "MESSAGE", bytes: event("a") };
   exchange.send(
@@ -53,7 +53,7 @@ test("a wrong call fails alone", async (t) => {
   );
 });
 
-test("malformed bytes and a number in use end the exchange", async (t) => {
+test("malformed bytes or a duplicate call number end the exchange", async (t) => {
   const { address } = await serveDatabase(t);
   const malformed = openExchange(t, address);
   const doubled = openExchange(t, address);

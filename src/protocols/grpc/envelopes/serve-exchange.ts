@@ -1,10 +1,10 @@
 /**
- * EnvelopeService.Exchange: the calls of a client on one stream.
+ * Serves EnvelopeService.Exchange, which multiplexes a client's calls over one stream.
  *
  *   open ──(the client ends its side, or shutdown)──▶ closing ──(no calls left)──▶ ended with OK
  *
- * Closing: new calls are refused. An exchange that ends with OK has sent the status of every call
- * that it began, so the client knows that the others were not run.
+ * A closing exchange refuses new calls. An exchange that ends with OK has sent the status of every
+ * call that it started, so the client knows that its other calls did not run.
  */
 import { Metadata, status } from "@grpc/grpc-js";
 import type { ServerInterceptor } from "@grpc/grpc-js";
@@ -20,23 +20,23 @@ import type { Rpc } from "./run-handler.ts";
 import { ServedCall, statusEnvelope } from "./served-call.ts";
 import type { Carrier, InnerCall, SentStatus } from "./served-call.ts";
 
-/** Calls in progress at which no more envelopes are read. */
+/** The number of calls in progress at which the server stops reading envelopes. */
 export const CALLS_MAX = 100_000;
-/** The same for answers that the client does not read. */
+/** The size of unsent responses at which the server stops reading envelopes. */
 const OUTBOX_BYTES_MAX = 4 * 1024 * 1024;
-/** Envelopes that are read before other clients have their turn. */
+/** The number of envelopes to read before yielding to the event loop. */
 const ENVELOPES_PER_TURN = 3_000;
 
 export interface ExchangeOptions {
-  /** By their paths. */
+  /** The available rpcs, keyed by path. */
   readonly rpcs: ReadonlyMap<string, Rpc>;
   readonly interceptors: readonly ServerInterceptor[];
   readonly live: LiveCalls;
-  /** See processMetadata. */
+  /** The token of this process on a sharded server, sent as the `processMetadata` header. */
   readonly token?: string | undefined;
 }
 
-/** `outer` is the call of Exchange, with messages as bytes. */
+/** Serves an exchange. `outer` is the Exchange call itself, with its messages as raw bytes. */
 export function serveExchange(outer: InnerCall, options: ExchangeOptions): void {
   outer.start(new Exchange(outer, options));
 }
@@ -50,7 +50,7 @@ class Exchange implements Carrier {
   readonly #forget: () => void;
   /** The message that is being read. */
   #reader: EnvelopeReader | undefined;
-  /** Reading goes on when there is room. */
+  /** Whether reading is paused by backpressure. */
   #isHeld = false;
   #state: "open" | "closing" | "ended";
 
@@ -125,7 +125,7 @@ class Exchange implements Carrier {
         this.#reader = undefined;
         return this.outer.startRead();
       }
-      // The call may have ended while the envelope was on its way.
+      // Envelopes of unknown calls are ignored: the call may have ended while they were in flight.
       if (next.kind === kinds.open) this.#open(next);
       else this.#calls.get(next.call)?.receive(next);
     }

@@ -1,6 +1,6 @@
 /**
- * A call that came in envelopes, in the form that the gRPC library gives to interceptors. So login,
- * limits, pauses, metrics and traces treat it as any other call.
+ * Presents an enveloped call through the interface that the gRPC library gives to interceptors.
+ * Logins, limits, pauses, metrics and traces therefore treat it like any other call.
  */
 import { status } from "@grpc/grpc-js";
 import type { Metadata, ServerInterceptor, ServerMethodDefinition } from "@grpc/grpc-js";
@@ -10,7 +10,7 @@ import { encodeMetadata, envelope, kinds, noBytes } from "./envelope.ts";
 import type { Envelope } from "./envelope.ts";
 import type { Outbox } from "./outbox.ts";
 
-/** What interceptors take and return. */
+/** The call interface that interceptors take and return. */
 export type InnerCall = Parameters<ServerInterceptor>[1];
 export type SentStatus = Parameters<InnerCall["sendStatus"]>[0];
 export type AnyMethod = ServerMethodDefinition<unknown, unknown>;
@@ -19,7 +19,7 @@ type Listener = Parameters<InnerCall["start"]>[0];
 /** The exchange that a call belongs to. */
 export interface Carrier {
   readonly outbox: Pick<Outbox, "add">;
-  /** The call of the exchange itself, which knows the connection. */
+  /** The underlying gRPC call of the exchange, which provides the connection's details. */
   readonly outer: InnerCall;
   readonly peer: string;
   onEnded(call: number): void;
@@ -37,7 +37,7 @@ export class ServedCall implements InnerCall {
   readonly #metadata: Metadata;
   readonly #flow: CallFlow;
   #listener: Listener | undefined;
-  /** The client has ended its requests, and the listener does not know yet. */
+  /** Whether the client has half-closed the call and the listener has not been notified yet. */
   #isEndDue = false;
   #hasSentHeaders = false;
   #isOver = false;
@@ -54,7 +54,7 @@ export class ServedCall implements InnerCall {
     this.#flow = new CallFlow(id, carrier.outbox, this);
   }
 
-  /** Takes an envelope of the client. Unknown kinds are those of a later release. */
+  /** Handles an envelope from the client. Unknown kinds, from a later release, are ignored. */
   receive({ kind, bytes, number }: Envelope): void {
     if (kind === kinds.end) this.#flow.receiveEnd();
     else if (kind === kinds.read) this.#flow.wasRead(number);
@@ -65,7 +65,9 @@ export class ServedCall implements InnerCall {
     }
   }
 
-  /** Ends it without a status. As in the library, the listener is notified at every end. */
+  /**
+   * Ends the call without a status. As in the gRPC library, onCancel() runs however a call ends.
+   */
   cancel(): void {
     if (this.#isOver) return;
     this.#isOver = true;
@@ -86,7 +88,7 @@ export class ServedCall implements InnerCall {
   }
 
   onEnd(): void {
-    // It must not overtake a message that an interceptor holds back.
+    // The half-close must not overtake a message that an interceptor is holding back.
     if (this.#flow.isWanted) this.#listener?.onReceiveHalfClose();
     else this.#isEndDue = true;
   }

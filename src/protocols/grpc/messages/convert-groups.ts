@@ -1,4 +1,4 @@
-/** Between the messages of groups and the types of the events interface, in both directions. */
+/** Converts consumer groups between their gRPC messages and the types of the events API. */
 import type { GroupInfo, GroupLimits } from "../../../engine/events/events-api.ts";
 import type {
   ConsumerGroupMetadataMessage,
@@ -47,7 +47,7 @@ export function groupLimitsMessage(limits: GroupLimits): GroupLimitsMessage {
   };
 }
 
-/** What is 0, empty or not set is no limit. */
+/** Decodes a group's limits. A field that is 0, empty or unset means no limit. */
 export function groupLimits(message: GroupLimitsMessage | null): GroupLimits {
   if (message === null) return {};
   const { all, per_key: perKey, tag, ordered, on_dead: onDead } = message;

@@ -118,7 +118,7 @@ test("scheduleOf undoes scheduleMessage", () => {
   }
 });
 
-test("whenSet leaves out what stands for nothing", () => {
+test("whenSet omits values that mean unset", () => {
   assert.deepEqual(whenSet("a", 0), {});
   assert.deepEqual(whenSet("a", ""), {});
   assert.deepEqual(whenSet("a", undefined), {});

@@ -1,7 +1,6 @@
 /**
- * Between the messages of the wire and the types of the events interface, in both directions: the
- * server makes messages, the client reads them. Zero and empty on the wire mean "not set" wherever
- * the interface has an absent field.
+ * Converts between gRPC messages and the types of the events API, for both the server and the
+ * client. Where the API has an optional field, zero or empty on the wire means "not set".
  */
 import { CronosError } from "../../../base/errors.ts";
 import { textOfNumber, textsOfNumbers } from "../../../base/number-text.ts";
@@ -28,7 +27,7 @@ import type {
   TopicInfoMessage,
 } from "./messages.ts";
 
-/** `{ [name]: value }`, or nothing when the value stands for "not set". */
+/** Returns `{ [name]: value }`, or `{}` if the value is undefined, 0 or "". */
 export function whenSet<Name extends string, Value>(
   name: Name,
   value: Value | undefined,
@@ -37,7 +36,7 @@ export function whenSet<Name extends string, Value>(
   return { [name]: value } as { readonly [Key in Name]: Value };
 }
 
-/** Where events were that were changed. */
+/** The number of events in each state, as reported by Cancel and Reschedule. */
 type ChangedCounts = Omit<CancelResponse, "cancelled_count">;
 
 export function changedCounts(events: ChangedEvents): ChangedCounts {
@@ -79,7 +78,7 @@ export function eventMessage(event: StoredEvent): EventMessage {
   };
 }
 
-/** Of a message that must have an event. */
+/** Decodes a required event field. Throws INTERNAL if it is missing. */
 export function storedEvent(message: EventMessage | null): StoredEvent {
   if (message === null) throw new CronosError("INTERNAL", "The server sent no event");
   return {
@@ -117,7 +116,9 @@ export function deadLetter(message: DeadLetterMessage): DeadLetter {
   };
 }
 
-/** A partition without what the node adds: its name and its log's segments. */
+/**
+ * Builds a partition's message. The caller fills in the node's name and the log's segment count.
+ */
 export function partitionMessage(info: PartitionInfo): PartitionInfoMessage {
   return {
     partition_id: info.partition,
@@ -162,7 +163,9 @@ export function topicInfo(message: TopicInfoMessage): TopicInfo {
   };
 }
 
-/** Wire name of every topic setting. Unlike elsewhere, 0 is a value here. */
+/**
+ * The wire name of each topic setting. Unlike in other messages, 0 does not mean "not set" here.
+ */
 const settingNames = {
   partitions: "partitions",
   retentionMs: "retention_ms",

@@ -11,7 +11,7 @@ const args = new DataArguments("op", [
   ["list"],
 ]);
 
-test("DataArguments gives each argument as its type", () => {
+test("DataArguments returns each argument with its type", () => {
   assert.equal(args.bytes(0), "text");
   assert.deepEqual(args.bytes(1), Buffer.of(1));
   assert.equal(args.text(0), "text");

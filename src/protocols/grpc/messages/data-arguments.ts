@@ -1,4 +1,4 @@
-/** The arguments of an operation of DataService, each read as the type that it must have. */
+/** Reads the arguments of a DataService operation by position, and checks their types. */
 import { isBytes } from "../../../base/any-realm.ts";
 import { CronosError } from "../../../base/errors.ts";
 import type { Bytes } from "../../../engine/keys/zmap-api.ts";
@@ -20,12 +20,12 @@ export class DataArguments {
     return this.#bytesIn(this.#values[at], at);
   }
 
-  /** All from one on. */
+  /** Returns all arguments from position `at` onward as bytes. */
   bytesFrom(at: number): Bytes[] {
     return this.#values.slice(at).map((value, index) => this.#bytesIn(value, at + index));
   }
 
-  /** Bytes by name. */
+  /** Returns an object argument whose values are all bytes or text. */
   bytesByName(at: number): Readonly<Record<string, Bytes>> {
     const fields = Object.entries(this.#fields(at));
     return Object.fromEntries(fields.map(([name, value]) => [name, this.#bytesIn(value, at)]));
@@ -40,7 +40,7 @@ export class DataArguments {
     return value === undefined || typeof value === "string" ? value : this.#refuse(at, "text");
   }
 
-  /** One of these words. */
+  /** Returns an argument that must be one of `words`. */
   word<Word extends string>(at: number, words: readonly Word[]): Word {
     const value = this.#values[at];
     const word = words.find((each) => each === value);
@@ -52,9 +52,7 @@ export class DataArguments {
     return typeof value === "number" ? value : this.#refuse(at, "a number");
   }
 
-  /**
-   * The options that are present, each of the type given in `kinds`. Others are an error.
-   */
+  /** Returns an options object with the types given in `kinds`. Throws for an unknown option. */
   options<Kinds extends Readonly<Record<string, OptionKind>>>(
     at: number,
     kinds: Kinds,

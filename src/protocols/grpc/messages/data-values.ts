@@ -1,5 +1,5 @@
 /**
- * Values of the library's operations as messages (DataValue) and back. Both ends use it.
+ * Converts operation arguments and results to and from DataValue messages, on client and server.
  */
 import { isBytes } from "../../../base/any-realm.ts";
 import { CronosError } from "../../../base/errors.ts";
@@ -16,14 +16,14 @@ export type DataValue =
   | readonly DataValue[]
   | { readonly [name: string]: DataValue };
 
-/** Digits of an integer: the operations' numbers have 64 bits. */
+/** The maximum length of a decimal integer, which is enough for 64 bits. */
 const INTEGER_DIGITS_MAX = 20;
-/** Values within values; the operations need three. */
+/** The maximum nesting depth of a value. The operations need three levels. */
 const DEPTH_MAX = 8;
 
-/** The message for a value. */
+/** Converts a value to its DataValue message. */
 export function encodeData(value: DataValue | void): DataValueMessage {
-  // Options of the library may be null for "not set".
+  // Callers may pass null for an option that is not set.
   if (value === undefined || value === null) return {};
   if (typeof value === "boolean") return { boolean: value };
   if (typeof value === "number") return { number: value };
@@ -36,7 +36,7 @@ export function encodeData(value: DataValue | void): DataValueMessage {
   return { fields: { values: Object.fromEntries(values) } };
 }
 
-/** The value in a message. Throws INVALID_ARGUMENT. */
+/** Converts a DataValue message to its value. Throws INVALID_ARGUMENT if it is malformed. */
 export function decodeData(message: DataValueMessage, depth = 0): DataValue {
   if (depth > DEPTH_MAX) throw malformed(`at most ${DEPTH_MAX} levels of nesting`);
   if (message.bytes !== undefined) return Buffer.from(message.bytes);

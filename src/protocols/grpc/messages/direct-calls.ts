@@ -1,11 +1,15 @@
-/** What the server and connect() agree on for calls that go straight to the owner of their data. */
+/** Protocol constants for calls that connect() sends directly to the shard that owns their data. */
 
-/** With several shards, the headers of an exchange have the token of the process that serves it. */
+/**
+ * The response header in which a sharded server sends the token of the process serving an exchange.
+ */
 export const processMetadata = "cronos-process";
 
-/** DataService.Call under a path that every process serves itself instead of forwarding it. */
+/**
+ * An alternative path for DataService.Call, which every process serves locally without forwarding.
+ */
 export const directCallPath = "/cronos_db.direct.DataService/Call";
 
-/** The operations that may use that path. */
+/** Matches the operations that may use `directCallPath`. */
 export const directOperations =
   /^(?:keys\.|zmap\.|bucket\.(?:insert|findOne|count|distinct|update|replace|delete|search))/;

@@ -22,7 +22,7 @@ const published = fc.record({
     maxKeys: 3,
     noNullPrototype: true,
   }),
-  // A publisher may have set what is the server's.
+  // A publisher may have set fields that the server assigns.
   offset: fc.nat(),
   partition_id: fc.nat({ max: 9 }),
   created_ts: fc.nat(),
@@ -35,7 +35,7 @@ const given = fc.record({
   createdAt: fc.nat({ max: 2 ** 45 }),
 });
 
-test("encodeDelivery gives what protobuf reads as the events and the server's fields", () => {
+test("protobufjs decodes the output of encodeDelivery to the events and the server's fields", () => {
   const eventCodec = messageDefinition("Event");
   const deliveryCodec = messageDefinition("Delivery");
   const head = fc.record({

@@ -1,5 +1,5 @@
 /**
- * Delivery and ReplayEvent messages, built from stored events without decoding them:
+ * Builds Delivery and ReplayEvent messages from stored events, without decoding the events:
  *
  *   Delivery     2 delivery_id · 3 attempt · 4 ack_timeout_ms · then 1 event, or 5 batch per event
  *                8 last_attempt comes before the events, and only if it is true
@@ -7,9 +7,9 @@
  *                at the end, or alone: 7 resume_id
  *   ReplayEvent  1 event · 2 replay_offset
  *
- * An event is its stored bytes, then 6 created_ts, 7 offset and 8 partition_id. Protobuf takes the
- * last value of a field, so these three stand even if the publisher had set them; for that reason
- * they are written when they are 0, too.
+ * An event is its stored bytes, followed by 6 created_ts, 7 offset and 8 partition_id. Protobuf
+ * uses the last value of a field, so these three override any values that the publisher set. For
+ * that reason they are written even when they are 0.
  */
 import { allocate } from "../../../base/allocate.ts";
 import {
@@ -38,7 +38,7 @@ export interface Revocation {
   readonly revoked: string;
 }
 
-/** A delivery as one message of exactly the right size. */
+/** Encodes a Delivery message into a buffer of exactly its size. */
 export function encodeDelivery(delivery: EncodedDelivery | Revocation): Buffer {
   if ("revoked" in delivery) {
     return Buffer.concat([bytesField(2, delivery.deliveryId), bytesField(6, delivery.revoked)]);
@@ -66,7 +66,9 @@ export function encodeDelivery(delivery: EncodedDelivery | Revocation): Buffer {
   return out;
 }
 
-/** The place of a private subscription; a part of a delivery, or a message of its own. */
+/**
+ * Encodes a private subscription's resume position, which is appended to a delivery or sent alone.
+ */
 export function encodeResumeId(id: string): Buffer {
   return bytesField(7, id);
 }
@@ -85,7 +87,7 @@ export function deliverySize(delivery: EncodedDelivery): number {
   return size;
 }
 
-/** The replayed event as one message of exactly the right size. */
+/** Encodes a ReplayEvent message into a buffer of exactly its size. */
 export function encodeReplayEvent(event: EncodedEvent): Buffer {
   const eventSize = deliveredSize(event);
   const head = 1 + varintSize(eventSize);

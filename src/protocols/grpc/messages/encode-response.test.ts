@@ -19,7 +19,7 @@ function read(message: string, bytes: Buffer): object {
   return messageDefinition(message).deserialize(bytes);
 }
 
-test("encodePublishResponse tells a stored event from a duplicate", () => {
+test("encodePublishResponse distinguishes a stored event from a duplicate", () => {
   const receipt = { partition: 1023, offset: large, at: large, duplicate: false };
   const numbers = { offset: large, partition_id: 1023, schedule_ts: large };
   assert.deepEqual(read("PublishResponse", encodePublishResponse(receipt)), {
@@ -39,7 +39,7 @@ test("encodePublishResponse tells a stored event from a duplicate", () => {
   });
 });
 
-test("encodePublishFailure passes the engine's words on", () => {
+test("encodePublishFailure includes the engine's message", () => {
   assert.deepEqual(read("PublishResponse", encodePublishFailure(wrong)), {
     success: false,
     error: "message_id is required",
@@ -51,7 +51,7 @@ test("encodePublishFailure passes the engine's words on", () => {
   });
 });
 
-test("encodeBatchResponse counts, and lists what was refused", () => {
+test("encodeBatchResponse includes the counts and the rejected events", () => {
   const receipt = { published: 3, duplicates: 2, firstOffset: 0, lastOffset: 9, errors: [] };
   const counts = { published_count: 3, duplicate_count: 2, first_offset: 0, last_offset: 9 };
   const right = encodeBatchResponse(receipt);

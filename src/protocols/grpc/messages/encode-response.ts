@@ -1,14 +1,14 @@
 /**
- * Answers of the rpcs that are called most, encoded by hand: PublishResponse, PublishBatchResponse
- * (PublishReceipt is the same and a request_id) and AckResponse. Field numbers are those of
- * proto/cronos_db.proto; zeros and empty texts are left out, as proto3 does.
+ * Hand-written encoders for the most frequent responses: PublishResponse, PublishBatchResponse,
+ * PublishReceipt (a batch response plus request_id) and AckResponse. The field numbers come from
+ * proto/cronos_db.proto. Zeros and empty strings are omitted, as in proto3.
  */
 import type { CronosError } from "../../../base/errors.ts";
 import { ProtobufWriter, bytesField, varintField } from "../../../base/protobuf.ts";
 import type { EncodedBatchReceipt } from "../../../engine/events/encoded-events.ts";
 import type { BatchReceipt, PublishReceipt } from "../../../engine/events/events-api.ts";
 
-/** The largest of these answers without texts: nine fields of a tag and ten bytes. */
+/** The maximum size of a response's numeric fields: nine fields, each with a tag and ten bytes. */
 const numbersBytesMax = 9 * 11;
 
 const duplicateFields = Buffer.concat([
@@ -16,7 +16,7 @@ const duplicateFields = Buffer.concat([
   bytesField(6, "ALREADY_EXISTS"),
 ]);
 
-/** The answer to a valid publish: stored, or rejected as a duplicate. */
+/** Encodes the response for a valid event, which was either stored or rejected as a duplicate. */
 export function encodePublishResponse(receipt: PublishReceipt): Buffer {
   const writer = new ProtobufWriter(numbersBytesMax + duplicateFields.length);
   if (receipt.duplicate) writer.raw(duplicateFields);
@@ -28,12 +28,12 @@ export function encodePublishResponse(receipt: PublishReceipt): Buffer {
   return Buffer.concat([writer.message(), bytesField(7, receipt.replaced)]);
 }
 
-/** The answer to a publish with an invalid event. */
+/** Encodes the response for an invalid event. */
 export function encodePublishFailure(error: Pick<CronosError, "code" | "message">): Buffer {
   return Buffer.concat([bytesField(2, error.message), bytesField(6, error.code)]);
 }
 
-/** A PublishEachResponse, from the outcome of a batch with receipts. */
+/** Encodes a PublishEachResponse from a batch's per-event receipts and errors. */
 export function encodeEachResponse({ receipts = [], errors }: EncodedBatchReceipt): Buffer {
   const results: Buffer[] = Array.from({ length: receipts.length + errors.length });
   for (const receipt of receipts) results[receipt.index] = encodePublishResponse(receipt);
@@ -41,7 +41,7 @@ export function encodeEachResponse({ receipts = [], errors }: EncodedBatchReceip
   return encodeReceipts(results);
 }
 
-/** The answer to a batch; `requestId` only in a PublishStream. */
+/** Encodes the response to a batch. `requestId` is set only in a PublishStream. */
 export function encodeBatchResponse(receipt: BatchReceipt, requestId = 0): Buffer {
   const first = receipt.errors[0];
   const writer = new ProtobufWriter(numbersBytesMax);
@@ -66,12 +66,12 @@ export function encodeBatchResponse(receipt: BatchReceipt, requestId = 0): Buffe
   ]);
 }
 
-/** A PublishStreamResponse or PublishEachResponse of receipts that are encoded already. */
+/** Wraps encoded receipts in a PublishStreamResponse or PublishEachResponse. */
 export function encodeReceipts(receipts: readonly Buffer[]): Buffer {
   return Buffer.concat(receipts.map((receipt) => bytesField(1, receipt)));
 }
 
-/** The answer to a batch that was rejected as a whole. */
+/** Encodes the response to a batch that was rejected as a whole. */
 export function encodeBatchFailure(error: CronosError, requestId = 0): Buffer {
   return Buffer.concat([
     bytesField(2, error.message),
@@ -83,7 +83,7 @@ export function encodeBatchFailure(error: CronosError, requestId = 0): Buffer {
   ]);
 }
 
-/** The answer to an acknowledgement that was stored. */
+/** Encodes the response to an acknowledgement that was stored. */
 export function encodeAckResponse(committedOffset: number): Buffer {
   const writer = new ProtobufWriter(numbersBytesMax);
   writer.number(1, 1);
@@ -91,7 +91,7 @@ export function encodeAckResponse(committedOffset: number): Buffer {
   return writer.message();
 }
 
-/** The answer to an extension: for how long the handler has the delivery. */
+/** Encodes the response to a lease extension, with the lease's new duration. */
 export function encodeExtended(leaseMs: number): Buffer {
   const writer = new ProtobufWriter(numbersBytesMax);
   writer.number(1, 1);
@@ -99,7 +99,7 @@ export function encodeExtended(leaseMs: number): Buffer {
   return writer.message();
 }
 
-/** The answer to an acknowledgement of something unknown, or that could not be stored. */
+/** Encodes the response to an acknowledgement that names an unknown delivery or was not stored. */
 export function encodeAckFailure(error: CronosError): Buffer {
   const fields = [bytesField(2, error.message), bytesField(4, error.code)];
   const isNotStored = error.code === "NOT_FOUND" && error.details["isSettled"] !== true;

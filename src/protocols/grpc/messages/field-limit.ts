@@ -9,12 +9,12 @@ import { CronosError } from "../../../base/errors.ts";
 import { FieldReader } from "../../../models/events/messages/field-reader.ts";
 import { statusOf } from "./grpc-status.ts";
 
-/** More than any list in a request may have. */
+/** The maximum number of top-level fields in a request. It exceeds the limit of every list. */
 const FIELDS_MAX = 200_000;
 
 const tooMany = Object.freeze({});
 
-/** The service, whose requests are looked at before they are decoded. */
+/** Wraps a service's decoders so that they count a request's fields before decoding it. */
 export function withFieldLimit(service: ServiceDefinition): ServiceDefinition {
   const limited: Record<string, ServiceDefinition[string]> = {};
   for (const [name, method] of Object.entries(service)) {

@@ -12,7 +12,7 @@ test("statusOf and errorOfStatus keep the code", () => {
   assert.deepEqual([code, message], ["TOO_LARGE", "Payload is too large"]);
 });
 
-test("statusOf and errorOfStatus keep that nothing was run, and no other details", () => {
+test("statusOf and errorOfStatus preserve wasRun, but no other details", () => {
   for (const details of [{ wasRun: false }, {}]) {
     const error = new CronosError("UNAVAILABLE", "Not leading", { details: { ...details, n: 1 } });
     assert.deepEqual(errorOfStatus(statusOf(error)).details, details);
@@ -34,7 +34,7 @@ test("errorOfStatus is printed in a few lines, without the frames of the gRPC li
   assert.doesNotMatch(printed, /grpc-js|Metadata|Resolution note/);
 });
 
-test("requestError throws on what is not the request's own fault", () => {
+test("requestError rethrows errors that the request did not cause", () => {
   const wrong = new CronosError("INVALID_ARGUMENT", "Event id is required");
   assert.equal(requestError(wrong), wrong);
   for (const code of ["DISK_FULL", "UNAUTHENTICATED", "PERMISSION_DENIED"] as const) {

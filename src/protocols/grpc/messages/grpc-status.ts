@@ -1,6 +1,6 @@
 /**
- * The one table between our error codes and gRPC's status codes. A status is less specific than a
- * code, so the code is sent as well: in the trailer `cronos-code`, or in `error_code` of an answer.
+ * Maps our error codes to gRPC status codes and back. A status is less specific than an error code,
+ * so the code is sent as well: in the `cronos-code` trailer, or in a response's `error_code`.
  */
 import { Metadata, status } from "@grpc/grpc-js";
 import type { ServiceError, StatusObject } from "@grpc/grpc-js";
@@ -10,12 +10,12 @@ import type { ErrorCode } from "../../../base/errors.ts";
 import { isPartlyApplied, wasNotRun } from "../../../base/outcome.ts";
 
 const codeTrailer = "cronos-code";
-/** There if the error says that nothing was run: `wasRun` of its details is false. */
+/** The trailer that is present if the call was not executed (`details.wasRun` is false). */
 const notRunTrailer = "cronos-not-run";
 
 /**
- * When to try again, in ms. gRPC's own retries wait for as long as the second one says, but not all
- * of its libraries show that one to the application.
+ * The trailers with the retry delay in milliseconds. gRPC's built-in retries use the second
+ * trailer, but not all gRPC libraries expose it to the application.
  */
 const retryTrailers = ["cronos-retry-after-ms", "grpc-retry-pushback-ms"];
 
@@ -42,7 +42,10 @@ const statusOfCode = {
   INTERNAL: status.INTERNAL,
 } as const satisfies Record<ErrorCode, status>;
 
-/** For a status that came without our trailer: from the transport, or from another server. */
+/**
+ * The error codes for statuses without our trailer, which come from the transport or another
+ * server.
+ */
 const codeOfStatus: Partial<Record<status, ErrorCode>> = {
   [status.CANCELLED]: "CLOSED",
   [status.INVALID_ARGUMENT]: "INVALID_ARGUMENT",
@@ -59,7 +62,7 @@ const codeOfStatus: Partial<Record<status, ErrorCode>> = {
   [status.DATA_LOSS]: "CORRUPTION",
 };
 
-/** The status a call fails with when its work threw `thrown`. */
+/** Converts a thrown error to the status that ends the call. */
 export function statusOf(thrown: unknown): StatusObject {
   const error = toCronosError(thrown);
   const metadata = new Metadata();
@@ -72,7 +75,7 @@ export function statusOf(thrown: unknown): StatusObject {
   return { code: statusOfCode[error.code], details: error.message, metadata };
 }
 
-/** The error a call failed with, on the client's side. */
+/** Converts a status that the client received to a CronosError. */
 export function errorOfStatus(
   failure: StatusObject | ServiceError,
   details?: CronosError["details"],
@@ -93,14 +96,14 @@ export function errorOfStatus(
   return error;
 }
 
-/** A status as the gRPC library reports it. Its stack has the callers that await the call. */
+/** Wraps a status in an Error as the gRPC library does. The stack lists the awaiting callers. */
 export function serviceError(failure: StatusObject): ServiceError {
   const error = new Error(`${failure.code} ${status[failure.code]}: ${failure.details}`);
   error.stack = error.stack?.replace(error.message, () => `${error.message}\nfor call at`) ?? "";
   return Object.assign(error, failure);
 }
 
-/** The same for what a stream was ended with; other things thrown stay as they are. */
+/** Converts a gRPC error to a CronosError, and returns any other thrown value unchanged. */
 export function errorOfFailure(failure: unknown): unknown {
   return isServiceError(failure) ? errorOfStatus(failure) : failure;
 }
@@ -109,19 +112,19 @@ export function isServiceError(failure: unknown): failure is ServiceError {
   return isError(failure) && "details" in failure && "metadata" in failure;
 }
 
-/** Whether the status is about the connection, and is not an error that the database sent. */
+/** Returns whether the status reports a connection failure rather than a database error. */
 export function isConnectionFailure(failure: StatusObject): boolean {
   return failure.metadata.get(codeTrailer).length === 0 && codeOf(failure) === "UNAVAILABLE";
 }
 
-/** The gRPC library ends some of its texts with a note that is mostly empty. */
+/** Removes the empty "Resolution note:" that the gRPC library appends to some messages. */
 export function withoutEmptyNote(text: string): string {
   return text.replace(/[.\s]*Resolution note:\s*$/, "");
 }
 
 /**
- * An error that ends a process is printed with its stack and its cause. Both were created deep in
- * the gRPC library, whose frames do not help: only the place of the call is kept.
+ * Removes the gRPC library's frames from an error and its cause, so that an uncaught error prints
+ * only the application's call site.
  */
 function shorten(error: CronosError, cause: ServiceError): void {
   const [, calledAt = ""] = (cause.stack ?? "").split("\nfor call at\n");
@@ -136,7 +139,7 @@ function shorten(error: CronosError, cause: ServiceError): void {
 function codeOf({ code, details }: StatusObject | ServiceError): ErrorCode {
   // The call was cut off by a proxy, or by a server that had dropped the connection.
   if (code === status.INTERNAL && details.includes("RST_STREAM")) return "UNAVAILABLE";
-  // By a server that ended before the call did. What the client cancels has another text.
+  // The server stopped before the call ended. A cancellation by the client has a different message.
   if (code === status.CANCELLED && details === "Call cancelled") return "UNAVAILABLE";
   return codeOfStatus[code] ?? "INTERNAL";
 }
@@ -147,8 +150,8 @@ export function isErrorCode(value: unknown): value is ErrorCode {
 }
 
 /**
- * The error, if it is the request's own fault: it is answered with success = false. Other errors,
- * and those about the caller's identity, are rethrown and become the status of the call.
+ * Returns the error if the request caused it, for a response with success = false. Authentication,
+ * permission and server errors are rethrown, and become the call's status.
  */
 export function requestError(thrown: unknown): CronosError {
   const error = toCronosError(thrown);

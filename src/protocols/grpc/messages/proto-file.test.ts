@@ -4,7 +4,7 @@ import { isCronosError } from "../../../base/errors.ts";
 import type { EventMessage } from "./messages.ts";
 import { findDefinition, messageDefinition, serviceDefinition, serviceOf } from "./proto-file.ts";
 
-test("messageDefinition() keeps the names of the wire; int64 are numbers", () => {
+test("messageDefinition() keeps the wire names, and decodes int64 as numbers", () => {
   const codec = messageDefinition("Event");
   const sent = { message_id: "a", schedule_ts: 2 ** 53 - 1, payload: Buffer.of(1) };
   const read = codec.deserialize(codec.serialize({ ...sent, meta: { k: "v" } }));
@@ -13,7 +13,7 @@ test("messageDefinition() keeps the names of the wire; int64 are numbers", () =>
   assert.deepEqual([meta["k"], topic], ["v", ""]);
 });
 
-test("serviceDefinition() tells paths and streams", () => {
+test("serviceDefinition() reports paths and streaming types", () => {
   const { Publish, Subscribe, Replay } = serviceDefinition("EventService");
   assert.equal(Publish?.path, "/cronos_db.EventService/Publish");
   const streams = [Publish, Subscribe, Replay].map((method) => {
@@ -26,7 +26,7 @@ test("serviceDefinition() tells paths and streams", () => {
   ]);
 });
 
-test("what the files do not define is not found", () => {
+test("names that the proto files do not define are not found", () => {
   assert.equal(findDefinition("cronos_db.Nothing"), null);
   assert.throws(
     () => messageDefinition("Nothing"),
