@@ -1,15 +1,15 @@
 /**
- * The names of the backups that a server makes by itself, with the time (UTC) and the id of the
- * database. Earlier versions had no id in them.
+ * Formats and parses the file names of automatic backups. A name has the UTC time and, except in
+ * earlier versions, the id of the database.
  *
- *   cronosdb-2026-01-31T03-00-00Z-5f0c2a9e41d7.backup        and .part until it is complete
+ *   cronosdb-2026-01-31T03-00-00Z-5f0c2a9e41d7.backup        plus .part until it is complete
  */
 
 export interface BackupFile {
   readonly name: string;
-  /** Unix ms. */
+  /** The time of the backup, in Unix milliseconds. */
   readonly time: number;
-  /** Undefined: an earlier version made it. */
+  /** The id of the database, or undefined if an earlier version made the backup. */
   readonly databaseId: string | undefined;
   readonly isPart: boolean;
 }
@@ -21,7 +21,7 @@ export function backupName(time: number, databaseId: string): string {
   return `cronosdb-${shown}Z-${databaseId}.backup`;
 }
 
-/** Those of the names that are of backups, oldest first. */
+/** Returns the backups among the given file names, oldest first. */
 export function backupFiles(names: readonly string[]): BackupFile[] {
   const files = names.flatMap((name) => {
     const [, hour, minute, second, databaseId, part] = pattern.exec(name) ?? [];

@@ -14,7 +14,7 @@ const minute = 60_000;
 const day = 86_400_000;
 const authority = new Authority();
 
-/** A certificate for so many days from the start of the clock. */
+/** Creates a certificate that is valid for this many days from the clock's start. */
 function issue(days: number): Issued {
   return authority.issue({ from: start, to: start + days * day });
 }
@@ -33,7 +33,7 @@ function serve(t: TestContext, issued: Issued) {
     replace(part: "cert" | "key", content: string): void {
       writeFileSync(files[part], content);
     },
-    /** What was logged since the last time, without the path. */
+    /** Returns the messages logged since the last call, without the path. */
     told: () => logged.splice(0).map((text) => text.replaceAll(files.cert, "FILE")),
   };
 }
@@ -73,7 +73,7 @@ test("Certificate reads a pipe once", async (t) => {
   certificate.close();
 });
 
-test("Certificate.reload() always says what came of it", (t) => {
+test("Certificate.reload() always reports its outcome", (t) => {
   const { certificate, replace, told } = serve(t, issue(90));
   certificate.reload();
   assert.deepEqual(told(), ["The certificate was reloaded: new connections use it"]);
@@ -83,7 +83,7 @@ test("Certificate.reload() always says what came of it", (t) => {
   }
 });
 
-test("Certificate.reload() goes on with other files, unless they are invalid", (t) => {
+test("Certificate.reload() switches to other files, unless they are invalid", (t) => {
   const { certificate } = serve(t, issue(90));
   const before = certificate.validTo;
   const files = writeFiles(t, issue(200));
@@ -101,7 +101,7 @@ const lives = [
   { days: 4, warnedAt: 3 },
 ] as const;
 for (const { days, warnedAt } of lives) {
-  test(`Certificate warns once when ${days} days are soon over`, async (t) => {
+  test(`Certificate warns once shortly before a validity of ${days} days ends`, async (t) => {
     const from = start - warnedAt * day + minute;
     const { clock, told } = serve(t, authority.issue({ from, to: from + days * day }));
     await clock.advance(minute);
@@ -112,14 +112,14 @@ for (const { days, warnedAt } of lives) {
   });
 }
 
-test("Certificate says when it ends", async (t) => {
+test("Certificate reports its expiry", async (t) => {
   const { clock, told } = serve(t, authority.issue({ from: start - day, to: start + minute }));
   assert.match(told().join(), /^tls-cert FILE expires at 2030-01-01T00:01/);
   await clock.advance(2 * minute);
   assert.match(told().join(), /^tls-cert FILE has expired at [^,]*: clients reject it$/);
 });
 
-test("Certificate warns at the start of one that is over, or not valid yet", (t) => {
+test("Certificate warns at startup if it has expired or is not valid yet", (t) => {
   const over = authority.issue({ from: start - 2 * day, to: start - day });
   const early = authority.issue({ from: start + day, to: start + 9 * day });
   assert.match(serve(t, over).told().join(), /^tls-cert FILE has expired at 2029-12-31T/);

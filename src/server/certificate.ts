@@ -22,7 +22,7 @@ const warnMsMax = 14 * 86_400_000;
 export interface CertificateParts {
   readonly clock: Clock;
   readonly log: ServerLog;
-  /** What another process has read of the files: that is used until they change. */
+  /** The certificate as another process has read it, which is used until the files change. */
   readonly checked?: CheckedTls | undefined;
 }
 
@@ -32,13 +32,13 @@ export class Certificate implements ListenerTls {
   readonly #parts: CertificateParts;
   readonly #refusals: RareWarnings;
   #current: CheckedTls;
-  /** What the files held when they were last read. */
+  /** The content of the files when they were last read, used to detect changes. */
   #seen: string | undefined;
   /** The last warning that was logged about the validity. */
   #warning = "";
   #timer: Timer | undefined;
 
-  /** Throws INVALID_ARGUMENT, which names the setting and the file. */
+  /** Loads the certificate. Throws INVALID_ARGUMENT, naming the setting and the file. */
   constructor(files: TlsSettings, parts: CertificateParts) {
     this.#files = files;
     this.#parts = parts;
@@ -59,14 +59,14 @@ export class Certificate implements ListenerTls {
     return this.#current;
   }
 
-  /** Unix ms. */
+  /** The expiry time, in Unix milliseconds. */
   get validTo(): number {
     return this.#current.validTo;
   }
 
   /**
-   * Reads the files now, which may be others than before, and logs that. Throws INVALID_ARGUMENT:
-   * the old certificate stays in use then.
+   * Reloads the certificate, possibly from different files, and logs the result. If the files are
+   * invalid, throws INVALID_ARGUMENT and keeps the old certificate.
    */
   reload(files: TlsFiles = this.#files): void {
     const seen = tlsFilesNow(files);

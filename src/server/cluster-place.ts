@@ -1,4 +1,7 @@
-/** Where a node finds its cluster, by the settings of the server. */
+/**
+ * Derives a node's NATS connection options and its identity in the cluster from the server's
+ * settings.
+ */
 import { hostname, networkInterfaces } from "node:os";
 import type { NodePlace } from "../cluster/connect-node.ts";
 import { hostAndPort } from "../log/jetstream/nats-address.ts";
@@ -7,7 +10,9 @@ import { credentialsReader } from "./config/read-credentials.ts";
 import { checkClientTls } from "./config/read-tls.ts";
 import type { ClusterConfig, ServerConfig } from "./config/server-config.ts";
 
-/** Throws INVALID_ARGUMENT when a file for TLS or for the login cannot be used. */
+/**
+ * Returns the options for joining the cluster. Throws INVALID_ARGUMENT for a bad TLS or login file.
+ */
 export function clusterPlace(config: ServerConfig, cluster: ClusterConfig, shard = 0): NodePlace {
   const {
     servers,
@@ -24,7 +29,9 @@ export function clusterPlace(config: ServerConfig, cluster: ClusterConfig, shard
   return { ...access, ...own, logBytesMax, localServer: localServer(servers) };
 }
 
-/** "host:port" of the only one of the servers that has this machine's name or address. */
+/**
+ * Returns "host:port" of the NATS server on this machine, or undefined unless there is exactly one.
+ */
 export function localServer(servers: readonly string[]): string | undefined {
   const addresses = Object.values(networkInterfaces()).flatMap((each) => each ?? []);
   const own = new Set([hostname(), "localhost", ...addresses.map(({ address }) => address)]);

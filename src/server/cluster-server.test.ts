@@ -10,7 +10,7 @@ import { readSettings } from "./config/read-settings.ts";
 import { serverConfig } from "./config/server-config.ts";
 import { serverParts } from "./server-parts.ts";
 
-test("ClusterServer gives its ports back when there are no brokers", async (t) => {
+test("ClusterServer releases its ports if NATS is unreachable", async (t) => {
   const dataDir = await mkdtemp(join(tmpdir(), "cronosdb-server-"));
   t.after(() => rm(dataDir, { recursive: true, force: true }));
   const nobody = { accept: () => {}, acceptRelayed: () => {} };

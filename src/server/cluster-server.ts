@@ -1,7 +1,7 @@
 /**
- * A server that is a node of a cluster. Its ports are open all the time. While it leads, a whole
- * Server with the database is behind them; while it follows, one that passes on what it may not
- * answer.
+ * Runs a server as a node of a cluster. The node's ports stay open across role changes. On the
+ * leader, a full Server with the database is behind them. On a follower, the Server forwards the
+ * requests that it may not serve itself.
  */
 import { must } from "../base/assert.ts";
 import { CronosError } from "../base/errors.ts";
@@ -38,19 +38,22 @@ export interface ClusterServerOptions {
   readonly config: ServerConfig;
   readonly cluster: ClusterConfig;
   readonly parts: ServerParts;
-  /** How long the NATS servers may take to answer at first. */
+  /** The timeout for reaching the NATS servers at startup. */
   readonly patienceMs?: number;
-  /** Called once, when clients are served. */
+  /** Called once, when the node starts to serve clients. */
   readonly onReady: (line: ReadyLine) => void;
-  /** If this is the process of the meta shard, and the node has one for each other shard. */
+  /**
+   * The sharding hooks. They are set in the meta shard's process if the node has a process per
+   * shard.
+   */
   readonly shards?: NodeShards;
 }
 
 export interface NodeShards {
   readonly sharedPort: JoinedShards["sharedPort"];
-  /** When it leads. */
+  /** Connects the engine to the other shards when this node becomes the leader. */
   join(engine: Engine, context: ListenContext, node: OpenNode): Promise<JoinedShards>;
-  /** When it follows; the result ends that. */
+  /** Called when this node becomes a follower. Returns a function that stops following. */
   follow(engine: Engine, announced: () => Assignment | undefined): () => void;
   readonly serveCopy: ServeCopy;
 }
@@ -62,9 +65,9 @@ export class ClusterServer {
   readonly #node: Promise<OpenNode>;
   readonly #backups: ServerBackups;
   #opened: OpenNode | undefined;
-  /** The last that was opened. */
+  /** The engine that was opened most recently. */
   #engine: Engine | undefined;
-  /** The number of shards in the rows that were read last. */
+  /** The number of shards, as last read from the local copy of the database. */
   #shardsInRows = 1;
   #isReady = false;
   #isStopping = false;
@@ -97,7 +100,7 @@ export class ClusterServer {
     });
   }
 
-  /** Opens the ports and starts to follow. Rejects with a CronosError. */
+  /** Opens the ports and joins the cluster as a follower. Rejects with a CronosError. */
   static async start(options: ClusterServerOptions): Promise<ClusterServer> {
     const { config, parts, shards } = options;
     const ports = await NodePorts.open(config, parts.clock, (name) => {
@@ -124,15 +127,15 @@ export class ClusterServer {
     if (await this.retire()) await sleep(this.#options.parts.clock, LAST_CLIENTS_MS);
     const closed = this.#ports.close();
     await Promise.all([backupsStopped, node.close()]);
-    // A client that does not close its end would keep the port.
+    // A client that does not close its connection would keep the port open.
     this.#ports.dropConnections();
     await closed;
   }
 
   /**
-   * The first step of stop(). Resolves with whether it has handed over to another node. The ports
-   * stay open meanwhile: clients take this node for the leader until another one leads, and
-   * MongoDB's drivers do not repeat an operation whose connection is refused.
+   * Gives up leadership, as the first step of stop(), and returns whether another node took over.
+   * The ports stay open meanwhile: clients treat this node as the leader until another node leads,
+   * and MongoDB's drivers do not retry an operation whose connection is refused.
    */
   async retire(): Promise<boolean> {
     this.#isStopping = true;
@@ -154,7 +157,8 @@ export class ClusterServer {
     const view = this.#opened?.view ?? { ...alone, node };
     const replicas = this.#opened?.process?.roster.replicas;
     if (replicas === undefined) return view;
-    // Operators go by this role before they stop another node.
+    // Show a follower that lacks a shard as "joining": operators check the role before stopping a
+    // node.
     const nodes = view.nodes.map((each): NodeView => {
       const lacks = missingShard(replicas, each.name, this.#assignment) !== undefined;
       return lacks && each.role === "following" ? { ...each, role: "joining" } : each;
@@ -286,7 +290,10 @@ export class ClusterServer {
     return this.#opened?.process?.assignment;
   }
 
-  /** A node stays ready while a replica moves to it: after a failure that may be every node. */
+  /**
+   * Returns why the node is not ready if it lacks a replica. Once ready, a node stays ready while a
+   * replica moves to it, because after a failure that may apply to every node.
+   */
   #unfollowedShard(): string | undefined {
     const replicas = this.#opened?.process?.roster.replicas ?? [];
     if (this.#hasFollowedAll && this.#assignment?.replicas !== undefined) return undefined;
@@ -299,13 +306,15 @@ export class ClusterServer {
     return this.#engine === undefined ? 1 : processesNeeded(this.#engine.shardParts.shard.tip);
   }
 
-  /** A node without processes for the shards knows their number only from its rows. */
+  /**
+   * Returns the number of shards. A node without shard processes knows it only from the database.
+   */
   #knownShards(): number {
     const replicas = this.#opened?.process?.roster.replicas;
     return replicas === undefined ? this.#shardsInRows : shardCountOf(replicas);
   }
 
-  /** With a shard that was added a moment ago, unless no leader is there to say so. */
+  /** Returns the current number of shards, after catching up with the leader if there is one. */
   async #countShards(): Promise<number> {
     await (await this.#node).catchUp().catch(() => undefined);
     this.#engine?.refresh("keys");
@@ -328,7 +337,8 @@ export class ClusterServer {
   #hasContact(hasContact: boolean): void {
     this.#isCutOff = !hasContact;
     this.#ports.letWait(hasContact);
-    // Listeners that close would wait for the other ends of connections from other nodes.
+    // Break the streams from other nodes, or closing listeners would wait for their unreachable
+    // ends.
     if (!hasContact) this.#opened?.streams.breakThose(() => true);
     const lost = "Node is cut off from the cluster: it refuses clients, so that they use another";
     this.#options.parts.log.warn({}, hasContact ? "Node is no longer cut off" : lost);
@@ -342,7 +352,7 @@ export class ClusterServer {
     log.info({ node: config.engine.nodeId, role }, `Node is ${role}`);
     this.#opened?.process?.roster.tell();
     if (role !== "stopped" || this.#isStopping) return;
-    // Its rows are in an unknown state: only another process can go on with them.
+    // The local data is in an unknown state, so crash and let a new process recover it.
     clock.soon(() => {
       throw new Error("Node could not shut down its leader role");
     });

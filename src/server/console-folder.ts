@@ -1,4 +1,4 @@
-/** Where the library finds the console. Replaced in the bundle: see tools/library-server.ts. */
+/** Locates the web console's files. tools/library-server.ts replaces this module in the bundle. */
 import { join } from "node:path";
 
 export const consoleFolder: string | undefined = join(import.meta.dirname, "../../console");

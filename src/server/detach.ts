@@ -1,4 +1,7 @@
-/** `cronosdb serve --detach`, and what a node with several shards prepares for it when it stops. */
+/**
+ * Implements `cronosdb serve --detach`, and the alignment of shards at shutdown that prepares for
+ * it.
+ */
 import { connectNode } from "../cluster/connect-node.ts";
 import { detachNode } from "../engine/open/leave-cluster.ts";
 import { openFileTree } from "../engine/open/open-file-tree.ts";
@@ -14,7 +17,7 @@ import type { ServerParts } from "./server.ts";
 
 type Parts = Pick<ServerParts, "clock" | "log">;
 
-/** What happens before the directory is opened alone. */
+/** Converts a cluster node's data directory so that it can be opened standalone. */
 export async function detach(config: ServerConfig, parts: Parts): Promise<void> {
   const { connect, ...options } = optionsOf(config, parts);
   const { dataDir } = config;
@@ -24,11 +27,13 @@ export async function detach(config: ServerConfig, parts: Parts): Promise<void> 
   return detachNode(dataDir, { ...options, connect: connect && (() => connect(0)) });
 }
 
-/** For a node whose processes have ended. Rejects if the NATS servers are away, or slow. */
+/**
+ * Brings a stopped node's shards to the same point in time. Rejects if NATS is unreachable or slow.
+ */
 export async function alignAtStop(config: ServerConfig, parts: Parts): Promise<void> {
   const { connect, ...options } = optionsOf(config, parts);
   await withStoppedShards(config.dataDir, options, async (shards) => {
-    // One that has a log of its own was stopped on its way into the cluster.
+    // A shard that still has a local log was stopped before it had joined the cluster.
     if (connect === undefined || shards.some(({ isAlone }) => isAlone)) return;
     await alignShards(shards, { ...options, connect, patienceMs: config.cluster?.alignMs });
   });

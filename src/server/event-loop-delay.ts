@@ -1,9 +1,9 @@
-/** How late timers fire: the time for which a request may wait before the server looks at it. */
+/** Measures how late timers fire, which shows how long a request may wait for the event loop. */
 import type { Clock, Timer } from "../ports/clock.ts";
 
-/** One wake-up per this many ms: an idle server stays idle. */
+/** The sampling interval. It is long enough to keep an idle server's CPU use negligible. */
 const INTERVAL_MS = 100;
-/** A minute of them. */
+/** The number of samples to keep, which covers one minute. */
 const SAMPLES_MAX = 600;
 
 export class EventLoopDelay {
@@ -17,7 +17,7 @@ export class EventLoopDelay {
     this.#wait();
   }
 
-  /** Of about the last minute. */
+  /** The mean and maximum delay over roughly the last minute. */
   get recent(): { readonly meanMs: number; readonly maxMs: number } {
     const sum = this.#samples.reduce((total, each) => total + each, 0);
     const meanMs = sum / Math.max(1, this.#samples.length);

@@ -4,9 +4,9 @@
 import { isCronosError } from "../base/errors.ts";
 
 export const exitCodes = {
-  /** Stopped on request, or the command succeeded. */
+  /** The server was stopped on request, or the command succeeded. */
   ok: 0,
-  /** A fault, or `inspect` found damage. */
+  /** An unexpected error occurred, or `inspect` found damage. */
   fault: 1,
   /** A flag, variable or file has an invalid value: a restart without a change fails again. */
   settings: 2,
@@ -14,7 +14,7 @@ export const exitCodes = {
   inUse: 3,
 } as const;
 
-/** The status for an error that kept the server from starting. */
+/** Returns the exit status for an error that prevented the server from starting. */
 export function startExitCode(error: unknown): number {
   if (isCronosError(error, "INVALID_ARGUMENT")) return exitCodes.settings;
   if (isCronosError(error, "LOCKED") || isCronosError(error, "UNAVAILABLE")) return exitCodes.inUse;

@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { SimulatedClock } from "../ports/simulated-clock.ts";
 import { firstSignal } from "./first-signal.ts";
 
-test("firstSignal() ignores an echo, and exits at any other signal", async () => {
+test("firstSignal() ignores an immediate duplicate, and exits on any other signal", async () => {
   const exits: number[] = [];
   const program = Object.assign(new EventEmitter(), { exit: (code: number) => exits.push(code) });
   const clock = new SimulatedClock();

@@ -1,14 +1,14 @@
-/** The signal that asks a program to stop in order. Another one ends the process at once. */
+/** Waits for the signal that requests a graceful shutdown. A second signal exits immediately. */
 import { RealClock } from "../ports/real-clock.ts";
 import type { Clock } from "../ports/clock.ts";
 
-/** What a shell reports for a process that a signal ended. */
+/** The exit status that a shell reports for a process killed by each signal. */
 const exitCodes = { SIGTERM: 143, SIGINT: 130, SIGHUP: 129 } as const;
 export type EndSignal = keyof typeof exitCodes;
 
 /**
- * A terminal sends Ctrl-C to all processes of a command, and npm passes its own on. So the same
- * signal within this time is the same request.
+ * A repeat of the same signal within this time is ignored. A terminal sends Ctrl-C to all processes
+ * of a command, and npm also forwards it, so the signal can arrive twice.
  */
 const ECHO_MS = 1000;
 

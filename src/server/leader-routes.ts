@@ -1,7 +1,7 @@
 /**
- * The ways from a node that follows to the one that leads: a client's connection is continued at
- * the port of the same name there. After a failover, what was continued breaks, as if the
- * server had been restarted: its clients connect again, and come to the new one.
+ * Proxies client connections from a follower to the same protocol's port on the leader. After a
+ * failover the proxied connections are closed, as if the server had restarted, so that their
+ * clients reconnect and reach the new leader.
  */
 import { CronosError } from "../base/errors.ts";
 import { leaderOf } from "../cluster/cluster-view.ts";
@@ -21,7 +21,7 @@ export interface LeaderRoutesOptions {
   readonly cluster: () => ClusterView;
   /** How long a connection waits for a leader. */
   readonly waitMs: number;
-  /** Why it is of no use to wait for one at this node, if so. */
+  /** Returns the reason why waiting for a leader at this node is pointless, if there is one. */
   readonly refusal: () => string | undefined;
 }
 
@@ -72,13 +72,13 @@ export class LeaderRoutes {
       }
       const refusal = node.leader === undefined ? this.#refusal() : undefined;
       if (refusal !== undefined) throw new CronosError("UNAVAILABLE", refusal);
-      // Nothing of the client was sent yet, so it can be tried again.
+      // None of the client's data has been sent yet, so a retry is safe.
       await sleep(this.#clock, LOOK_MS);
     }
     throw new CronosError("UNAVAILABLE", "The database currently has no leader: try again");
   }
 
-  /** Breaks what was continued at a node that does not lead any more. */
+  /** Polls for leader changes, and closes the connections that were proxied to a former leader. */
   #watch(node: OpenNode): void {
     if (this.#isWatching) return;
     this.#isWatching = true;

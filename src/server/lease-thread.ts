@@ -1,4 +1,6 @@
-/** The program of the thread that renews the lease of a blocked leader (cluster/stall-watch.ts). */
+/**
+ * The worker thread that renews a leader's lease while its main thread is blocked (stall-watch.ts).
+ */
 import { workerData } from "node:worker_threads";
 import type { MessagePort } from "node:worker_threads";
 import { must } from "../base/assert.ts";
@@ -15,7 +17,7 @@ const watch = new StallWatch({
     const { user, system } = process.cpuUsage();
     return (user + system) / 1_000;
   },
-  // Most threads never need the NATS client.
+  // The NATS client is loaded on demand, because the thread rarely needs it.
   connect: async () => {
     const { place } = must(last);
     return (await import("../cluster/nats-stand-in.ts")).connectStandIn(place);

@@ -1,4 +1,4 @@
-/** The error for an address that cannot be listened on, with the flag and the reason. */
+/** Builds the error for an address that cannot be bound, naming the flag and the reason. */
 import { CronosError, toCronosError } from "../base/errors.ts";
 import { formatListenAddress } from "./config/listen-address.ts";
 import type { ListenAddress } from "./config/listen-address.ts";
@@ -8,7 +8,7 @@ export function listenError(name: string, address: ListenAddress, thrown: unknow
   const text = formatListenAddress(address);
   const reason = error.message.includes("EADDRINUSE")
     ? "another process uses this port"
-    : // gRPC's library does not tell why.
+    : // The gRPC listener does not report the cause.
       error.code === "UNAVAILABLE"
       ? "another process uses this port, or the address is not this machine's"
       : error.message;

@@ -1,4 +1,4 @@
-/** MongoDB's listener with the settings of a server, for any of its processes. */
+/** Starts the MongoDB listener with the server's settings, in any of the server's processes. */
 import type { MongoListener, MongoListenOptions } from "../protocols/mongo/listen.ts";
 import type { ListenAddress } from "./config/listen-address.ts";
 import type { ListenContext } from "./server.ts";

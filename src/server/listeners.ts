@@ -1,4 +1,4 @@
-/** How each listener is started. What one needs is loaded only when it is on. */
+/** Starts the listener of each protocol. A protocol's code is loaded only if it is enabled. */
 import { must } from "../base/assert.ts";
 import { withoutUndefined } from "../base/without-undefined.ts";
 import { RealRandom } from "../ports/real-random.ts";
@@ -100,10 +100,10 @@ async function startResp(address: ListenAddress, context: ListenContext): Promis
   return started(listener);
 }
 
-/** RESP, for commands about the server. */
+/** Starts the admin listener, which serves only the administrative RESP commands. */
 async function startAdmin(address: ListenAddress, context: ListenContext): Promise<Listener> {
   const { adminCommandTable, commandTable } = await import("../protocols/resp/commands.ts");
-  // Operators must get through when the limits are wrong.
+  // Limits do not apply here, so that operators can connect even if the limits are misconfigured.
   const commands = { table: adminCommandTable, allCommands: commandTable, limits: undefined };
   return started(await listenCommands(address, context, commands));
 }

@@ -20,7 +20,7 @@ function relayed(): RelayedConnection {
   return Object.assign(near, { setKeepAlive: () => {}, destroySoon: () => {} });
 }
 
-test("connections wait for a server, and those of other nodes for one that leads", async (t) => {
+test("client connections wait for any server, and relayed connections wait for a leader", async (t) => {
   const clock = new SimulatedClock();
   // Each connection that waits has a timer.
   const timers = t.mock.method(clock, "after").mock;
@@ -47,7 +47,7 @@ test("connections wait for a server, and those of other nodes for one that leads
   assert.equal(follower.port, port);
   assert.deepEqual(taken, [`follows ${from}`]);
   await serve("leads", true);
-  // It was replaced already.
+  // This acceptor has already been replaced.
   await follower.close();
   ports.acceptRelayed("http", relayed());
   assert.deepEqual(taken.slice(1), ["leads relayed", "leads relayed"]);
@@ -68,7 +68,7 @@ test("connections do not wait at a node that is cut off", async () => {
   await ports.close();
 });
 
-test("a connection that nobody takes is closed after a while", async (t) => {
+test("a connection that no server accepts is closed after a timeout", async (t) => {
   const clock = new SimulatedClock();
   const timers = t.mock.method(clock, "after").mock;
   const ports = await NodePorts.open(config, clock);

@@ -7,7 +7,7 @@ import { status } from "@grpc/grpc-js";
 const idleMsMax = 5_000;
 const text = "This port accepts TLS only (--tls-only): connect with TLS";
 
-/** Returns the handler for the connections of such clients. */
+/** Returns the handler for plaintext connections. */
 export function refusePlain(): (socket: Socket) => void {
   const server = createServer();
   server.on("session", (session) => {
@@ -19,7 +19,7 @@ export function refusePlain(): (socket: Socket) => void {
     const answer = {
       ":status": 200,
       "content-type": "application/grpc",
-      // Not UNAVAILABLE: clients would retry forever.
+      // UNAVAILABLE would make clients retry forever.
       "grpc-status": status.FAILED_PRECONDITION,
       "grpc-message": text,
       "cronos-code": "INVALID_ARGUMENT",

@@ -11,7 +11,7 @@ import { RealClock } from "../../ports/real-clock.ts";
 import { CronosError } from "../../base/errors.ts";
 import { listenGrpc } from "./listen.ts";
 
-/** Two databases, so that it shows which one has answered. */
+/** Serves two databases, so that a response shows which of them handled the call. */
 async function served(t: TestContext) {
   const own = await open(":memory:");
   const other = await open(":memory:");
@@ -38,7 +38,7 @@ async function served(t: TestContext) {
   return { own, other, meta, front, caller, state };
 }
 
-test("publishes are answered here, and other calls there, with errors and streams", async (t) => {
+test("publishes are served locally, and other calls are relayed with their errors and streams", async (t) => {
   const { own, other, caller } = await served(t);
   const event = { topic: "here", message_id: "1", schedule_ts: 1, payload: Buffer.from("x") };
   await caller.call("EventService", "Publish", { event });

@@ -1,8 +1,8 @@
 /**
- * In a process of a shard other than the meta shard: answered here are the calls that programs make
- * all the time. The others go on to the meta shard, message by message, and are not decoded here.
+ * Relays gRPC calls from the process of any other shard to the meta shard, message by message and
+ * without decoding them. The most frequent calls (publish, subscribe and ack) are served locally.
  *
- * forward-calls.ts passes on streams of HTTP/2 instead, so all that it answers is parsed twice.
+ * forward-calls.ts proxies whole HTTP/2 streams instead, so it parses local calls twice.
  */
 import { connect, constants } from "node:http2";
 import type { ClientHttp2Session, ClientHttp2Stream, IncomingHttpHeaders } from "node:http2";
@@ -17,9 +17,9 @@ import { failCall } from "./services/live-calls.ts";
 import type { LiveCalls } from "./services/live-calls.ts";
 
 const answeredHere = /^\/grpc\.|\.EventService\/(?:Publish(?:Batch|Each|Stream)?|Subscribe|Ack)$/;
-/** Whether it is compressed, and its length. */
+/** The size of a gRPC message header: a compression flag and a 4-byte length. */
 const HEADER_BYTES = 5;
-/** Those of the protocol, which each end sets itself. */
+/** Matches hop-by-hop headers, which are not relayed. */
 const ofProtocol = /^(?::|content-type$|date$|te$|grpc-(?:status|message|timeout|.*encoding)$)/;
 
 type Call = ServerDuplexStream<Buffer, Buffer>;
@@ -36,7 +36,7 @@ export function isRelayed(path: string): boolean {
 export class RelayedCalls {
   readonly #route: MetaRoute;
   readonly #live: LiveCalls;
-  /** Each connection of a client goes on as one of its own. */
+  /** The client connections by peer address. Each has its own session to the meta shard. */
   readonly #peers = new Map<string, Peer>();
 
   constructor(route: MetaRoute, live: LiveCalls) {
@@ -44,7 +44,7 @@ export class RelayedCalls {
     this.#live = live;
   }
 
-  /** To be told each connection before its first call. */
+  /** Registers a client connection. This must happen before the connection's first call. */
   connected(socket: ClientSocket): void {
     const name = `${socket.remoteAddress}:${socket.remotePort}`;
     const peer = { socket } as Peer;
@@ -55,7 +55,7 @@ export class RelayedCalls {
     });
   }
 
-  /** Serves the rpcs that are not answered here, and returns the others. */
+  /** Registers handlers for a service's relayed rpcs, and returns the rpcs to serve locally. */
   addTo(server: Server, service: ServiceDefinition): ServiceDefinition {
     const asIs = (bytes: Buffer): Buffer => bytes;
     for (const { path, responseStream } of Object.values(service)) {
@@ -145,7 +145,7 @@ function metadataOf(headers: Readonly<Record<string, unknown>>): Metadata {
   return Metadata.fromHttp2Headers(Object.fromEntries(own) as IncomingHttpHeaders);
 }
 
-/** Returns what takes the bytes of a stream, in any pieces. */
+/** Returns a function that reassembles gRPC messages from arbitrary chunks of a stream. */
 function messageReader(onMessage: (message: Buffer) => void): (piece: Buffer) => void {
   let pieces: Buffer[] = [];
   let length = 0;

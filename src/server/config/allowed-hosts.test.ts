@@ -26,12 +26,12 @@ test("a host is allowed by its name, a wildcard and its port", () => {
   }
 });
 
-test("what is no list of hosts is refused", () => {
+test("an invalid host list is rejected", () => {
   const texts = ["", "a,", "https://a.example", "a.example/x", "a:0", "a:70000", "*a", "a.*", "*."];
   for (const text of texts) assert.equal(parseHosts(text), undefined, text);
 });
 
-test("no text without a star allows every host", () => {
+test("only a literal * allows every host", () => {
   const parts = ["a", ".", ":", "1", "[", "]", ",", " ", "%2a", "%", "＊", "\\", "@", "ü"];
   for (const seed of seeds(5000)) {
     const random = new SeededRandom(seed);

@@ -1,18 +1,18 @@
 /**
- * Hosts that the operator allows, with commas between, or "off" for none:
+ * Parses and matches a host allowlist, which is comma-separated, or "off" for no hosts:
  *
  *   hooks.example   10.0.0.7:8080   [::1]   *.example.com   *
  *
- * Without a port all are allowed.
+ * An entry without a port allows all ports.
  */
 
 export interface AllowedHost {
-  /** As URL.hostname has it, or with `*` at its front for any text. */
+  /** The host in the form of URL.hostname. A leading `*` matches any prefix. */
   readonly name: string;
   readonly port: number | undefined;
 }
 
-/** Undefined if one is invalid. */
+/** Parses a host list. Returns undefined if any entry is invalid. */
 export function parseHosts(text: string): readonly AllowedHost[] | undefined {
   if (text.trim() === "off") return [];
   const hosts = text.split(",").map((each) => parseHost(each.trim()));
@@ -23,7 +23,9 @@ export function formatHost({ name, port }: AllowedHost): string {
   return port === undefined ? name : `${name}:${port}`;
 }
 
-/** The entry that allows the host and port of a URL; one that names it comes before a wildcard. */
+/**
+ * Returns the entry that allows the URL's host and port, preferring an exact match to a wildcard.
+ */
 export function allowing(hosts: readonly AllowedHost[], url: URL): AllowedHost | undefined {
   const port = Number(url.port || (url.protocol === "https:" ? 443 : 80));
   const onPort = hosts.filter((host) => (host.port ?? port) === port);
@@ -41,6 +43,6 @@ function parseHost(text: string): AllowedHost | undefined {
   if (wildcard === "*") return { name: wildcard, port };
   const url = `http://${name}`;
   const hostname = URL.canParse(url) ? new URL(url).hostname : "*";
-  // URL makes a star of %2a.
+  // URL decodes %2a to "*", which must not become a wildcard.
   return hostname.includes("*") ? undefined : { name: wildcard + hostname, port };
 }

@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { test } from "node:test";
 import { checkBackupDirectory, isInside } from "./backup-directory.ts";
 
-test("checkBackupDirectory() takes what can be made, and no path through a file", () => {
+test("checkBackupDirectory() accepts a creatable directory, but not a path through a file", () => {
   checkBackupDirectory(`${tmpdir()}/not/there/yet`);
   for (const path of [process.execPath, `${process.execPath}/below`]) {
     assert.throws(() => checkBackupDirectory(path), /Invalid backup-dir .* is a file$/);

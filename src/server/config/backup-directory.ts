@@ -1,9 +1,9 @@
-/** Checks of the setting backup-dir. */
+/** Validates the backup-dir setting. */
 import { accessSync, constants, existsSync, statSync } from "node:fs";
 import { dirname, join, resolve, sep } from "node:path";
 import { CronosError } from "../../base/errors.ts";
 
-/** Throws INVALID_ARGUMENT unless files can be made there. Nothing is created. */
+/** Throws INVALID_ARGUMENT unless the directory is writable or can be created. Creates nothing. */
 export function checkBackupDirectory(directory: string): void {
   let there = resolve(directory);
   while (!existsSync(there) && there !== dirname(there)) there = dirname(there);
@@ -19,7 +19,7 @@ export function checkBackupDirectory(directory: string): void {
   }
 }
 
-/** Whether a path is the directory or below it. */
+/** Returns whether `path` is `directory` itself or lies inside it. */
 export function isInside(path: string, directory: string): boolean {
   return join(resolve(path), sep).startsWith(join(resolve(directory), sep));
 }

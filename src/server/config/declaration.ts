@@ -1,10 +1,10 @@
 /**
- * Every setting of `cronosdb serve`, declared once. From a row come the flag (--data-dir), the
+ * Declares every setting of `cronosdb serve` once. Each entry defines the flag (--data-dir), the
  * environment variable (CRONOS_DATA_DIR), the key in the configuration file ("data-dir"), the help
- * text, the default, the check and the type of the value.
+ * text, the default, the validation and the value's type.
  *
- * A default is written as a user would write it and is checked like every other value. Checks
- * across settings, and unsafe combinations, are in server-config.ts.
+ * A default is written as a user would write it, and is validated like any other value.
+ * server-config.ts checks combinations of settings.
  */
 import * as z from "zod";
 import { defaultEngineSettings, fsyncModes } from "../../engine/common/settings.ts";
@@ -22,23 +22,25 @@ import { mongoIsolations } from "../../protocols/mongo/sessions/isolation.ts";
 import { shardSettings } from "./shard-settings.ts";
 
 export interface Setting {
-  /** The name of the value in help texts. */
+  /** The placeholder for the value in help texts, such as "path" or "duration". */
   readonly form: string;
   readonly default: string;
   readonly help: string;
   /** Parses the text (or the file's JSON value); its error says what was expected. */
   readonly check: z.ZodType;
-  /** A smaller duration or size without a unit was probably meant in another unit. */
+  /** A duration or size without a unit gets a warning if it is below this number. */
   readonly plausibleMin?: number;
-  /** The value must not appear in messages. */
+  /** Whether the value must be redacted in all messages. */
   readonly isSecret?: boolean;
-  /** An invalid value must not appear in messages. */
+  /**
+   * Whether an invalid value must be omitted from error messages, because it may contain a secret.
+   */
   readonly mayHaveSecret?: boolean;
-  /** Its flag may stand without a value, and means this one then. */
+  /** The value to use if the flag is given without a value. */
   readonly unnamed?: string;
   /**
-   * A running server takes a new value. "if on": unless that switches it on or off, which is its
-   * default. Absent: only a start does.
+   * Whether a running server can reload the setting. "if on" allows changes except from or to the
+   * default, which means off. If omitted, a change needs a restart.
    */
   readonly reload?: "yes" | "if on";
 }
@@ -49,7 +51,7 @@ const name = z.string().regex(/^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$/, {
   error: "letters, digits, '.', '_' and '-', at most 63, a letter or digit first",
 });
 const address = parsed(parseListenAddress, "host:port, :port (loopback) or off");
-/** Where MongoDB's clients look for a server. */
+/** The default address of MongoDB's clients. */
 const mongoAddress = "127.0.0.1:27017";
 function orMongoAddress(value: unknown): unknown {
   return value === true || value === "" ? mongoAddress : value;
@@ -260,7 +262,7 @@ export const declaration = {
   },
   "cluster-align-timeout": {
     form: "duration",
-    // Docker waits for 10 s before it kills.
+    // Docker kills a container that takes more than 10 s to stop.
     default: "4s",
     help: "How long a stopping node reads the logs to bring its shards to the same point in time",
     check: duration(1_000, 3_600_000),
@@ -570,14 +572,14 @@ export const declaration = {
 
 export type SettingName = keyof typeof declaration;
 
-/** The checked value of every setting. */
+/** The parsed and validated values of all settings. */
 export type SettingValues = {
   readonly [Name in SettingName]: z.infer<(typeof declaration)[Name]["check"]>;
 };
 
 export const settingNames = Object.keys(declaration) as SettingName[];
 
-/** The environment variable of a setting: data-dir -> CRONOS_DATA_DIR. */
+/** Returns a setting's environment variable: data-dir becomes CRONOS_DATA_DIR. */
 export function environmentName(setting: string): string {
   return `CRONOS_${setting.toUpperCase().replaceAll("-", "_")}`;
 }

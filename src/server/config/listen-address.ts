@@ -1,12 +1,12 @@
 /**
- * Where a listener listens.
+ * Parses and formats listen addresses.
  *
  *   host:port   127.0.0.1:9000  localhost:9000  [::1]:9000  0.0.0.0:9000
- *   :port       loopback. Elsewhere an empty host often means every interface; here a database
- *               without passwords must not become public by leaving something out
- *   off         the listener does not exist
+ *   :port       loopback. In other programs an empty host often means all interfaces, but an
+ *               omission must not expose a database that has no password
+ *   off         the listener is disabled
  *
- * Port 0 means any free port; the ready line shows which.
+ * Port 0 picks a free port, which the ready line reports.
  */
 import { isIP } from "node:net";
 
@@ -15,7 +15,7 @@ export interface ListenAddress {
   readonly port: number;
 }
 
-/** The address of a text form, "off", or undefined when the text is neither. */
+/** Parses an address or "off". Returns undefined if the text is invalid. */
 export function parseListenAddress(text: string): ListenAddress | "off" | undefined {
   const trimmed = text.trim();
   if (trimmed === "off") return "off";
@@ -29,13 +29,13 @@ export function parseListenAddress(text: string): ListenAddress | "off" | undefi
   return isIP(host) === 6 ? { host, port } : undefined;
 }
 
-/** Whether only this machine can reach the address. A name other than localhost counts as no. */
+/** Returns whether the host is a loopback address or "localhost". Other names are not resolved. */
 export function isLoopback(host: string): boolean {
   if (host.toLowerCase() === "localhost" || host === "::1") return true;
   return isIP(host) === 4 && host.startsWith("127.");
 }
 
-/** The text form of an address; an IPv6 host gets its brackets. */
+/** Formats an address as "host:port", with brackets around an IPv6 host. */
 export function formatListenAddress(address: ListenAddress): string {
   const host = address.host.includes(":") ? `[${address.host}]` : address.host;
   return `${host}:${address.port}`;

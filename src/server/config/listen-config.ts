@@ -9,7 +9,9 @@ import type { ServerConfig } from "./server-config.ts";
 
 export const libraryListeners = ["http", "grpc", "resp", "mongo"] as const;
 
-/** Uses the defaults of `serve`, but not the environment, which belongs to the application. */
+/**
+ * Builds the configuration from the defaults of `serve`. The application's environment is ignored.
+ */
 export function listenConfig(listen: ListenOptions): ServerConfig {
   if (listen.password !== undefined && !someText.accepts(listen.password)) {
     throw invalid("open() options.listen.password", undefined, someText.expected);
@@ -38,7 +40,7 @@ function checkAddress(field: string, text: string, { password, insecure }: Liste
   throw invalidArgument(field, text, expected);
 }
 
-/** Replaces the names of the server's settings in a message with those of the library. */
+/** Replaces the server's setting names in a message with the option names of open(). */
 export function withOptionNames(message: string): string {
   return message
     .replaceAll(/--(\w+)-addr\b/g, "listen.$1")

@@ -1,4 +1,4 @@
-/** The settings for the NATS account of a cluster: a part of declaration.ts. */
+/** Declares the settings for a cluster's NATS account. declaration.ts includes them. */
 import * as z from "zod";
 import { clusterNamePattern, defaultClusterName } from "../../log/jetstream/cluster-name.ts";
 import { LOG_HELD_BYTES_MAX } from "../../shard/flusher.ts";
@@ -8,10 +8,13 @@ import { formatSize } from "./units.ts";
 const expectedName = "lower-case letters, digits, '_' and '-', at most 32, a letter or digit first";
 const expectedUrls = "off, or URLs such as http://a:8222, separated by commas";
 const url = String.raw`https?://[^\s,@?#]+`;
-/** Twice what the leader keeps for a missing node. */
+/**
+ * The default size limit of a shard's stream: twice the log that the leader keeps for an absent
+ * node.
+ */
 export const defaultLogBytesMax = 2 * LOG_HELD_BYTES_MAX;
 
-/** A path is shown in messages, so it must not be the key itself. */
+/** Validates a key file's path. Paths appear in messages, so a key given by mistake is rejected. */
 const keyFile = path.refine((text) => !/SU[A-Z2-7]{56}/.test(text), {
   error: "the path of a file, not its content",
 });

@@ -1,9 +1,9 @@
 /**
- * Origins of web pages, as browsers send them: https://app.example, http://localhost:3000. A text
- * has one or more, separated by commas, "*" for all, or "off" for none.
+ * Parses CORS origins such as https://app.example or http://localhost:3000. The setting is a
+ * comma-separated list, "*" for all origins, or "off" for none.
  */
 
-/** The origins of a text form; undefined if one is invalid. */
+/** Parses a list of origins. Returns undefined if any origin is invalid. */
 export function parseOrigins(text: string): readonly string[] | undefined {
   if (text.trim() === "off") return [];
   const origins = text.split(",").map((each) => parseOrigin(each.trim()));

@@ -1,10 +1,13 @@
-/** The path that a proxy puts before all paths of the server, as /ops/db, or "off" for none. */
+/**
+ * Parses the http-prefix setting: the path, such as /ops/db, under which a proxy exposes the
+ * server.
+ */
 
-/** With one of these first, a request could be meant with the prefix or without it. */
+/** The built-in paths. A prefix that starts with a built-in path would make requests ambiguous. */
 const ownPaths =
   /^\/(?:api|console|session|query|write|db|debug|health|metrics|ping|status)(?:\/|$)/;
 
-/** "off", or the path without a slash at its end. Undefined if it is invalid. */
+/** Returns "off", the prefix without a trailing slash, or undefined if the prefix is invalid. */
 export function parsePrefix(text: string): string | undefined {
   const path = text.trim().replace(/\/$/, "");
   if (path === "off" || path === "") return "off";

@@ -1,12 +1,14 @@
-/** Settings that leave plain text on a network where TLS is expected to be. */
+/** Warns about settings that allow plaintext connections where TLS would be expected. */
 import type { SettingValues } from "./declaration.ts";
 import { formatListenAddress, isLoopback } from "./listen-address.ts";
 
-/** The others accept only TLS once there is a certificate. */
+/**
+ * The listeners that accept both TLS and plaintext. Given a certificate, the rest accept only TLS.
+ */
 const takeBoth = ["grpc-addr", "http-addr"] as const;
 const all = [...takeBoth, "resp-addr", "admin-addr", "mongo-addr"] as const;
 
-/** At most one line, for all addresses that it concerns. */
+/** Returns at most one warning, which lists all affected addresses. */
 export function plainTextWarnings(values: SettingValues): readonly string[] {
   const { "tls-cert": cert, "tls-ca": ca, "tls-only": isOnly } = values;
   if (cert === "off") {
@@ -15,13 +17,13 @@ export function plainTextWarnings(values: SettingValues): readonly string[] {
     return [`Passwords are sent in plain text to ${addresses}: set --tls-cert and --tls-key`];
   }
   if (ca === "off" || isOnly) return [];
-  // Also on loopback: a proxy or a tunnel may listen for others there.
+  // Include loopback addresses, because a proxy or tunnel may expose them.
   const addresses = addressesOf(values, takeBoth, () => true);
   if (addresses === "") return [];
   return [`Plain-text clients of ${addresses} bypass the --tls-ca check: add --tls-only`];
 }
 
-/** Without --insecure other machines can only reach listeners that need a password. */
+/** Returns whether remote clients send passwords. Without --insecure, they always need one. */
 function hasPasswords({ "auth-enabled": needsUsers, insecure, requirepass }: SettingValues) {
   return requirepass !== "" || needsUsers || !insecure;
 }

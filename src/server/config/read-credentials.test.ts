@@ -22,7 +22,7 @@ test("credentialsReader() reads a renewed file, and keeps the last valid content
   assert.throws(() => credentialsReader({ setting: "cluster-creds", path }), /ENOENT/);
 });
 
-test("credentialsReader() says what is wrong with a file, without its content", (t) => {
+test("credentialsReader() explains an invalid file without revealing its content", (t) => {
   const damaged = `${seed.slice(0, 9)}${seed[9] === "A" ? "B" : "A"}${seed.slice(10)}`;
   const cases = [
     ["cluster-creds", seed, /with --cluster-nkey$/],

@@ -17,8 +17,9 @@ const jwtLine = /^\s*(eyJ[\w-]+\.[\w-]+\.[\w-]+)\s*$/m;
 const base32 = "ABCDEFGHIJKLMNOPQRSTUVWXYZ234567";
 
 /**
- * Throws INVALID_ARGUMENT. The result reads the file again on each call; while the file is being
- * replaced, or is a pipe that was read already, it returns the last valid content.
+ * Returns a function that rereads the file on each call. While the file is being replaced, or if it
+ * is a pipe, the function returns the last valid content. Throws INVALID_ARGUMENT if the first read
+ * fails.
  */
 export function credentialsReader(file: CredentialsFile): () => NatsCredentials {
   let last = read(file);
@@ -26,7 +27,8 @@ export function credentialsReader(file: CredentialsFile): () => NatsCredentials 
     try {
       if (statSync(file.path).isFile()) last = read(file);
     } catch {
-      // If the last content has expired, the servers refuse it, which is logged.
+      // Keep the last valid content. If it has expired, the NATS servers reject it, which is
+      // logged.
     }
     return last;
   };
@@ -54,7 +56,10 @@ function readText(file: CredentialsFile): string {
   }
 }
 
-/** A seed is 34 bytes and their CRC-16 in base 32. The client only closes for an invalid one. */
+/**
+ * Verifies a seed, which is 34 bytes and their CRC-16 in base 32. Given an invalid seed, the NATS
+ * client would just close the connection.
+ */
 function hasChecksum(seed: string): boolean {
   const bits = Array.from(seed, (letter) => base32.indexOf(letter).toString(2).padStart(5, "0"));
   const octets = bits.join("").match(/.{8}/g) ?? [];

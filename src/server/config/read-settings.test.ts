@@ -19,7 +19,7 @@ function fileWith(text: string): string {
 
 const nothing = { flags: {}, environment: {} };
 
-test("readSettings() gives the defaults when nothing is set", () => {
+test("readSettings() returns the defaults when nothing is set", () => {
   const config = serverConfig(readSettings(nothing).values);
   assert.deepEqual(config.engine, defaultEngineSettings);
   assert.equal(config.dataDir, "./data");
@@ -46,7 +46,7 @@ test("readSettings() takes the file's path from CRONOS_CONFIG", () => {
   assert.deepEqual(warnings, []);
 });
 
-test("readSettings() refuses what is wrong, naming place, value and what was expected", () => {
+test("readSettings() rejects an invalid value, naming its source, the value and what was expected", () => {
   const cases: readonly (readonly [Parameters<typeof readSettings>[0], RegExp])[] = [
     [{ ...nothing, flags: { "segment-size": "5XB" } }, /--segment-size "5XB": expected a size/],
     [{ ...nothing, flags: { "tick-ms": "0" } }, /--tick-ms "0": expected a duration .* from 1ms/],
@@ -61,7 +61,7 @@ test("readSettings() refuses what is wrong, naming place, value and what was exp
   }
 });
 
-test("readSettings() refuses a wrong file, naming the nearest right key", () => {
+test("readSettings() rejects an invalid file, suggesting the nearest valid key", () => {
   const cases = [
     ['{"data-dirr": "x"}', /Unknown setting "data-dirr" in .*\.json: did you mean "data-dir"\?/],
     ['{"colour": "x"}', /Unknown setting "colour" in .*cronosdb\.json$/],
@@ -77,7 +77,7 @@ test("readSettings() refuses a wrong file, naming the nearest right key", () => 
   }
 });
 
-test("readSettings() takes a file and variables however they were saved", () => {
+test("readSettings() tolerates the encodings and line endings of other systems", () => {
   const text = '{\r\n  "fsync-mode": "Periodic",\r\n  "segment-size": "64\u00a0MB"\r\n}';
   const { values } = readSettings({ ...nothing, file: fileWith(text) });
   assert.deepEqual([values["fsync-mode"], values["segment-size"]], ["periodic", 67_108_864]);
@@ -88,18 +88,18 @@ test("readSettings() takes a file and variables however they were saved", () => 
   assert.equal(read["auth-enabled"], true);
 });
 
-test("readSettings() checks a value although another one wins over it", () => {
+test("readSettings() also validates overridden values", () => {
   const environment = { CRONOS_MAX_RETRIES: "many" };
   assert.throws(() => readSettings({ flags: { "max-retries": "3" }, environment }), /"many"/);
 });
 
-test("readSettings() warns of CRONOS_ variables that are no settings", () => {
+test("readSettings() warns about unknown CRONOS_ variables", () => {
   const { warnings } = readSettings({ flags: {}, environment: { CRONOS_DATADIR: "x" } });
   assert.equal(warnings.length, 1);
   assert.match(warnings[0] ?? "", /"CRONOS_DATADIR".*did you mean "CRONOS_DATA_DIR"/);
 });
 
-test("every setting's default passes its own check, and the file takes what a flag takes", () => {
+test("every default is valid, and the file accepts the same values as the flags", () => {
   for (const name of settingNames) {
     const setting = declaration[name];
     assert.ok(setting.check.safeParse(setting.default).success, name);
@@ -127,7 +127,7 @@ test("serverConfig() takes the servers of a cluster, and a name for the node", (
   assert.deepEqual(cluster, { servers, deadlines, alignMs: 4_000, replaceAfterMs: 600_000 });
 });
 
-test("serverConfig() refuses what cannot be served", () => {
+test("serverConfig() rejects unsupported settings", () => {
   const cases = [
     { cluster: "nats://a:4222" },
     { cluster: "nats://a:4222", "node-id": "a.b" },
@@ -173,7 +173,7 @@ test("readSettings() rejects a misspelt CRONOS_REQUIREPASS, unless there is a pa
   }
 });
 
-test("the shell's variables are no mistake, but its password alone does not protect", () => {
+test("the shell's variables cause no warning, except its password without a server password", () => {
   const environment = { CRONOS_URL: "http://localhost:8080", CRONOS_PASSWORD: "x" };
   const warningsOf = (more: object) => {
     return readSettings({ flags: {}, environment: { ...environment, ...more } }).warnings;

@@ -18,17 +18,17 @@ export interface SettingSources {
   /** Flags of the command line by setting name. */
   readonly flags: Readonly<Record<string, unknown>>;
   readonly environment: Readonly<Record<string, string | undefined>>;
-  /** Path of the configuration file, if there is one; CRONOS_CONFIG is used, too. */
+  /** The path of the configuration file. Defaults to CRONOS_CONFIG. */
   readonly file?: string;
 }
 
 export interface ReadSettings {
   readonly values: SettingValues;
-  /** About ignored variables, and values that look like a mistake. */
+  /** Warnings about ignored variables and implausible values. */
   readonly warnings: readonly string[];
 }
 
-/** The effective values, checked. Throws INVALID_ARGUMENT. */
+/** Returns the effective, validated settings. Throws INVALID_ARGUMENT. */
 export function readSettings(sources: SettingSources): ReadSettings {
   const file = fileOf(sources);
   const layers = [
@@ -46,7 +46,9 @@ export function readSettings(sources: SettingSources): ReadSettings {
   return { values, warnings: [...unknownVariables(sources.environment), ...doubts] };
 }
 
-/** The same for a server that runs. A pipe is empty by now, or would make the server wait. */
+/**
+ * Reads the settings for a reload. A pipe is rejected, as it would be empty or block the server.
+ */
 export function readSettingsAgain(sources: SettingSources): ReadSettings {
   const file = fileOf(sources);
   if (file !== undefined && statSync(file, { throwIfNoEntry: false })?.isFile() === false) {
@@ -84,8 +86,8 @@ function readEnvironment(environment: Readonly<Record<string, string | undefined
 }
 
 /**
- * A warning per CRONOS_ variable that is no setting. Not an error: container platforms add their
- * own variables with the same prefix (a service called "cronos" gives CRONOS_SERVICE_HOST).
+ * Returns a warning for each unknown CRONOS_ variable. These are not errors, because container
+ * platforms add variables with the same prefix (a service named "cronos" gets CRONOS_SERVICE_HOST).
  */
 function unknownVariables(environment: Readonly<Record<string, string | undefined>>): string[] {
   const known = [...settingNames, "config"].map(environmentName);
@@ -100,13 +102,16 @@ function unknownVariables(environment: Readonly<Record<string, string | undefine
     });
 }
 
-/** The shell reads these. A password that the server has not got may have been meant for it. */
+/**
+ * Returns whether the variable is meant for `cronosdb shell`. CRONOS_PASSWORD without
+ * CRONOS_REQUIREPASS may have been meant for the server.
+ */
 function isOfClients(name: string, environment: Readonly<Record<string, unknown>>): boolean {
   if (name === "CRONOS_PASSWORD") return "CRONOS_REQUIREPASS" in environment;
   return name === "CRONOS_URL";
 }
 
-/** Edits of the name that sets the password that still count as meant for it. */
+/** The maximum edit distance at which a variable counts as a misspelt CRONOS_REQUIREPASS. */
 const missedEditsMax = 3;
 
 /** Throws for a misspelt CRONOS_REQUIREPASS: the server would be open to everybody. */
@@ -148,7 +153,7 @@ function readBytes(path: string): Buffer {
   }
 }
 
-/** Checks the values that are written; a name that is not written is not in the layer. */
+/** Validates and returns the settings that one source defines. */
 function layer(
   names: readonly SettingName[],
   find: (name: SettingName) => { value: unknown; place: string },
@@ -157,7 +162,8 @@ function layer(
   for (const name of names) {
     const { value: written, place } = find(name);
     if (written === undefined) continue;
-    // A file of variables that was saved on Windows: the path would have it at its end.
+    // An environment file that was saved on Windows leaves a carriage return at the end of each
+    // value.
     const value = typeof written === "string" ? written.replace(/\r+$/, "") : written;
     const result = declaration[name].check.safeParse(value);
     if (!result.success) {
@@ -170,7 +176,10 @@ function layer(
   return values;
 }
 
-/** Only a warning, because earlier releases accepted these values. 0 is the same in every unit. */
+/**
+ * Returns a warning for an implausibly small number without a unit, except 0. This is not an error,
+ * because earlier releases accepted such values.
+ */
 function missingUnit(setting: Setting, place: string, value: unknown): string | undefined {
   const text = String(value).trim();
   if (!/^0*[1-9]\d*$/.test(text) || Number(text) >= (setting.plausibleMin ?? 0)) return undefined;

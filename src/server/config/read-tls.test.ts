@@ -31,7 +31,7 @@ const taken: readonly (readonly [string, Files])[] = [
   ["authorities after a text", { ca: `Ours\n${authority.cert}` }],
 ];
 for (const [name, files] of taken) {
-  test(`readTls() takes ${name}`, (t) => {
+  test(`readTls() accepts ${name}`, (t) => {
     const { content, validTo } = readTls(writeFiles(t, { ...own, ...files }));
     assert.ok(new X509Certificate(content.cert).checkPrivateKey(createPrivateKey(content.key)));
     assert.equal(content.ca === undefined, files.ca === undefined);
@@ -61,7 +61,7 @@ for (const [name, files, message] of refused) {
   });
 }
 
-test("readTls() names a file that is not there, and a directory", (t) => {
+test("readTls() reports a missing file and a directory", (t) => {
   const paths = writeFiles(t, own);
   const isMissing = { message: 'Invalid tls-key "/nowhere/key.pem": there is no such file' };
   assert.throws(() => readTls({ ...paths, key: "/nowhere/key.pem" }), isMissing);

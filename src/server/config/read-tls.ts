@@ -13,7 +13,7 @@ import type { TlsContent } from "../../protocols/tls-port.ts";
 import type { ClientTlsFiles, TlsFiles } from "./server-config.ts";
 
 /**
- * The content of the files; the times, in Unix ms, limit the period in which all of tls-cert is
+ * The validated TLS files, and the period (in Unix ms) in which the whole certificate chain is
  * valid.
  */
 export interface CheckedTls {
@@ -22,10 +22,12 @@ export interface CheckedTls {
   readonly validTo: number;
 }
 
-/** What the names of the settings begin with: those of the listeners, or of the cluster. */
+/**
+ * The prefix of the TLS settings: none for the listeners, and "cluster-" for the NATS connection.
+ */
 type Prefix = "" | "cluster-";
 
-/** A file of a setting. */
+/** A PEM file, and the setting that names it. */
 interface PemFile {
   readonly setting: `${Prefix}tls-${"cert" | "key" | "ca"}`;
   readonly path: string;
@@ -59,8 +61,8 @@ export function checkClientTls({ ca, cert, key }: ClientTlsFiles): void {
 }
 
 /**
- * What the files hold, or why they cannot be read: another text when anything was changed. Pipes,
- * such as <(command) in a shell, can be read only once: their content never counts as changed.
+ * Returns a string that changes whenever the files do: their content, or the error from reading
+ * them. Returns undefined for pipes, such as <(command) in a shell, which can be read only once.
  */
 export function tlsFilesNow({ cert, key, ca }: TlsFiles): string | undefined {
   const paths = ca === undefined ? [cert, key] : [cert, key, ca];
@@ -81,12 +83,12 @@ const systemReasons: Readonly<Record<string, string>> = {
 function read(setting: PemFile["setting"], path: string): PemFile {
   const file = { setting, path };
   const bytes = attempt(file, () => readFileSync(path));
-  // Binary data: the first byte of ASN.1, and a length that no text has there.
+  // Detect DER by its ASN.1 SEQUENCE tag and a long-form length byte, which is not ASCII.
   if (bytes[0] === 0x30 && (bytes[1] ?? 0) >= 0x80) {
     const kind = setting.endsWith("tls-key") ? "pkey" : "x509";
     throw invalid(file, `it is DER: convert it with openssl ${kind} -inform der -in … -out …`);
   }
-  // The library knows the first line by its first byte, and line ends of two systems.
+  // OpenSSL needs the BEGIN marker at the very start of a line, and LF or CRLF line endings.
   const text = attempt(file, () => plainBytes(bytes).toString("latin1"));
   return { ...file, text: text.replaceAll(/\r\n?/g, "\n") };
 }
@@ -110,7 +112,7 @@ function privateKeyIn(file: PemFile): KeyObject {
   return attempt(file, () => createPrivateKey(text));
 }
 
-/** Why a file does not have the expected content. */
+/** Explains why a file does not contain the expected kind of PEM block. */
 function notA(kind: "CERTIFICATE" | "PRIVATE KEY", { setting, text }: PemFile): string {
   if (text.trim() === "") return "it is empty";
   if (new RegExp(`-----BEGIN [A-Z0-9 ]*${kind}-----`).test(text)) return "it is truncated";
@@ -135,7 +137,7 @@ function checkPair(
   throw invalid(keyFile, `it is not the key of the certificate in ${own.setting} ${own.path}`);
 }
 
-/** Errors of the TLS library, such as a key that is too short. */
+/** Throws if the TLS library rejects the content, for example because the key is too short. */
 function checkContext(content: TlsContent, own: PemFile): void {
   attempt(own, () => createSecureContext(content));
 }

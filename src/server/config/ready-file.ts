@@ -1,4 +1,6 @@
-/** --ready-file: a copy of the ready line, from which other programs learn the addresses. */
+/**
+ * Writes and reads --ready-file, a copy of the ready line that tells other programs the addresses.
+ */
 import { lstatSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { toCronosError } from "../../base/errors.ts";
 import { parseListenAddress } from "./listen-address.ts";
@@ -6,10 +8,10 @@ import type { ListenAddress } from "./listen-address.ts";
 
 const BYTES_MAX = 4096;
 
-/** The file is removed when the process exits. Returns a warning if it cannot be written. */
+/** Writes the file, and removes it when the process exits. Returns a warning if the write fails. */
 export function writeReadyFile(path: string, line: string): string | undefined {
   try {
-    // Otherwise the exit would remove a device such as /dev/stdout.
+    // Require a regular file, or the exit handler could remove a device such as /dev/stdout.
     if (lstatSync(path, { throwIfNoEntry: false })?.isFile() === false) {
       return `Cannot write --ready-file ${path}: expected a regular file`;
     }
@@ -21,13 +23,15 @@ export function writeReadyFile(path: string, line: string): string | undefined {
     try {
       rmSync(path);
     } catch {
-      // The next start overwrites it.
+      // A leftover file is harmless, because the next start overwrites it.
     }
   });
   return undefined;
 }
 
-/** The HTTP address in the file; undefined if the file is missing or has no ready line. */
+/**
+ * Returns the HTTP address in the file, or undefined if the file is missing or has no ready line.
+ */
 export function readHttpAddress(path: string): ListenAddress | "off" | undefined {
   try {
     const stats = statSync(path);

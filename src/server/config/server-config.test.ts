@@ -8,7 +8,7 @@ function configOf(flags: Readonly<Record<string, string>>) {
   return serverConfig(readSettings({ flags, environment: {} }).values);
 }
 
-test("serverConfig: with a password all but UDP may be reached from elsewhere", () => {
+test("serverConfig: with a password, all listeners except UDP may be public", () => {
   const anywhere = { "resp-addr": "0.0.0.0:5484" };
   assert.throws(() => configOf(anywhere), /Refused --resp-addr 0\.0\.0\.0:5484/);
   assert.equal(configOf({ ...anywhere, requirepass: "secret" }).respPassword, "secret");
@@ -29,7 +29,7 @@ test("serverConfig: TLS needs a certificate and its key", () => {
   assert.throws(() => configOf({ "tls-ca": "a" }), /together with --tls-cert and --tls-key/);
 });
 
-test("serverConfig: a server makes backups by itself, also as a node of a cluster", () => {
+test("serverConfig: automatic backups also work on a cluster node", () => {
   const given = { "backup-dir": "/b", "backup-interval": "1h" };
   assert.equal(configOf({}).backups, undefined);
   assert.deepEqual(configOf(given).backups, { directory: "/b", intervalMs: 3_600_000, keep: 7 });
@@ -37,7 +37,7 @@ test("serverConfig: a server makes backups by itself, also as a node of a cluste
   assert.deepEqual(configOf(node).backups, configOf(given).backups);
 });
 
-test("serverConfig: files for TLS to the cluster need the cluster, and each other", () => {
+test("serverConfig: the cluster's TLS files require --cluster, and each other", () => {
   const node = { "node-id": "n1", cluster: "tls://a,b" };
   const { servers, tls } = configOf(node).cluster ?? {};
   assert.deepEqual([servers, tls], [["tls://a", "b"], {}]);
@@ -50,7 +50,7 @@ test("serverConfig: files for TLS to the cluster need the cluster, and each othe
   assert.throws(() => configOf({ "cluster-tls-ca": "a" }), /given together with --cluster$/);
 });
 
-test("serverConfig: the name of a cluster needs the cluster, and fits into a subject", () => {
+test("serverConfig: a cluster name requires --cluster, and must be valid in a NATS subject", () => {
   const node = { "node-id": "n1", cluster: "a" };
   assert.equal(configOf({ ...node, "cluster-name": "staging" }).cluster?.name, "staging");
   assert.equal(configOf({ ...node, "cluster-name": "default" }).cluster?.name, undefined);

@@ -1,7 +1,4 @@
-/**
- * The configuration of the server: the settings grouped by the part that uses them, after the
- * checks across settings.
- */
+/** Checks combinations of settings, and groups the settings by the component that uses them. */
 import { CronosError } from "../../base/errors.ts";
 import type { ReplicaCount } from "../../cluster/assignment.ts";
 import type { Deadlines } from "../../cluster/deadlines.ts";
@@ -21,69 +18,79 @@ import type { CredentialsFile } from "./read-credentials.ts";
 import type { MongoIsolation } from "../../protocols/mongo/sessions/isolation.ts";
 import type { Processes, ShardPorts } from "./shard-settings.ts";
 
-/** A listener without an address is off. */
+/** The server's configuration. A listener without an address is disabled. */
 export interface ServerConfig extends Readonly<Partial<Record<ListenerName, ListenAddress>>> {
   readonly dataDir: string;
   readonly engine: EngineSettings;
-  /** host:port at which MongoDB's clients reach this server; absent: as they have reached it. */
+  /**
+   * The host:port advertised to MongoDB clients. Defaults to the address that they connected to.
+   */
   readonly mongoPublicAddress?: string;
   readonly mongoReplicaSet: string;
   readonly mongoIsolation: MongoIsolation;
-  /** Allows configureFailPoint. */
+  /** Whether MongoDB's configureFailPoint command is allowed. */
   readonly hasMongoFailPoints: boolean;
-  /** Origins of web pages that may use the HTTP listener from other sites; "*": all. */
+  /** The origins that may make cross-origin HTTP requests. "*" allows all origins. */
   readonly httpCorsOrigins: readonly string[];
-  /** Names besides those of this machine under which HTTP is served without a password. */
+  /** The host names, besides this machine's, under which HTTP is served without a password. */
   readonly httpHosts: readonly AllowedHost[];
-  /** "": none. */
+  /** The path prefix of a reverse proxy, or "" if there is none. */
   readonly httpPrefix: string;
   readonly console: ConsoleMode;
-  /** Where points that come over UDP go, and the unit of their timestamps. */
+  /** The database that stores the points received over UDP. */
   readonly udpDatabase: string;
   readonly udpPrecision: string;
-  /** Form of documents in replies over RESP. */
+  /** The default format of documents in RESP replies. */
   readonly respDocuments: "bson" | "json";
-  /** Password of the default user of the RESP listener. */
+  /** The password of the default user (--requirepass). */
   readonly respPassword?: string;
-  /** Time series need credentials even if the default user has no password. */
+  /** Whether time series require credentials even if the default user has no password. */
   readonly requiresAuth: boolean;
-  /** Absent: no listener speaks TLS. */
+  /** The listeners' TLS settings. If omitted, TLS is disabled. */
   readonly tls?: TlsSettings;
-  /** Allows public addresses and protected databases without a password. */
+  /**
+   * Whether the server may use public addresses, or open a protected database, without a password.
+   */
   readonly isInsecure: boolean;
   readonly logLevel: SettingValues["log-level"];
-  /** 0: the figures of topics and groups are not recorded. */
+  /** How often topic and group statistics are recorded. 0 disables them. */
   readonly ratesIntervalMs: number;
   readonly webhookHosts: readonly AllowedHost[];
-  /** Absent: the server makes no backups by itself. */
+  /** The schedule of automatic backups. If omitted, there are none. */
   readonly backups?: BackupSchedule;
   readonly balancer: SettingValues["balancer"];
   readonly processes: Processes;
   readonly shardPorts: ShardPorts;
-  /** Absent: the database stands alone. */
+  /** The cluster settings. If omitted, the server is standalone. */
   readonly cluster?: ClusterConfig;
-  /** It stands alone from now on; a cluster is asked for the rest of its log at most. */
+  /**
+   * Whether the node leaves its cluster (--detach). `cluster` is then used only to catch up on the
+   * log.
+   */
   readonly isDetached: boolean;
 }
 
-/** Where the log is that the nodes of a cluster share. */
+/** The settings of a cluster node, including the NATS servers that hold the shared log. */
 export interface ClusterConfig {
   readonly servers: readonly string[];
-  /** Absent: the default name. */
+  /** The name of the cluster. It is omitted if it is the default. */
   readonly name?: string;
   /** URLs of the monitoring ports of the NATS servers. */
   readonly monitors?: readonly string[];
-  /** Host at which clients reach this node; absent: as it listens. */
+  /** The host advertised to clients. Defaults to the listen address. */
   readonly advertise?: string;
-  /** Absent: the servers decide whether the connections are encrypted. */
+  /** The TLS settings for NATS. If omitted, the NATS servers decide whether to use TLS. */
   readonly tls?: ClientTlsFiles & { readonly isFirst?: boolean };
   readonly credentials?: CredentialsFile;
-  /** The limit of a new log in an account that requires one; absent: the default. */
+  /**
+   * The size limit of a new stream, if the NATS account requires one. It is omitted for the
+   * default.
+   */
   readonly logBytesMax?: number;
   readonly deadlines: Deadlines;
-  /** How long a node with several shards reads the logs when it stops. */
+  /** How long a stopping node may read the logs to bring its shards to the same point in time. */
   readonly alignMs: number;
-  /** For a new cluster; absent: as its database has it. */
+  /** The number of replicas per shard in a new cluster. If omitted, the stored number is kept. */
   readonly replicas?: ReplicaCount;
   readonly zone?: string;
   readonly replaceAfterMs: number;
@@ -97,7 +104,7 @@ export interface ClientTlsFiles {
   readonly key?: string;
 }
 
-/** Paths of PEM files. */
+/** The paths of the listeners' PEM files. */
 export interface TlsFiles {
   readonly cert: string;
   readonly key: string;
@@ -106,7 +113,7 @@ export interface TlsFiles {
 }
 
 export interface TlsSettings extends TlsFiles {
-  /** Plain text is rejected on every port. */
+  /** Whether every port rejects plaintext connections. */
   readonly isOnly: boolean;
 }
 
@@ -200,7 +207,7 @@ const withoutCluster = {
   zone: "off",
 } as const satisfies Partial<SettingValues>;
 
-/** For the processes of shards: with --detach, the cluster is only asked before they start. */
+/** Removes the cluster settings after --detach, which finishes before the shard processes start. */
 export function afterDetach(values: SettingValues): SettingValues {
   if (!values.detach) return values;
   return { ...values, ...withoutCluster, cluster: "off" };
@@ -252,7 +259,7 @@ function clusterConfig(values: SettingValues): Pick<ServerConfig, "cluster"> {
     const login = ", the first with user:password@ or token@ in percent-encoding after the scheme";
     throw refused("cluster", shownAddresses(cluster), cluster.includes("@") ? form + login : form);
   }
-  // Whoever takes a directory out of the cluster is not a node of it.
+  // A detaching server is not a cluster node, so it needs no unique name.
   const isNode = !values.detach;
   const isOwnName = node !== declaration["node-id"].default && /^[A-Za-z0-9_-]{1,64}$/.test(node);
   if (isNode && !isOwnName) {
@@ -299,7 +306,7 @@ function rejectWithoutCluster(values: SettingValues): void {
   throw refused(given, String(values[given]), "It must be given together with --cluster");
 }
 
-/** Undefined when no file is named. */
+/** Returns the TLS files for the NATS connection, or undefined if none is configured. */
 function clusterTls(values: SettingValues): ClientTlsFiles | undefined {
   const names = ["cluster-tls-ca", "cluster-tls-cert", "cluster-tls-key"] as const;
   const [ca, cert, key] = names.map((name) => (values[name] === "off" ? undefined : values[name]));
@@ -311,10 +318,10 @@ function clusterTls(values: SettingValues): ClientTlsFiles | undefined {
   return { ...(ca && { ca }), ...(cert && { cert }), ...(key && { key }) };
 }
 
-/** Settings whose part does not exist must not look as if they had an effect. */
+/** Rejects settings that a server cannot support. */
 function rejectUnavailable(values: SettingValues): void {
   if (values["data-dir"] === ":memory:") {
-    // In memory the clock only moves when a test moves it: no event would ever fire.
+    // An in-memory database has a simulated clock, so no event would ever fire.
     throw refused("data-dir", ":memory:", "A server keeps its data in a directory");
   }
 }

@@ -1,4 +1,4 @@
-/** The checks that the declarations of settings share. An error says what was expected. */
+/** The validators that setting declarations share. Each error message says what was expected. */
 import * as z from "zod";
 import { formatDuration, formatSize, parseDuration, parseSize } from "./units.ts";
 
@@ -11,7 +11,7 @@ export const flag = z
   )
   .transform((value) => value === true || value === "true" || value === "1");
 
-/** A value read from text (or from a JSON number) by `parse`. */
+/** Returns a validator that runs `parse` on a string or a JSON number. */
 export function parsed<T>(parse: (text: string) => T | undefined, expected: string) {
   return z.union([z.string(), z.number()], { error: expected }).transform((value, context): T => {
     const result = parse(String(value));
@@ -47,7 +47,7 @@ export function duration(min: number, max: number) {
   return bounded(parseDuration, { min, max, expected });
 }
 
-/** Words, in whatever case. */
+/** Returns a validator that accepts one of the given words, ignoring case. */
 export function oneOf<const T extends readonly string[]>(values: T) {
   return z.preprocess(plainWord, z.enum(values, { error: values.join(", ") }));
 }

@@ -1,4 +1,4 @@
-/** The values of settings as a user writes them, and as others may see them. */
+/** Formats the values of settings as text, for comparison and for display. */
 import { redacted } from "../../base/masked-url.ts";
 import { shownAddresses } from "../../log/jetstream/nats-address.ts";
 import { formatHost } from "./allowed-hosts.ts";
@@ -7,7 +7,7 @@ import type { Setting, SettingName, SettingValues } from "./declaration.ts";
 import { formatListenAddress } from "./listen-address.ts";
 import { formatDuration, formatSize } from "./units.ts";
 
-/** Equal values have equal texts, however they were written. */
+/** Returns a setting's canonical text, so that equal values match however they were written. */
 export function settingText(name: SettingName, values: SettingValues): string {
   const value = values[name];
   const { form }: Setting = declaration[name];
@@ -21,7 +21,7 @@ export function settingText(name: SettingName, values: SettingValues): string {
   return form === "duration" ? formatDuration(value) : String(value);
 }
 
-/** The same without passwords. */
+/** Returns a setting's text with passwords redacted. */
 export function shownSetting(name: SettingName, values: SettingValues): string {
   const text = settingText(name, values);
   const { isSecret = false }: Setting = declaration[name];

@@ -1,4 +1,4 @@
-/** The settings about several shards: a part of declaration.ts. */
+/** Declares the sharding settings. declaration.ts includes them. */
 import { SHARDS_MAX } from "../../cluster/slot-map.ts";
 import { balancerModes } from "../../sharding/placement/load-balancer.ts";
 import { oneOf, parsed } from "./setting-checks.ts";
@@ -36,7 +36,7 @@ export function parseProcesses(text: string): Processes | undefined {
   return /^[1-9]\d?$/.test(word) && Number(word) <= SHARDS_MAX ? Number(word) : undefined;
 }
 
-/** 0: free ones. */
+/** Parses --shard-ports. 0 picks free ports. */
 export function parseShardPorts(text: string): ShardPorts | undefined {
   const word = text.trim().toLowerCase();
   if (word === "auto" || word === "off") return word;

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { tracingSettings } from "./tracing-settings.ts";
 
-/** "A=1 B=2", each name without OTEL_. */
+/** Parses variables written as "A=1 B=2", without their OTEL_ prefix. */
 function settingsOf(text: string) {
   const pairs = text.split(" ").map((pair) => /^(.*?)=(.*)$/.exec(`OTEL_${pair}`)?.slice(1) ?? []);
   return tracingSettings(Object.fromEntries(pairs));

@@ -1,7 +1,7 @@
 /**
- * What OpenTelemetry's standard variables ask for. Tracing is on when they name an exporter or an
- * endpoint. The exporters read their own variables; endpoints are checked here, because they would
- * send to their default instead of one that they cannot read.
+ * Reads OpenTelemetry's standard environment variables. Tracing is enabled if they name an exporter
+ * or an endpoint. The exporters read their own variables, but endpoints are validated here, because
+ * an exporter silently replaces an invalid endpoint with its default.
  */
 import { invalid } from "../../base/invalid-argument.ts";
 import { maskedUrl } from "../../base/masked-url.ts";
@@ -16,7 +16,7 @@ const samplers = [
   "always_off",
   "traceidratio",
 ] as const;
-/** The longest timer. */
+/** The upper bound of numeric variables, which is the longest delay that Node's timers support. */
 const COUNT_MAX = 2 ** 31 - 1;
 
 export type OtlpProtocol = (typeof protocols)[number];
@@ -26,9 +26,9 @@ export interface TracingSettings {
   readonly hasConsole: boolean;
   /** The share of traces that is sampled, from 0 to 1. */
   readonly ratio: number;
-  /** Whether the caller's decision counts, if there is one. */
+  /** Whether the sampling decision of a parent span takes precedence. */
   readonly isParentBased: boolean;
-  /** By the names of the SDK. */
+  /** The options of the SDK's BatchSpanProcessor. */
   readonly batches: {
     readonly maxQueueSize: number;
     readonly maxExportBatchSize: number;
@@ -44,7 +44,9 @@ interface Variable {
   readonly value: string;
 }
 
-/** Undefined: no tracing. Throws INVALID_ARGUMENT for a value that is not supported. */
+/**
+ * Returns the settings, or undefined if tracing is off. Throws INVALID_ARGUMENT for a bad value.
+ */
 export function tracingSettings(environment: Environment): TracingSettings | undefined {
   const read = (...names: string[]): Variable | undefined => {
     const all = names.map((name) => ({ name, value: environment[name]?.trim() ?? "" }));
@@ -79,7 +81,7 @@ function exportersOf(list: Variable | undefined): readonly string[] | undefined 
   return list?.value.split(",").map((value) => oneOf({ ...list, value }, exporterNames));
 }
 
-/** The first is the default. */
+/** Returns the variable's value, which must be in `known`. The first entry is the default. */
 function oneOf<T extends string>(given: Variable | undefined, known: readonly [T, ...T[]]): T {
   if (given === undefined) return known[0];
   const found = known.find((each) => each === given.value.trim().toLowerCase());
@@ -88,7 +90,7 @@ function oneOf<T extends string>(given: Variable | undefined, known: readonly [T
 }
 
 function checkEndpoint({ name, value }: Variable, protocol: OtlpProtocol): void {
-  // gRPC takes host:port, too.
+  // The gRPC exporter also accepts host:port without a scheme.
   const url = protocol === "grpc" && !value.includes("://") ? `https://${value}` : value;
   if (/^https?:\/\//.test(url) && URL.canParse(url)) return;
   throw invalid(name, maskedUrl(value), "a URL that begins with http:// or https://");

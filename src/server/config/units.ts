@@ -10,7 +10,7 @@
 const sizeUnits = { B: 1, KB: 2 ** 10, MB: 2 ** 20, GB: 2 ** 30, TB: 2 ** 40 } as const;
 const durationUnits = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000, d: 86_400_000 } as const;
 
-/** Bytes of a size text; undefined when it is none or no whole number of bytes. */
+/** Parses a size. Returns undefined if the text is invalid or not a whole number of bytes. */
 export function parseSize(text: string): number | undefined {
   const match = /^(\d+(?:\.\d+)?)\s?([kmgt]?)(i?)(b?)$/i.exec(text.trim());
   if (match === null) return undefined;
@@ -20,7 +20,10 @@ export function parseSize(text: string): number | undefined {
   return wholeNumber(Number(amount) * sizeUnits[unit]);
 }
 
-/** Milliseconds of a duration text; undefined when it is none or no whole number of ms. */
+/**
+ * Parses a duration. Returns undefined if the text is invalid or not a whole number of
+ * milliseconds.
+ */
 export function parseDuration(text: string): number | undefined {
   const trimmed = text.trim();
   if (/^\d+$/.test(trimmed)) return wholeNumber(Number(trimmed));
@@ -32,12 +35,12 @@ export function parseDuration(text: string): number | undefined {
   return wholeNumber(Math.round(total * 1e6) / 1e6);
 }
 
-/** The shortest exact text of a size. */
+/** Formats a size with the largest unit that gives a whole number. */
 export function formatSize(bytes: number): string {
   return format(bytes, Object.entries(sizeUnits));
 }
 
-/** The shortest exact text of a duration. */
+/** Formats a duration with the largest unit that gives a whole number. */
 export function formatDuration(ms: number): string {
   // Days are left out: "168h" is how these settings have always been written.
   return format(ms, Object.entries(durationUnits).slice(0, -1));

@@ -1,6 +1,7 @@
 /**
- * The metrics of limits. Their labels are the kind of subject and the name of the limit, but not
- * who it is: there may be thousands, and /metrics needs no password.
+ * Exports metrics about limits, labelled by the kind of subject and the name of the limit.
+ * Individual users and namespaces are not labels, because there may be thousands and /metrics needs
+ * no password.
  */
 import { Counter, Gauge } from "prom-client";
 import type { Registry } from "prom-client";

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { RecentDurations } from "./recent-durations.ts";
 
-test("percentiles are those of the last minute, to within 5 %", () => {
+test("percentiles cover the last minute, and are accurate to 5 %", () => {
   let now = 0;
   const recent = new RecentDurations({ monotonic: () => now });
   recent.add(5000);

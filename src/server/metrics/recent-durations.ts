@@ -1,16 +1,18 @@
-/** Percentiles of the durations of the last minute, to within 5 %, in constant memory. */
+/** Computes percentiles of the last minute's durations, accurate to 5 %, in constant memory. */
 import type { Clock } from "../../ports/clock.ts";
 
 const SLOT_MS = 5_000;
 const SLOTS = 12;
-/** Bin n ends at SHORTEST_MS × GROWTH^n; the last one after some minutes. */
+/**
+ * The upper bound of bin n is SHORTEST_MS × GROWTH^n, so the last bin ends at about five minutes.
+ */
 const SHORTEST_MS = 0.001;
 const GROWTH = 1.05;
 const BINS = 400;
 
 export class RecentDurations {
   readonly #clock: Pick<Clock, "monotonic">;
-  /** The counts of each bin, by the number of the slot of time. */
+  /** One histogram per interval of SLOT_MS, keyed by the interval's number. */
   readonly #slots = new Map<number, Uint32Array>();
 
   constructor(clock: Pick<Clock, "monotonic">) {
@@ -30,7 +32,7 @@ export class RecentDurations {
     counts[bin] = (counts[bin] ?? 0) + 1;
   }
 
-  /** 0 if there were none. */
+  /** The median and the 99th percentile. Both are 0 if there were no samples. */
   get percentiles(): { readonly p50Ms: number; readonly p99Ms: number } {
     this.#forgetOld();
     const slots = [...this.#slots.values()];

@@ -4,7 +4,7 @@ import { FakeEvents, fakeStats } from "../../../test/support/fake-events.ts";
 import { engineCounters, engineTimings } from "../../engine/common/metrics.ts";
 import { ServerMetrics } from "./server-metrics.ts";
 
-test("ServerMetrics tells what was counted, timed and asked for", async () => {
+test("ServerMetrics reports counters, timings and gauges", async () => {
   const metrics = new ServerMetrics();
   metrics.count("eventsPublished");
   metrics.count("eventsPublished", 99);
@@ -30,7 +30,7 @@ test("ServerMetrics tells what was counted, timed and asked for", async () => {
   assert.match(text, /^process_resident_memory_bytes \d+$/m);
 });
 
-test("ServerMetrics is text of Prometheus' grammar with one TYPE per family", async () => {
+test("ServerMetrics produces valid Prometheus text with one TYPE per family", async () => {
   const { text } = await new ServerMetrics().text(new FakeEvents());
   const types = [...text.matchAll(/^# TYPE (\S+) (counter|gauge|histogram|summary)$/gm)];
   const names = types.map(([, name]) => name);
@@ -42,7 +42,7 @@ test("ServerMetrics is text of Prometheus' grammar with one TYPE per family", as
   }
 });
 
-test("ServerMetrics.observeResp() is asked at each scrape", async () => {
+test("ServerMetrics reads the source of observeResp() at each scrape", async () => {
   const metrics = new ServerMetrics();
   let commands = 5;
   metrics.observeResp(() => ({ clients: 2, connections: 3, commands }));

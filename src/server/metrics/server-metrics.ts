@@ -1,9 +1,9 @@
 /**
- * All metrics of /metrics, as Prometheus text: counters and timings of the engine, gauges (computed
- * at each scrape), requests, and the process.
+ * Produces the Prometheus text of /metrics: the engine's counters and timings, gauges that are
+ * computed at each scrape, and metrics about requests and the process.
  *
- * Names: cronosdb_<what>_<unit>; counters end in _total. docs/operations/running.md lists them, and
- * a test compares.
+ * Names have the form cronosdb_<what>_<unit>, and counters end in _total. A test checks that
+ * docs/operations/running.md lists them all.
  */
 import { collectDefaultMetrics, Counter, Gauge, Histogram, Registry } from "prom-client";
 import type { ClusterView, NodeView } from "../../cluster/cluster-view.ts";
@@ -60,14 +60,16 @@ const counterNames = Object.keys(engineCounters) as EngineCounter[];
 const timingNames = Object.keys(engineTimings) as EngineTiming[];
 const gaugeNames = Object.keys(gauges) as (keyof EngineStats)[];
 
-/** Seconds. */
+/** The bucket bounds of the request duration histograms, in seconds. */
 const requestBounds = [0.001, 0.002, 0.005, 0.01, 0.02, 0.05, 0.1, 0.5, 1, 5, 30];
-/** Measuring the event loop delay costs one wake-up per this many ms: an idle server stays idle. */
+/**
+ * The sampling interval of the event loop delay. A shorter one would cost an idle server CPU time.
+ */
 const eventLoopPrecisionMs = 100;
 
-/** The figures of the RESP listener. */
+/** The statistics of the RESP listener. */
 export interface RespObservation {
-  /** Clients now; connections accepted and commands processed since the start. */
+  /** The number of connected clients. The other two fields are totals since startup. */
   readonly clients: number;
   readonly connections: number;
   readonly commands: number;
@@ -83,7 +85,7 @@ const udpTotals: Readonly<Record<keyof UdpCounts, string>> = {
   pointsDropped: "Points over UDP that were not stored, and lines that could not be parsed",
 };
 
-/** Of a node of a cluster. */
+/** The gauges that only cluster nodes export. */
 export const clusterGauges: Readonly<
   Record<string, { readonly help: string; readonly value: (view: ClusterView) => number }>
 > = {
@@ -118,7 +120,8 @@ function ownNode({ node, nodes }: ClusterView): NodeView | undefined {
 
 export class ServerMetrics implements EngineMetrics {
   readonly #registry = new Registry();
-  // Plain numbers: the engine counts on hot paths, the registry is read at most every few seconds.
+  // The engine's counters. They are plain numbers, since hot paths update them and scrapes are
+  // rare.
   readonly #counts = new Map<EngineCounter, number>(counterNames.map((name) => [name, 0]));
   readonly #timings: Readonly<Record<EngineTiming, TimingHistogram>>;
   readonly #gauges: readonly (readonly [keyof EngineStats, Gauge])[];
@@ -147,7 +150,9 @@ export class ServerMetrics implements EngineMetrics {
   readonly #grpcCalls: Counter<"method" | "code">;
   readonly #grpcDurations: Histogram<"method">;
 
-  /** The observers of the process, such as that of garbage collection, cannot be removed again. */
+  /**
+   * Process metrics are optional, because their observers (such as for GC) cannot be removed again.
+   */
   constructor({ observesProcess = true } = {}) {
     const registers = [this.#registry];
     this.#timings = timings();
@@ -215,7 +220,7 @@ export class ServerMetrics implements EngineMetrics {
     if (timing === "logSync") this.#onLogSync?.(durationMs);
   }
 
-  /** Also reports the duration of each sync of the log. */
+  /** Sets a listener that receives the duration of each log sync. */
   onLogSync(listener: (durationMs: number) => void): void {
     this.#onLogSync = listener;
   }
@@ -235,7 +240,7 @@ export class ServerMetrics implements EngineMetrics {
     this.#grpcDurations.observe({ method }, durationMs / 1_000);
   }
 
-  /** Adds the latency of a number of RESP commands. */
+  /** Records the same latency for this many RESP commands. */
   respAnswered(durationMs: number, commands: number): void {
     this.#respDurations.observe(durationMs, commands);
   }
@@ -245,7 +250,7 @@ export class ServerMetrics implements EngineMetrics {
     this.#resp = observe;
   }
 
-  /** Adds the latency of a command of MongoDB's protocol. */
+  /** Records the latency of a MongoDB command. */
   mongoAnswered(durationMs: number): void {
     this.#mongoDurations.observe(durationMs);
   }
@@ -267,7 +272,7 @@ export class ServerMetrics implements EngineMetrics {
     }
   }
 
-  /** Sets the source of the metrics of the server's own backups. */
+  /** Sets the source of the automatic backup metrics. */
   observeBackups(observe: () => BackupCounts): void {
     this.#backups = observe;
   }
@@ -286,11 +291,11 @@ export class ServerMetrics implements EngineMetrics {
     this.#udp = observe;
   }
 
-  /** All metrics; `source` provides the gauges. */
+  /** Updates the gauges from `source`, and returns all metrics as Prometheus text. */
   async text(source: StatsSource): Promise<{ contentType: string; text: string }> {
     const own = await source.stats();
     const shards = await this.#shards();
-    // Alerts on it are for the whole database.
+    // Alerts use this gauge for the whole database, so it is 1 if any shard is read-only.
     const isReadOnly = shards.some(({ figures }) => figures?.notWritable !== undefined);
     const stats = isReadOnly ? { ...own, readOnly: 1 } : own;
     for (const [name, gauge] of this.#gauges) gauge.set(stats[name]);
@@ -299,7 +304,7 @@ export class ServerMetrics implements EngineMetrics {
     return { contentType: this.#registry.contentType, text: await this.describe() };
   }
 
-  /** All metrics, with the gauges of the last scrape. */
+  /** Returns all metrics as Prometheus text, with the gauge values of the last scrape. */
   async describe(): Promise<string> {
     const registered = await this.#registry.metrics();
     const timed = timingNames.map((name) => this.#timings[name].text());
@@ -366,7 +371,7 @@ function timings(): Record<EngineTiming, TimingHistogram> {
   return Object.fromEntries(entries) as Record<EngineTiming, TimingHistogram>;
 }
 
-/** fireLag -> cronosdb_fire_lag */
+/** Converts a name such as fireLag to cronosdb_fire_lag. */
 function metricName(name: string): string {
   return `cronosdb_${name.replaceAll(/[A-Z]/g, (letter) => `_${letter.toLowerCase()}`)}`;
 }

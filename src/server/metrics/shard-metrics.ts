@@ -1,4 +1,4 @@
-/** The metrics of each shard. A database with one has none of them. */
+/** Exports per-shard gauges. A database with a single shard has none. */
 import { Gauge } from "prom-client";
 import type { Registry } from "prom-client";
 import type { ShardReport } from "../../sharding/shards.ts";

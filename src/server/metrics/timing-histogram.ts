@@ -1,8 +1,8 @@
 /**
- * A histogram of durations that takes many equal values at once: a batch of a thousand events that
- * fired with the same lag is one addition. (prom-client's histogram takes one value at a time.)
+ * A histogram of durations that can record many equal values at once, unlike prom-client's. A batch
+ * of a thousand events that fired with the same lag takes one addition.
  *
- * Rendered as Prometheus text: cumulative counts per upper bound, sum and count, in seconds.
+ * It is rendered as Prometheus text, with cumulative bucket counts, a sum in seconds and a count.
  */
 import { assert } from "../../base/assert.ts";
 import { lowerBound } from "../../models/series/points/bounds.ts";
@@ -18,7 +18,7 @@ const bounds = Float64Array.from(timingBoundsMs);
 export class TimingHistogram {
   readonly #name: string;
   readonly #help: string;
-  /** One more than the bounds: what is above the last one. */
+  /** The count of each bucket. The extra last bucket counts values above the highest bound. */
   readonly #counts = new Float64Array(timingBoundsMs.length + 1);
   #sumMs = 0;
 
@@ -28,7 +28,7 @@ export class TimingHistogram {
     this.#help = help;
   }
 
-  /** Adds `durationMs`, `times` over; a negative duration counts as 0. */
+  /** Records `times` samples of `durationMs`. A negative duration counts as 0. */
   observe(durationMs: number, times = 1): void {
     const ms = Math.max(durationMs, 0);
     const bucket = lowerBound(bounds, ms);
@@ -36,7 +36,7 @@ export class TimingHistogram {
     this.#sumMs += ms * times;
   }
 
-  /** The metric in Prometheus' text format. */
+  /** Returns the histogram in Prometheus' text format. */
   text(): string {
     const lines = [`# HELP ${this.#name} ${this.#help}`, `# TYPE ${this.#name} histogram`];
     let cumulative = 0;

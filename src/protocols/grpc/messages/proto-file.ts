@@ -1,6 +1,6 @@
 /**
- * What the .proto files define: services for the server and the client, and one codec per message.
- * Fields keep their names of the wire (message_id).
+ * Looks up the services and message codecs that the .proto files define, for the server and the
+ * client. Fields keep their wire names, such as message_id.
  */
 import type { MethodDefinition, ServiceDefinition } from "@grpc/grpc-js";
 import protobuf from "protobufjs/light.js";
@@ -32,13 +32,13 @@ let loaded: protobuf.Root | undefined;
 const services = new Map<ServiceName, Service>();
 const codecs = new Map<string, MessageCodec>();
 
-/** Everything the files define. */
+/** Returns all definitions of the .proto files, loading them on first use. */
 function protoRoot(): protobuf.Root {
   loaded ??= protobuf.Root.fromJSON(JSON.parse(definitionsJson) as protobuf.INamespace);
   return loaded;
 }
 
-/** A service, message, field, method and so on by its full name; null when there is none. */
+/** Finds a service, message, field or other definition by its full name, or returns null. */
 export function findDefinition(fullName: string): protobuf.ReflectionObject | null {
   let found: protobuf.ReflectionObject | null = protoRoot();
   for (const name of fullName.split(".")) {
@@ -47,17 +47,17 @@ export function findDefinition(fullName: string): protobuf.ReflectionObject | nu
   return found;
 }
 
-/** The full name of a service, as it is in request paths. */
+/** Returns the full name of a service, as it appears in request paths. */
 export function fullServiceName(service: ServiceName): string {
   return `${packageName}.${service}`;
 }
 
-/** The rpcs of a service. */
+/** Returns the rpcs of a CronosDB service. */
 export function serviceDefinition(service: ServiceName): Service {
   return getOrCreate(services, service, () => serviceOf(fullServiceName(service)));
 }
 
-/** The rpcs of any service, by its full name. */
+/** Returns the rpcs of any service, given its full name. */
 export function serviceOf(fullName: string): Service {
   const service = findDefinition(fullName);
   if (!(service instanceof protobuf.Service)) throw notThere("service", fullName);
@@ -68,7 +68,7 @@ export function serviceOf(fullName: string): Service {
   return Object.fromEntries(methods);
 }
 
-/** Codec of a message, for instance "Event". */
+/** Returns the codec of a message type such as "Event". */
 export function messageDefinition(name: string): MessageCodec {
   return codecOf(`${packageName}.${name}`);
 }

@@ -83,7 +83,7 @@ test("readAckRequest reads what protobuf writes", () => {
   );
 });
 
-test("readPublishRequest, readRequestId and readAckRequest take or refuse random bytes", () => {
+test("readPublishRequest, readRequestId and readAckRequest accept or reject random bytes", () => {
   fc.assert(
     fc.property(fc.uint8Array({ maxLength: 60 }), (bytes) => {
       for (const read of [readPublishRequest, readRequestId, readAckRequest]) {

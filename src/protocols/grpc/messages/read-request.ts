@@ -1,6 +1,4 @@
-/**
- * What the hot rpcs need of their requests, read without decoding the events in them.
- */
+/** Hand-written parsers for the requests of the most frequent rpcs. Events are left encoded. */
 import { ProtobufReader } from "../../../base/protobuf.ts";
 import type { PublishOptions } from "../../../engine/events/publish-api.ts";
 import { decodePublishOptions, OPTION_FIELD_MAX } from "../../../engine/events/publish-options.ts";
@@ -22,12 +20,12 @@ const ackPostponeKeyTag = 12 << 3;
 const noBytes = new Uint8Array(0);
 
 export interface PublishRequestParts extends PublishOptions {
-  /** The Event message; empty when there is none. */
+  /** The encoded Event message, which is empty if the request has none. */
   readonly event: Uint8Array;
   readonly delayMs: number | undefined;
 }
 
-/** Takes a PublishRequest apart. A repeated event is merged, as protobuf wants it. */
+/** Parses a PublishRequest. Repeated `event` fields are merged, as protobuf requires. */
 export function readPublishRequest(bytes: Uint8Array): PublishRequestParts {
   const reader = new ProtobufReader(bytes);
   let event: Uint8Array = noBytes;
@@ -44,7 +42,7 @@ export function readPublishRequest(bytes: Uint8Array): PublishRequestParts {
   return { event, delayMs, ...decodePublishOptions(options) };
 }
 
-/** The request_id of a PublishStreamRequest, 0 if it has none. */
+/** Returns the request_id of a PublishStreamRequest, or 0 if it has none. */
 export function readRequestId(bytes: Uint8Array): number {
   const reader = new ProtobufReader(bytes);
   let requestId = 0;
@@ -68,7 +66,6 @@ export interface AckRequestParts {
   readonly postponesKey: boolean;
 }
 
-/** Takes an AckRequest apart. */
 export function readAckRequest(bytes: Uint8Array): AckRequestParts {
   const reader = new ProtobufReader(bytes);
   let deliveryId = "";

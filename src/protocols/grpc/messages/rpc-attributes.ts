@@ -1,10 +1,10 @@
-/** What the spans of a call have in the client and in the server. */
+/** The OpenTelemetry attributes that the client and server spans of a gRPC call share. */
 import type { Attributes } from "@opentelemetry/api";
 
-/** Has the name of the status, such as "OK". */
+/** The attribute that holds the name of the call's status, such as "OK". */
 export const rpcStatusAttribute = "rpc.status_code";
 
-/** `method` is "cronos_db.EventService/Publish". */
+/** Returns the span attributes for a method such as "cronos_db.EventService/Publish". */
 export function rpcAttributes(method: string): Attributes {
   return { "rpc.system.name": "grpc", "rpc.method": method };
 }

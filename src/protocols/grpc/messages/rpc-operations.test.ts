@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { definitionsJson } from "./definitions.ts";
 import { operationOfRpc, rpcOperations } from "./rpc-operations.ts";
 
-test("every rpc of the product names its operation, or carries those of others", () => {
+test("every rpc maps to an operation, or carries other operations", () => {
   const served: string[] = [];
   const ours = JSON.stringify(JSON.parse(definitionsJson).nested.cronos_db);
   JSON.parse(ours, (name, value) => {

@@ -1,4 +1,7 @@
-/** Which operation each rpc is. The server and the client read its row. */
+/**
+ * Maps each rpc to its entry in the table of operations, from which the server and the client learn
+ * whether the rpc writes, is exempt from limits or is audited.
+ */
 import { documentOperations } from "../../../engine/operations/document-operations.ts";
 import { eventOperations as events } from "../../../engine/operations/event-operations.ts";
 import { mapOperations } from "../../../engine/operations/key-operations.ts";
@@ -8,7 +11,7 @@ import { operations } from "../../../engine/operations/table.ts";
 
 export type RpcFacts = Pick<Operation, "writes" | "isUnlimited" | "audit"> & Partial<Operation>;
 
-/** Rpcs about the server or about time series, which check their permissions themselves. */
+/** Placeholders for the server and time-series rpcs, which check their permissions themselves. */
 const reading: RpcFacts = { writes: () => false };
 const writing: RpcFacts = { writes: () => true };
 
@@ -32,7 +35,8 @@ export const rpcOperations: Readonly<Record<string, RpcFacts>> = {
   GetConsumerGroup: events.getGroup,
   ListConsumerGroups: events.listGroups,
   RebalanceConsumerGroup: reading,
-  // It moves a group like SeekGroup, but consumers call it all the time.
+  // CommitOffset moves a group like SeekGroup, but is exempt from limits: consumers call it
+  // constantly.
   CommitOffset: { ...writing, isUnlimited: true },
   SeekGroup: events.seekGroup,
   DeleteGroup: events.deleteGroup,
@@ -68,7 +72,10 @@ export const rpcOperations: Readonly<Record<string, RpcFacts>> = {
 /** Requests of Transact that are not in the table of operations, and write nothing. */
 const steering = new Set(["begin", "rollback", "bucket.next", "bucket.close"]);
 
-/** Call and Transact name their operation in each request. What is unknown counts as a write. */
+/**
+ * Returns an rpc's operation. Call and Transact name it in each request; unknown names count as
+ * writes.
+ */
 export function operationOfRpc(rpc: string, request?: unknown): RpcFacts {
   if (Object.hasOwn(rpcOperations, rpc)) return rpcOperations[rpc] as RpcFacts;
   const name = String(fieldOf(request, "operation"));

@@ -16,7 +16,7 @@ import type {
   StreamSeriesPartMessage,
 } from "./series-types.ts";
 
-/** As it is after the wire. */
+/** Returns the message after encoding and decoding it. */
 function sent<Message>(name: string, message: object): Message {
   const { serialize, deserialize } = messageDefinition(name);
   return deserialize(serialize(message)) as Message;

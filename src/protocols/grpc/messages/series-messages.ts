@@ -1,6 +1,4 @@
-/**
- * Results of time series as messages and back. Both ends use it.
- */
+/** Converts time-series queries and results to and from gRPC messages, on client and server. */
 import { CronosError } from "../../../base/errors.ts";
 import type {
   Cell,
@@ -29,7 +27,7 @@ export function queryMessage({ text, params, database, policy }: SourceQuery): Q
   return { database, policy, text, parameters: Object.fromEntries(entries) };
 }
 
-/** Throws INVALID_ARGUMENT for a parameter that no query takes. */
+/** Decodes a query. Throws INVALID_ARGUMENT for a parameter of an unsupported type. */
 export function queryOf(message: QuerySeriesRequest): SourceQuery {
   const { database, policy, text, parameters } = message;
   const entries = Object.entries(parameters).map(([name, value]) => {
@@ -108,7 +106,7 @@ function rowsOf({ name, tags, columns, types, rows, is_partial }: SeriesRowsMess
   };
 }
 
-/** A type that we do not know is of a server that is newer. */
+/** Parses a column type. A type that only a newer server has becomes "unknown". */
 function columnType(name: string): ColumnType {
   return columnTypes.find((each) => each === name) ?? "unknown";
 }
@@ -123,5 +121,7 @@ function cellOf(message: DataValueMessage): Cell {
   throw new CronosError("INVALID_ARGUMENT", "Invalid value of a row: expected one of a column");
 }
 
-/** In the headers of StreamSeries: the token that continues a stream without items so far. */
+/**
+ * The StreamSeries response header with the token that resumes the stream before its first item.
+ */
 export const startTokenMetadata = "cronos-start-token";

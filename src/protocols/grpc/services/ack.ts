@@ -1,6 +1,6 @@
 /**
- * Ack: settles deliveries by their id, from any connection. If one cannot be settled (unknown,
- * settled before, timed out), the answer has success = false and the stream continues.
+ * Serves Ack, which settles deliveries by id, from any connection. If a delivery is unknown,
+ * already settled or timed out, the response has success = false and the stream continues.
  */
 import type { ServerDuplexStream } from "@grpc/grpc-js";
 import { CronosError, toCronosError } from "../../../base/errors.ts";
@@ -19,7 +19,9 @@ import type { AckRequestParts } from "../messages/read-request.ts";
 
 type AckEvents = Pick<EncodedEventsApi, "settleEncoded" | "extendEncoded">;
 
-/** Of one stream. An acknowledgement is small; what it costs is the answer that waits for disk. */
+/**
+ * The limits per stream. Acknowledgements are small, so their main cost is the wait for the disk.
+ */
 const inFlight = { requestsMax: 4096, bytesMax: 1024 * 1024 };
 
 /** Serves EventService.Ack. */

@@ -1,6 +1,4 @@
-/**
- * The arguments of calls on documents, which are BSON: see documents/library/document-source.ts.
- */
+/** Validates and authorizes the BSON arguments of bucket calls (see document-source.ts). */
 import { checkDocument } from "../../../bson/read.ts";
 import type { ReadingCall } from "../../../engine/documents/library/document-source.ts";
 import { bytesOf } from "../../../engine/keys/zmap-scope.ts";
@@ -11,7 +9,7 @@ import {
 import { gate } from "../../../engine/operations/gate.ts";
 import type { Caller } from "../../../engine/operations/gate.ts";
 
-/** A document in BSON from a client. Throws INVALID_ARGUMENT unless it is valid. */
+/** Returns a client's BSON document as a Buffer. Throws INVALID_ARGUMENT if it is malformed. */
 export function checkedArguments(given: Uint8Array | string): Buffer {
   const bytes = bytesOf(given);
   const document = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
@@ -19,7 +17,9 @@ export function checkedArguments(given: Uint8Array | string): Buffer {
   return document;
 }
 
-/** Throws PERMISSION_DENIED unless the caller may read, and write, all that the call does. */
+/**
+ * Throws PERMISSION_DENIED unless the caller may use every bucket that the query reads or writes.
+ */
 export function gateRead(caller: Caller, call: ReadingCall): void {
   const { bucket, operation } = call;
   gate({ ...caller, bucket }, documentOperations[operation], argumentsOfCall(call));

@@ -5,7 +5,7 @@ import { limitedEngine } from "../../../../test/support/limited-engine.ts";
 import { bytesField } from "../../../base/protobuf.ts";
 import { admitIn, CallLimits } from "./call-limits.ts";
 
-test("CallLimits counts each request of a call once, and its connection to the end", async (t) => {
+test("CallLimits counts each request once, and the connection until the call ends", async (t) => {
   const { engine } = await limitedEngine();
   t.after(() => engine.close());
   const { limits, users } = engine;
@@ -26,7 +26,7 @@ test("CallLimits counts each request of a call once, and its connection to the e
   assert.deepEqual(used(), [1, 0, 1]);
   const metadata = new Metadata();
   const stream = open("PublishStream", metadata);
-  // Two events, a flag, and a field that is cut.
+  // The request has two events, a flag and a truncated field.
   const batch = Buffer.concat([bytesField(1, "a"), bytesField(1, "b"), Buffer.of(16, 1, 10, 9)]);
   stream.received(batch);
   admitIn(metadata, batch);

@@ -1,7 +1,7 @@
 /**
- * A gRPC call and the limits of its user and namespace (engine/limits). Most calls are one request,
- * admitted before their handler sees it. The handlers ask for the rest: each message of a stream of
- * requests, and calls about time series, whose sender may have an API key.
+ * Applies the limits of a user and namespace (engine/limits) to gRPC calls. Most calls are one
+ * request, which is admitted before the handler runs. Handlers admit the rest themselves: each
+ * message of a request stream, and time-series calls, whose sender may use an API key.
  */
 import type { Metadata, ServiceDefinition } from "@grpc/grpc-js";
 import { isBytes } from "../../../base/any-realm.ts";
@@ -14,11 +14,11 @@ import { operationOfRpc } from "../messages/rpc-operations.ts";
 /** Rpcs whose handlers call admitIn(). */
 const askingItself = /^(?:PublishStream|Transact|(?:Write|Query|Stream)Series)$/;
 
-/** Bytes of decoded requests, as they came. */
+/** The wire size of each decoded request. */
 const sizes = new WeakMap<object, number>();
 const byMetadata = new WeakMap<Metadata, CallLimits>();
 
-/** The service, which remembers the sizes of its requests while there are limits. */
+/** Wraps a service's decoders so that they record request sizes while limits are enabled. */
 export function withSizes(service: ServiceDefinition, limits?: Limits): ServiceDefinition {
   const entries = Object.entries(service).map(([name, method]) => {
     const decode = method.requestDeserialize;
@@ -32,17 +32,17 @@ export function withSizes(service: ServiceDefinition, limits?: Limits): ServiceD
   return Object.fromEntries(entries);
 }
 
-/** What the limits need to know of a call. */
+/** The properties of a call that determine which limits apply. */
 export interface LimitedCall {
   readonly method: string;
   readonly remoteAddress: string;
-  /** Undefined: its handler will refuse it. */
+  /** Returns the caller's account, or undefined if the handler will reject the credentials. */
   account(): Account | undefined;
-  /** Undefined: it is about time series. */
+  /** Returns a request's namespace, or undefined for a time-series request. */
   namespaceOf(request: object): string | undefined;
 }
 
-/** What only the handler knows of a request. */
+/** Details of a request that only its handler knows. */
 export interface RequestFacts {
   readonly sender?: Sender;
   readonly events?: number;
@@ -56,9 +56,9 @@ export class CallLimits {
   #hasBegun = false;
   #hasEnded = false;
 
-  /** False: there will be nothing to do for this call. */
+  /** Returns whether a call to this method needs limit checks. */
   static isNeeded(limits: Limits, method: string): boolean {
-    // Streams of requests may outlast the time without limits.
+    // Limits may be enabled while a request stream is open.
     if (method === "PublishStream" || method === "Transact") return true;
     return limits.isOn && operationOfRpc(method).isUnlimited !== true;
   }
@@ -69,9 +69,9 @@ export class CallLimits {
     if (askingItself.test(call.method)) byMetadata.set(metadata, this);
   }
 
-  /** For each message. Throws LIMIT_EXCEEDED. */
+  /** Admits the call's first message, unless the handler does so itself. Throws LIMIT_EXCEEDED. */
   received(request: object): void {
-    // Later messages of a subscription only steer it.
+    // The later messages of a subscription are only control messages.
     if (this.#hasBegun) return;
     this.#hasBegun = true;
     if (!askingItself.test(this.#call.method)) this.admit(request, {});

@@ -22,7 +22,7 @@ const stored = {
   },
 };
 
-test("GetConsumerGroup gives the group, NOT_FOUND when there is none in that topic", async (t) => {
+test("GetConsumerGroup returns the group, or NOT_FOUND if the topic lacks it", async (t) => {
   const { caller } = await serveFakeEvents(t);
   assert.deepEqual(await caller.call(service, "GetConsumerGroup", { group_id: "g" }), stored);
   for (const request of [{ group_id: "unknown" }, { group_id: "g", topic: "other" }]) {
@@ -31,7 +31,7 @@ test("GetConsumerGroup gives the group, NOT_FOUND when there is none in that top
   }
 });
 
-test("CreateConsumerGroup and ListConsumerGroups answer", async (t) => {
+test("CreateConsumerGroup and ListConsumerGroups create and list groups", async (t) => {
   const { caller } = await serveFakeEvents(t);
   const created = await caller.call(service, "CreateConsumerGroup", { group_id: "g", topic: "o" });
   assert.deepEqual(created, { success: true, error: "", error_code: "" });
@@ -49,7 +49,7 @@ test("RebalanceConsumerGroup gives every member all partitions", async (t) => {
   assert.deepEqual([unknown["success"], unknown["error_code"]], [false, "NOT_FOUND"]);
 });
 
-test("CommitOffset and SeekGroup move the group to what was asked for", async (t) => {
+test("CommitOffset and SeekGroup move the group to the requested position", async (t) => {
   const { caller, events } = await serveFakeEvents(t);
   const group = { group_id: "g", topic: "orders" };
   await caller.call(service, "CommitOffset", { ...group, partition_id: 2, offset: 9 });
@@ -73,7 +73,7 @@ test("CommitOffset and SeekGroup move the group to what was asked for", async (t
   }
 });
 
-test("DeleteGroup tells whether there was one", async (t) => {
+test("DeleteGroup reports whether the group existed", async (t) => {
   const { caller } = await serveFakeEvents(t);
   assert.deepEqual(await caller.call(service, "DeleteGroup", { group_id: "g" }), { deleted: true });
 });

@@ -1,6 +1,4 @@
-/**
- * ConsumerGroupService: groups and their positions.
- */
+/** Serves ConsumerGroupService, which manages groups and their positions. */
 import type { UntypedServiceImplementation } from "@grpc/grpc-js";
 import { CronosError } from "../../../base/errors.ts";
 import type { EventsApi, GroupInfo, SeekPosition } from "../../../engine/events/events-api.ts";

@@ -1,4 +1,6 @@
-/** The operations of DataService: the rows of engine/operations, by the library's names. */
+/**
+ * Exposes the operations of engine/operations through DataService, under names such as "keys.get".
+ */
 import { must } from "../../../base/assert.ts";
 import { CronosError } from "../../../base/errors.ts";
 import { keyFromBytes, keyToBytes } from "../../../base/key.ts";
@@ -34,30 +36,33 @@ import { DataArguments } from "../messages/data-arguments.ts";
 import type { DataValue } from "../messages/data-values.ts";
 import { checkedArguments } from "./bucket-operations.ts";
 
-/** Keys that one answer of keys.scan has at most. */
+/** The maximum number of keys in one keys.scan response. */
 const SCAN_KEYS_MAX = 1000;
 
-/** What the operations work on. */
+/** The database or transaction on which DataService operations run. */
 export interface DataDatabase {
   namespace(name: string): Pick<Namespace, "keys" | "zmap">;
   documentsIn(namespace: string): DocumentSource;
-  /** Absent in a transaction, which has its own operations on events. */
+  /** Returns a namespace's events. A transaction omits this, as it has its own event operations. */
   eventsOf?(namespace: string): EventsApi;
   readonly users?: Pick<Users, "changes">;
-  /** `check` throws PERMISSION_DENIED, given the namespaces that exist when the operation runs. */
+  /**
+   * Returns the namespaces API. `check` runs with the namespaces that exist when an operation
+   * executes, and throws PERMISSION_DENIED.
+   */
   namespacesFor?(check: (namesBelow: NamesBelow) => void): NamespacesApi;
 }
 
 export interface DataCaller extends Caller {
   readonly database: DataDatabase;
   readonly itemsMax: number | undefined;
-  /** Of an operation that may block: aborted when its client is gone or the server stops. */
+  /** Aborts a blocking operation when its client disconnects or the server stops. */
   readonly signal?: AbortSignal | undefined;
 }
 
 export interface DataOperation {
   readonly operation: Operation;
-  /** Checks permissions and arguments first. */
+  /** Checks permissions and arguments, and then runs the operation. */
   run(caller: DataCaller, values: readonly DataValue[]): Promise<unknown>;
 }
 
@@ -126,7 +131,7 @@ function served(prefix: string, table: Table, apiOf: ApiOf): [string, DataOperat
   });
 }
 
-/** Their arguments are the bucket's name and a document in BSON: see document-source.ts. */
+/** The bucket operations. Each takes a bucket name and a BSON document (see document-source.ts). */
 const onBuckets = callNames.map((call): [string, DataOperation] => {
   const name = `bucket.${call}`;
   const operation = documentOperations[call];
@@ -155,7 +160,7 @@ export function findOperation(name: string): DataOperation {
   throw new CronosError("INVALID_ARGUMENT", `Call ${JSON.stringify(name)}: no such operation`);
 }
 
-/** The full name of the namespace of a request: by default the caller's home. */
+/** Returns the full name of a request's namespace, which defaults to the caller's home. */
 export function namespaceOf(
   { namespace }: { readonly namespace: string },
   account: Account | undefined,
@@ -175,7 +180,7 @@ async function scan(caller: DataCaller, args: Arguments): Promise<DataValue> {
   return { keys: found, isEnd: true };
 }
 
-/** The key that a selector selects among the readable ones. */
+/** Resolves a key selector, considering only the keys that the user may read. */
 async function selectedKey(caller: DataCaller, args: Arguments): Promise<DataValue> {
   const [bytes, selector] = args as Parameters<ZMapApi["key"]>;
   const api = mapOf(caller);

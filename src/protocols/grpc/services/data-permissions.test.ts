@@ -9,7 +9,9 @@ const names = { isCommand: () => true, isCategory: () => true };
 
 type RemoteDatabase = Awaited<ReturnType<Served["connectAs"]>>;
 type Call = (db: RemoteDatabase) => Promise<unknown>;
-/** What a user with these rules gets; an error by what its message must have. */
+/**
+ * Checks the results for a user with these rules. An error is given as a pattern of its message.
+ */
 type Row = readonly [rules: string, call: Call, answer: unknown];
 
 async function prepared(t: TestContext) {
@@ -70,7 +72,7 @@ test("DataService: ranges need a pattern such as prefix*, selectors find no othe
   ]);
 });
 
-test("DataService: an operation needs the rights to its keys that its command needs", (t) => {
+test("DataService: an operation needs the same key permissions as its RESP command", (t) => {
   const stored = { stored: true, old: undefined };
   return checkRows(t, [
     ["+@all %W~a*", (db) => db.keys.set("a", "1"), stored],
@@ -84,7 +86,7 @@ test("DataService: an operation needs the rights to its keys that its command ne
   ]);
 });
 
-test("DataService: what happens to a namespace must be allowed for all below it", (t) => {
+test("DataService: a change to a namespace must be permitted for all its descendants", (t) => {
   const some = "~* ns:pub ns:mine* ns:own* ns:team";
   return checkRows(t, [
     [`+@all ${some}`, (db) => db.namespaces.move("pub", "mine"), /namespace pub.secret/],
@@ -99,7 +101,7 @@ test("DataService: what happens to a namespace must be allowed for all below it"
   ]);
 });
 
-test("Transact: an exclusive transaction needs a rule that allows what is dangerous", (t) => {
+test("Transact: an exclusive transaction needs the dangerous category", (t) => {
   const run: Call = (db) => db.transact(async () => "done", { exclusive: true });
   return checkRows(t, [
     ["+@all ~*", run, "done"],
@@ -108,7 +110,7 @@ test("Transact: an exclusive transaction needs a rule that allows what is danger
   ]);
 });
 
-test("namespaceOf: who names no namespace works at home, if the rules allow it", async (t) => {
+test("namespaceOf: a request without a namespace uses the user's home, if the rules allow it", async (t) => {
   const { database, userWith } = await prepared(t);
   const db = await userWith("+@all ~* ns:team home:team");
   await db.keys.set("k", "home");

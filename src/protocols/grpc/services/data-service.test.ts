@@ -4,7 +4,7 @@ import { serveDatabase } from "../../../../test/support/grpc-database.ts";
 
 const names = { isCommand: () => true, isCategory: () => true };
 
-test("DataService holds its operations to the rules of their commands", async (t) => {
+test("DataService applies the ACL rules of the equivalent commands", async (t) => {
   const { database, remote } = await serveDatabase(t);
   await database.users.change("default", ["resetkeys", "~a*", "-namespace"], names);
   await database.users.change("default", ["resetnamespaces", "ns:global"], names);

@@ -1,6 +1,4 @@
-/**
- * DataService: keys, ordered maps and namespaces for the library's remote client.
- */
+/** Serves DataService, through which connect() uses keys, ordered maps, namespaces and buckets. */
 import type {
   ServerUnaryCall,
   UntypedServiceImplementation,
@@ -73,7 +71,7 @@ export function dataServiceHandlers(
 
 type DataCall = ServerUnaryCall<DataRequest, DataValueMessage>;
 
-/** A watch ends with a change, with the client, or with the server. */
+/** Serves WatchMap. A watch ends when the key changes, the client cancels or the server stops. */
 function watchHandler(
   engine: GrpcEngine & { readonly data: DataDatabase },
   live: LiveCalls,
@@ -85,7 +83,7 @@ function watchHandler(
       const account = callerOf(engine, call);
       namespace = namespaceOf(call.request, account);
       gate({ account, namespace }, mapOperations.watch, [key]);
-      // The comparison reveals the value.
+      // Comparing with a known value reveals the value, so it requires read permission.
       if (known !== null) gate({ account, namespace }, mapOperations.get, [key]);
     } catch (thrown) {
       callback(statusOf(thrown));
@@ -107,7 +105,10 @@ function watchHandler(
   };
 }
 
-/** The signal is aborted when the client cancels the call, when the server stops, and by end(). */
+/**
+ * Returns a signal that aborts when the client cancels the call, the server stops or end() is
+ * called.
+ */
 function blockingCall(call: NodeJS.EventEmitter, live: LiveCalls) {
   const controller = new AbortController();
   const stop = (reason: string): void => controller.abort(new CronosError("UNAVAILABLE", reason));

@@ -26,7 +26,7 @@ async function served(t: TestContext) {
   return { database, ann: await connectAs("ann", "p"), ...rest };
 }
 
-test("aggregations need the rights to all buckets that they name", async (t) => {
+test("aggregations need permission for all buckets that they name", async (t) => {
   const { database, ann } = await served(t);
   const own = ann.bucket("own");
   const allowed = [{ $lookup: { from: "own", as: "x", pipeline: [] } }, { $out: "own2" }];
@@ -88,7 +88,7 @@ test("documents are read no faster than the client takes them", async (t) => {
   await left;
 });
 
-test("arguments that are no valid BSON are refused", async (t) => {
+test("arguments that are not valid BSON are rejected", async (t) => {
   const { caller } = await served(t);
   const values = [{ text: "own" }, { bytes: Buffer.from("xxxxx") }];
   for (const name of ["QueryDocuments", "AggregateDocuments"]) {

@@ -1,4 +1,4 @@
-/** Documents of DataService that come as streams, for the library's remote client. */
+/** Serves the streaming document rpcs of DataService: queries, aggregations and watches. */
 import { Metadata } from "@grpc/grpc-js";
 import type { ServerWritableStream, UntypedServiceImplementation } from "@grpc/grpc-js";
 import type {

@@ -8,7 +8,7 @@ import { CronosError } from "../../../base/errors.ts";
 
 const hello = { message_id: "a", schedule_ts: 5, payload: Buffer.from("Hello"), topic: "t" };
 
-test("Publish stores, and reports duplicates and wrong events in its answer", async (t) => {
+test("Publish stores an event, and reports duplicate and invalid events in its response", async (t) => {
   const { caller } = await serveFakeEvents(t);
   const publish = (event: object) => caller.call("EventService", "Publish", { event });
   const stored = await publish(hello);
@@ -43,7 +43,7 @@ test("Publish fails with a status when the request is not to blame", async (t) =
   }
 });
 
-test("PublishBatch counts and tells which events were refused", async (t) => {
+test("PublishBatch returns counts and the rejected events", async (t) => {
   const { caller } = await serveFakeEvents(t);
   const events = [hello, hello, { topic: "t" }, { ...hello, message_id: "b" }];
   const answer = await caller.call("EventService", "PublishBatch", { events });
@@ -121,7 +121,7 @@ test("Replay streams events; an absent partition is all of them, 0 is partition 
   assert.deepEqual(events.asked["replay"], { topic: "u", partition: 0, from: 3 });
 });
 
-test("Cancel and Reschedule choose by exactly what was sent", async (t) => {
+test("Cancel and Reschedule select by exactly the fields that were sent", async (t) => {
   const { caller, events } = await serveFakeEvents(t);
   await events.publish({ topic: "t", id: "a", at: 5, payload: "x" });
   const request = { topic: "t", message_ids: ["a", "b"] };
@@ -137,7 +137,7 @@ test("Cancel and Reschedule choose by exactly what was sent", async (t) => {
   assert.deepEqual(events.asked["reschedule"], { selector, at: 9 });
 });
 
-test("ListPending passes the page on, GetEvent finds one or is NOT_FOUND", async (t) => {
+test("ListPending returns a page, and GetEvent returns an event or NOT_FOUND", async (t) => {
   const { caller, events } = await serveFakeEvents(t);
   await events.publish({ topic: "t", id: "a", at: 5, payload: "x", meta: { k: "v" } });
   const query = { topic: "t", from_ts: 1, to_ts: 9, limit: 7, page_token: "more" };

@@ -1,6 +1,6 @@
 /**
- * EventService: publishing, delivery, replay, and the rpcs about pending events and dead letters.
- * The hot ones accept and return bytes; `eventServiceDefinition` switches their codecs off.
+ * Serves EventService: publishing, delivery, replay, pending events and dead letters. The most
+ * frequent rpcs accept and return raw bytes, so `eventServiceDefinition` disables their codecs.
  */
 import type { ServiceDefinition, UntypedServiceImplementation } from "@grpc/grpc-js";
 import { CronosError } from "../../../base/errors.ts";
@@ -40,7 +40,7 @@ import { replayHandler } from "./replay.ts";
 import { subscribeHandler } from "./subscribe.ts";
 import { unary } from "./unary.ts";
 
-/** The service definition in which hot messages stay encoded. */
+/** Returns the service definition, with the messages of the most frequent rpcs left encoded. */
 export function eventServiceDefinition(): ServiceDefinition {
   const definition = serviceDefinition("EventService");
   const served: Record<string, Method> = { ...definition };
@@ -144,7 +144,7 @@ function deadLetterHandlers(events: EventsApi): UntypedServiceImplementation {
   };
 }
 
-/** The selector of a request, without the fields that are not set. */
+/** Returns a request's event selector, without the fields that are not set. */
 function eventSelector(request: CancelRequest): EventSelector {
   const { topic, message_ids: ids, prefix, meta } = request;
   return {

@@ -1,6 +1,4 @@
-/**
- * What the gRPC services need of an open database.
- */
+/** The subset of an open database that the gRPC services use. */
 import type { AdminApi } from "../../../engine/admin/admin-api.ts";
 import type { SeriesAccess } from "../../../engine/operations/series-access.ts";
 import type { Users } from "../../../engine/auth/users.ts";
@@ -16,23 +14,23 @@ import type { ItemLimit } from "../../../engine/operations/item-limit.ts";
 import type { OtherShards } from "../../../engine/parts/other-shards.ts";
 
 export interface GrpcEngine extends ItemLimit {
-  /** Keys, ordered maps, namespaces. Without it there is no DataService. */
+  /** The keys, ordered maps and namespaces. If omitted, DataService is not served. */
   readonly data?: DataDatabase;
-  /** Opens a session for transactions. Without it there are none over gRPC. */
+  /** Opens a session for interactive transactions. If omitted, Transact is unimplemented. */
   converse?(): Conversation;
   readonly shards?: Pick<OtherShards, "locator"> | undefined;
   readonly events: EventsApi;
-  /** The same events, as bytes. */
+  /** The event operations that take and return encoded events. */
   readonly encoded: EncodedEventsApi;
-  /** Users and permissions; without it every client has all permissions. */
+  /** The users and their permissions. If omitted, every client has all permissions. */
   readonly users?: Users;
-  /** Absent: nothing is limited. */
+  /** The rate limits and quotas. If omitted, nothing is limited. */
   readonly limits?: Limits | undefined;
-  /** The events of a namespace. Without it there is "global" alone. */
+  /** Returns the events of a namespace. If omitted, only the "global" namespace exists. */
   eventsOf?(namespace: string): EventsApi & EncodedEventsApi;
-  /** Without it the rpcs about the log are unimplemented. */
+  /** The administration API. If omitted, the rpcs about the log are unimplemented. */
   readonly admin?: AdminApi;
-  /** Time series; the rpcs about them need all four. */
+  /** The time-series rpcs are served only if this field and the next three are all set. */
   readonly seriesWrites?: Pick<SeriesWriteService, "write">;
   readonly queries?: Pick<QueryService, "run">;
   readonly seriesWork?: { readonly streams: Pick<SeriesStreams, "open"> };

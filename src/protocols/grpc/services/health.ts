@@ -9,7 +9,7 @@ interface HealthRequest {
   readonly service: string;
 }
 
-/** The status of each named service; "" is the whole server. */
+/** Reports the status of the named services. The name "" stands for the whole server. */
 export class Health {
   readonly #names: ReadonlySet<string>;
   readonly #watchers = new Set<() => void>();
@@ -19,7 +19,7 @@ export class Health {
     this.#names = new Set(names);
   }
 
-  /** All services have the same status. */
+  /** Sets the status of all services, and notifies the watchers. */
   set(status: HealthStatus): void {
     this.#status = status;
     for (const tell of this.#watchers) tell();

@@ -1,10 +1,7 @@
-/**
- * Calls that may have no end of their own (subscriptions and other streams), so that a shutdown can
- * end them.
- */
+/** Tracks long-lived calls, such as subscriptions, so that a shutdown can end them. */
 import type { ServerDuplexStream, ServerWritableStream, status } from "@grpc/grpc-js";
 
-/** A call that the server writes to until it ends. */
+/** A call with a stream of responses. */
 export type LiveCall<Request, Response> =
   | ServerDuplexStream<Request, Response>
   | ServerWritableStream<Request, Response>;
@@ -17,7 +14,7 @@ export class LiveCalls {
     return this.#draining;
   }
 
-  /** Remembers how a call is ended; the returned function forgets it. */
+  /** Registers the function that ends a call, and returns a function that unregisters it. */
   add(end: (reason: string) => void): () => void {
     this.#ends.add(end);
     return () => this.#ends.delete(end);
@@ -39,6 +36,6 @@ export interface CallFailure {
 
 /** Ends a streaming call with a status that is not OK. */
 export function failCall(call: LiveCall<unknown, unknown>, failure: CallFailure): void {
-  // The call's own listener turns it into the status of the call.
+  // The call's own "error" listener sends the failure as the call's status.
   if (!call.cancelled && !call.writableEnded) call.emit("error", failure);
 }

@@ -1,4 +1,7 @@
-/** DataService.Locate. Data that the user may not use looks as if it did not exist. */
+/**
+ * Serves DataService.Locate, which reports the shards that own given data. Data that the user may
+ * not access is reported as nonexistent.
+ */
 import type { handleUnaryCall } from "@grpc/grpc-js";
 import { invalidArgument } from "../../../base/invalid-argument.ts";
 import { binary } from "../../../engine/auth/binary.ts";
@@ -22,7 +25,8 @@ export function locateHandler(engine: GrpcEngine): handleUnaryCall<DataRequest, 
         throw invalidArgument("Number of Locate arguments", args.length, `at most ${LOCATED_MAX}`);
       }
       const wanted = args.map((each) => allowed(each, account));
-      // Further connections would count against limits on connections.
+      // Disable direct routing, because its extra connections would count against connection
+      // limits.
       if (engine.limits?.isOn === true) return encodeData(undefined);
       return encodeData(engine.shards?.locator?.locate(wanted) as DataValue);
     });

@@ -1,6 +1,6 @@
 /**
- * A call works in the namespace that its metadata name (`cronos-namespace`), by default in the
- * caller's home. The handlers for a namespace are created at the first call that uses it.
+ * Dispatches each call to the handlers of its namespace. The `cronos-namespace` metadata names the
+ * namespace, which defaults to the caller's home. Handlers are created on first use.
  */
 import type {
   Metadata,
@@ -21,10 +21,10 @@ import type { GrpcEngine } from "./grpc-engine.ts";
 
 export const namespaceMetadata = "cronos-namespace";
 
-/** Namespaces whose handlers are kept. */
+/** The maximum number of cached handler sets. */
 const KEPT_MAX = 1000;
 
-/** The namespace of a call. */
+/** Returns the namespace in a call's metadata, or the caller's home if there is none. */
 export function calledNamespace(metadata: Metadata, caller: Account | undefined): string {
   const [name = ""] = metadata.get(namespaceMetadata);
   return name === "" ? homeNamespace(caller?.access) : String(name);
@@ -32,7 +32,7 @@ export function calledNamespace(metadata: Metadata, caller: Account | undefined)
 
 type Caller = Pick<ServerUnaryCall<unknown, unknown>, "metadata" | "getPeer">;
 
-/** The account of a call; undefined on a server without users. Throws UNAUTHENTICATED. */
+/** Returns the caller's account, or undefined on a server without users. Throws UNAUTHENTICATED. */
 export function callerOf(engine: GrpcEngine, call: Caller): Account | undefined {
   const { users } = engine;
   const [first] = call.metadata.get("authorization");
@@ -41,8 +41,8 @@ export function callerOf(engine: GrpcEngine, call: Caller): Account | undefined 
 }
 
 /**
- * Handlers that delegate to those that `make` returns for the namespace of the call, limited to the
- * permissions of its user.
+ * Returns handlers that run each call in its namespace and with its user's permissions. `make`
+ * creates the underlying handlers from an engine that is restricted accordingly.
  */
 export function inCalledNamespace(
   engine: GrpcEngine,
@@ -108,7 +108,7 @@ function partsFor(engine: GrpcEngine, namespace: string, account: Account | unde
   };
 }
 
-/** Operations on the whole database need the category admin. */
+/** Wraps the admin API so that operations on the whole database require the admin ACL category. */
 function guardedAdmin(admin: AdminApi, account: Account): AdminApi {
   const check = (): void => {
     requireAccess(account, {

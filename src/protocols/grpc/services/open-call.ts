@@ -1,7 +1,8 @@
 /**
- * A gRPC call in progress, as one of the server's clients: it can be listed, paused and ended. Its
- * outcome is reported to metrics and the log. A call ends once: with a status of ours, or because
- * the client disconnected (CANCELLED), which is how subscriptions usually end.
+ * Registers each gRPC call in progress as a client of the server, so that it can be listed, paused
+ * and ended, and reports its outcome to metrics and the log. A call ends exactly once: with a
+ * status from the server, or with CANCELLED if the client disconnects, which is how subscriptions
+ * usually end.
  */
 import { ServerInterceptingCall, status } from "@grpc/grpc-js";
 import type { Metadata, ServerInterceptor } from "@grpc/grpc-js";
@@ -25,22 +26,22 @@ import { calledNamespace } from "./namespace-handlers.ts";
 import { requestWrites } from "./request-writes.ts";
 
 export interface CallObservation {
-  /** "Publish" */
+  /** The name of the rpc, such as "Publish". */
   readonly method: string;
-  /** The status by its name, e.g. "OK". */
+  /** The name of the status code, such as "OK". */
   readonly code: string;
   /** The status text that the client received. */
   readonly details: string;
-  /** Of a stream: its whole duration. */
+  /** The duration of the call, which for a stream is its whole lifetime. */
   readonly durationMs: number;
 }
 
 export interface OpenCallOptions {
   readonly clock: Clock;
   readonly clients: Clients;
-  /** Absent: every client has all permissions. */
+  /** The users and their permissions. If omitted, every client has all permissions. */
   readonly users?: Users | undefined;
-  /** Absent: nothing is limited. */
+  /** The rate limits and quotas. If omitted, nothing is limited. */
   readonly limits?: Limits | undefined;
   /** Called when a call has ended. */
   readonly onCall?: ((observation: CallObservation) => void) | undefined;
@@ -50,16 +51,18 @@ type Listener = Parameters<ServerInterceptingCall["start"]>[0];
 type SentStatus = Parameters<ServerInterceptingCall["sendStatus"]>[0];
 type InnerCall = Parameters<ServerInterceptor>[1];
 
-/** Whose transaction it is that a call has open. */
+/** The session that holds a call's open transaction. */
 interface Holder {
   readonly transaction: InteractiveTransaction | undefined;
   belongsTo(owner: string): void;
 }
 
-/** Calls that have transactions, by what their handlers know of them. */
+/**
+ * The Transact calls, keyed by their metadata object, which is all that handlers can find them by.
+ */
 const byMetadata = new WeakMap<Metadata, OpenCall>();
 
-/** From now on the call is listed with the transaction of `holder`. */
+/** Links a call to its session, so that the client list shows the session's transaction. */
 export function holdsTransaction(metadata: Metadata, holder: Holder): void {
   const call = byMetadata.get(metadata);
   if (call === undefined) return;
@@ -67,7 +70,7 @@ export function holdsTransaction(metadata: Metadata, holder: Holder): void {
   holder.belongsTo(`client ${call.id} of gRPC at ${call.remoteAddress}`);
 }
 
-/** Registers each call as a client. */
+/** Returns an interceptor that registers each call as a client. */
 export function openCalls(options: OpenCallOptions): ServerInterceptor {
   return ({ path }, call) => new OpenCall(path, call, options);
 }
@@ -78,20 +81,22 @@ class OpenCall extends ServerInterceptingCall implements Client {
   readonly isSubscribed = false;
   holder: Holder | undefined;
   readonly #method: string;
-  /** Health or reflection: these calls are never paused. */
+  /** Whether this is a health or reflection call. Such calls are never paused. */
   readonly #isAboutServer: boolean;
-  /** Its requests name their namespace, and not its metadata. */
+  /**
+   * Whether this is a DataService call, whose namespace is in the request rather than the metadata.
+   */
   readonly #isAboutData: boolean;
   readonly #options: OpenCallOptions;
   readonly #startedAt: number;
   #calledWith: Metadata | undefined;
   #handler: Listener | undefined;
   #limits: CallLimits | undefined;
-  /** The first message, for calls whose parameters are in it. */
+  /** The first decoded request, which holds the call's parameters. */
   #request: object | undefined;
-  /** The newest message that is not events. Each request of Transact is another operation. */
+  /** The latest decoded request. In Transact, each request is a different operation. */
   #last: object | undefined;
-  /** A request has no answer yet. */
+  /** Whether a request is waiting for its response. */
   #isAsking = false;
   #isOver = false;
 
@@ -204,8 +209,9 @@ class OpenCall extends ServerInterceptingCall implements Client {
   }
 
   /**
-   * Whether it is checked only when it begins. Streams of events to publish are checked at each
-   * message, but not those of a user with all permissions.
+   * Returns whether the call must restart after a permission change, because it was authorized only
+   * at its start. This applies to watches, and to the publish streams of unrestricted users, which
+   * skip the per-message check.
    */
   #isToBeginAnew(change: UserChange): boolean {
     if (/^Watch(?:Map|Documents)$/.test(this.#method)) return !keepsAll(change);
@@ -222,14 +228,14 @@ class OpenCall extends ServerInterceptingCall implements Client {
     return calledNamespace(this.#calledWith, this.#options.users?.find(this.userName));
   }
 
-  /** A field of the first message, if it is a text with something in it. */
+  /** Returns a field of the first request, if it is a non-empty string. */
   #said(field: string): string | undefined {
     const value: unknown = this.#request && Reflect.get(this.#request, field);
     return typeof value === "string" && value !== "" ? value : undefined;
   }
 
   #received(handler: Listener, message: unknown): void {
-    // Bytes are events of a stream, which has no parameters: they must not be kept in memory.
+    // Raw bytes hold events rather than parameters, and must not be kept in memory.
     const isTelling = typeof message === "object" && message !== null && !isBytes(message);
     if (isTelling) {
       this.#request = this.#request ?? message;
@@ -274,7 +280,7 @@ class OpenCall extends ServerInterceptingCall implements Client {
     known.then(goOn, (error: unknown) => this.sendStatus(statusOf(error)));
   }
 
-  /** Passes on received messages, unless CLIENT PAUSE is active. */
+  /** Calls `pass` immediately, or after CLIENT PAUSE ends if the pause applies to this request. */
   #afterPause(pass: () => void): void {
     const { pause } = this.#options.clients;
     if (this.#isAboutServer || !pause.isOn) return pass();
@@ -290,7 +296,7 @@ class OpenCall extends ServerInterceptingCall implements Client {
     this.#cancel();
   }
 
-  /** Notifies the handler, once, that the client is gone. */
+  /** Notifies the handler, at most once, that the call is cancelled. */
   #cancel(): void {
     const handler = this.#handler;
     this.#handler = undefined;

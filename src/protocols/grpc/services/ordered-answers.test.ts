@@ -5,7 +5,7 @@ import { serveFakeEvents } from "../../../../test/support/grpc-fixture.ts";
 import { until } from "../../../../test/support/until.ts";
 import { SeededRandom } from "../../../ports/seeded-random.ts";
 
-test("answerInOrder keeps the order of requests whatever order their work ends in", async (t) => {
+test("answerInOrder responds in request order, whatever the order of completion", async (t) => {
   const { caller, events } = await serveFakeEvents(t);
   const random = new SeededRandom(7);
   events.settleEncoded = async (deliveryId) => {
@@ -23,7 +23,7 @@ test("answerInOrder keeps the order of requests whatever order their work ends i
   assert.deepEqual(answers, [...Array(1000).keys()]);
 });
 
-test("answerInOrder reads no more while too many requests have no answer", async (t) => {
+test("answerInOrder stops reading while too many requests are in flight", async (t) => {
   const { caller, events } = await serveFakeEvents(t);
   const waiting: (() => void)[] = [];
   let most = 0;
@@ -51,7 +51,7 @@ test("answerInOrder reads no more while too many requests have no answer", async
   assert.ok(most <= 1024, String(most));
 });
 
-test("answerInOrder drops the answers of a cancelled call", async (t) => {
+test("answerInOrder drops the responses of a cancelled call", async (t) => {
   const { caller, events } = await serveFakeEvents(t);
   const waiting: (() => void)[] = [];
   events.settleEncoded = () => new Promise((resolve) => waiting.push(() => resolve(1)));
@@ -63,7 +63,7 @@ test("answerInOrder drops the answers of a cancelled call", async (t) => {
   await caller.roundTrip();
   waiting.splice(0).forEach((resolve) => resolve());
   await caller.roundTrip();
-  // The server is still there.
+  // The server still responds.
   events.settleEncoded = async () => 1;
   const next = caller.stream("EventService", "Ack");
   next.write({ delivery_id: "d", success: true });

@@ -1,12 +1,12 @@
 /**
- * The answers of a two-way stream, sent in the order of their requests although the work behind
- * them may end in any order, with a limit on the work in progress.
+ * Serves a pipelined bidirectional stream. Responses are sent in request order, although requests
+ * may complete in any order, and the work in flight is limited.
  *
- *   open ──(too much in flight)──▶ paused ──(half of it answered)──▶ open
- *   any ──(client closes its side, or shutdown)──▶ ending ──(all answered)──▶ ended
- *   any ──(client cancels)──▶ cancelled: answers are dropped
+ *   open ──(too much in flight)──▶ paused ──(half of it completed)──▶ open
+ *   any ──(client closes its side, or shutdown)──▶ ending ──(all responses sent)──▶ ended
+ *   any ──(client cancels)──▶ cancelled: responses are dropped
  *
- * Paused means that no request is read: the transport's flow control then holds the client back.
+ * A paused stream reads no requests, so the transport's flow control holds the client back.
  */
 import { status } from "@grpc/grpc-js";
 import type { ServerDuplexStream } from "@grpc/grpc-js";
@@ -17,12 +17,12 @@ import type { CallFailure, LiveCalls } from "./live-calls.ts";
 
 export interface AnswerOptions {
   readonly live: LiveCalls;
-  /** Requests without an answer, and their bytes, before no more are read. */
+  /** Reading pauses when this many requests, or `bytesMax` bytes of requests, are in flight. */
   readonly requestsMax: number;
   readonly bytesMax: number;
-  /** The answer to a request; never rejects. */
+  /** Computes the response to a request. It must not reject. */
   serve(request: Buffer): Promise<Buffer>;
-  /** The messages that carry answers which are ready at the same time, one or more. */
+  /** Packs responses that are ready at the same time into one or more messages. */
   messages(answers: readonly Buffer[]): readonly Buffer[];
 }
 
@@ -32,7 +32,7 @@ interface Slot {
   next: Slot | undefined;
 }
 
-/** Reads requests from `call` until the client ends, and answers each. */
+/** Reads requests from `call` until the client ends the stream, and responds to them in order. */
 export function answerInOrder(
   call: ServerDuplexStream<Buffer, Buffer>,
   options: AnswerOptions,
@@ -53,10 +53,12 @@ export function answerInOrder(
 class OrderedAnswers {
   readonly #call: ServerDuplexStream<Buffer, Buffer>;
   readonly #options: AnswerOptions;
-  /** Requests whose answers are not written, a linked list. */
+  /** The head of the linked list of requests whose responses have not been written. */
   #oldest: Slot | undefined;
   #newest: Slot | undefined;
-  /** Requests whose answers have not left, and bytes of those that have none. */
+  /**
+   * The number of requests whose responses are unsent. `#bytes` counts only unfinished requests.
+   */
   #requests = 0;
   #bytes = 0;
   #ending = false;
@@ -80,10 +82,7 @@ class OrderedAnswers {
     void this.#options.serve(request).then((answer) => this.#answered(slot, answer));
   }
 
-  /**
-   * Accepts no more requests. The call ends, with the failure if there is one, when all answers are
-   * sent.
-   */
+  /** Ends the call once all responses have been sent, with `failure` as its status if given. */
   end(failure?: CallFailure): void {
     this.#ending = true;
     this.#failure = failure;
@@ -99,7 +98,7 @@ class OrderedAnswers {
     slot.answer = answer;
     this.#bytes -= slot.bytes;
     if (this.#willWrite || this.#oldest?.answer === undefined) return;
-    // Other answers become ready in the same turn, because a group commit completes many requests.
+    // Write in the next tick, because a group commit completes many more requests in this tick.
     this.#willWrite = true;
     nextTurn(() => this.#write());
   }

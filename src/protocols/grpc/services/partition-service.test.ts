@@ -42,7 +42,7 @@ const partition = {
   first_offset: 0,
 };
 
-test("GetPartition and ListPartitions add what is the node's", async (t) => {
+test("GetPartition and ListPartitions add the node's details", async (t) => {
   const { caller } = await serveFakeEvents(t, new FakeAdmin());
   const request = { topic: "orders" };
   assert.deepEqual(await caller.call(service, "GetPartition", request), partition);
@@ -51,7 +51,7 @@ test("GetPartition and ListPartitions add what is the node's", async (t) => {
   await assert.rejects(missing, { code: status.NOT_FOUND });
 });
 
-test("GetPartition without a topic is the partition of all topics together", async (t) => {
+test("GetPartition without a topic aggregates the partition over all topics", async (t) => {
   const { caller, events } = await serveFakeEvents(t, new FakeAdmin());
   const info = { partition: 0, highWatermark: 5, firstOffset: 3, lastOffset: 4, bytes: 100 };
   events.listPartitions = async () => [
@@ -68,7 +68,7 @@ test("GetPartition without a topic is the partition of all topics together", asy
   });
 });
 
-test("GetWALStatus and GetSchedulerStatus tell the node's state for any partition", async (t) => {
+test("GetWALStatus and GetSchedulerStatus report the node's state for any partition", async (t) => {
   const { caller } = await serveFakeEvents(t, new FakeAdmin());
   assert.deepEqual(await caller.call(service, "GetWALStatus", { partition_id: 3 }), {
     partition_id: 3,
@@ -92,7 +92,7 @@ test("GetWALStatus and GetSchedulerStatus tell the node's state for any partitio
   });
 });
 
-test("Compact and RunRetention answer what went", async (t) => {
+test("Compact and RunRetention report what was removed", async (t) => {
   const admin = new FakeAdmin();
   const { caller } = await serveFakeEvents(t, admin);
   const fine = { success: true, error: "", error_code: "" };

@@ -1,8 +1,8 @@
 /**
- * PartitionService: stored events, the log, the scheduler, and retention.
+ * Serves PartitionService, which covers stored events, the log, the scheduler and retention.
  *
- * A partition is an ordering unit inside a topic; the log and the scheduler are the node's. So the
- * rpcs about the log return the same for every partition.
+ * A partition is a unit of ordering inside a topic, whereas the log and the scheduler belong to the
+ * node. The rpcs about the log therefore return the same result for every partition.
  */
 import type { UntypedServiceImplementation } from "@grpc/grpc-js";
 import type { AdminApi } from "../../../engine/admin/admin-api.ts";
@@ -65,7 +65,10 @@ async function getPartition(
   throw new CronosError("NOT_FOUND", `Get partition ${partition}${where}: there is none`);
 }
 
-/** The partition with this number of all topics, as one: largest offsets, sum of bytes. */
+/**
+ * Merges the partitions of several topics into one, with the widest offset range and the total
+ * size.
+ */
 function together(partitions: readonly PartitionInfo[]): PartitionInfo | [] {
   const [first, ...others] = partitions;
   if (first === undefined) return [];

@@ -1,6 +1,6 @@
 /**
- * PublishStream: batches one after another without waiting, receipts in their order. If a batch
- * fails for any reason, its answer has success = false and the stream continues.
+ * Serves PublishStream, on which a client pipelines batches and gets their receipts in order. If a
+ * batch fails for any reason, its receipt has success = false and the stream continues.
  *
  * Receipts of events that became durable together are sent in one message: with one event per
  * request, a message per receipt would cost more than the publish.
@@ -18,7 +18,9 @@ import type { LiveCalls } from "./live-calls.ts";
 import { answerInOrder } from "./ordered-answers.ts";
 import { readRequestId } from "../messages/read-request.ts";
 
-/** Per stream: enough to fill group commits, but small enough for hundreds of streams. */
+/**
+ * The limits per stream: large enough to fill group commits, small enough for hundreds of streams.
+ */
 const inFlight = { requestsMax: 1024, bytesMax: 16 * 1024 * 1024 };
 
 /** Serves EventService.PublishStream. */

@@ -9,7 +9,7 @@ function event(id: string, at = 4e12) {
   return { message_id: id, schedule_ts: at, payload: Buffer.from("x"), topic: "t" };
 }
 
-test("PublishEach answers for each event as Publish does", async (t) => {
+test("PublishEach returns the same result for each event as Publish", async (t) => {
   const events = [event("a"), event(""), event("b"), event("a", 5e12)];
   const one = await serveDatabase(t);
   const other = await serveDatabase(t);

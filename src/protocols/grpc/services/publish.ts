@@ -1,5 +1,5 @@
 /**
- * Publish, PublishBatch and PublishEach: the request stays bytes from the socket to the store.
+ * Serves Publish, PublishBatch and PublishEach. Events stay encoded from the socket to the store.
  */
 import type { handleUnaryCall } from "@grpc/grpc-js";
 import type { CronosError } from "../../../base/errors.ts";
@@ -49,7 +49,9 @@ export function publishEachHandler(
   };
 }
 
-/** An invalid request is answered with the result of `encodeFailure`. */
+/**
+ * Creates a unary handler on raw bytes. `encodeFailure` builds the response to an invalid request.
+ */
 function rawUnary(
   serve: (request: Buffer) => Promise<Buffer>,
   encodeFailure: (error: CronosError) => Buffer,

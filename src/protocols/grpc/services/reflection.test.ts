@@ -56,7 +56,7 @@ for (const [symbol, file] of symbols) {
   });
 }
 
-test("reflectionAnswer() gives files by name, and knows of no extensions", () => {
+test("reflectionAnswer() returns files by name, and finds no extensions", () => {
   const byName = reflectionAnswer({ file_by_filename: ownFile }, services);
   assert.deepEqual(byName, withFile(byName, ownFile));
   for (const request of [

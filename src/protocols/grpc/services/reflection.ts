@@ -7,7 +7,7 @@ import type { Server, ServerDuplexStream } from "@grpc/grpc-js";
 import { fileDescriptors } from "../messages/file-descriptors.ts";
 import { findDefinition, serviceOf } from "../messages/proto-file.ts";
 
-/** Exactly one of the fields is set. */
+/** A ServerReflectionRequest. Apart from `host`, exactly one field is set. */
 export interface ReflectionRequest {
   readonly host?: string;
   readonly file_by_filename?: string;
@@ -59,7 +59,7 @@ function notFound(what: string): object {
   return { error_response: error };
 }
 
-/** The file that defines a service, message, field, method and so on: one for each package. */
+/** Returns the name of the .proto file that defines a symbol. Each package has one file. */
 function fileOf(symbol: string): string | undefined {
   if (findDefinition(symbol) === null) return undefined;
   const path = symbol.split(".");

@@ -1,6 +1,4 @@
-/**
- * Replay: stored events from the engine's iterator to the call, no faster than the client reads.
- */
+/** Serves Replay, which streams stored events no faster than the client reads them. */
 import type { ServerWritableStream } from "@grpc/grpc-js";
 import type { EncodedEvent, EncodedEventsApi } from "../../../engine/events/encoded-events.ts";
 import type { ReplayOptions } from "../../../engine/events/events-api.ts";
@@ -18,7 +16,7 @@ export function replayHandler(
 ): (call: ReplayCall) => void {
   return (call) =>
     serveParts(call, live, (stop) => ({
-      // Opened by the loop that sends, so that an invalid request becomes the status of the call.
+      // Open the replay inside the send loop, so that an invalid request becomes the call's status.
       [Symbol.asyncIterator]() {
         const replay = events.replayEncoded(replayOptions(call.request))[Symbol.asyncIterator]();
         // In a paced replay the next event may be hours away, but the client can cancel at any time.
@@ -28,7 +26,7 @@ export function replayHandler(
     }));
 }
 
-/** The engine's options for a request. */
+/** Converts a ReplayRequest to the engine's options. */
 export function replayOptions(request: ReplayRequest): ReplayOptions {
   const partition = request.partition_id ?? -1;
   return {

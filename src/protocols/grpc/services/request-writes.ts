@@ -1,4 +1,4 @@
-/** Whether a request writes. For queries and pipelines that depends on their text. */
+/** Determines whether a request writes. Queries and pipelines have to be parsed for that. */
 import { callWrites, documentOperations } from "../../../engine/operations/document-operations.ts";
 import { queryWrites } from "../../../engine/operations/series-operations.ts";
 import type { DataRequest } from "../messages/messages.ts";

@@ -1,6 +1,7 @@
 /**
- * Pages of ListSchedules, for requests with a limit or a page token: in order of topic and name,
- * and no page larger than clients accept. Other requests get all schedules in one answer.
+ * Paginates ListSchedules for requests with a limit or a page token. Pages are ordered by topic and
+ * name, and stay within the message size that clients accept. Other requests get all schedules in
+ * one response.
  */
 import type { Schedule } from "../../../engine/events/events-api.ts";
 import { pageLimit, refuseToken } from "../../../engine/common/page.ts";
@@ -8,10 +9,13 @@ import { PageRoom, answerBytes } from "../../../models/events/topics/page-size.t
 import { scheduleMessage } from "../messages/convert-messages.ts";
 import type { ListSchedulesRequest, ListSchedulesResponse } from "../messages/messages.ts";
 
-/** The texts that stand for times and names of a schedule, and its numbers. */
+/**
+ * The estimated size of a schedule's other fields, such as its cron expression, time zone and
+ * times.
+ */
 const SCHEDULE_BYTES = 400;
 
-/** The answer to the request, out of all schedules it is about. */
+/** Returns the requested page of `schedules`. */
 export function schedulePage(
   schedules: readonly Schedule[],
   { limit, page_token: token }: ListSchedulesRequest,
@@ -37,7 +41,9 @@ export function schedulePage(
   };
 }
 
-/** What schedules are ordered by; one text for each, whatever characters are in it. */
+/**
+ * Returns a schedule's sort key, which is unique whatever characters the topic and name contain.
+ */
 function place({ topic, name }: Schedule): string {
   return JSON.stringify([topic, name]);
 }

@@ -1,6 +1,4 @@
-/**
- * ScheduleService: recurring schedules.
- */
+/** Serves ScheduleService, which manages recurring schedules. */
 import type { UntypedServiceImplementation } from "@grpc/grpc-js";
 import type { EventsApi } from "../../../engine/events/events-api.ts";
 import { scheduleInput, scheduleMessage, whenSet } from "../messages/convert-messages.ts";

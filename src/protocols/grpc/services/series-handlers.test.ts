@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { serveDatabase } from "../../../../test/support/grpc-database.ts";
 
-test("time series over gRPC need a user of CREATE USER, and what GRANT gave", async (t) => {
+test("time series over gRPC require a user from CREATE USER and privileges from GRANT", async (t) => {
   const { database, remote: anybody, connectAs } = await serveDatabase(t);
   await anybody.series("db").createDatabase();
   await anybody.series("db").write("m v=1 1");

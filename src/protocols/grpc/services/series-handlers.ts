@@ -1,6 +1,6 @@
 /**
- * Time series of DataService, for the library's remote client. engine/auth checks the permissions,
- * with the credentials of each call. Answers are sent no faster than the client reads them.
+ * Serves the time-series rpcs of DataService. engine/auth checks the permissions, using the
+ * credentials of each call. Responses are sent no faster than the client reads them.
  */
 import { Metadata } from "@grpc/grpc-js";
 import type {
@@ -42,7 +42,7 @@ interface SeriesParts extends SeriesServices {
   readonly limits: GrpcEngine["limits"];
 }
 
-/** No handlers for an engine without time series. */
+/** Returns the time-series handlers, or none if the engine has no time series. */
 export function seriesHandlers(engine: GrpcEngine, live: LiveCalls): UntypedServiceImplementation {
   const { seriesWrites: writes, queries, seriesWork, seriesAccess: access } = engine;
   if (writes === undefined || queries === undefined) return {};
@@ -66,7 +66,7 @@ type AnyCall = Pick<ServerUnaryCall<object, object>, "metadata" | "getPeer" | "r
 
 export type SeriesCall = Omit<AnyCall, "request">;
 
-/** Rejects with UNAUTHENTICATED. */
+/** Returns the caller that the call's credentials identify. Rejects with UNAUTHENTICATED. */
 export async function authenticateCall(
   access: SeriesAccess,
   call: SeriesCall,
@@ -77,7 +77,9 @@ export async function authenticateCall(
   return access.authenticate(credentials, call.getPeer());
 }
 
-/** Rejects with UNAUTHENTICATED and LIMIT_EXCEEDED. */
+/**
+ * Authenticates the call and applies its limits. Rejects with UNAUTHENTICATED or LIMIT_EXCEEDED.
+ */
 async function callerOf({ access }: SeriesParts, call: AnyCall): Promise<SeriesCaller> {
   const sender = await authenticateCall(access, call);
   if (sender !== "nobody") admitIn(call.metadata, call.request, { sender });
@@ -135,7 +137,7 @@ async function* streamParts(
   check();
   const resumed = token === "" ? {} : { token };
   const opened = parts.streams.open({ ...request, parameters: params, ...resumed });
-  // A privilege can be taken away while the stream is open.
+  // A privilege can be revoked while the stream is open.
   const onChange = (listener: () => void): (() => void) => parts.access.onChange(listener);
   const items = whileAllowed(opened, { check, onChange });
   // There may be no rows for hours, but the client can cancel at any time.

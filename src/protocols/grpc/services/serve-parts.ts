@@ -1,4 +1,4 @@
-/** Streams of messages to clients: they are sent no faster than they are read. */
+/** Sends a stream of responses no faster than the client reads them. */
 import { once } from "node:events";
 import { status } from "@grpc/grpc-js";
 import type { ServerWritableStream } from "@grpc/grpc-js";

@@ -8,7 +8,7 @@ import { serveFakeEvents } from "../../../../test/support/grpc-fixture.ts";
 import { until } from "../../../../test/support/until.ts";
 import { must } from "../../../base/assert.ts";
 
-test("Subscribe goes on after the client closed its side, until it cancels", async (t) => {
+test("Subscribe continues after the client half-closes, until it cancels", async (t) => {
   const { caller, events } = await serveFakeEvents(t);
   const stream = caller.stream("EventService", "Subscribe");
   stream.on("error", () => undefined);
@@ -35,7 +35,7 @@ test("Subscribe goes on after the client closed its side, until it cancels", asy
   await until(() => held.closed);
 });
 
-test("Subscribe hands the engine's refusal and its end on as statuses", async (t) => {
+test("Subscribe returns a status when the engine rejects or ends the subscription", async (t) => {
   const { caller, events } = await serveFakeEvents(t);
   const refused = caller.stream("EventService", "Subscribe");
   refused.write({});

@@ -1,12 +1,12 @@
 /**
- * Subscribe: the first message on the stream has the parameters; later ones can only raise the
- * number of events that the consumer can hold, or leave. Closing the sending side has no effect
- * (grpcurl does it at once). It also ends when the client cancels or its connection breaks.
+ * Serves Subscribe. The first request on the stream has the parameters. Later requests can only
+ * update the consumer's capacity, or leave the group. Closing the sending side has no effect
+ * (grpcurl does so immediately). The subscription also ends when the client cancels or disconnects.
  *
  *   waiting ──(first message)──▶ opening ──▶ open ⇄ full ──▶ closed
  *
- * Full: more than `bufferedBytesMax` wait for the client's socket. The engine delivers nothing more
- * until half of that is sent, so a slow client costs disk, not memory.
+ * A subscription is full when `bufferedBytesMax` are queued for the client's socket. The engine
+ * then delivers nothing until half of that is sent, so a slow client costs disk, not memory.
  */
 import { Metadata, status } from "@grpc/grpc-js";
 import type { ServerDuplexStream } from "@grpc/grpc-js";
@@ -25,16 +25,16 @@ import { failCall } from "./live-calls.ts";
 import type { LiveCalls } from "./live-calls.ts";
 import type { SubscribeRequest } from "../messages/messages.ts";
 
-/** Header with a warning for the operators of the client; UTF-8. */
+/** The response header with a UTF-8 warning for the client to log. */
 export const warningMetadata = "cronos-warning-bin";
 
-/** Header that confirms `by_priority`. Earlier servers rely on the order of arrival. */
+/** The response header that confirms `by_priority`. Older servers assume the order of arrival. */
 export const byPriorityMetadata = "cronos-by-priority";
 
-/** Bytes that wait for one client's socket before the engine must pause. */
+/** The number of bytes queued for one client's socket at which delivery pauses. */
 const bufferedBytesMax = 2 * 1024 * 1024;
 
-/** Clients end a call that receives a larger message, unless they are configured otherwise. */
+/** The default message size limit of gRPC clients, which end a call that exceeds it. */
 const clientBytesMax = 4 * 1024 * 1024;
 
 type SubscribeCall = ServerDuplexStream<SubscribeRequest, Buffer>;
@@ -51,7 +51,7 @@ export function subscribeHandler(
   };
 }
 
-/** The engine's options for a request. */
+/** Converts a SubscribeRequest to the engine's options. */
 export function subscribeOptions(request: SubscribeRequest): EncodedSubscribeOptions {
   return {
     topic: request.topic,
@@ -70,7 +70,9 @@ export function subscribeOptions(request: SubscribeRequest): EncodedSubscribeOpt
   };
 }
 
-/** The resume ids of a private subscription depend on the order of its deliveries. */
+/**
+ * Only groups may reorder by priority, as a private subscription's resume ids depend on the order.
+ */
 function takesByPriority(request: SubscribeRequest): boolean {
   return request.by_priority && request.consumer_group !== "";
 }
@@ -87,7 +89,7 @@ function tooLargeError(size: number): string {
   );
 }
 
-/** The engine's subscriber that writes to a call. */
+/** A subscriber that writes the engine's deliveries to a gRPC call. */
 class CallSubscriber implements EncodedSubscriber {
   readonly #call: SubscribeCall;
   readonly #live: LiveCalls;
@@ -98,23 +100,25 @@ class CallSubscriber implements EncodedSubscriber {
   #asked = false;
   #wantsRevocations = false;
   #takesByPriority = false;
-  /** Our own client accepts messages of any size. */
+  /** Whether the client is connect(), which accepts messages of any size. */
   #takesAll = false;
-  /** The client continues a private subscription where this one ends. */
+  /** Whether this is a private subscription whose client wants resume ids. */
   #isResumable = false;
-  /** Came before the subscription was open, which knows its place. */
+  /** A delivery that arrived before the subscription opened, and must wait for its resume id. */
   #early: EncodedDelivery | undefined;
-  /** The first delivery that the client may have ended the call for. */
+  /**
+   * The first delivery above `clientBytesMax`, which may be the reason if the client ends the call.
+   */
   #tooLarge: { readonly deliveryId: string; readonly size: number } | undefined;
   #closed = false;
-  /** What the client's handlers have, if it has said so when it left. */
+  /** The deliveries that the client reported as still in progress when it left. */
   #heldIds: readonly string[] | undefined;
 
   constructor(call: SubscribeCall, live: LiveCalls) {
     this.#call = call;
     this.#live = live;
     this.#forget = live.add((reason) => {
-      // The server stops: handlers keep their events, and this is not a failure.
+      // At shutdown, handlers keep their events, and no failed attempt is counted.
       void this.#subscription?.release().catch(() => undefined);
       this.#end(status.UNAVAILABLE, reason);
     });
@@ -162,7 +166,7 @@ class CallSubscriber implements EncodedSubscriber {
     }
   }
 
-  /** The client closed its sending side; without a request there is nothing to wait for. */
+  /** Handles the client's half-close, which is an error if no request was sent. */
   requestsEnded(): void {
     if (!this.#asked) this.#end(status.INVALID_ARGUMENT, "Subscribe: no request was sent");
   }
@@ -238,7 +242,7 @@ class CallSubscriber implements EncodedSubscriber {
     this.#call.end();
   }
 
-  /** The client cancelled the call, or its connection is gone. */
+  /** Handles a client that has cancelled the call or disconnected. */
   #clientEnded(): void {
     if (this.#tooLarge !== undefined && !this.#closed) {
       const { deliveryId, size } = this.#tooLarge;

@@ -1,6 +1,4 @@
-/**
- * TopicService: settings of topics, and their end.
- */
+/** Serves TopicService, which configures, lists, pauses and deletes topics. */
 import type { UntypedServiceImplementation } from "@grpc/grpc-js";
 import type { EventsApi } from "../../../engine/events/events-api.ts";
 import { topicMessage, topicSettings } from "../messages/convert-messages.ts";

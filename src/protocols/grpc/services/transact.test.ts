@@ -4,7 +4,7 @@ import { serveDatabase } from "../../../../test/support/grpc-database.ts";
 
 const names = { isCommand: () => true, isCategory: () => true };
 
-test("Transact holds its operations to the rules of their commands", async (t) => {
+test("Transact applies the ACL rules of the equivalent commands", async (t) => {
   const { database, remote } = await serveDatabase(t);
   await database.users.change("default", ["resetkeys", "~a*"], names);
   await database.users.change("default", ["resetnamespaces", "ns:global"], names);
@@ -24,7 +24,7 @@ test("Transact holds its operations to the rules of their commands", async (t) =
   );
 });
 
-test("Transact goes on after an operation that failed", async (t) => {
+test("Transact continues after a failed operation", async (t) => {
   const { remote } = await serveDatabase(t);
   await remote.transact(async (tx) => {
     await tx.keys().set("a", "text");

@@ -1,9 +1,10 @@
 /**
- * DataService.Transact: sequential interactive transactions on a stream. Each request is answered
- * before the next one is read; the end of the stream rolls back.
+ * Serves DataService.Transact, which runs interactive transactions one after another on a stream.
+ * Each request gets its response before the next is read. Ending the stream rolls back the open
+ * transaction.
  *
- * Operations are begin, commit (with a token), rollback, those of data-operations.ts about keys and
- * ordered maps, and those of transaction-events.ts and transaction-series.ts.
+ * Besides begin, commit (with a token) and rollback, the operations are defined in
+ * data-operations.ts, transaction-documents.ts, transaction-events.ts and transaction-series.ts.
  */
 import type { ServerDuplexStream } from "@grpc/grpc-js";
 import { status } from "@grpc/grpc-js";
@@ -88,7 +89,10 @@ interface Step {
   readonly topicOfDelivery: EncodedEventsApi["topicOfDelivery"];
 }
 
-/** { value }, or { code, message } of an error; the transaction stays open after an error. */
+/**
+ * Runs a request and returns { value }, or { code, message } on an error. The transaction stays
+ * open.
+ */
 async function answerTo(engine: GrpcEngine, step: Step): Promise<DataValueMessage> {
   try {
     const account = callerOf(engine, step.call);
@@ -100,7 +104,9 @@ async function answerTo(engine: GrpcEngine, step: Step): Promise<DataValueMessag
   }
 }
 
-/** A transaction is one batch to the limits. If it is refused, nothing of it is kept. */
+/**
+ * Applies limits to a request. A transaction counts as one batch, so exceeding a limit aborts it.
+ */
 function admit({ call, conversation: { transaction }, request }: Step): void {
   if (unlimited.has(request.operation)) return;
   const events = publishedBy(request);

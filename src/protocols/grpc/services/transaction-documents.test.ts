@@ -17,7 +17,7 @@ test("a transaction has at most 100 cursors, which end with it", async (t) => {
       const open = Array.from({ length: 100 }, () => tx.bucket("b").find());
       for (const each of open) assert.equal((await each.next()).value?._id, 0);
       await assert.rejects(tx.bucket("b").find().next(), hasCode("OVERLOADED"));
-      // One that is read to its end, or left, makes room.
+      // An exhausted or closed cursor no longer counts against the limit.
       assert.equal((await open[0]?.toArray())?.length, 1_000);
       await open[1]?.return?.();
       for (const _ of [1, 2]) await tx.bucket("b").find().next();
@@ -26,7 +26,7 @@ test("a transaction has at most 100 cursors, which end with it", async (t) => {
   assert.equal((await database.stats()).transactionsOpen, 0);
 });
 
-test("a cursor is of no use for another bucket, or after the transaction", async (t) => {
+test("a cursor is invalid for another bucket, or after the transaction", async (t) => {
   const { caller, database } = await serveDatabase(t);
   await database.bucket("b").insertMany(documents);
   const stream = caller.stream("DataService", "Transact");

@@ -1,13 +1,13 @@
 /**
- * Documents in a transaction of Transact. Those that are found come in batches, one for each
- * request:
+ * Implements document cursors inside a Transact call. Each request returns one batch:
  *
+ *   operation          arguments                   result
  *   bucket.find        bucket, arguments in BSON   { documents, cursor }
- *   bucket.aggregate   the same                    the same
- *   bucket.next        bucket, cursor              the same
+ *   bucket.aggregate   bucket, arguments in BSON   { documents, cursor }
+ *   bucket.next        bucket, cursor              { documents, cursor }
  *   bucket.close       bucket, cursor              nothing
  *
- * Without a cursor in the answer nothing is left. Other calls are in bucket-operations.ts.
+ * The last batch has no cursor. The other bucket operations are in data-operations.ts.
  */
 import { CronosError } from "../../../base/errors.ts";
 import type { Account } from "../../../engine/auth/users.ts";
@@ -17,7 +17,7 @@ import type { DataArguments } from "../messages/data-arguments.ts";
 import type { DataValue } from "../messages/data-values.ts";
 import { checkedArguments, gateRead } from "./bucket-operations.ts";
 
-/** Cursors that a transaction may have open. */
+/** The maximum number of open cursors per transaction. */
 const CURSORS_MAX = 100;
 
 interface Cursor {
@@ -42,7 +42,7 @@ export class TransactionCursors {
     this.#conversation = conversation;
   }
 
-  /** Whether run() does this. */
+  /** Returns whether run() handles the operation. */
   static has(operation: string): boolean {
     return /^bucket\.(?:find|aggregate|next|close)$/.test(operation);
   }
@@ -62,7 +62,7 @@ export class TransactionCursors {
     throw new CronosError("NOT_FOUND", `Transaction has no cursor ${id} for this bucket`);
   }
 
-  /** Closes all, with the transaction. */
+  /** Closes all cursors. Called when the transaction ends. */
   close(): void {
     for (const id of this.#open.keys()) this.#close(id);
   }
@@ -85,7 +85,7 @@ export class TransactionCursors {
   }
 
   async #next(id: number, { namespace, batches }: Cursor): Promise<DataValue> {
-    // Another namespace may have been entered meanwhile, and pipelines look for buckets in it.
+    // Switch the session back to the cursor's namespace, in which pipelines look up other buckets.
     this.#conversation.documentsIn(namespace);
     let isLast = true;
     try {

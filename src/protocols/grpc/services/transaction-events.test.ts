@@ -26,7 +26,7 @@ test("events of a transaction are changed by ids, prefix and tags at commit", as
   );
 });
 
-test("events of a transaction are held to the rules of their commands", async (t) => {
+test("event operations in a transaction follow the ACL rules of the equivalent commands", async (t) => {
   const { database, remote } = await serveDatabase(t);
   await database.users.change("default", ["resetkeys", "~mail"], names);
   const publish = (topic: string): Promise<void> => {
@@ -41,7 +41,7 @@ test("events of a transaction are held to the rules of their commands", async (t
   );
 });
 
-test("events of a transaction: deliveries are answered by who may use their topic", async (t) => {
+test("settling a delivery in a transaction requires permission for its topic", async (t) => {
   const { database, connectAs } = await serveDatabase(t);
   await database.users.change("ann", ["on", ">s", "~mail", "+@all"], names);
   const ann = await connectAs("ann", "s");

@@ -1,6 +1,6 @@
 /**
- * The operations on events in a transaction of Transact, by the library's names. They are checked
- * at once and applied at commit.
+ * Implements the event operations of a Transact call. They are checked immediately and applied at
+ * commit.
  */
 import { CronosError } from "../../../base/errors.ts";
 import { invalidArgument } from "../../../base/invalid-argument.ts";
@@ -17,7 +17,7 @@ import type { DataArguments } from "../messages/data-arguments.ts";
 import type { TransactionRequest } from "./transaction-documents.ts";
 
 export interface EventsChange extends TransactionRequest {
-  /** For deliveries of all namespaces. */
+  /** Looks up the topic of a delivery in any namespace, for the permission check. */
   readonly topicOfDelivery: EncodedEventsApi["topicOfDelivery"];
 }
 
@@ -34,6 +34,8 @@ const nackOptions = { delayMs: "number", stack: "text", final: "boolean" } as co
 const selectorOptions = { prefix: "text", at: "number" } as const;
 
 /**
+ * Runs an event operation. The operations and their arguments are:
+ *
  *   events.publish      topic, id, at, payload, publishOptions, meta
  *   events.startBatch   id, children, join (each an encoded PublishBatchRequest), onFailure
  *   events.cancel       topic, { prefix }, meta, id …

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { serveDatabase } from "../../../../test/support/grpc-database.ts";
 
-test("a transaction does not write to a database that has replaced its own", async (t) => {
+test("a transaction does not write to a database that was dropped and recreated", async (t) => {
   const { database, remote } = await serveDatabase(t);
   const home = database.series("home");
   await home.createDatabase();
@@ -14,7 +14,7 @@ test("a transaction does not write to a database that has replaced its own", asy
   assert.deepEqual(await home.query("SELECT v FROM cpu"), []);
 });
 
-test("the points of a transaction are one batch to a rate limit", async (t) => {
+test("the points of a transaction count as one batch for a rate limit", async (t) => {
   const { database, remote } = await serveDatabase(t);
   await database.series("home").createDatabase();
   await database.limits.set({ kind: "databases", name: "home" }, { pointsPerSecond: 1 });

@@ -1,4 +1,4 @@
-/** The operation series.write of Transact: database, lines, { policy, precision }. */
+/** Implements series.write(database, lines, { policy, precision }) inside a Transact call. */
 import { must } from "../../../base/assert.ts";
 import { isCronosError } from "../../../base/errors.ts";
 import { bytesOf } from "../../../engine/keys/zmap-scope.ts";
@@ -14,7 +14,7 @@ interface SeriesStep {
   readonly args: DataArguments;
 }
 
-/** Needs the same grants as WriteSeries, and counts toward the same limits. */
+/** Adds points to the transaction, with the same permission checks and limits as WriteSeries. */
 export async function writeSeries(
   engine: GrpcEngine,
   { call, conversation, args }: SeriesStep,
@@ -32,7 +32,7 @@ export async function writeSeries(
     try {
       engine.limits?.admitPoints(sender, database, lines);
     } catch (error) {
-      // As with other limits, nothing of a refused transaction is kept.
+      // As with other limits, exceeding this limit aborts the whole transaction.
       if (isCronosError(error)) transaction?.end(error);
       throw error;
     }

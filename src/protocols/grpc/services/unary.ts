@@ -1,15 +1,12 @@
-/**
- * The shape of every rpc with one request and one answer: work that is a promise, its error a
- * status. `outcome` is for the rpcs that report a wrong request inside their answer.
- */
+/** Adapts async functions to the callback interface of unary gRPC handlers. */
 import type { handleUnaryCall } from "@grpc/grpc-js";
 import { requestError, statusOf } from "../messages/grpc-status.ts";
 import type { CompactResponse } from "../messages/messages.ts";
 
-/** Answers with a success field. */
+/** The common fields of responses that report success or failure in the message. */
 export type OutcomeMessage = Pick<CompactResponse, "success" | "error" | "error_code">;
 
-/** Creates a handler from a function that maps a request to an answer. */
+/** Creates a handler from an async function. An error that it throws becomes the call's status. */
 export function unary<Request, Response>(
   serve: (request: Request) => Promise<Response>,
 ): handleUnaryCall<Request, Response> {
@@ -21,7 +18,10 @@ export function unary<Request, Response>(
   };
 }
 
-/** As unary, but the answer to an invalid request has success = false. */
+/**
+ * Creates a handler like unary(), except that an invalid request gets a response with success =
+ * false.
+ */
 export function outcome<Request, Response extends object>(
   serve: (request: Request) => Promise<Response>,
 ): handleUnaryCall<Request, OutcomeMessage & Partial<Response>> {
