@@ -1,12 +1,13 @@
 /**
- * The ports of a node of a cluster. They stay open for as long as the node runs, while what serves
- * them changes: a server that follows, one that leads, for a moment none.
+ * Keeps a cluster node's ports open while the Server behind them changes with the node's role.
+ * During a role change there is briefly no Server.
  *
- *   client ──> port ───────┬──> the server of now
- *   another node ──────────┴──> the same, if it leads
+ *   client ──> port ───────┬──> the current Server
+ *   another node ──────────┴──> the current Server, if this node is the leader
  *
- * Connections that nobody can take yet wait: at a failover a client needs to connect only once. On
- * a node that is cut off they are closed instead, so that the client tries another node.
+ * Connections that cannot be served yet wait, so a client needs to connect only once during a
+ * failover. A node that is cut off from the cluster closes them instead, so that the client tries
+ * another node.
  */
 import { leaderWaitMs } from "../cluster/deadlines.ts";
 import { NodeStream } from "../cluster/node-stream.ts";
@@ -24,7 +25,7 @@ import type { ListenAddress, ListenerName } from "./config/listen-address.ts";
 import type { ServerConfig } from "./config/server-config.ts";
 import { listenError } from "./listen-error.ts";
 
-/** All but UDP, whose messages are for the node that leads. */
+/** The TCP listeners. UDP is excluded, because only the leader listens on it. */
 const portNames = [
   "grpc",
   "http",
@@ -33,7 +34,7 @@ const portNames = [
   "mongo",
 ] as const satisfies readonly ListenerName[];
 
-/** How many connections may wait for a server that takes them. */
+/** The maximum number of connections per port that wait for a Server. */
 const WAITING_MAX = 10_000;
 
 interface Waiting {
@@ -44,14 +45,18 @@ interface Waiting {
 
 export class NodePorts {
   readonly #ports: ReadonlyMap<string, NodePort>;
-  /** Whether listeners that close now do so in a handover, and whether this node stays. */
+  /**
+   * Returns whether a leader handover is in progress, and whether this node keeps running after it.
+   */
   handover = () => ({ isOn: false, isStaying: false });
 
   private constructor(ports: ReadonlyMap<string, NodePort>) {
     this.#ports = ports;
   }
 
-  /** Opens those that are not off; some may be shared. Rejects with UNAVAILABLE. */
+  /**
+   * Opens all enabled ports, through `shared` where it returns an opener. Rejects with UNAVAILABLE.
+   */
   static async open(
     config: ServerConfig,
     clock: Clock,
@@ -73,12 +78,12 @@ export class NodePorts {
     return new NodePorts(ports);
   }
 
-  /** Where a port is bound; undefined: it is off. */
+  /** Returns a port's bound address, or undefined if the listener is disabled. */
   address(name: ListenerName): ListenAddress | undefined {
     return this.#ports.get(name)?.address;
   }
 
-  /** For a server that is to serve the port from now on. */
+  /** Returns the function with which a Server's listener takes over the open port. */
   opener(name: ListenerName, leads: boolean): OpenPort | undefined {
     const port = this.#ports.get(name);
     if (port === undefined) return undefined;
@@ -93,24 +98,24 @@ export class NodePorts {
     return Object.assign(open, { keeper });
   }
 
-  /** Takes a connection that another node has accepted; false: there is no such port. */
+  /** Accepts a connection that another node has proxied. Returns false if the port is disabled. */
   acceptRelayed(name: string, connection: RelayedConnection): boolean {
     const port = this.#ports.get(name);
     port?.acceptRelayed(connection);
     return port !== undefined;
   }
 
-  /** While it is false, connections that no server can take are closed at once. */
+  /** Sets whether connections may wait for a Server. If not, they are closed immediately. */
   letWait(mayWait: boolean): void {
     for (const port of this.#ports.values()) port.letWait(mayWait);
   }
 
-  /** Accepts nothing more; resolves when all connections are closed. */
+  /** Stops accepting connections, and resolves when all connections have closed. */
   async close(): Promise<void> {
     await Promise.all([...this.#ports.values()].map((port) => port.close()));
   }
 
-  /** Ends those that are still open. */
+  /** Closes all remaining connections. */
   dropConnections(): void {
     for (const port of this.#ports.values()) port.dropConnections();
   }
@@ -142,12 +147,12 @@ class NodePort {
     });
   }
 
-  /** From another process of this node, or from an earlier listener. */
+  /** Accepts a connection from another process of this node, or from a previous listener. */
   take(socket: ClientSocket): void {
     this.#accept(socket, (acceptor) => acceptor.acceptRelayed(socket));
   }
 
-  /** Gives the port to a server, in the place of the one before it. */
+  /** Hands the port and its waiting connections to a Server, replacing the previous Server. */
   serve(acceptor: Acceptor, leads: boolean): OpenedPort {
     const serving = { acceptor, leads };
     this.#serving = serving;

@@ -1,8 +1,8 @@
 /** Reports to a service manager that the server is ready (sd_notify, `Type=notify` of systemd). */
 
 /**
- * The protocol needs a Unix datagram socket, which Node does not have, so systemd's own program
- * sends the message. Resolves with a warning if that fails.
+ * Sends the notification by running systemd-notify, because Node has no Unix datagram sockets.
+ * Resolves with a warning if that fails.
  */
 export async function notifyReady(env: NodeJS.ProcessEnv): Promise<string | undefined> {
   if (!env["NOTIFY_SOCKET"]) return undefined;

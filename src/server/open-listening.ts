@@ -1,6 +1,6 @@
 /**
- * `open(path, { listen })`: a server in the application's process. Unlike run-server.ts, it leaves
- * signals, output and the exit status to the application.
+ * Implements `open(path, { listen })`, which runs a server in the application's process. Unlike
+ * run-server.ts, it leaves signals, output and the exit status to the application.
  */
 import { inspect } from "node:util";
 import { must } from "../base/assert.ts";
@@ -24,7 +24,7 @@ import { Server } from "./server.ts";
 import type { ServerLog, ServerParts } from "./server.ts";
 
 export interface ListeningEngine {
-  /** Its close() also closes the listeners. */
+  /** The open database. Closing it also closes the listeners. */
   readonly engine: Engine;
   readonly addresses: ListenAddresses;
 }
@@ -59,7 +59,9 @@ export async function openListening(path: string, options: OpenOptions): Promise
   return { engine, addresses: Object.fromEntries(addresses) };
 }
 
-/** Network timeouts, including those of close(), would never expire on a simulated clock. */
+/**
+ * Rejects a simulated clock, on which network timeouts, including close()'s, would never expire.
+ */
 function checkClock(path: string, { clock }: OpenOptions): void {
   const isReal = path === ":memory:" ? clock === "real" : clock !== "simulated";
   if (!isReal) throw invalidArgument("open() options.clock", clock, '"real" together with listen');

@@ -10,7 +10,7 @@ import { SimulatedClock } from "../ports/simulated-clock.ts";
 import { parseHosts } from "./config/allowed-hosts.ts";
 import { isPublic, webhookOutbound } from "./post-webhooks.ts";
 
-/** Every name leads to the receiver of the test. */
+/** Resolves every host name to the test's receiver. */
 const toLoopback = ((_name: string, _options: object, answer: (...all: unknown[]) => void) => {
   answer(null, [{ address: "127.0.0.1", family: 4 }]);
 }) as typeof lookup;
@@ -37,14 +37,14 @@ test("addresses of private networks are not public, however they are written", (
   assert.ok(["172.32.0.1", "203.0.113.7", "2001:db8::1", "::ffff:203.0.113.7"].every(isPublic));
 });
 
-test("a wildcard does not lead into the server's own network", async (t) => {
+test("a wildcard does not allow private addresses", async (t) => {
   const { post } = await setUp(t, "*", () => assert.fail("It was reached"));
   for (const host of ["127.0.0.1", "0x7f.1", "[::ffff:127.0.0.1]", "inside.example"]) {
     await assert.rejects(post(host), /is no public address/, host);
   }
 });
 
-test("an answer has its status, and the beginning of a body without end", async (t) => {
+test("the result has the status, and the start of an endless body", async (t) => {
   const { post } = await setUp(t, "*,127.0.0.1", (request, response) => {
     response.writeHead(503, { "retry-after": "7" });
     response.write(`${request.headers.authorization} ${"x".repeat(100_000)}`);
@@ -53,7 +53,7 @@ test("an answer has its status, and the beginning of a body without end", async 
   assert.deepEqual([status, retryAfter, text], [503, "7", "Basic YW5uOnB3 ".padEnd(200, "x")]);
 });
 
-test("a receiver that is silent or gone gives an error in words", async (t) => {
+test("an unresponsive or closed receiver gives a readable error", async (t) => {
   const { server, clock, post } = await setUp(t, "127.0.0.1", () => {});
   const silent = assert.rejects(post(), /No answer: .*timed out after 500 ms/);
   await once(server, "request");

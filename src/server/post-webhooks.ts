@@ -1,8 +1,8 @@
 /**
- * Posts to the hosts that the operator allows. Users choose the URLs, so a name that only a
- * wildcard allows must lead to a public address: else it would be a way into the server's own
- * network. That is checked on the address that is connected to, since a name may change its
- * answer. Redirects are not followed.
+ * Posts webhooks to the hosts that the operator allows. Users choose the URLs, so a host that
+ * matches only a wildcard must resolve to a public address; otherwise users could reach the
+ * server's private network (SSRF). The check applies to the address that is actually connected to,
+ * because DNS results can change. Redirects are not followed.
  */
 import { lookup } from "node:dns";
 import { Agent as HttpAgent, request as httpRequest } from "node:http";
@@ -19,12 +19,14 @@ import type { AllowedHost } from "./config/allowed-hosts.ts";
 import { networkFault } from "./send-points.ts";
 
 const TEXT_BYTES_MAX = 200;
-/** A longer body is not read to its end: its connection is closed. */
+/** The maximum response body to read. The connection of a longer response is closed. */
 const BODY_BYTES_MAX = 64 * 1024;
-/** Below the 5 s after which many servers close an idle connection. */
+/**
+ * The keep-alive timeout. It is below the 5 s after which many servers close an idle connection.
+ */
 const IDLE_MS = 4000;
 
-/** IANA's special-purpose ranges, and those that carry an IPv4 address inside. */
+/** The non-public addresses: IANA's special-purpose ranges, and IPv6 ranges that embed IPv4. */
 const notPublic = new BlockList();
 for (const range of (
   "0.0.0.0/8 10.0.0.0/8 100.64.0.0/10 127.0.0.0/8 169.254.0.0/16 172.16.0.0/12 192.0.0.0/24 " +
@@ -39,7 +41,7 @@ export function isPublic(address: string): boolean {
   return !notPublic.check(address, familyOf(address));
 }
 
-/** `resolve`: for tests. */
+/** Creates the HTTP client for webhooks. Tests can replace the DNS lookup with `resolve`. */
 export function webhookOutbound(
   hosts: readonly AllowedHost[],
   clock: Clock,
@@ -117,7 +119,7 @@ async function send(post: Post, agent: HttpAgent, clock: Clock): Promise<PostAns
   }
 }
 
-/** The status counts even if the body breaks off. */
+/** Returns the start of the response body. Read errors are ignored, as only the status matters. */
 async function beginningOf(response: IncomingMessage): Promise<string> {
   const parts: Buffer[] = [];
   let bytes = 0;
@@ -128,7 +130,7 @@ async function beginningOf(response: IncomingMessage): Promise<string> {
       if (bytes > BODY_BYTES_MAX) break;
     }
   } catch {
-    // What has come is all there is.
+    // The body was cut off, so return the part that has arrived.
   }
   return Buffer.concat(parts).toString("utf8", 0, TEXT_BYTES_MAX);
 }

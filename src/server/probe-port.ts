@@ -24,7 +24,10 @@ export class ProbePort {
   readonly #waiting = new Map<Socket, () => void>();
   #state: "quick" | "slow" | "ready" = "quick";
   #timer: Timer;
-  /** Where to listen when it gets slow. Undefined: nowhere, or the server has the port. */
+  /**
+   * The address to bind after SLOW_MS. Undefined if there is none or the server has claimed the
+   * port.
+   */
   #address: PortAddress | undefined;
   #opened: Promise<OpenedPort | undefined> = Promise.resolve(undefined);
   #acceptor: Acceptor | undefined;
@@ -32,12 +35,14 @@ export class ProbePort {
 
   constructor(address: PortAddress | undefined, options: ResponderOptions) {
     this.#options = options;
-    // Nobody knows a free port before the ready line.
+    // With port 0, no probe can know the port before the ready line is printed.
     this.#address = address?.port === 0 ? undefined : address;
     this.#timer = options.clock.after(SLOW_MS, () => this.#becomeSlow());
   }
 
-  /** Takes a connection to the HTTP port: answers it, or calls `serve` when the server is ready. */
+  /**
+   * Handles an HTTP connection: sends a probe response, or calls `serve` once the server is ready.
+   */
   admit(socket: Socket, serve: () => void): void {
     if (this.#state === "ready") return serve();
     socket.on("error", () => {});
@@ -54,7 +59,9 @@ export class ProbePort {
     return { host, port, close: () => (this.#responder?.close(), close()) };
   };
 
-  /** For a listener that prefers to open its own port: undefined if the port is still free. */
+  /**
+   * Returns an opener for the port if it is already bound. Otherwise the listener binds it itself.
+   */
   async handOver(): Promise<OpenPort | undefined> {
     if ((await this.#claim()) === undefined) return undefined;
     return async (address, acceptor) => {
@@ -87,7 +94,8 @@ export class ProbePort {
     for (const socket of this.#waiting.keys()) if (!socket.destroyed) this.#answer(socket);
     this.#waiting.clear();
     if (this.#address === undefined) return;
-    // A stopping server may still have the port. A starting one reports the error by itself.
+    // Retry, because a stopping server may still hold the port. A starting server reports bind
+    // errors.
     this.#opened = this.#listen(this.#address).catch(() => {
       this.#timer = this.#options.clock.after(SLOW_MS, () => {
         if (this.#state === "slow") this.#becomeSlow();
@@ -100,7 +108,10 @@ export class ProbePort {
     (this.#responder ??= probeResponder(this.#options)).answer(socket);
   }
 
-  /** "localhost" has several addresses; as in the HTTP listener, only the first is required. */
+  /**
+   * Binds each address of a host such as "localhost". As in the HTTP listener, only the first must
+   * work.
+   */
   async #listen({ host, port }: PortAddress): Promise<OpenedPort> {
     const acceptor: Acceptor = {
       accept: (socket) => this.admit(socket, () => this.#acceptor?.accept(socket)),

@@ -1,4 +1,6 @@
-/** HTTP without a database: /health/live returns 200, and other paths 503. See probe-port.ts. */
+/**
+ * A minimal HTTP server for probe-port.ts. It returns 200 for /health/live and 503 for other paths.
+ */
 import { createServer } from "node:http";
 import type { IncomingMessage } from "node:http";
 import type { Socket } from "node:net";
@@ -20,7 +22,7 @@ export interface ResponderOptions {
 
 export interface ProbeResponder {
   answer(socket: Socket): void;
-  /** Closes its connections. */
+  /** Closes all open connections. */
   close(): void;
 }
 
@@ -36,7 +38,7 @@ export function probeResponder(options: ResponderOptions): ProbeResponder {
     });
     response.end(isText ? body : JSON.stringify(body));
   });
-  // The supervisor accepts connections paused.
+  // Sockets from the supervisor are paused.
   server.on("connection", (socket: Socket) => socket.resume());
   const secured = tls && new TlsConnections(server, { tls, clock });
   const sockets = new Set<Socket>();

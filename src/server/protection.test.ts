@@ -12,7 +12,7 @@ const names = { isCommand: () => true, isCategory: () => true };
 
 type Flags = Readonly<Record<string, string>>;
 
-/** Users that are there from start to start. */
+/** Sets up users that persist across restarts. */
 async function setUp() {
   const { shard } = await openTestShard();
   const start = async (flags: Flags = {}): Promise<{ users: Users; warnings: string[] }> => {
@@ -27,7 +27,7 @@ async function setUp() {
 
 const password = { requirepass: "pw" };
 
-test("protect() refuses to open to everybody what was protected", async () => {
+test("protect() refuses to open a protected database without a password", async () => {
   const byPassword = /it had a password until now/;
   const cases: readonly {
     readonly first?: Flags;
@@ -64,7 +64,7 @@ test("protect() refuses to open to everybody what was protected", async () => {
   }
 });
 
-test("protect() opens what was open at the last start, and warns of users", async () => {
+test("protect() opens a database that was unprotected before, and warns if it has users", async () => {
   const { shard, start } = await setUp();
   await start(password);
   await start({ insecure: "true" });
@@ -74,7 +74,7 @@ test("protect() opens what was open at the last start, and warns of users", asyn
   await shard.close();
 });
 
-test("protect() tells what stays open, with its setting", async () => {
+test("protect() warns about unprotected interfaces, naming the setting", async () => {
   const cases: readonly (readonly [Flags, readonly RegExp[]])[] = [
     [{}, []],
     [{ "auth-enabled": "true" }, [/^--auth-enabled protects .* until CRONOS_REQUIREPASS/]],
@@ -89,7 +89,7 @@ test("protect() tells what stays open, with its setting", async () => {
   }
 });
 
-test("protect() warns once when nobody is left who may change users", async () => {
+test("protect() warns once when no user can manage users any more", async () => {
   const { shard, start } = await setUp();
   const { users, warnings } = await start();
   await users.change("ann", ["on", ">x", "+acl"], names);
@@ -103,7 +103,7 @@ test("protect() warns once when nobody is left who may change users", async () =
   await shard.close();
 });
 
-test("protect() warns when the settings hide a password of the user default", async () => {
+test("protect() warns when the settings override the default user's stored password", async () => {
   const cases: readonly (readonly [string, RegExp | undefined])[] = [
     ["-flushall", undefined],
     ["resetpass >pw", undefined],
@@ -138,7 +138,7 @@ test("protect(): the password cannot be emptied where other machines can connect
   }
 });
 
-test("protect(): a password that was set lasts, unless the settings have one", async () => {
+test("protect(): a stored password persists, unless the settings override it", async () => {
   const { start } = await setUp();
   await (await start(password)).users.setDefaultPassword("new");
   assert.equal(await (await start(password)).users.hasOnly("default", "pw"), true);

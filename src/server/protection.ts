@@ -1,10 +1,11 @@
 /**
- * Checks at startup that prevent accidental access, and accidental lockout: a database that was
- * protected is not opened without a password because a setting is missing.
+ * Startup checks that prevent accidental access and accidental lockout. In particular, a missing
+ * setting must not open a protected database without a password.
  *
- * A database was protected if the last server had a password for the default user in its settings,
- * which is noted with that user. One that has users but was always open stays so, with a warning:
- * programs and directories of earlier versions rely on it.
+ * A database is protected if its last server had a password for the default user in its settings;
+ * that user's record stores this fact. A database that has users but never had such a password
+ * stays open, with a warning, because programs and data directories of earlier versions rely on
+ * that.
  */
 import { CronosError, toCronosError } from "../base/errors.ts";
 import type { AccessState } from "../engine/auth/access.ts";
@@ -21,7 +22,7 @@ import type { ServerConfig } from "./config/server-config.ts";
 type Warn = (text: string) => void;
 
 export interface Protection {
-  /** The settings have another password for the default user now. */
+  /** Applies the default user's new password after a reload. */
   changePassword(password: string): void;
 }
 
@@ -43,7 +44,7 @@ export async function protect(users: Users, config: ServerConfig, warn: Warn): P
   const changePassword = (password: string): void => {
     stopWarning?.();
     users.requirePassword(binary(password));
-    // In the background: it changes only how the password is shown.
+    // Rehashing can run in the background, because it changes only how the password is displayed.
     users.renewPasswords(defaultUser).catch(() => undefined);
     stopWarning = warnOfChangedPassword(users, binary(password), warn);
   };
@@ -62,7 +63,7 @@ export async function protect(users: Users, config: ServerConfig, warn: Warn): P
   return { changePassword };
 }
 
-/** The same on a node that follows, which stores nothing: the node that leads warns. */
+/** Applies the password like protect(), but on a follower, which neither writes nor warns. */
 export function protectFollower(users: Users, config: ServerConfig): Protection {
   const changePassword = (password: string): void => users.requirePassword(binary(password));
   if (config.respPassword !== undefined) changePassword(config.respPassword);
@@ -84,7 +85,7 @@ function refuseToOpen(users: Users): void {
   );
 }
 
-/** Users of RESP who have passwords, though every client may do everything without one. */
+/** Warns if the database has users while clients without a password still have all permissions. */
 function warnOfOpenDefault(users: Users, { requiresAuth }: ServerConfig, warn: Warn): void {
   const { access } = users.default;
   if (!isOpen(users.default) || !access.isAdministrator) return;
@@ -106,7 +107,7 @@ function notePassword(users: Users, { respPassword }: ServerConfig): Promise<voi
   });
 }
 
-/** A password that was set with ACL SETUSER or `cronosdb reset-password` is not in effect. */
+/** Warns if the settings override a password from ACL SETUSER or `cronosdb reset-password`. */
 async function warnOfStoredPassword(users: Users, password: string, warn: Warn): Promise<void> {
   const { passwords } = users.default.access.state;
   if (passwords.length === 0 || (await users.hasOnly(defaultUser, password))) return;
@@ -116,7 +117,9 @@ async function warnOfStoredPassword(users: Users, password: string, warn: Warn):
   );
 }
 
-/** The next start brings the password of the settings back. */
+/**
+ * Warns whenever the default user's password is changed, since a restart would revert the change.
+ */
 function warnOfChangedPassword(users: Users, password: string, warn: Warn): () => void {
   return users.onChange(({ account, before }) => {
     if (account !== users.default || !hasOtherPasswords(before, account.access.state)) return;
@@ -131,7 +134,7 @@ function warnOfChangedPassword(users: Users, password: string, warn: Warn): () =
   });
 }
 
-/** Warns when nobody is left who may change users, now and after each change. */
+/** Warns if no user can manage users any more. The check runs now and after each change. */
 function warnOfLockout(users: Users, warn: Warn): void {
   let isLocked = false;
   const look = (): void => {

@@ -1,4 +1,4 @@
-/** The address at which clients on other machines reach a port. */
+/** Determines the address at which clients on other machines can reach a listener. */
 import { networkInterfaces } from "node:os";
 import { formatListenAddress } from "./config/listen-address.ts";
 import type { ListenAddress } from "./config/listen-address.ts";
@@ -6,8 +6,8 @@ import type { ListenAddress } from "./config/listen-address.ts";
 const everyAddress = new Set(["0.0.0.0", "::", "[::]"]);
 
 /**
- * "host:port". `advertised` is the host that the settings name; without it, a port on every address
- * of the machine is reached at the first one that is not for the machine alone.
+ * Returns "host:port", using the `advertised` host if there is one. Otherwise a wildcard address is
+ * replaced with the machine's first external address.
  */
 export function reachableAddress({ host, port }: ListenAddress, advertised?: string): string {
   return formatListenAddress({ host: reachableHost(host, advertised), port });

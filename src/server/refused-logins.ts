@@ -1,4 +1,4 @@
-/** Refused logins of all protocols: counted, and logged at most once a minute. */
+/** Counts the failed logins of all protocols, and logs them at most once a minute. */
 import type { EngineMetrics } from "../engine/common/metrics.ts";
 import type { Users } from "../engine/auth/users.ts";
 import { RareWarnings } from "../engine/common/rare-warnings.ts";
@@ -22,7 +22,7 @@ export function reportRefusedLogins(users: Users, parts: RefusedLoginParts): voi
 function reasonOf(users: Users, name: string): string {
   if (name === "") return "no credentials, or an unknown API key";
   const account = users.find(name);
-  // The name is left out: people type passwords in its place.
+  // An unknown name is not logged, because people sometimes type their password as the user name.
   if (account === undefined) return "no such user";
   const text = JSON.stringify(Buffer.from(name, "latin1").toString("utf8"));
   return account.access.state.isOn ? `wrong password for user ${text}` : `user ${text} is disabled`;

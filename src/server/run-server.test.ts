@@ -5,7 +5,7 @@ import { readSettings } from "./config/read-settings.ts";
 import { exitCodes } from "./exit-codes.ts";
 import { runServer } from "./run-server.ts";
 
-// All else is about a process of its own: test/server/serve.test.ts.
+// The tests that need a separate process are in test/server/serve.test.ts.
 test("runServer() opens nothing when nobody could reach the server", async () => {
   const off = Object.fromEntries(["grpc", "http", "resp"].map((name) => [`${name}-addr`, "off"]));
   const { values } = readSettings({ flags: off, environment: {} });

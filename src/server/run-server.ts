@@ -1,12 +1,12 @@
 /**
- * The server as a process: one JSON line on stdout when it is ready, logs on stderr, signals, and
- * the exit status.
+ * Runs the server as a process. It prints one JSON line on stdout when ready, logs to stderr,
+ * handles signals and chooses the exit status.
  *
- *   SIGTERM, SIGINT   finish what was asked, make everything durable, exit 0
- *   a second one      exit at once; what was acknowledged is durable all the same
- *   SIGHUP            the terminal is closed: as SIGTERM; where there was none, the settings and
- *                     the certificate are read again
- *   uncaught error    logged, exit 1: a state nobody thought of must not go on writing
+ *   SIGTERM, SIGINT   finish the requests in progress, make everything durable, exit 0
+ *   a second signal   exit immediately; acknowledged writes are still durable
+ *   SIGHUP            at a terminal, stop as for SIGTERM; otherwise reload the settings and the
+ *                     certificate
+ *   uncaught error    log it and exit 1, because a server in an unknown state must not write
  */
 import { pino } from "pino";
 import type { Logger } from "pino";
@@ -38,18 +38,18 @@ const replicasIgnored = "--replicas has no effect without --processes: every nod
 
 export interface RunOptions {
   readonly values: SettingValues;
-  /** Reads them again, for a reload. */
+  /** Reads the settings again, for a reload. */
   readonly read: () => SettingValues;
-  /** Logged once the logger is ready, e.g. about settings that are not used. */
+  /** Warnings to log once the logger is ready, for example about unused settings. */
   readonly warnings: readonly string[];
   readonly parts: Omit<ServerParts, "log">;
-  /** Called behind the ready line. */
+  /** Called after the ready line has been printed. */
   readonly onReady?: (line: ReadyLine, consoleUrl: string | undefined) => void;
 }
 
 /**
- * Runs until a signal; resolves with the exit status. Errors are written to stderr. Rejects with
- * INVALID_ARGUMENT for values that do not go together.
+ * Runs the server until a shutdown signal, and resolves with the exit status. Errors are written to
+ * stderr. Rejects with INVALID_ARGUMENT for conflicting settings.
  */
 export async function runServer(options: RunOptions): Promise<number> {
   const { values, read, warnings, parts } = options;
@@ -92,7 +92,7 @@ export async function runServer(options: RunOptions): Promise<number> {
     return tellStartError(error);
   }
   if (typeof server === "string") {
-    // No client was served yet, and the start may take long.
+    // Exit without waiting for the start, which may take long. No client has been served yet.
     log.info({ signal: server }, "Stopped before it was ready");
     return exitCodes.ok;
   }
@@ -111,7 +111,9 @@ export async function runServer(options: RunOptions): Promise<number> {
 
 interface Running {
   stop(): Promise<void>;
-  /** Absent: the settings of this process are the ones that count. */
+  /**
+   * Reloads the settings in the shard processes. If omitted, this process reloads its own settings.
+   */
   reload?(): void;
 }
 
@@ -158,11 +160,11 @@ function tellReady(log: Logger, values: SettingValues, line: ReadyLine): void {
   if (warning !== undefined) log.warn(warning);
   process.stdout.write(text);
   void notifyReady(process.env).then((problem) => problem && log.warn(problem));
-  // At a terminal the line above is there to be read already.
+  // A terminal already shows the ready line, so it is not logged again there.
   if (!(process.stdout.isTTY && process.stderr.isTTY)) log.info({ dataDir, ...line }, "Ready");
 }
 
-/** One line that a person reads: at this point nobody looks at a log yet. */
+/** Prints a startup error as one plain line for a person to read, and returns the exit status. */
 export function tellStartError(error: unknown): number {
   const { message } = toCronosError(error);
   process.stderr.write(`cronosdb: ${message.replaceAll(/\s*\n\s*/g, " ")}\n`);
@@ -171,7 +173,7 @@ export function tellStartError(error: unknown): number {
 
 export function openLog(level: ServerConfig["logLevel"]): Logger {
   const destination = pino.destination({ fd: stderrDescriptor, sync: true });
-  // A closed output, for instance of a closed terminal, is no reason to fail.
+  // Ignore write errors, for example after the terminal has closed.
   destination.on("error", () => {});
   if (!process.stderr.isTTY) return pino({ level }, destination);
   return pino({ level }, { write: (line) => destination.write(terminalLines(line)) });
@@ -181,15 +183,12 @@ export function reloadAtSignal(settings: RunningSettings): void {
   try {
     settings.reload();
   } catch (error) {
-    // The reason is in the log, and nobody waits for an answer.
+    // reload() has already logged the error, and a signal has no caller to report it to.
     if (!isCronosError(error)) throw error;
   }
 }
 
-/**
- * Resolves with the first signal to end; the next one ends the process at once. `hangUp` is for a
- * SIGHUP that is none to end.
- */
+/** Resolves with the first shutdown signal. Without a terminal, SIGHUP calls `hangUp` instead. */
 function endSignal(hangUp: () => void): Promise<EndSignal> {
   const signals: EndSignal[] = ["SIGTERM", "SIGINT"];
   if (process.stdout.isTTY || process.stderr.isTTY) signals.push("SIGHUP");
@@ -197,7 +196,7 @@ function endSignal(hangUp: () => void): Promise<EndSignal> {
   return firstSignal(signals);
 }
 
-/** Node's own exit aborts when it cannot set back a terminal that is closed. */
+/** Exits through SIGHUP, because Node's normal exit aborts if it cannot reset a closed terminal. */
 function endBySignal(): Promise<never> {
   process.removeAllListeners("SIGHUP");
   process.kill(process.pid, "SIGHUP");

@@ -27,7 +27,7 @@ function running(first: Flags) {
   return { settings, reload, told, logged };
 }
 
-test("reload() takes what can change, and names the rest until it is as before", () => {
+test("reload() applies reloadable settings, and reports the others until they are reverted", () => {
   const { settings, reload, told } = running({ "query-timeout": "60s", "max-retries": "3" });
   const next = { "query-timeout": "1m", "query-max-memory": "1024MB", "segment-size": "1MB" };
   assert.deepEqual(reload(next), {
@@ -88,7 +88,7 @@ test("RunningSettings shows no password", () => {
   assert.doesNotMatch(JSON.stringify([answer, settings.given, logged]), /secret/);
 });
 
-test("settingText() can be read again as the same value", () => {
+test("the output of settingText() parses to the same value", () => {
   const flags = { "http-addr": "[::1]:80", "http-cors-origin": "https://a.example,*" };
   for (const given of [{}, flags]) {
     const { values } = readSettings({ flags: given, environment: {} });

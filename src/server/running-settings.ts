@@ -1,6 +1,6 @@
 /**
- * The settings of a server process, which a reload changes. They outlive the Servers of a node of a
- * cluster, which has a new one for each role.
+ * Holds and reloads the settings of a server process. They outlive any one Server, because a
+ * cluster node creates a new Server for each role.
  *
  * A reload is all or nothing: everything that can fail comes before the first change. Settings that
  * need a restart keep their value, and are reported at each reload until then.
@@ -18,7 +18,7 @@ import { settingText, shownSetting } from "./config/setting-text.ts";
 export interface RunningSettingsParts {
   /** Reads all sources again. Throws INVALID_ARGUMENT. */
   read(): SettingValues;
-  /** Uses these files from now on; or throws, and keeps the old ones. */
+  /** Switches to these TLS files, or throws and keeps the old files. */
   reloadTls?(files: TlsFiles): void;
   /** Called after each reload that has succeeded. */
   onReloaded?(values: SettingValues): void;
@@ -38,7 +38,7 @@ export class RunningSettings {
   #values: SettingValues;
   #config: ServerConfig;
 
-  /** Throws INVALID_ARGUMENT for values that do not go together. */
+  /** Throws INVALID_ARGUMENT for conflicting settings. */
   constructor(values: SettingValues, parts: RunningSettingsParts) {
     this.#parts = parts;
     this.#values = values;
@@ -49,19 +49,24 @@ export class RunningSettings {
     return this.#config;
   }
 
-  /** Those that differ from their defaults, without secrets. */
+  /** The settings that differ from their defaults, with secrets redacted. */
   get given(): Readonly<Record<string, string>> {
     const names = differing(this.#defaults, this.#values);
     return Object.fromEntries(names.map((name) => [name, shownSetting(name, this.#values)]));
   }
 
-  /** Reports each reload that has changed something; the function returned ends it. */
+  /**
+   * Calls `listener` after each reload that changes a setting. Returns a function that
+   * unsubscribes.
+   */
   onChange(listener: (config: ServerConfig) => void): () => void {
     this.#listeners.add(listener);
     return () => this.#listeners.delete(listener);
   }
 
-  /** Logs what came of it. Throws INVALID_ARGUMENT, and has changed nothing then. */
+  /**
+   * Reloads the settings and logs the result. If it throws INVALID_ARGUMENT, nothing has changed.
+   */
   reload(): Reloaded {
     const { log } = this.#parts;
     const before = this.#values;
@@ -71,7 +76,7 @@ export class RunningSettings {
       const to = shownSetting(setting, this.#values);
       return { setting, from, to };
     });
-    // Before the listeners: one of them may make the log quiet.
+    // Log before notifying the listeners, which may raise the log level.
     log.info({ changed }, "The settings were reloaded");
     if (needRestart.length > 0) {
       log.warn({}, `These settings change only with a restart: ${needRestart.join(", ")}`);
@@ -81,11 +86,11 @@ export class RunningSettings {
     return { changed, needRestart };
   }
 
-  /** Returns the settings whose new values it has left out. */
+  /** Reads and applies the new values. Returns the changed settings that need a restart. */
   #takeNew(): SettingName[] {
     try {
       const wanted = this.#parts.read();
-      // What the next start would refuse is refused now, while somebody looks.
+      // Reject settings that would fail the next start now, while an operator is watching.
       serverConfig(wanted);
       const left = differing(this.#values, wanted).filter((name) => !this.#mayChange(name, wanted));
       const kept = Object.fromEntries(left.map((name) => [name, this.#values[name]]));

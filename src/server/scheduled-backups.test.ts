@@ -19,7 +19,7 @@ async function* backup(): AsyncGenerator<Uint8Array, void> {
   yield* encoder.encode({ kind: "end", last: positionOfNewLog, time: 0 });
 }
 
-test("ScheduledBackups makes one each interval, keeps the newest, and tells failures", async () => {
+test("ScheduledBackups makes a backup each interval, keeps the newest, and reports failures", async () => {
   const disk = new SimulatedDisk(new SeededRandom(1));
   const clock = new SimulatedClock(Date.UTC(2026, 0, 1));
   const errors: string[] = [];
@@ -50,7 +50,7 @@ test("ScheduledBackups makes one each interval, keeps the newest, and tells fail
   assert.equal(first.counts.lastSuccess, Date.UTC(2026, 0, 1, 3));
   await first.stop();
 
-  // A server that was killed left a part; the next start goes on with the interval.
+  // A killed server left a partial file. The next start continues the schedule.
   const part = await disk.open(`backups/${name("03-30-00")}.part`, { mode: "write" });
   await part.close();
   await pass(hour / 2);
@@ -70,7 +70,7 @@ test("ScheduledBackups makes one each interval, keeps the newest, and tells fail
   assert.equal((await disk.list("backups")).length, 2);
 });
 
-test("ScheduledBackups.change() goes on with another schedule, or with none", async () => {
+test("ScheduledBackups.change() switches or disables the schedule", async () => {
   const disk = new SimulatedDisk(new SeededRandom(1));
   const clock = new SimulatedClock(Date.UTC(2026, 0, 1));
   const log = { ...quiet, error: (_: object, text: string) => assert.fail(text) };
@@ -100,7 +100,7 @@ test("ScheduledBackups.change() goes on with another schedule, or with none", as
   await backups.stop();
 });
 
-test("ScheduledBackups counts and removes only its database's backups of the past", async () => {
+test("ScheduledBackups counts and removes only its database's backups that are dated in the past", async () => {
   const disk = new SimulatedDisk(new SeededRandom(1));
   const clock = new SimulatedClock(Date.UTC(2026, 0, 1));
   const lines: string[] = [];
@@ -139,7 +139,7 @@ test("ScheduledBackups counts and removes only its database's backups of the pas
   ]);
 });
 
-test("ScheduledBackups keeps all older ones while rows are damaged, and says so", async () => {
+test("ScheduledBackups keeps all older backups while rows are damaged, and reports that", async () => {
   const disk = new SimulatedDisk(new SeededRandom(1));
   const clock = new SimulatedClock(Date.UTC(2026, 0, 1));
   const state = { isDamaged: false };

@@ -1,15 +1,14 @@
 /**
- * The backups that a server makes by itself: a file of everything each interval, of which the
- * newest are kept.
+ * Makes a full backup at a fixed interval, and keeps the newest files.
  *
  *   waiting ── interval after the newest file ──> copying ── done ──> waiting
  *                                                    └── failed ──> waiting, for less time
  *
- * The files have the time in their names, so a new start goes on where the last one was.
+ * File names contain the time, so the schedule continues across restarts.
  *
- * Only backups of this database from the past count, and only they are removed. Another database's
- * may be all that is left of it. With a time in the future, it is not known which clock was wrong.
- * A backup copies damaged rows as they are, so none is removed until all rows have been read.
+ * Only this database's backups with a time in the past are counted and removed. A backup of another
+ * database may be its last copy, and a time in the future means that some clock was wrong. A backup
+ * copies damaged rows unchanged, so old backups are removed only after all rows have been verified.
  */
 import { CronosError, isCronosError, toCronosError } from "../base/errors.ts";
 import { saveBackup } from "../engine/backup/save-backup.ts";
@@ -34,27 +33,31 @@ export interface ScheduledBackupParts {
     warn(details: object, text: string): void;
     error(details: object, text: string): void;
   };
-  /** Undefined: not known now, on a node that has no rows yet or changes its role. */
+  /**
+   * Returns the database's id, or undefined while a node has no data yet or is changing its role.
+   */
   readonly databaseId: () => string | undefined;
-  /** Resolves with false if it did not get to the end. Rejects with CORRUPTION. */
+  /**
+   * Verifies all rows by reading them. Resolves with false if interrupted; rejects with CORRUPTION.
+   */
   readonly readAllRows: (goesOn: () => boolean) => Promise<boolean>;
   readonly create: () => Promise<AsyncIterable<Uint8Array>>;
 }
 
-/** For metrics and the status. */
+/** The statistics of automatic backups, for metrics and the server status. */
 export interface BackupCounts {
-  /** Unix ms of the newest backup; undefined: there is none. */
+  /** The time of the newest backup in Unix ms, or undefined if there is none. */
   readonly lastSuccess: number | undefined;
-  /** Size of the last one since the start. */
+  /** The size of the last backup that this process made. */
   readonly lastBytes: number;
   readonly errors: number;
-  /** Why the last try has failed; undefined: it has not. */
+  /** The error of the last attempt, or undefined if it succeeded. */
   readonly failure?: string | undefined;
 }
 
-/** After a failure it is tried again, unless the next one is due before. */
+/** The delay before retrying a failed backup, unless the interval is shorter. */
 const RETRY_MS = 5 * 60_000;
-/** Between two looks for the id of the database. */
+/** How often to poll for the database's id while it is unknown. */
 const ID_WAIT_MS = 1000;
 
 export class ScheduledBackups {
@@ -74,12 +77,12 @@ export class ScheduledBackups {
     return this.#counts;
   }
 
-  /** Makes the first one when it is due: at once if there is none. */
+  /** Schedules the next backup, which starts immediately if no backup exists yet. */
   start(): void {
     this.#running = this.#plan();
   }
 
-  /** Goes on with another schedule, or with none. A backup that is being made is finished first. */
+  /** Replaces or disables the schedule. A backup in progress finishes first. */
   change(schedule: BackupSchedule | undefined): void {
     this.#timer?.cancel();
     const replan = async (before: Promise<void> | undefined): Promise<void> => {
@@ -95,7 +98,7 @@ export class ScheduledBackups {
     this.#running = replan(this.#running);
   }
 
-  /** Ends a backup that is being made, and resolves when nothing is read any more. */
+  /** Cancels any backup in progress, and resolves when the database is no longer being read. */
   async stop(): Promise<void> {
     this.#isStopped = true;
     this.#timer?.cancel();
@@ -137,7 +140,7 @@ export class ScheduledBackups {
     const time = clock.now();
     const name = backupName(time, id);
     try {
-      // What a server left that was killed.
+      // Remove partial files that a killed server left behind.
       const parts = (await this.#files()).filter((file) => file.isPart && file.databaseId === id);
       await this.#remove(parts, "Unfinished backup removed");
       const chunks = this.#untilStopped(await create());
@@ -181,7 +184,7 @@ export class ScheduledBackups {
     }
   }
 
-  /** Oldest first. Creates the directory if it is missing. */
+  /** Lists the backup files, oldest first. Creates the directory if it is missing. */
   async #files(): Promise<BackupFile[]> {
     const { directory } = this.#schedule;
     const { disk } = this.#parts;
@@ -198,7 +201,7 @@ export class ScheduledBackups {
   }
 }
 
-/** The whole backups of a database up to a time. */
+/** Returns the complete backups of the database `id` that are not newer than `until`. */
 function ownFiles(files: readonly BackupFile[], id: string, until: number): BackupFile[] {
   return files.filter(({ isPart, databaseId, time }) => {
     return !isPart && databaseId === id && time <= until;

@@ -1,4 +1,4 @@
-/** Points on their way to subscribers, over HTTP and UDP. */
+/** Tests sending points to subscribers over HTTP and UDP. */
 import assert from "node:assert/strict";
 import { createSocket } from "node:dgram";
 import { once } from "node:events";
@@ -29,7 +29,7 @@ test("sendPoints posts lines to /write of an HTTP destination", async () => {
   server.closeAllConnections();
 });
 
-test("sendPoints says that a closed port refuses", async () => {
+test("sendPoints reports a refused connection", async () => {
   const server = createServer().listen(0, "127.0.0.1");
   await once(server, "listening");
   const address = server.address();
@@ -40,7 +40,7 @@ test("sendPoints says that a closed port refuses", async () => {
   await assert.rejects(sending, { message: "connection refused" });
 });
 
-test("networkFault() says in words why nothing was sent", () => {
+test("networkFault() describes the cause of a network error", () => {
   const failed = (code: string): string => {
     const cause = Object.assign(new Error(`connect ${code}`), { code });
     return networkFault(new TypeError("fetch failed", { cause }));

@@ -1,13 +1,13 @@
 /**
- * Sends points of subscriptions to where InfluxDB 1.x sends them: an HTTP server's /write, or a
- * UDP port, in datagrams of whole lines.
+ * Sends the points of time-series subscriptions as InfluxDB 1.x does: to an HTTP server's /write,
+ * or to a UDP port in datagrams of whole lines.
  */
 import { createSocket } from "node:dgram";
 import { isError, systemCode } from "../base/any-realm.ts";
 import type { SendPoints } from "../engine/series/standing/subscription-sender.ts";
 
 const HTTP_MS_MAX = 30_000;
-/** Bytes of a datagram, unless a line is longer: what fits in one packet of most networks. */
+/** The datagram size that fits in one packet on most networks. A single longer line exceeds it. */
 const DATAGRAM_BYTES = 1400;
 
 /** Rejects if the destination does not accept the points; over UDP this cannot be detected. */
@@ -33,7 +33,9 @@ const faults: ReadonlyMap<unknown, string> = new Map([
   ["UND_ERR_CONNECT_TIMEOUT", "timed out"],
 ]);
 
-/** Why something was not sent, in words: fetch() says "fetch failed" and has the reason inside. */
+/**
+ * Describes a network error. It follows `cause`, because fetch() itself says only "fetch failed".
+ */
 export function networkFault(error: unknown): string {
   if (!isError(error)) return String(error);
   if (error.name === "TimeoutError") return `timed out after ${HTTP_MS_MAX / 1000} s`;
@@ -61,7 +63,7 @@ async function post(
     signal: AbortSignal.timeout(HTTP_MS_MAX),
   });
   const text = await answer.text();
-  // A point that is always rejected must not block those behind it.
+  // A partial write counts as success, or a point that is always rejected would block later points.
   const isRefused = answer.status === 400 && text.includes("partial write");
   if (!answer.ok && !isRefused) throw new Error(`it answered ${answer.status}: ${text.trim()}`);
 }
@@ -84,7 +86,7 @@ async function sendDatagrams({ hostname, port }: URL, lines: string): Promise<vo
   }
 }
 
-/** Lines put together as they fit. */
+/** Packs whole lines into datagrams of up to DATAGRAM_BYTES. */
 export function datagramsOf(lines: string): Buffer[] {
   const datagrams: Buffer[] = [];
   let lot: Buffer[] = [];

@@ -8,7 +8,7 @@ import { open } from "../engine/open/open.ts";
 import { RealClock } from "../ports/real-clock.ts";
 import { ServerBackups } from "./server-backups.ts";
 
-test("ServerBackups makes one on request and by its schedule, then reads all rows", async (t) => {
+test("ServerBackups makes backups on request and on schedule, and then verifies all rows", async (t) => {
   const parent = await mkdtemp(join(tmpdir(), "cronosdb-backups-"));
   t.after(() => rm(parent, { recursive: true }));
   const dataDir = join(parent, "data");

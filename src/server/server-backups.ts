@@ -1,4 +1,4 @@
-/** The backups of a server: those that clients ask for, and those that it makes by itself. */
+/** Creates a server's backups, both on request and on a schedule. */
 import { isDeepStrictEqual } from "node:util";
 import { firstShards } from "../cluster/slot-map.ts";
 import { createBackup } from "../engine/backup/create-backup.ts";
@@ -13,7 +13,9 @@ import type { BackupCounts, BackupSchedule, ScheduledBackupParts } from "./sched
 type Parts = Pick<ScheduledBackupParts, "clock" | "log">;
 type Node = Promise<
   Pick<OpenNode, "holdLog" | "holdLogOf"> & {
-    /** Of the cluster, now. Rejects if this node runs no shard processes. */
+    /**
+     * Returns the cluster's current number of shards. Rejects if this node lacks their processes.
+     */
     countShards(): Promise<number>;
   }
 >;
@@ -28,7 +30,7 @@ export class ServerBackups {
   #database: Database = { databaseId: () => undefined, readAllRows: async () => false };
   #isStopped = false;
 
-  /** `node`: of a cluster, if the server is one. */
+  /** `node` is given only if the server is part of a cluster. */
   constructor(dataDir: string, { clock, log }: Parts, node?: Node) {
     this.#dataDir = dataDir;
     this.#parts = { disk: new RealDisk(), clock, log };
@@ -55,12 +57,12 @@ export class ServerBackups {
     return paced(createNodeBackup(dataDir, { ...parts, holdLog, further }, since), parts.clock);
   };
 
-  /** The database is open; on a node of a cluster again for each role. */
+  /** Sets the open database. A cluster node calls this again after each role change. */
   opened(database: Database): void {
     this.#database = database;
   }
 
-  /** Makes backups by this schedule from now on, or none. The same one again changes nothing. */
+  /** Sets or disables the backup schedule. An unchanged schedule has no effect. */
   follow(schedule: BackupSchedule | undefined): void {
     if (this.#isStopped || isDeepStrictEqual(schedule, this.#schedule)) return;
     this.#schedule = schedule;
@@ -79,7 +81,7 @@ export class ServerBackups {
     this.#scheduled.start();
   }
 
-  /** Ends the backup that it makes by itself. */
+  /** Stops the schedule, and cancels any automatic backup in progress. */
   async stop(): Promise<void> {
     this.#isStopped = true;
     await this.#scheduled?.stop();

@@ -1,4 +1,6 @@
-/** The parts of a real server: the machine's clock, the database in a directory, the listeners. */
+/**
+ * The dependencies of a production server: the system clock, a database on disk and the listeners.
+ */
 import { open } from "../engine/open/open.ts";
 import { RealClock } from "../ports/real-clock.ts";
 import { listeners } from "./listeners.ts";

@@ -4,7 +4,7 @@ import { RealClock } from "../ports/real-clock.ts";
 import { serverStatus } from "./server-status.ts";
 import type { StatusParts } from "./server-status.ts";
 
-test("the status has the connections of all processes, also without a disk", async () => {
+test("the status includes the connections of all processes, even if the disk is unreadable", async () => {
   const address = { host: "::1", port: 1 };
   const status = await serverStatus({
     config: { dataDir: "/no/such/folder", engine: { nodeId: "n" } },

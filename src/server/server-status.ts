@@ -1,4 +1,4 @@
-/** What GET /api/v1/server says of this process and its machine. */
+/** Builds the response of GET /api/v1/server, which describes this process and its machine. */
 import { totalmem } from "node:os";
 import { resolve } from "node:path";
 import { productVersion } from "../base/product-version.ts";
@@ -15,9 +15,9 @@ export interface StatusParts extends Pick<ServerStatus, "eventLoopDelay" | "logS
   readonly clock: Clock;
   readonly backups: BackupCounts;
   readonly damagedReads: number;
-  /** Those that are on, by name. */
+  /** The enabled listeners, keyed by name. */
   readonly listeners: ReadonlyMap<string, StatusOfListener>;
-  /** The connections of other processes, by the same names. */
+  /** The connection counts of each other process, keyed by listener name. */
   readonly others?: readonly Readonly<Record<string, number>>[];
 }
 
@@ -55,7 +55,9 @@ export async function serverStatus(parts: StatusParts): Promise<ServerStatus> {
   };
 }
 
-/** Whoever asks about a server whose disk has failed needs the rest of the answer. */
+/**
+ * Returns the disk space, or nothing on an error, so that the status still works on a failed disk.
+ */
 async function diskOf(path: string): Promise<Pick<ServerStatus, "disk">> {
   const disk = new RealDisk();
   return Promise.all([disk.freeBytes(path), disk.totalBytes(path)]).then(
@@ -66,7 +68,7 @@ async function diskOf(path: string): Promise<Pick<ServerStatus, "disk">> {
 
 function memory(): ServerStatus["memory"] {
   const { rss: residentBytes, heapUsed: heapBytes } = process.memoryUsage();
-  // Without a limit that is 0, or more than the machine has.
+  // Without a memory limit, constrainedMemory() returns 0 or more than the machine has.
   const totalBytes = Math.min(totalmem(), process.constrainedMemory() || Infinity);
   return { residentBytes, heapBytes, totalBytes };
 }

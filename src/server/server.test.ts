@@ -115,7 +115,7 @@ function fakeListener(done: string[], close: () => Promise<void> = async () => {
   });
 }
 
-test("Server.start() opens what is on and says where it listens", async () => {
+test("Server.start() opens the enabled listeners and reports their addresses", async () => {
   const { parts, done } = fixture();
   const server = await Server.start(config({ "http-addr": ":0" }), parts);
   const { http, ...rest } = server.readyLine;
@@ -148,7 +148,7 @@ test("Server.start() names the listener whose port is used and closes the others
   taken.close();
 });
 
-test("Server.start() passes on what the engine says when it does not open", async () => {
+test("Server.start() rejects with the engine's error if the database does not open", async () => {
   const locked = new CronosError("LOCKED", "Data directory ./data is in use");
   const { parts } = fixture({ openEngine: () => Promise.reject(locked) });
   await assert.rejects(Server.start(config({}), parts), locked);
@@ -164,7 +164,7 @@ test("readiness follows the server's state and the engine's", async () => {
   await server.stop();
 });
 
-test("stop() answers what was asked, then closes the engine, once", async () => {
+test("stop() finishes the requests in progress, then closes the engine, once", async () => {
   const { parts, done } = fixture();
   let answer = (): void => {};
   const answered = new Promise<void>((resolve) => (answer = resolve));

@@ -1,10 +1,10 @@
 /**
- * A running server: the open database and its listeners.
+ * A running server, which consists of an open database and its listeners.
  *
- *   starting ── all listeners up ──> ready ── stop() ──> stopping ── answered ──> stopped
- *       └── a listener fails ──> what was started is stopped; the error names the listener
+ *   starting ── all listeners up ──> ready ── stop() ──> stopping ── drained ──> stopped
+ *       └── a listener fails ──> everything is stopped again; the error names the listener
  *
- * Order of stopping: the listeners finish their requests, then the database closes, so that every
+ * At shutdown, the listeners finish their requests before the database closes, so that every
  * durable write still gets its response.
  */
 import { isDeepStrictEqual } from "node:util";
@@ -57,18 +57,20 @@ interface DocumentsOfNamespaces {
   documentsIn(namespace: string): DocumentSource;
 }
 
-/** What the server needs of an open database. */
+/** The subset of an open database that the server uses. */
 export interface ServerEngine extends StatsSource, RespEngine {
   readonly events: EventsApi;
-  /** Topics whose events write documents. */
+  /** The bindings through which a topic's events write documents. */
   readonly documentBindings?: DocumentBindings;
   readonly admin?: AdminApi & Pick<AdminService, "databaseId" | "readAllRows">;
   readonly monitors?: Pick<Monitors, "of" | "recordRates">;
   readonly webhooks?: Pick<Webhooks, "start" | "list" | "put" | "delete">;
-  /** Keys, ordered maps, namespaces, and what workflows are built on. */
+  /**
+   * The embedded database API, used for keys, ordered maps, namespaces, documents and workflows.
+   */
   readonly data?: EmbeddedDatabase & DocumentsOfNamespaces;
   namespaceNames?(): Iterable<string>;
-  /** Where points go. */
+  /** The service that stores time-series points. */
   readonly seriesWrites?: Pick<SeriesWriteService, "write">;
   readonly seriesKeys?: KeyOperations;
   readonly seriesAccess?: SeriesAccess;
@@ -87,10 +89,10 @@ export interface ServerLog {
   error(details: object, text: string): void;
 }
 
-/** A listener that is up. */
+/** A running listener. */
 export interface Listener {
   readonly address: ListenAddress;
-  /** How many are open; absent: its protocol has none. */
+  /** Returns the number of open connections. A connectionless protocol omits it. */
   connections?(): number;
   /**
    * Accepts nothing new, ends streams, and resolves when all requests are answered. Clients that do
@@ -99,10 +101,10 @@ export interface Listener {
   close(): Promise<void>;
 }
 
-/** What a listener is started with. */
+/** The dependencies that a listener is started with. */
 export interface ListenContext {
   readonly config: ServerConfig;
-  /** With what has been reloaded since. */
+  /** Returns the current configuration, which unlike `config` reflects reloads. */
   readonly configNow: () => ServerConfig;
   readonly consoleFolder?: string | undefined;
   readonly control: ServerControl;
@@ -110,22 +112,22 @@ export interface ListenContext {
   readonly metrics: ServerMetrics;
   readonly clock: Clock;
   readonly log: ServerLog;
-  /** Those of all listeners. */
+  /** The client registry that all listeners share. */
   readonly clients: Clients;
   readonly requests: RequestTracker;
-  /** Absent: no TLS. */
+  /** The TLS settings. If omitted, TLS is disabled. */
   readonly tls?: ListenerTls | undefined;
-  /** Absent: a port of its own. */
+  /** Opens the listener's port. If omitted, the listener binds the port itself. */
   readonly openPort?: OpenPort | undefined;
-  /** On a follower. */
+  /** The route to the leader. It is set only on a follower. */
   readonly leader?: LeaderRoute | undefined;
-  /** On a node of a cluster. */
+  /** Returns the state of the cluster. It is set only on a cluster node. */
   readonly cluster?: (() => ClusterView) | undefined;
   readonly isRoleChange?: boolean | undefined;
   readonly transfer?: ((to?: string) => Promise<string>) | undefined;
   readonly verify?: ((after?: string) => Promise<Verification>) | undefined;
   readonly brokers?: (() => Promise<BrokerReport>) | undefined;
-  /** With several shards. */
+  /** The routing of RESP commands to shards. It is set only with several shards. */
   readonly routing?: RespRouting | undefined;
   readonly oldReads?: OldReads | undefined;
   readonly relayLink?: RelayLink | undefined;
@@ -137,16 +139,16 @@ export interface ListenContext {
 
 export type StartListener = (address: ListenAddress, context: ListenContext) => Promise<Listener>;
 
-/** Where the engine reports to. */
+/** The destinations of the engine's metrics and log messages. */
 export interface EngineReports {
   readonly metrics: EngineMetrics;
   /** Logs warnings for the operator. */
   warn(message: string): void;
-  /** How the start went. */
+  /** Logs a message about the database's startup. */
   info(message: string): void;
 }
 
-/** The parts that a program passes in. */
+/** The dependencies of a Server. */
 export interface ServerParts {
   readonly clock: Clock;
   readonly log: ServerLog;
@@ -154,18 +156,18 @@ export interface ServerParts {
   /** The listeners' TLS settings, and the expiry of the certificate (Unix ms). */
   readonly tls?: (ListenerTls & { readonly validTo: number }) | undefined;
   openEngine(config: ServerConfig, reports: EngineReports): Promise<ServerEngine>;
-  /** The built files of the console. Absent: there are no pages. */
+  /** The directory of the built web console. If omitted, the console is not served. */
   readonly consoleFolder?: string | undefined;
   readonly leaseProgram?: string | undefined;
-  /** The process belongs to an application. */
+  /** Whether the server runs inside an application's process. */
   readonly isEmbedded?: boolean;
-  /** Absent: they cannot be reloaded. */
+  /** The reloadable settings. If omitted, reloading is not supported. */
   readonly settings?: RunningSettings | undefined;
   /** Answers health probes until the server is ready. */
   readonly probes?: ProbePort | undefined;
-  /** What serves a node of a cluster for a time: see node-ports.ts. */
+  /** The cluster node that this Server serves until its next role change (see node-ports.ts). */
   readonly node?: ServedNode | undefined;
-  /** Makes the database the meta shard of several, before anything listens. */
+  /** Connects the database, as the meta shard, to the other shards before the listeners start. */
   readonly join?: ((context: ListenContext) => Promise<JoinedShards>) | undefined;
 }
 
@@ -174,38 +176,44 @@ export interface JoinedShards {
   readonly oldReads?: OldReads | undefined;
   readonly relayLink: RelayLink;
   readonly control: ShardControl;
-  /** If all processes serve that port. */
+  /** Returns the opener of a port that all processes share, or undefined for any other port. */
   sharedPort(name: ListenerName): OpenPort | undefined;
-  /** Counts what other processes have served, and resolves with their connections by listener. */
+  /** Collects the request metrics of the other processes, and returns their connection counts. */
   others(): Promise<readonly Readonly<Record<string, number>>[]>;
   notReady(): string | undefined;
-  /** As AdminService.readAllRows(), in the other shards. Absent: they may be on other machines. */
+  /**
+   * Runs AdminService.readAllRows() on the other shards. Omitted in a cluster, where they may be
+   * remote.
+   */
   readonly readOtherRows?: ((goesOn: () => boolean) => Promise<boolean>) | undefined;
   /** Resolves when the listeners have closed, and no other process needs this shard any more. */
   drain(listeners: Promise<void>): Promise<void>;
 }
 
-/** On a node of a cluster: what its listeners get instead of ports of their own. */
+/** The ports and cluster services that a node provides to its current Server. */
 export interface ServedNode {
-  /** The node has served before, so clients are waiting. */
+  /** Whether the node has served in another role before, so that clients may be waiting. */
   readonly isRoleChange?: boolean;
-  /** While it follows: why it could not take over, if so. */
+  /** Returns the reason if this follower could not take over as the leader. */
   notReady?(): string | undefined;
   openPort(name: ListenerName): OpenPort | undefined;
-  /** On a follower. */
+  /** Returns the route to a port of the leader. It is set only on a follower. */
   leader?(name: ListenerName): LeaderRoute;
-  /** The same, with several shards. */
+  /** Returns the service for stale reads on a follower with several shards. */
   oldReads?(): OldReads | undefined;
   readonly cluster: () => ClusterView;
-  /** Lets another node lead, and resolves with its name. */
+  /** Transfers leadership, and resolves with the new leader's name. */
   transfer?(to?: string): Promise<string>;
   verify?(after?: string): Promise<Verification>;
   brokers?(): Promise<BrokerReport>;
-  /** They are the node's: they go on when its role changes. */
+  /** The node's backups, which continue across role changes. */
   readonly backups?: ServerBackups;
 }
 
-/** The line that says that every listener is up; null for one that is off or not there yet. */
+/**
+ * The JSON line printed when the server is ready. An address is null if its listener is not
+ * running.
+ */
 export interface ReadyLine extends Readonly<Record<ListenerName, string | null>> {
   readonly ready: true;
 }
@@ -244,11 +252,11 @@ export class Server {
     this.#metrics.observeBackups(() => this.#backups.counts);
   }
 
-  /** Opens the database and every listener that is not off. Rejects with a CronosError. */
+  /** Opens the database and all enabled listeners. Rejects with a CronosError. */
   static async start(given: ServerConfig, parts: ServerParts): Promise<Server> {
     const metrics = new ServerMetrics({ observesProcess: parts.isEmbedded !== true });
     const warn = (message: string): void => parts.log.warn({}, message);
-    // A start that fails has one line, which says why.
+    // Hold back startup messages, so that a failed start prints only its error.
     const started: string[] = [];
     const info = (message: string): void => void started.push(message);
     const engine = await parts.openEngine(given, { metrics, warn, info });

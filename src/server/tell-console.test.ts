@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { tellConsole } from "./tell-console.ts";
 
-test("tellConsole() makes one message of the log of each call", () => {
+test("tellConsole() turns each console call into one log message", () => {
   const told: string[] = [];
   const tell = (level: string) => (_details: object, text: string) => {
     told.push(`${level} ${text.split("\n")[0]}`);

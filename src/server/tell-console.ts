@@ -1,14 +1,14 @@
 /**
- * Sends what libraries write to the console, and Node's own warnings, to the server's log: standard
- * error has one JSON object per line. LMDB's library, for example, writes a trace to the console
- * for each write that fails on a full disk, besides the error that it returns.
+ * Redirects console output and Node's warnings to the server's log, so that standard error has one
+ * JSON object per line. LMDB's library, for example, prints a stack trace for each write that fails
+ * on a full disk, besides returning the error.
  */
 import { format } from "node:util";
 import type { ServerLog } from "./server.ts";
 
 type Writer = Pick<Console, "error" | "warn" | "info" | "log" | "debug" | "trace">;
 
-/** To be called once, by the program that owns the process. */
+/** Redirects the console to the log. Only the program that owns the process may call this, once. */
 export function tellConsole(log: ServerLog, target: Writer = console): void {
   const through =
     (level: keyof ServerLog) =>
@@ -20,7 +20,7 @@ export function tellConsole(log: ServerLog, target: Writer = console): void {
   for (const name of ["info", "log", "debug"] as const) target[name] = through("info");
 }
 
-/** Replaces Node's printing of warnings. */
+/** Logs process warnings instead of letting Node print them. */
 export function tellWarnings(log: ServerLog): void {
   process.removeAllListeners("warning");
   process.on("warning", (warning) => log.warn({ source: warning.name }, warning.message));

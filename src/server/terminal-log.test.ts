@@ -19,7 +19,7 @@ for (const [message, expected] of cases) {
   });
 }
 
-test("terminalLines() shows where an error came from", () => {
+test("terminalLines() shows an error's stack trace", () => {
   const lines: string[] = [];
   const log = pino({}, { write: (line) => void lines.push(terminalLines(line)) });
   log.error({ err: new Error("Broken") }, "A call failed");

@@ -1,11 +1,11 @@
 /**
- * Log messages as a person reads them at a terminal; everything else gets pino's JSON.
+ * Formats log messages for a terminal. Any other destination gets pino's JSON.
  *
  *   2026-01-31T12:00:00.000Z  WARN  Points over UDP were dropped  reason=…
  */
 import { isError } from "../base/any-realm.ts";
 
-/** Fields of every message that are not shown at a terminal. */
+/** pino's standard fields, which are not printed as name=value pairs. */
 const ownFields: ReadonlySet<string> = new Set(["level", "time", "pid", "hostname", "msg", "err"]);
 
 const levelNames: Readonly<Record<number, string>> = {
@@ -17,7 +17,7 @@ const levelNames: Readonly<Record<number, string>> = {
   60: "FATAL",
 };
 
-/** A line of pino's as lines for a person; what is no such line stays as it is. */
+/** Converts a line of pino's JSON to readable text. Any other line is returned unchanged. */
 export function terminalLines(line: string): string {
   const message = parsed(line);
   if (message === undefined) return line;
@@ -50,7 +50,9 @@ function textOf(value: unknown): string {
   return typeof value === "string" && !/[\s"=]/.test(value) ? value : JSON.stringify(value);
 }
 
-/** pino's form of an error has its stack, with those of its causes. */
+/**
+ * Returns the stack of an error that pino has serialized, which includes the stacks of its causes.
+ */
 function stackOf(error: unknown): string {
   const isObject = typeof error === "object" && error !== null;
   if (isObject && "stack" in error && typeof error.stack === "string") return error.stack;

@@ -8,7 +8,7 @@ import { consoleAddress, webSettings } from "./web-settings.ts";
 const valuesOf = (flags: Record<string, string>) => readSettings({ flags, environment: {} }).values;
 const configOf = (flags: Record<string, string>) => serverConfig(valuesOf(flags));
 
-test("a server that was opened to the network has any name, unless its names are given", () => {
+test("a public server accepts any host name, unless --http-hosts is set", () => {
   const open = { "http-addr": "10.0.0.7:80", insecure: "true" };
   const namesOf = (flags: Record<string, string>): readonly string[] => {
     const { isOwnHost } = webSettings(() => configOf(flags));
@@ -31,7 +31,7 @@ test("the console is at an address that a browser can open", () => {
   assert.equal(consoleAddress(configOf({ console: "off" }), "127.0.0.1:81"), undefined);
 });
 
-test("a prefix is a plain path that none of the server's begins with", () => {
+test("a prefix must be a plain path that does not start with a built-in path", () => {
   for (const prefix of ["ops", "/a//b", "/a/../b", "/a?b", "/db", "/api/x"]) {
     assert.throws(() => valuesOf({ "http-prefix": prefix }), /http-prefix/, prefix);
   }

@@ -1,4 +1,7 @@
-/** What the HTTP listener needs of the settings for browsers. */
+/**
+ * Derives the HTTP listener's browser-related settings: console, path prefix and allowed host
+ * names.
+ */
 import type { WebSettings } from "../protocols/http/console/web-settings.ts";
 import { allowing } from "./config/allowed-hosts.ts";
 import { formatListenAddress, isLoopback, parseListenAddress } from "./config/listen-address.ts";
@@ -16,12 +19,14 @@ export function webSettings(configNow: () => ServerConfig, folder?: string): Web
 function isOwnHost(url: URL, { http, httpHosts }: ServerConfig): boolean {
   const host = url.hostname.replace(/^\[(.*)\]$/, "$1");
   if (isLoopback(host) || host === http?.host.toLowerCase()) return true;
-  // Nobody knows the names of a server that other machines reach, unless they are given.
+  // Without --http-hosts, the names of a public server are unknown, so it accepts any name.
   if (httpHosts.length === 0) return http !== undefined && !isLoopback(http.host);
   return allowing(httpHosts, url) !== undefined;
 }
 
-/** Where a browser on this machine finds the console; undefined: it is off. */
+/**
+ * Returns the console's URL for a browser on this machine, or undefined if the console is disabled.
+ */
 export function consoleAddress(config: ServerConfig, listening: string | null): string | undefined {
   const address = parseListenAddress(listening ?? "off");
   if (config.console === "off" || typeof address !== "object") return undefined;

@@ -1,4 +1,4 @@
-/** The process of one shard as the supervisor sees it. */
+/** The supervisor's handle on the process of one shard. */
 import { fork } from "node:child_process";
 import type { ChildProcess, StdioOptions } from "node:child_process";
 import type { Socket } from "node:net";
@@ -11,16 +11,16 @@ type Kind = ShardMessage["kind"];
 type MessageOf<Wanted extends Kind> = Extract<ShardMessage, { readonly kind: Wanted }>;
 
 export class Child {
-  /** Resolves when it has ended, with the reason. */
+  /** Resolves with the reason when the process has exited. */
   readonly ended: Promise<CronosError>;
-  /** Pings since it has said anything. */
+  /** The number of pings sent since the process's last message. */
   unanswered = 0;
   readonly #process: ChildProcess;
-  /** The last of each kind. */
+  /** The latest received message of each kind. */
   readonly #heard = new Map<Kind, ShardMessage>();
   #hasEnded = false;
 
-  /** Starts this program again, with the same arguments. */
+  /** Forks this program with the same arguments, as the process of a shard. */
   constructor(start: Start, onMessage: (message: ShardMessage, socket?: Socket) => void) {
     const [, program = "", ...args] = process.argv;
     const env = { ...process.env, [shardVariable]: String(start.place.shard) };
@@ -56,7 +56,7 @@ export class Child {
     return !this.#hasEnded && this.#heard.has("ready");
   }
 
-  /** It was told to close, and has. */
+  /** Whether the process has closed its shard and exited cleanly. */
   get hasClosed(): boolean {
     return this.#process.exitCode === 0;
   }
@@ -65,7 +65,7 @@ export class Child {
     return this.#heard.get(kind) as MessageOf<Wanted> | undefined;
   }
 
-  /** Rejects with the reason if it ends before. */
+  /** Resolves with the latest or next matching message. Rejects if the process exits first. */
   says<Wanted extends Kind>(
     kind: Wanted,
     isMeant = (_message: MessageOf<Wanted>): boolean => true,
@@ -81,7 +81,9 @@ export class Child {
     });
   }
 
-  /** A socket stays open here, too: see ClientPorts. */
+  /**
+   * Sends a command to the process. A socket that is passed also stays open here (see ClientPorts).
+   */
   order(order: Order, socket?: Socket): void {
     this.#process.send(order, socket, { keepOpen: true }, () => {});
   }

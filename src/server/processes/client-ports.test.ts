@@ -11,7 +11,7 @@ function taker() {
   return { sockets, order: (_: unknown, socket?: Socket) => void sockets.push(socket as Socket) };
 }
 
-test("a client that a process refuses, ignores or takes to its end goes to another", async (t) => {
+test("a connection goes to another process if the first refuses it, ignores it or exits", async (t) => {
   const frozen = taker();
   const awake = taker();
   let takers = [frozen, awake];

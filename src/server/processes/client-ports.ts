@@ -1,8 +1,9 @@
 /**
- * The supervisor's ports. They stay open while processes end and start, and their clients wait.
+ * Accepts connections in the supervisor and distributes them round-robin to the shard processes.
+ * The ports stay open while processes restart, and new clients wait meanwhile.
  *
- * A socket stays here, unread, until a process says that it has taken it. So one that a process
- * refuses, or that is on its way when the process ends, goes to another.
+ * The supervisor keeps each socket, unread, until a process confirms that it has taken it. A socket
+ * that a process refuses, or that is in flight when the process exits, goes to another process.
  */
 import { once } from "node:events";
 import { createServer } from "node:net";
@@ -16,7 +17,7 @@ import { sharedPortNames } from "./messages.ts";
 import type { ShardPlace, SharedPortName, Suspended } from "./messages.ts";
 import { stopReading } from "./stop-reading.ts";
 
-/** Clients that wait while no process is ready. */
+/** The maximum number of connections that wait while no process is ready. */
 const WAITING_MAX = 511;
 
 type Taker = Pick<Child, "order">;
@@ -27,13 +28,16 @@ export class ClientPorts {
   readonly #takers: (port: SharedPortName) => readonly Taker[];
   readonly #listeners: Server[] = [];
   readonly #waiting: Client[] = [];
-  /** Those whose turn a process has. It is offered the first one. */
+  /** The queue of connections assigned to each process. Only the first has been offered to it. */
   readonly #assigned = new Map<Taker, Client[]>();
-  /** Each port has its own, so that the connections of one program are spread evenly. */
+  /**
+   * The round-robin counters. Each port has its own, so one program's connections are spread
+   * evenly.
+   */
   readonly #turns = { grpc: 0, http: 0, resp: 0, mongo: 0 };
   #isClosed = false;
 
-  /** `takers`: the processes that serve clients now. */
+  /** `takers` returns the processes that currently accept clients on a port. */
   constructor(takers: (port: SharedPortName) => readonly Taker[]) {
     this.#takers = takers;
   }
@@ -56,7 +60,7 @@ export class ClientPorts {
     }
   }
 
-  /** To be called whenever the takers may have changed. */
+  /** Assigns waiting connections. Call this whenever the available processes may have changed. */
   handOut(): void {
     const known = new Map<SharedPortName, readonly Taker[]>();
     const takersOf = (port: SharedPortName) => getOrCreate(known, port, () => this.#takers(port));
@@ -79,7 +83,7 @@ export class ClientPorts {
     while (this.#waiting.length > WAITING_MAX) this.#waiting.shift()?.[1].destroy();
   }
 
-  /** The answer of a process to an offer. */
+  /** Handles a process's reply to an offered connection. */
   offered(taker: Taker, isTaken: boolean): void {
     const clients = this.#assigned.get(taker) ?? [];
     const client = clients.shift();
@@ -88,7 +92,7 @@ export class ClientPorts {
     else if (client !== undefined) this.#take(client);
   }
 
-  /** From a process that hands its shard over. */
+  /** Reassigns a client that a process has suspended while it hands over its shard. */
   takeBack(client: Suspended, socket: Socket | undefined): void {
     if (socket === undefined) return;
     stopReading(socket.on("error", () => {}));

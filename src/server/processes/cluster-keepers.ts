@@ -1,4 +1,7 @@
-/** The background work of the meta shard's leader in a cluster. It ends with the shards. */
+/**
+ * Starts the reconcilers for streams, leaders and replicas on the meta shard's leader. They stop
+ * when the links to the shards close.
+ */
 import { must } from "../../base/assert.ts";
 import { keepStreams } from "../../cluster/stream-keeper.ts";
 import type { OpenNode } from "../../engine/open/open-node.ts";

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { SimulatedShards } from "../../../test/support/simulated-shards.ts";
 import { FrontReports } from "./front-reports.ts";
 
-test("the meta shard counts what others serve: soon, and at once when it asks", async (t) => {
+test("the meta shard counts the requests of other processes, periodically and on demand", async (t) => {
   const all = await SimulatedShards.start(t, { count: 2 });
   const [meta, other] = [0, 1].map((shard) => new FrontReports(all.shards(shard).links, all.time));
   assert.ok(meta && other);

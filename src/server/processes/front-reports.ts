@@ -1,4 +1,6 @@
-/** What other processes have served of gRPC and HTTP, for the metrics of the meta shard. */
+/**
+ * Reports the gRPC and HTTP requests that gateways have served to the meta shard, for its metrics.
+ */
 import type { Links, Service } from "../../cluster/links.ts";
 import { META } from "../../cluster/slot-map.ts";
 import type { Clock, Timer } from "../../ports/clock.ts";
@@ -11,22 +13,22 @@ import type { ServerMetrics } from "../metrics/server-metrics.ts";
 const REPORT_MS = 100;
 const ANSWER_MS_MAX = 1_000;
 
-/** By the name of the listener: those that do not go on to the meta shard. */
+/** The number of connections per listener, excluding connections proxied to the meta shard. */
 export type ConnectionCounts = Readonly<Record<string, number>>;
 
-/** The durations of the calls and requests that are alike otherwise. */
+/** Request durations, grouped by the requests' other attributes. */
 type Durations<Seen> = Map<string, { readonly seen: Seen; readonly durationsMs: number[] }>;
 
 interface Report {
   readonly calls: Durations<CallObservation>;
   readonly requests: Durations<HttpObservation>;
-  /** The senders of points. */
+  /** The sender of each time-series write. */
   readonly writers: string[];
 }
 
 interface Calls {
   served(report: Report): void;
-  /** Sends the report first. */
+  /** Sends the pending report, and then returns the connection counts. */
   connections(): ConnectionCounts;
 }
 
@@ -56,12 +58,15 @@ export class FrontReports {
     });
   }
 
-  /** This and the next are for the meta shard. */
+  /** Sets where the meta shard records the reports that it receives. */
   sendTo(receivers: Receivers): void {
     this.#receivers = receivers;
   }
 
-  /** Resolves when what the others have served until now is counted. */
+  /**
+   * Makes all other processes send their reports to the meta shard, and returns their connection
+   * counts.
+   */
   async collect(): Promise<ConnectionCounts[]> {
     const asked = this.#links.others.map((other) => {
       const counts = this.#service.call(other, "connections").catch(() => undefined);

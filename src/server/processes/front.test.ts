@@ -1,4 +1,6 @@
-/** Each connection goes to the next process, so one of two in a row is served by a front. */
+/**
+ * Connections are assigned round-robin, so one of two consecutive connections reaches a gateway.
+ */
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { Agent, request } from "node:http";
@@ -9,7 +11,7 @@ import type { ServerProcess } from "../../../test/support/server-process.ts";
 import { shardedServers } from "../../../test/support/sharded-server.ts";
 import { must } from "../../base/assert.ts";
 
-/** One connection. */
+/** All requests use one connection. */
 function httpClient(t: TestContext, server: ServerProcess) {
   const agent = new Agent({ keepAlive: true, maxSockets: 1 });
   t.after(() => agent.destroy());
@@ -73,7 +75,7 @@ test("all processes serve HTTP alike, with one set of users, keys and metrics", 
   await ready;
   assert.match(await front("/health/ready"), /^200 /);
 
-  // Its body never ends.
+  // This request's body never ends.
   const stalled = connect(Number(new URL(server.url("")).port)).on("error", () => {});
   t.after(() => stalled.destroy());
   const head = "content-type: application/json\r\ncontent-length: 99\r\nexpect: 100-continue";

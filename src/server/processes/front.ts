@@ -1,7 +1,7 @@
 /**
- * The *front* of a process other than that of the meta shard: its listeners for gRPC and HTTP. They
- * take events, acknowledgements and points, and pass other requests on to the meta shard. For
- * MongoDB's port, see protocols/mongo/relay.ts.
+ * Starts the gateway of a shard other than the meta shard, which is the process's gRPC, HTTP and
+ * MongoDB listeners. They handle events, acknowledgements and points locally, and forward other
+ * requests to the meta shard. MongoDB's commands are relayed by protocols/mongo/relay.ts.
  */
 import { must } from "../../base/assert.ts";
 import { CronosError } from "../../base/errors.ts";
@@ -28,7 +28,7 @@ interface FrontListener {
   close(): Promise<void>;
 }
 
-/** Resolves with what closes them. */
+/** Starts the listeners, and resolves with a function that closes them. */
 export async function startFront(parts: FrontParts): Promise<() => Promise<unknown>> {
   const { config, reports } = parts;
   const grpc = config.grpc && (await startGrpc(config.grpc, parts));

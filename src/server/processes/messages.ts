@@ -1,4 +1,4 @@
-/** What the supervisor and the processes of the shards tell each other. */
+/** The IPC messages between the supervisor and the shard processes. */
 import type { Socket } from "node:net";
 import type { SuspendedClient } from "../../cluster/node-stream.ts";
 import type { ListenAddress } from "../config/listen-address.ts";
@@ -7,10 +7,10 @@ import type { ReadyLine } from "../server.ts";
 import type { SettingValues } from "../config/declaration.ts";
 import type { CheckedTls } from "../config/read-tls.ts";
 
-/** The variable that makes `cronosdb serve` the process of a shard. */
+/** The environment variable that makes `cronosdb serve` run as a shard process. */
 export const shardVariable = "CRONOSDB_SHARD";
 
-/** The supervisor has these ports, and hands their connections to all processes. */
+/** The ports that the supervisor binds, and whose connections it distributes to all processes. */
 export const sharedPortNames = ["grpc", "http", "resp", "mongo"] as const;
 export type SharedPortName = (typeof sharedPortNames)[number];
 
@@ -18,22 +18,28 @@ export function isShared(name: string): name is SharedPortName {
   return sharedPortNames.some((each) => each === name);
 }
 
-/** Fail points are in one process. */
+/** Returns whether all processes serve the MongoDB port. Fail points require a single process. */
 export function sharesMongo(config: ServerConfig): boolean {
   return !config.hasMongoFailPoints;
 }
 
 export interface ShardPlace {
   readonly shard: number;
-  /** Where the sockets of the links are. */
+  /** The directory of the local sockets that link the processes. */
   readonly linksDir: string;
-  /** Where the supervisor accepts clients. */
+  /** The addresses on which the supervisor accepts clients. */
   readonly ports: Partial<Record<SharedPortName, ListenAddress>>;
-  /** What the process before it has listened at: port 0 must not become another one. */
+  /**
+   * The addresses of the shard's previous process, so that a restart keeps automatically chosen
+   * ports.
+   */
   readonly before?: Ready | undefined;
 }
 
-/** The first that a process gets. Files may have changed since, and count only with a reload. */
+/**
+ * The first message to a shard process. It carries the settings and the certificate, because
+ * changes to their files must take effect only on a reload.
+ */
 export interface Start {
   readonly place: ShardPlace;
   readonly values: SettingValues;
@@ -46,21 +52,24 @@ export interface Ready {
   readonly shardPort?: number | undefined;
 }
 
-/** From the meta shard, at its start and with each change. */
+/** The shard processes that are needed. The meta shard sends this at startup and on each change. */
 export interface Planned {
   readonly kind: "planned";
-  /** The number of shards, and those that must run on this machine. */
+  /** The number of shards. `held` lists the shards that must run on this machine. */
   readonly count: number;
   readonly held: readonly number[];
-  /** Shards that have data, and so must have directories; and those that are to get clients. */
+  /**
+   * The number of shards that have data and need a directory. The first `wanted` shards get
+   * clients.
+   */
   readonly stored: number;
   readonly wanted: number;
-  /** Nothing moves: further processes can be ended, and their directories removed. */
+  /** Whether all data has finished moving, so that drained shards can be stopped and removed. */
   readonly isReached: boolean;
   readonly isEmpty: boolean;
 }
 
-/** Comes with a socket, to the supervisor and from there to another process. */
+/** A client's session, which is sent with its socket through the supervisor to another process. */
 export interface Suspended extends SuspendedClient {
   readonly kind: "suspended";
   readonly port: SharedPortName;
@@ -71,25 +80,34 @@ export type ShardMessage =
   | Planned
   | Ready
   | { readonly kind: "failed"; readonly code: string; readonly message: string }
-  /** Whether its shard is open for clients: in a cluster, while it leads. */
+  /** Reports whether the shard accepts clients. In a cluster, only its leader does. */
   | { readonly kind: "serving"; readonly isOn: boolean }
-  /** From the meta shard of a node: whether some node runs an earlier release. */
+  /** Reports whether any node runs an earlier release. Only the meta shard sends this. */
   | { readonly kind: "upgrading"; readonly isOn: boolean }
-  /** Answers the order with a socket, before anything is read from that. */
+  /** Accepts or refuses an offered socket, before anything is read from it. */
   | { readonly kind: "offered"; readonly isTaken: boolean }
   | { readonly kind: "reloaded"; readonly values: SettingValues }
   | { readonly kind: "pong" }
-  /** On a node: other nodes have replaced its replica, which is to be removed. */
+  /** Reports that other nodes have replaced this replica, so that it can be removed. */
   | { readonly kind: "surplus" }
-  /** On a node: it leads no longer. `hasHandedOver`: it did, and another node does now. */
+  /**
+   * Replies to "retire". `hasHandedOver` is true if it was the leader and another node has taken
+   * over.
+   */
   | { readonly kind: "retired"; readonly hasHandedOver: boolean }
-  /** Its clients are answered; it still serves those of the others. */
+  /**
+   * Reports that the process has finished with its own clients. It still serves the other
+   * processes.
+   */
   | { readonly kind: "drained" };
 
 /**
- * The name of a port comes with a socket. "reload" lets the meta shard read the settings; the
- * others get what it has read. "followed" answers each "planned", when no directory will be removed
- * because of it. "retire" comes before "drain" on a node of a cluster.
+ * A command from the supervisor to a shard process.
+ *
+ * - A port name offers the socket that is sent with it.
+ * - "reload" makes the meta shard reread the settings. The other shards then receive the values.
+ * - "followed" acknowledges a "planned" message, once any directory removal for it has finished.
+ * - "retire" gives up leadership on a cluster node, and precedes "drain".
  */
 export type Order =
   | SharedPortName
@@ -97,7 +115,7 @@ export type Order =
   | ("ping" | "reload" | "followed" | "retire" | "drain" | "close")
   | SettingValues;
 
-/** Resolves when it is on its way, or the supervisor is gone. */
+/** Sends a message to the supervisor. Resolves once it is sent, or if the supervisor has exited. */
 export function tell(message: ShardMessage, socket?: Socket): Promise<void> {
   return new Promise((resolve) => {
     process.send?.(message, socket, { keepOpen: true }, () => resolve());

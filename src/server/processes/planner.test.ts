@@ -48,13 +48,13 @@ test("Planner gives a drained shard no slots before the supervisor has removed i
   assert.deepEqual(take()[0], [3, false]);
 });
 
-test("Planner goes by the settings of a node only while the cluster has no plan", async (t) => {
+test("Planner uses a node's settings only while the cluster has no plan", async (t) => {
   const { all, lead } = await planned(t);
   for (const processes of ["last", 2, 3] as const) await lead({ processes, isNode: true });
   assert.deepEqual(all.shards(0).routes.map.owners, [0, 1]);
 });
 
-test("Planner lets the drained shards of a cluster go once the database is alone", async (t) => {
+test("Planner removes a cluster's drained shards once the database is standalone", async (t) => {
   const { lead, take } = await planned(t);
   await lead({ processes: 3, isNode: true });
   await lead({ processes: 1, isNode: false });

@@ -1,4 +1,7 @@
-/** In the process of the meta shard: tells the supervisor which processes the plan needs. */
+/**
+ * Runs in the meta shard's process. It applies --processes and --replicas to the sharding plan, and
+ * notifies the supervisor of the processes that the plan needs.
+ */
 import { availableParallelism } from "node:os";
 import { CronosError, toCronosError } from "../../base/errors.ts";
 import { shardsHeldBy } from "../../cluster/assignment.ts";
@@ -23,13 +26,15 @@ import type { Processes } from "../config/shard-settings.ts";
 import type { ServerLog } from "../server.ts";
 import type { Planned } from "./messages.ts";
 
-/** How often a node that follows looks at the plan. */
+/** How often a follower polls the plan. */
 const LOOK_MS = 250;
 
 export interface PlannerParts {
   readonly clock: Clock;
   readonly log: ServerLog;
-  /** What the settings say. A process that is started again has "last". */
+  /**
+   * The --processes setting. After a restart by the supervisor it is "last", except in a cluster.
+   */
   readonly processes: Processes;
   readonly isNode: boolean;
   readonly nodeId: string;
@@ -38,11 +43,11 @@ export interface PlannerParts {
 }
 
 export class Planner {
-  /** This start brings a restored or standalone database into a cluster. */
+  /** Whether this start brings a restored or standalone database into a cluster. */
   isEntering = false;
   readonly #parts: PlannerParts;
   #told = "";
-  /** What waits until the supervisor has followed all that it was told. */
+  /** The plan changes that wait until the supervisor has acknowledged all reported plans. */
   readonly #waiting: (() => void)[] = [];
   #unfollowed = 0;
 
@@ -50,7 +55,10 @@ export class Planner {
     this.#parts = parts;
   }
 
-  /** This process leads the meta shard from now on. */
+  /**
+   * Applies the settings and starts reporting the plan, when this process becomes the meta shard's
+   * leader.
+   */
   async lead(engine: Engine, { balancer }: Shards): Promise<void> {
     const { log } = this.#parts;
     const changes = [this.#wanted(engine), this.#wantedReplicas(engine)];
@@ -73,7 +81,10 @@ export class Planner {
     balancer.resume();
   }
 
-  /** The same while it follows; the result ends that. Its rows may have an outdated plan. */
+  /**
+   * Reports the plan on a follower, until the returned function is called. The leader's `announced`
+   * assignment takes precedence, because the local copy of the plan may be outdated.
+   */
   follow(engine: Engine, announced: () => Assignment | undefined): () => void {
     const { clock } = this.#parts;
     const look = (): void => {
@@ -90,7 +101,10 @@ export class Planner {
     if (--this.#unfollowed === 0) for (const goOn of this.#waiting.splice(0)) goOn();
   }
 
-  /** A shard whose directory is being removed must not be given slots again. */
+  /**
+   * Changes the plan once the supervisor has caught up, so that a shard being removed gets no
+   * slots.
+   */
   async change({ balancer }: Shards, change: (plan: Plan) => Plan): Promise<void> {
     if (this.#unfollowed > 0) await new Promise<void>((resolve) => this.#waiting.push(resolve));
     return balancer.change((plan) => {
@@ -99,7 +113,10 @@ export class Planner {
     });
   }
 
-  /** The nodes of a cluster may say different things, so there only the first one counts. */
+  /**
+   * Returns the plan change that --processes requires, if any. The nodes of a cluster may have
+   * different settings, so only the node that creates the plan applies its setting.
+   */
   #wanted({ shardParts: { shard } }: Engine): ((plan: Plan) => Plan) | undefined {
     const { processes, isNode, log } = this.#parts;
     const count = processes === "auto" ? Math.min(availableParallelism(), SHARDS_MAX) : processes;
@@ -130,7 +147,10 @@ export class Planner {
     return undefined;
   }
 
-  /** By the tip: a change that is not durable yet may need a shard again. */
+  /**
+   * Reports the plan if it has changed. This reads the tip (the newest state), because a change
+   * that is not durable yet may need a shard again.
+   */
   #tell(engine: Engine, isReached: boolean, announced?: Assignment): void {
     const {
       shardParts: {

@@ -1,6 +1,7 @@
 /**
- * `cronosdb serve` as the process of one shard. It takes its settings and its orders from the
- * supervisor alone: a signal for all processes would stop them in any order.
+ * Runs `cronosdb serve` as the process of one shard. It takes settings and commands only from the
+ * supervisor, and ignores signals, because a signal to all processes would stop them in arbitrary
+ * order.
  */
 import { once } from "node:events";
 import { META } from "../../cluster/slot-map.ts";
@@ -21,7 +22,7 @@ interface ShardOptions extends Pick<RunOptions, "parts" | "read"> {
   readonly onStarted: () => void;
 }
 
-/** Resolves with the exit status. */
+/** Runs the shard until the supervisor stops it, and resolves with the exit status. */
 export async function runShard({ parts, read, onStarted }: ShardOptions): Promise<number> {
   for (const signal of ["SIGTERM", "SIGINT", "SIGHUP"]) process.on(signal, () => {});
   holdLocksFor(process.ppid);
@@ -32,7 +33,7 @@ export async function runShard({ parts, read, onStarted }: ShardOptions): Promis
   tellConsole(log);
   tellWarnings(log);
   const { clock } = parts;
-  // The others would say what the meta shard says.
+  // Only the meta shard logs reloads and certificate warnings, which other shards would duplicate.
   const quiet = place.shard === META ? log : log.child({}, { level: "silent" });
   const tls = config.tls && new Certificate(config.tls, { clock, log: quiet, checked });
   let given: SettingValues | undefined;

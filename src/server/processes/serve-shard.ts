@@ -1,4 +1,4 @@
-/** Links an open database to the other shards, and gives it its port for Redis Cluster. */
+/** Links an open database to the other shards, and opens its port for Redis Cluster clients. */
 import { RelayLink } from "../../protocols/mongo/relay-link.ts";
 import { Shards } from "../../sharding/shards.ts";
 import type { ShardEngine, ShardsOptions } from "../../sharding/shards.ts";
@@ -13,25 +13,25 @@ import { FrontReports } from "./front-reports.ts";
 
 export interface ShardServing {
   readonly links: ShardsOptions;
-  /** Of all its listeners for RESP. */
+  /** The options that all RESP listeners of this shard share. */
   readonly resp: Omit<RespListenOptions, "table" | "host" | "port">;
-  /** Absent: it has no port of its own. */
+  /** The address of the shard's Redis Cluster port, or undefined if it has none. */
   readonly address: ListenAddress | undefined;
-  /** In a cluster: where clients on other machines reach that. */
+  /** The host that a cluster node advertises for the shard's port. */
   readonly host?: string | undefined;
 }
 
 export interface ServedShard {
   readonly shards: Shards;
   readonly routing: Routing;
-  /** On a node of a cluster. */
+  /** The service for stale reads. It is set only on a cluster node. */
   readonly oldReads?: OldReads | undefined;
   readonly reports: FrontReports;
   readonly relayLink: RelayLink;
   readonly port: number | undefined;
-  /** Why not all shards take writes, if so. */
+  /** Returns the reason if any shard cannot accept writes. */
   notReady(): string | undefined;
-  /** Answers the clients of its port, and ends them. */
+  /** Finishes the requests on the shard's port, and disconnects its clients. */
   drain(): Promise<void>;
 }
 

@@ -1,4 +1,6 @@
-/** On a node of a cluster: lets its other processes read the shard of this one, in each role. */
+/**
+ * Lets the other processes of a cluster node read this process's replica, as leader or follower.
+ */
 import { NodeCopies } from "../../sharding/copies/node-copies.ts";
 import type { Engine } from "../../engine/engine.ts";
 import { RealNetwork } from "../../ports/real-network.ts";
@@ -13,9 +15,9 @@ import type { ShardPlace } from "./messages.ts";
 
 export interface ServedCopy {
   readonly oldReads: OldReads;
-  /** See NodeCopies.show(). */
+  /** Prepares the node's replicas for a stale read. See NodeCopies.show(). */
   show(): Promise<boolean>;
-  /** Before its database is closed. */
+  /** Stops serving the replica. Call this before closing its database. */
   close(): void;
 }
 
@@ -35,7 +37,8 @@ export function copyServer(
     const resp = commandParts({ engine, clock, log, clients, config, configNow: () => config });
     const refresh = (): void => engine.refresh("keys");
     const oldReads = new CopyReads(copies, { ...resp, table: commandTable }, refresh);
-    // Who stops listening removes the socket, so that must be over before the next one begins.
+    // Closing a listener removes the socket file, so that must finish before the next listener
+    // starts.
     last?.close();
     last = copies;
     started = started.then(() => copies.start()).catch(onFault);

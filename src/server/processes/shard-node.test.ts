@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { setImmediate as turn } from "node:timers/promises";
 import { leadShard } from "./shard-node.ts";
 
-test("leadShard() ends what serves before the engine, also if that comes late", async () => {
+test("leadShard() stops serving before it closes the engine, even if serving starts late", async () => {
   const done: string[] = [];
   const engine = { close: async () => void done.push("engine") };
   const stop = async (): Promise<void> => void done.push("stop");

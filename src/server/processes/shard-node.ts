@@ -1,4 +1,4 @@
-/** On a node of a cluster: the process of a shard other than the meta shard. */
+/** Runs a shard other than the meta shard on a cluster node, as its leader or as a follower. */
 import { toCronosError } from "../../base/errors.ts";
 import type { Role } from "../../cluster/cluster-view.ts";
 import type { Leader } from "../../cluster/node-options.ts";
@@ -19,7 +19,10 @@ export interface ShardNodeOptions extends Pick<ServerParts, "clock" | "log" | "l
   readonly shard: number;
   readonly config: ServerConfig;
   readonly cluster: ClusterConfig;
-  /** Resolves with what ends that, and not before the meta shard has a leader. */
+  /**
+   * Starts serving clients once the meta shard has a leader. Resolves with a function that stops
+   * it.
+   */
   readonly serve: (engine: Engine, node: OpenNode) => Promise<() => Promise<void>>;
   readonly serveCopy: ServeCopy;
 }
@@ -63,14 +66,16 @@ export async function openShardNode(options: ShardNodeOptions): Promise<OpenNode
     onRole,
     onError: ({ code, message }) => {
       log.warn({ code }, message);
-      // Its rows are in an unknown state: only another process can go on with them.
+      // The local data is in an unknown state, so crash and let a new process recover it.
       if (isStopped) fail(message, options);
     },
   });
   return (opened = await node);
 }
 
-/** It leads at once, so that it can also stop leading while it still waits for the meta shard. */
+/**
+ * Returns the leader role immediately, so that it can be given up while waiting for the meta shard.
+ */
 export function leadShard(
   engine: Pick<Engine, "close">,
   serving: Promise<() => Promise<void>>,
@@ -91,7 +96,7 @@ export function leadShard(
   };
 }
 
-/** The supervisor starts another process, and another node leads meanwhile. */
+/** Crashes this process. The supervisor restarts it, and another node leads meanwhile. */
 function fail(message: string, { clock }: ShardNodeOptions): void {
   clock.soon(() => {
     throw new Error(message);

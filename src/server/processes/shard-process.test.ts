@@ -28,7 +28,7 @@ test("all protocols and clients of Redis Cluster see the same keys", async (t) =
   await nodeRedis.close();
 
   const db = await connectLibrary(must(server.ready.grpc ?? undefined));
-  // The map of the second one is on shard 1.
+  // The second namespace's ordered map is on shard 1.
   for (const name of ["first", "second"]) await db.namespaces.create(name);
   await db.transact(async (tx) => {
     await tx.zmap("second").set("k", "v");
@@ -64,7 +64,7 @@ test("a reload reaches every process, and only a reload does", async (t) => {
   server.signal("SIGHUP");
   await reloaded;
   const shards = new Set<number>();
-  // The others follow in a moment.
+  // The other processes reload shortly afterwards.
   await until(async () => {
     const ask = await connect(server);
     if ((await ask("AUTH", "second").catch(String)) !== "OK") return false;

@@ -1,7 +1,7 @@
 /**
- * The process of one shard, started by the supervisor. That of the meta shard is a whole server;
- * the others serve RESP and have a front (front.ts). On a node of a cluster they do so while they
- * lead.
+ * The lifecycle of a shard process, which the supervisor starts. The meta shard's process runs a
+ * full Server. The other processes serve RESP and run a gateway (front.ts); in a cluster, they do
+ * so only while they lead their shard.
  */
 import type { Socket } from "node:net";
 import { isDeepStrictEqual } from "node:util";
@@ -54,7 +54,7 @@ interface ShardParts extends ServerParts {
   readonly onStarted: () => void;
 }
 
-/** The values with the addresses of the process before. */
+/** Returns the settings with the listen addresses that the shard's previous process had bound. */
 export function pinned(values: SettingValues, { before, ports }: ShardPlace): SettingValues {
   const addresses = listenerNames.flatMap((name) => {
     const isOwn = name === "mongo" ? ports.mongo === undefined : !isShared(name);
@@ -72,9 +72,11 @@ export class ShardProcess {
   readonly #orders = new Map<Order, Expected>();
   readonly #ports: SharedPorts;
   readonly #serveCopy: ServeCopy;
-  /** Port 0 must not become another one. */
+  /** The bound Redis Cluster port, kept so that an automatically chosen port does not change. */
   #shardPort: number | undefined;
-  /** On a node of a cluster. Resolves with whether another node has taken the shard over. */
+  /**
+   * Gives up leadership on a cluster node, and resolves with whether another node has taken over.
+   */
   #retire: (() => Promise<boolean>) | undefined;
 
   constructor(place: ShardPlace, config: ServerConfig, parts: ShardParts) {
@@ -85,13 +87,13 @@ export class ShardProcess {
     this.#serveCopy = copyServer(place, config, parts);
     this.#shardPort = place.before?.shardPort;
     const isNode = config.cluster !== undefined;
-    // The plan may have been changed since the server was started.
+    // A restarted process must not reapply --processes, because the plan may have changed since.
     const processes = place.before === undefined || isNode ? config.processes : "last";
     const ofNode = { isNode, nodeId: config.engine.nodeId, replicas: config.cluster?.replicas };
     this.#planner = new Planner({ ...parts, ...ofNode, processes, tell: (it) => void tell(it) });
   }
 
-  /** Resolves with the exit status. */
+  /** Starts the shard, executes the supervisor's commands, and resolves with the exit status. */
   async run(reload: (values?: SettingValues) => void): Promise<number> {
     process.on("disconnect", () => {
       removeDirectory(this.#place.linksDir);
@@ -156,7 +158,7 @@ export class ShardProcess {
 
   async #startMetaOfNode(cluster: ClusterConfig): Promise<Stop> {
     const { ClusterServer } = await import("../cluster-server.ts");
-    // What is wrong with the directory is reported when it is opened.
+    // Errors are ignored here, because opening the directory reports them.
     const ownLog = await findLogDirectory(new RealDisk(), this.#config.dataDir).catch(() => {});
     this.#planner.isEntering = ownLog !== undefined;
     const server = await ClusterServer.start({
@@ -204,7 +206,7 @@ export class ShardProcess {
     return open(shardDirectory(this.#config.dataDir, this.#place.shard), options);
   }
 
-  /** For the meta shard, whose server has the listeners. */
+  /** Connects the meta shard to the other shards. Its Server starts the listeners afterwards. */
   async #join(engine: Engine, context: ListenContext, node?: OpenNode): Promise<JoinedShards> {
     const { tls, clients } = context;
     const served = await this.#serve(engine, { ...commandParts(context), tls, clients }, node);
@@ -227,7 +229,7 @@ export class ShardProcess {
     return { ...served, control, sharedPort: this.#ports.opener, drain, readOtherRows, others };
   }
 
-  /** For the other shards. */
+  /** Starts the links and listeners of a shard other than the meta shard. */
   async #serveClients(engine: Engine, node?: OpenNode): Promise<Stop> {
     const { clock, log, tls, settings } = this.#parts;
     const config = this.#config;
@@ -259,7 +261,9 @@ export class ShardProcess {
     };
   }
 
-  /** They follow reloads of the allowed hosts until the result is called. */
+  /**
+   * Starts webhooks. They apply reloads of the allowed hosts until the returned function is called.
+   */
   #startWebhooks({ webhooks }: Engine): (() => void) | undefined {
     const { clock, settings } = this.#parts;
     let hosts = (settings?.config ?? this.#config).webhookHosts;
@@ -296,12 +300,15 @@ export class ShardProcess {
     return { host: resp.host, port: this.#shardPort ?? (first && first + this.#place.shard) };
   }
 
-  /** The shard stays open until no process needs it any more, or all wait for its next leader. */
+  /**
+   * Stops serving clients. Resolves when the shard may close: when no other process needs it any
+   * more or, in a cluster, when all processes wait for its next leader.
+   */
   async #drain(served: ServedShard, listeners: Promise<unknown>): Promise<void> {
     void tell({ kind: "serving", isOn: false });
     await Promise.all([listeners, served.drain()]);
     if (this.#config.cluster !== undefined) return served.shards.leave();
-    // It has failed to start.
+    // If no drain was requested, the process is stopping because its start failed.
     if (!this.#orders.has("drain")) return;
     await served.shards.tellEnd();
     await tell({ kind: "drained" });

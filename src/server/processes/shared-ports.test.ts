@@ -7,7 +7,7 @@ import { test } from "node:test";
 import { RealClock } from "../../ports/real-clock.ts";
 import { SharedPorts } from "./shared-ports.ts";
 
-test("a connection is continued in the meta shard's process, once that listens", async (t) => {
+test("a connection is proxied to the meta shard's process once that process listens", async (t) => {
   const place = { linksDir: mkdtempSync(join(tmpdir(), "cronosdb-")), ports: {} };
   t.after(() => rmSync(place.linksDir, { recursive: true }));
   const [meta, other] = [0, 1].map(() => new SharedPorts(place, new RealClock()));

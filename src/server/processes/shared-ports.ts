@@ -1,10 +1,9 @@
 /**
- * The ports of the supervisor, as the process of a shard has them. Connections come from the
- * supervisor. In the process of the meta shard they also come from the other processes, which
- * continue those of their clients there:
+ * A shard process's side of the supervisor's ports. Connections arrive from the supervisor. The
+ * meta shard's process also receives the connections that other processes proxy to it:
  *
- *   other ── local socket: a line of JSON with the port and the client's ends ──▶ meta
- *         ◀── one byte, when a listener has taken it; then the port's own protocol
+ *   other ── local socket: a line of JSON with the port and the client's addresses ──▶ meta
+ *         ◀── one byte, when a listener has accepted it; then the port's own protocol
  */
 import { once } from "node:events";
 import { connect, createServer } from "node:net";
@@ -33,7 +32,10 @@ interface Request {
 }
 
 export class SharedPorts {
-  /** Whether listeners that close now do so in a handover, after which this node stays. */
+  /**
+   * Returns whether closing listeners pass their clients on, as in a handover on a node that stays
+   * up.
+   */
   keepsClients = (): boolean => false;
   readonly #place: Pick<ShardPlace, "linksDir" | "ports">;
   readonly #clock: Clock;
@@ -45,7 +47,7 @@ export class SharedPorts {
     this.#clock = clock;
   }
 
-  /** Undefined: the listener is to have a port of its own. */
+  /** Returns the opener of a shared port, or undefined if the listener must bind its own port. */
   readonly opener = (name: string): OpenPort | undefined => {
     if (!isShared(name) || (name === "mongo" && !this.#place.ports.mongo)) return undefined;
     const open: OpenPort = async (address, acceptor) => {
@@ -59,7 +61,10 @@ export class SharedPorts {
     return Object.assign(open, { keeper: { keeps: () => this.keepsClients(), keep } });
   };
 
-  /** From the supervisor, which has the socket, too, until it hears whether that was taken. */
+  /**
+   * Accepts a socket from the supervisor, which keeps its copy until it receives the "offered"
+   * reply.
+   */
   accept(port: SharedPortName, socket: Socket | undefined, client?: SuspendedClient): void {
     const acceptor = this.#acceptors.get(port);
     void tell({ kind: "offered", isTaken: acceptor !== undefined || socket === undefined });
@@ -69,7 +74,9 @@ export class SharedPorts {
     return acceptor.accept(socket.setNoDelay());
   }
 
-  /** In the process of the meta shard. It keeps no process alive. */
+  /**
+   * Listens for proxied connections in the meta shard's process, without keeping the process alive.
+   */
   async listen(): Promise<{ close(): void }> {
     const server = createServer({ allowHalfOpen: true }, (socket) => void this.#take(socket));
     await removeSocket(this.#path);
@@ -77,12 +84,12 @@ export class SharedPorts {
     return server;
   }
 
-  /** In the others. */
+  /** Returns the route over which another shard's process proxies connections to the meta shard. */
   routeToMeta(port: SharedPortName): MetaRoute {
     return { connect: (ends) => this.#connect(port, ends) };
   }
 
-  /** Whether the meta shard takes a connection of HTTP soon. */
+  /** Returns whether the meta shard accepts an HTTP connection within AWAKE_MS_MAX. */
   async isMetaAwake(): Promise<boolean> {
     const socket = this.#open({ port: "http", ends: {} });
     const taken = await within(this.#clock, AWAKE_MS_MAX, firstBytes(socket, 1));
@@ -90,7 +97,7 @@ export class SharedPorts {
     return taken !== undefined;
   }
 
-  /** How many connections of this process the meta shard has now, too. */
+  /** Returns the number of connections that this process is proxying to the meta shard. */
   continued(port: SharedPortName): number {
     return this.#continued[port];
   }
@@ -109,7 +116,9 @@ export class SharedPorts {
     return void socket.destroy();
   }
 
-  /** The process of the meta shard takes clients in any role. */
+  /**
+   * Proxies a socket that cannot be passed on to the meta shard, which accepts clients in any role.
+   */
   async #proxy(port: SharedPortName, socket: ClientSocket): Promise<void> {
     const meta = await this.#connect(port, socket);
     if (socket.destroyed) meta.destroy();
@@ -126,7 +135,7 @@ export class SharedPorts {
     for (const [name, value] of Object.entries(ends ?? {})) {
       Object.defineProperty(socket, name, { value, writable: true });
     }
-    // Nothing is being written when the listener takes the socket over.
+    // Finish the write first, so that no write is pending when the listener takes over the socket.
     return void socket.write("\n", () => socket.destroyed || acceptor.acceptRelayed(socket));
   }
 
@@ -149,7 +158,7 @@ export class SharedPorts {
   }
 }
 
-/** Undefined: the socket has ended. */
+/** Resolves with the first bytes that arrive, or with undefined if the socket closes first. */
 function firstBytes(socket: Socket, count?: number): Promise<string | undefined> {
   return new Promise((resolve) => {
     const read = (): void => {

@@ -1,4 +1,4 @@
-/** Node reads ahead on a paused socket, and has no public way to stop that. */
+/** Stops Node from reading ahead on a paused socket, for which it has no public API. */
 import { Socket } from "node:net";
 import type { ClientSocket } from "../../protocols/open-port.ts";
 
@@ -8,15 +8,15 @@ interface Handle {
 }
 
 /**
- * Leaves all further bytes in the kernel, so that another process can take the socket. False: this
- * is impossible, as with TLS, whose keys are in this process.
+ * Leaves all further bytes in the kernel, so that another process can take over the socket. Returns
+ * false if that is impossible, as with TLS, whose session keys are in this process.
  */
 export function stopReading(socket: ClientSocket): socket is Socket {
   const handle = Reflect.get(socket, "_handle") as Handle | null | undefined;
   const isPlain = Object.getPrototypeOf(socket) === Socket.prototype;
   if (!isPlain || handle?.readStop === undefined || process.platform === "win32") return false;
   handle.readStop();
-  // Otherwise the stream would start it again.
+  // Pretend to be reading, or the stream would restart the read.
   handle.reading = true;
   return true;
 }

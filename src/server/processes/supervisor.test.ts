@@ -10,7 +10,7 @@ import { open } from "../../engine/open/open.ts";
 const keys = Array.from({ length: 300 }, (_, n) => `key:${n}`);
 const spread = "All keys are on their shards";
 
-test("a database is spread, survives its processes, and becomes one shard again", async (t) => {
+test("a database is sharded, survives process crashes, and becomes one shard again", async (t) => {
   const { folder, dataDir, start, connect } = shardedServers(t);
   const before = await open(dataDir);
   await Promise.all(keys.map((key) => before.keys.set(key, key)));
@@ -74,12 +74,12 @@ test("shards are added and drained while the server runs, and it remembers them"
   assert.equal(await (await connect(await start()))("MGET", ...keys), String(keys));
 });
 
-test("points are on all shards, and survive their processes", async (t) => {
+test("points are stored on all shards, and survive process crashes", async (t) => {
   const server = await shardedServers(t).start(["--processes", "2"]);
   await server.logged(spread, "ever");
   const post = (path: string, body = "") => fetch(server.url(path), { method: "POST", body });
   await post("/query?q=CREATE DATABASE db");
-  // Large enough to be read by either process, from the third on.
+  // From the third write on, the body is large enough to be parsed by either process.
   for (let time = 1; time <= 6; time++) {
     const lines = keys.map((key) => `measurement,key=${key} value=${time} ${time}`);
     assert.equal((await post("/write?db=db", lines.join("\n"))).status, 204);

@@ -1,12 +1,12 @@
 /**
- * `cronosdb serve` with several shards: starts a process for each, and again when one ends. It
- * holds no data. The ports of gRPC, HTTP and RESP are its own; each client is handed to the next
- * process.
+ * Runs `cronosdb serve` with several shards. The supervisor starts one process per shard and
+ * restarts processes that exit. It holds no data, but owns the client ports and hands each
+ * connection to the next process.
  *
- *   start   the meta shard, which knows how many there are; then all others
- *   change  it starts those that the plan needs, and ends those that are drained or surplus
- *   stop    those of a node hand their shards over; the ports close; all drain their clients;
- *           then all close their shards; those of a node are aligned
+ *   start   starts the meta shard, which knows the number of shards, and then the other shards
+ *   change  starts the shards that the plan needs, and stops drained or surplus shards
+ *   stop    hands over leadership (in a cluster), closes the ports, drains all clients, closes
+ *           all shards, and brings the shards to the same point in time (in a cluster)
  */
 import { toCronosError } from "../../base/errors.ts";
 import { LAST_CLIENTS_MS } from "../../cluster/deadlines.ts";
@@ -35,9 +35,12 @@ import { ClientPorts } from "./client-ports.ts";
 import { sharesMongo } from "./messages.ts";
 import { SLOW_PINGS, watchChildren } from "./watch-children.ts";
 
-/** Between starts of a process that fail; doubled each time. */
+/** The delay before restarting a process, which doubles after each failed start. */
 const RESTART_BACKOFF = { firstMs: 100, maxMs: 30_000 };
-/** A replica can hear of its removal before the process of the meta shard reports the new plan. */
+/**
+ * How long to wait for the new plan after a replica's removal. The replica can learn of its removal
+ * before the meta shard's process reports the plan.
+ */
 const PLAN_DELAY_MS = 2_000;
 
 export interface SupervisorParts extends Pick<ServerParts, "clock" | "log" | "probes"> {
@@ -49,16 +52,16 @@ export class Supervisor {
   readonly #config: ServerConfig;
   readonly #parts: SupervisorParts;
   readonly #linksDir = privateDirectory();
-  /** By shard. */
+  /** The shard processes, keyed by shard number. */
   readonly #children = new Map<number, Child>();
   readonly #addresses = new Map<number, Ready>();
   readonly #restarts = new Map<number, Timer>();
   readonly #ports = new ClientPorts((port) => this.#takers(port));
   #plan: Planned | undefined;
-  /** Those in force. */
+  /** The settings that are currently in effect. */
   #values: SettingValues;
   #state: "starting" | "ready" | "handing over" | "stopping" = "starting";
-  /** Plans are followed one after the other. */
+  /** The promise chain that applies plans one at a time. */
   #following = Promise.resolve();
   #isStarted: () => void = () => {};
 
@@ -72,7 +75,7 @@ export class Supervisor {
     });
   }
 
-  /** Rejects with the reason of the first process that fails; none runs then. */
+  /** Starts all shard processes. If one fails, stops them all and rejects with its error. */
   async start(): Promise<ReadyLine> {
     try {
       const found = await this.#findShards();
@@ -83,13 +86,13 @@ export class Supervisor {
       const meta = this.#fork(META);
       const { held, stored, isEmpty } = await meta.says("planned");
       const isNode = this.#config.cluster !== undefined;
-      // A node copies what it does not have.
+      // A cluster node copies missing shards from other nodes instead.
       if (!isNode) await checkShardsThere(new RealDisk(), this.#config.dataDir, stored);
       this.#forkMissing([...held, ...found]);
       const children = [...this.#children.values()];
       const failed = Promise.race(children.map(({ ended }) => ended));
       const ready = Promise.all(children.map((child) => child.says("ready")));
-      // A new database has its slots spread before anybody looks.
+      // A new database distributes its slots before it serves the first client.
       const spread = isEmpty && !isNode && meta.says("planned", ({ isReached }) => isReached);
       const all = Promise.all([ready, spread]).then(() => undefined);
       const failure = await Promise.race([all, failed]);
@@ -109,7 +112,7 @@ export class Supervisor {
     this.#children.get(META)?.order("reload");
   }
 
-  /** Rejects if a process has not closed its shard in order. */
+  /** Stops all shard processes. Rejects if a process did not close its shard cleanly. */
   async stop(): Promise<void> {
     const children = [...this.#children.values()];
     const running = children.filter(({ isReady }) => isReady);
@@ -124,8 +127,9 @@ export class Supervisor {
   }
 
   /**
-   * Clients take this node for the leader of a shard until another node leads it, so the ports stay
-   * open until then. The process of the meta shard passes new clients on.
+   * Hands the leadership of all shards to other nodes. Clients treat this node as a shard's leader
+   * until another node leads it, so the ports stay open meanwhile, and the meta shard's process
+   * forwards new clients.
    */
   async #handOver(children: readonly Child[]): Promise<void> {
     this.#state = "handing over";
@@ -139,7 +143,10 @@ export class Supervisor {
     if (hasHandedOver) await sleep(this.#parts.clock, LAST_CLIENTS_MS);
   }
 
-  /** So that the directory can be detached or backed up without the cluster. */
+  /**
+   * Aligns the shards in time, so that the directory can be detached or backed up without the
+   * cluster.
+   */
   async #align(): Promise<void> {
     try {
       const { alignAtStop } = await import("../detach.ts");
@@ -159,13 +166,17 @@ export class Supervisor {
     await stopInOrder(children);
   }
 
-  /** On a node that leads no shard, the process of the meta shard passes clients on. */
+  /**
+   * Returns the processes that accept clients. If none leads a shard, the meta shard forwards
+   * clients.
+   */
   #takers(port: SharedPortName): Child[] {
     const awake = [...this.#children].filter(([shard, { isReady, unanswered }]) => {
       return isReady && unanswered < SLOW_PINGS && shard < (this.#plan?.wanted ?? 0);
     });
     const serving = awake.filter(([, child]) => child.heard("serving")?.isOn === true);
-    // An earlier release takes no relayed commands.
+    // During an upgrade only the meta shard serves MongoDB, as older nodes accept no relayed
+    // commands.
     const isOfMeta = port === "mongo" && this.#children.get(META)?.heard("upgrading")?.isOn;
     const meta = awake.filter(([shard]) => shard === META);
     const ready = serving.length === 0 || isOfMeta === true ? meta : serving;
@@ -231,7 +242,7 @@ export class Supervisor {
     const meta = this.#children.get(META);
     this.#plan = plan;
     this.#following = this.#following.then(async () => {
-      // One that is not the newest may have too few.
+      // Only the newest plan may remove shards, because an outdated plan may list too few.
       const isFinal = plan.isReached && plan === this.#plan && this.#config.cluster === undefined;
       if (this.#state === "ready") this.#forkMissing(plan.held);
       if (plan.held.length < plan.count) await this.#removeReplicas([]);
@@ -254,7 +265,7 @@ export class Supervisor {
       this.#addresses.delete(shard);
       this.#parts.log.info({ shard }, `Shard ${shard} has moved to other nodes: removing it here`);
       await this.#removeReplicas([shard]);
-      // It may have been assigned to this node again meanwhile.
+      // The shard may have been assigned to this node again meanwhile.
       this.#parts.clock.after(PLAN_DELAY_MS, () => {
         this.#following = this.#following.then(() => this.#forkHeld());
       });
@@ -271,7 +282,7 @@ export class Supervisor {
     });
   }
 
-  /** Ends the shards that have been drained. */
+  /** Stops the drained shards, numbered `count` and above, and removes their directories. */
   async #retire(count: number): Promise<void> {
     const { dataDir } = this.#config;
     const drained = [...this.#children].filter(([shard]) => shard >= count);
@@ -289,7 +300,10 @@ export class Supervisor {
     );
   }
 
-  /** All that have a directory are started: one that the map does not know may have keys. */
+  /**
+   * Returns the shards with a directory. All must start, as even a shard without slots may have
+   * keys.
+   */
   async #findShards(): Promise<number[]> {
     const { dataDir, cluster } = this.#config;
     const disk = new RealDisk();
@@ -302,7 +316,10 @@ export class Supervisor {
   }
 }
 
-/** Those that are not ready have served nobody. */
+/**
+ * Drains and then closes the processes. Processes that are not ready have no clients and are
+ * killed.
+ */
 async function stopInOrder(children: readonly Child[]): Promise<void> {
   for (const child of children) {
     if (child.isReady) child.order("drain");

@@ -25,7 +25,7 @@ function watched() {
   return { time, clock, events };
 }
 
-test("a process that does not answer is reported after 5 s, and ended after 30 s", async () => {
+test("an unresponsive process is logged after 5 s, and killed after 30 s", async () => {
   const { time, events } = watched();
   await time.advance(60_000);
   assert.deepEqual(events, [
@@ -35,7 +35,7 @@ test("a process that does not answer is reported after 5 s, and ended after 30 s
   ]);
 });
 
-test("the time for which the whole machine has stood still does not count", async () => {
+test("a pause of the whole machine does not count", async () => {
   const { time, clock, events } = watched();
   clock.pause();
   await time.advance(60_000);

@@ -1,14 +1,17 @@
-/** Pings the processes of the shards, and ends those that do not answer. */
+/** Pings the shard processes, and kills unresponsive processes. */
 import type { ServerParts } from "../server.ts";
 import type { Child } from "./child.ts";
 
-/** Pings without an answer after which a process gets no clients, is reported, and is ended. */
+/** The numbers of missed pings after which a process gets no clients, is logged, and is killed. */
 export const SLOW_PINGS = 2;
 const REPORTED_PINGS = 5;
 const FATAL_PINGS = 30;
 const PING_MS = 1_000;
 
-/** Pings are counted, not time: the whole machine may have stood still. */
+/**
+ * Starts the ping loop. It counts pings rather than time, as the whole machine may have been
+ * paused.
+ */
 export function watchChildren(
   children: ReadonlyMap<number, Pick<Child, "isReady" | "unanswered" | "ping" | "kill">>,
   parts: Pick<ServerParts, "clock" | "log">,

@@ -1,6 +1,6 @@
 /**
- * OpenTelemetry's SDK as the provider of this process. Spans wait in a queue of bounded length and
- * are sent in the background; what does not fit is dropped, so no request waits for a collector.
+ * Installs OpenTelemetry's SDK as this process's tracer provider. Spans are queued and exported in
+ * the background. When the queue is full they are dropped, so no request waits for a collector.
  */
 import { context, diag, DiagLogLevel, trace } from "@opentelemetry/api";
 import { AsyncLocalStorageContextManager } from "@opentelemetry/context-async-hooks";
@@ -41,7 +41,8 @@ export function startSdk(
   tellFaults(warnings);
   const spanProcessors: SpanProcessor[] = [];
   if (otlp !== undefined) {
-    // After failures the SDK has several exports on their way. So many empty the queue at the end.
+    // After failures, several exports are in flight. Allow enough to flush a full queue at
+    // shutdown.
     const concurrencyLimit = Math.ceil(batches.maxQueueSize / batches.maxExportBatchSize) + 1;
     const exporter = new exporters[otlp]({ concurrencyLimit });
     spanProcessors.push(new BatchSpanProcessor({ ...batches, exporter }));

@@ -6,7 +6,7 @@ import { isTracing } from "../../ports/tracing.ts";
 import { tracingSettings } from "../config/tracing-settings.ts";
 import type { ServerLog } from "../server.ts";
 
-/** How long a server that stops waits for its collector. */
+/** How long a stopping server waits for the trace collector. */
 const FLUSH_MS_MAX = 5000;
 
 export interface Tracing {
@@ -15,14 +15,14 @@ export interface Tracing {
 }
 
 /**
- * Variables that are not supported are logged, and leave tracing off: they are often set for all
- * programs of a machine, and are no reason for a database not to start.
+ * Starts tracing if it is configured. Unsupported variables are logged and leave tracing off: they
+ * are often set for all programs of a machine, and should not prevent a database from starting.
  */
 export async function startTracing(
   nodeId: string,
   { clock, log }: { readonly clock: Clock; readonly log: ServerLog },
 ): Promise<Tracing | undefined> {
-  // An agent that was loaded before the program has its own provider, which gets the spans.
+  // A preloaded OpenTelemetry agent has already installed a provider, which receives the spans.
   if (isTracing()) return undefined;
   const warn = (message: string): void => log.warn({}, message);
   const warnings = new RareWarnings({ clock, warn });
