@@ -12,7 +12,9 @@ const keyRefused =
   "-NOPERM this user has no permissions to access one of the keys used as arguments\r\n";
 const namespaceRefused = "-NOPERM this user has no permissions to access the namespace\r\n";
 
-/** What an administrator prepares, and clients of users with the given rules. */
+/**
+ * Starts a server with an administrator's client and a function that connects as a restricted user.
+ */
 async function users(t: TestContext, prepared: readonly string[] = []) {
   const database = await respDatabase();
   t.after(() => database.close());
@@ -29,7 +31,7 @@ async function users(t: TestContext, prepared: readonly string[] = []) {
   return { admin, userWith };
 }
 
-/** The beginning of the answer to each command, for a client of a user with the rules. */
+/** Runs the commands as a user with the given rules, and returns the start of each reply. */
 type Row = readonly [rules: string, command: string, answer: string];
 
 async function checkRows(t: TestContext, prepared: readonly string[], rows: readonly Row[]) {
@@ -92,7 +94,7 @@ test("checkAccess: selectors find no keys that may not be read", async (t) => {
   ]);
 });
 
-test("checkAccess: what tells of a key needs the right to read it", async (t) => {
+test("checkAccess: commands that reveal anything about a key need read permission", async (t) => {
   await checkRows(
     t,
     ["SET b secret", "SET a0 1"],
@@ -127,7 +129,7 @@ test("checkAccess: what tells of a key needs the right to read it", async (t) =>
   );
 });
 
-test("checkAccess: who may read and write may consume events", async (t) => {
+test("checkAccess: a user who may read and write may consume events", async (t) => {
   const take = "EVENT.TAKE a GROUP g";
   const refused = "-NOPERM this user has no permissions to run the 'event.take' command";
   await checkRows(
@@ -147,7 +149,7 @@ test("checkAccess: who may read and write may consume events", async (t) => {
   );
 });
 
-test("checkAccess: commands about a whole namespace need the right to it", async (t) => {
+test("checkAccess: commands on a whole namespace need permission for that namespace", async (t) => {
   const rules = "+@all ~* resetnamespaces ns:team";
   const about =
     "DBSIZE, FLUSHDB, RANDOMKEY, KEYS *, SCAN 0, WATCH a, MEMORY USAGE a, ZGET a, EXISTS a, " +
@@ -172,7 +174,7 @@ test("checkAccess: commands about a whole namespace need the right to it", async
   await admin.check("DBSIZE", ":0\r\n");
 });
 
-test("checkAccess: what happens to a namespace must be allowed for all below it", async (t) => {
+test("checkAccess: changing a namespace needs permission for all its descendants", async (t) => {
   const paths = ["pub.secret", "mine.a", "own.x.y", "leaf", "gone.z"];
   const tree = [...paths.map((path) => `NAMESPACE CREATE ${path}`), "NAMESPACE REMOVE gone"];
   const refused = namespaceRefused.trimEnd();
@@ -193,7 +195,7 @@ test("checkAccess: what happens to a namespace must be allowed for all below it"
   ]);
 });
 
-test("checkAccess: who may read or write may choose a namespace, and sees its own", async (t) => {
+test("checkAccess: a user who may read or write may select and list its namespaces", async (t) => {
   const tree = ["team1", "team2", "shop.a", "shop.b"].map((path) => `NAMESPACE CREATE ${path}`);
   const refused = namespaceRefused.trimEnd();
   const rows = ["+@read", "+@write", "+@all -@write", "+namespace"].flatMap((commands) => {
@@ -220,7 +222,7 @@ test("checkAccess: who may read or write may choose a namespace, and sees its ow
   ]);
 });
 
-test("checkAccess: BEGIN EXCLUSIVE needs a rule that allows what is dangerous", async (t) => {
+test("checkAccess: BEGIN EXCLUSIVE needs a rule that allows dangerous commands", async (t) => {
   const refused = "-NOPERM this user has no permissions to run the 'begin|exclusive' command";
   const rows = [
     ["+@all", "+OK"],
@@ -237,7 +239,7 @@ test("checkAccess: BEGIN EXCLUSIVE needs a rule that allows what is dangerous", 
   await checkRows(t, [], plain);
 });
 
-test("ZWATCH tells nothing of a key that may not be read any more", async (t) => {
+test("ZWATCH reveals nothing about a key after read permission is revoked", async (t) => {
   const { admin, userWith } = await users(t);
   const bob = await userWith("+@all ~a");
   bob.ask("ZWATCH a");
@@ -250,7 +252,7 @@ test("ZWATCH tells nothing of a key that may not be read any more", async (t) =>
   await bob.expect(keyRefused);
 });
 
-test("checkAccess: a user works in the namespaces it may, and names no others", async (t) => {
+test("checkAccess: a user can use and refer to permitted namespaces only", async (t) => {
   const { userWith } = await users(t, ["NAMESPACE CREATE tenants.bob"]);
   const bob = await userWith("+@all ~* resetnamespaces ns:tenants.bob");
   await bob.check("PING", "+PONG\r\n");
@@ -261,7 +263,7 @@ test("checkAccess: a user works in the namespaces it may, and names no others", 
   await bob.check("NAMESPACE REMOVE tenants", namespaceRefused);
 });
 
-test("checkAccess: keys of ordered maps and topics of events are keys to rules", async (t) => {
+test("checkAccess: key rules also apply to ordered map keys and event topics", async (t) => {
   const { userWith } = await users(t);
   const bob = await userWith("+@all ~a* %R~b*");
   await bob.check("ZSET a 1", "+OK\r\n");
@@ -276,7 +278,9 @@ test("checkAccess: keys of ordered maps and topics of events are keys to rules",
   await bob.check("EVENT.ACK nothing", ":0\r\n");
 });
 
-/** The commands and second words that a user with these rules may run, on keys that are not its. */
+/**
+ * Lists the commands and subcommands that these rules allow on keys outside the user's patterns.
+ */
 function allowedCommands(state: Partial<AccessState>): readonly string[] {
   const access = new Access({ ...newUser, commands: ["+@all"], ...state });
   const account = { name: "bob", access, refused: () => {} };
@@ -294,7 +298,7 @@ function allowedCommands(state: Partial<AccessState>): readonly string[] {
   });
 }
 
-test("denialOf: of all commands, few go over keys that rules do not name", () => {
+test("denialOf: only a few commands reach keys that the rules do not cover", () => {
   const everyKey = [{ pattern: "*", read: true, write: true }];
   const withKeys = allowedCommands({ keys: everyKey, namespaces: ["*"] });
   const withoutKeys = new Set(allowedCommands({ namespaces: ["*"] }));

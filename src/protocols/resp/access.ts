@@ -1,6 +1,6 @@
 /**
- * Whether a client may run a command: engine/auth decides, from the command's description of its
- * arguments. The errors have Redis' texts.
+ * Checks whether a client may run a command. This file describes the keys, channels and namespaces
+ * that the command uses, and engine/auth decides. The error messages are the same as in Redis.
  */
 import { keyFromBytes } from "../../base/key.ts";
 import type { AccessRequest, Denial } from "../../engine/auth/access-request.ts";
@@ -24,7 +24,7 @@ import { categoriesByName } from "../../engine/operations/redis-categories.ts";
 import { ReplyError } from "./reply-error.ts";
 import { withSecondWord } from "./subcommands.ts";
 
-/** Groups whose commands work on no namespace, or on those they name. */
+/** The command groups that do not use the session's namespace. */
 const withoutNamespace: ReadonlySet<CommandGroup> = new Set([
   "connection",
   "server",
@@ -35,7 +35,7 @@ const withoutNamespace: ReadonlySet<CommandGroup> = new Set([
   "namespace",
 ]);
 
-/** Commands of these groups that still work on keys of the session's namespace. */
+/** The exceptions to `withoutNamespace`: these commands do use the session's namespace. */
 const inNamespace: ReadonlySet<string> = new Set([
   "dbsize",
   "flushdb",
@@ -52,7 +52,7 @@ export function checkAccess(client: RespClient, spec: CommandSpec, args: readonl
   if (denial !== undefined) refuse(client, denial);
 }
 
-/** The same for what a command needs according to arguments that only its handler parses. */
+/** Throws NOPERM if a request is denied. Handlers call this for arguments that only they parse. */
 export function checkNeeds(client: RespClient, requests: readonly AccessRequest[]): void {
   const denial = firstDenial(client.account, requests);
   if (denial !== undefined) refuse(client, denial);
@@ -72,7 +72,7 @@ export function refuse(client: RespClient, denial: Denial, context?: "lua"): nev
   throw new ReplyError(`NOPERM ${refusal(denial)}`);
 }
 
-/** What keeps the client's user from running the command; undefined: nothing. */
+/** Returns why the client's user may not run the command, or undefined if it is allowed. */
 export function accessDenial(
   client: RespClient,
   spec: CommandSpec,
@@ -83,7 +83,7 @@ export function accessDenial(
   return denialOf(account, { spec, args, session, events: server.engine.encoded });
 }
 
-/** The text of redis-server 7, with a hint about what is allowed. */
+/** Returns the error message of redis-server 7, followed by a hint about what is allowed. */
 function refusal({ reason, object, hint }: Denial): string {
   const start = "this user has no permissions to";
   const more = hint === undefined ? "" : `: ${Buffer.from(hint, "latin1").toString("utf8")}`;
@@ -94,7 +94,7 @@ function refusal({ reason, object, hint }: Denial): string {
   return `${start} access one of the ${reason}s used as arguments${more}`;
 }
 
-/** A command with its arguments, and where it would run. */
+/** A command to authorize, with its arguments and the session in which it would run. */
 export interface Wish {
   readonly spec: CommandSpec;
   readonly args: readonly Buffer[];
@@ -102,7 +102,7 @@ export interface Wish {
   readonly events: Pick<EncodedEventsApi, "topicOfDelivery">;
 }
 
-/** What keeps a user from running a command; undefined: nothing. */
+/** Returns why the account may not run the command, or undefined if it is allowed. */
 export function denialOf(account: Account, wish: Wish): Denial | undefined {
   const { spec, args, session, events } = wish;
   const topicOfDelivery = (id: string) => events.topicOfDelivery?.(id);
@@ -111,14 +111,16 @@ export function denialOf(account: Account, wish: Wish): Denial | undefined {
   return firstDenial(account, [...needs, ...furtherNeeds(wish)]);
 }
 
-/** Of the forms of a command that affect all users. */
+/** Returns the additional permissions for command variants that affect all users. */
 function furtherNeeds({ spec, args }: Wish): readonly AccessRequest[] {
   if (spec.name === "BEGIN" && args.length > 0) return [exclusiveRequest];
   const changesLibraries = spec.name === "function" && spec.writes?.(args) === true;
   return changesLibraries ? [libraryRequest(withSecondWord(spec, args).name)] : [];
 }
 
-/** Whether rules may name its first argument: as in Redis, and for Redis' commands alone. */
+/**
+ * Whether ACL rules may restrict the command by its first argument. Only Redis commands allow this.
+ */
 export function takesFirstArgument({ name, subcommands }: CommandSpec): boolean {
   return subcommands === undefined && categoriesByName.has(name);
 }
@@ -147,7 +149,7 @@ function requestFor(wish: Wish): AccessRequest {
   };
 }
 
-/** What the options say about the use of the key. */
+/** Finds the options of SET and BITFIELD that decide whether the key is read or written. */
 export function optionsOf(
   name: string,
   args: readonly Buffer[],

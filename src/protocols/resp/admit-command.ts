@@ -1,8 +1,8 @@
 /**
- * Commands and the limits of their user and namespace (engine/limits).
+ * Checks commands against the limits of their user and namespace (engine/limits).
  *
- * A command that sets the state of a connection is never refused: those behind it in a pipeline
- * would run as another user, in another namespace or outside of their transaction.
+ * A command that changes the state of a connection is never rejected. Otherwise the later commands
+ * of a pipeline would run as another user, in another namespace or outside their transaction.
  */
 import { isCronosError } from "../../base/errors.ts";
 import type { Limits } from "../../engine/limits/limits.ts";
@@ -17,14 +17,14 @@ const freeNames: ReadonlySet<string> = new Set([
   "readonly",
   "readwrite",
   "asking",
-  // Monitoring, and what clients ask before they call a connection ready.
+  // Monitoring uses INFO, and clients send it to check that a new connection is ready.
   "info",
-  // Without its answer an event would only come again.
+  // Rejecting an acknowledgement would only cause a redelivery.
   "EVENT.ACK",
   "EVENT.NACK",
   "EVENT.POSTPONE",
   "EVENT.EXTEND",
-  // What ends the use of something.
+  // These commands release resources.
   "unsubscribe",
   "punsubscribe",
   "sunsubscribe",
@@ -33,10 +33,13 @@ const freeNames: ReadonlySet<string> = new Set([
   "BUCKET.CLOSE",
 ]);
 
-/** What the commands of a client's running script are admitted with. */
+/** The admission batch of each client, which the commands of its running script share. */
 const batches = new WeakMap<RespClient, object>();
 
-/** Throws LIMIT_EXCEEDED. What MULTI queues is admitted at EXEC, as one batch. */
+/**
+ * Throws LIMIT_EXCEEDED if the command exceeds a limit. Commands queued by MULTI are admitted at
+ * EXEC, as one batch.
+ */
 export function admitCommand(client: RespClient, limits: Limits, command: SentCommand): void {
   const { queue, session, account, slot } = client;
   const { name } = command.spec;
@@ -49,7 +52,8 @@ export function admitCommand(client: RespClient, limits: Limits, command: SentCo
   for (const each of queue !== undefined && name === "exec" ? queue.commands : [command]) {
     const used = selectedNamespace(each, current);
     if (used !== undefined) {
-      // In MULTI the commands behind it run, whether it fails or its namespace is made before it.
+      // In MULTI, later commands run even if the switch fails, and an earlier command may create
+      // the namespace. So they count against both namespaces.
       if (queue !== undefined && exists(session, used)) current = used;
       namespaces = [current, used];
     } else if (!freeGroups.has(each.spec.group) && !freeNames.has(each.spec.name)) {
@@ -58,7 +62,10 @@ export function admitCommand(client: RespClient, limits: Limits, command: SentCo
   }
 }
 
-/** In one batch with its script, which could otherwise take the last request of a rate. */
+/**
+ * Admits a script's command in the same batch as the script. Otherwise the script itself could use
+ * up the last request that a rate limit allows.
+ */
 export function admitInScript(client: RespClient, command: SentCommand, run: object): void {
   const {
     account,
@@ -74,7 +81,7 @@ export function admitInScript(client: RespClient, command: SentCommand, run: obj
   limits.admit({ account, namespaces, amounts: amountsOf(command), batch });
 }
 
-/** Counts the connection for the user that it has become. Throws LIMIT_EXCEEDED. */
+/** Counts the connection against the user who has just logged in. Throws LIMIT_EXCEEDED. */
 export function admitLogin({ server: { limits }, account, slot }: RespClient): void {
   if (limits?.isOn !== true) return;
   slot.leave();

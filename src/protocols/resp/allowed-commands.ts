@@ -1,11 +1,14 @@
-/** The commands that a user may run for at least some keys, by the rules that decide about each. */
+/**
+ * Lists the commands that a user may run on at least some keys, by running the real permission
+ * check with example arguments.
+ */
 import { exampleNames } from "../../engine/auth/example-names.ts";
 import type { Account } from "../../engine/auth/users.ts";
 import { denialOf } from "./access.ts";
 import type { CommandSpec } from "./command.ts";
 import { withSecondWord } from "./subcommands.ts";
 
-/** In small letters; second words as "acl|setuser". */
+/** Returns the allowed commands in lower case. Subcommands have the form "acl|setuser". */
 export function allowedCommands(
   account: Account,
   namespace: string,
@@ -28,16 +31,19 @@ export function allowedCommands(
   });
 }
 
-/** Each way to begin the arguments. */
+/** Returns the possible leading arguments of a command: one list for each subcommand. */
 function secondWordsOf({ subcommands, arity }: CommandSpec): readonly (readonly Buffer[])[] {
   if (subcommands === undefined) return [[]];
   const words = [...subcommands.map(({ name }) => name), "help"].map((word) => [Buffer.from(word)]);
   return arity === -1 ? [[], ...words] : words;
 }
 
-/** Examples are no arguments in which keys or ranges could be found: the first one is the key. */
+/**
+ * Replaces the command's key and range finders with fixed positions, because they cannot parse
+ * example arguments.
+ */
 function withPlainKeys({ findKeys, findRange, ...spec }: CommandSpec): CommandSpec {
   if (findKeys === undefined && findRange === undefined) return spec;
-  // A key at a fixed place is a destination, which is used in another way than those that follow.
+  // A key at a fixed position is a destination, which needs different permissions than the sources.
   return { ...spec, keys: { first: 1, last: spec.keys && findKeys ? 2 : 1, step: 1 } };
 }

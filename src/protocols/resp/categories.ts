@@ -1,6 +1,6 @@
 /**
- * The access categories of a command (@read, @write, @fast …): those that Redis gives it; those of
- * our own commands follow from their flags and their group.
+ * Determines the ACL categories of a command (@read, @write, @fast …). Redis commands have the same
+ * categories as in Redis. For CronosDB's commands they are derived from the flags and the group.
  */
 import { lookingCategories } from "../../engine/operations/payload-rights.ts";
 import { rulesByCommand } from "../../engine/operations/table.ts";
@@ -8,7 +8,7 @@ import type { CommandGroup, CommandLookup, CommandSpec } from "./command.ts";
 import { categoriesByName, redisCategories } from "../../engine/operations/redis-categories.ts";
 import { asCommand, helpShape } from "./subcommands.ts";
 
-/** The category of a group's commands where it is not the group's name. */
+/** The categories of the command groups whose category differs from the group's name. */
 const groupCategories: Partial<Readonly<Record<CommandGroup, string>>> = {
   generic: "keyspace",
   transactions: "transaction",
@@ -16,10 +16,10 @@ const groupCategories: Partial<Readonly<Record<CommandGroup, string>>> = {
   session: "connection",
 };
 
-/** Server commands of our own that change nothing and reveal no secrets. */
+/** CronosDB's server commands that change nothing and reveal no secrets. */
 const harmless = new Set(["TICK"]);
 
-/** Without the @, in a fixed order. The name of a second word is `command|word`. */
+/** Returns the categories without the @, in a fixed order. Subcommands are named `command|word`. */
 export function categoriesOf(spec: Omit<CommandSpec, "handler">): readonly string[] {
   const name = spec.name.toLowerCase();
   const known = categoriesByName.get(name) ?? rulesByCommand.get(name)?.categories;
@@ -41,24 +41,24 @@ export function categoriesOf(spec: Omit<CommandSpec, "handler">): readonly strin
 /** A category that Redis does not have; rules that were stored with it keep their meaning. */
 const oldCategory = "cluster";
 
-/** The categories by which rules may name the command. */
+/** Returns the categories through which ACL rules can match the command. */
 export function ruleCategoriesOf(spec: CommandSpec): readonly string[] {
   const categories = categoriesOf(spec);
   return spec.group === oldCategory ? [...categories, oldCategory] : categories;
 }
 
-/** Whether rules may name it. */
+/** Whether `name` is a valid category in an ACL rule. */
 export function isRuleCategory(name: string, table: CommandLookup): boolean {
   return name === oldCategory || allCategories(table).has(name);
 }
 
-/** Names of all categories. */
+/** Returns the names of all categories. */
 export function allCategories(table: CommandLookup): ReadonlySet<string> {
   const own = withSecondWords(table).flatMap(categoriesOf);
   return new Set([...redisCategories, ...lookingCategories, ...own]);
 }
 
-/** The commands, each followed by its second words as `command|word`. */
+/** Returns all commands, each followed by its subcommands as `command|word`. */
 export function withSecondWords({ all }: Pick<CommandLookup, "all">): readonly CommandSpec[] {
   return [...all].flatMap((spec) => {
     const { subcommands } = spec;

@@ -1,4 +1,4 @@
-/** The filters of CLIENT LIST and CLIENT KILL: pairs of a word and a value. */
+/** Parses the filters of CLIENT LIST and CLIENT KILL, which are pairs of a keyword and a value. */
 import type { Client } from "../clients.ts";
 import { notAnInteger, ReplyError, syntaxError } from "./reply-error.ts";
 

@@ -24,7 +24,7 @@ test("clientLine() has Redis' fields, and names without spaces", () => {
   assert.deepEqual(unknown, [...known, "protocol"]);
 });
 
-test("clientFilter() finds clients by each of its words", () => {
+test("clientFilter() finds clients by each filter keyword", () => {
   const clients = new Clients(new RealClock());
   const client = fakeClient(clients, { consumes: [{ topic: "jobs", group: "g" }] });
   const cases = {

@@ -1,7 +1,7 @@
-/** One line about a client, as CLIENT LIST and CLIENT INFO show it. */
+/** Formats the line that CLIENT LIST and CLIENT INFO show for a client. */
 import type { Client } from "../clients.ts";
 
-/** With default values: those of Redis 7.0 in its order, of later versions, then our own. */
+/** The default field values, in output order: Redis 7.0's fields, newer fields, then CronosDB's. */
 const usual: Readonly<Record<string, string | number>> = {
   fd: 0,
   name: "",
@@ -32,7 +32,7 @@ const usual: Readonly<Record<string, string | number>> = {
   namespace: "",
 };
 
-/** `isHeld`: all writes wait for an exclusive transaction. */
+/** Formats a client's line. `isHeld` is true while an exclusive transaction blocks all writes. */
 export function clientLine(client: Client, isHeld: boolean): string {
   const { facts, transaction } = client;
   const open = transaction?.endedBy === undefined ? transaction : undefined;
@@ -60,7 +60,7 @@ export function clientLine(client: Client, isHeld: boolean): string {
   return line({ ...first, ...usual, user, ...facts, ...first, namespace, ...own });
 }
 
-/** The same fields for a client of HTTP or gRPC, of which ACL LOG knows only where it came from. */
+/** Formats the line of an HTTP or gRPC client, for which ACL LOG has only an address and a user. */
 export function unknownClientLine(from: string, user: string): string {
   const addr = /\s/.test(from) ? "" : from;
   const first = { id: 0, addr, laddr: "", fd: 0, name: "", age: 0, idle: 0, flags: "N" };
@@ -81,7 +81,7 @@ function flags(client: Client, isHeld: boolean): string {
   return letters === "" ? "N" : letters;
 }
 
-/** Names between commas; each with what would end the field as %xx. */
+/** Joins names with commas, and percent-encodes characters that would end the field. */
 function list(names: readonly string[]): string {
   const shown = [...new Set(names)].map((name) => {
     return name.replaceAll(/[\s,%=]/g, (character) => encodeURIComponent(character));

@@ -1,7 +1,13 @@
-/** What a RESP client keeps when another listener resumes its connection: see served-socket.ts. */
+/**
+ * Saves and restores the state of a RESP client, so that another listener can resume its
+ * connection. See served-socket.ts.
+ */
 import type { ConnectedClient } from "./client.ts";
 
-/** Undefined: it has a transaction or a subscription, whose loss only a disconnect can report. */
+/**
+ * Returns the state to hand over, or undefined if the client has a transaction or a subscription.
+ * These cannot be transferred, and only a disconnect makes the client notice their loss.
+ */
 export function stateOf(client: ConnectedClient) {
   const { router, session, name, libraryName, libraryVersion, version, replyMode } = client;
   const watched = router?.watchedCount ?? session.watchedCount;
@@ -18,7 +24,7 @@ export function stateOf(client: ConnectedClient) {
   };
 }
 
-/** Disconnects the client if its user was deleted meanwhile. */
+/** Restores the saved state. Disconnects the client if its user has been deleted since. */
 export function restoreState(client: ConnectedClient, state: object): void {
   const { user, namespace, attributes, fields } = state as NonNullable<ReturnType<typeof stateOf>>;
   const {

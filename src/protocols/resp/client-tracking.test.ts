@@ -1,7 +1,7 @@
 import { test } from "node:test";
 import { respDatabase } from "../../../test/support/resp-database.ts";
 
-test("ClientTracking tells a user only of keys that it may read", async (t) => {
+test("ClientTracking invalidates only keys that the user may read", async (t) => {
   const database = await respDatabase();
   t.after(() => database.close());
   const admin = await database.connect();

@@ -1,8 +1,8 @@
 /**
- * CLIENT TRACKING of one client: tells it which keys to drop from its cache. That goes to itself in
- * RESP3, or to the connection that it redirects to:
+ * Implements CLIENT TRACKING, which notifies a client of the keys to drop from its cache.
+ * Invalidations go to the client itself in RESP3, or to the connection that it redirects to:
  *
- *   >2 invalidate [key …]                          RESP3; null in place of the keys: all
+ *   >2 invalidate [key …]                          RESP3; null instead of the keys means all keys
  *   *3 message __redis__:invalidate [key …]        a RESP2 client with subscriptions
  */
 import { keyFromBytes } from "../../base/key.ts";
@@ -29,14 +29,14 @@ export class ClientTracking implements KeyTracker, Tracking {
   #options: TrackingOptions;
   #aheadCount = 0;
 
-  /** Begins to track. */
+  /** Starts tracking. */
   constructor(client: RespClient, options: TrackingOptions) {
     this.#client = client;
     this.#keys = client.server.engine.keyspaceEvents.tracking;
     this.id = this.#keys.newId();
     this.#options = options;
     this.options = options;
-    // Writes that are on their way will not be told: the client sees them already.
+    // Writes that are already in flight cause no invalidation, so the client must see them now.
     client.session.seeNewest();
   }
 
@@ -44,7 +44,7 @@ export class ClientTracking implements KeyTracker, Tracking {
     return this.#options;
   }
 
-  /** Prefixes are added to those there are. */
+  /** Replaces the options, except that new prefixes are added to the existing prefixes. */
   set options(options: TrackingOptions) {
     const { prefixes } = options;
     const before = this.#options === options ? [] : (this.#options.prefixes ?? []);
@@ -62,12 +62,12 @@ export class ClientTracking implements KeyTracker, Tracking {
     this.#keys.remove(this);
   }
 
-  /** The client has done a command. */
+  /** Records the keys that a completed command has read. */
   ran(spec: CommandSpec, args: readonly Buffer[]): void {
     const { session, queue } = this.#client;
     if (this.#aheadCount > 0) return;
     if (this.#countsReads) this.#remember(withSecondWord(spec, args), args);
-    // The choice is about the next command, or the next transaction.
+    // CLIENT CACHING applies only to the next command or transaction.
     const isOver = queue === undefined && !session.isAtomic && spec.name !== "client";
     if (isOver) this.isChosen = false;
   }
@@ -121,13 +121,13 @@ export class ClientTracking implements KeyTracker, Tracking {
     const keys = keysOf(command, args).map(keyFromBytes);
     if (keys.length === 0) return;
     const { session } = this.#client;
-    // What an interactive transaction shows may have changed since it began.
+    // An interactive transaction reads a snapshot, so the values may already be stale.
     if (session.transaction !== undefined) this.forget(keys);
     else this.#keys.remember(this, namespaceId ?? session.namespace.id, keys);
   }
 }
 
-/** Tells a client which keys to drop; returns whether there is such a client. */
+/** Sends an invalidation to `target`. Returns false if it is not a connected RESP client. */
 export function invalidateFor(
   target: Client | undefined,
   keys: readonly Key[] | undefined,
@@ -140,7 +140,7 @@ export function invalidateFor(
   return true;
 }
 
-/** Whether a user may hear what happens to a key. */
+/** Whether a user may receive notifications about a key. */
 export function mayKnow(access: Access, { key, namespace }: ToldKey): boolean {
   if (access.isUnrestricted) return true;
   return access.mayEnter(namespace) && access.mayUse({ key, reads: true, writes: false });
@@ -150,7 +150,7 @@ function isOfResp(client: Client): client is RespClient {
   return client.protocol === "resp";
 }
 
-/** The newest message, which many clients may get. */
+/** The last encoded invalidation, cached because many clients may receive the same message. */
 let newest: { keys: readonly Key[] | undefined; version: RespVersion; bytes: Buffer } | undefined;
 
 function invalidation(version: RespVersion, keys: readonly Key[] | undefined): Buffer {

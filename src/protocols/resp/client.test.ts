@@ -18,7 +18,7 @@ async function preparedDatabase(t: TestContext, commands: readonly string[], clo
   return { database, admin, login };
 }
 
-test("ConnectedClient hears of keys that it may read, in namespaces that it may use", async (t) => {
+test("ConnectedClient is notified only of readable keys in permitted namespaces", async (t) => {
   const { admin, login } = await preparedDatabase(t, [
     "CONFIG SET notify-keyspace-events KEA",
     ...["team1", "team2", "0"].map((name) => `NAMESPACE CREATE ${name}`),
@@ -61,7 +61,7 @@ test("ConnectedClient hears of keys that it may read, in namespaces that it may 
   }
 });
 
-test("ConnectedClient hears nothing under the old name of a moved namespace", async (t) => {
+test("ConnectedClient receives nothing under the old name of a moved namespace", async (t) => {
   const clock = new SimulatedClock(1_700_000_000_000);
   const commands = [
     "CONFIG SET notify-keyspace-events Kx",
@@ -81,7 +81,7 @@ test("ConnectedClient hears nothing under the old name of a moved namespace", as
   assert.doesNotMatch(await bob.match(/last\r\n\$7\r\nexpired\r\n$/), /secret/);
 });
 
-test("PUBSUB CHANNELS lists the channels that the user may hear", async (t) => {
+test("PUBSUB CHANNELS lists the channels that the user may subscribe to", async (t) => {
   const { admin, login } = await preparedDatabase(t, ["ACL SETUSER bob on nopass +@all &news.*"]);
   admin.ask("SUBSCRIBE news.a other");
   await admin.match(/:2\r\n$/);
@@ -89,7 +89,7 @@ test("PUBSUB CHANNELS lists the channels that the user may hear", async (t) => {
   await bob.check("PUBSUB CHANNELS", "*1\r\n$6\r\nnews.a\r\n");
 });
 
-test("ConnectedClient.become() goes to the home of the user, once", async (t) => {
+test("ConnectedClient.become() enters the user's home namespace only when the user changes", async (t) => {
   const { admin, login, database } = await preparedDatabase(t, [
     "NAMESPACE CREATE team1",
     "NAMESPACE CREATE team2",

@@ -34,7 +34,7 @@ export interface ClientIdentity {
   readonly id: number;
   readonly session: Session;
   readonly connection: ClientConnection;
-  /** host:port of both ends. */
+  /** The client's address, as host:port. */
   readonly remoteAddress: string;
   readonly localAddress: string;
   readonly connectedAt: number;
@@ -49,9 +49,9 @@ export class ConnectedClient implements RespClient {
   readonly connection: ClientConnection;
   readonly remoteAddress: string;
   readonly localAddress: string;
-  /** Unix ms. */
+  /** The time of the connection, in Unix milliseconds. */
   readonly connectedAt: number;
-  /** Monotonic ms. */
+  /** The time of the last command, in milliseconds of the monotonic clock. */
   lastCommandAt: number;
   lastCommand: CommandSpec | undefined;
   commands = 0;
@@ -69,7 +69,7 @@ export class ConnectedClient implements RespClient {
   replyMode: ReplyMode = "on";
   authenticated: boolean;
   account: Account;
-  /** Set while commands are queued instead of done. */
+  /** The queue of the open MULTI, if any. */
   queue: CommandQueue | undefined;
   hasFailedBegin = false;
   isInForwardedExec = false;
@@ -171,7 +171,7 @@ export class ConnectedClient implements RespClient {
       return consumerRequests(topic, namespace);
     });
     if (change.isDeleted || !this.#keepsChannels() || hasLost(change, needs)) {
-      // Its last replies may still be on their way, but to others it is gone.
+      // The last replies may still be in flight, but other clients must no longer see this client.
       this.server.clients.remove(this);
       this.subscriptions.clear();
       this.connection.closeSoon();
@@ -186,7 +186,7 @@ export class ConnectedClient implements RespClient {
     this.server.limits?.assignSlot(slot, { account, namespaces: [session.namespaceName] });
   }
 
-  /** Whether it may keep its subscriptions. */
+  /** Whether the user still has permission for all subscribed channels. */
   #keepsChannels(): boolean {
     const { access } = this.account;
     return (["channel", "shard", "pattern"] as const).every((kind) => {
@@ -196,20 +196,23 @@ export class ConnectedClient implements RespClient {
   }
 
   become(account: Account): void {
-    // Some pools authenticate again and again: that leaves the namespace as it is.
+    // Some connection pools authenticate repeatedly, which must not change the namespace.
     if (account === this.account) return;
     const cameFromHome = this.account.access.state.home !== undefined;
     this.account = account;
     if (cameFromHome || account.access.state.home !== undefined) this.#goHome();
   }
 
-  /** The channels of databases 1 to 15 have the same names in all namespaces. */
+  /**
+   * Whether `path` is a numbered database of another namespace. The notification channels of
+   * databases 1 to 15 have the same names in all namespaces.
+   */
   #isForeignDatabase(path: string): boolean {
     const base = basePath(path);
     return base !== path && base !== binary(basePath(this.session.namespaceName));
   }
 
-  /** As in Redis, a login keeps the number of the database. */
+  /** Enters the user's home namespace. As in Redis, a login keeps the database number. */
   #goHome(): void {
     const database = databaseOfPath(this.session.namespaceName);
     this.session.enterNamespace(databasePath(homeNamespace(this.account.access), database));

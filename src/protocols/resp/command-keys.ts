@@ -1,8 +1,8 @@
-/** Which arguments of a request are keys. */
+/** Finds the keys among the arguments of a command. */
 import { isInt64Text, parseInt64 } from "../../models/keys/numbers.ts";
 import type { CommandSpec } from "./command.ts";
 
-/** The keys among a command's arguments (without its name). */
+/** Returns the keys among `args`, which do not include the command name. */
 export function keysOf(spec: CommandSpec, args: readonly Buffer[]): readonly Buffer[] {
   if (spec.findKeys !== undefined) {
     return spec
@@ -22,8 +22,9 @@ export function keysOf(spec: CommandSpec, args: readonly Buffer[]): readonly Buf
 }
 
 /**
- * The fields of a command whose keys follow their number, which is at `index`, counted with the
- * name as 0. The keys at the indexes `others` of its arguments come first.
+ * Returns the CommandSpec fields for a command with `numkeys key …` arguments. `index` is the
+ * position of `numkeys`, where the command name is 0. `others` are the indexes in `args` of
+ * additional keys, which are listed first.
  */
 export function countedKeys(index: number, others: readonly number[] = []) {
   return {
@@ -40,7 +41,9 @@ export function countedKeys(index: number, others: readonly number[] = []) {
   };
 }
 
-/** Its keys, fields or other repeated items. The shortest form of a command has one. */
+/**
+ * Counts the keys, fields or other repeated items of a command. Its shortest form counts as one.
+ */
 export function countItems({ arity, keys, itemArguments }: CommandSpec, args: number): number {
   const further = args + 1 - Math.max(Math.abs(arity), 2);
   return 1 + Math.ceil(further / (itemArguments ?? Math.max(keys?.step ?? 1, 1)));

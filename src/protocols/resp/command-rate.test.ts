@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { CommandRate } from "./command-rate.ts";
 
-test("CommandRate is that of the last span, and 0 when nothing came", () => {
+test("CommandRate reports the rate of the last interval, and 0 when idle", () => {
   const rate = new CommandRate();
   rate.look(5000, 0);
   for (let n = 1; n <= 300; n++) rate.look(5000 + n * 10, n);

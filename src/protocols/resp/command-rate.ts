@@ -1,9 +1,9 @@
 /**
- * Commands or bytes per second, over about the last second. It is updated when a client sends
- * something and when it is read, so it needs no timer.
+ * Measures commands or bytes per second, over about the last second. The rate is updated when a
+ * client sends data and when the rate is read, so no timer is needed.
  */
 
-/** Shortest time that a rate is taken of. */
+/** The minimum interval over which a rate is measured. */
 const SPAN_MS = 1000;
 
 export class CommandRate {
@@ -11,7 +11,10 @@ export class CommandRate {
   #before = 0;
   #perSecond = 0;
 
-  /** `now`: monotonic ms; `commands`: all until now, fewer than before after a reset. */
+  /**
+   * Updates the rate if an interval has passed. `now` is in monotonic milliseconds. `commands` is
+   * the running total, which decreases when the statistics are reset.
+   */
   look(now: number, commands: number): void {
     const ms = now - this.#since;
     if (ms < SPAN_MS) return;

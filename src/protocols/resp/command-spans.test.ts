@@ -33,7 +33,7 @@ test("each command of a pipeline has a span, without its arguments", async (t) =
   assert.doesNotMatch(spans.text, /secret/i);
 });
 
-test("a write that is lost is an error", async (t) => {
+test("the span of a lost write has an error status", async (t) => {
   const spans = new RecordedSpans(t);
   const { connect, administer, log } = await wholeServer(t);
   const client = await connect();

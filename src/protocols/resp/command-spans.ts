@@ -1,8 +1,9 @@
 /**
- * A span for each command of a connection, by OpenTelemetry's conventions for databases. It ends
- * when the reply may be sent, which is when all that the command saw or wrote is durable.
+ * Creates a trace span for each command of a connection, following OpenTelemetry's database
+ * conventions. A span ends when the reply can be sent, which is when everything that the command
+ * read or wrote is durable.
  *
- * RESP has no headers: only EVENT.PUBLISH has a parent, the `traceparent` of its META.
+ * RESP has no headers, so only EVENT.PUBLISH can have a parent span: the `traceparent` in its META.
  */
 import type { Span } from "@opentelemetry/api";
 import { startRequest } from "../../ports/trace-context.ts";
@@ -14,9 +15,11 @@ import type { Request } from "./dispatch.ts";
 import type { ReplyWriter } from "./reply-writer.ts";
 import { withSecondWord } from "./subcommands.ts";
 
-/** Before the pairs of META: topic, id, two words for the time, payload, and the word itself. */
+/**
+ * The first possible index of a META pair: after topic, id, two time arguments, payload and META.
+ */
 const META_FROM = 6;
-/** Longer words are neither the name nor the value of a field of a trace context. */
+/** The maximum length of a field name or value in a trace context. */
 const FIELD_BYTES_MAX = 512;
 
 export class CommandSpans {
@@ -24,7 +27,7 @@ export class CommandSpans {
   /** The kind of the error that the running command has written, such as WRONGTYPE. */
   #errorType: string | undefined;
   #heldSince: number | undefined;
-  /** Commands that are done, and whose replies have not been sent. */
+  /** The spans of completed commands whose replies have not been sent yet. */
   #done: { readonly span: Span; readonly errorType: string | undefined }[] = [];
 
   constructor(reply: ReplyWriter) {
@@ -36,21 +39,21 @@ export class CommandSpans {
     };
   }
 
-  /** The next command has to wait before it begins. */
+  /** Records that the next command has started to wait, so that its span includes the wait. */
   held(): void {
     this.#heldSince = spanTime();
   }
 
-  /** As dispatch(). */
+  /** Dispatches a request inside a new span. */
   dispatch(client: RespClient, request: Request): void | Promise<void> {
     const { spec, args } = request;
-    // What is no command may be a mistyped password.
+    // The name of an unknown command is not recorded, because it may be a mistyped password.
     const operation = spec && withSecondWord(spec, args).name.toUpperCase().replace("|", " ");
     const options = { startTime: this.#heldSince ?? spanTime() };
     const sent = operation === "EVENT.PUBLISH" ? metaOf(args) : {};
     const { span, within } = startRequest(operation ?? "cronosdb", options, sent);
     this.#heldSince = this.#errorType = undefined;
-    // Most are not sampled, and a SET takes so little that the rest would count.
+    // Most spans are not sampled, and the work below would noticeably slow down a SET.
     if (!span.isRecording()) return dispatch(client, request, this.#reply);
     span.setAttributes({
       "db.system.name": "cronosdb",
@@ -64,7 +67,7 @@ export class CommandSpans {
     return running === undefined ? done() : running.then(done);
   }
 
-  /** The replies so far are sent now, or when `settled` says so. */
+  /** Ends the spans of completed commands, after waiting for `settled` if it is given. */
   end(settled?: Promise<void>): void {
     if (this.#done.length === 0) return;
     const done = this.#done;
@@ -81,7 +84,7 @@ export class CommandSpans {
   }
 }
 
-/** The pairs of META go on to the end of the command. */
+/** Extracts the trace context from the META pairs, which are the last arguments of the command. */
 function metaOf(args: readonly Buffer[]): Carrier {
   const textAt = (at: number): string => args[at]?.toString("latin1", 0, FIELD_BYTES_MAX) ?? "";
   const meta: { traceparent?: string; tracestate?: string } = {};

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { CommandStats } from "./command-stats.ts";
 
-test("CommandStats.of(): a time counts for the calls since the last one", () => {
+test("CommandStats.of(): a measured duration applies to all calls since the last measurement", () => {
   const stats = new CommandStats();
   const counts = stats.of("get");
   for (let n = 0; n < 9; n++) counts.called();
@@ -21,7 +21,7 @@ test("CommandStats.of(): a time counts for the calls since the last one", () => 
   assert.ok(half >= 3 && half < 3.3 && most >= 5_000 && most < 5_500, `${half} and ${most} µs`);
 });
 
-test("CommandStats keeps times of any length, and none if told so", () => {
+test("CommandStats records durations of any length, unless histograms are disabled", () => {
   const counts = new CommandStats().of("set");
   for (const ms of [0, -1, 1e9]) {
     counts.called();
@@ -37,7 +37,7 @@ test("CommandStats keeps times of any length, and none if told so", () => {
   assert.deepEqual([silent.hasTimes, silent.totalUs, silent.percentile(50)], [false, 1_000, 0]);
 });
 
-test("CommandStats.error() counts by the first word, and bounds how many there are", () => {
+test("CommandStats.error() counts errors by prefix, and limits the number of prefixes", () => {
   const stats = new CommandStats();
   stats.of("get").rejected++;
   for (const text of ["ERR a", "ERR b", "WRONGTYPE c"]) stats.error(text);

@@ -1,47 +1,51 @@
 /**
- * What is counted of commands and errors: how often each was done, refused or failed, and how long
- * it took. INFO and LATENCY HISTOGRAM show it.
+ * Collects the statistics for INFO and LATENCY HISTOGRAM: how often each command ran, was rejected
+ * or failed, and how long it took.
  *
- * Reading the clock takes as long as a fast command, so not every call is timed: a measured time
- * counts for all calls of the command since the last one.
+ * Reading the clock takes as long as a fast command, so not every call is timed. A measured
+ * duration applies to all calls of the command since the previous measurement.
  */
 
-/** Kinds of errors that are counted by themselves; the first word of a reply is the kind. */
+/**
+ * The maximum number of error kinds that are counted separately. The kind is an error's first word.
+ */
 const ERROR_KINDS_MAX = 128;
 const manyKinds = "ERRORSTATS_OVERFLOW";
 
-/** Buckets of times between a duration and the double of it. */
+/** The number of histogram buckets for each doubling of the duration. */
 const PER_DOUBLING = 8;
 /** Durations up to 1/8 µs are in the first bucket, those above 16 s in the last. */
 const FIRST_DOUBLING = -3;
 const BUCKETS = PER_DOUBLING * 27;
 
 export class CommandCounts {
-  /** Of the command or, as `command|word`, of a second word. */
+  /** The name of the command, or `command|word` for a subcommand. */
   readonly name: string;
   calls = 0;
-  /** Errors before the command began: a wrong number of arguments, missing permissions. */
+  /**
+   * The number of calls rejected before they ran, such as for wrong arity or missing permissions.
+   */
   rejected = 0;
-  /** Errors of the command itself. */
+  /** The number of calls that ran and returned an error. */
   failed = 0;
-  /** Microseconds of all calls. */
+  /** The total duration of all calls, in microseconds. */
   totalUs = 0;
   #untimed = 0;
   #timed = 0;
-  /** Made when it is needed: most commands are never called. */
+  /** The latency histogram. It is allocated lazily, because most commands are never called. */
   #buckets: Float64Array | undefined;
 
   constructor(name: string) {
     this.name = name;
   }
 
-  /** It was called; took() may follow. */
+  /** Counts a call. If the call is timed, took() records its duration afterwards. */
   called(): void {
     this.calls++;
     this.#untimed++;
   }
 
-  /** How long the last call took. */
+  /** Records the duration of the last call, and assumes it for the untimed calls before. */
   took(ms: number, keepsHistogram: boolean): void {
     const us = ms * 1_000;
     const times = Math.max(1, this.#untimed);
@@ -59,7 +63,7 @@ export class CommandCounts {
     return this.#timed > 0;
   }
 
-  /** Microseconds within which so many percent of the calls were done. */
+  /** Returns the given percentile of the latency, in microseconds. */
   percentile(percent: number): number {
     const wanted = Math.max(1, Math.ceil((percent / 100) * this.#timed));
     let count = 0;
@@ -70,7 +74,7 @@ export class CommandCounts {
     return 0;
   }
 
-  /** How many calls took up to so many microseconds, for each double where there are more. */
+  /** The cumulative call counts by latency, for each power of two at which the count grows. */
   get histogram(): readonly (readonly [us: number, calls: number])[] {
     const steps: [number, number][] = [];
     let count = 0;
@@ -93,26 +97,26 @@ export class CommandCounts {
 }
 
 export class CommandStats {
-  /** Whether histograms of latencies are kept, and which percentiles INFO shows. */
+  /** Whether latency histograms are recorded. */
   keepsHistograms = true;
   percentiles: readonly number[] = [50, 99, 99.9];
   errorReplies = 0;
   readonly #commands = new Map<string, CommandCounts>();
   readonly #errors = new Map<string, number>();
 
-  /** The counts of a command, which stay valid. */
+  /** Returns the counters of a command. Callers may cache the object, even across reset(). */
   of(name: string): CommandCounts {
     let counts = this.#commands.get(name);
     if (counts === undefined) this.#commands.set(name, (counts = new CommandCounts(name)));
     return counts;
   }
 
-  /** Of all commands that came since the start or the last reset. */
+  /** The counters of all commands that were received since startup or the last reset. */
   get commands(): readonly CommandCounts[] {
     return [...this.#commands.values()].filter(({ calls, rejected }) => calls + rejected > 0);
   }
 
-  /** An error was the reply. */
+  /** Counts an error reply. */
   readonly error = (text: string): void => {
     this.errorReplies++;
     const word = /^\S*/.exec(text)?.[0] ?? "";
@@ -121,7 +125,7 @@ export class CommandStats {
     this.#errors.set(kind, (this.#errors.get(kind) ?? 0) + 1);
   };
 
-  /** Replies by the first word of the error. */
+  /** The number of error replies for each error prefix. */
   get errors(): ReadonlyMap<string, number> {
     return this.#errors;
   }

@@ -1,7 +1,7 @@
 /**
- * All commands, found by name in any case.
+ * Looks up commands by name, case-insensitively.
  *
- * Lookup hashes the bytes of the name as they arrived, without creating a string.
+ * A lookup hashes the received bytes of the name, without creating a string.
  */
 import { assert } from "../../base/assert.ts";
 import { pushTo } from "../../base/maps.ts";
@@ -14,7 +14,7 @@ export class CommandTable implements CommandLookup {
   readonly #specs: CommandSpec[] = [];
   readonly #byHash = new Map<number, Entry[]>();
 
-  /** Puts families of commands together. No two may have the same name. */
+  /** Builds the table from lists of commands. Command names must be unique. */
   constructor(families: readonly (readonly CommandSpec[])[]) {
     for (const spec of families.flat()) this.#add(spec);
   }
@@ -46,7 +46,9 @@ export class CommandTable implements CommandLookup {
   }
 }
 
-/** The command, and a copy under its alias: for lists of commands. */
+/**
+ * Returns the command and, if it has an alias, a copy under that name. Command listings use this.
+ */
 export function withAlias(spec: CommandSpec): readonly CommandSpec[] {
   return spec.alias === undefined ? [spec] : [spec, { ...spec, name: spec.alias }];
 }
@@ -64,7 +66,7 @@ function hashOf(name: Buffer): number {
   return hash;
 }
 
-/** Compares a name with one in upper case. */
+/** Whether `name` equals the upper-case name `capitals`, ignoring case. */
 function sameName(name: Buffer, capitals: Buffer): boolean {
   if (name.length !== capitals.length) return false;
   for (let at = 0; at < name.length; at++) {

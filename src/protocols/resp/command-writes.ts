@@ -1,19 +1,22 @@
-/** Whether a command writes, and what it must wait for before it starts. */
+/** Determines whether a command writes, and whether it must wait before it starts. */
 import type { RespClient, SentCommand } from "./command.ts";
 import { withSecondWord } from "./subcommands.ts";
 
 type Command = Omit<SentCommand, "name">;
 
-/** Commands that write or publish without having the flag. */
+/** The commands that write or publish although they lack the "write" flag. */
 const writing = new Set(["COMMIT", "publish", "spublish"]);
 
-/** Whether CLIENT PAUSE WRITE holds it. */
+/** Whether the command may write or publish, so that CLIENT PAUSE WRITE delays it. */
 export function mayWrite({ spec, args }: Command): boolean {
   const { flags, name } = withSecondWord(spec, args);
   return flags.includes("write") || writing.has(name) || spec.writes?.(args) === true;
 }
 
-/** Waits for a pause to end, and for room in the log. Undefined: it can start now. */
+/**
+ * Waits until CLIENT PAUSE has ended and the log has capacity. Returns undefined if the command can
+ * start now.
+ */
 export function admission(client: RespClient, command: Command): Promise<void> | undefined {
   const { spec } = command;
   const { pause } = client.server.clients;
@@ -26,12 +29,12 @@ export function admission(client: RespClient, command: Command): Promise<void> |
   return needsRoom(command) ? client.session.room() : undefined;
 }
 
-/** Whether it waits for an exclusive transaction, and for room in the log. */
+/** Whether the command must wait for exclusive transactions and for capacity in the log. */
 export function needsRoom({ spec, args }: Command): boolean {
   return spec.flags.includes("write") || spec.name === "exec" || spec.writes?.(args) === true;
 }
 
-/** As admission(), for a cursor that continues a write. */
+/** Waits until a cursor may continue its write. Returns undefined if it may continue now. */
 export function writeAdmission({ server, session }: RespClient): Promise<void> | undefined {
   if (session.isAtomic) return undefined;
   return server.clients.pause.holds(true) ?? session.room();

@@ -1,6 +1,6 @@
 /**
- * The contract between the server and the families of commands. A command's row defines dispatch,
- * arity errors, the COMMAND replies, the categories of access rules and the docs pages.
+ * Defines the interfaces between the server and the command implementations. A CommandSpec drives
+ * dispatch, arity errors, the replies of COMMAND, the ACL categories and the reference pages.
  */
 import type { ClusterView } from "../../cluster/cluster-view.ts";
 import type { Key } from "../../base/key.ts";
@@ -34,11 +34,12 @@ import type { Subscriptions } from "./subscriptions.ts";
 import type { ItemLimit } from "../../engine/operations/item-limit.ts";
 
 /**
- * Runs the command. Writes exactly one reply, or throws: a ReplyError or CronosError becomes the
- * reply, and a partial reply is discarded. `args` are without the name; they stay valid. Nearly
- * always synchronous: if it returns a promise, the connection runs no other command until that
- * settles. An asynchronous command writes nothing before its first await; one that waits for other
- * clients has the flag "blocking".
+ * Runs a command. A handler writes exactly one reply or throws. A thrown ReplyError or CronosError
+ * replaces any partial reply. `args` excludes the command name, and stays valid after the call.
+ *
+ * Nearly all handlers are synchronous. If a handler returns a promise, the connection runs no other
+ * command until the promise settles. An asynchronous handler must write nothing before its first
+ * await, and needs the "blocking" flag if it waits for other clients.
  */
 export type CommandHandler = (
   client: RespClient,
@@ -46,7 +47,7 @@ export type CommandHandler = (
   reply: ReplyWriter,
 ) => void | Promise<void>;
 
-/** The flags of Redis' COMMAND, and our own. */
+/** The command flags of Redis, plus CronosDB's additions. */
 export type CommandFlag =
   | "write"
   | "readonly"
@@ -59,12 +60,12 @@ export type CommandFlag =
   | "fast"
   | "no-auth"
   | "blocking"
-  /** Allowed while a RESP2 client has subscriptions. */
+  /** The command is allowed while a RESP2 client has subscriptions. */
   | "when-subscribed"
   | "movablekeys"
   | "skip-monitor";
 
-/** Which arguments are keys, counted with the name as 0; `last` -1 is the last argument. */
+/** The positions of a command's keys. The command name is at 0, and -1 is the last argument. */
 export interface KeyPositions {
   readonly first: number;
   readonly last: number;
@@ -93,83 +94,91 @@ export type CommandGroup =
 
 /** The description of a subcommand, for COMMAND. */
 export interface SubcommandShape {
-  /** In small letters. */
+  /** The name, in lower case. */
   readonly name: string;
-  /** Number of arguments with both names; negative: a minimum. */
+  /** The number of arguments, including command and subcommand. A negative value is a minimum. */
   readonly arity: number;
   readonly summary: string;
-  /** Default: those of the command. */
+  /** If omitted, the subcommand has the flags of its parent command. */
   readonly flags?: readonly CommandFlag[];
   readonly keys?: KeyPositions;
 }
 
 export interface CommandSpec {
-  /** As error texts show it: Redis' commands in small letters, those of our own in capitals. */
+  /** The name in error messages: lower case for Redis commands, upper case for CronosDB's. */
   readonly name: string;
-  /** A second name. Rules, statistics and errors use the first. */
+  /** An alternative name. ACL rules, statistics and errors use `name`. */
   readonly alias?: string;
-  /** Number of arguments with the name; negative: a minimum. */
+  /** The number of arguments, including the command name. A negative value is a minimum. */
   readonly arity: number;
   readonly flags: readonly CommandFlag[];
-  /** For commands without the flag "write" that write with some arguments. */
+  /** Whether a command without the "write" flag writes when it has these arguments. */
   readonly writes?: (args: readonly Buffer[]) => boolean;
   readonly keys?: KeyPositions;
-  /** Arguments of one repeated item, such as 2 for a field and its value. Default: `keys.step`. */
+  /**
+   * The number of arguments per repeated item, such as 2 for a field and its value. The default is
+   * `keys.step`.
+   */
   readonly itemArguments?: number;
-  /** For commands whose keys are not at fixed places: indexes of the keys in `args`. */
+  /** Returns the indexes of the keys in `args`, if the keys are not at fixed positions. */
   readonly findKeys?: (args: readonly Buffer[]) => readonly number[];
-  /** Whether it reads keys that its arguments do not name. */
+  /** Whether the command reads keys that are not among its arguments. */
   readonly readsOtherKeys?: (args: readonly Buffer[]) => boolean;
   /** How COMMAND describes the keys of findKeys() that `keys` does not cover. */
   readonly keySearch?: KeySearch;
-  /** The numbered database in which it also uses its keys. Throws for invalid arguments. */
+  /** Returns the second numbered database that the command uses. Throws for invalid arguments. */
   readonly findDatabase?: (args: readonly Buffer[]) => number | undefined;
-  /** For commands that name a range of keys: all that they may read or change. */
+  /** Returns the range of keys that a range command may read or change. */
   readonly findRange?: (args: readonly Buffer[]) => KeyRange;
   readonly group: CommandGroup;
-  /** Version of Redis, or of CronosDB for our own, that it came with. */
+  /** The version of Redis or CronosDB that introduced the command. */
   readonly since: string;
   readonly summary: string;
-  /** Subcommands, for commands that must have one, HELP left out. */
+  /** The subcommands, excluding HELP. */
   readonly subcommands?: readonly SubcommandShape[];
   /** Returns a promise to await before the handler is called, or MULTI queues the command. */
   readonly prepare?: (client: RespClient, args: readonly Buffer[]) => Promise<void> | undefined;
   readonly handler: CommandHandler;
 }
 
-/** A command as it was sent. */
+/** A command as the client sent it. */
 export interface SentCommand {
   readonly name: Buffer;
   readonly spec: CommandSpec;
   readonly args: readonly Buffer[];
 }
 
-/** With what the server counts of it. */
+/** A command together with its statistics counters. */
 export interface CountedCommand extends SentCommand {
   readonly counts: CommandCounts;
   readonly isOfScript?: boolean;
-  /** Runs in the place of its handler: on several shards. */
+  /** Replaces the command's handler when the command runs across shards. */
   readonly run?: () => void | Promise<void>;
 }
 
-/** The command of a script that may be able to run as one operation on another shard. */
+/** A script command that can be tried as a single operation on the given shard. */
 export interface WholeScript {
   readonly shard: number;
   readonly args: readonly Buffer[];
 }
 
-/** Runs the commands of a client where their data is: see routing/. */
+/** Runs a client's commands on the shards that own their data. See routing/. */
 export interface CommandRouter {
-  /** As a handler; it may also leave the reply to ClientConnection.expect(). */
+  /**
+   * Runs a command like a CommandHandler, but may defer the reply with ClientConnection.expect().
+   */
   run(command: CountedCommand, reply: ReplyWriter): void | Promise<void>;
   /** Runs a script that turned out to need other shards. Resolves with its reply. */
   spreadScript(call: ScriptCall, whole?: WholeScript): Promise<Buffer>;
   readonly waits: Shards["waits"];
-  /** Absent where only stale reads are served. */
+  /** The shards of the database. A router that only serves stale reads omits this. */
   readonly shards?: Shards;
-  /** Sends a message after the client's commands on other shards. False: there are none. */
+  /**
+   * Defers a pub/sub message until the client's commands on other shards have completed. Returns
+   * false if no such command is in flight.
+   */
   deferMessage?(bytes: number, send: () => void): boolean;
-  /** Throws if MULTI must not queue it. */
+  /** Throws if the command cannot be queued in MULTI. */
   checkQueued?(command: SentCommand): void;
   readonly transactions?: Transactions;
   readonly watchedCount?: number;
@@ -177,64 +186,64 @@ export interface CommandRouter {
   reset?(): void;
 }
 
-/** Where clients of Redis Cluster reach a shard. Without a host: on this machine. */
+/** The address of a shard for Redis Cluster clients. `host` is omitted for this machine. */
 export interface ShardPort {
   readonly host?: string | undefined;
   readonly port: number;
 }
 
-/** Of a database with several shards. */
+/** The routing services that a listener needs in a sharded database. */
 export interface RespRouting {
   readonly shards: Pick<Shards, "links" | "routes">;
   routerFor(client: RespClient): CommandRouter;
-  /** Where clients of Redis Cluster reach a shard. */
+  /** Returns the address of a shard for Redis Cluster clients. */
   portOf(shard: number): ShardPort | undefined;
-  /** Whether the id is one of another process. */
+  /** Whether the client id belongs to another process. */
   isElsewhere(id: number): boolean;
-  /** Tells such a client which keys to drop from a cache. */
+  /** Sends a cache invalidation to a client of another process. */
   invalidate(id: number, keys: readonly Key[] | undefined): void;
 }
 
-/** In a cluster of several shards: answers clients after READONLY from the copies of this node. */
+/** Serves the stale reads of READONLY clients from this node's replicas, in a sharded cluster. */
 export interface OldReads {
   takes(client: RespClient, command: Omit<SentCommand, "name">): boolean;
-  /** What it does not take runs as ever. */
+  /** Runs a command as a stale read if takes() accepts it, and normally otherwise. */
   run: (client: RespClient, ...rest: Parameters<CommandRouter["run"]>) => void | Promise<void>;
 }
 
-/** The place of replies that come from another process, among those of a connection. */
+/** A placeholder in a connection's output for replies that another process will send. */
 export interface ExpectedReplies {
-  /** Some that have come wait behind earlier ones. */
+  /** Whether some replies have arrived but are waiting behind earlier replies. */
   readonly isHeld: boolean;
-  /** The next so many. */
+  /** Supplies the next `count` replies. */
   fill(bytes: Buffer, count: number): void;
 }
 
-/** Commands by name. */
+/** A table of commands, indexed by name. */
 export interface CommandLookup {
   readonly all: Iterable<CommandSpec>;
   readonly size: number;
-  /** The command of this name, in any case. */
+  /** Finds a command by name, ignoring case. */
   find(name: Buffer): CommandSpec | undefined;
 }
 
-/** What the protocol needs of an open database. */
+/** The parts of an open database that the RESP server uses. */
 export interface RespEngine extends ItemLimit {
   readonly users: Users;
   readonly pubsub: PubSub;
   readonly scripts: Scripts;
-  /** For the commands of scripts, which the process of their client has not seen. */
+  /** The limits for the commands of scripts, which the client's own process cannot check. */
   readonly limits?: Limits | undefined;
   readonly keyspaceEvents: KeyspaceEvents;
   readonly encoded: EncodedEventsApi;
-  /** The events of a namespace. */
+  /** Returns the events API of a namespace. */
   eventsOf(namespace: string): EventsApi & EncodedEventsApi & EventTakes;
   openSession(): Session;
-  /** Why nothing can be written now, or nothing but what frees space, if so. */
+  /** Returns the reason if writes are currently rejected, or are allowed only to free space. */
   notWritable(): string | undefined;
   /** `written` counts the operations that have written something. */
   readonly shardParts?: { readonly shard: { readonly written: number } };
-  /** The operations on events in a running operation. */
+  /** Returns the event operations that run inside the transaction `tx`. */
   eventsIn(tx: Transaction, namespaceId: number): EventsScope;
   /** Throws INVALID_ARGUMENT unless the event can be published. */
   checkEvent(event: AnyEventInput): void;
@@ -242,101 +251,108 @@ export interface RespEngine extends ItemLimit {
   isKnownEvent(topic: string, id: string, namespaceId: number): boolean;
   /** Whether the delivery is in progress on this shard, so that eventsIn() can settle it. */
   isOpenDelivery(deliveryId: string): boolean;
-  /** Set while this is one of several shards. */
+  /** Access to the other shards, if the database is sharded. */
   readonly shards?: Pick<OtherShards, "topics" | "locator"> | undefined;
-  /** Buckets of documents, through a session. */
+  /** The document service. Its operations take a session. */
   readonly documents: Documents;
-  /** Streaming queries, and the permissions for them. */
+  /** The service that opens streaming queries on time series. */
   readonly seriesWork?: { readonly streams: Pick<SeriesStreams, "open"> };
   readonly seriesAccess?: Pick<SeriesAccess, "authorizeQuery" | "callerOver" | "onChange">;
 }
 
-/** What all connections of a listener share. */
+/** The state that all connections of a listener share. */
 export interface RespServer {
   readonly engine: RespEngine;
   readonly clock: Clock;
   readonly table: CommandLookup;
-  /** Those of the whole server, which rules for users are about. */
+  /** All commands that ACL rules can refer to, even if this listener serves only a subset. */
   readonly allCommands: CommandLookup;
-  /** All clients of the server, whatever they speak. */
+  /** The server's clients of all protocols. */
   readonly clients: Clients;
-  /** Absent: nothing is limited here. */
+  /** The limits of users and namespaces. If omitted, this listener enforces no limits. */
   readonly limits?: Limits | undefined;
-  /** Form of documents in replies, unless a client chooses; absent: BSON. */
+  /** Returns the default format of documents in replies. If omitted, the format is BSON. */
   readonly documentForm?: (() => "bson" | "json") | undefined;
   /** The name of this node. */
   readonly nodeName: string;
-  /** On a follower. */
+  /** The route to the leader. It is set only on a follower. */
   readonly leader?: LeaderRoute | undefined;
-  /** On a node of a cluster. */
+  /** Returns the state of the cluster. It is set only on a cluster node. */
   readonly cluster?: (() => ClusterView) | undefined;
   readonly routing: RespRouting | undefined;
   readonly oldReads?: OldReads | undefined;
-  /** This is the port of one shard, for clients of Redis Cluster. */
+  /** Whether this listener serves a single shard, and redirects Redis Cluster clients to others. */
   readonly redirects: boolean;
   /** The log of denied requests. */
   readonly accessLog: AccessLog;
-  /** Unix ms. */
+  /** The time at which the server started, in Unix milliseconds. */
   readonly startedAt: number;
-  /** Where it listens. */
+  /** The host on which the server listens. */
   readonly host: string;
   readonly port: number;
-  /** It accepts nothing new and ends its connections. */
+  /** Whether the listener has stopped accepting connections and is closing the open ones. */
   readonly isClosing: boolean;
-  /** Most clients at a time. */
+  /** The maximum number of concurrent clients. */
   readonly clientsMax: number;
   /** Called with the latency of commands. */
   readonly onAnswered?: ((durationMs: number, commands: number) => void) | undefined;
-  /** Bytes of memory that the process uses. */
+  /** Returns the memory usage of the process, in bytes. */
   readonly memoryBytes: () => number;
-  /** Microseconds of processor time that the process has used. */
+  /** Returns the processor time that the process has used, in microseconds. */
   readonly cpuUsage: (() => { readonly system: number; readonly user: number }) | undefined;
-  /** Called with unexpected errors of commands. */
+  /** Called when a command throws an unexpected error. */
   readonly onFault: (fault: unknown, command: string) => void;
 }
 
-/** Receives commands instead of their handlers: MULTI queues them. */
+/** The queue that collects commands between MULTI and EXEC. */
 export interface CommandQueue {
-  /** Handles the command and writes its reply; false: the command runs normally. */
+  /**
+   * Queues or rejects the command and writes the reply. Returns false if it must run now instead.
+   */
   take(request: CountedCommand, reply: ReplyWriter): boolean;
-  /** Those that wait. */
+  /** The queued commands. */
   readonly commands: readonly SentCommand[];
-  /** One of them writes or publishes. */
+  /** Whether any queued command writes or publishes. */
   readonly mayWrite: boolean;
-  /** A command was rejected before it reached this object: it is unknown or has a wrong arity. */
+  /** Records that a command was rejected before queueing, for example for wrong arity. */
   refused(): void;
 }
 
-/** Which replies are sent: all, none, all but the next, all but that of the running command. */
+/**
+ * The mode of CLIENT REPLY. The skip modes suppress the reply of the next or the current command.
+ */
 export type ReplyMode = "on" | "off" | "skip-next" | "skip-this";
 
-/** What CLIENT TRACKING was told. */
+/** The options of CLIENT TRACKING. */
 export interface TrackingOptions {
-  /** Id of the client that hears in its place; 0: itself. */
+  /** The id of the client that receives the invalidations, or 0 for the tracking client itself. */
   readonly redirect: number;
-  /** It hears of all keys that begin so; absent: of those it has read. */
+  /** The key prefixes of BCAST mode. If omitted, the keys that the client has read are tracked. */
   readonly prefixes?: readonly Key[] | undefined;
-  /** Reads count only after CLIENT CACHING YES, or unless after CLIENT CACHING NO. */
+  /** "optin" tracks only reads after CLIENT CACHING YES; "optout" skips reads after CACHING NO. */
   readonly choice?: "optin" | "optout" | undefined;
-  /** It does not hear of its own changes. */
+  /** Whether the client's own writes cause no invalidations for it (NOLOOP). */
   readonly skipsOwn: boolean;
 }
 
-/** A client hears which keys to drop from its cache. */
+/** The CLIENT TRACKING state of a client, which is notified of the keys to drop from its cache. */
 export interface Tracking {
   options: TrackingOptions;
-  /** CLIENT CACHING was called for the next command. */
+  /** Whether CLIENT CACHING was called for the next command. */
   isChosen: boolean;
-  /** The client that it redirects to has gone. */
+  /** Whether the REDIRECT target has disconnected. */
   readonly isBroken: boolean;
-  /** The client has done a command. */
+  /** Records the keys that a completed command has read. */
   ran(spec: CommandSpec, args: readonly Buffer[]): void;
   /**
-   * Instead of that, for commands on several shards: their keys may change before the reply. The
-   * result is to be called when they are done.
+   * Records the keys of routed commands before they run, because another shard may change the keys
+   * before the reply arrives. Returns a function to call when the commands have completed.
    */
   willRun(commands: readonly SentCommand[], namespaceIds?: readonly number[]): () => void;
-  /** For a write whose invalidations are delayed: the client must not read its own old values. */
+  /**
+   * Invalidates keys that this client has written. The regular invalidations may be delayed, and
+   * the client must not read the old values from its cache meanwhile.
+   */
   invalidateOwn(namespaceId: number, keys: readonly Key[]): void;
   end(): void;
 }
@@ -344,58 +360,64 @@ export interface Tracking {
 /** A message of PUBLISH or SPUBLISH. */
 export interface Message {
   readonly kind: "channel" | "shard";
-  /** A binary string. */
+  /** The channel name, as a binary string. */
   readonly channel: string;
   readonly payload: Buffer;
 }
 
-/** The connection under a client. */
+/** The transport that carries a client's replies and push messages. */
 export interface ClientConnection {
-  /** Passes a message to the client's process, which sends all in order. False: it cannot. */
+  /**
+   * Passes a pub/sub message to the client's own process, which publishes messages in order.
+   * Returns false if the message cannot be relayed.
+   */
   relayMessage?(message: Message): boolean;
-  /** Sends bytes that answer nothing, behind what was sent or waits. */
+  /** Sends a push message, after all replies that are already queued. */
   push(bytes: Buffer): void;
   /**
-   * Resolves when the reply to the running command, and all before it, have been sent; with false
-   * if the connection ended first.
+   * Calls back with true when the reply to the running command and all earlier replies have been
+   * sent, or with false if the connection closes first.
    */
   whenSent(tell: (isSent: boolean) => void): void;
-  /** Keeps a place for the reply of the running command: in `last`, if nothing has followed it. */
+  /**
+   * Reserves the output position of the running command's reply. Reuses the placeholder `last` if
+   * nothing was queued after it.
+   */
   expect?(last: ExpectedReplies | undefined): ExpectedReplies;
-  /** Bytes that the client has not taken, of those that could be sent. */
+  /** The number of bytes that were written to the socket but are still buffered. */
   readonly socketBytes?: number;
-  /** Closes once the replies until now are sent. */
+  /** Closes the connection after the pending replies have been sent. */
   closeSoon(): void;
-  /** The client has gone or is about to, so no command may start to wait. */
+  /** Whether the client is disconnecting, in which case no command may start to block. */
   readonly isEnding?: boolean;
-  /** Closes at once. */
+  /** Closes the connection immediately. */
   destroy(): void;
   /** Whether the running command waits for other clients. */
   isBlocked(isHeld: boolean): boolean;
-  /** Bytes of requests that wait or are being done, and of replies that are not sent. */
+  /** The size of the pending and running requests, and of the unsent replies. */
   readonly waitingBytes: { readonly input: number; readonly output: number };
 }
 
-/** Of a topic in a namespace. */
+/** A topic that a client consumes, together with the topic's namespace. */
 export interface NamedConsumption extends Consumption {
   readonly namespace: string;
 }
 
-/** A connected client: its session, and what it said about itself. */
+/** A connected client, with its session and its connection settings. */
 export interface RespClient extends Client {
   readonly server: RespServer;
   readonly session: Session;
   readonly connection: ClientConnection;
-  /** Unix ms. */
+  /** The time of the connection, in Unix milliseconds. */
   readonly connectedAt: number;
-  /** Monotonic ms. */
+  /** The time of the last command, in milliseconds of the monotonic clock. */
   lastCommandAt: number;
   lastCommand: CommandSpec | undefined;
-  /** Commands done. */
+  /** The number of commands that the client has run. */
   commands: number;
-  /** What the server counts of the command that was allowed last. */
+  /** The statistics counters of the last accepted command. */
   counts: CommandCounts;
-  /** Those of the command that ran last, until its time is noted. */
+  /** The counters of the last executed command. This is cleared once its duration is recorded. */
   ran: CommandCounts | undefined;
   name: string;
   libraryName: string;
@@ -405,33 +427,38 @@ export interface RespClient extends Client {
   version: RespVersion;
   replyMode: ReplyMode;
   authenticated: boolean;
-  /** On a follower: it allows stale reads (READONLY). */
+  /** Whether the client has sent READONLY, which allows stale reads on a follower. */
   readsOld: boolean;
-  /** The shard on which the ids of its cursors count from 1: the first that may have one. */
+  /** The first shard that may have opened a cursor for this client. Cursor ids start at 1 there. */
   cursorHome: number | undefined;
   /** The client's user; before it has authenticated, the default user. */
   readonly account: Account;
   readonly slot: ConnectionSlot;
   readonly subscriptions: Subscriptions;
-  /** Topics that it consumes now, by EVENT.TAKE or a subscription. */
+  /** The topics that the client is consuming, through EVENT.TAKE or a subscription. */
   readonly consumes: Set<NamedConsumption>;
   readonly attributes: SessionAttributes;
   tracking: Tracking | undefined;
   router: CommandRouter | undefined;
-  /** Set while commands are queued instead of done. */
+  /** The queue of the open MULTI, if any. */
   queue: CommandQueue | undefined;
-  /** Commands on data are rejected until BEGIN, COMMIT or ROLLBACK: they would commit alone. */
+  /**
+   * Whether the last BEGIN failed. Data commands are then rejected until BEGIN, COMMIT or ROLLBACK,
+   * because they would commit individually.
+   */
   hasFailedBegin?: boolean;
-  /** The current command belongs to an EXEC that another process coordinates. */
+  /** Whether the current command belongs to an EXEC that another process coordinates. */
   isInForwardedExec?: boolean;
-  /** Set while a command waits for others: ends that. */
+  /** Cancels the blocked command. It is set only while a command is blocked. */
   cancelWait: ((why: WaitEnd) => void) | undefined;
   /** Switches to this user, in the user's home namespace. */
   become(account: Account): void;
-  /** Runs on RESET, SESSION.CLOSE and when the client is gone, once. */
+  /** Registers a callback that runs once, at the next RESET, SESSION.CLOSE or disconnect. */
   onReset(run: () => void): void;
-  /** It has subscribed to events or a query, which cannot continue after a handover. */
+  /**
+   * Whether the client has subscribed to events or a query. Neither survives a connection handover.
+   */
   hasFeeds?: boolean;
-  /** As if newly connected: no transaction, namespace, name, subscription or authentication. */
+  /** Clears the transaction, namespace, name, subscriptions and login, as on a new connection. */
   reset(): void;
 }

@@ -1,4 +1,4 @@
-/** Every command the server knows, family by family. */
+/** Assembles the command tables from the command families. */
 import { CommandTable } from "./command-table.ts";
 import { aclCommands } from "./commands/acl.ts";
 import { bitCommands } from "./commands/bits.ts";
@@ -49,7 +49,7 @@ import { zmapCommands } from "./commands/zmap.ts";
 import { zmapNumberCommands } from "./commands/zmap-numbers.ts";
 import { zwatchCommands } from "./commands/zwatch.ts";
 
-/** About the server and not about data: what the admin address serves. */
+/** The commands that the admin address serves. They manage the server and access no data. */
 const adminFamilies = [
   connectionCommands,
   clientCommands,
@@ -64,7 +64,9 @@ const adminFamilies = [
   diagnosticCommands,
 ];
 
-/** ZSET is also MAP.SET, which cannot be mistaken for a command of sorted sets. */
+/**
+ * The ordered map commands, with aliases such as MAP.SET for ZSET that do not suggest sorted sets.
+ */
 const mapCommands = [...zmapCommands, ...zmapNumberCommands, ...zwatchCommands].map((spec) => {
   return { ...spec, alias: spec.name.replace("Z", "MAP.") };
 });

@@ -49,20 +49,23 @@ scenario("ACL SETUSER: a user may do what the rules say", async (admin, connect)
   await bob.check("ACL WHOAMI", "$7\r\ndefault\r\n");
 });
 
-scenario("HELLO AUTH and requirepass: nothing without a password", async (admin, connect) => {
-  await admin.check("ACL SETUSER default >secret", "+OK\r\n");
-  const client = await connect();
-  await client.check("GET a", "-NOAUTH Authentication required.\r\n");
-  await client.check("AUTH wrong", wrong);
-  await client.check("AUTH secret", "+OK\r\n");
-  await client.check("GET a", "$-1\r\n");
-  const other = await connect();
-  other.ask("HELLO 3 AUTH default secret");
-  assert.equal(await other.line(), "%7");
-});
+scenario(
+  "HELLO AUTH and requirepass: commands are rejected without a password",
+  async (admin, connect) => {
+    await admin.check("ACL SETUSER default >secret", "+OK\r\n");
+    const client = await connect();
+    await client.check("GET a", "-NOAUTH Authentication required.\r\n");
+    await client.check("AUTH wrong", wrong);
+    await client.check("AUTH secret", "+OK\r\n");
+    await client.check("GET a", "$-1\r\n");
+    const other = await connect();
+    other.ask("HELLO 3 AUTH default secret");
+    assert.equal(await other.line(), "%7");
+  },
+);
 
 scenario(
-  "who has no password yet may send little, and is told before it comes",
+  "a large request before authentication is rejected before it has fully arrived",
   async (admin, connect) => {
     const large = "x".repeat(20_000);
     await admin.check("ACL SETUSER default >secret", "+OK\r\n");
@@ -74,7 +77,7 @@ scenario(
       const stranger = await connect();
       stranger.send(head);
       await stranger.expect(`-ERR Protocol error: unauthenticated ${what}\r\n`);
-      // What is still on its way is dropped: the answer arrives all the same.
+      // The rest of the request is discarded, but the error reply still arrives.
       stranger.send(large);
       await stranger.expectEnd();
     }
@@ -84,37 +87,46 @@ scenario(
   },
 );
 
-scenario("what is sent behind a password waits until that is checked", async (admin, connect) => {
-  await admin.check("ACL SETUSER default >secret", "+OK\r\n");
-  const client = await connect();
-  const many = Array.from({ length: 200 }, () => ["SET", "a", "x".repeat(10_000)]);
-  client.ask("AUTH wrong", "GET a", "AUTH secret", ...many);
-  const refused = "-NOAUTH Authentication required.\r\n";
-  await client.expect(`${wrong}${refused}+OK\r\n${"+OK\r\n".repeat(many.length)}`);
-});
+scenario(
+  "commands pipelined after AUTH wait until the password is verified",
+  async (admin, connect) => {
+    await admin.check("ACL SETUSER default >secret", "+OK\r\n");
+    const client = await connect();
+    const many = Array.from({ length: 200 }, () => ["SET", "a", "x".repeat(10_000)]);
+    client.ask("AUTH wrong", "GET a", "AUTH secret", ...many);
+    const refused = "-NOAUTH Authentication required.\r\n";
+    await client.expect(`${wrong}${refused}+OK\r\n${"+OK\r\n".repeat(many.length)}`);
+  },
+);
 
-scenario("ACL DELUSER ends connections; default stays", async (admin, connect) => {
-  await admin.check("ACL SETUSER bob on nopass +@all ~* &*", "+OK\r\n");
-  const bob = await connect();
-  await bob.check("AUTH bob any", "+OK\r\n");
-  await admin.check("ACL DELUSER default", "-ERR The 'default' user cannot be removed\r\n");
-  await bob.check("SUBSCRIBE news", "*3\r\n$9\r\nsubscribe\r\n$4\r\nnews\r\n:1\r\n");
-  await admin.check("ACL DELUSER bob nobody", ":1\r\n");
-  await admin.check("PUBLISH news x", ":0\r\n");
-  await admin.check("CLIENT LIST USER bob", "$0\r\n\r\n");
-  await bob.expectEnd();
-});
+scenario(
+  "ACL DELUSER closes the user's connections, and cannot delete the default user",
+  async (admin, connect) => {
+    await admin.check("ACL SETUSER bob on nopass +@all ~* &*", "+OK\r\n");
+    const bob = await connect();
+    await bob.check("AUTH bob any", "+OK\r\n");
+    await admin.check("ACL DELUSER default", "-ERR The 'default' user cannot be removed\r\n");
+    await bob.check("SUBSCRIBE news", "*3\r\n$9\r\nsubscribe\r\n$4\r\nnews\r\n:1\r\n");
+    await admin.check("ACL DELUSER bob nobody", ":1\r\n");
+    await admin.check("PUBLISH news x", ":0\r\n");
+    await admin.check("CLIENT LIST USER bob", "$0\r\n\r\n");
+    await bob.expectEnd();
+  },
+);
 
-scenario("ACL SETUSER ends who hears a channel no longer allowed", async (admin, connect) => {
-  await admin.check("ACL SETUSER bob on nopass +@all &news &more", "+OK\r\n");
-  const bob = await connect();
-  await bob.check("AUTH bob any", "+OK\r\n");
-  await bob.check("SUBSCRIBE news", "*3\r\n$9\r\nsubscribe\r\n$4\r\nnews\r\n:1\r\n");
-  await admin.check("ACL SETUSER bob resetchannels &more", "+OK\r\n");
-  await bob.expectEnd();
-});
+scenario(
+  "ACL SETUSER disconnects subscribers of a channel that is no longer allowed",
+  async (admin, connect) => {
+    await admin.check("ACL SETUSER bob on nopass +@all &news &more", "+OK\r\n");
+    const bob = await connect();
+    await bob.check("AUTH bob any", "+OK\r\n");
+    await bob.check("SUBSCRIBE news", "*3\r\n$9\r\nsubscribe\r\n$4\r\nnews\r\n:1\r\n");
+    await admin.check("ACL SETUSER bob resetchannels &more", "+OK\r\n");
+    await bob.expectEnd();
+  },
+);
 
-scenario("MULTI: what is not allowed is not queued", async (admin, connect) => {
+scenario("MULTI does not queue denied commands", async (admin, connect) => {
   await admin.check("ACL SETUSER bob on nopass ~a +@transaction +get", "+OK\r\n");
   const bob = await connect();
   await bob.check("AUTH bob any", "+OK\r\n");
@@ -130,37 +142,40 @@ scenario("MULTI: what is not allowed is not queued", async (admin, connect) => {
   assert.match(await bob.line(), /^-NOPERM this user has no permissions to run the 'get'/);
 });
 
-scenario("ACL LIST, GETUSER, USERS, CAT, DRYRUN, GENPASS and LOG tell", async (admin) => {
-  await admin.check("ACL SETUSER bob on ~a +get", "+OK\r\n");
-  admin.ask("ACL LIST", "ACL USERS");
-  const lines = await admin.lines(10);
-  assert.equal(lines[2], "user bob on ~a resetchannels resetnamespaces ns:global -@all +get");
-  assert.equal(lines[4], "user default on nopass ~* &* resetnamespaces ns:* +@all");
-  await admin.check("ACL GETUSER nobody", "$-1\r\n");
-  const refusal = "This user has no permissions to access the 'b' key";
-  await admin.check("ACL DRYRUN bob GET b", `$${refusal.length}\r\n${refusal}\r\n`);
-  await admin.check("ACL DRYRUN bob GET a", "+OK\r\n");
-  for (const command of ["AUTH x", "HELLO 3", "QUIT", "RESET"]) {
-    await admin.check(`ACL DRYRUN bob ${command}`, "+OK\r\n");
-  }
-  const noSchedule = "This user has no permissions to run the 'schedule' command";
-  await admin.check("ACL DRYRUN bob schedule a", `$${noSchedule.length}\r\n${noSchedule}\r\n`);
-  await admin.check("ACL SETUSER bob +schedule", "+OK\r\n");
-  await admin.check("ACL DRYRUN bob schedule a", "+OK\r\n");
-  await admin.check("ACL DRYRUN bob schedule b", `$${refusal.length}\r\n${refusal}\r\n`);
-  await admin.check("ACL CAT zzz", "-ERR Unknown category 'zzz'\r\n");
-  admin.ask("ACL GENPASS 5");
-  assert.equal(await admin.line(), "$2");
-  assert.match(await admin.line(), /^[0-9a-f]{2}$/);
-  await admin.check("AUTH bob wrong", wrong);
-  admin.ask("ACL LOG 1", "ECHO end");
-  const log = await admin.match(/end\r\n$/);
-  assert.match(log, /client-info\r\n\$\d+\r\nid=\d+ addr=\S+ .* db=0 .* argv-mem=0 .*cmd=auth /);
-  await admin.check("ACL LOG RESET", "+OK\r\n");
-  await admin.check("ACL LOG", "*0\r\n");
-});
+scenario(
+  "ACL LIST, GETUSER, USERS, CAT, DRYRUN, GENPASS and LOG return the expected replies",
+  async (admin) => {
+    await admin.check("ACL SETUSER bob on ~a +get", "+OK\r\n");
+    admin.ask("ACL LIST", "ACL USERS");
+    const lines = await admin.lines(10);
+    assert.equal(lines[2], "user bob on ~a resetchannels resetnamespaces ns:global -@all +get");
+    assert.equal(lines[4], "user default on nopass ~* &* resetnamespaces ns:* +@all");
+    await admin.check("ACL GETUSER nobody", "$-1\r\n");
+    const refusal = "This user has no permissions to access the 'b' key";
+    await admin.check("ACL DRYRUN bob GET b", `$${refusal.length}\r\n${refusal}\r\n`);
+    await admin.check("ACL DRYRUN bob GET a", "+OK\r\n");
+    for (const command of ["AUTH x", "HELLO 3", "QUIT", "RESET"]) {
+      await admin.check(`ACL DRYRUN bob ${command}`, "+OK\r\n");
+    }
+    const noSchedule = "This user has no permissions to run the 'schedule' command";
+    await admin.check("ACL DRYRUN bob schedule a", `$${noSchedule.length}\r\n${noSchedule}\r\n`);
+    await admin.check("ACL SETUSER bob +schedule", "+OK\r\n");
+    await admin.check("ACL DRYRUN bob schedule a", "+OK\r\n");
+    await admin.check("ACL DRYRUN bob schedule b", `$${refusal.length}\r\n${refusal}\r\n`);
+    await admin.check("ACL CAT zzz", "-ERR Unknown category 'zzz'\r\n");
+    admin.ask("ACL GENPASS 5");
+    assert.equal(await admin.line(), "$2");
+    assert.match(await admin.line(), /^[0-9a-f]{2}$/);
+    await admin.check("AUTH bob wrong", wrong);
+    admin.ask("ACL LOG 1", "ECHO end");
+    const log = await admin.match(/end\r\n$/);
+    assert.match(log, /client-info\r\n\$\d+\r\nid=\d+ addr=\S+ .* db=0 .* argv-mem=0 .*cmd=auth /);
+    await admin.check("ACL LOG RESET", "+OK\r\n");
+    await admin.check("ACL LOG", "*0\r\n");
+  },
+);
 
-scenario("ACL names what is done to events over HTTP and gRPC alone", async (admin) => {
+scenario("ACL rules can name event operations that exist only in HTTP and gRPC", async (admin) => {
   await admin.check("ACL SETUSER bob +schedule +@write -seekgroup", "+OK\r\n");
   const unknown = "Unknown command or category name in ACL";
   const modifier = "-ERR Error in ACL SETUSER modifier";
@@ -181,7 +196,7 @@ scenario("ACL names what is done to events over HTTP and gRPC alone", async (adm
 });
 
 scenario(
-  "ACL rules hold for second words: without @admin nobody halts the server",
+  "ACL rules apply to subcommands: pausing the server requires @admin",
   async (admin, connect) => {
     const bob = await connect();
     const rules = "on nopass ~* +@all -@admin -@dangerous -@scripting";
@@ -223,7 +238,7 @@ scenario("acllog-max-len limits ACL LOG to the newest entries", async (admin) =>
   await admin.match(/^-ERR .* must be between 0 and 10000 inclusive\r\n$/);
 });
 
-scenario("ACL SAVE has nothing to do, and ACL LOAD no file", async (admin) => {
+scenario("ACL SAVE does nothing, and ACL LOAD reports that there is no file", async (admin) => {
   await admin.check("ACL SAVE", "+OK\r\n");
   admin.ask("ACL LOAD");
   await admin.match(/^-ERR .* not configured to use an ACL file\. Use ACL SETUSER.*\r\n$/);
@@ -243,7 +258,7 @@ scenario("ACL SETUSER: the rule for database 0 allows SELECT", async (admin, con
   await admin.match(/^-ERR .*: Unknown command or category name in ACL\r\n$/);
 });
 
-scenario("ACL SETUSER: selectors add rights, each for itself", async (admin, connect) => {
+scenario("ACL SETUSER: each selector adds permissions independently", async (admin, connect) => {
   await admin.check("ACL SETUSER bob on nopass (+@all %R~r* &c) (+@all %W~w*)", "+OK\r\n");
   const bob = await connect();
   await bob.check("AUTH bob x", "+OK\r\n");
@@ -277,7 +292,7 @@ scenario("ZGETRANGE and ZGETKEY select no keys of another selector", async (admi
   await bob.check("ZGETKEY b KEY_SELECTOR last_less_than", "$-1\r\n");
 });
 
-scenario("ACL LOG: what EXEC refuses has the context multi", async (admin, connect) => {
+scenario("ACL LOG: denials during EXEC have the context multi", async (admin, connect) => {
   await admin.check("ACL SETUSER bob on nopass +@all ~*", "+OK\r\n");
   const bob = await connect();
   bob.ask("AUTH bob x", "MULTI", "INCR a");

@@ -1,4 +1,7 @@
-/** ACL: users and their permissions. The rules are in engine/auth/access.ts. */
+/**
+ * Implements ACL, which manages users and their permissions. The rules are evaluated in
+ * engine/auth/access.ts.
+ */
 import { keyFromBytes, keyToBytes } from "../../../base/key.ts";
 import { isAbsent } from "../../../engine/auth/absent-commands.ts";
 import type { Denial } from "../../../engine/auth/access-request.ts";
@@ -123,7 +126,10 @@ export const aclCommands = family(
   },
 );
 
-/** Rules name what RESP has no command for, too, and what only Redis has. */
+/**
+ * Returns the names that ACL rules may use. These include operations that have no RESP command, and
+ * Redis commands that CronosDB does not implement.
+ */
 function ruleNames(table: CommandLookup): RuleNames {
   return {
     isCommand: (name) => isAbsent(`+${name}`) || categoriesNamed(name, table).length > 0,
@@ -134,7 +140,8 @@ function ruleNames(table: CommandLookup): RuleNames {
       return spec !== undefined && takesFirstArgument(spec);
     },
     isWithin: (name, category) => {
-      // It says nothing about payloads, which a rule for the command does.
+      // @observe never replaces a command rule, because only the command rule grants access to
+      // payloads.
       if (category === "observe") return false;
       const all = categoriesNamed(name, table);
       return all.length > 0 && all.every((each) => each.includes(category));
@@ -142,7 +149,10 @@ function ruleNames(table: CommandLookup): RuleNames {
   };
 }
 
-/** The categories of all that a rule for the name is about; empty: there is no such command. */
+/**
+ * Returns the categories of each command or subcommand that a rule for `name` covers. The list is
+ * empty if the name is unknown.
+ */
 function categoriesNamed(name: string, table: CommandLookup): readonly (readonly string[])[] {
   if (name === exclusiveRequest.command) return [exclusiveRequest.categories];
   const operation = namedOperations.get(name);
@@ -246,7 +256,7 @@ function dryRun(client: RespClient, args: readonly Buffer[], reply: ReplyWriter)
   else reply.binary(dryRefusal(denial));
 }
 
-/** What would keep the user from a command, or from an operation that RESP has no command for. */
+/** Returns why the account would be denied a command, or an operation that has no RESP command. */
 function dryDenial(
   { server, session }: RespClient,
   account: Account,

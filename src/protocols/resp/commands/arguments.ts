@@ -1,4 +1,6 @@
-/** Helpers for commands: building their tables, and converting arguments for the models. */
+/**
+ * Provides helpers that define command families and convert arguments to the types of the models.
+ */
 import { latin1Of } from "../../../base/buffer-view.ts";
 import type { Key } from "../../../base/key.ts";
 import { parseInt64 } from "../../../models/keys/numbers.ts";
@@ -10,7 +12,9 @@ interface CommandFields extends Omit<CommandSpec, "name" | "keys" | "handler"> {
   readonly run: CommandHandler;
 }
 
-/** A command without the fields that its family provides. It may override them. */
+/**
+ * The definition of one command in a family. It may omit or override the family's shared fields.
+ */
 export type CommandRow<Shared extends keyof CommandFields> = Omit<CommandFields, Shared> &
   Partial<CommandFields>;
 
@@ -18,7 +22,7 @@ export const readFast: readonly CommandFlag[] = ["readonly", "fast"];
 export const readSlow: readonly CommandFlag[] = ["readonly"];
 export const writeFast: readonly CommandFlag[] = ["write", "denyoom", "fast"];
 export const writeSlow: readonly CommandFlag[] = ["write", "denyoom"];
-/** Writes that need no additional space. */
+/** The flags of fast writes that need no additional space. */
 export const removeFast: readonly CommandFlag[] = ["write", "fast"];
 export const removeSlow: readonly CommandFlag[] = ["write"];
 
@@ -38,35 +42,37 @@ export function family<Shared extends keyof CommandFields>(
   });
 }
 
-/** The argument at `at` as a key. The arity says that it is there. */
+/** Returns the argument at index `at` as a key. The arity check must guarantee that it exists. */
 export function keyAt(args: readonly Buffer[], at: number): Key {
   const bytes = args[at] as Buffer;
   return latin1Of(bytes, 0, bytes.length);
 }
 
-/** The argument at `at`. The arity says that it is there. */
+/** Returns the argument at index `at`. The arity check must guarantee that it exists. */
 export function argumentAt(args: readonly Buffer[], at: number): Buffer {
   return args[at] as Buffer;
 }
 
-/** All arguments from `from` on, as keys. */
+/** Returns the arguments from index `from` onward as keys. */
 export function keysFrom(args: readonly Buffer[], from: number): Key[] {
   const keys: Key[] = [];
   for (let at = from; at < args.length; at++) keys.push(keyAt(args, at));
   return keys;
 }
 
-/** A 64-bit integer; throws "value is not an integer or out of range". */
+/** Parses a 64-bit integer, or throws "value is not an integer or out of range". */
 export function int64At(args: readonly Buffer[], at: number): bigint {
   return parseInt64(argumentAt(args, at));
 }
 
-/** An integer as a number, rounded beyond 2^53: exact enough for positions and lengths. */
+/**
+ * Parses a 64-bit integer as a number. Rounding above 2^53 is harmless for positions and lengths.
+ */
 export function integerAt(args: readonly Buffer[], at: number): number {
   return Number(parseInt64(argumentAt(args, at)));
 }
 
-/** An integer with a lower bound, and one error for all invalid arguments. */
+/** Parses an integer of at least `lowest`. Any invalid argument throws the message `error`. */
 export function integerFrom(
   args: readonly Buffer[],
   at: number,
@@ -77,19 +83,19 @@ export function integerFrom(
   return value;
 }
 
-/** A 32-bit integer. */
+/** Parses a 32-bit signed integer. */
 export function int32At(args: readonly Buffer[], at: number): number {
   const value = integerAt(args, at);
   if (value !== (value | 0)) throw outOfRange(-0x80000000, 0x7fffffff);
   return value;
 }
 
-/** Throws for an integer out of range, with Redis' text. */
+/** Returns Redis' error for an integer that is out of range. */
 export function outOfRange(lowest: number | bigint, highest: number | bigint): ReplyError {
   return new ReplyError(`ERR value is out of range, value must between ${lowest} and ${highest}`);
 }
 
-/** Whether the argument is this word, given in capitals, in any case. */
+/** Whether the argument equals the upper-case keyword `word`, ignoring case. */
 export function isWord(argument: Buffer | undefined, word: string): boolean {
   if (argument === undefined || argument.length !== word.length) return false;
   for (let at = 0; at < word.length; at++) {
@@ -100,7 +106,7 @@ export function isWord(argument: Buffer | undefined, word: string): boolean {
   return true;
 }
 
-/** The argument as a word in capitals, to switch on. */
+/** Returns the argument in upper case, for comparison with keywords. */
 export function wordAt(args: readonly Buffer[], at: number): string {
   return keyAt(args, at).toUpperCase();
 }

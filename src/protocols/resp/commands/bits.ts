@@ -1,4 +1,4 @@
-/** Commands on the bits of strings, as Redis 7 has them. */
+/** Implements the bitmap and bitfield commands of Redis 7. */
 import {
   bitAt,
   combineBits,
@@ -88,11 +88,13 @@ export const bitCommands = family(
 
 const offsetError = "ERR bit offset is not an integer or out of range";
 const bitError = "ERR bit is not an integer or out of range";
-/** Redis' strings end here; whether ours may be so long is checked when one is written. */
+/**
+ * The exclusive upper bound of bit offsets in Redis. Writes check CronosDB's size limit separately.
+ */
 const OFFSETS_END = 2n ** 32n;
 const none = Buffer.alloc(0);
 
-/** A bit's position; `#3` is that of the third integer after the first, of `width` bits. */
+/** Parses a bit offset. The form `#n` means n times `width`. */
 function offsetAt(args: readonly Buffer[], at: number, width = 0): number {
   const text = argumentAt(args, at);
   const isCounted = width > 0 && text[0] === 0x23;
@@ -122,7 +124,7 @@ function getbit({ session }: RespClient, args: readonly Buffer[], reply: ReplyWr
   reply.integer(bitAt(getString(session.view(), session.keys(), keyAt(args, 0)) ?? none, offset));
 }
 
-/** Whether positions count bits: the word at `at`, if there is one. */
+/** Parses the optional BIT or BYTE argument, and returns true for BIT. */
 function countsBits(args: readonly Buffer[], at: number): boolean {
   if (args.length <= at) return false;
   if (args.length > at + 1) throw syntaxError();
@@ -131,7 +133,7 @@ function countsBits(args: readonly Buffer[], at: number): boolean {
   return word === "BIT";
 }
 
-/** The bits from one position to another; negative ones count from the end. */
+/** Converts a range to inclusive bit offsets. Negative positions count from the end. */
 function bitRange(
   bytes: Buffer,
   range: { readonly start: number; readonly end: number; readonly inBits: boolean },
@@ -199,7 +201,7 @@ function bitop({ session }: RespClient, args: readonly Buffer[], reply: ReplyWri
   reply.integer(length);
 }
 
-/** One step of BITFIELD. */
+/** One GET, SET or INCRBY operation of a BITFIELD command. */
 interface FieldStep {
   readonly kind: "GET" | "SET" | "INCRBY";
   readonly type: IntegerType;
@@ -234,7 +236,7 @@ function bitfieldRo(client: RespClient, args: readonly Buffer[], reply: ReplyWri
   reply.value(readSteps(bytes, steps));
 }
 
-/** Does the steps, the writing ones in place; what each answers. */
+/** Applies the operations to `bytes` in place, and returns the reply of each. */
 function readSteps(bytes: Buffer, steps: readonly FieldStep[]): (bigint | undefined)[] {
   return steps.map(({ kind, type, offset, operand, overflow }) => {
     const before = integerAtBit(bytes, type, offset);
@@ -246,7 +248,10 @@ function readSteps(bytes: Buffer, steps: readonly FieldStep[]): (bigint | undefi
   });
 }
 
-/** The new value of the integer; a negative value for an unsigned field becomes a large one. */
+/**
+ * Returns a field's new value before overflow handling. A negative operand of SET becomes a large
+ * value if the field is unsigned.
+ */
 function wanted(
   kind: FieldStep["kind"],
   { before, type, operand }: Pick<FieldStep, "type" | "operand"> & { readonly before: bigint },

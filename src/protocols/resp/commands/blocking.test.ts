@@ -51,7 +51,7 @@ test("any write of the key wakes a waiter; transactions do not wait", async (t) 
   }
 });
 
-test("a waiter that has gone, or has lost its permission, takes nothing", async (t) => {
+test("a waiter that has disconnected or lost its permission takes nothing", async (t) => {
   const { admin, block, clients } = await serve(t);
   await admin.call("ACL SETUSER ann on >secret ~* +@all");
   assert.equal(await admin.call("BLPOP a 0.001"), undefined);
@@ -67,7 +67,7 @@ test("a waiter that has gone, or has lost its permission, takes nothing", async 
   assert.match(String(await denied.reply), /^-NOPERM/);
 });
 
-test("a pause holds waiters; a removed namespace and a shutdown end them", async (t) => {
+test("a pause suspends waiters; a removed namespace and a shutdown cancel them", async (t) => {
   const { admin, block, database } = await serve(t);
   const inShop = await block("BLPOP a 0", "NAMESPACE CREATE shop", "NAMESPACE USE shop");
   const first = await block("BLPOP a 0");
@@ -81,7 +81,7 @@ test("a pause holds waiters; a removed namespace and a shutdown end them", async
   assert.equal(await second.reply, undefined);
 });
 
-test("waiters on another shard get only what is durable, also of two-phase commits", async (t) => {
+test("waiters on another shard get only durable data, even from two-phase commits", async (t) => {
   const all = await SimulatedShards.start(t, { count: 3 });
   const [a, b] = all.keys();
   const pusher = all.connect(0);

@@ -1,4 +1,4 @@
-/** What the commands that wait for keys share, on top of engine/keys/key-waiters.ts. */
+/** Provides the common logic of blocking commands, on top of engine/keys/key-waiters.ts. */
 import { must } from "../../../base/assert.ts";
 import { keyFromBytes } from "../../../base/key.ts";
 import type { Key } from "../../../base/key.ts";
@@ -12,16 +12,21 @@ import { ReplyError, unblockedError } from "../reply-error.ts";
 import { argumentAt, keyAt } from "./arguments.ts";
 
 export interface BlockingCommand<T> extends Omit<WaitRequest<T>, "space" | "heldBy"> {
-  /** Writes the reply. Undefined: nothing came in time. */
+  /** Writes the reply. `result` is undefined after a timeout. */
   readonly answer: (result: T | undefined) => void;
-  /** False if its keys were tried in a transaction over several shards. */
+  /**
+   * Whether the first attempt ran locally (the default) rather than in a cross-shard transaction.
+   */
   readonly hasTriedHere?: boolean;
 }
 
-/** Set during deferWait(). */
+/** Collects the commands that would block. It is set only while deferWait() runs. */
 let deferred: BlockingCommand<unknown>[] | undefined;
 
-/** Runs a handler. If it would wait, it writes no reply, and the result is for startWait(). */
+/**
+ * Runs a handler without letting it block. If the handler would block, it writes no reply, and this
+ * returns the command to pass to startWait().
+ */
 export function deferWait(handle: () => void): BlockingCommand<unknown> | undefined {
   deferred = [];
   try {
@@ -32,7 +37,7 @@ export function deferWait(handle: () => void): BlockingCommand<unknown> | undefi
   }
 }
 
-/** Answers from the first key that has something; otherwise waits for one. */
+/** Replies from the first key that has data, or blocks until a key has data. */
 export function takeOrWait<T>(
   client: RespClient,
   args: readonly Buffer[],
@@ -53,13 +58,15 @@ export function firstResult<T>(
   return undefined;
 }
 
-/** In MULTI, scripts and BEGIN, blocking commands answer at once. */
+/**
+ * Whether the client may block. In MULTI, scripts and BEGIN, blocking commands reply immediately.
+ */
 export function mayWait({ session, connection }: RespClient): boolean {
   const isAlone = !session.isAtomic && session.transaction === undefined;
   return (isAlone || deferred !== undefined) && connection.isEnding !== true;
 }
 
-/** For a command that has just found nothing on the tip. */
+/** Blocks a command that has just found no data in the tip (the newest state). */
 export function waitForKeys<T>(
   client: RespClient,
   args: readonly Buffer[],
@@ -114,14 +121,14 @@ export function startWait<T>(
     });
 }
 
-/** A timeout in seconds, with fractions, as milliseconds; 0 is infinite. */
+/** Parses a timeout in fractional seconds, and returns milliseconds. 0 means no timeout. */
 export function timeoutAt(args: readonly Buffer[], at: number): number {
   const text = keyAt(args, at);
   const seconds = /^\d{1,9}(?:\.\d{1,20})?$/.test(text) ? Number(text) : anySeconds(args, at);
   return checkedTimeout(Math.ceil(seconds * 1_000));
 }
 
-/** The same for a timeout in milliseconds. */
+/** Validates a timeout in milliseconds, and converts 0 to infinity. */
 export function checkedTimeout(ms: number): number {
   if (ms < 0) throw new ReplyError("ERR timeout is negative");
   if (ms >= 2 ** 63) throw new ReplyError("ERR timeout is out of range");

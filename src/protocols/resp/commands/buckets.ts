@@ -1,4 +1,4 @@
-/** Commands on documents. What they do is in ../documents/. */
+/** Defines the BUCKET commands on documents. Their handlers are in ../documents/. */
 import {
   create,
   divide,
@@ -97,7 +97,7 @@ export const bucketCommands = family(
       summary: "Deletes documents that match a filter",
       run: remove,
     },
-    // It writes if the cursor is of a command that does: the user's rights are checked then.
+    // Advancing an update or delete cursor writes, so the handler checks those permissions itself.
     "BUCKET.ADVANCE": {
       arity: 3,
       flags: readSlow,

@@ -125,7 +125,7 @@ respScenario("CLIENT INFO has the fields of Redis 7.0 first, in its order", asyn
   assert.match(text, / multi=-1 qbuf=26 qbuf-free=0 .* redir=-1 resp=2 lib-name=/);
 });
 
-test("CLIENT PAUSE: keys that expire are gone for readers, and removed after it", async (t) => {
+test("CLIENT PAUSE: expired keys are hidden from readers, and removed after the pause", async (t) => {
   const database = await respDatabase();
   t.after(() => database.close());
   const client = await database.connect();

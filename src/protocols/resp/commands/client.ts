@@ -1,4 +1,4 @@
-/** CLIENT: settings of the connection, and commands about other connections. */
+/** Implements CLIENT, which configures this connection and manages other connections. */
 import type { Client } from "../../clients.ts";
 import { clientFilter } from "../client-filters.ts";
 import type { ClientFilter } from "../client-filters.ts";
@@ -115,7 +115,8 @@ function kill(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): 
   const texts = args.map(String);
   const { all } = client.server.clients;
   if (texts.length === 1) {
-    // Calls and requests of one connection have the same address.
+    // Several clients can match: gRPC calls and HTTP requests share the address of their
+    // connection.
     const victims = all.filter(({ remoteAddress }) => remoteAddress === texts[0]);
     if (victims.length === 0) throw new ReplyError("ERR No such client");
     for (const victim of victims) end(client, victim);
@@ -137,7 +138,7 @@ function kill(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): 
   reply.integer(killed.length);
 }
 
-/** A misspelt name must not look as if the user had no connections. */
+/** Throws for an unknown user, so that a typo does not look like a user without connections. */
 function checkUser({ server }: RespClient, name: string): void {
   if (server.engine.users.find(name) !== undefined) return;
   throw new ReplyError(`ERR No such user '${Buffer.from(name, "latin1").toString("utf8")}'`);

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { respDatabase } from "../../../../test/support/resp-database.ts";
 
-test("CLUSTER shows one node with every slot, where the client reached it", async (t) => {
+test("CLUSTER shows one node with all slots, at the address that the client used", async (t) => {
   const database = await respDatabase();
   t.after(() => database.close());
   const client = await database.connect();
@@ -17,7 +17,7 @@ test("CLUSTER shows one node with every slot, where the client reached it", asyn
   );
 });
 
-test("CLUSTER answers every slot, and refuses what would change them", async (t) => {
+test("CLUSTER serves every slot, and rejects changes to the slots", async (t) => {
   const database = await respDatabase();
   t.after(() => database.close());
   const client = await database.connect();

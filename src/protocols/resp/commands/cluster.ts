@@ -1,6 +1,6 @@
 /**
- * CLUSTER, for clients of Redis Cluster. With one shard the leader has every slot, and
- * the followers are its replicas. With several, each has the slots that the map gives it.
+ * Implements CLUSTER for Redis Cluster clients. With one shard, the leader owns every slot and the
+ * followers appear as its replicas. With several shards, the slot map assigns the slots.
  */
 import { keySlot, SLOTS } from "../../../base/crc16.ts";
 import type { Key } from "../../../base/key.ts";
@@ -15,7 +15,9 @@ import { argumentAt, family, integerAt } from "./arguments.ts";
 import type { CommandRow } from "./arguments.ts";
 import { oldReads } from "./tracking.ts";
 
-/** Where the bus of a cluster of Redis would be, counted from the port. Nothing listens there. */
+/**
+ * The offset of Redis Cluster's bus port from the client port. It is reported, but not listened on.
+ */
 const BUS_OFFSET = 10_000;
 
 const subcommands: Subcommands = {
@@ -74,7 +76,7 @@ export const clusterCommands = family(
   },
 );
 
-/** A command without arguments that returns OK. */
+/** Defines a command that takes no arguments and replies OK. */
 function accepted(summary: string, run: (client: RespClient) => void): CommandRow<"group"> {
   return {
     arity: 1,
@@ -131,12 +133,14 @@ function listNodes(client: RespClient, _args: readonly Buffer[], reply: ReplyWri
   reply.text(lines.join(""));
 }
 
-/** Of COUNTKEYSINSLOT and GETKEYSINSLOT with their second word; -1 if it is none. */
+/**
+ * Returns the slot argument of CLUSTER COUNTKEYSINSLOT or GETKEYSINSLOT, or -1 if it is invalid.
+ */
 export function slotAskedFor([, slot]: readonly Buffer[]): number {
   return /^\d{1,5}$/.test(String(slot)) && Number(String(slot)) < SLOTS ? Number(String(slot)) : -1;
 }
 
-/** Most keys of a namespace for commands by slot: they read all keys. */
+/** The maximum number of keys in a namespace for the per-slot commands, which scan all keys. */
 const SLOT_SCAN_KEYS_MAX = 100_000;
 
 function keysInSlot({ session }: RespClient, slot: number, countMax: number): readonly Key[] {

@@ -1,4 +1,4 @@
-/** COMMAND: describes the commands, from the table that also runs them. */
+/** Implements COMMAND, which describes the commands in the dispatch table. */
 import { globMatches } from "../../../base/glob.ts";
 import { optionsOf } from "../access.ts";
 import { withAlias } from "../command-table.ts";
@@ -78,7 +78,7 @@ function all(specs: Iterable<CommandSpec>, count: number, reply: ReplyWriter): v
   for (const spec of specs) describe(spec, reply);
 }
 
-/** Flags of our own that clients of Redis do not know under these names. */
+/** The Redis spellings of the flags whose internal name differs. */
 const wireFlags: Readonly<Record<string, string>> = {
   "no-auth": "no_auth",
   "skip-monitor": "skip_monitor",
@@ -86,7 +86,7 @@ const wireFlags: Readonly<Record<string, string>> = {
 
 function describe(spec: CommandSpec, reply: ReplyWriter): void {
   const { subcommands: words } = spec;
-  // For a command with subcommands, each of those has its own key positions.
+  // A command with subcommands reports key positions only on the subcommands.
   const keys = words === undefined ? spec.keys : undefined;
   const flags = spec.flags
     .filter((flag) => flag !== "when-subscribed")
@@ -103,7 +103,7 @@ function describe(spec: CommandSpec, reply: ReplyWriter): void {
     reply,
     categoriesOf(spec).map((category) => `@${category}`),
   );
-  reply.array(0); // Tips.
+  reply.array(0); // There are no command tips.
   const specifications = keySpecifications(spec, keys);
   reply.array(specifications.length);
   for (const each of specifications) describeKeys(each, reply);
@@ -117,12 +117,12 @@ function replyFlags(reply: ReplyWriter, flags: readonly string[]): void {
   for (const flag of flags) reply.simple(flag);
 }
 
-/** Keys that a command uses alike, as in Redis 7. */
+/** A Redis 7 key specification: a group of keys that a command accesses in the same way. */
 interface KeySpecification extends KeySearch {
   readonly flags: readonly string[];
 }
 
-/** One for all keys, or two if the first is used in another way, as by COPY. */
+/** Returns one specification for all keys, or several if the first key is special, as in COPY. */
 function keySpecifications(spec: CommandSpec, keys?: KeyPositions): readonly KeySpecification[] {
   const name = spec.name.toLowerCase();
   const { keySearch } = spec;
@@ -135,7 +135,7 @@ function keySpecifications(spec: CommandSpec, keys?: KeyPositions): readonly Key
   }
   // Shard channels are routed like keys.
   if (spec.group === "pubsub") return [{ ...search, flags: ["not_key"] }];
-  // Their options decide. These flags cover all of them.
+  // How SET and BITFIELD access the key depends on their options. These flags cover every case.
   if (name === "set" || name === "bitfield") {
     return [{ ...search, flags: ["RW", "access", "update", "variable_flags"] }];
   }
@@ -169,7 +169,7 @@ function listed({ table }: RespServer): readonly CommandSpec[] {
   return [...table.all].flatMap(withAlias);
 }
 
-/** The command of a name like GET, or OBJECT|ENCODING. */
+/** Finds a command or subcommand by a name such as GET or OBJECT|ENCODING. */
 function named({ table }: RespServer, name: Buffer): CommandSpec | undefined {
   const [first = "", second, third] = name.toString("latin1").split("|", 3);
   if (third !== undefined) return undefined;
@@ -244,7 +244,9 @@ function getKeysAndFlags(client: RespClient, words: readonly Buffer[], reply: Re
   }
 }
 
-/** The command of a request, and its keys. Throws unless it is valid and has some. */
+/**
+ * Returns the command and the keys of a request. Throws if the request is invalid or has no keys.
+ */
 function keysIn(
   server: RespServer,
   words: readonly Buffer[],

@@ -30,7 +30,7 @@ respScenario(
 
 const failed = "-ERR CONFIG SET failed (possibly related to argument 'requirepass') - ";
 
-test("CONFIG SET requirepass is the only password of default, and is not shown", async (t) => {
+test("CONFIG SET requirepass replaces the default user's passwords, and is redacted", async (t) => {
   const database = await respDatabase();
   t.after(() => database.close());
   const admin = await database.connect();
@@ -42,7 +42,7 @@ test("CONFIG SET requirepass is the only password of default, and is not shown",
   await admin.check("ACL SETUSER default >old", "+OK\r\n");
   await admin.check(["CONFIG", "SET", "requirepass", "a\0\xff"], "+OK\r\n");
   await shows("(redacted)");
-  // Programs set again what they have read.
+  // Some programs write back the value that they have read.
   await admin.check("CONFIG SET requirepass (redacted)", "+OK\r\n");
   const client = await database.connect();
   await client.check("PING", "-NOAUTH Authentication required.\r\n");
@@ -58,7 +58,7 @@ test("CONFIG SET requirepass is the only password of default, and is not shown",
   await shows("");
 });
 
-test("CONFIG SET requirepass: what is refused changes nothing", async (t) => {
+test("CONFIG SET requirepass: a rejected command changes nothing", async (t) => {
   const database = await respDatabase();
   t.after(() => database.close());
   const admin = await database.connect();

@@ -1,6 +1,6 @@
 /**
- * CONFIG: settings under their Redis names. Most are read-only; cronosdb's own settings are set at
- * startup.
+ * Implements CONFIG, which exposes settings under their Redis names. Most are read-only, because
+ * CronosDB's own settings are fixed at startup.
  */
 import { isError } from "../../../base/any-realm.ts";
 import { must } from "../../../base/assert.ts";
@@ -18,13 +18,13 @@ import { withSubcommands } from "../subcommands.ts";
 import type { Subcommands } from "../subcommands.ts";
 import { family, keyAt } from "./arguments.ts";
 
-/** Percentiles of a command's latency in INFO. */
+/** The maximum number of latency percentiles that INFO shows per command. */
 const PERCENTILES_MAX = 64;
-/** The upper bound that Redis names for settings without one of their own. */
+/** The upper bound that Redis' error messages give for otherwise unbounded settings. */
 const INT64_MAX = 2n ** 63n - 1n;
 /**
- * Shown in the place of a password, of which only a hash is known. An empty text would remove the
- * password when a program sets what it has read.
+ * The placeholder shown for a password, since only its hash is stored. An empty string would remove
+ * the password when a program writes back the value that it has read.
  */
 const hiddenPassword = "(redacted)";
 
@@ -39,14 +39,19 @@ const sortedValue = remembered("zset-max-listpack-value", "64");
 const packedEntries = remembered("hash-max-listpack-entries", "128");
 const packedValue = remembered("hash-max-listpack-value", "64");
 const listNodeSize = remembered("list-max-listpack-size", "-2", -(2 ** 31));
-/** As in Redis, it stops no script: programs that lower it do not expect rollbacks. */
+/**
+ * As in Redis, this threshold does not stop scripts: programs that lower it expect no rollbacks.
+ */
 const slowScriptTime: Parameter = {
   get: ({ engine }) => String(engine.scripts.slowMs),
   set: ({ engine }, value) => {
     engine.scripts.slowMs = integerIn(value, 0);
   },
 };
-/** Changed behind all others, because that must wait for the disk and cannot be undone. */
+/**
+ * set() changes the password after all other settings, because that change is a disk write and
+ * cannot be undone.
+ */
 const requirePass: Parameter = {
   get: ({ engine }) => (engine.users.default.access.state.noPassword ? "" : hiddenPassword),
   set: () => {},
@@ -73,7 +78,7 @@ const parameters: Readonly<Record<string, Parameter>> = {
   "zset-max-ziplist-value": sortedValue,
   "hash-max-listpack-entries": packedEntries,
   "hash-max-listpack-value": packedValue,
-  // Their names before Redis 7.
+  // These are the names that Redis used before version 7.
   "hash-max-ziplist-entries": packedEntries,
   "hash-max-ziplist-value": packedValue,
   "latency-monitor-threshold": {
@@ -205,7 +210,7 @@ function percentiles(value: string): readonly number[] {
   });
 }
 
-/** A number that is stored but has no effect. */
+/** Defines a numeric setting that is stored but has no effect. */
 function remembered(name: string, initial: string, min = 0): Parameter {
   return {
     get: ({ clients }) => clients.settings.get(name) ?? initial,
@@ -224,7 +229,7 @@ function get(client: RespClient, patterns: readonly Buffer[], reply: ReplyWriter
   reply.value(new Map(found.map(([name, parameter]) => [name, parameter.get(client.server)])));
 }
 
-/** All or none: if one fails, the previous ones are restored. */
+/** Runs CONFIG SET atomically: if one setting fails, the earlier settings are restored. */
 function set(
   client: RespClient,
   args: readonly Buffer[],
@@ -255,7 +260,7 @@ function set(
   );
 }
 
-/** Returns a function that restores what there was. */
+/** Applies the changes, and returns a function that restores the previous values. */
 export function applySettings(
   server: RespServer,
   changes: readonly (readonly [string, string])[],
@@ -278,11 +283,13 @@ export function applySettings(
   return restore;
 }
 
-/** The value of requirepass, if it changes anything. Throws unless the client may set it now. */
+/**
+ * Returns the new password, or undefined if it is unchanged. Throws if the client may not set it.
+ */
 function newPassword(client: RespClient, value: string): string | undefined {
   const { server, session } = client;
   if (value === requirePass.get(server)) return undefined;
-  // Otherwise the right to change settings would be one to become the administrator.
+  // Without this check, anyone who may change settings could become the administrator.
   const acl = must(server.allCommands.find(Buffer.from("acl")));
   checkAccess(client, acl, [Buffer.from("setuser")]);
   if (value === hiddenPassword) {
@@ -302,7 +309,10 @@ function pairs(texts: readonly string[]): (readonly [string, string])[] {
   return found;
 }
 
-/** What cannot be changed may still be set to what it is: programs do so without need. */
+/**
+ * Returns the parameter, or throws if it cannot be set. A read-only parameter accepts its current
+ * value, because some programs set it redundantly.
+ */
 function settable(server: RespServer, name: string, value: string): Parameter {
   const parameter = Object.hasOwn(parameters, name) ? parameters[name] : undefined;
   if (parameter === undefined) {

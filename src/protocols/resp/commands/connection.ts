@@ -1,4 +1,4 @@
-/** Commands about the connection itself: PING, ECHO, HELLO, AUTH, QUIT, RESET, SELECT. */
+/** Implements the connection commands PING, ECHO, HELLO, AUTH, QUIT, RESET and SELECT. */
 import { keyFromBytes } from "../../../base/key.ts";
 import { orUndefined } from "../../../base/or-undefined.ts";
 import { defaultUser } from "../../../engine/auth/users.ts";
@@ -80,7 +80,7 @@ function ping(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): 
   const [message] = args;
   if (args.length > 1) throw arityError("ping");
   if (client.version === 2 && !client.subscriptions.none) {
-    // In the form of a pushed message, which subscribed clients of RESP2 expect.
+    // Subscribed RESP2 clients expect the reply in the format of a pub/sub message.
     reply.value(["pong", message ?? ""]);
     return;
   }
@@ -113,7 +113,7 @@ interface Login {
   readonly password: string;
 }
 
-/** Of AUTH: [user] password. */
+/** Parses the arguments of AUTH: [user] password. */
 function loginOf(args: readonly Buffer[]): Login {
   const [first = "", second] = args.map(keyFromBytes);
   return second === undefined
@@ -121,19 +121,19 @@ function loginOf(args: readonly Buffer[]): Login {
     : { user: first, password: second };
 }
 
-/** Of HELLO, which has its own errors for invalid arguments. */
+/** Extracts the credentials from HELLO. Invalid arguments are left for the handler to report. */
 function helloLogin(args: readonly Buffer[]): Login | undefined {
   const given = orUndefined(() => helloOptions(args.slice(1)));
   return given?.password === undefined ? undefined : { user: given.user, password: given.password };
 }
 
-/** Checks a password, for authenticate(). */
+/** Verifies a password asynchronously, so that authenticate() can then run synchronously. */
 function verify(client: RespClient, login: Login | undefined): Promise<void> | undefined {
   const { users } = client.server.engine;
   return login && users.verify(login.user, login.password, client.remoteAddress);
 }
 
-/** Throws WRONGPASS. */
+/** Logs the client in, or throws WRONGPASS. */
 function authenticate(client: RespClient, user: string, password: string): void {
   const { users } = client.server.engine;
   const account = users.authenticate(user, password);

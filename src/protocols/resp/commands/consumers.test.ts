@@ -5,7 +5,7 @@ import { respDatabase } from "../../../../test/support/resp-database.ts";
 import type { RespConnection } from "../../../../test/support/resp-connection.ts";
 import { CronosError } from "../../../base/errors.ts";
 
-/** Lines of the event in a push, which has a payload of one line and no tags. */
+/** The number of lines of a pushed event that has a one-line payload and no tags. */
 const eventLines = 28;
 
 interface Push {
@@ -14,7 +14,7 @@ interface Push {
   readonly attempt: number;
 }
 
-/** The next push of an event. */
+/** Reads the next pushed event. */
 async function pushOf(client: RespConnection): Promise<Push> {
   assert.equal(await client.line(), "*5");
   const [, kind, , , , delivery = "", attempt = ""] = await client.lines(7);
@@ -27,7 +27,7 @@ async function serve(t: TestContext) {
   const database = await respDatabase();
   t.after(() => database.close());
   const client = await database.connect();
-  /** What it answers is not between the pushes. */
+  /** Uses a separate connection, so that replies are not interleaved with the pushes. */
   const other = await database.connect();
   const publish = async (...ids: readonly string[]): Promise<void> => {
     const publisher = await database.connect();
@@ -89,7 +89,7 @@ test("EVENT.NACK: DELAY and ms are the last two words, all others are the error"
   for (const [words, outcome] of cases) {
     const { delivery } = await pushOf(client);
     await other.check(["EVENT.NACK", delivery, ...words], ":1\r\n");
-    // Only a repeated answer goes through settleEncoded(), where its delay can be seen.
+    // Only a repeated NACK goes through settleEncoded(), where the test can observe its delay.
     await other.check(["EVENT.NACK", delivery, ...words], ":0\r\n");
     assert.deepEqual(settled.pop(), { ok: false, isFinal: false, ...outcome });
   }
@@ -116,7 +116,7 @@ test("EVENT.POSTPONE, EVENT.EXTEND and EVENT.NACK with DELAY", async (t) => {
   await other.check(`EVENT.POSTPONE ${first.delivery} 1`, ":1\r\n");
   const second = await pushOf(client);
   assert.equal(second.attempt, 1);
-  // Until it is handed out again, the first id still counts.
+  // The first delivery id stays valid until the event is redelivered.
   await other.check(`EVENT.POSTPONE ${first.delivery} 1`, ":0\r\n");
   await other.check(`EVENT.EXTEND ${first.delivery} 5000`, ":0\r\n");
   await other.check(`EVENT.NACK ${second.delivery} busy DELAY 1`, ":1\r\n");
@@ -126,7 +126,7 @@ test("EVENT.POSTPONE, EVENT.EXTEND and EVENT.NACK with DELAY", async (t) => {
   await other.check("EVENT.EXTEND nothing", ":0\r\n");
 });
 
-test("a fault of the server is told, not taken for an unknown delivery", async (t) => {
+test("a server error is reported, not mistaken for an unknown delivery", async (t) => {
   const { client, database } = await serve(t);
   const { encoded } = database.engine;
   encoded.settleEncoded = async () => {
@@ -137,7 +137,7 @@ test("a fault of the server is told, not taken for an unknown delivery", async (
   }
 });
 
-test("who says how many HANDLERS it has is told what is taken back", async (t) => {
+test("a consumer that sets HANDLERS is notified of revoked deliveries", async (t) => {
   const { client, other, publish } = await serve(t);
   client.ask("EVENT.SUBSCRIBE t GROUP g NAME me HANDLERS 2");
   await client.lines(2);
@@ -152,7 +152,7 @@ test("who says how many HANDLERS it has is told what is taken back", async (t) =
     "EVENT.SUBSCRIBE t HANDLERS 0",
     "-ERR Subscription handlers must be an integer from 1 to 100000: got 0\r\n",
   );
-  // Others would take such a push for the reply to a command.
+  // Other consumers would mistake such a push for the reply to a command.
   client.ask("EVENT.SUBSCRIBE t GROUP g NAME me");
   await client.lines(2);
   await publish("b");
@@ -161,7 +161,7 @@ test("who says how many HANDLERS it has is told what is taken back", async (t) =
   await client.check("PING", "+PONG\r\n");
 });
 
-test("a consumer that is gone has failed, one that unsubscribes keeps what it has", async (t) => {
+test("a disconnect fails a consumer's deliveries, but unsubscribing keeps them", async (t) => {
   const { database, client, publish } = await serve(t);
   await database.engine.events.configureTopic("t", { partitions: 1, retryBackoffMs: 1 });
   client.ask("EVENT.SUBSCRIBE t GROUP g NAME one");
@@ -183,7 +183,7 @@ test("a consumer that is gone has failed, one that unsubscribes keeps what it ha
   assert.deepEqual([failed.id, failed.attempt], ["b", 2]);
 });
 
-/** A consumer that has the event `a` in work, and another connection that answers for it. */
+/** Sets up a consumer with event `a` in progress, and a second connection to acknowledge it. */
 async function working(t: TestContext) {
   const { database, client, other, publish } = await serve(t);
   await database.engine.events.configureTopic("t", { partitions: 1, retryBackoffMs: 1 });
@@ -194,7 +194,7 @@ async function working(t: TestContext) {
   return { database, client, other, delivery };
 }
 
-test("EVENT.ACK inside MULTI counts if EXEC does", async (t) => {
+test("EVENT.ACK inside MULTI takes effect only if EXEC succeeds", async (t) => {
   const { database, other, delivery } = await working(t);
   const inFlight = () => database.engine.events.counts().eventsInFlight;
   const start = ["MULTI", "INCR done", `EVENT.ACK ${delivery}`];
@@ -214,7 +214,7 @@ test("EVENT.ACK inside MULTI counts if EXEC does", async (t) => {
   await other.check("GET done", "$1\r\n1\r\n");
 });
 
-test("EVENT.ACK inside BEGIN counts if COMMIT succeeds", async (t) => {
+test("EVENT.ACK inside BEGIN takes effect only if COMMIT succeeds", async (t) => {
   const { database, client, other, delivery } = await working(t);
   const inFlight = () => database.engine.events.counts().eventsInFlight;
   const start = ["BEGIN", "GET done", "INCR done", `EVENT.ACK ${delivery}`];

@@ -1,6 +1,6 @@
 /**
- * Consumers of events over RESP: due events are pushed (event-feeds.ts), and acknowledged by
- * delivery id, over any connection.
+ * Implements the commands of event consumers. Due events are pushed (event-feeds.ts), and any
+ * connection can acknowledge them by delivery id.
  *
  *   EVENT.SUBSCRIBE topic [GROUP g] [PARTITION n] [FROM earliest|latest|offset] [CREDITS n]
  *                   [HANDLERS n] [NAME id]
@@ -11,12 +11,12 @@
  *   EVENT.POSTPONE delivery ms [KEY]
  *   EVENT.EXTEND delivery [ms]
  *
- * Inside MULTI and BEGIN ACK, NACK and POSTPONE are part of the transaction, which fails if a
+ * Inside MULTI or BEGIN, ACK, NACK and POSTPONE are part of the transaction, which fails if a
  * delivery was revoked before the commit.
  *
- * An error may be any text, the word DELAY too: DELAY and ms are the last two words, if there are
- * two or more and the first of these is DELAY. All others are the error. FINAL counts only as the
- * last word and in capitals, so that no sentence makes a dead letter by accident.
+ * The error of NACK is free text, so DELAY is an option only as the second-to-last argument. FINAL
+ * is an option only as the last argument and in upper case, so that an error message cannot create
+ * a dead letter by accident.
  */
 import { isCronosError } from "../../../base/errors.ts";
 import { withoutUndefined } from "../../../base/without-undefined.ts";
@@ -156,7 +156,7 @@ function isInTransaction({ session }: RespClient): boolean {
   return session.isAtomic || session.transaction !== undefined;
 }
 
-/** The new time to acknowledge the delivery; 0 when it is no longer in progress. */
+/** Replies with the new acknowledgement deadline, or 0 if the delivery is no longer in progress. */
 async function extend(
   client: RespClient,
   args: readonly Buffer[],
@@ -169,14 +169,15 @@ async function extend(
   reply.integer((await ifKnown(encoded.extendEncoded(id, ms))) ?? 0);
 }
 
-/** What is said about deliveries. */
+/** A parsed ACK, NACK or POSTPONE: the deliveries and their outcome. */
 export interface Answer {
   readonly ids: readonly string[];
   readonly outcome: EncodedOutcome;
 }
 
 /**
- * Settles the deliveries, with the transaction if one is open; returns how many were in progress.
+ * Settles deliveries, in the open transaction if any. Replies with the number that were in
+ * progress.
  */
 function settle(client: RespClient, wanted: Answer, reply: ReplyWriter): void | Promise<void> {
   const { session } = client;
@@ -193,7 +194,7 @@ function settle(client: RespClient, wanted: Answer, reply: ReplyWriter): void | 
   return reply.integer(ids.size);
 }
 
-/** For late answers, unknown ids, and deliveries of other shards. */
+/** Settles deliveries on the slow path, which handles late, unknown and remote delivery ids. */
 async function settleAndWait(
   { server }: RespClient,
   { ids, outcome }: Answer,
@@ -206,7 +207,8 @@ async function settleAndWait(
 }
 
 /**
- * A delivery that is not in progress fails the transaction: another consumer may repeat its work.
+ * Settles deliveries in a transaction. The transaction fails if a delivery is no longer in
+ * progress, because another consumer may repeat its work.
  */
 function settleInside(
   { server, session }: RespClient,
@@ -226,7 +228,7 @@ function settleInside(
   else reply.integer(count);
 }
 
-/** Undefined when the delivery is not known; a fault of the server is one. */
+/** Converts the NOT_FOUND error of an unknown delivery to undefined. Rethrows other errors. */
 export async function ifKnown<T>(answer: Promise<T>): Promise<T | undefined> {
   try {
     return await answer;
@@ -236,7 +238,7 @@ export async function ifKnown<T>(answer: Promise<T>): Promise<T | undefined> {
   }
 }
 
-/** The last word, as a waiting time. */
+/** Parses the last argument as a delay in milliseconds. */
 function msOf(words: Words): number {
   const ms = words.integer();
   if (words.left > 0) throw syntaxError();

@@ -108,7 +108,7 @@ test("SELECT writes nothing, and MONITOR shows the database", async (t) => {
 
 const listKeys = Array.from({ length: 30 }, (_, n) => `k${n}`);
 
-/** Lists in database 0 of one shard, whose slots have just begun to move to three shards. */
+/** Creates lists in database 0 on one shard, and starts moving the slots to three shards. */
 async function movingLists(t: TestContext) {
   const plan = { count: 3, spread: 1, delayMsMax: 2, seed: testSeed };
   const all = await SimulatedShards.start(t, plan);

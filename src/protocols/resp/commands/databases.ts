@@ -1,4 +1,4 @@
-/** Commands that can use two numbered databases: MOVE, COPY, SWAPDB. */
+/** Implements MOVE, COPY and SWAPDB, which can use two numbered databases. */
 import { orUndefined } from "../../../base/or-undefined.ts";
 import { copyKey, moveKey } from "../../../models/keys/generic.ts";
 import { swapKeys } from "../../../models/keys/swap-keys.ts";
@@ -48,7 +48,7 @@ export const databaseCommands = family(
       flags: removeFast,
       since: "4.0.0",
       summary: "Exchanges the keys of two databases",
-      // Rules that keep a user from FLUSHDB may be older than this command.
+      // Require access to all keys, because ACL rules that deny FLUSHDB may predate SWAPDB.
       findRange: () => ({}),
       run: swap,
     },
@@ -84,7 +84,7 @@ function copy({ session }: RespClient, args: readonly Buffer[], reply: ReplyWrit
 }
 
 function swap(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
-  // Its commands reach only one shard.
+  // The commands of a client that does its own routing reach only one shard.
   if (routesItself(client)) throw new ReplyError("ERR SWAPDB is not allowed in cluster mode");
   for (const [at, which] of ["first", "second"].entries()) {
     const isInteger = orUndefined(() => int32At(args, at)) !== undefined;
@@ -94,7 +94,7 @@ function swap(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): 
   const keys = session.keys();
   const first = keys.inDatabase(databaseAt(args, 0));
   const second = keys.inDatabase(databaseAt(args, 1));
-  // A move visits one database after the other, and would leave swapped keys behind.
+  // A slot move copies one database after another, so it would miss swapped keys.
   if (server.engine.shards !== undefined && branchOf(session).place.map.isMoving) {
     throw new TransactionError("TRYAGAIN Cannot swap databases while slots move between shards");
   }

@@ -75,7 +75,7 @@ scenario("SLOWLOG has the commands of EXEC, not EXEC", async (client) => {
   assert.deepEqual(words, ["SET", "MULTI", "SLOWLOG", "RESET"]);
 });
 
-scenario("MONITOR shows what is done, until RESET", async (monitor, { connect }) => {
+scenario("MONITOR shows executed commands until RESET", async (monitor, { connect }) => {
   await monitor.check("MONITOR", "+OK\r\n");
   const client = await connect();
   client.ask(["SET", 'a"b', "\r\n\u0001\\"], "CONFIG GET port", "GET", "AUTH default secret");
@@ -104,7 +104,7 @@ scenario("MONITOR shows what is done, until RESET", async (monitor, { connect })
 });
 
 scenario(
-  "the classes n and m tell of new keys and of reads that find none",
+  "the notification classes n and m report new keys and key misses",
   async (client, { connect }) => {
     await client.check("CONFIG SET notify-keyspace-events E$nmg", "+OK\r\n");
     const listener = await connect();

@@ -1,4 +1,4 @@
-/** Commands that show what the server does: MONITOR and LATENCY. */
+/** Implements the diagnostic commands MONITOR and LATENCY. */
 import type { CommandCounts } from "../command-stats.ts";
 import type { RespClient } from "../command.ts";
 import type { LatencySample } from "../latency-monitor.ts";
@@ -8,7 +8,7 @@ import { withSubcommands } from "../subcommands.ts";
 import type { Subcommands } from "../subcommands.ts";
 import { family } from "./arguments.ts";
 
-/** Lines and columns of a graph. */
+/** The size of the output of LATENCY GRAPH, in characters. */
 const GRAPH_ROWS = 4;
 const GRAPH_COLUMNS = 80;
 
@@ -97,7 +97,7 @@ function graph({ server }: RespClient, [word]: readonly Buffer[], reply: ReplyWr
   reply.verbatim(`${title}\n${line}\n${drawn(samples, clock.now() / 1_000)}`);
 }
 
-/** A column for each sample, with how long ago it was under it, from top to bottom. */
+/** Draws a bar for each sample, with the sample's age written vertically below it. */
 function drawn(samples: readonly LatencySample[], now: number): string {
   const high = Math.max(...samples.map(({ ms }) => ms), 1);
   const columns = samples.map(({ at, ms }) => {
@@ -121,7 +121,9 @@ function age(seconds: number): string {
   return seconds < 86_400 ? `${Math.floor(seconds / 3_600)}h` : `${Math.floor(seconds / 86_400)}d`;
 }
 
-/** For the named commands and their subcommands; unknown names are ignored. */
+/**
+ * Replies with the histograms of the given commands and their subcommands. Ignores unknown names.
+ */
 function histogram({ server }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
   const names = args.map((name) => String(name).toLowerCase());
   const isWanted = ({ name, hasTimes }: CommandCounts): boolean => {

@@ -1,4 +1,4 @@
-/** DUMP and RESTORE. */
+/** Implements DUMP and RESTORE, which serialize keys in Redis' RDB format. */
 import { dumpKey } from "../../../models/keys/rdb/dump-key.ts";
 import { restoreKey } from "../../../models/keys/rdb/restore-key.ts";
 import type { RespClient } from "../command.ts";
@@ -48,7 +48,9 @@ function restore({ session }: RespClient, args: readonly Buffer[], reply: ReplyW
   reply.ok();
 }
 
-/** IDLETIME and FREQ are only checked: no key is ever evicted. */
+/**
+ * Parses RESTORE's options. IDLETIME and FREQ are only validated, because keys are never evicted.
+ */
 function optionsIn(args: readonly Buffer[]): ReadonlySet<string> {
   const options = new Set<string>();
   for (let at = 3; at < args.length; at++) {

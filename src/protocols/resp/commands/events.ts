@@ -1,5 +1,6 @@
 /**
- * Events over RESP: the whole scheduler for anyone with a Redis client. Consumers: consumers.ts.
+ * Implements the commands that publish, change and read events, so that any Redis client can use
+ * the scheduler. The consumer commands are in consumers.ts.
  *
  *   EVENT.PUBLISH topic id AT ms|IN ms payload [PRIORITY n]
  *                 [REPLACE [UNLESS-RUNNING] [MAXWAIT ms] [KEEPTIME]] [META key value …]
@@ -9,10 +10,10 @@
  *   EVENT.GET topic id            EVENT.STATE topic id
  *   EVENT.REPLAY topic [FROM ms] [TO ms] [OFFSET n] [PARTITION n] [COUNT n]
  *
- * An event is a map: topic, id, at, payload, meta, created_at, partition, offset. Inside BEGIN the
- * writing commands return QUEUED and are applied at COMMIT; PUBLISH returns DUPLICATE if the id is
- * known, and the event will not be stored. Inside MULTI they run at EXEC. Topics are those of the
- * session's namespace.
+ * An event is returned as a map of topic, id, at, payload, meta, created_at, partition and offset.
+ * Inside BEGIN, writes reply QUEUED and are applied at COMMIT; PUBLISH replies DUPLICATE if the id
+ * already exists, and the event is not stored. Inside MULTI, writes run at EXEC. Topics belong to
+ * the session's namespace.
  */
 import { withoutUndefined } from "../../../base/without-undefined.ts";
 import { checkExpected, ExpectedIds } from "../../../engine/events/expected-ids.ts";
@@ -35,12 +36,12 @@ import type { ReplyWriter } from "../reply-writer.ts";
 import { Words } from "../words.ts";
 import { writeEntry, writeEvent } from "../write-event.ts";
 
-/** About what is written for an event beside its own bytes. */
+/** The approximate storage overhead of one event. */
 const EVENT_ROWS_BYTES = 256;
 const REPLAY_COUNT_DEFAULT = 100;
 const REPLAY_COUNT_MAX = 10_000;
 
-/** Of what is durable. */
+/** The flags of the read commands, which see only durable events. */
 const reading = ["readonly"] as const;
 
 type Done = void | Promise<void>;
@@ -78,8 +79,7 @@ export function parsePublish(client: RespClient, args: readonly Buffer[]) {
   const meta = words.isWord("META") ? pairs(words) : undefined;
   if (words.left > 0) throw syntaxError();
   const event = { topic, id, at, payload, priority, ...(meta === undefined ? {} : { meta }) };
-  // In a transaction it is published at COMMIT, so errors that can be detected now must be thrown
-  // now.
+  // A transaction publishes the event only at COMMIT, so validate it now to report errors early.
   client.server.engine.checkEvent(event);
   return { kind: "publish", event, options } as const;
 }
@@ -112,7 +112,9 @@ function replaceOptions(words: Words): PublishOptions {
   return options;
 }
 
-/** Outside of transactions: the events of the namespace, if another shard has the topic. */
+/**
+ * Returns the namespace's events API if the topic is on another shard and no transaction is open.
+ */
 function awayEvents({ server, session }: RespClient, topic: string): EventsApi | undefined {
   const { shards } = server.engine;
   const isInside = session.isAtomic || session.transaction !== undefined;
@@ -132,12 +134,12 @@ export function writeReceipt(reply: ReplyWriter, receipt: PublishReceipt, replac
   reply.text(receipt.replaced ?? "");
 }
 
-/** About what is written for the event. */
+/** Estimates the number of bytes that publishing the event writes. */
 export function sizeOf(args: readonly Buffer[]): number {
   return args.reduce((bytes, arg) => bytes + arg.length, EVENT_ROWS_BYTES);
 }
 
-/** Inside BEGIN: whether there is an event with this id. */
+/** Predicts, inside BEGIN, whether the event id will be a duplicate at COMMIT. */
 function expectedOf(
   { server, session }: RespClient,
   event: { readonly topic: string; readonly id: string; readonly namespaceId: number },
@@ -149,7 +151,7 @@ function expectedOf(
   return ExpectedIds.of(transaction).published(`${namespaceId} ${topic}`, id, isKnown);
 }
 
-/** Inside BEGIN: events of the selector are cancelled or moved at COMMIT. */
+/** Records, inside BEGIN, that the selected events will be cancelled or rescheduled at COMMIT. */
 function expectChange({ session }: RespClient, selector: EventSelector): void {
   const { transaction, namespace } = session;
   if (transaction === undefined) return;
@@ -177,7 +179,10 @@ function reschedule(client: RespClient, args: readonly Buffer[], reply: ReplyWri
   return change(client, parseReschedule(client, args), reply);
 }
 
-/** Cancels events, or with a time moves them. A change of many is noted once it is durable. */
+/**
+ * Cancels events, or reschedules them if a time is given. A bulk change is added to the audit log
+ * once it is durable.
+ */
 function change(
   client: RespClient,
   wanted: Omit<ChangeOfEvents, "count">,
@@ -281,14 +286,14 @@ async function settledEvents(client: RespClient): Promise<EventsApi> {
   return events;
 }
 
-/** Without the payloads that the user may not see. */
+/** Returns the namespace's events API, which hides the payloads that the user may not see. */
 function eventsOf({ server, session, account }: RespClient): EventsApi {
   const { name: namespace } = session.namespace;
   const events = server.engine.eventsOf(namespace);
   return account.access.isUnrestricted ? events : guardedEvents(events, { account, namespace });
 }
 
-/** AT ms or IN ms. */
+/** Parses `AT ms` or `IN ms`, and returns the absolute time. */
 function time(client: RespClient, words: Words): number {
   if (words.isWord("AT")) return words.integer();
   if (!words.isWord("IN")) throw syntaxError();
@@ -297,7 +302,7 @@ function time(client: RespClient, words: Words): number {
   return client.session.now + delay;
 }
 
-/** META key value …, to the end. */
+/** Parses all remaining arguments as the key-value pairs of META. */
 function pairs(words: Words): Record<string, string> {
   if (words.left === 0 || words.left % 2 !== 0) throw syntaxError();
   const entries: [string, string][] = [];

@@ -1,4 +1,4 @@
-/** The expiry options of SET, GETEX, EXPIRE and related commands. */
+/** Parses the expiry options of SET, GETEX, EXPIRE and related commands. */
 import { INT64_MAX, isInt64 } from "../../../base/bigints.ts";
 import type { ExpireCondition } from "../../../models/keys/generic.ts";
 import { parseInt64 } from "../../../models/keys/numbers.ts";
@@ -6,10 +6,10 @@ import { keyU48Max } from "../../../base/key.ts";
 import { ReplyError, syntaxError } from "../reply-error.ts";
 import { argumentAt, wordAt } from "./arguments.ts";
 
-/** How a time is given. */
+/** The unit and origin of an expiry argument. */
 export interface TimeForm {
   readonly unitMs: 1 | 1000;
-  /** Counted from 1970 instead of from now. */
+  /** Whether the value is a Unix time rather than a duration from now. */
   readonly absolute: boolean;
 }
 
@@ -21,7 +21,7 @@ const timeForms: ReadonlyMap<string, TimeForm> = new Map([
 ]);
 
 export interface SetWords {
-  /** The time as it was given; undefined: none was. */
+  /** The unparsed expiry argument, if any. */
   time: Buffer | undefined;
   form: TimeForm | undefined;
   only: "present" | "absent" | undefined;
@@ -30,7 +30,7 @@ export interface SetWords {
   persist: boolean;
 }
 
-/** The options of SET or GETEX from `args[from]` on. Throws a syntax error. */
+/** Parses the options of SET or GETEX, starting at `args[from]`. Throws on a syntax error. */
 export function setWords(
   args: readonly Buffer[],
   from: number,
@@ -55,7 +55,9 @@ export function setWords(
   return words;
 }
 
-/** The same form may come again: the last time counts. */
+/**
+ * Whether an expiry option is allowed here. The same option may repeat, and the last value wins.
+ */
 function mayHave(words: SetWords, form: TimeForm): boolean {
   return (words.form === undefined || words.form === form) && !words.keep && !words.persist;
 }
@@ -76,25 +78,25 @@ function takeWord(words: SetWords, word: string, command: "set" | "getex"): bool
 
 export interface TimeContext {
   readonly form: TimeForm;
-  /** Wall clock, Unix ms. */
+  /** The current time, in Unix milliseconds. */
   readonly now: number;
-  /** For errors. */
+  /** The command name for error messages. */
   readonly command: string;
 }
 
-/** The time a key of SET and its relatives expires, Unix ms; it must be a positive one. */
+/** Parses the expiry argument of a SET-like command into Unix milliseconds. It must be positive. */
 export function futureTime(text: Buffer, { form, now, command }: TimeContext): number {
   const value = parseInt64(text);
   if (value <= 0n) throw invalidExpireTime(command);
   return expiryTime(value, { form, now, command });
 }
 
-/** The time that a number means, Unix ms; in the past too. */
+/** Converts an expiry argument to Unix milliseconds. The result may be in the past. */
 export function expiryTime(value: bigint, { form, now, command }: TimeContext): number {
   const ms = value * BigInt(form.unitMs);
   const at = form.absolute ? ms : ms + BigInt(now);
   if (!isInt64(ms) || at > INT64_MAX) throw invalidExpireTime(command);
-  // Rows can have times from 1970 to the year 10889; all earlier ones have expired anyway.
+  // Rows can store times from 1970 to the year 10889. Earlier times have expired anyway.
   return Math.max(1, Math.min(Number(at), keyU48Max));
 }
 
@@ -102,7 +104,7 @@ export function invalidExpireTime(command: string): ReplyError {
   return new ReplyError(`ERR invalid expire time in '${command}' command`);
 }
 
-/** The options of EXPIRE and its relatives from `args[from]` on. */
+/** Parses the NX, XX, GT and LT options of the EXPIRE commands, starting at `args[from]`. */
 export function expireCondition(args: readonly Buffer[], from: number): ExpireCondition {
   const condition = { onlyNone: false, onlySome: false, onlyLater: false, onlyEarlier: false };
   for (let at = from; at < args.length; at++) {

@@ -31,7 +31,7 @@ test("FCALL sees nothing of earlier calls, and SCRIPT FLUSH keeps functions", as
   assert.equal(await ask("FCALL f 0 other"), "1,other");
 });
 
-test("changing libraries needs all data; FCALL has the permissions of its caller", async (t) => {
+test("changing libraries needs access to all data; FCALL has the permissions of its caller", async (t) => {
   const { ask, load } = await start(t);
   const source = library("return redis.call('incr', args[1])");
   const denied = [

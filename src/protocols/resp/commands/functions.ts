@@ -1,4 +1,4 @@
-/** FUNCTION. FCALL is in scripts.ts. */
+/** Implements FUNCTION, which manages Lua libraries. FCALL is in scripts.ts. */
 import { globMatches } from "../../../base/glob.ts";
 import { keyToBytes } from "../../../base/key.ts";
 import { dumpLibraries, sourcesInDump } from "../../../engine/scripts/function-dump.ts";

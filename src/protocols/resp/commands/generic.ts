@@ -1,4 +1,7 @@
-/** Commands on keys of any type: existence, names, expiry. Listings are in scan.ts. */
+/**
+ * Implements the commands that test, delete, rename and expire keys of any type. SCAN and KEYS are
+ * in scan.ts.
+ */
 import {
   deleteKey,
   encodingOfKey,

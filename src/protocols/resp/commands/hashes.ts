@@ -1,4 +1,4 @@
-/** Commands on hashes, as Redis 7 has them. HSCAN is in scan.ts. */
+/** Implements the hash commands of Redis 7. HSCAN is in scan.ts. */
 import {
   countFields,
   deleteFields,

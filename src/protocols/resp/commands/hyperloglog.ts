@@ -1,4 +1,4 @@
-/** Commands on HyperLogLogs. */
+/** Implements the HyperLogLog commands. */
 import {
   addToSketch,
   countSketches,

@@ -30,7 +30,7 @@ test("INFO keyspace counts the keys of the namespace, and those that expire", as
   }
 });
 
-test("INFO has what dashboards show: reads that found their key, commands, memory", async () => {
+test("INFO has the fields that dashboards use: keyspace hits, commands and memory", async () => {
   const database = await respDatabase();
   try {
     const client = await database.connect();
@@ -57,7 +57,7 @@ test("INFO counts the bytes of requests and replies until CONFIG RESETSTAT", asy
   await client.check("SET a 1", "+OK\r\n");
   client.ask("INFO stats");
   const stats = await client.match(/tracking_total_prefixes:0\r\n\r\n$/);
-  // SET has 27 bytes and INFO has 25; the replies are two times OK.
+  // The SET request has 27 bytes and the INFO request has 25. The output is two OK replies.
   assert.match(stats, /\ntotal_net_input_bytes:52\r\ntotal_net_output_bytes:10\r/);
   assert.match(stats, /\ntotal_reads_processed:2\r\ntotal_writes_processed:2\r/);
 });

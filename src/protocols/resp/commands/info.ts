@@ -1,7 +1,4 @@
-/**
- * INFO: information about the server, in sections, with the field names that clients and tools
- * expect.
- */
+/** Implements INFO, with the sections and field names that Redis clients and tools expect. */
 import { productVersion } from "../../../base/product-version.ts";
 import { averageTtl } from "../../../models/keys/average-ttl.ts";
 import { countKeys, countTimedKeys } from "../../../models/keys/keys.ts";
@@ -14,7 +11,7 @@ import { family } from "./arguments.ts";
 
 type Fact = readonly [name: string, value: string | number];
 
-/** In the order in which INFO shows them. */
+/** The sections of INFO, in output order. */
 const sections: Readonly<Record<string, (client: RespClient) => readonly Fact[]>> = {
   server: ({ server }) => [
     ["redis_version", redisVersion],
@@ -55,7 +52,8 @@ const sections: Readonly<Record<string, (client: RespClient) => readonly Fact[]>
     ["async_loading", 0],
     ["rdb_changes_since_last_save", writtenBy(engine) - clients.writtenAtSave],
     ["rdb_bgsave_in_progress", 0],
-    // As LASTSAVE: every acknowledged write is already in the log.
+    // Report the current time, like LASTSAVE, because every acknowledged write is already in the
+    // log.
     ["rdb_last_save_time", Math.floor(clock.now() / 1_000)],
     ["rdb_last_bgsave_status", writeStatus(engine)],
     ["aof_enabled", 1],
@@ -127,7 +125,8 @@ const sections: Readonly<Record<string, (client: RespClient) => readonly Fact[]>
   },
   cluster: ({ server }) => [["cluster_enabled", isCluster(server) ? 1 : 0]],
   keyspace: ({ session, account: { access } }) => {
-    // Clients call INFO before they select a namespace: fields without permission are left out.
+    // Clients call INFO before they select a namespace, so omit this section instead of denying
+    // INFO.
     const name = Buffer.from(session.namespaceName).toString("latin1");
     if (!access.isUnrestricted && !access.mayEnter(name)) return [];
     const view = session.view();
@@ -143,7 +142,7 @@ const sections: Readonly<Record<string, (client: RespClient) => readonly Fact[]>
   },
 };
 
-/** The number of operations that have written something since the start. */
+/** Returns the number of operations that have written data since startup. */
 export function writtenBy(engine: RespServer["engine"]): number {
   return engine.shardParts?.shard.written ?? 0;
 }
@@ -191,7 +190,7 @@ function replication(client: RespClient): readonly Fact[] {
   ];
 }
 
-/** Sections that must be asked for, by their name or one of these. */
+/** The sections that are shown only if requested by name, or with "all" or "everything". */
 const longSections = new Set(["commandstats", "latencystats"]);
 const everything = ["all", "everything"];
 const titles: Readonly<Record<string, string>> = { cpu: "CPU" };
@@ -228,7 +227,7 @@ function opsPerSecond({ rate, counts }: RespServer["clients"], clock: RespServer
   return rate.perSecond(clock.monotonic(), counts.commands);
 }
 
-/** As Redis shows them: 1.50M. */
+/** Formats a size as Redis does, for example 1.50M. */
 export function humanBytes(bytes: number): string {
   if (bytes < 1024) return `${bytes}B`;
   const power = Math.min(4, Math.floor(Math.log2(bytes) / 10));

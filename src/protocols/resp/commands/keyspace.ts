@@ -1,4 +1,4 @@
-/** Commands on all keys together: DBSIZE, FLUSHDB, FLUSHALL. */
+/** Implements DBSIZE, FLUSHDB and FLUSHALL, which work on whole keyspaces. */
 import { removeAllKeys, removeKeysEverywhere } from "../../../models/keys/generic.ts";
 import { countKeys } from "../../../models/keys/keys.ts";
 import type { Transaction } from "../../../shard/transaction.ts";

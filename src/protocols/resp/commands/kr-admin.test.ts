@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { respDatabase } from "../../../../test/support/resp-database.ts";
 
-test("KR.ADMIN and VOLUME.ADMIN tell of one member and one shard", async () => {
+test("KR.ADMIN and VOLUME.ADMIN report one member and one shard", async () => {
   const database = await respDatabase();
   try {
     const client = await database.connect();

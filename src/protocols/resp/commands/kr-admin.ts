@@ -1,7 +1,7 @@
 /**
- * KR.ADMIN and VOLUME.ADMIN, for tools of Kronotop. They show the nodes as members with one shard:
- * the leader is its primary, the others are standbys. Commands that would change that
- * return Kronotop's errors.
+ * Implements KR.ADMIN and VOLUME.ADMIN for compatibility with Kronotop's tools. The nodes appear as
+ * members with one shard: the leader is the primary, and the followers are standbys. Commands that
+ * would change this topology return Kronotop's errors.
  */
 import { must } from "../../../base/assert.ts";
 import type { RespClient } from "../command.ts";
@@ -118,7 +118,7 @@ export const krAdminCommands = family(
   },
 );
 
-/** The fields of a member besides its id. */
+/** Returns the reply fields of a member, except for its id. */
 function memberFacts(client: RespClient, { host, port }: KnownNode): ReplyFields {
   const { clock, startedAt } = client.server;
   return {
@@ -136,7 +136,7 @@ function ownMember(client: RespClient): KnownNode {
   return must(knownNodes(client).find(({ isSelf }) => isSelf));
 }
 
-/** The member with this id, or whose id starts so. */
+/** Finds a member by its id or a four-digit prefix. Throws if there is none. */
 function checkedMember(client: RespClient, id: string): KnownNode {
   const found = knownNodes(client).find((node) => {
     return id === node.id || (id.length === PREFIX_DIGITS && node.id.startsWith(id));

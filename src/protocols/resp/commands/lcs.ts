@@ -1,4 +1,4 @@
-/** LCS: the longest common subsequence of two strings. */
+/** Implements LCS, which finds the longest common subsequence of two strings. */
 import { typeOfKey } from "../../../models/keys/generic.ts";
 import { keyTypes } from "../../../models/keys/header.ts";
 import { findMatches, lcsTable, subsequence } from "../../../models/keys/lcs.ts";
@@ -8,7 +8,7 @@ import { ReplyError, syntaxError, TransactionError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
 import { integerAt, keyAt, wordAt } from "./arguments.ts";
 
-/** Cells of the table: it is filled in one go, in some tenths of a second. */
+/** The maximum size of the LCS table. Filling it blocks the thread for a few tenths of a second. */
 const CELLS_MAX = 32 * 1024 * 1024;
 
 export function lcs({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {

@@ -1,4 +1,4 @@
-/** Commands that take elements from the ends of lists, and their blocking forms. */
+/** Implements the commands that pop or move list elements, including their blocking forms. */
 import type { Key } from "../../../base/key.ts";
 import { keyTypes } from "../../../models/keys/header.ts";
 import { moveElement, popElements } from "../../../models/keys/lists/lists.ts";
@@ -133,7 +133,7 @@ function bpop(end: ListEnd): CommandHandler {
   };
 }
 
-/** numkeys key … LEFT|RIGHT [COUNT count] */
+/** Parses `numkeys key … LEFT|RIGHT [COUNT count]` into the parts of a blocking command. */
 function multiPop(client: RespClient, args: readonly Buffer[], reply: ReplyWriter) {
   const { keys, end, count } = multiPopArguments(args, endAt);
   return {
@@ -148,7 +148,9 @@ function multiPop(client: RespClient, args: readonly Buffer[], reply: ReplyWrite
   };
 }
 
-/** Parses the arguments, which name no ends in the old forms. */
+/**
+ * Returns a function that performs the move. RPOPLPUSH and BRPOPLPUSH have no direction arguments.
+ */
 function moving({ session }: RespClient, args: readonly Buffer[]): () => Uint8Array | undefined {
   const from = args.length < 4 ? "right" : endAt(args, 2);
   const to = args.length < 4 ? "left" : endAt(args, 3);

@@ -1,4 +1,4 @@
-/** Commands on lists, as in Redis 7. Those that pop are in list-pops.ts. */
+/** Implements the list commands of Redis 7. The pop commands are in list-pops.ts. */
 import { noSuchKey } from "../../../models/keys/key-error.ts";
 import {
   findElements,
@@ -108,7 +108,10 @@ function lengthOf({ session }: RespClient, args: readonly Buffer[]): number {
   return listLength(session.view(), session.keys(), keyAt(args, 0));
 }
 
-/** Redis looks at the key before the index. Undefined: it is invalid, but the key is missing. */
+/**
+ * Parses the index argument. Redis checks the key first, so an invalid index on a missing key
+ * returns undefined instead of throwing.
+ */
 function indexOf(client: RespClient, args: readonly Buffer[]): number | undefined {
   const isParsed = isInt64Text(argumentAt(args, 1)) || lengthOf(client, args) > 0;
   return isParsed ? integerAt(args, 1) : undefined;

@@ -1,15 +1,15 @@
-/** Arguments that the commands on hashes, lists, sets and sorted sets share. */
+/** Parses the arguments that hash, list, set and sorted set commands have in common. */
 import { INT64_MAX } from "../../../base/bigints.ts";
 import type { Key } from "../../../base/key.ts";
 import { ReplyError, syntaxError, TransactionError } from "../reply-error.ts";
 import { int64At, integerFrom, isWord, keysFrom, outOfRange } from "./arguments.ts";
 
-/** Most items of one reply when they may repeat. */
+/** The maximum size of a random sample in which items may repeat. */
 const REPEATED_MAX = 1_000_000;
 
 const popBounds = { lowest: 0, error: "ERR value is out of range, must be positive" };
 
-/** The optional count behind the key of LPOP, SPOP or ZPOPMIN. */
+/** Parses the optional count after the key of LPOP, SPOP or ZPOPMIN. */
 export function popCount(args: readonly Buffer[]): number {
   return args.length === 1 ? 1 : integerFrom(args, 1, popBounds);
 }
@@ -18,7 +18,7 @@ export function positiveAt(args: readonly Buffer[], at: number, name: string): n
   return integerFrom(args, at, { lowest: 1, error: `ERR ${name} should be greater than 0` });
 }
 
-/** Of LMPOP and ZMPOP: numkeys key … end [COUNT count] */
+/** Parses the arguments of LMPOP and ZMPOP: numkeys key … end [COUNT count]. */
 export function multiPopArguments<End>(
   args: readonly Buffer[],
   endAt: (args: readonly Buffer[], at: number) => End,
@@ -31,7 +31,9 @@ export function multiPopArguments<End>(
   return { keys: keysFrom(args.slice(0, next), 1), end, count };
 }
 
-/** The count of HRANDFIELD and its relatives, which only `option` may follow. */
+/**
+ * Parses the count of HRANDFIELD, SRANDMEMBER or ZRANDMEMBER. Only `option` may follow the count.
+ */
 export function sampleCount(args: readonly Buffer[], option: string): number {
   const count = int64At(args, 1);
   if (count < -INT64_MAX) throw outOfRange(-INT64_MAX, INT64_MAX);
@@ -42,13 +44,13 @@ export function sampleCount(args: readonly Buffer[], option: string): number {
   return Number(count);
 }
 
-/** The same count, for a key that exists. */
+/** Returns `count`, or throws if the sample would be too large. Call it only if the key exists. */
 export function boundedSample(count: number): number {
   if (count < -REPEATED_MAX) throw new TransactionError("ERR value is out of range");
   return count;
 }
 
-/** The LIMIT of SINTERCARD and ZINTERCARD, from `from` on. */
+/** Parses the LIMIT option of SINTERCARD and ZINTERCARD, starting at `args[from]`. */
 export function cardinalityLimit(args: readonly Buffer[], from: number): number {
   let limit = 0;
   for (let at = from; at < args.length; at += 2) {
@@ -58,7 +60,7 @@ export function cardinalityLimit(args: readonly Buffer[], from: number): number 
   return limit;
 }
 
-/** A limit of 0 is none. */
+/** Counts the items, stopping at `limit`. A limit of 0 means no limit. */
 export function countUpTo(items: Iterable<unknown>, limit: number): number {
   let count = 0;
   for (const _ of items) if (++count === limit) break;

@@ -1,6 +1,6 @@
 /**
- * NAMESPACE: the tree of namespaces, and which of them the connection works in. What it changes is
- * changed at once, even while a transaction is open: namespaces are not part of it.
+ * Implements NAMESPACE, which manages the namespace tree and selects the connection's namespace.
+ * Changes take effect immediately, and are not part of an open transaction.
  */
 import { usableNames } from "../../../engine/auth/namespace-access.ts";
 import { listNamespaces, namespaceExistsIn } from "../../../models/namespaces/namespaces.ts";
@@ -11,7 +11,7 @@ import { withSubcommands } from "../subcommands.ts";
 import type { Subcommands } from "../subcommands.ts";
 import { family } from "./arguments.ts";
 
-/** Of what changes nothing. */
+/** The flags of the read-only subcommands. */
 const looking = ["readonly"] as const;
 
 const subcommands: Subcommands = {
@@ -97,7 +97,7 @@ function list({ session, account }: RespClient, args: readonly Buffer[], reply: 
   reply.value(usableNames(names, path, account.access));
 }
 
-/** It takes many steps, which are not one transaction: see in-transaction.ts. */
+/** A purge runs in many steps, so it cannot be part of a transaction. See in-transaction.ts. */
 function purge(
   { session }: RespClient,
   [path]: readonly Buffer[],

@@ -1,4 +1,4 @@
-/** Publish and subscribe: channels, patterns, shard channels. */
+/** Implements the pub/sub commands for channels, patterns and shard channels. */
 import type { SubscriptionKind } from "../../../engine/keys/pubsub.ts";
 import type { CommandHandler } from "../command.ts";
 import { publish } from "../messages.ts";

@@ -1,5 +1,6 @@
 /**
- * Progress and results of events. EVENT.ACK stores a result: see consumers.ts.
+ * Implements the commands for the progress and results of events. Results are stored by EVENT.ACK,
+ * in consumers.ts.
  *
  *   EVENT.PROGRESS delivery text
  *   EVENT.RESULT topic id [BLOCK ms] [UPDATES n]

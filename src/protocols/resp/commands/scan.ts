@@ -1,6 +1,6 @@
 /**
- * Listings: SCAN and its relatives, KEYS, RANDOMKEY. Keys are in the order of their bytes, so a
- * pattern that starts with plain characters looks at the keys that do and no others.
+ * Implements the SCAN family, KEYS and RANDOMKEY. Keys are stored in byte order, so a pattern with
+ * a literal prefix scans only the keys with that prefix.
  */
 import { globMatches, globPrefix } from "../../../base/glob.ts";
 import type { Key } from "../../../base/key.ts";
@@ -40,12 +40,14 @@ export const scanCommands = family(
   },
 );
 
-/** Elements that a step of a listing looks at unless COUNT says otherwise, and at most. */
+/** The default and maximum number of elements that one scan call examines. */
 const COUNT_DEFAULT = 10;
 const COUNT_MAX = 10_000;
-/** Keys looked at in one go by KEYS. */
+/** The number of keys that KEYS reads per page. */
 const PAGE_KEYS = 1000;
-/** A hash or sorted set of up to so many short elements is returned whole, as in Redis. */
+/**
+ * A hash or sorted set with at most this many short elements is returned in one call, as in Redis.
+ */
 export const WHOLE_ELEMENTS_MAX = 128;
 const SHORT_BYTES_MAX = 64;
 
@@ -95,15 +97,15 @@ export function isWanted({ match, type: name }: ScanOptions, key: Key, type: num
   return match === undefined || globMatches(match, key);
 }
 
-/** Where rows of keys with this beginning start. */
+/** Returns the scan position at which the keys with this prefix start. */
 function shortenedPrefix(prefix: Key): Key {
   return shortened(prefix).slice(0, SAME_BYTES_MAX);
 }
 
-/** Bytes of a key that stand in its row as they are, however long it is. */
+/** The number of leading key bytes that are stored verbatim, even when a long key is shortened. */
 const SAME_BYTES_MAX = 800;
 
-/** Whether all that follows is behind the keys with this beginning. */
+/** Whether the scan position `next` is past all keys with this prefix. */
 function isBehind(next: Key, prefix: Key): boolean {
   const start = prefix.slice(0, SAME_BYTES_MAX);
   return next.slice(0, start.length) > start;
@@ -111,11 +113,11 @@ function isBehind(next: Key, prefix: Key): boolean {
 
 export interface Scanned<T> {
   readonly nameOf: (item: T) => Key;
-  /** "" is the start. */
+  /** Returns the page that starts at `from`. The empty string selects the first page. */
   readonly page: (from: Key, limit: number) => MemberPage<T>;
 }
 
-/** One step over the elements of a key. `open` returns undefined if there is no such key. */
+/** Scans one page of a key's elements. `open` returns undefined if the key does not exist. */
 export function scanElements<T>(
   { session }: RespClient,
   args: readonly Buffer[],
@@ -137,7 +139,10 @@ export function scanElements<T>(
   };
 }
 
-/** Undefined if an element is long: Redis then observes COUNT, and programs page with it. */
+/**
+ * Returns all elements, or undefined if any is long. Redis honours COUNT in that case, and programs
+ * rely on it for paging.
+ */
 export function ifAllShort<T>(elements: Iterable<T>, bytesOf: (item: T) => number) {
   const items: T[] = [];
   for (const item of elements) {
@@ -161,7 +166,7 @@ export function hscan(client: RespClient, args: readonly Buffer[], reply: ReplyW
       if (all) return { items: all, next: undefined };
       const after = from === "" ? {} : { after: from.slice(1) };
       const found = listFields(session.view(), session.keys(), { key, limit: limit + 1, ...after });
-      // One character before the name, which may be empty.
+      // The "=" prefix distinguishes an empty field name from the start position.
       const next = found.length > limit ? `=${found[limit - 1]?.[0]}` : undefined;
       return { items: found.slice(0, limit), next };
     };
@@ -176,7 +181,7 @@ export function hscan(client: RespClient, args: readonly Buffer[], reply: ReplyW
   }
 }
 
-/** The options from `from` on. */
+/** Parses MATCH, COUNT and TYPE, starting at `args[from]`. */
 function scanOptions(
   args: readonly Buffer[],
   { from, withType }: { readonly from: number; readonly withType: boolean },
@@ -200,7 +205,9 @@ function scanOptions(
   return options;
 }
 
-/** A cursor as strtoul reads it; -1 for a cursor that was never returned. */
+/**
+ * Parses a cursor like strtoul. Returns -1 for a negative cursor, which the server never issues.
+ */
 function cursorOf(text: Buffer): number {
   const word = text.toString("latin1");
   if (word === "") return 0;

@@ -1,4 +1,4 @@
-/** EVAL, EVALSHA, FCALL, their read-only forms, and SCRIPT. */
+/** Implements EVAL, EVALSHA, FCALL, their read-only forms, and SCRIPT. */
 import type { ScriptCall } from "../../../engine/scripts/scripts.ts";
 import type { Value } from "../../../lua/runtime/values.ts";
 import { RowsLocked } from "../../../shard/spread.ts";
@@ -12,13 +12,15 @@ import { ScriptCommands } from "../scripts/script-commands.ts";
 import { withSubcommands } from "../subcommands.ts";
 import { family, isWord, keyAt, keysFrom } from "./arguments.ts";
 
-/** After so many waits for single keys, a script locks its keys in a transaction. */
+/**
+ * After this many retries on locked keys, a script runs in a transaction that locks all its keys.
+ */
 const RERUNS_MAX = 8;
 const evalFlags = ["noscript", "stale", "skip-monitor", "movablekeys"] as const;
 
 interface Evaluation extends ScriptCall {
   readonly reruns?: number;
-  /** The arguments of its command. */
+  /** The raw arguments of the EVAL or FCALL command. */
   readonly words: readonly Buffer[];
 }
 
@@ -47,7 +49,7 @@ export const scriptCommands = family(
       flags: ["noscript"],
       summary: "Manages stored scripts",
       writes: ([word]) => isWord(word, "LOAD") || isWord(word, "FLUSH"),
-      // For an EVALSHA that follows in the same MULTI, on another shard.
+      // Cache the source now, because an EVALSHA later in the same MULTI may run on another shard.
       prepare: (client, [word, ...args]) => void (isWord(word, "LOAD") && remember(client, args)),
       ...withSubcommands("script", {
         load: {

@@ -1,16 +1,16 @@
 /**
- * Streams of time series over RESP: a SELECT of InfluxQL that stays
+ * Implements streaming queries on time series: an InfluxQL SELECT that keeps pushing new rows
  * (docs/guides/continuous-queries.md).
  *
- *   SERIES.STREAM db select [TOKEN token]     answers the stream's name; what follows are pushes
+ *   SERIES.STREAM db select [TOKEN token]     replies with the stream's name, then sends pushes
  *   SERIES.UNSTREAM name
  *
  *   series         name · token · rows, a map: name, tags (a map), columns, values (arrays)
  *   series.gap     name · token
- *   series.warning name · text, at first: a name in the query that there is not
+ *   series.warning name · text; sent first, if the query uses a name that does not exist
  *   series.ended   name · reason
  *
- * Times are integers, ns since 1970. What a user may read of time series is what GRANT said.
+ * Times are integers in Unix nanoseconds. Read permissions come from InfluxQL's GRANT.
  */
 import { whileAllowed } from "../../../engine/auth/while-allowed.ts";
 import { parseQuery } from "../../../influxql/parse.ts";

@@ -1,4 +1,4 @@
-/** Small commands about the server: TIME, TICK, ROLE. */
+/** Implements TIME, TICK, WAIT and ROLE. */
 import { sleep } from "../../../ports/sleep.ts";
 import type { RespClient } from "../command.ts";
 import { knownNodes } from "../known-nodes.ts";
@@ -60,7 +60,10 @@ function role(client: RespClient, _args: readonly Buffer[], reply: ReplyWriter):
   reply.value(["master", own?.index ?? 0, replicas]);
 }
 
-/** An acknowledged write is durable already: this is about what followers show. */
+/**
+ * Waits until followers have applied the writes. Acknowledged writes are already durable, so WAIT
+ * only affects what reads on followers see.
+ */
 function wait(
   client: RespClient,
   args: readonly Buffer[],
@@ -106,7 +109,7 @@ function timeoutAt(args: readonly Buffer[], at: number): number {
 }
 
 function tick(client: RespClient, [mode]: readonly Buffer[], reply: ReplyWriter): void {
-  // A cached version may be a second old; this one costs nothing and is fresh.
+  // CACHED permits a version up to a second old, but the fresh version is just as cheap here.
   if (!/^(?:fresh|cached)$/i.test(String(mode))) {
     throw new ReplyError(`ERR illegal argument for TICK: '${String(mode)}'`);
   }

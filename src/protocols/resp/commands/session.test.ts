@@ -12,7 +12,7 @@ respScenario("SESSION.ATTRIBUTE SET checks names and values", async (_, client) 
   await client.match(/^\*8\r\n\$10\r\nreply_type\r\n\$4\r\njson\r\n/);
 });
 
-test("every connection begins with the form of documents that the server has", async () => {
+test("every connection starts with the server's default document format", async () => {
   const fixture = await respFixture({ documentForm: "json" });
   const client = await fixture.connect();
   const attributes = /json\r\n.*json\r\n.*object_id_format\r\n\$3\r\nhex\r\n$/s;

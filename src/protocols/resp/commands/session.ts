@@ -1,10 +1,10 @@
-/** SESSION.ATTRIBUTE and SESSION.CLOSE. */
+/** Implements SESSION.ATTRIBUTE and SESSION.CLOSE. */
 import type { RespClient } from "../command.ts";
 import { arityError, notAnInteger, ReplyError, syntaxError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
 import { family } from "./arguments.ts";
 
-/** Largest LIMIT of a query. */
+/** The maximum LIMIT of a query. */
 const LIMIT_MAX = 10_000;
 
 export const sessionCommands = family(

@@ -1,4 +1,4 @@
-/** Commands on sets, as Redis 7 has them. */
+/** Implements the set commands of Redis 7. */
 import type { Key } from "../../../base/key.ts";
 import {
   addToSet,
@@ -232,7 +232,8 @@ function sscan(client: RespClient, args: readonly Buffer[], reply: ReplyWriter):
         page: (from, limit) => {
           if (set.size > ORDERED_INTEGERS_MAX || from !== "") return set.page(from, limit);
           const all = ifAllShort(set.members(), (member) => member.length);
-          // Redis 7.0 packs only sets of integers, and clients choose their paging by the version.
+          // Redis 7.0 returns only integer sets in one call, and clients expect that version's
+          // paging.
           if (all?.every(isInteger) !== true) return set.page(from, limit);
           return { items: listMembers(all), next: undefined };
         },

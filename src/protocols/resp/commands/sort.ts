@@ -1,4 +1,4 @@
-/** SORT and SORT_RO. */
+/** Implements SORT and SORT_RO. */
 import { keyAfterPrefix, keyToBytes } from "../../../base/key.ts";
 import type { Key } from "../../../base/key.ts";
 import { binary } from "../../../engine/auth/binary.ts";
@@ -37,7 +37,10 @@ export const sortCommands = family(
   },
 );
 
-/** `at` is an option's first argument. The word is empty if arguments are missing. */
+/**
+ * Lists the options, each with the index of its first argument. `word` is empty if an option lacks
+ * arguments.
+ */
 function optionsIn(args: readonly Buffer[]) {
   const options: { readonly word: string; readonly at: number }[] = [];
   for (let at = 1; at < args.length;) {
@@ -100,7 +103,7 @@ function parse(client: RespClient, command: string, args: readonly Buffer[]) {
   return { request, store };
 }
 
-/** Every key that a pattern can name must be readable. */
+/** Returns a reason for denial unless the user may read every key that the pattern can produce. */
 function whyDenied({ account, session }: RespClient, command: string, pattern: string) {
   const star = pattern.indexOf("*");
   if (star < 0) return undefined;

@@ -1,4 +1,4 @@
-/** Unions, intersections and differences of sorted sets. */
+/** Implements unions, intersections and differences of sorted sets. */
 import type { KeyContext } from "../../../../models/keys/keys.ts";
 import type { SetOperation } from "../../../../models/keys/sets/sets.ts";
 import {
@@ -102,7 +102,7 @@ function zintercard({ session }: RespClient, args: readonly Buffer[], reply: Rep
   reply.integer(countUpTo(combined({ operation: "inter", sources }), limit));
 }
 
-/** The arguments begin with the number of keys. */
+/** Opens the source keys. `args` must start with the number of keys. */
 function sourcesOf(
   view: ReadView,
   keys: KeyContext,
