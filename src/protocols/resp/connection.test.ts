@@ -54,7 +54,7 @@ respScenario("commands cut anywhere are put together", async (_, client) => {
   const bytes = "*2\r\n$4\r\nECHO\r\n$5\r\nhello\r\nPING\r\n";
   for (const byte of bytes) {
     client.send(byte);
-    // The server reads between two turns of timers.
+    // The server reads its sockets between two timer phases of the event loop.
     await scenarioPause(1);
   }
   await client.expect("$5\r\nhello\r\n+PONG\r\n");
@@ -119,7 +119,7 @@ respScenario(
     log.hold();
     const size = 1_000_000;
     client.ask("put a 1", ...Array.from({ length: 12 }, () => `repeat ${size}`), "PING");
-    // The connection stops at 4 MB of replies that are not sent.
+    // The connection stops running commands at 4 MB of unsent replies.
     await until(() => server.clients.counts.commands > 4);
     log.release();
     await client.expect("+OK\r\n");
@@ -151,7 +151,7 @@ respScenario(
     client.ask(...Array.from({ length: 100 }, () => "repeat 200000"));
     const { counts } = server.clients;
     await until(() => counts.commands > 0);
-    // The server has stopped when it does nothing but these PINGs during several round trips.
+    // The connection has stalled once the server runs only these PINGs for several round trips.
     const other = await connect();
     let pings = 0;
     let done = 0;
@@ -234,7 +234,7 @@ respScenario(
       socket.write("PING\r\n");
       return socket.errored;
     });
-    // The error reaches a client that still sends.
+    // The error reaches the client even while the client is still sending.
     const other = await connect();
     other.send(`*1\r\nx${"y".repeat(1_000_000)}`);
     await other.expect("-ERR Protocol error: expected '$', got 'x'\r\n");
@@ -249,7 +249,7 @@ respScenario(
     client.ask("put a 1");
     client.end();
     await ran(1);
-    // For others it is gone when the server has read the end of its input.
+    // Other clients stop seeing this client once the server has read the end of its input.
     await until(() => server.clients.size === 0);
     log.release();
     await client.expect("+OK\r\n");
@@ -269,7 +269,7 @@ respScenario("one client too many is told so", async ({ connect, server }, clien
   for (const other of others) other.close();
 });
 
-test("close() answers what was asked, then ends every connection", async () => {
+test("close() replies to pending requests, then closes every connection", async () => {
   const fixture = await respFixture();
   const client = await fixture.connect();
   fixture.log.hold();

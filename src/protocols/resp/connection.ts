@@ -1,19 +1,20 @@
 /**
- * One connection: reads requests, runs commands sequentially, and sends replies in order.
+ * Serves one RESP connection: reads requests, runs commands one at a time, and sends the replies in
+ * order.
  *
- * All commands of a chunk run in one go; their replies go out as one write once everything they
- * saw or wrote is durable: one wait for a chunk, none for reads of durable state. If it is lost,
- * every reply from the first that depends on it becomes an error.
+ * All commands of a received chunk run back to back. Their replies go out in one write, once
+ * everything that they read or wrote is durable. So a chunk waits at most once, and reads of
+ * durable state do not wait. If a write is lost, the first reply that depends on it and all later
+ * replies become errors.
  *
- *   idle <── bytes, nothing left ──> working <── done ── waiting, for one of:
- *            a handler, room in the log, a client that takes its replies
+ *   idle <── input arrives or runs out ──> working <──> waiting, for one of:
+ *            a handler, capacity in the log, the client reading its replies
  *   any ── QUIT, protocol error, shutdown ──> closing (replies are sent) ──> closed, or suspended
  *
- * For others a client is gone as soon as it is closing and no command of it is running.
+ * A client is unregistered as soon as its connection is closing and no command is running.
  *
- * Bounds: requests that wait (limits.queryBytes, and reading stops above INPUT_WAITING_BYTES),
- * replies that the client does not read (no command is done above OUTPUT_WAITING_BYTES), and such
- * pushes (above PUSH_BYTES_MAX the connection ends).
+ * Memory is bounded for pending requests (limits.queryBytes and INPUT_WAITING_BYTES), unread
+ * replies (OUTPUT_WAITING_BYTES) and unread pushes (PUSH_BYTES_MAX).
  */
 import type { Timer } from "../../ports/clock.ts";
 import { isTracing } from "../../ports/tracing.ts";
@@ -38,24 +39,24 @@ import { Relay, requestOf } from "./relay.ts";
 import type { ListeningServer } from "./resp-server.ts";
 import { noteTime, TIMED_EVERY } from "./run-command.ts";
 
-/** Waiting requests above which no more are read while a command waits. */
+/** While a command waits, the socket is paused above this many bytes of pending requests. */
 const INPUT_WAITING_BYTES = 1024 * 1024;
-/** The same for a client whose password is being checked. */
+/** The limit on pending requests for a client whose password is still being verified. */
 const STRANGER_WAITING_BYTES = 64 * 1024;
-/** Replies not taken by the client above which its next command waits. */
+/** No further command runs while the client has more than this many bytes of unread replies. */
 const OUTPUT_WAITING_BYTES = 4 * 1024 * 1024;
-/** Bytes not taken by the client above which a push ends the connection. */
+/** A push closes the connection if the client has more than this many unread bytes. */
 const PUSH_BYTES_MAX = 32 * 1024 * 1024;
 /**
- * After the last reply the connection is closed when the client has sent nothing for so long, and
- * what it sends until then is dropped: closing on unread data would reset the connection, and the
- * client would lose the reply. After QUIT nothing more is expected.
+ * After the last reply, input is discarded until the client has been silent for this long. Closing
+ * a socket with unread input would reset the connection, and the client would lose the reply. QUIT
+ * skips this wait, because no further input is expected.
  */
 const QUIET_MS = 50;
-/** The longest that this takes. */
+/** The maximum time that a socket stays open after its last reply. */
 const LINGER_MS = 5_000;
 
-/** What the connections of a listener write with. */
+/** The output resources that all connections of a listener share. */
 export interface SharedOutput {
   readonly slab: ReplySlab;
   readonly turn: WriteTurn;
@@ -64,63 +65,69 @@ export interface SharedOutput {
 
 export class Connection implements ClientConnection {
   readonly client: ConnectedClient;
-  /** Resolves when the client is forgotten: the connection is closed, or passed on. */
+  /**
+   * Resolves when the connection has been closed or handed over, and the client is unregistered.
+   */
   readonly closed: Promise<void>;
   #isOver: () => void = () => {};
   readonly #server: ListeningServer;
   readonly #socket: ClientSocket;
   readonly #served: ServedSocket;
-  /** For the next listener, after a handover. */
+  /** The client state to pass to the next listener in a handover. */
   #state: object | undefined;
   readonly #parser = new RequestParser();
   readonly #reply: ReplyWriter;
   readonly #output: OutputQueue;
-  /** On a node that follows. */
+  /** Forwards requests to the leader. It is set only on a follower. */
   readonly #relay: Relay | undefined;
-  /** While the server traces. */
+  /** The trace spans of the commands. It is set only if tracing is enabled. */
   readonly #spans: CommandSpans | undefined;
-  /** It is passed on to the leader, or will be, so it no longer belongs to this server. */
+  /**
+   * Whether the connection is being forwarded to the leader, so that this server must not close it.
+   */
   #isPassedOn = false;
-  /** It waits for a running command, or for capacity. */
+  /** Whether the connection is waiting for an asynchronous command or for admission. */
   #waiting = false;
-  /** The running command may wait for another client. */
+  /** Whether the running command is a blocking command, which may wait for another client. */
   #blocked = false;
-  /** It waits before it begins: a pause, an exclusive transaction, or no capacity in the log. */
+  /** Whether the next command is delayed by a pause, an exclusive transaction or backpressure. */
   #held = false;
-  /** The newest name of a command, and what it is the name of. */
+  /** The last command name, cached together with the result of its lookup. */
   #knownName: Buffer | undefined;
   #known: CommandSpec | undefined;
-  /** Monotonic ms: when the oldest request came that is not answered; and commands done since. */
+  /** The arrival time of the oldest unanswered request, in monotonic milliseconds. */
   #askedAt = 0;
   #answered = 0;
-  /** Monotonic ms, if the clock was looked at and no command was done since; else -1. */
+  /** The last reading of the monotonic clock, or -1 if a command has run since then. */
   #timeSeen = -1;
-  /** Fast commands since one was timed. */
+  /** The number of fast commands since the last timed command. */
   #untimed = 0;
-  /** The client takes too few of its replies. */
+  /** Whether execution is paused because the client has too many unread replies. */
   #stalled = false;
-  /** The client sends nothing more. */
+  /** Whether the client has closed its sending side. */
   #inputEnded = false;
   #executing = false;
   #closing = false;
-  /** Others do not see the client any more, and it receives nothing. */
+  /** Whether the client has been unregistered, after which it receives no more pushes. */
   #hasLeft = false;
   #linger: Timer | undefined;
   #quiet: Timer | undefined;
   #quietMs: number;
   #gone = false;
-  /** Place of the first reply that depends on what is in flight, and how many follow it. */
+  /** The offset of the first reply that depends on an in-flight write, or -1 if there is none. */
   #dependentFrom = -1;
   #dependents = 0;
-  /** How often earlier replies have left the writer while a command ran. */
+  /**
+   * Counts flushes in the middle of a command, which invalidate saved offsets in the reply writer.
+   */
   #flushes = 0;
-  /** Pushes that came while a command was done: they follow its reply. */
+  /** The pushes that arrived while a command was running. They are sent after its reply. */
   #pushes: Buffer[] = [];
 
   constructor(server: ListeningServer, socket: ClientSocket, { slab, turn, keeper }: SharedOutput) {
     this.#server = server;
     this.#socket = socket;
-    // Through another node the last reply may still be on its way when the stream is closed.
+    // On a connection through another node, the last reply may still be in flight, so wait longer.
     this.#quietMs = "taken" in socket ? LINGER_MS : QUIET_MS;
     this.#reply = new ReplyWriter(slab);
     this.#reply.onError = server.clients.stats.error;
@@ -172,7 +179,7 @@ export class Connection implements ClientConnection {
 
   push(bytes: Buffer): void {
     if (this.#gone || this.#hasLeft) return;
-    // What comes from another process may overtake the reply that it belongs behind.
+    // A push from another process can arrive before the reply that it must follow.
     const isRouted = this.client.router !== undefined && this.#waiting;
     if (this.#executing || (isRouted && !this.#blocked && !this.#held)) {
       this.#pushes.push(bytes);
@@ -198,7 +205,7 @@ export class Connection implements ClientConnection {
     return this.#output.socketBytes;
   }
 
-  /** The listener closes. */
+  /** Closes or hands over the connection, because the listener is shutting down. */
   drain(): void {
     if (!this.isEnding && !this.#isPassedOn) this.#served.beginLeaving();
     this.closeSoon();
@@ -208,7 +215,7 @@ export class Connection implements ClientConnection {
     if (this.#closing || this.#isPassedOn) return;
     this.#closing = true;
     if (this.#executing && this.#quietMs === QUIET_MS) this.#quietMs = 0;
-    // A client that waits for other clients, maybe forever, gets an empty reply.
+    // A blocked command could wait forever, so end it with an empty reply.
     if (this.#blocked) this.client.cancelWait?.("timeout");
     if (!this.#executing) this.#endIfDone();
   }
@@ -219,7 +226,7 @@ export class Connection implements ClientConnection {
 
   destroy(): void {
     this.#closing = true;
-    // The socket reports its end later; until then the client must not be served.
+    // Cancel now, because a blocked command must not take data before the "close" event arrives.
     this.client.cancelWait?.("gone");
     this.#socket.destroy();
   }
@@ -244,20 +251,20 @@ export class Connection implements ClientConnection {
     if (this.#parser.waitingBytes > most && !this.#mayGoOn()) this.#socket.pause();
   }
 
-  /** Answers pending commands. A command that may wait forever is aborted. */
+  /** Handles the end of input. Pending commands still run, but a blocked command is aborted. */
   #ended(): void {
     this.#inputEnded = true;
     if (this.#blocked) this.destroy();
     else this.#work();
   }
 
-  /** Runs the commands that have arrived, as far as possible now. */
+  /** Runs the received commands until none is left or the connection has to wait. */
   #work(): void {
     if (this.#executing) return;
     // The socket may have sent the pending replies at once: then no "drain" event will follow.
     do this.#workUntilStalled();
     while (this.#stalled && this.#mayGoOn());
-    // As in Redis: who has no password may not make the server keep replies.
+    // As in Redis, an unauthenticated client may not make the server buffer replies.
     if (this.#stalled && !this.client.authenticated) this.destroy();
     if (this.#socket.isPaused() && this.#mayGoOn()) this.#socket.resume();
     if (this.#closing) this.#endIfDone();
@@ -288,7 +295,7 @@ export class Connection implements ClientConnection {
     return !this.#stalled;
   }
 
-  /** Does the command that the parser holds. */
+  /** Starts the command that the parser has just read. */
   #do(): void {
     const { name, args } = this.#parser;
     if (name !== this.#knownName) {
@@ -318,7 +325,7 @@ export class Connection implements ClientConnection {
     });
   }
 
-  /** Whether the command is done here; else it is passed on, or has its error. */
+  /** Returns true if the command runs locally. Otherwise forwards it, or replies with an error. */
   #isHere(relay: Relay, spec: CommandSpec | undefined): boolean {
     const { name, args } = this.#parser;
     try {
@@ -350,8 +357,8 @@ export class Connection implements ClientConnection {
   }
 
   /**
-   * The node that leads answers this request, and all that the client sends from now on. Resolves
-   * only if that failed: with the error as the reply.
+   * Forwards this request and all further input to the leader. The promise resolves only if
+   * forwarding failed, after the error has been written as the reply.
    */
   async #passOn(relay: Relay, request: Buffer): Promise<void> {
     this.#isPassedOn = true;
@@ -370,7 +377,7 @@ export class Connection implements ClientConnection {
       if (this.#server.isClosing || this.#known?.group === "transactions") this.closeSoon();
       return;
     }
-    // Nothing is done here any more.
+    // Never resolve, so that this connection runs no more commands.
     await new Promise(() => {});
   }
 
@@ -383,17 +390,20 @@ export class Connection implements ClientConnection {
     if (done !== undefined) this.#wait(done);
   }
 
-  /** Of fast commands only some are timed: reading the clock would take as long as the command. */
+  /**
+   * Whether to time the command. Fast commands are sampled, because reading the clock would take as
+   * long as the command.
+   */
   #isTimed(spec: CommandSpec | undefined): boolean {
-    // When the first one came is known.
+    // The first command of a chunk is always timed, because its start time is already known.
     if (this.#timeSeen === this.#askedAt || spec?.flags.includes("fast") !== true) return true;
     this.#untimed = (this.#untimed + 1) % TIMED_EVERY;
     return this.#untimed === 0 || this.#server.clients.timesAll;
   }
 
   /**
-   * Does a command that came to its turn at `since`, and notes how long that took. Undefined: only
-   * what it waits for counts.
+   * Runs a command and records its duration from `since`. If `since` is undefined, only the
+   * asynchronous part of the command is timed.
    */
   #timed(request: Request, since: number | undefined): void | Promise<void> {
     const done = this.#dispatch(request);
@@ -408,11 +418,11 @@ export class Connection implements ClientConnection {
 
   #note(request: Request, begunAt: number): void {
     this.#timeSeen = this.#server.clock.monotonic();
-    // What is no command did nothing, and may be a mistyped password.
+    // Unknown commands are not logged, because they may be mistyped passwords.
     if (isKnown(request)) noteTime(this.client, request, this.#timeSeen - begunAt);
   }
 
-  /** One command and what belongs to its reply. */
+  /** Dispatches one command, and does the bookkeeping for its reply. */
   #dispatch(request: Request): void | Promise<void> {
     const { client } = this;
     const reply = this.#reply;
@@ -431,7 +441,7 @@ export class Connection implements ClientConnection {
       return undefined;
     }
     this.#blocked = request.spec?.flags.includes("blocking") === true;
-    // While the command waits, earlier replies are sent, so its own begins at 0.
+    // Earlier replies are flushed while the command waits, so its reply starts at offset 0.
     return done.then(() => {
       const passed = this.#relay && this.#orPassOn(this.#relay, request, { before: 0, errors });
       if (passed !== undefined) return passed;
@@ -440,7 +450,10 @@ export class Connection implements ClientConnection {
     });
   }
 
-  /** Notes what was answered here; what only this node refuses goes on to the node that leads. */
+  /**
+   * Records a command that succeeded on this follower, or forwards it if it failed here but could
+   * succeed on the leader.
+   */
   #orPassOn(
     relay: Relay,
     request: Request,
@@ -457,8 +470,8 @@ export class Connection implements ClientConnection {
   }
 
   /**
-   * A reply is complete: counts it, or takes it back if the client wants none. What confirms a
-   * subscription is a push.
+   * Counts a completed reply, and discards it if CLIENT REPLY suppresses it. Subscription
+   * confirmations are pushes, so they are never discarded.
    */
   #replied(before: number): void {
     const { client } = this;
@@ -476,12 +489,12 @@ export class Connection implements ClientConnection {
     this.#pushes = [];
   }
 
-  /** Does nothing more until `promise` settles; then `next`, and what has arrived. */
+  /** Suspends execution until `promise` settles, then runs `next` and the pending commands. */
   #wait(promise: Promise<void>, next?: () => void | Promise<void>): void {
     this.#waiting = true;
     const goOn = (): void => {
       this.#waiting = false;
-      // Time spent waiting for other clients does not count for the commands behind it.
+      // Time spent blocked does not count toward the latency of later commands.
       if (this.#blocked) this.#askedAt = this.#server.clock.monotonic();
       this.#blocked = false;
       this.#timeSeen = -1;
@@ -528,10 +541,10 @@ export class Connection implements ClientConnection {
     else onAnswered(this.#timeSeen - since, count);
   }
 
-  /** The input is not RESP: sends an error and ends the connection. */
+  /** Reports a protocol error to the client and closes the connection. */
   #breakOff(error: unknown): void {
     if (!(error instanceof ProtocolError)) this.#server.onFault(error, "");
-    // The reply of a command that waits is not there yet: an error now would take its place.
+    // While a command is waiting, the client would mistake an error for that command's reply.
     if (!(error instanceof ProtocolError) || this.#waiting) {
       this.destroy();
       return;

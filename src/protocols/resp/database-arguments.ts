@@ -1,4 +1,4 @@
-/** Arguments that name a numbered database or select a namespace. */
+/** Parses the arguments that refer to a numbered database or select a namespace. */
 import { orUndefined } from "../../base/or-undefined.ts";
 import { databasePath, DATABASES } from "../../models/namespaces/databases.ts";
 import type { SentCommand } from "./command.ts";
@@ -13,13 +13,15 @@ export function databaseAt(args: readonly Buffer[], at: number): number {
   return database;
 }
 
-/** The namespace that SELECT or NAMESPACE USE asks for; undefined for other commands. */
+/**
+ * Returns the namespace that SELECT or NAMESPACE USE switches to, or undefined for other commands.
+ */
 export function selectedNamespace({ spec, args }: Command, current: string): string | undefined {
   if (spec.name === "select") return orUndefined(() => databasePath(current, databaseAt(args, 0)));
   return spec.group === "namespace" && isWord(args[0], "USE") ? args[1]?.toString() : undefined;
 }
 
-/** The databases, besides the selected one, in which a command uses its keys. */
+/** Returns the databases that a command uses in addition to the selected database. */
 export function otherDatabases({ spec: { findDatabase }, args }: Command): number[] {
   const database = findDatabase && orUndefined(() => findDatabase(args));
   return database === undefined ? [] : [database];

@@ -1,5 +1,5 @@
 /**
- * From a request to its handler: the checks that come before every command, in this order.
+ * Passes a request to its handler, after the checks that apply to every command:
  *
  *   known? ─ authenticated? ─ number of arguments? ─ allowed? ─ possible in the transaction? ─
  *   within the limits? ─ queued by MULTI? ─ handler
@@ -20,21 +20,21 @@ import { runCommand } from "./run-command.ts";
 import { checkSubcommand, withSecondWord } from "./subcommands.ts";
 import { endIfFailed } from "./transaction-failure.ts";
 
-/** A request: the command's name as received, its command, and its arguments. */
+/** A parsed request. `spec` is undefined if the command is unknown. */
 export interface Request {
   readonly name: Buffer;
   readonly spec: CommandSpec | undefined;
   readonly args: readonly Buffer[];
-  /** What the server counts of the command, once it is known that it may be done. */
+  /** The command's statistics counters. They are set once the request has passed all checks. */
   counts?: CommandCounts | undefined;
-  /** What its error reply was made of. */
+  /** The thrown error, if the request failed. */
   failure?: unknown;
 }
 
-/** How much of an unknown name an error shows. */
+/** The maximum length of an unknown command's name in an error message. */
 const NAME_BYTES_MAX = 128;
 
-/** Does one command: writes its reply, or resolves once it has. Does not throw. */
+/** Runs one command and writes its reply. Returns a promise if it is asynchronous. Never throws. */
 export function dispatch(
   client: RespClient,
   request: Request,
@@ -43,7 +43,7 @@ export function dispatch(
   const before = reply.length;
   const { transaction } = client.session;
   client.ran = undefined;
-  // Clients that wait for what the last command has written come before this one.
+  // Serve the blocked clients that the previous command woke up, before this command runs.
   if (!client.session.isAtomic) client.session.waiters.serve();
   try {
     const spec = checked(client, request);
@@ -59,7 +59,7 @@ export function dispatch(
         ? queueOrRun(client, request, reply)
         : ready.then(() => queueOrRun(client, request, reply));
     if (done === undefined) return undefined;
-    // Earlier replies have left the writer when a promise settles, so its own begins at 0.
+    // Earlier replies have been flushed when the promise settles, so this reply starts at offset 0.
     return done.catch((error: unknown) => {
       fail(client, { request, reply, before: 0, transaction }, error);
     });
@@ -88,7 +88,7 @@ function queueOrRun(
 interface Failing {
   readonly request: Request;
   readonly reply: ReplyWriter;
-  /** Length of the replies before this one. */
+  /** The offset in the writer at which this command's reply starts. */
   readonly before: number;
   /** The transaction that was open when the command began. */
   readonly transaction: InteractiveTransaction | undefined;
@@ -98,7 +98,7 @@ function fail(client: RespClient, failing: Failing, error: unknown): void {
   const { request, reply, before, transaction } = failing;
   request.failure = error;
   if (request.spec !== undefined) noteFailure(client, { spec: request.spec, transaction, error });
-  // No error can say that the outcome of a write on the bucket's shard is unknown.
+  // Disconnect, because no error reply can express that the outcome of a remote write is unknown.
   if (request.spec?.group === "document" && isAnswerLost(error)) client.connection.destroy();
   reply.rewind(before);
   reply.error(errorText(error));
@@ -132,7 +132,7 @@ function checked(client: RespClient, { name, spec, args }: Request): CommandSpec
   }
 }
 
-/** Whether the command gets an error now, so that it need not wait for its turn first. */
+/** Whether the command will be rejected anyway, so that it need not wait for admission. */
 export function isRefused(client: RespClient, { spec, args }: Request): boolean {
   if (spec === undefined || refusalOf(client, spec, args.length + 1) !== undefined) return true;
   try {

@@ -1,4 +1,4 @@
-/** Commands on strings, as Redis 7 has them. Bits are in bits.ts. */
+/** Implements the string commands of Redis 7. The bitmap commands are in bits.ts. */
 import { KeyError, decrementOverflow } from "../../../models/keys/key-error.ts";
 import { bodyAt } from "../../../models/keys/header.ts";
 import {
@@ -236,7 +236,7 @@ function set({ session }: RespClient, args: readonly Buffer[], reply: ReplyWrite
   else reply.null();
 }
 
-/** The requested expiry time, or "none". */
+/** Returns the expiry time that the options request, or "none". */
 function newExpiry(
   { time, form }: SetWords,
   { now, command }: { readonly now: number; readonly command: string },

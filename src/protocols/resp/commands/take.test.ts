@@ -9,7 +9,7 @@ import { must } from "../../../base/assert.ts";
 import { CronosError } from "../../../base/errors.ts";
 
 const nothing = "*-1\r\n";
-/** Lines of the event in a reply, which has a payload of one line and no tags. */
+/** The number of reply lines of an event that has a one-line payload and no tags. */
 const eventLines = 28;
 
 async function serve(t: TestContext) {
@@ -22,14 +22,14 @@ async function serve(t: TestContext) {
       ids.map((id) => ({ topic: "t", id, at: 1, payload: Buffer.from("x") })),
     );
   };
-  /** Waits until so many clients wait. */
+  /** Waits until the given number of clients are blocked. */
   const waiting = async (count: number): Promise<void> => {
     await until(() => engine.events.counts().subscriptions === count);
   };
   return { database, engine, publish, waiting };
 }
 
-/** The next reply: of each event its id, its attempt and the id of its delivery. */
+/** Reads the next reply, and returns each event's id, attempt and delivery id. */
 async function taken(client: RespConnection) {
   const count = Number((await client.line()).slice(1));
   const events: { id: string; attempt: number; delivery: string }[] = [];
@@ -47,7 +47,7 @@ async function takes(client: RespConnection, options = "BLOCK 0") {
   return taken(client);
 }
 
-test("EVENT.TAKE replies with due events, which any connection answers for", async (t) => {
+test("EVENT.TAKE replies with due events, which any connection can acknowledge", async (t) => {
   const { database, publish } = await serve(t);
   const client = await database.connect();
   const other = await database.connect();
@@ -69,7 +69,7 @@ test("EVENT.TAKE replies with due events, which any connection answers for", asy
   await other.expect("+OK\r\n+QUEUED\r\n+QUEUED\r\n*2\r\n:1\r\n:1\r\n");
 });
 
-test("EVENT.TAKE refuses what it cannot do", async (t) => {
+test("EVENT.TAKE rejects invalid requests", async (t) => {
   const { database } = await serve(t);
   const client = await database.connect();
   await client.check("EVENT.TAKE t COUNT 1", "-ERR syntax error\r\n");
@@ -98,7 +98,7 @@ test("EVENT.TAKE does not wait inside BEGIN", async (t) => {
   await client.expect(":1\r\n+QUEUED\r\n+OK\r\n");
 });
 
-test("a client that goes while it waits takes nothing, one that goes later keeps it", async (t) => {
+test("a client that disconnects while blocked takes nothing; afterwards it keeps its events", async (t) => {
   const { database, engine, publish, waiting } = await serve(t);
   const [first, second, third] = await Promise.all([1, 2, 3].map(() => database.connect()));
   first?.ask("EVENT.TAKE t GROUP g BLOCK 0");
@@ -118,19 +118,19 @@ test("a client that goes while it waits takes nothing, one that goes later keeps
   await other.check(`EVENT.ACK ${event?.delivery}`, ":1\r\n");
 });
 
-test("events whose reply never left go to the next one at once, as the same attempt", async (t) => {
+test("events whose reply was never sent are redelivered at once, as the same attempt", async (t) => {
   const { database, engine, publish, waiting } = await serve(t);
   const client = await database.connect();
   await client.check(["SET", "big", "x".repeat(1_000_000)], "+OK\r\n");
   const connected = must(database.server.clients.all[0], "It is connected");
   client.pause();
-  // Until sockets take no more for a client that does not read.
+  // Fill the socket buffers of a client that does not read.
   const { counts } = database.server.clients;
   while (connected.facts["omem"] === 0) {
     const before = counts.commands;
     client.ask("GET big");
     await until(() => counts.commands > before);
-    // The reply is written at the end of the turn.
+    // The reply is written at the end of the event loop tick.
     await quiet();
   }
   client.ask("EVENT.TAKE t GROUP g BLOCK 0");
@@ -162,7 +162,7 @@ test("CLIENT UNBLOCK ends a wait", async (t) => {
   }
 });
 
-test("a server that ends tells those who wait that nothing came", async () => {
+test("a shutdown sends an empty reply to blocked clients", async () => {
   const database = await respDatabase();
   const client = await database.connect();
   client.ask("EVENT.TAKE t GROUP g BLOCK 0");
@@ -174,7 +174,7 @@ test("a server that ends tells those who wait that nothing came", async () => {
   await database.close();
 });
 
-/** Takes so many new events, and returns the ids of their deliveries. */
+/** Takes the given number of new events, and returns their delivery ids. */
 async function deliveries(served: Awaited<ReturnType<typeof serve>>, count: number) {
   await served.publish(...Array.from({ length: count }, (_, k) => `e${k}`));
   const client = await served.database.connect();
@@ -208,7 +208,7 @@ for (const [command, rest, state] of [
   });
 }
 
-test("pipelined answers count each delivery once, in the order of the commands", async (t) => {
+test("pipelined acknowledgements count each delivery once, in command order", async (t) => {
   const { client, ids } = await deliveries(await serve(t), 3);
   const [a, b, c] = ids;
   client.ask(`EVENT.ACK ${a} ${a}`, `EVENT.ACK ${a}`, `EVENT.ACK ${b} unknown`, `EVENT.ACK ${c}`);

@@ -1,11 +1,12 @@
 /**
- * Due events as the reply to a request, for the many clients without support for pushes:
+ * Implements EVENT.TAKE, which returns due events as an ordinary reply, for the many clients that
+ * do not support pushes:
  *
  *   EVENT.TAKE topic GROUP group [COUNT n] [BLOCK ms]
  *
- * The reply is a list of [delivery id, attempt, event], or null when nothing came in time: without
- * BLOCK it does not wait, with 0 for ever. Deliveries are answered as those of EVENT.SUBSCRIBE: see
- * consumers.ts.
+ * The reply is a list of [delivery id, attempt, event], or null after a timeout. The command does
+ * not wait without BLOCK, and waits indefinitely with BLOCK 0. The deliveries are acknowledged with
+ * the commands in consumers.ts.
  */
 import type { EncodedDelivery } from "../../../engine/events/encoded-events.ts";
 import { decodeEvent } from "../../../models/events/messages/stored-event.ts";
@@ -16,7 +17,7 @@ import { Words } from "../words.ts";
 import { writeEvent } from "../write-event.ts";
 import { family } from "./arguments.ts";
 
-/** Longest wait with an end: what a timer can count. */
+/** The maximum finite timeout, which is the longest delay that a timer supports. */
 const BLOCK_MS_MAX = 2 ** 31 - 1;
 
 export const takeCommands = family(
@@ -73,11 +74,11 @@ async function take(
   }
 }
 
-/** The client never received them: other consumers get them at once, as the same attempt. */
+/** Requeues deliveries that the client never received, without counting an attempt. */
 function giveBack({ server }: RespClient, deliveries: readonly EncodedDelivery[]): void {
   const outcome = { ok: false, error: "", delayMs: 0, isPostponed: true } as const;
   for (const { deliveryId } of deliveries) {
-    // If that cannot be stored, the deliveries time out.
+    // If this write fails, the delivery times out instead.
     server.engine.encoded.settleEncoded(deliveryId, outcome).catch(() => undefined);
   }
 }

@@ -32,29 +32,32 @@ async function version3(client: RespConnection): Promise<void> {
   await client.match(/modules\r\n\*0\r\n$/);
 }
 
-scenario("CLIENT TRACKING tells in RESP3 when a key changes that was read", async (a, b) => {
-  await version3(a);
-  await a.check("CLIENT TRACKING ON", ok);
-  a.ask("SET k 1", "GET k", "HGET h f", "GET other");
-  await a.match(/_\r\n_\r\n(?:>[^]*k\r\n)?$/);
-  a.ask("GET k");
-  await a.match(/\$1\r\n1\r\n$/);
-  await b.check("MSET k 2 k3 3", ok);
-  await a.expect(invalid("k"));
-  await b.check("SET k 3", ok);
-  await b.check("HSET h f v", ":1\r\n");
-  await a.expect(invalid("h"));
-  await a.check("GET k", bulk("3"));
-  a.ask("MULTI", "INCR k", "GET other", "EXEC");
-  await a.expect(`${ok}+QUEUED\r\n+QUEUED\r\n*2\r\n:4\r\n_\r\n${invalid("k")}`);
-  await a.check("GET k", bulk("4"));
-  await b.check("FLUSHDB", ok);
-  await a.expect(`>2\r\n${bulk("invalidate")}_\r\n`);
-  await a.check("GET k", "_\r\n");
-  await a.check("CLIENT TRACKING OFF", ok);
-  await b.check("SET k 1", ok);
-  await a.check("PING", "+PONG\r\n");
-});
+scenario(
+  "CLIENT TRACKING pushes an invalidation in RESP3 when a key that was read changes",
+  async (a, b) => {
+    await version3(a);
+    await a.check("CLIENT TRACKING ON", ok);
+    a.ask("SET k 1", "GET k", "HGET h f", "GET other");
+    await a.match(/_\r\n_\r\n(?:>[^]*k\r\n)?$/);
+    a.ask("GET k");
+    await a.match(/\$1\r\n1\r\n$/);
+    await b.check("MSET k 2 k3 3", ok);
+    await a.expect(invalid("k"));
+    await b.check("SET k 3", ok);
+    await b.check("HSET h f v", ":1\r\n");
+    await a.expect(invalid("h"));
+    await a.check("GET k", bulk("3"));
+    a.ask("MULTI", "INCR k", "GET other", "EXEC");
+    await a.expect(`${ok}+QUEUED\r\n+QUEUED\r\n*2\r\n:4\r\n_\r\n${invalid("k")}`);
+    await a.check("GET k", bulk("4"));
+    await b.check("FLUSHDB", ok);
+    await a.expect(`>2\r\n${bulk("invalidate")}_\r\n`);
+    await a.check("GET k", "_\r\n");
+    await a.check("CLIENT TRACKING OFF", ok);
+    await b.check("SET k 1", ok);
+    await a.check("PING", "+PONG\r\n");
+  },
+);
 
 scenario(
   "CLIENT TRACKING redirects to a RESP2 client that is subscribed",
@@ -100,7 +103,7 @@ scenario("CLIENT CACHING chooses what is tracked", async (a, b) => {
 });
 
 scenario(
-  "CLIENT TRACKING hears of writes that were on their way, and of old snapshots",
+  "CLIENT TRACKING handles in-flight writes and reads from old snapshots",
   async (a, b, { log, server }) => {
     await version3(a);
     const { counts } = server.clients;
@@ -141,7 +144,7 @@ const refusals: Readonly<Record<string, string>> = {
     "not overlap.",
 };
 
-scenario("CLIENT TRACKING refuses options that do not go together", async (client, other) => {
+scenario("CLIENT TRACKING rejects incompatible options", async (client, other) => {
   const both = "-ERR You can't specify both OPTIN mode and OPTOUT mode\r\n";
   await other.check("CLIENT TRACKING ON OPTIN OPTOUT", both);
   await client.check("CLIENT TRACKING ON BCAST PREFIX a", ok);

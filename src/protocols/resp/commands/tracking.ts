@@ -1,4 +1,4 @@
-/** CLIENT TRACKING and its kin: clients that cache keys hear when these change. */
+/** Implements CLIENT TRACKING and its related subcommands, which support client-side caching. */
 import { keyFromBytes } from "../../../base/key.ts";
 import type { Key } from "../../../base/key.ts";
 import { ClientTracking } from "../client-tracking.ts";
@@ -8,13 +8,18 @@ import type { ReplyWriter } from "../reply-writer.ts";
 import type { Subcommands } from "../subcommands.ts";
 import { wordAt } from "./arguments.ts";
 
-/** Prefixes that a client may have. */
+/** The maximum number of tracked prefixes per client. */
 const PREFIXES_MAX = 1_000;
 
-/** From a node that follows, connections go on where the database is led, with other ids. */
+/**
+ * REDIRECT cannot work on a follower: connections get new ids when it forwards them to the leader.
+ */
 const elsewhere = "ERR REDIRECT needs connections to the leader: see CLUSTER NODES";
 
-/** What is read from a node that follows may be old, and changes come to it silently. */
+/**
+ * Returns the error for tracking with READONLY. A follower's reads may be stale, and replicated
+ * changes cause no invalidations.
+ */
 export function oldReads(): ReplyError {
   return new ReplyError("ERR CLIENT TRACKING is not possible with READONLY: reads may be stale");
 }
@@ -104,7 +109,7 @@ function clientId(text: string): number {
   throw notAnInteger();
 }
 
-/** Throws if the options do not go together, or with those that are on. */
+/** Validates the options against each other and against the options that are already active. */
 function checked(words: Words, before: TrackingOptions | undefined): TrackingOptions {
   const { redirect, isBroadcast, skipsOwn, choices, prefixes } = words;
   const [choice] = choices;
@@ -130,7 +135,7 @@ function checked(words: Words, before: TrackingOptions | undefined): TrackingOpt
   return { redirect, skipsOwn, prefixes: prefixes.length === 0 ? [""] : prefixes };
 }
 
-/** A key must be about one prefix only. */
+/** Throws if there are too many prefixes, or if a key could match more than one of them. */
 function checkPrefixes(prefixes: readonly Key[], known: readonly Key[]): void {
   if (prefixes.length + known.length > PREFIXES_MAX) {
     throw new ReplyError(`ERR A client can track at most ${PREFIXES_MAX} prefixes`);

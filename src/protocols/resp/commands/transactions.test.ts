@@ -61,7 +61,7 @@ scenario("SNAPSHOTREAD ON leaves reads out of the check", async (a, b) => {
   await a.check("COMMIT", ok);
 });
 
-scenario("COMMIT RETURNING tells the place of the commit", async (a) => {
+scenario("COMMIT RETURNING returns the position of the commit", async (a) => {
   await a.check("BEGIN", ok);
   await a.check("COMMIT RETURNING committed-version", ":-1\r\n");
   await a.check("BEGIN", ok);
@@ -109,7 +109,7 @@ scenario("WATCH makes EXEC do nothing when the key changed", async (a, b) => {
   await a.check("GET k", "$1\r\n3\r\n");
 });
 
-scenario("WATCH lets EXEC go on when only others changed, and forgets at UNWATCH", async (a, b) => {
+scenario("WATCH ignores changes to other keys, and ends at UNWATCH", async (a, b) => {
   await a.check("WATCH k", ok);
   await b.check("SET other 3", ok);
   a.ask("MULTI", "SET k 2", "EXEC");
@@ -121,7 +121,7 @@ scenario("WATCH lets EXEC go on when only others changed, and forgets at UNWATCH
   await a.expect(`${ok}${queued}*1\r\n${ok}`);
 });
 
-scenario("MULTI and BEGIN refuse what does not belong inside", async (a) => {
+scenario("MULTI and BEGIN reject commands that are not allowed in a transaction", async (a) => {
   await a.check("BEGIN", ok);
   await a.check("BEGIN", "-TRANSACTION there is already a transaction in progress.\r\n");
   await a.check("ROLLBACK", ok);
@@ -136,7 +136,7 @@ scenario("MULTI and BEGIN refuse what does not belong inside", async (a) => {
 const mebibyte = "x".repeat(1024 * 1024);
 const tooLarge = /^-ERR Transaction must write at most 33554432 bytes: it writes \d+ or more; /;
 
-/** Ten fields of 1 MiB. */
+/** The command writes ten fields of 1 MiB each. */
 const largeHash = ["HSET", "new", ...Array.from("abcdefghij", (name) => [name, mebibyte]).flat()];
 
 for (const [begin, end] of [
@@ -188,7 +188,7 @@ scenario("DBSIZE inside BEGIN counts what the transaction did", async (a, b) => 
   await b.check("DBSIZE", ":1\r\n");
 });
 
-scenario("FLUSHALL does not change a key that is not there", async (a, b) => {
+scenario("FLUSHALL does not count as a change to a missing key", async (a, b) => {
   for (const [key, answer] of [
     ["missing", "*1\r\n+PONG\r\n"],
     ["there", "*-1\r\n"],
@@ -210,7 +210,7 @@ scenario("HELLO and AUTH are queued by MULTI", async (a) => {
   assert.equal(await a.line(), "*2");
 });
 
-scenario("MULTI refuses what reads what is durable, since that waits", async (a) => {
+scenario("MULTI rejects commands that wait to read durable state", async (a) => {
   await a.check("MULTI", ok);
   a.ask("EVENT.PENDING missing");
   assert.match(await a.line(), /^-ERR EVENT.PENDING inside MULTI is not allowed/);
@@ -218,7 +218,7 @@ scenario("MULTI refuses what reads what is durable, since that waits", async (a)
   await a.check("PING", "+PONG\r\n");
 });
 
-scenario("ZINC.I64 in BEGIN tells at once what cannot be added to", async (a) => {
+scenario("ZINC.I64 in BEGIN immediately rejects a value that cannot be incremented", async (a) => {
   await a.check("ZSET text abc", ok);
   await a.check("BEGIN", ok);
   a.ask("ZINC.I64 text 1");
@@ -238,7 +238,7 @@ async function change(client: RespConnection, key: string): Promise<void> {
   await client.check(`APPEND ${key} x`, ":1\r\n");
 }
 
-scenario("BEGIN right after NOT_COMMITTED sees what was in the way", async (a, b, { log }) => {
+scenario("BEGIN right after NOT_COMMITTED sees the conflicting write", async (a, b, { log }) => {
   await change(a, "k");
   await change(b, "k");
   log.hold();
@@ -255,7 +255,7 @@ scenario("BEGIN right after NOT_COMMITTED sees what was in the way", async (a, b
   await a.check("GET k", "$1\r\n2\r\n");
 });
 
-scenario("GET right after NOT_COMMITTED shows what was in the way", async (a, b, { log }) => {
+scenario("GET right after NOT_COMMITTED sees the conflicting write", async (a, b, { log }) => {
   await change(a, "k");
   await change(b, "k");
   log.hold();
@@ -267,19 +267,16 @@ scenario("GET right after NOT_COMMITTED shows what was in the way", async (a, b,
   await b.expect("$1\r\nx\r\n");
 });
 
-scenario(
-  "WATCH right after an EXEC that did nothing sees what was in the way",
-  async (a, b, { log }) => {
-    a.ask("WATCH k", "MULTI", "SET k 1");
-    await a.expect(`${ok}${ok}${queued}`);
-    log.hold();
-    b.ask("SET k 2");
-    a.ask("EXEC", "WATCH k", "GET k", "MULTI", "SET k 3", "EXEC");
-    log.release();
-    await b.expect(ok);
-    await a.expect(`*-1\r\n${ok}$1\r\n2\r\n${ok}${queued}*1\r\n${ok}`);
-  },
-);
+scenario("WATCH right after an aborted EXEC sees the conflicting write", async (a, b, { log }) => {
+  a.ask("WATCH k", "MULTI", "SET k 1");
+  await a.expect(`${ok}${ok}${queued}`);
+  log.hold();
+  b.ask("SET k 2");
+  a.ask("EXEC", "WATCH k", "GET k", "MULTI", "SET k 3", "EXEC");
+  log.release();
+  await b.expect(ok);
+  await a.expect(`*-1\r\n${ok}$1\r\n2\r\n${ok}${queued}*1\r\n${ok}`);
+});
 
 scenario(
   "WATCH of a hash notices a changed field; an idle one costs no transaction",
@@ -341,7 +338,7 @@ for (const [first, second, left] of blind) {
 
 const clock = new SimulatedClock();
 scenario(
-  "60 s without a command roll back; the next BEGIN starts anew",
+  "a transaction that is idle for 60 s is rolled back, and the next BEGIN starts anew",
   async (a) => {
     const gone = /^-TRANSACTION Transaction was rolled back after 60 s without a command/;
     await a.check("BEGIN", ok);
@@ -360,9 +357,9 @@ scenario(
   clock,
 );
 
-// In real time the lock would end after a second without a command.
+// With a real clock, the lock would expire after one idle second.
 scenario(
-  "BEGIN EXCLUSIVE lets the writes of others wait",
+  "BEGIN EXCLUSIVE blocks the writes of other clients",
   async (a, b) => {
     await a.check("BEGIN nonsense", "-ERR syntax error\r\n");
     await a.check("BEGIN EXCLUSIVE", ok);
@@ -376,7 +373,7 @@ scenario(
   new SimulatedClock(),
 );
 
-scenario("COMMIT TOKEN tells later, to anybody, what COMMIT answered", async (a, b) => {
+scenario("COMMIT TOKEN later reports the outcome of a commit to any client", async (a, b) => {
   a.ask("BEGIN", "SET k 1", "COMMIT TOKEN t RETURNING committed-version");
   await a.expect(`${ok}${ok}`);
   const version = await a.line();
@@ -390,7 +387,7 @@ scenario("COMMIT TOKEN tells later, to anybody, what COMMIT answered", async (a,
   );
 });
 
-scenario("COMMIT TOKEN that was told not to be done never is", async (a, b) => {
+scenario("a token that was reported as not committed can never commit", async (a, b) => {
   const undone =
     "-NOT_COMMITTED Transaction with this token was not applied, and never will be\r\n";
   a.ask("BEGIN", "SET k 1");
@@ -398,7 +395,7 @@ scenario("COMMIT TOKEN that was told not to be done never is", async (a, b) => {
   await b.check("COMMIT TOKEN t", undone);
   a.ask("COMMIT TOKEN t", "GET k", "BEGIN", "COMMIT TOKEN t");
   assert.match(await a.line(), /^-NOT_COMMITTED Transaction was aborted/);
-  // One that wrote nothing needs no token.
+  // A transaction that wrote nothing needs no token.
   await a.expect(`$-1\r\n${ok}${ok}`);
   await b.check("COMMIT TOKEN t", undone);
 });
@@ -416,7 +413,7 @@ scenario("COMMIT TOKEN inside MULTI is the token of EXEC", async (a, b) => {
   assert.match(await a.line(), /^-EXECABORT/);
 });
 
-scenario("COMMIT refuses a token that is none, and the transaction stays open", async (a) => {
+scenario("COMMIT rejects an invalid token, and the transaction stays open", async (a) => {
   await a.check("BEGIN", ok);
   await a.check("SET k 1", ok);
   for (const words of ["TOKEN", "TOKEN a TOKEN b", "RETURNING nothing", "NONSENSE a"]) {
@@ -441,7 +438,7 @@ scenario("CLIENT PAUSE WRITE holds an EXEC that writes, and no other", async (a,
   await b.expect(`*1\r\n${ok}`);
 });
 
-scenario("an EXEC that fails as a whole leaves its client where it began", async (a) => {
+scenario("an EXEC that fails as a whole restores the client's namespace", async (a) => {
   await a.check("NAMESPACE CREATE shop", ok);
   await a.check("MULTI", ok);
   for (const command of ["NAMESPACE USE shop", "EVENT.ACK none"]) await a.check(command, queued);

@@ -1,11 +1,11 @@
 /**
- * Transactions. Two kinds, which do not mix:
+ * Implements the two kinds of transactions:
  *
- *   BEGIN … COMMIT        interactive: reads see a snapshot and own writes, COMMIT finds conflicts
- *   MULTI … EXEC          Redis': commands are queued, and run as one when nothing watched changed
+ *   BEGIN … COMMIT   interactive: reads see a snapshot plus own writes; COMMIT detects conflicts
+ *   MULTI … EXEC     as in Redis: queued commands run atomically unless a watched key has changed
  *
- * Both support all data: keys, ordered maps, namespaces, events. Both can have a token, with which
- * COMMIT TOKEN reports later, on any connection, whether they were committed.
+ * Both kinds support keys, ordered maps, namespaces and events. Both can have a token, with which
+ * COMMIT TOKEN later reports on any connection whether the transaction was committed.
  */
 import { isCronosError } from "../../../base/errors.ts";
 import type { CronosError } from "../../../base/errors.ts";
@@ -139,7 +139,10 @@ function isExclusive(args: readonly Buffer[]): boolean {
   return true;
 }
 
-/** Inside a transaction commits it; inside MULTI sets its token; outside returns its outcome. */
+/**
+ * Commits the open transaction. Inside MULTI, COMMIT TOKEN sets the token of EXEC instead. Outside
+ * any transaction, it reports the outcome for the token.
+ */
 function commit(
   client: RespClient,
   args: readonly Buffer[],
@@ -174,7 +177,7 @@ function commit(
     });
 }
 
-/** The token of what EXEC runs. If it cannot be given, nothing of the queue is done. */
+/** Stores the commit token of the running EXEC. A failure aborts the whole transaction. */
 function nameQueue(session: Session, token: Key | undefined): Uint8Array {
   try {
     if (token === undefined) throw syntaxError();
@@ -187,7 +190,7 @@ function nameQueue(session: Session, token: Key | undefined): Uint8Array {
   }
 }
 
-/** The answer to a COMMIT that was done; without a stamp nothing was written. */
+/** Writes the reply to a successful COMMIT. `stamp` is undefined if nothing was written. */
 function replyPlace(
   reply: ReplyWriter,
   returning: Returning | undefined,
@@ -236,7 +239,7 @@ function exec(client: RespClient, _args: readonly Buffer[], reply: ReplyWriter):
     });
   } catch (error) {
     reply.rewind(before);
-    // Otherwise the client would send it again, and go on, in one that it has only passed.
+    // Undo namespace switches, or the client's retry would start in the wrong namespace.
     if (session.namespaceName !== namespaceName) session.enterNamespace(namespaceName);
     throw error;
   } finally {
@@ -295,7 +298,7 @@ function returningOf(value: Buffer): Returning {
   throw syntaxError();
 }
 
-/** The reason, and what to do if retries do not help. */
+/** Returns the message for a failed commit, with advice if retrying will not help. */
 function notCommitted({ message, details }: CronosError): string {
   if (details["reason"] === "lost" || details["reason"] === "void") return message;
   if (details["reason"] === "too-old") {

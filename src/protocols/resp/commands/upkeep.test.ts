@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { respDatabase } from "../../../../test/support/resp-database.ts";
 import { bytesOfKey } from "../../../models/keys/generic.ts";
 
-test("SAVE, BGSAVE and LASTSAVE: what was answered is on disk", async (t) => {
+test("SAVE, BGSAVE and LASTSAVE report that acknowledged writes are on disk", async (t) => {
   const database = await respDatabase();
   t.after(() => database.close());
   const client = await database.connect();

@@ -1,6 +1,6 @@
 /**
- * Maintenance commands of Redis: snapshots, slow commands, memory. Most are no-ops here, because
- * every acknowledged write is on disk.
+ * Implements Redis' maintenance commands for snapshots, the slow log and memory. The snapshot
+ * commands do nothing, because every acknowledged write is already on disk.
  */
 import { binary } from "../../../engine/auth/binary.ts";
 import { bytesOfKey } from "../../../models/keys/generic.ts";
@@ -13,7 +13,7 @@ import type { Subcommands } from "../subcommands.ts";
 import { family, integerAt, isWord, keyAt } from "./arguments.ts";
 import { writtenBy } from "./info.ts";
 
-/** Fields of a hash that MEMORY USAGE samples by default. */
+/** The number of elements that MEMORY USAGE samples by default. */
 const USAGE_SAMPLES = 5;
 const usageKeys: KeyPositions = { first: 2, last: 2, step: 1 };
 
@@ -118,7 +118,7 @@ function usage({ session }: RespClient, args: readonly Buffer[], reply: ReplyWri
   reply.value(bytes);
 }
 
-/** Those of Redis' figures that exist here. Keys are counted as INFO does. */
+/** Replies with those statistics of Redis that apply to CronosDB. Keys are counted as in INFO. */
 function stats(client: RespClient, _args: readonly Buffer[], reply: ReplyWriter): void {
   const { server, session, account } = client;
   const ofClients = server.clients.all.reduce((sum, { facts }) => {

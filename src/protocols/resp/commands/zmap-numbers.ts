@@ -1,7 +1,8 @@
 /**
- * Typed numbers in ordered maps: 64-bit integers, doubles, 128-bit decimals. Adding to another
- * value is an error. Integers are added at commit: two transactions that add to the same one do not
- * conflict. Doubles and decimals are read first, and two that add to the same one do.
+ * Implements typed numbers in ordered maps: 64-bit integers, doubles and 128-bit decimals.
+ * Incrementing a value of another format is an error. Integer increments are applied at commit, so
+ * concurrent transactions do not conflict. Increments of doubles and decimals read the value first,
+ * so they do conflict.
  */
 import {
   decodeD128,

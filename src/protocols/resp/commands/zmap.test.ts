@@ -32,15 +32,18 @@ scenario("ZINC.I64 and ZMUTATE in transactions do not conflict", async (a, b) =>
   await a.check("ZGET m", "$2\r\n\x02\0\r\n");
 });
 
-scenario("ZINC.I64 in a transaction shows to its reads, which then conflict", async (a, b) => {
-  await a.check("BEGIN", ok);
-  await a.check("ZINC.I64 n 5", ok);
-  await a.check("ZGET.I64 n", ":5\r\n");
-  await b.check("ZINC.I64 n 1", ok);
-  a.ask("COMMIT");
-  assert.match(await a.line(), /^-NOT_COMMITTED .*: key n of the ordered map$/);
-  await a.check("ZGET.I64 n", ":1\r\n");
-});
+scenario(
+  "ZINC.I64 is visible to later reads of its transaction, which can then conflict",
+  async (a, b) => {
+    await a.check("BEGIN", ok);
+    await a.check("ZINC.I64 n 5", ok);
+    await a.check("ZGET.I64 n", ":5\r\n");
+    await b.check("ZINC.I64 n 1", ok);
+    a.ask("COMMIT");
+    assert.match(await a.line(), /^-NOT_COMMITTED .*: key n of the ordered map$/);
+    await a.check("ZGET.I64 n", ":1\r\n");
+  },
+);
 
 scenario("ZINC.F64 and ZINC.D128 in transactions conflict", async (a, b) => {
   for (const command of ["ZINC.F64 f 1.5", "ZINC.D128 d 1.5"]) {
@@ -80,7 +83,7 @@ scenario("SET_VERSIONSTAMPED_VALUE stores the stamp that COMMIT returns", async 
   assert.equal(replies.slice(0, 17), replies.slice(17));
 });
 
-scenario("ZWATCH waits for another value of its key", async (a, b) => {
+scenario("ZWATCH waits until the value of its key changes", async (a, b) => {
   await b.check("ZSET k 1", ok);
   a.ask("ZSET own 1", "ZWATCH k", "ZGET k");
   await a.expect(ok);
@@ -92,7 +95,7 @@ scenario("ZWATCH waits for another value of its key", async (a, b) => {
   await a.expect(`${ok}${nil}`);
 });
 
-scenario("ZWATCH does not end with the writes before it", async (a, b) => {
+scenario("ZWATCH is not triggered by earlier writes", async (a, b) => {
   a.ask("ZSET k 1", "ZWATCH k", "ZGET k");
   await a.expect(ok);
   await b.check("ZSET k 2", ok);
@@ -128,14 +131,11 @@ scenario("ZWATCH is refused in transactions", async (a) => {
   await a.check("ZWATCH k", refused);
 });
 
-scenario(
-  "ZWATCH ends with its connection, and does not hold up the end of the server",
-  async (a, b) => {
-    a.ask("PING", "ZWATCH k");
-    b.ask("PING", "ZWATCH k");
-    await a.expect("+PONG\r\n");
-    await b.expect("+PONG\r\n");
-    a.end();
-    await a.expectEnd();
-  },
-);
+scenario("ZWATCH ends with its connection, and does not delay a shutdown", async (a, b) => {
+  a.ask("PING", "ZWATCH k");
+  b.ask("PING", "ZWATCH k");
+  await a.expect("+PONG\r\n");
+  await b.expect("+PONG\r\n");
+  a.end();
+  await a.expectEnd();
+});

@@ -1,4 +1,7 @@
-/** Commands on ordered maps: bytes to bytes, in the order of the keys, one map per namespace. */
+/**
+ * Implements the ordered map commands. Each namespace has one map of binary keys and values, sorted
+ * by key.
+ */
 import type { KeyRange } from "../../../engine/auth/key-range.ts";
 import { estimateSize } from "../../../models/zmap/estimate-size.ts";
 import { mutation, mutationKinds } from "../../../models/zmap/mutations.ts";
@@ -24,9 +27,11 @@ import {
 
 const since = "0.2.0";
 
-/** ZGETRANGE as rules know it. */
+/** The name and categories of ZGETRANGE in ACL rules. */
 const rangeCommand = { command: "zgetrange", categories: ["read", "zmap", "slow"] };
-/** Most arguments of ZGETRANGE: two ends, three options with a value, REVERSE. */
+/**
+ * The maximum number of arguments of ZGETRANGE: two bounds, three options with values, and REVERSE.
+ */
 const RANGE_ARGUMENTS_MAX = 9;
 
 export const zmapCommands = family(
@@ -111,7 +116,7 @@ export const zmapCommands = family(
 
 const endOption = "END_KEY_SELECTOR";
 
-/** An end of a range; `*` is open. */
+/** Parses a range bound. Returns undefined for `*`, which means unbounded. */
 function endAt(args: readonly Buffer[], at: number): Key | undefined {
   const end = keyAt(args, at);
   return end === "*" ? undefined : end;
@@ -122,8 +127,9 @@ function halfOpenRange(args: readonly Buffer[]): KeyRange {
 }
 
 /**
- * What ZGETRANGE can return: its end is in it, unless a selector says otherwise. A begin that is
- * selected before the one that is named is looked for in what may be read alone.
+ * Returns the key range that ZGETRANGE needs permission for. The end is inclusive unless a selector
+ * excludes it. A selector can move the start further back, but getRange() limits that to readable
+ * keys.
  */
 function selectedRange(args: readonly Buffer[]): KeyRange {
   const { begin, end } = halfOpenRange(args);
@@ -214,7 +220,7 @@ function mutate({ session }: RespClient, args: readonly Buffer[], reply: ReplyWr
   if (kind === undefined) {
     throw new ReplyError(`ERR Unknown mutation type: '${argumentAt(args, 2).toString("latin1")}'`);
   }
-  // A copy: the argument is a view of what arrived, and a transaction may keep it for long.
+  // Copy the argument, because it points into the input buffer and a transaction may retain it.
   const param = Buffer.from(argumentAt(args, 1));
   const change = { key: keyAt(args, 0), change: mutation(kind, param), heldBytes: param.length };
   const space = session.zmap;
@@ -222,7 +228,7 @@ function mutate({ session }: RespClient, args: readonly Buffer[], reply: ReplyWr
   reply.ok();
 }
 
-/** The word of an option; both ways of joining its parts are known. */
+/** Returns an option name in upper case, treating "-" and "_" as equivalent. */
 function optionAt(args: readonly Buffer[], at: number): string {
   return wordAt(args, at).replaceAll("-", "_");
 }

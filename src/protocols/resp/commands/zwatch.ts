@@ -1,4 +1,4 @@
-/** ZWATCH: waits until another connection changes a key of the ordered map. */
+/** Implements ZWATCH, which blocks until another connection changes a key of the ordered map. */
 import type { Timer } from "../../../ports/clock.ts";
 import type { WaitEnd } from "../../clients.ts";
 import { checkAccess } from "../access.ts";
@@ -7,7 +7,7 @@ import { notAnInteger, syntaxError, unblockedError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
 import { family, firstKey, isWord, keyAt } from "./arguments.ts";
 
-/** Longest time-out: what a timer can count. */
+/** The maximum timeout, which is the longest delay that a timer supports. */
 const TIMEOUT_MS_MAX = 2 ** 31 - 1;
 
 export const zwatchCommands = family(
@@ -31,7 +31,7 @@ async function watch(
   const { session, server } = client;
   const timeoutMs = timeoutOf(args);
   const key = keyAt(args, 0);
-  // Otherwise the watch would begin before this connection's own writes, and end with them.
+  // Wait for this connection's earlier writes, so that they do not trigger the watch.
   await session.settled();
   const { changed, cancel } = session.watchZMap(key);
   let timer: Timer | undefined;
@@ -53,7 +53,7 @@ async function watch(
   }
 }
 
-/** 0: none. */
+/** Parses the TIMEOUT option. Returns 0 if there is no timeout. */
 function timeoutOf(args: readonly Buffer[]): number {
   if (args.length === 1) return 0;
   if (args.length !== 3 || !isWord(args[1], "TIMEOUT")) throw syntaxError();

@@ -1,11 +1,11 @@
 /**
- * Reads one document ahead, so that with the last batch it is known that it is the last one: a
- * client then need not ask for an empty one.
+ * Wraps a cursor and reads one document ahead, so that the last batch can be marked as the last.
+ * This saves the client a request for an empty batch.
  */
 import type { DocumentCursor, MaybePromise } from "../../../engine/documents/documents-api.ts";
 import { afterwards } from "../../../engine/documents/soon.ts";
 
-/** Most bytes of a batch, but for its first document. */
+/** The maximum size of a batch. Only a batch with a single document may be larger. */
 const BATCH_BYTES_MAX = 16 * 1024 * 1024;
 
 export class AheadCursor {
@@ -18,12 +18,12 @@ export class AheadCursor {
     this.#found = found;
   }
 
-  /** Nothing is left. Exact after every next(). */
+  /** Whether all documents have been returned. The value is exact after every call of next(). */
   get isExhausted(): boolean {
     return this.#isClosed;
   }
 
-  /** At most so many documents; none only at the end. */
+  /** Returns up to `count` documents. The result is empty only at the end. */
   next(count: number): MaybePromise<readonly Buffer[]> {
     if (this.#isClosed) return [];
     const held = this.#held;
@@ -31,7 +31,7 @@ export class AheadCursor {
       const documents = [...held, ...more];
       this.#held = documents.slice(count);
       if (this.#held.length > 0) return documents.slice(0, count);
-      // Large documents: the batch ended for its bytes.
+      // A short batch may have hit the size limit, so check whether more documents follow.
       return afterwards(this.#read(1), (last) => {
         this.#held = last;
         if (last.length === 0) this.close();

@@ -7,7 +7,7 @@ bucketScenario("a connection has its last cursors", async (client) => {
   assert.match(String(await client.ask("BUCKET.ADVANCE", "QUERY", 1)), /^-ERR No previous query/);
   await client.ask("BUCKET.ADVANCE", "QUERY", 2);
   await client.ask("BUCKET.QUERY", "b", {});
-  // The one that was used last stays.
+  // The most recently used cursor is kept.
   assert.match(String(await client.ask("BUCKET.ADVANCE", "QUERY", 3)), /^-ERR No previous query/);
   assert.equal(await client.ask("BUCKET.CLOSE", "QUERY", 2), "OK");
 });
@@ -44,7 +44,7 @@ bucketScenario("in RESP2 a reply has the cursor's number and the documents", asy
   assert.deepEqual(await client.ask(...query), [1, [{ n: 1 }, { n: 2 }]]);
   assert.deepEqual(await client.ask("BUCKET.ADVANCE", "QUERY", 1), [1, [{ n: 3 }]]);
   assert.deepEqual(await client.ask("BUCKET.ADVANCE", "QUERY", 1), [1, []]);
-  // With TOTAL the last reply says that it is the last one.
+  // With TOTAL, the last reply is marked as the last.
   assert.deepEqual(await client.ask(...query, "TOTAL", 0), [2, [{ n: 1 }, { n: 2 }]]);
   assert.deepEqual(await client.ask("BUCKET.ADVANCE", "QUERY", 2), [-1, [{ n: 3 }]]);
   assert.deepEqual(await client.ask("BUCKET.CURSORS", "QUERY"), ["QUERY", [1, {}]]);

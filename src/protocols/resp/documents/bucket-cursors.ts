@@ -1,9 +1,9 @@
 /**
- * The cursors of a connection, which BUCKET.ADVANCE continues. Their ids count from 1 on each
- * shard. The higher bits name the shard, and are 0 for the first one that the connection has used.
+ * Tracks the cursors of a connection for BUCKET.ADVANCE. Cursor ids start at 1 on each shard. Their
+ * high bits identify the shard, and are 0 for the first shard that the connection used.
  *
- *   open ── nothing is left ──> exhausted     answers empty batches, and holds nothing
- *   any ── BUCKET.CLOSE, RESET, 10 minutes without use, 100 newer ones ──> gone
+ *   open ── no documents left ──> exhausted     returns empty batches, and holds no resources
+ *   any ── BUCKET.CLOSE, RESET, 10 idle minutes, 100 newer cursors ──> removed
  */
 import { must } from "../../../base/assert.ts";
 import { getOrCreate } from "../../../base/maps.ts";
@@ -15,10 +15,10 @@ import type { ReplyWriter } from "../reply-writer.ts";
 import { ReplyError } from "../reply-error.ts";
 
 const CURSORS_MAX = 100;
-/** As in MongoDB. */
+/** The idle timeout of a cursor, which is the same as in MongoDB. */
 const IDLE_MS_MAX = 10 * 60 * 1000;
 
-/** Ids stay below 2^31. */
+/** The number of cursor ids per shard, chosen so that ids stay below 2^31. */
 const IDS_PER_SHARD = 2 ** 24;
 
 export function shardOfCursor({ cursorHome = 0 }: RespClient, id: number): number {
@@ -28,26 +28,28 @@ export function shardOfCursor({ cursorHome = 0 }: RespClient, id: number): numbe
 export const cursorKinds = ["QUERY", "UPDATE", "DELETE"] as const;
 export type CursorKind = (typeof cursorKinds)[number];
 
-/** What a command and BUCKET.ADVANCE answer with. */
+/** One batch of results, returned by a cursor's first command or by BUCKET.ADVANCE. */
 export interface Batch {
-  /** Nothing is left, as far as that is known. */
+  /** Whether the cursor is known to have no more results. */
   readonly isExhausted: boolean;
-  /** The cursor is not needed any more: the reply says so in place of its number. */
+  /**
+   * Whether the cursor is closed after this batch, in which case the reply has the cursor id -1.
+   */
   readonly isOver: boolean;
-  /** What the batch has, in a map. */
+  /** The name of the result field in a RESP3 reply. */
   readonly name: "entries" | "object_ids";
   write(reply: ReplyWriter): void;
 }
 
 export interface BucketCursor {
   readonly bucket: string;
-  /** Its filter, as JSON; made when it is asked for. */
+  /** The cursor's filter as JSON, which is formatted lazily. */
   readonly query: { readonly text: string };
   next(): MaybePromise<Batch>;
   close(): void;
 }
 
-/** In the place of a cursor that has nothing left: connections keep many, and this one is small. */
+/** Returns a small replacement for an exhausted cursor, since connections keep many of them. */
 export function endedCursor({ bucket, query }: BucketCursor, { name }: Batch): BucketCursor {
   const batch: Batch = { isExhausted: true, isOver: false, name, write: (reply) => reply.array(0) };
   return { bucket, query, next: () => batch, close: () => {} };
@@ -56,7 +58,7 @@ export function endedCursor({ bucket, query }: BucketCursor, { name }: Batch): B
 interface Known {
   readonly kind: CursorKind;
   readonly namespace: string;
-  /** It reads this transaction. */
+  /** The transaction in which the cursor was opened, if any. */
   readonly transaction: object | undefined;
   readonly cursor: BucketCursor;
 }
@@ -85,17 +87,17 @@ export class BucketCursors {
     return getOrCreate(known, client, () => new BucketCursors(client));
   }
 
-  /** Adds a cursor; returns its number. */
+  /** Registers a cursor and returns its id. */
   add(kind: CursorKind, cursor: BucketCursor): number {
     const id = this.#nextId();
     if (known.get(this.#client) !== this) {
-      // The client has gone while the command waited.
+      // The client disconnected while the command was waiting.
       cursor.close();
       return id;
     }
     const { session } = this.#client;
     const { namespaceName: namespace } = session;
-    // What EXEC reads is over when it ends.
+    // A cursor opened in EXEC ends with it, so use a marker that matches no later transaction.
     const transaction = session.isAtomic ? {} : session.transaction;
     this.#cursors.add(id, { kind, cursor, namespace, transaction });
     return id;
@@ -109,7 +111,7 @@ export class BucketCursors {
     return first + this.#last;
   }
 
-  /** The cursor with this number. Throws if the connection has none. */
+  /** Returns the cursor with this id. Throws if the connection has no such cursor. */
   use(kind: CursorKind, id: number): BucketCursor {
     const found = this.#cursors.get(id);
     if (found?.kind !== kind) {
@@ -123,7 +125,9 @@ export class BucketCursors {
     return found.cursor;
   }
 
-  /** The connection may have another namespace, transaction or user by now. */
+  /**
+   * Throws if the namespace or transaction has changed, or if the user no longer has permission.
+   */
   #check({ kind, namespace, transaction, cursor }: Known): void {
     const { server, session } = this.#client;
     if (transaction !== session.transaction) {
@@ -137,12 +141,12 @@ export class BucketCursors {
     checkAccess(this.#client, must(spec), [Buffer.from(cursor.bucket)]);
   }
 
-  /** False: there is none. */
+  /** Closes a cursor. Returns false if it does not exist. */
   close(kind: CursorKind, id: number): boolean {
     return this.#cursors.get(id)?.kind === kind && this.#cursors.end(id);
   }
 
-  /** Numbers and filters, from the oldest on. */
+  /** Returns the ids and filters of the cursors, oldest first. */
   list(kind: CursorKind): readonly (readonly [id: number, query: string])[] {
     return this.#cursors
       .list()
@@ -152,7 +156,7 @@ export class BucketCursors {
   }
 }
 
-/** Writes the answer of a command that has a cursor. */
+/** Writes a batch together with its cursor id. */
 export function writeBatch(reply: ReplyWriter, id: number, batch: Batch): void {
   if (reply.version === 2) {
     reply.array(2);

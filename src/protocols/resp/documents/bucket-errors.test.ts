@@ -5,7 +5,7 @@ import type { BsonValue } from "../../../bson/types.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
 import { inBucket } from "./bucket-errors.ts";
 
-test("inBucket() says in the words of BUCKET what went wrong", async () => {
+test("inBucket() translates engine errors to BUCKET errors", async () => {
   const duplicate = (index: string, entries: readonly (readonly [string, BsonValue])[]) => {
     return mqlError("DuplicateKey", "", { details: { index, keyValue: new Map(entries) } });
   };

@@ -1,4 +1,4 @@
-/** Errors of documents in the words of BUCKET: each begins with one that programs look at. */
+/** Translates document errors to BUCKET errors, which start with a code that programs can match. */
 import { isCronosError } from "../../../base/errors.ts";
 import type { CronosError } from "../../../base/errors.ts";
 import type { MaybePromise } from "../../../engine/documents/documents-api.ts";
@@ -8,7 +8,7 @@ import { mongoCodeOf, mongoCodes } from "../../../mql/mql-error.ts";
 import { ReplyError } from "../reply-error.ts";
 import { shown } from "./document-forms.ts";
 
-/** Types as index schemas and errors of BUCKET name them, by their numbers. */
+/** The names of the BSON types in index schemas and BUCKET errors. */
 const typeWords: ReadonlyMap<number, string> = new Map([
   [bsonTypes.double, "DOUBLE"],
   [bsonTypes.string, "STRING"],
@@ -49,7 +49,7 @@ export function noSuchIndex(name: string): ReplyError {
   return new ReplyError(`NOSUCHINDEX No such index: '${name}'`);
 }
 
-/** Runs what works on a bucket, with its errors in the words of BUCKET. */
+/** Runs an operation on a bucket, and translates its errors to BUCKET errors. */
 export function inBucket<T>(name: string, run: () => MaybePromise<T>): MaybePromise<T> {
   const fail = (error: unknown): never => {
     throw bucketError(error, name);
@@ -96,7 +96,7 @@ function duplicateKey(error: CronosError): unknown {
   return new ReplyError(`DUPLICATEKEY Duplicate key: '${names}' ${text}`);
 }
 
-/** A value of an index without quotes. */
+/** Formats an index value without quotes. */
 function plain(value: BsonValue): string {
   if (typeof value === "string") return value;
   if (value instanceof ObjectId) return value.hex;
@@ -104,7 +104,7 @@ function plain(value: BsonValue): string {
   return isArray(value) ? `[${value.map(plain).join(", ")}]` : shown(value);
 }
 
-/** Undefined: the error is about something else than an index. */
+/** Returns the INDEXTYPE_MISMATCH error, or undefined if the mismatch does not concern an index. */
 function indexMismatch({ details }: CronosError): ReplyError | undefined {
   const { index, path, expected, type } = details;
   if (typeof expected !== "number" || typeof type !== "number") return undefined;

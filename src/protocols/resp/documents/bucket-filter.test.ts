@@ -5,7 +5,7 @@ import { encodeDocument } from "../../../bson/write.ts";
 import { compileFilter } from "../../../mql/filter/compile-filter.ts";
 import { filterOf } from "./bucket-filter.ts";
 
-/** The documents that a filter finds, by their numbers. */
+/** Returns the numbers of the documents that match a filter. */
 function found(filter: string, documents: readonly string[]): readonly number[] {
   const query = filterOf(parseExtendedDocument(filter, { isQuery: true }));
   const compiled = compileFilter(query, { now: 0 });
@@ -16,7 +16,7 @@ function found(filter: string, documents: readonly string[]): readonly number[] 
 
 const id = "65f0a1b2c3d4e5f601234567";
 
-test("filterOf() translates what MongoDB has in another way", () => {
+test("filterOf() translates the operators that differ from MongoDB", () => {
   const values = ["{}", '{"a": null}', '{"a": true}', '{"a": 5}', '{"a": [5, 7]}', '{"a": {}}'];
   const cases: readonly (readonly [string, readonly number[]])[] = [
     ['{"a": {"$gt": false}}', []],
@@ -37,7 +37,7 @@ test("filterOf() translates what MongoDB has in another way", () => {
   }
 });
 
-test("filterOf() takes hexadecimal digits for an ObjectId in _id alone", () => {
+test("filterOf() treats a hexadecimal string as an ObjectId only in _id", () => {
   const documents = [`{"_id": {"$oid": "${id}"}, "a": 1}`, `{"_id": 1, "a": "${id}"}`];
   assert.deepEqual(found(`{"_id": "${id}"}`, documents), [0]);
   assert.deepEqual(found(`{"_id": {"$in": ["${id}"]}}`, documents), [0]);
@@ -48,7 +48,7 @@ test("filterOf() takes hexadecimal digits for an ObjectId in _id alone", () => {
   assert.deepEqual(found(`{"_id": {"$in": ["${id}"], "$type": 2}}`, texts), [2]);
 });
 
-test("filterOf() names what it does not take", () => {
+test("filterOf() explains why it rejects a filter", () => {
   const cases: readonly (readonly [string, string])[] = [
     ['{"$foo": 1}', "Unknown operator: $foo"],
     ['{"a": {"$foo": 1}}', "Unknown selector operator: $foo"],

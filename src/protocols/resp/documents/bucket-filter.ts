@@ -1,11 +1,11 @@
 /**
- * Filters of BUCKET, which are those of MongoDB but for this:
+ * Translates BUCKET filters to MongoDB filters. BUCKET differs as follows:
  *
- *   _id                       24 hexadecimal digits are an ObjectId, except beside $type: "string"
- *   $not                      may stand around a whole filter
+ *   _id                       24 hexadecimal digits are an ObjectId, except with $type: "string"
+ *   $not                      may wrap a whole filter
  *   $and, $or, $nor           may be empty
  *   $all                      matches arrays only
- *   $gt, $gte, $lt, $lte      have no order for booleans: they match none; null is an error
+ *   $gt, $gte, $lt, $lte      match nothing with a boolean operand; a null operand is an error
  *   {field: {}}               is an error; {field: {$eq: {}}} finds empty documents
  */
 import { BsonRegex, bsonTypes, isArray, isDocument, isInt32 } from "../../../bson/types.ts";
@@ -14,10 +14,10 @@ import { ReplyError } from "../reply-error.ts";
 import { objectIdOf } from "./document-forms.ts";
 import { alternatives, isAboutValues } from "./element-filter.ts";
 
-/** Operators around filters that need no translation. */
+/** The top-level operators that need no translation. */
 const plainOperators = new Set(["$expr", "$jsonSchema", "$text", "$comment", "$where"]);
 
-/** Operators on a field whose values need no translation. */
+/** The field operators whose operands need no translation. */
 const plainFieldOperators = new Set([
   "$type",
   "$mod",
@@ -39,12 +39,12 @@ export function filterError(message: string): ReplyError {
   return new ReplyError(`ERR BQL parse error: ${message}`);
 }
 
-/** The filter as the engine takes it. */
+/** Translates a BUCKET filter to the MongoDB filter that the engine expects. */
 export function filterOf(query: BsonDocument): BsonDocument {
   return translated(query, true);
 }
 
-/** `hasId`: it is about documents, not about what is in an array. */
+/** Translates a filter. `hasId` is true for stored documents, and false for array elements. */
 function translated(query: BsonDocument, hasId: boolean): BsonDocument {
   const filter = new Map<string, BsonValue>();
   const more: BsonDocument[] = [];
@@ -70,7 +70,10 @@ function translated(query: BsonDocument, hasId: boolean): BsonDocument {
   return filter.set("$and", isArray(and) ? [...and, ...more] : more);
 }
 
-/** A condition whose $elemMatch has $and, $or or $nor for values, as a filter without them. */
+/**
+ * Moves $and, $or and $nor out of an $elemMatch on scalar values. Returns the equivalent filter, or
+ * undefined if no rewrite is needed.
+ */
 function withoutLogic(path: string, condition: BsonValue): BsonDocument | undefined {
   if (!isDocument(condition)) return undefined;
   const rest = new Map(condition);
@@ -106,7 +109,7 @@ function listed(name: string, value: BsonValue): BsonArray {
   throw filterError(`${name} expects an array`);
 }
 
-/** What a field is compared with, or must be. */
+/** Translates the condition on a field, which is a literal value or a document of operators. */
 function conditionOf(path: string, value: BsonValue, hasId: boolean): BsonValue {
   const isId = hasId && path === "_id";
   if (!isDocument(value)) return isId ? objectIdOf(value) : value;
@@ -117,7 +120,7 @@ function conditionOf(path: string, value: BsonValue, hasId: boolean): BsonValue 
   return isOperator(first) ? operatorsOf(path, value, isId) : value;
 }
 
-/** $ref, $id and $db are fields of references to other documents. */
+/** Whether `name` is an operator. $ref, $id and $db are not: they are the fields of a DBRef. */
 export function isOperator(name: string): boolean {
   return name.startsWith("$") && !/^\$(?:ref|id|db)$/.test(name);
 }
@@ -137,7 +140,9 @@ function operatorsOf(path: string, operators: BsonDocument, isId: boolean): Bson
   return condition;
 }
 
-/** Whether a $type asks for texts, as other protocols may write them for an _id. */
+/**
+ * Whether a $type operand selects strings. Other protocols can store a hexadecimal string as _id.
+ */
 function isOfTexts(type: BsonValue | undefined): boolean {
   return type === "string" || type === bsonTypes.string;
 }
@@ -188,7 +193,9 @@ function operandOf({ path, name, value, isId }: Operation): BsonValue {
   }
 }
 
-/** Of an element that is no document only operators are given. */
+/**
+ * Translates the operand of $elemMatch: operators for scalar elements, or a filter for documents.
+ */
 function elementFilterOf(path: string, filter: BsonDocument): BsonDocument {
   const [first] = filter.keys();
   const isValue = first !== undefined && isOperator(first) && !isLogical(first);

@@ -1,15 +1,15 @@
 /**
- * The options after the arguments of BUCKET commands. Each command has some of them, in any order,
- * each at most once:
+ * Parses the options of BUCKET commands. Each command accepts a subset, in any order and at most
+ * once each:
  *
- *   SORTBY field ASC|DESC      in the order of an index, which must exist
- *   RESULTSORT field ASC|DESC  in any order; after SORTBY: of each batch
- *   SORT spec                  by several fields, as in MongoDB
+ *   SORTBY field ASC|DESC      sorts by an index, which must exist
+ *   RESULTSORT field ASC|DESC  sorts without an index; with SORTBY, it sorts each batch
+ *   SORT spec                  sorts by several fields, as in MongoDB
  *   PROJECTION spec · COLLATION spec · HINT index
- *   LIMIT n                    documents of a batch; SKIP n and TOTAL n are about all of them
- *   UPSERT · NEW · ANALYZE     without a value
- *   COUNT                      of EXPLAIN: the plan of BUCKET.COUNT
- *   ALL                        all documents instead of a batch
+ *   LIMIT n                    sets the batch size; SKIP n and TOTAL n apply to the whole result
+ *   UPSERT · NEW · ANALYZE     take no value
+ *   COUNT                      makes EXPLAIN show the plan of BUCKET.COUNT
+ *   ALL                        processes all documents instead of one batch
  */
 import type { BsonDocument } from "../../../bson/types.ts";
 import { makeCollation } from "../../../mql/make-collation.ts";
@@ -18,7 +18,7 @@ import { ReplyError } from "../reply-error.ts";
 import { documentIn } from "./document-forms.ts";
 import { engineName } from "./index-names.ts";
 
-/** Most documents of a batch. */
+/** The maximum number of documents in a batch. */
 export const BATCH_MAX = 10_000;
 
 export interface SortBy {
@@ -33,10 +33,10 @@ export interface BucketOptions {
   readonly projection?: BsonDocument;
   readonly collation?: BsonDocument;
   readonly hint?: string | BsonDocument;
-  /** At most BATCH_MAX. */
+  /** The batch size, capped at BATCH_MAX. */
   readonly limit?: number;
   readonly skip?: number;
-  /** 0: all of them. */
+  /** The maximum number of documents over all batches. 0 means no limit. */
   readonly total?: number;
   readonly isUpsert?: true;
   readonly returnsNew?: true;
@@ -67,7 +67,7 @@ const parsers = {
 
 export type OptionWord = keyof typeof parsers;
 
-/** The options from `from` on. Throws for those that the command does not have. */
+/** Parses the options starting at `args[from]`. Throws for an option that is not in `words`. */
 export function bucketOptions(
   args: readonly Buffer[],
   from: number,
@@ -104,7 +104,7 @@ export function duplicateArgument(word: string): ReplyError {
   return new ReplyError(`ERR Duplicate '${word}' argument`);
 }
 
-/** The error for an option without its value, or with a wrong one. */
+/** Returns the error for an option whose value is missing or invalid. */
 export function expected(word: string, what: string): ReplyError {
   return new ReplyError(`ERR ${word} argument must be followed by ${what}`);
 }
@@ -132,14 +132,14 @@ export function countIn(word: string, value: Buffer | undefined): number {
   return count;
 }
 
-/** The name of an index; "$natural": none is used. */
+/** Parses a HINT, which is an index name, or "$natural" to use no index. */
 function hintIn(value: Buffer | undefined): string | BsonDocument {
   if (value === undefined || value.length === 0) throw expected("HINT", "the name of an index");
   const name = value.toString("utf8");
   return name === "$natural" ? new Map([[name, 1]]) : engineName(name);
 }
 
-/** MongoDB's names of what collations may have, by those of BUCKET. */
+/** Maps BUCKET's collation field names to MongoDB's. */
 const collationFields: ReadonlyMap<string, string> = new Map([
   ["case_level", "caseLevel"],
   ["case_first", "caseFirst"],
@@ -151,7 +151,7 @@ export function collationIn(value: Buffer | undefined): BsonDocument {
   return collationOf(specIn("COLLATION", value));
 }
 
-/** As the engine takes it. Throws if it is not valid. */
+/** Translates a collation to MongoDB's format. Throws if it is invalid. */
 export function collationOf(spec: BsonDocument): BsonDocument {
   const collation = new Map(
     Array.from(spec, ([name, value]) => [collationFields.get(name) ?? name, value]),

@@ -10,7 +10,7 @@ function projected(spec: string, filter: string, document: string): string {
   return printExtendedJson(projection.whole(encodeDocument(parseExtendedDocument(document))));
 }
 
-test("bucketProjection() leaves the element that matched in place of $", () => {
+test("bucketProjection() projects the matching element for $", () => {
   const document = '{"n": 1, "u": {"g": [70, 87, 90], "h": 2}}';
   const cases: readonly (readonly [spec: string, filter: string, expected: string])[] = [
     ['{"u.g.$": 1}', '{"u.g": {"$gte": 85}}', '{"u":{"g":[87]}}'],
@@ -24,7 +24,7 @@ test("bucketProjection() leaves the element that matched in place of $", () => {
   }
 });
 
-test("bucketProjection() refuses specifications that make no sense", () => {
+test("bucketProjection() rejects invalid specifications", () => {
   const cases: readonly (readonly [spec: string, message: RegExp])[] = [
     ['{"a.$": 1, "b.$": 1}', /Only one positional/],
     ['{"a.$.b": 1}', /must be at the end of the path/],

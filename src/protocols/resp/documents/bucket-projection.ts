@@ -1,11 +1,11 @@
 /**
- * Projections of BUCKET, which are those of MongoDB but for this:
+ * Implements BUCKET projections, which differ from MongoDB's as follows:
  *
- *   "grades.$"        the first element that matched; without a condition on the array its first
- *                     element; if no element matched an empty array
- *   {$slice: [s, n]}  whole numbers only, and n above 0
+ *   "grades.$"        the first matching element; the first element if the filter has no condition
+ *                     on the array; an empty array if no element matches
+ *   {$slice: [s, n]}  accepts only integers, and n must be positive
  *
- * The engine does the rest. "$" is done here, on whole documents.
+ * Projections with "$" are applied here, to whole documents. The engine applies all others.
  */
 import { readDocument } from "../../../bson/read.ts";
 import { isArray, isDocument, isInt32 } from "../../../bson/types.ts";
@@ -17,16 +17,16 @@ import { ReplyError } from "../reply-error.ts";
 import { elementFinder } from "./matched-element.ts";
 
 export interface BucketProjection {
-  /** For the engine; undefined: it returns whole documents. */
+  /** The projection to pass to the engine. If undefined, the engine returns whole documents. */
   readonly spec: BsonDocument | undefined;
-  /** What is to be done with documents of the engine; undefined: nothing. */
+  /** Post-processes a document that the engine returned, if that is needed. */
   readonly apply: ((document: Buffer) => Buffer) | undefined;
-  /** Does all of it, on a whole document. */
+  /** Applies the entire projection to an unprojected document. */
   whole(document: Buffer): Buffer;
 }
 
 export interface ProjectedQuery {
-  /** As the engine takes it. */
+  /** The query's filter, in MongoDB's format. */
   readonly filter: BsonDocument;
   readonly collation?: Collation | undefined;
 }
@@ -93,7 +93,10 @@ function checkSlice(value: BsonValue): void {
   throw new ReplyError("ERR $slice must be a whole number, or [skip, limit] with a limit above 0");
 }
 
-/** The document with the value at a path changed; in arrays, that of every element. */
+/**
+ * Returns a copy of the document with `change` applied at a path. Arrays along the path are
+ * traversed element by element.
+ */
 function changedAt(
   document: BsonDocument,
   [name = "", ...rest]: readonly string[],

@@ -4,7 +4,7 @@ import { parseExtendedDocument, printExtendedValue } from "../../../bson/extende
 import { encodeDocument } from "../../../bson/write.ts";
 import { bucketUpdateIn, updatesFor } from "./bucket-update.ts";
 
-/** Updates for documents with the _id 0, 1, 2 …: "ids: update". */
+/** Returns the updates for documents with the _id 0, 1, 2 …, formatted as "ids: update". */
 function groups(update: string, filter: string, documents: readonly string[]): readonly string[] {
   const encoded = documents.map((text, _id) => {
     return encodeDocument(new Map([["_id", _id], ...parseExtendedDocument(text)]));
@@ -17,7 +17,7 @@ function groups(update: string, filter: string, documents: readonly string[]): r
   });
 }
 
-test("updatesFor() leaves documents together that are changed alike", () => {
+test("updatesFor() groups documents that need the same update", () => {
   const plain = groups('{"$set": {"a": 1}}', "{}", ["{}", '{"a": [1]}']);
   assert.deepEqual(plain, ['0,1: {"$set":{"a":1}}']);
   const documents = ['{"g": [1, 2]}', '{"g": [2]}', '{"g": 5}', "{}", '{"g": [3, 2]}'];
@@ -27,7 +27,7 @@ test("updatesFor() leaves documents together that are changed alike", () => {
   ]);
 });
 
-test("updatesFor() leaves alone what is not there", () => {
+test("updatesFor() skips paths that do not exist", () => {
   const documents = ['{"g": [1, 2]}', "{}"];
   assert.deepEqual(groups('{"$set": {"g.5": 0, "x": 1}}', "{}", documents), [
     '0: {"$set":{"x":1}}',
@@ -37,7 +37,7 @@ test("updatesFor() leaves alone what is not there", () => {
   assert.deepEqual(groups('{"$set": {"g.$[]": 0}}', "{}", documents), ['0: {"$set":{"g.$[]":0}}']);
 });
 
-test("updatesFor() removes the elements that $unset means", () => {
+test("updatesFor() removes the elements that $unset selects", () => {
   const filters = '"array_filters": [{"f": {"$gt": 1}}, {"h.n": 2}]';
   assert.deepEqual(groups(`{"$unset": ["g.$[f]"], ${filters}}`, "{}", ['{"g": [1, 2]}']), [
     '0: {"$pull":{"g":{"$gt":1}}}',
@@ -53,7 +53,7 @@ test("updatesFor() removes the elements that $unset means", () => {
   ]);
 });
 
-test("bucketUpdateIn() refuses updates that would do nothing or harm", () => {
+test("bucketUpdateIn() rejects empty and harmful updates", () => {
   const cases: readonly (readonly [update: string, message: string])[] = [
     ["", "ERR update parameter cannot be empty"],
     ["{}", "ERR update document cannot be an empty document"],

@@ -1,13 +1,15 @@
 /**
- * Updates of BUCKET: operators, a replacement or a pipeline as in MongoDB, with two more fields:
+ * Translates BUCKET updates. As in MongoDB, an update is a set of operators, a replacement or a
+ * pipeline. It may have two additional fields:
  *
- *   array_filters   what $[name] in paths means
- *   upsert          true: a document is inserted if none matches
+ *   array_filters   the conditions for $[name] in paths
+ *   upsert          if true, a document is inserted when none matches
  *
- * $unset also takes a list of names. Other than in MongoDB, $set and $unset leave alone what is not
- * there: an element behind the end of an array, "$[]" on what is no array, a name in an array. And
- * $unset removes the elements that "$[]" and "$[name]" mean, instead of making them null. So the
- * engine gets an update for each group of documents with the same form: see updatesFor().
+ * $unset also accepts a list of names. Unlike in MongoDB, $set and $unset skip an index past the
+ * end of an array, "$[]" on a non-array, and a field name inside an array. $unset also removes the
+ * elements selected by "$[]" and "$[name]" instead of setting them to null. The translation
+ * therefore depends on the document, and updatesFor() produces one update per group of documents
+ * with the same shape.
  */
 import { pushTo } from "../../../base/maps.ts";
 import { readDocument, readField } from "../../../bson/read.ts";
@@ -28,14 +30,14 @@ export interface BucketUpdate {
   readonly isUpsert: boolean;
 }
 
-/** What the engine is asked to do with some documents. */
+/** An update in MongoDB's format, and the ids of the documents to apply it to. */
 export interface UpdateGroup {
   readonly update: BsonDocument | BsonArray;
   readonly arrayFilters: BsonArray | undefined;
   readonly ids: readonly BsonValue[];
 }
 
-/** Operators that leave alone what is not there. */
+/** The operators that skip paths which do not exist. */
 const lenient: ReadonlySet<string> = new Set(["$set", "$unset"]);
 
 export function bucketUpdateIn(argument: Buffer): BucketUpdate {
@@ -60,8 +62,8 @@ export function bucketUpdateIn(argument: Buffer): BucketUpdate {
 }
 
 /**
- * Throws for a whole document as an update of several ones, which would lose what they have.
- * `countMax`: how many documents are changed at most.
+ * Throws if a replacement could overwrite several documents, which would lose their data.
+ * `countMax` is the maximum number of documents to change.
  */
 export function checkReplacement(
   { update }: Pick<BucketUpdate, "update">,
@@ -100,7 +102,7 @@ function checkId(update: BsonDocument): void {
   }
 }
 
-/** All paths in operators. */
+/** Returns all field paths that the update's operators modify. */
 function pathsOf(update: BsonDocument): readonly string[] {
   return Array.from(update).flatMap(([name, fields]) => {
     return name.startsWith("$") && isDocument(fields) ? [...fields.keys()] : [];
@@ -112,12 +114,14 @@ function isPositional(path: string): boolean {
 }
 
 export interface UpdatedQuery {
-  /** As the engine takes it. */
+  /** The query's filter, in MongoDB's format. */
   readonly filter: BsonDocument;
   readonly collation?: Collation | undefined;
 }
 
-/** What is to be done with documents that the query has found. */
+/**
+ * Translates an update for the matched documents, grouping those that need the same translation.
+ */
 export function updatesFor(
   documents: readonly Buffer[],
   { update, arrayFilters }: BucketUpdate,
@@ -141,7 +145,7 @@ export function updatesFor(
   }).filter((group) => group.update.size > 0);
 }
 
-/** What a path of the update is in a document; null: it is to be left alone. */
+/** An update path resolved for one document, or null if the path must be skipped. */
 type Place = string | null;
 
 class PathTranslator {
@@ -156,7 +160,7 @@ class PathTranslator {
     this.#query = query;
   }
 
-  /** In the order of #fields(). */
+  /** Resolves each path of the update for a document, in the order of #fields(). */
   placesIn(document: BsonDocument): readonly Place[] {
     return this.#fields().map(({ operator, path }) => {
       const place = this.#placeOf(path, document);
@@ -184,7 +188,7 @@ class PathTranslator {
     const used = this.#arrayFilters.filter((filter) => {
       return paths.some((path) => path.includes(`$[${identifierOf(filter)}]`));
     });
-    // What there is besides operators is for the engine to refuse.
+    // Malformed entries are passed through, so that the engine rejects them.
     const others = Array.from(this.#update).filter(([, fields]) => !isDocument(fields));
     return {
       update: new Map<string, BsonValue>([...update, ...others]),
@@ -199,7 +203,9 @@ class PathTranslator {
     });
   }
 
-  /** The path with the number of an element for "$"; undefined: there is none. */
+  /**
+   * Replaces "$" with the index of the matching element. Returns undefined if no element matches.
+   */
   #placeOf(path: string, document: BsonDocument): string | undefined {
     const names = path.split(".");
     const at = names.indexOf("$");
@@ -222,7 +228,7 @@ class PathTranslator {
     return index === undefined ? undefined : names.with(at, String(index)).join(".");
   }
 
-  /** The condition of $pull for the elements that an array filter means; "": all. */
+  /** Converts an array filter to a $pull condition. An empty identifier selects all elements. */
   #removed(identifier: string): BsonValue {
     if (identifier === "") return new Map([["$nin", []]]);
     const filter = this.#arrayFilters.find((each) => identifierOf(each) === identifier);
@@ -239,7 +245,7 @@ class PathTranslator {
   }
 }
 
-/** The name that an array filter is about. */
+/** Returns the identifier of an array filter, which paths refer to as $[identifier]. */
 function identifierOf(filter: BsonValue): string {
   const [name = ""] = isDocument(filter) ? filter.keys() : [];
   return name.split(".")[0] ?? "";
@@ -255,7 +261,7 @@ function valueAt(names: readonly string[], document: BsonDocument): BsonValue | 
   return value;
 }
 
-/** Whether a path leads to what can be changed; `creates`: missing fields are made. */
+/** Whether the update applies to a path in this document. `creates` allows missing fields. */
 function isThere(names: readonly string[], document: BsonDocument, creates: boolean): boolean {
   let value: BsonValue | undefined = document;
   for (const name of names) {
@@ -266,7 +272,8 @@ function isThere(names: readonly string[], document: BsonDocument, creates: bool
     } else if (isDocument(value)) {
       value = value.get(name);
     } else {
-      // Below a missing field all is new, but for elements; other values are errors.
+      // A missing field can be created, unless the path selects array elements. A scalar is left
+      // for the engine to reject.
       return value !== undefined || (creates && !names.some((each) => each.startsWith("$[")));
     }
   }

@@ -1,4 +1,4 @@
-/** BUCKET.CREATE, LIST, LOCATE, REMOVE and PURGE, and BUCKET.INSERT. */
+/** Implements BUCKET.CREATE, DIVIDE, LIST, LOCATE, REMOVE, PURGE and INSERT. */
 import { must } from "../../../base/assert.ts";
 import type { BsonDocument } from "../../../bson/types.ts";
 import type { MaybePromise } from "../../../engine/documents/documents-api.ts";
@@ -16,7 +16,7 @@ import type { RequestedIndex } from "./index-schema.ts";
 import { documentsOf, findBucket, nameIn, openBucket } from "./open-bucket.ts";
 import { afterwards, atOnce } from "../../../engine/documents/soon.ts";
 
-/** The only one that SHARDS accepts: the server chooses where a bucket is. */
+/** The only shard id that the SHARDS option accepts, because the server places buckets itself. */
 const SHARD = 0;
 
 interface NewBucket {
@@ -55,7 +55,7 @@ function newBucketIn(args: readonly Buffer[]): NewBucket {
   };
 }
 
-/** Checks the numbers of shards from `from` on; returns where they end. */
+/** Validates the shard ids starting at `args[from]`, and returns the index after the last id. */
 function afterShards(args: readonly Buffer[], from: number): number {
   let at = from;
   for (; at < args.length && !createWords.has(wordAt(args, at)); at++) {
@@ -101,7 +101,7 @@ export function list(client: RespClient, _args: readonly Buffer[], reply: ReplyW
   reply.value(buckets.filter(({ isRemoved }) => !isRemoved).map(({ name }) => name));
 }
 
-/** For each shard of the bucket: its number, and the nodes that take its commands. */
+/** Replies with the number of each shard of the bucket, and the nodes that accept its commands. */
 export function locate(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
   const { layout } = must(findBucket(client, openBucket(client, argumentAt(args, 0)).name));
   const [leader, ...others] = knownNodes(client).map(({ host, port }) => `${host}:${port}`);
@@ -124,13 +124,13 @@ export function purge(client: RespClient, args: readonly Buffer[], reply: ReplyW
   reply.ok();
 }
 
-/** The error for a document in the place of the word; undefined: it is something else. */
+/** Returns a helpful error if the argument where DOCS belongs looks like a document. */
 function withoutDocs(argument: Buffer): ReplyError | undefined {
   if (!isBson(argument) && !/^\s*[[{]/.test(argument.toString("latin1"))) return undefined;
   return new ReplyError("ERR DOCS is missing: BUCKET.INSERT bucket DOCS document [document …]");
 }
 
-/** A bucket that does not exist is created. */
+/** Inserts documents, and creates the bucket if it does not exist. */
 export function insert(
   client: RespClient,
   args: readonly Buffer[],

@@ -1,6 +1,6 @@
 /**
- * BUCKET.UPDATE and BUCKET.DELETE in batches. The documents are found in one state of the database;
- * each batch changes those that still match.
+ * Runs BUCKET.UPDATE and BUCKET.DELETE in batches. The documents are found in one snapshot, and
+ * each batch changes only the documents that still match.
  */
 import { readField } from "../../../bson/read.ts";
 import type { BsonValue } from "../../../bson/types.ts";
@@ -22,8 +22,8 @@ import { isReply, ReplyError } from "../reply-error.ts";
 import { portableError } from "../transaction-failure.ts";
 
 /**
- * Changes the documents, if they still match; returns the ids of those that it did change. Runs in
- * Documents.atomically(): all are changed, or none.
+ * Changes the documents that still match, and returns their ids. It runs inside
+ * Documents.atomically(), so a batch is all or nothing.
  */
 export type ChangeDocuments = (
   context: CallContext,
@@ -32,10 +32,10 @@ export type ChangeDocuments = (
 
 export interface ChangeCursorOptions extends Omit<DocumentsCursorOptions, "shape"> {
   readonly context: CallContext;
-  /** All batches are one answer. */
+  /** Whether all batches run in one command, with a single reply (the ALL option). */
   readonly isAll: boolean;
   readonly change: ChangeDocuments;
-  /** What to do if there is no document at all: an upsert. */
+  /** The upsert to run if no document matches. */
   readonly onNone?: AtomicWork<readonly BsonValue[]> | undefined;
 }
 
@@ -71,7 +71,7 @@ export class ChangeCursor implements BucketCursor {
     return this.#batch(ids);
   }
 
-  /** Yields to other clients after each batch. */
+  /** Runs all batches, and yields to other clients between them. */
   async #changeAll(ids: BsonValue[]): Promise<Batch> {
     const { client, context } = this.#options;
     try {
@@ -83,7 +83,8 @@ export class ChangeCursor implements BucketCursor {
       }
     } catch (error) {
       if (ids.length === 0) throw error;
-      // The earlier batches may be on several shards, where they cannot be undone alone.
+      // Abort the transaction: earlier batches may span shards, where they cannot be undone
+      // separately.
       context.transaction?.end(portableError(error));
       if (context.isAutocommit && isReply(error)) {
         throw new ReplyError(error.message + PARTLY_APPLIED_NOTE);
@@ -92,7 +93,7 @@ export class ChangeCursor implements BucketCursor {
     }
   }
 
-  /** Changes a batch; returns the ids. */
+  /** Changes one batch, and returns the ids of the changed documents. */
   #change(): MaybePromise<readonly BsonValue[]> {
     const { client, context, limit, bucket, change, onNone } = this.#options;
     const isFirst = this.#isFirst;

@@ -22,7 +22,7 @@ test("documentIn() checks BSON", () => {
   assert.throws(() => documentIn(damaged, "Filter"));
 });
 
-test("valueIn() takes a document with the names 0, 1, 2 for an array", () => {
+test("valueIn() treats a document with the keys 0, 1, 2 as an array", () => {
   assert.deepEqual(valueIn(Buffer.from("[1, 2]"), "Pipeline"), [1, 2]);
   assert.deepEqual(
     valueIn(
@@ -39,7 +39,7 @@ test("valueIn() takes a document with the names 0, 1, 2 for an array", () => {
   assert.throws(() => valueIn(Buffer.from("5"), "Pipeline"), /an object or an array, not 5/);
 });
 
-test("newDocumentIn() makes an ObjectId of its digits, and keeps any other _id", () => {
+test("newDocumentIn() converts a hexadecimal _id to an ObjectId, and keeps any other _id", () => {
   for (const given of [Buffer.from(`{"_id": "${id}"}`), encodeDocument(new Map([["_id", id]]))]) {
     assert.deepEqual(readDocument(newDocumentIn(given)).get("_id"), new ObjectId(id));
   }

@@ -1,7 +1,7 @@
 /**
- * Documents as clients send and get them: BSON, or Extended JSON. Replies have the form that
- * SESSION.ATTRIBUTE chose. Requests are understood in both forms: no text is BSON, which begins
- * with its own length and ends with 0.
+ * Reads and writes documents as BSON or Extended JSON. Replies use the format set by
+ * SESSION.ATTRIBUTE. The format of a request is detected: BSON starts with its own length and ends
+ * with a zero byte, which JSON never does.
  */
 import { isUtf8 } from "node:buffer";
 import {
@@ -36,7 +36,7 @@ function textOf(argument: Buffer, what: string): string {
   throw new ReplyError(`ERR ${what} must be JSON in UTF-8, or BSON`);
 }
 
-/** An argument that is a document; `what` is its name in errors: "Filter". */
+/** Parses an argument as a document. `what` names the argument in errors, for example "Filter". */
 export function documentIn(argument: Buffer, what: string): BsonDocument {
   if (!isBson(argument)) {
     return parseExtendedDocument(textOf(argument, what), { what, isQuery: true });
@@ -45,7 +45,9 @@ export function documentIn(argument: Buffer, what: string): BsonDocument {
   return readDocument(argument);
 }
 
-/** An argument that is a document or an array: in BSON an array is a document with 0, 1, 2 … */
+/**
+ * Parses an argument as a document or an array. A BSON document with keys 0, 1, 2 … is an array.
+ */
 export function valueIn(argument: Buffer, what: string): BsonDocument | BsonArray {
   if (isBson(argument)) {
     const document = documentIn(argument, what);
@@ -58,7 +60,7 @@ export function valueIn(argument: Buffer, what: string): BsonDocument | BsonArra
   throw new ReplyError(`ERR ${what} must be an object or an array, not ${shown(value)}`);
 }
 
-/** A document to be stored, in BSON. For its _id, see objectIdOf(). */
+/** Converts an argument to the BSON to store. A string _id is converted by objectIdOf(). */
 export function newDocumentIn(argument: Buffer): Buffer {
   if (!isBson(argument)) {
     const plain = isUtf8(argument) ? plainJsonDocument(argument) : undefined;
@@ -67,7 +69,7 @@ export function newDocumentIn(argument: Buffer): Buffer {
   }
   checkDocument(argument);
   const id = findElement(argument, 0, idName);
-  // A copy: the argument is a view of what arrived.
+  // Copy the argument, because it points into the input buffer.
   if (id === undefined || id.type !== bsonTypes.string) return Buffer.from(argument);
   return encodeDocument(withObjectId(readDocument(argument)));
 }
@@ -77,7 +79,10 @@ function withObjectId(document: BsonDocument): BsonDocument {
   return typeof id === "string" ? new Map(document).set("_id", objectIdOf(id)) : document;
 }
 
-/** What is given for an _id: 24 hexadecimal digits mean an ObjectId, because replies show it so. */
+/**
+ * Converts a string of 24 hexadecimal digits to an ObjectId, because replies show ObjectIds that
+ * way. Returns other values unchanged.
+ */
 export function objectIdOf(value: BsonValue): BsonValue {
   const isHex = typeof value === "string" && /^[\da-f]{24}$/i.test(value);
   return isHex ? new ObjectId(value.toLowerCase()) : value;
@@ -88,7 +93,9 @@ export function writeDocument(reply: ReplyWriter, form: ReplyForm, document: Buf
   else reply.text(printExtendedJson(document, asEntry));
 }
 
-/** The _id of a document: a string as it is, and other types than ObjectId as JSON. */
+/**
+ * Writes an _id: a string verbatim, an ObjectId in the session's format, and other types as JSON.
+ */
 export function writeId(reply: ReplyWriter, form: ReplyForm, id: BsonValue): void {
   if (typeof id === "string") reply.text(id);
   else if (!(id instanceof ObjectId)) reply.text(shown(id));
@@ -101,13 +108,13 @@ export function writeIds(reply: ReplyWriter, form: ReplyForm, ids: BsonArray): v
   for (const id of ids) writeId(reply, form, id);
 }
 
-/** A value alone: JSON, or a document with the field "value". */
+/** Writes a single value as JSON, or as a BSON document with the field "value". */
 export function writeValue(reply: ReplyWriter, form: ReplyForm, value: BsonValue): void {
   if (form.replyType === "bson") reply.bulk(encodeDocument(new Map([["value", value]])));
   else reply.text(shown(value));
 }
 
-/** As JSON, for people. */
+/** Formats a value as readable Extended JSON. */
 export function shown(value: BsonValue): string {
   return printExtendedValue(value, spaced);
 }

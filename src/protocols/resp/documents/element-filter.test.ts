@@ -8,7 +8,7 @@ function parts(filter: string): readonly string[] {
   return alternatives(parsed).map((each) => printExtendedJson(each));
 }
 
-test("alternatives() leaves one document of operators for each way to match", () => {
+test("alternatives() returns one operator document for each way to match", () => {
   assert.deepEqual(parts('{"$or": [{"$eq": 1}, {"$gt": 5}], "$lt": 9}'), [
     '{"$eq":1,"$lt":9}',
     '{"$gt":5,"$lt":9}',
@@ -19,12 +19,12 @@ test("alternatives() leaves one document of operators for each way to match", ()
   assert.deepEqual(parts('{"$nor": [{"$eq": 1}, {"$gt": 5}]}'), ['{"$ne":1,"$not":{"$gt":5}}']);
 });
 
-test("alternatives() refuses what would become too many", () => {
+test("alternatives() rejects a filter that expands to too many alternatives", () => {
   const either = '{"$or": [{"$eq": 1}, {"$eq": 2}, {"$eq": 3}, {"$eq": 4}, {"$eq": 5}]}';
   assert.throws(() => parts(`{"$and": [${Array(4).fill(either).join(",")}]}`), /too complex/);
 });
 
-test("isAboutValues() tells operators for elements from filters on their fields", () => {
+test("isAboutValues() distinguishes operators on elements from filters on their fields", () => {
   const about = (text: string): boolean => {
     return isAboutValues(parseExtendedDocument(text, { isQuery: true }));
   };

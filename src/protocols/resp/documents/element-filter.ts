@@ -1,10 +1,10 @@
 /**
- * $and, $or, $nor and $not in the $elemMatch of arrays without documents:
+ * Rewrites $and, $or, $nor and $not inside an $elemMatch on scalar elements:
  *
  *   {tags: {$elemMatch: {$or: [{$eq: "bug"}, {$gte: "x"}]}}}
  *
- * MongoDB has only operators there. An element that matches one of several is found by asking for
- * each: so such a condition becomes a list of operators, of which one must hold for an element.
+ * MongoDB allows only field operators there. So the condition is expanded to a list of alternatives
+ * (disjunctive normal form), and each alternative gets its own $elemMatch.
  */
 import { isArray, isDocument } from "../../../bson/types.ts";
 import type { BsonArray, BsonDocument, BsonValue } from "../../../bson/types.ts";
@@ -13,7 +13,7 @@ import { ReplyError } from "../reply-error.ts";
 const PARTS_MAX = 100;
 const logical: ReadonlySet<string> = new Set(["$and", "$or", "$nor"]);
 
-/** Whether the filter has operators for the elements themselves, maybe in $and, $or and $nor. */
+/** Whether the filter tests the array elements themselves rather than their fields. */
 export function isAboutValues(filter: BsonValue): boolean {
   if (!isDocument(filter)) return false;
   const [first] = filter;
@@ -23,7 +23,9 @@ export function isAboutValues(filter: BsonValue): boolean {
   return name.startsWith("$") && !/^\$(?:ref|id|db|expr|comment)$/.test(name);
 }
 
-/** Operators of which one document must match the element. */
+/**
+ * Expands a filter to operator documents. An element matches the filter if it matches any of them.
+ */
 export function alternatives(filter: BsonDocument): readonly BsonDocument[] {
   let parts: readonly BsonDocument[] = [new Map()];
   for (const [name, value] of filter) {
@@ -52,7 +54,10 @@ function tooComplex(): ReplyError {
   return new ReplyError("ERR BQL parse error: The conditions in $elemMatch are too complex");
 }
 
-/** One document for two: an operator that both have is said twice by way of $not. */
+/**
+ * Combines two operator documents with AND. If both use the same operator, one document is wrapped
+ * in a double $not to avoid a duplicate key.
+ */
 function both(a: BsonDocument, b: BsonDocument): BsonDocument {
   if (![...b.keys()].some((name) => a.has(name))) return new Map([...a, ...b]);
   const again = (inner: BsonDocument): BsonValue => new Map([["$not", inner]]);

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { bucketScenario } from "../../../../test/support/bucket-client.ts";
 
-/** The kinds of a plan's nodes with their indexes, from the first on. */
+/** Lists the type and index of each plan node, in execution order. */
 function nodesOf(plan: unknown): readonly string[] {
   const { nodeType, index, next } = plan as Readonly<Record<string, unknown>>;
   const own = index === undefined ? String(nodeType) : `${String(nodeType)} ${String(index)}`;

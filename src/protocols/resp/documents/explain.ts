@@ -1,6 +1,7 @@
 /**
- * BUCKET.EXPLAIN: the plan in the form that tools of Kronotop know. What finds documents comes
- * first, `next` is done with them. With ANALYZE the query is run, and what it read is told.
+ * Implements BUCKET.EXPLAIN, in the plan format that Kronotop's tools expect. The root node finds
+ * the documents, and `next` links the stages that process them. ANALYZE also runs the query and
+ * reports how much it read.
  */
 import { isArray, isDocument } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
@@ -62,7 +63,7 @@ type Comparison = Extract<FilterNode, { kind: "compare" | "in" }>;
 class PlanFacts {
   #id = 0;
 
-  /** The stages of a plan for a filter. */
+  /** Converts a stage of the engine's plan, including its inputs, to reply fields. */
   of(stage: BsonDocument, filter: FilterNode): ReplyFields {
     const name = stage.get("stage");
     const inner = stage.get("inputStage");
@@ -107,7 +108,7 @@ class PlanFacts {
     return this.#node("Union", { operation: "UNION", children });
   }
 
-  /** Two indexes, each with its own conditions; all are checked on the documents. */
+  /** Describes an index intersection, followed by a check of the whole filter on the documents. */
   #intersection(stage: BsonDocument, filter: FilterNode): ReplyFields {
     const stages = stage.get("inputStages");
     const children = (isArray(stages) ? stages : []).filter(isDocument).map((each) => {
@@ -120,7 +121,9 @@ class PlanFacts {
     return withNext(both, next);
   }
 
-  /** An index with the conditions that it is used for; the others are checked on the documents. */
+  /**
+   * Describes an index scan, followed by a filter for the conditions that the index does not cover.
+   */
   #scan(stage: BsonDocument, filter: FilterNode): ReplyFields {
     const pattern = stage.get("keyPattern");
     const index = bucketName(String(stage.get("indexName")));
@@ -141,7 +144,7 @@ class PlanFacts {
     return withNext(scan, next);
   }
 
-  /** Of $in each value is looked up. */
+  /** Describes $in as a union of one index lookup per value. */
   #points(index: string, { path, values }: Extract<Comparison, { kind: "in" }>): ReplyFields {
     const children = values.slice(0, POINTS_SHOWN).map((value) => {
       const own = comparisonFacts({ kind: "compare", path, operator: "eq", value });
@@ -184,7 +187,7 @@ class PlanFacts {
   }
 }
 
-/** Values of $in that a plan lists one by one. */
+/** The maximum number of $in values that a plan lists. */
 const POINTS_SHOWN = 100;
 
 function withNext(facts: ReplyFields, next: ReplyFields): ReplyFields {
@@ -193,7 +196,9 @@ function withNext(facts: ReplyFields, next: ReplyFields): ReplyFields {
   return { ...own, next: isNode ? withNext(inner as ReplyFields, next) : next };
 }
 
-/** From the first field on: those with single values, then one with a range. */
+/**
+ * Returns the conditions that an index covers: equalities on its leading fields, then one range.
+ */
 function usedConditions(
   fields: readonly string[],
   conditions: readonly FilterNode[],

@@ -7,7 +7,7 @@ bucketScenario("BUCKET.QUERY returns batches, and says which is the last", async
   await client.ask("BUCKET.INSERT", "b", "DOCS", ...four);
   const first = await client.ask("BUCKET.QUERY", "b", {}, "LIMIT", 2, "PROJECTION", { _id: 0 });
   assert.deepEqual(first, { cursor_id: 1, entries: [{ n: 1 }, { n: 2 }], exhausted: false });
-  // What is written meanwhile is not part of the answer.
+  // Documents written after the query started are not in the result.
   await client.ask("BUCKET.INSERT", "b", "DOCS", { n: 5 });
   const second = await client.ask("BUCKET.ADVANCE", "QUERY", 1);
   assert.deepEqual(second, { cursor_id: 1, entries: [{ n: 3 }, { n: 4 }], exhausted: true });

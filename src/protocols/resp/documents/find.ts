@@ -1,4 +1,7 @@
-/** BUCKET.QUERY, and what else finds documents with a filter and options. */
+/**
+ * Provides the query parsing and the cursor for BUCKET.QUERY and the other commands that take a
+ * filter.
+ */
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import type {
   DocumentCursor,
@@ -19,13 +22,13 @@ import { documentIn, shown, writeDocument } from "./document-forms.ts";
 import type { OpenBucket } from "./open-bucket.ts";
 import { afterwards } from "../../../engine/documents/soon.ts";
 
-/** Characters of a filter that BUCKET.CURSORS shows. */
+/** The maximum length of a filter in the output of BUCKET.CURSORS. */
 const QUERY_LENGTH_MAX = 1_000;
 
 export interface Query {
-  /** As the engine takes it. */
+  /** The filter, in MongoDB's format. */
   readonly filter: BsonDocument;
-  /** For people; made when it is asked for. */
+  /** The filter as readable JSON, which is formatted lazily. */
   readonly text: string;
 }
 
@@ -33,7 +36,7 @@ export function queryIn(argument: Buffer): Query {
   return new GivenQuery(documentIn(argument, "Query"));
 }
 
-/** A class, because a literal with a getter takes a microsecond to make. */
+/** This is a class because creating an object literal with a getter takes a microsecond. */
 class GivenQuery implements Query {
   readonly filter: BsonDocument;
   readonly #given: BsonDocument;
@@ -53,7 +56,7 @@ export function textOf(query: BsonValue): string {
   return text.length <= QUERY_LENGTH_MAX ? text : `${text.slice(0, QUERY_LENGTH_MAX)}…`;
 }
 
-/** The collation that strings are compared with: that of the query, or of the bucket. */
+/** Returns the query's collation, or the bucket's collation if the query has none. */
 export function collationFor(
   bucket: OpenBucket,
   { collation }: BucketOptions,
@@ -68,7 +71,7 @@ export interface Asked {
   readonly options: BucketOptions;
 }
 
-/** Throws unless an index has the field. Returns the one to read if there is no filter. */
+/** Throws unless the SORTBY field is indexed. Returns the index to scan if there is no filter. */
 export function indexForSort(
   { session: { context } }: RespClient,
   { name, documents }: OpenBucket,
@@ -91,7 +94,7 @@ export function indexForSort(
   return hint === undefined ? whole?.name : undefined;
 }
 
-/** What a command asks the engine for. */
+/** Builds the engine's request from a command's filter and options. */
 export function findRequest(client: RespClient, { bucket, asked, options }: Asked): FindRequest {
   const { filter } = asked;
   const { sort, sortBy, resultSort, total, skip, collation } = options;
@@ -109,7 +112,7 @@ export function findRequest(client: RespClient, { bucket, asked, options }: Aske
   };
 }
 
-/** Changes the documents of a batch on their way to the client. */
+/** Transforms the documents of a batch before they are sent to the client. */
 export type Shape = (documents: readonly Buffer[]) => readonly Buffer[];
 
 export interface DocumentsCursorOptions {
@@ -117,14 +120,14 @@ export interface DocumentsCursorOptions {
   readonly bucket: string;
   readonly query: BucketCursor["query"];
   readonly found: DocumentCursor;
-  /** Documents of a batch. */
+  /** The number of documents per batch. */
   readonly limit: number;
-  /** TOTAL was given: the last reply has no number of a cursor. */
+  /** Whether the last reply has the cursor id -1. The TOTAL option enables this. */
   readonly tellsEnd: boolean;
   readonly shape?: Shape | undefined;
 }
 
-/** Documents in batches. */
+/** A cursor that returns the documents of a query in batches. */
 export class DocumentsCursor implements BucketCursor {
   readonly #options: DocumentsCursorOptions;
   readonly #found: AheadCursor;
@@ -169,7 +172,7 @@ export class DocumentsCursor implements BucketCursor {
   }
 }
 
-/** RESULTSORT beside SORTBY: each batch in an order of its own. */
+/** Returns a transform that sorts each batch separately, for RESULTSORT combined with SORTBY. */
 export function sortedBy({ field, direction }: SortBy, collation: Collation | undefined): Shape {
   const order = compileSort(new Map([[field, direction]]), { now: 0, collation });
   return (documents) => {

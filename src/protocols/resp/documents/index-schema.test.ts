@@ -7,7 +7,7 @@ const requests = (schema: unknown) => {
   return indexRequestsIn(Buffer.from(JSON.stringify(schema)), undefined);
 };
 
-test("indexRequestsIn() makes a request of each index", () => {
+test("indexRequestsIn() returns one request per index", () => {
   const options = { unique: true, sparse: true, expire_after_seconds: 5, descending: true };
   const [first, second] = requests({
     at: { bson_type: "datetime", ...options },

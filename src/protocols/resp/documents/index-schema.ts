@@ -1,5 +1,5 @@
 /**
- * The schema of BUCKET.INDEX CREATE:
+ * Parses the schema argument of BUCKET.INDEX CREATE:
  *
  *   {"age": {"bson_type": "int32", "name": …, "unique": …, "multi_key": …, "collation": …,
  *            "sparse": …, "descending": …, "partial_filter": …, "expire_after_seconds": …},
@@ -26,7 +26,7 @@ export interface RequestedIndex extends IndexRequest {
   readonly name: string;
 }
 
-/** Types that an index can have, by their names in schemas. */
+/** Maps the type names in schemas to the BSON types that can be indexed. */
 const indexableTypes: ReadonlyMap<string, number> = new Map([
   ["int32", bsonTypes.int32],
   ["int64", bsonTypes.int64],
@@ -42,7 +42,7 @@ const indexableTypes: ReadonlyMap<string, number> = new Map([
   ["object_id", bsonTypes.objectId],
 ]);
 
-/** Without a reason it is no JSON object. */
+/** Returns a schema error. `reason` is omitted if the schema could not be parsed at all. */
 function invalid(reason?: string): ReplyError {
   return new ReplyError(`ERR Invalid index schema${reason === undefined ? "" : `: ${reason}`}`);
 }
@@ -51,7 +51,9 @@ function mustBe(name: string, expected: string): ReplyError {
   return invalid(`'${name}' must be ${expected}`);
 }
 
-/** The indexes that a schema asks for. Texts are compared as in the bucket unless it says more. */
+/**
+ * Parses a schema into index requests. String indexes inherit the bucket's collation by default.
+ */
 export function indexRequestsIn(
   argument: Buffer,
   collation: BsonDocument | undefined,
@@ -81,13 +83,13 @@ const partExample = '{"selector": "age", "bson_type": "int32"}';
 const compoundExample = `{"fields": [${partExample}, …]}`;
 const vectorExample = '{"field": "e", "dimensions": 3, "distance": "cosine"}';
 
-/** The value with this name, which must be like the example. */
+/** Returns `value` if it is a document. Otherwise throws an error that shows `example`. */
 function documentOf(name: string, value: BsonValue, example: string): BsonDocument {
   if (isDocument(value)) return value;
   throw mustBe(name, `an object such as ${example}`);
 }
 
-/** What fields say about themselves. */
+/** The schema properties that apply to a single field. */
 const fieldWords = ["bson_type", "multi_key", "descending"];
 const indexWords = [
   "name",
@@ -98,7 +100,7 @@ const indexWords = [
   "expire_after_seconds",
 ];
 
-/** `owner` is what the schema is about. */
+/** Throws if the schema has a property outside `words`. `owner` names the schema in the error. */
 function checkWords(owner: string, schema: BsonDocument, words: readonly string[]): void {
   for (const name of schema.keys()) {
     if (words.includes(name)) continue;

@@ -1,4 +1,4 @@
-/** Commands on single members of sorted sets. */
+/** Implements the commands on individual members of sorted sets. */
 import { notFloat } from "../../../../models/keys/key-error.ts";
 import { parseScore, scoreText } from "../../../../models/keys/sorted/scores.ts";
 import type { Scored } from "../../../../models/keys/sorted/sorted-set.ts";
@@ -163,7 +163,7 @@ function zmscore(client: RespClient, args: readonly Buffer[], reply: ReplyWriter
   for (const member of keysFrom(args, 1)) writeScore(reply, set?.scoreOf(member));
 }
 
-/** With Redis 7.2's WITHSCORE. */
+/** Returns the handler of ZRANK or ZREVRANK, which supports the WITHSCORE option of Redis 7.2. */
 function ranking(name: "zrank" | "zrevrank"): CommandHandler {
   return (client, args, reply) => {
     const withScore = isWord(args[2], "WITHSCORE");

@@ -1,4 +1,4 @@
-/** Commands that take members from the ends of sorted sets, and may wait for them. */
+/** Implements the commands that pop members from sorted sets, including their blocking forms. */
 import type { Key } from "../../../../base/key.ts";
 import { keyTypes } from "../../../../models/keys/header.ts";
 import type { Scored } from "../../../../models/keys/sorted/sorted-set.ts";

@@ -1,4 +1,4 @@
-/** Commands on ranges of sorted sets. */
+/** Implements the commands on ranges of sorted sets. */
 import { placesOf } from "../../../../models/keys/sorted/ranges.ts";
 import type {
   Bound,
@@ -122,7 +122,7 @@ export const sortedRangeCommands = family(
   },
 );
 
-/** What the command's name decides; options may decide the rest. */
+/** The range settings that a command's name implies. Options may supply the omitted settings. */
 interface Form {
   readonly by?: SortedRange["by"];
   readonly reverse?: boolean;
@@ -194,7 +194,7 @@ function rangeOf(args: readonly Buffer[], by: SortedRange["by"], reverse: boolea
   return { by, min: integerAt(args, 1), max: integerAt(args, 2) };
 }
 
-/** In reverse, the upper bound is given first. */
+/** Parses a score range or lexicographic range. A reversed range gives the upper bound first. */
 function valueRangeOf(args: readonly Buffer[], by: ValueRange["by"], reverse: boolean): ValueRange {
   const min = keyAt(args, reverse ? 2 : 1);
   const max = keyAt(args, reverse ? 1 : 2);
@@ -205,7 +205,7 @@ function valueRangeOf(args: readonly Buffer[], by: ValueRange["by"], reverse: bo
 function scoreBound(text: string): Bound<number> {
   const isExclusive = text.startsWith("(");
   const number = isExclusive ? text.slice(1) : text;
-  // Here Redis accepts an empty text and leading blanks, unlike in a score.
+  // Redis accepts an empty string and leading whitespace in a bound, though not in a score.
   const value = number === "" ? 0 : parseDouble(number.replace(/^[\t-\r ]+/, ""));
   if (Number.isNaN(value)) throw new ReplyError("ERR min or max is not a float");
   return { value, isExclusive };

@@ -1,4 +1,4 @@
-/** What the commands on sorted sets share: reading their key, and scores in replies. */
+/** Provides the helpers with which sorted set commands read their key and write scores. */
 import { scoreText } from "../../../../models/keys/sorted/scores.ts";
 import type { Scored, SortedSet } from "../../../../models/keys/sorted/sorted-set.ts";
 import { readSorted } from "../../../../models/keys/sorted/sorted-sets.ts";
@@ -6,7 +6,7 @@ import type { RespClient } from "../../command.ts";
 import type { ReplyWriter } from "../../reply-writer.ts";
 import { keyAt } from "../arguments.ts";
 
-/** The sorted set that the first argument names. */
+/** Returns the sorted set whose key is the first argument. */
 export function sortedAt({ session }: RespClient, args: readonly Buffer[]): SortedSet | undefined {
   return readSorted(session.view(), session.keys(), keyAt(args, 0));
 }
@@ -16,13 +16,13 @@ export function writeScore(reply: ReplyWriter, score: number | undefined): void 
   else reply.double(score, scoreText(score));
 }
 
-/** Two replies. */
+/** Writes a member and its score as two separate elements. */
 export function writeEntry(reply: ReplyWriter, { member, score }: Scored): void {
   reply.binary(member);
   writeScore(reply, score);
 }
 
-/** With scores, RESP3 has a pair for each member and RESP2 one flat array. */
+/** Writes members and, optionally, scores. RESP3 nests each pair, while RESP2 uses a flat array. */
 export function writeEntries(
   reply: ReplyWriter,
   entries: readonly Scored[],

@@ -1,4 +1,4 @@
-/** Commands that add, list and remove the entries of streams. */
+/** Implements the commands that add, list and remove stream entries. */
 import type { Key } from "../../../../base/key.ts";
 import {
   addEntry,
@@ -36,7 +36,7 @@ import {
   writeEntries,
 } from "./stream-arguments.ts";
 
-/** Without LIMIT, approximate trimming removes at most so many blocks. */
+/** The maximum number of blocks that approximate trimming removes if no LIMIT is given. */
 const TRIMMED_BLOCKS_MAX = 100;
 
 export const streamEntryCommands = family(
@@ -109,7 +109,7 @@ interface Options {
   readonly rule: Omit<Trim, "limit"> | undefined;
   readonly limit: number | undefined;
   readonly onlyIfExists: boolean;
-  /** The first argument that is no option. */
+  /** The index of the first argument after the options. */
   readonly next: number;
 }
 

@@ -1,4 +1,4 @@
-/** XGROUP: consumer groups and their consumers. */
+/** Implements XGROUP, which manages consumer groups and their consumers. */
 import { ConsumerGroup } from "../../../../models/keys/streams/consumer-group.ts";
 import { UNKNOWN } from "../../../../models/keys/streams/deliveries.ts";
 import { Stream } from "../../../../models/keys/streams/stream.ts";

@@ -1,4 +1,4 @@
-/** XINFO: descriptions of a stream, its groups and their consumers. */
+/** Implements XINFO, which describes a stream, its groups and their consumers. */
 import { keyToBytes } from "../../../../base/key.ts";
 import type { Key } from "../../../../base/key.ts";
 import { noSuchKey } from "../../../../models/keys/key-error.ts";
@@ -14,7 +14,7 @@ import { tooManyArguments, withSubcommands } from "../../subcommands.ts";
 import { family, integerAt, isWord, keyAt, readSlow } from "../arguments.ts";
 import { entryValue, groupIn, readStream } from "./stream-arguments.ts";
 
-/** Items of each list of FULL without a COUNT. */
+/** The default COUNT of XINFO STREAM FULL. */
 const FULL_COUNT = 10;
 const keys = { first: 2, last: 2, step: 1 };
 
@@ -66,7 +66,7 @@ function streamInfo(stream: Stream, args: readonly Buffer[]): ReplyFields {
   return { ...common, groups: groups.length, "first-entry": entries[0], "last-entry": last };
 }
 
-/** key FULL [COUNT count] */
+/** Parses `key FULL [COUNT count]` and returns the count. */
 function fullCount(args: readonly Buffer[]): number {
   const hasCount = args.length === 4 && isWord(args[2], "COUNT");
   const isValid = isWord(args[1], "FULL") && (hasCount || args.length === 2);

@@ -1,4 +1,4 @@
-/** Commands on the pending entries of consumer groups. */
+/** Implements the commands on the pending entries of consumer groups. */
 import { keyToBytes } from "../../../../base/key.ts";
 import { ResultLimit } from "../../../../models/keys/result-limit.ts";
 import { ConsumerGroup } from "../../../../models/keys/streams/consumer-group.ts";
@@ -82,7 +82,7 @@ function xpending(client: RespClient, args: readonly Buffer[], reply: ReplyWrite
   }
 }
 
-/** key group [IDLE ms] start end count [consumer] */
+/** Parses `key group [IDLE ms] start end count [consumer]`. */
 function pendingRange(args: readonly Buffer[]): PendingRange {
   if (args.length < 5 || args.length > 8) throw syntaxError();
   const [minIdleMs, at] = isWord(args[2], "IDLE") ? [integerAt(args, 3), 4] : [0, 2];

@@ -1,4 +1,4 @@
-/** XREAD and XREADGROUP. */
+/** Implements XREAD and XREADGROUP. */
 import { keyFromBytes } from "../../../../base/key.ts";
 import type { Key } from "../../../../base/key.ts";
 import { headerType, keyTypes } from "../../../../models/keys/header.ts";
@@ -23,9 +23,9 @@ import {
   writeEntries,
 } from "./stream-arguments.ts";
 
-/** Most entries for a client that has waited and has given no COUNT, as in Redis. */
+/** The default COUNT of a read that was blocked, as in Redis. */
 const WAITED_COUNT = 1_000;
-/** How many arguments follow each option. */
+/** The number of arguments of each option. */
 const optionArguments = new Map(Object.entries({ BLOCK: 1, COUNT: 1, GROUP: 2, NOACK: 0 }));
 const type = keyTypes.stream;
 
@@ -73,7 +73,10 @@ function afterStreams(startfrom: number) {
   };
 }
 
-/** A group or a consumer may be called STREAMS, so the options are skipped one by one. */
+/**
+ * Returns the index of an option. It steps over the values of other options, because a group or
+ * consumer may be named STREAMS.
+ */
 export function findReadOption(args: readonly Buffer[], word: "STREAMS" | "BLOCK") {
   for (let at = 0; at < args.length;) {
     if (isWord(args[at], word)) return at;
@@ -90,14 +93,14 @@ function findKeys(args: readonly Buffer[]): readonly number[] {
 }
 
 interface ReadOptions {
-  /** Undefined: it does not wait. */
+  /** The timeout of BLOCK. If omitted, the command does not block. */
   timeoutMs?: number;
-  /** 0: none was given. */
+  /** The value of COUNT, or 0 if it was not given. */
   count: number;
   group?: Buffer;
   consumer: Key;
   noAck: boolean;
-  /** Indexes of the keys. Their ids follow them. */
+  /** The indexes of the key arguments. The ids follow the keys, in the same order. */
   readonly places: readonly number[];
 }
 

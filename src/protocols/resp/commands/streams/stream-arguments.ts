@@ -1,4 +1,4 @@
-/** Arguments and replies that the commands on streams share. */
+/** Provides the argument parsers and reply writers that the stream commands share. */
 import type { Key } from "../../../../base/key.ts";
 import { parseInt64 } from "../../../../models/keys/numbers.ts";
 import { ConsumerGroup } from "../../../../models/keys/streams/consumer-group.ts";
@@ -32,13 +32,13 @@ export function idsFrom(args: readonly Buffer[], from: number): StreamId[] {
   return args.slice(from).map((_, at) => idAt(args, from + at));
 }
 
-/** An id, "-" or "+". */
+/** Parses a stream id, "-" for the lowest id, or "+" for the highest id. */
 export function idOrEnd(text: string, sequence = lowestPart): StreamId {
   if (text === "-") return lowestId;
   return text === "+" ? highestId : (parseId(text, sequence) ?? invalidId());
 }
 
-/** The first or last id of a range. "(" excludes the id that follows it. */
+/** Parses a range bound into an inclusive id. A leading "(" makes the given id exclusive. */
 export function boundAt(args: readonly Buffer[], at: number, side: "start" | "end"): StreamId {
   const text = keyAt(args, at);
   const sequence = side === "start" ? lowestPart : highestPart;
@@ -48,7 +48,7 @@ export function boundAt(args: readonly Buffer[], at: number, side: "start" | "en
   return id;
 }
 
-/** An integer that may be stored. It is capped where numbers stop being exact. */
+/** Parses an integer, and caps it at Number.MAX_SAFE_INTEGER so that it can be stored exactly. */
 export function counterAt(args: readonly Buffer[], at: number, error?: string): number {
   return Math.min(Number(parseInt64(argumentAt(args, at), error)), Number.MAX_SAFE_INTEGER);
 }
@@ -66,7 +66,7 @@ export function changeStream<T>(
   return session.write((tx) => change(tx, Stream.find(tx, at, key)));
 }
 
-/** For arguments that start with a key and a group. Throws NOGROUP. */
+/** Returns the consumer group for the arguments `key group …`, or throws NOGROUP. */
 export function groupOf(stream: Stream | undefined, args: readonly Buffer[], where = "") {
   const group = stream && ConsumerGroup.find(stream, keyAt(args, 1));
   if (group !== undefined) return group;
@@ -74,7 +74,9 @@ export function groupOf(stream: Stream | undefined, args: readonly Buffer[], whe
   throw new ReplyError(`NOGROUP No such key '${key}' or consumer group '${name}'${where}`);
 }
 
-/** The same with the error of XGROUP and XINFO. */
+/**
+ * Returns a consumer group of an existing stream, or throws the NOGROUP error of XGROUP and XINFO.
+ */
 export function groupIn(stream: Stream, args: readonly Buffer[]): ConsumerGroup {
   const group = ConsumerGroup.find(stream, keyAt(args, 1));
   if (group !== undefined) return group;
