@@ -1,13 +1,13 @@
 /**
- * The event subscriptions of a connection. Deliveries are pushes, in RESP2 plain arrays as with
- * Redis' pub/sub:
+ * Manages the event subscriptions of a connection. Deliveries are sent as pushes, which are plain
+ * arrays in RESP2, as in Redis' pub/sub:
  *
  *   event · subscription · delivery id · attempt · event (a map, see commands/events.ts)
- *   event.revoked · subscription · delivery id · reason      to clients that gave their HANDLERS:
- *                                                            others may take it for a reply
+ *   event.revoked · subscription · delivery id · reason
  *   event.ended · subscription · reason
  *
- * A client that does not read its pushes gets no more deliveries until it has.
+ * event.revoked goes only to clients that set HANDLERS, because other clients might mistake it for
+ * a reply. A client that stops reading gets no more deliveries until it catches up.
  */
 import { getOrCreate } from "../../base/maps.ts";
 import type {
@@ -21,9 +21,9 @@ import type { NamedConsumption, RespClient } from "./command.ts";
 import { ReplyWriter } from "./reply-writer.ts";
 import { writeEvent } from "./write-event.ts";
 
-/** Unsent bytes above which a client gets no more deliveries. */
+/** A client gets no more deliveries while it has more than this many unsent bytes. */
 const WAITING_BYTES_MAX = 1024 * 1024;
-/** How often a client that was too slow is checked again. */
+/** The interval at which a slow client's output buffer is polled. */
 const RESUME_MS = 5;
 
 const feeds = new WeakMap<RespClient, EventFeeds>();
@@ -31,7 +31,7 @@ const feeds = new WeakMap<RespClient, EventFeeds>();
 export class EventFeeds {
   readonly #client: RespClient;
   readonly #open = new Map<string, EncodedSubscription>();
-  /** Of each, by its name. */
+  /** The topic and group of each subscription, by subscription name. */
   readonly #consumed = new Map<string, NamedConsumption>();
 
   private constructor(client: RespClient) {
@@ -40,14 +40,14 @@ export class EventFeeds {
     client.onReset(() => {
       feeds.delete(client);
       for (const subscription of this.#open.values()) {
-        // Consumers are not at fault when the server stops.
+        // A shutdown is not the consumer's fault, so it must not count as a failed attempt.
         const ended = client.server.isClosing ? subscription.release() : subscription.close();
         ended.catch(() => {});
       }
     });
   }
 
-  /** The subscriptions of a client. */
+  /** Returns the subscriptions of a client. */
   static of(client: RespClient): EventFeeds {
     return getOrCreate(feeds, client, () => new EventFeeds(client));
   }
@@ -62,7 +62,7 @@ export class EventFeeds {
     const { engine } = this.#client.server;
     const events = engine.eventsOf(namespace);
     const subscription = await events.subscribeEncoded(options, feed);
-    // Its name is the reply to the command, which must come before what is pushed.
+    // Start pushing only after the command has replied with the subscription's name.
     this.#client.server.clock.soon(() => feed.start(subscription));
     this.#open.set(subscription.subscriptionId, subscription);
     const consumption = { topic: options.topic, group: options.group, namespace };
@@ -114,7 +114,7 @@ class Feed implements EncodedSubscriber {
     return { protocol: "resp", address: this.#client.remoteAddress };
   }
 
-  /** Pushes what has come, and what comes from now on. */
+  /** Starts pushing deliveries, beginning with those that were buffered. */
   start(subscription: EncodedSubscription): void {
     this.#subscription = subscription;
     for (const delivery of this.#early) this.#push(delivery, subscription.subscriptionId);

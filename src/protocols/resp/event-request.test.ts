@@ -16,7 +16,7 @@ async function bobAnd(t: TestContext, rules: string) {
   await admin.check(`ACL SETUSER bob on nopass +@all ${rules}`, "+OK\r\n");
   await bob.check("AUTH bob any", "+OK\r\n");
   const { engine } = database;
-  /** The id of a delivery that is not settled. */
+  /** Returns the id of an unsettled delivery. */
   const take = async (namespace: string, topic: string): Promise<string> => {
     const events = engine.eventsOf(namespace);
     await events.publish({ topic, id: "1", at: 1, payload: "x" });
@@ -26,7 +26,7 @@ async function bobAnd(t: TestContext, rules: string) {
   return { engine, admin, bob, take };
 }
 
-test("eventRequest: a delivery is answered by who may use its topic and namespace", async (t) => {
+test("eventRequest: settling a delivery needs permission for its topic and namespace", async (t) => {
   const { engine, admin, bob, take } = await bobAnd(t, "~mail");
   await engine.namespaces.create("shop");
   const rows = [
@@ -56,7 +56,7 @@ test("eventRequest: a delivery is answered by who may use its topic and namespac
   assert.ok(entries.some(({ entry }) => entry.reason === "key" && entry.object === "secret"));
 });
 
-test("eventRequest: who may not cancel may not take the place of events either", async (t) => {
+test("eventRequest: a user who may not cancel events may not replace them either", async (t) => {
   const { bob } = await bobAnd(t, "-event.cancel ~mail");
   const refusal = "-NOPERM this user has no permissions to run the 'event.cancel' command\r\n";
   const rows = [

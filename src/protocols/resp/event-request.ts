@@ -1,4 +1,4 @@
-/** Which operations the commands on events and documents are, as far as permissions go. */
+/** Maps event and document commands to the engine operations whose permissions they need. */
 import type { AccessRequest } from "../../engine/auth/access-request.ts";
 import { documentOperations } from "../../engine/operations/document-operations.ts";
 import { answers, eventOperations as events } from "../../engine/operations/event-operations.ts";
@@ -29,19 +29,19 @@ const onEvents: Readonly<Record<string, Needs>> = {
 };
 
 const { updateMany, deleteMany, findOneAndUpdate } = documentOperations;
-/** Unlike other writes of their first argument, they also read it. */
+/** Unlike other document writes, these commands also need permission to read the bucket. */
 const onDocuments = [updateMany, deleteMany, findOneAndUpdate].map(({ rule, needs }) => {
   const of: Needs = ([bucket], place) => needs([], { ...place, bucket: String(bucket) });
   return [rule.command, of] as const;
 });
 
-/** By the command's name in lower case. */
+/** Maps a lower-case command name to a function that returns the permissions the command needs. */
 export const needsOfCommands: ReadonlyMap<string, Needs> = new Map([
   ...Object.entries(onEvents),
   ...onDocuments,
 ]);
 
-/** Topic, id, AT or IN, ms, payload: then REPLACE, or PRIORITY n REPLACE. */
+/** Whether EVENT.PUBLISH has REPLACE, which follows the five fixed arguments and any PRIORITY n. */
 function isReplacing(args: readonly Buffer[]): boolean {
   const [first, , third] = args.slice(5).map((word) => word.toString("latin1").toUpperCase());
   return first === "REPLACE" || (first === "PRIORITY" && third === "REPLACE");

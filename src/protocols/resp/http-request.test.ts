@@ -4,7 +4,7 @@ import { respScenario } from "../../../test/support/resp-fixture.ts";
 import { SimulatedClock } from "../../ports/simulated-clock.ts";
 import { HttpWarning, isHttp } from "./http-request.ts";
 
-test("isHttp() knows the first words of a request", () => {
+test("isHttp() recognizes the start of an HTTP request", () => {
   const names = ["POST", "Host:", "host", "GET", "posts", ""];
   assert.deepEqual(
     names.map((name) => isHttp(Buffer.from(name))),
@@ -12,7 +12,7 @@ test("isHttp() knows the first words of a request", () => {
   );
 });
 
-test("HttpWarning tells once a minute", async () => {
+test("HttpWarning logs at most once a minute", async () => {
   const told: string[] = [];
   const clock = new SimulatedClock();
   const warning = new HttpWarning(clock, ({ message }) => told.push(message));

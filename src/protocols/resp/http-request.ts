@@ -1,14 +1,15 @@
 /**
- * HTTP on the port of Redis' clients. A web page can make the browser send a request to any port of
- * this machine, and each line of its body would be a command. The lines before it give it away.
+ * Detects HTTP requests on the RESP port. A web page can make the browser send a request to any
+ * local port, and each line of the body would run as a command. The request line and the headers
+ * reveal such a request before its body.
  */
 import type { Clock } from "../../ports/clock.ts";
 import { CronosError } from "../../base/errors.ts";
 
-/** Between two entries of the log: a page may send any number of requests. */
+/** The minimum interval between warnings, since a page can send any number of requests. */
 const TOLD_MS = 60_000;
 
-/** Whether a command's name is the start of a POST, or the header that every request has. */
+/** Whether a command name is "POST" or "Host:", the header that every HTTP request has. */
 export function isHttp(name: Buffer): boolean {
   return (name.length === 4 || name.length === 5) && /^(?:post|host:)$/i.test(name.toString());
 }
@@ -23,7 +24,7 @@ export class HttpWarning {
     this.#warn = warn;
   }
 
-  /** Tells of a connection that was closed, unless another one was told of lately. */
+  /** Logs that a connection was closed, unless such a warning was logged recently. */
   closed(address: string): void {
     const now = this.#clock.monotonic();
     if (now - this.#toldAt < TOLD_MS) return;

@@ -12,7 +12,7 @@ interface Form {
   readonly words: readonly string[];
 }
 
-/** Requests with the command, one for each of its second words. */
+/** Builds one request for each subcommand of the command. */
 function formsOf({ name, arity, subcommands }: CommandSpec): Form[] {
   const asked = (count: number, words: readonly string[]): string[] => {
     return [...words, ...Array.from({ length: Math.abs(count) - words.length }, () => "1")];
@@ -28,7 +28,7 @@ const forms: readonly Form[] = [
   { name: "COMMIT", second: "token", words: ["COMMIT", "TOKEN", "1"] },
 ];
 
-test("every command has a role in transactions, and no other name has", () => {
+test("every command has a transaction role, and the table has no unknown names", () => {
   const names = forms.flatMap(({ name, second }) => [name, `${name}|${second}`]);
   const known = new Set(names.map((name) => name.toLowerCase()));
   const listed = new Set(decidedNames);
@@ -63,7 +63,7 @@ test("MULTI queues what EXEC can run, and refuses the rest at once", async () =>
   }
 });
 
-test("BEGIN refuses what can have no part in it, and stays open", async () => {
+test("BEGIN rejects commands that cannot run in a transaction, and stays open", async () => {
   const database = await respDatabase();
   try {
     for (const { name, second, words } of forms) {

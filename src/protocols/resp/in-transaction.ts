@@ -1,15 +1,16 @@
 /**
- * How each command behaves inside a transaction. If a command is rejected while MULTI queues, EXEC
- * returns EXECABORT; inside BEGIN the transaction stays open, except as in transaction-failure.ts.
+ * Defines how each command behaves inside a transaction. If a command is rejected while MULTI is
+ * queueing, EXEC returns EXECABORT. Inside BEGIN the transaction stays open, except for the errors
+ * in transaction-failure.ts.
  *
- *   role       between MULTI and EXEC   between BEGIN and COMMIT
- *   part       queued                   reads and writes in the transaction
- *   apart      queued                   done at once: it is about the connection or the server
- *   own        done at once             done at once: it begins or ends one, or the session
- *   open       refused                  done at once, outside of the transaction
- *   refused    refused                  refused
+ *   role      between MULTI and EXEC   between BEGIN and COMMIT
+ *   part      queued                   reads and writes in the transaction
+ *   apart     queued                   runs immediately; concerns the connection or the server
+ *   own       runs immediately         runs immediately; controls a transaction or the session
+ *   open      rejected                 runs immediately, outside the transaction
+ *   refused   rejected                 rejected
  *
- * Commands on keys, ordered maps and documents are "part" unless they are listed below.
+ * Commands on keys, ordered maps and documents have the role "part" unless they are listed below.
  */
 import type { InteractiveTransaction } from "../../shard/interactive.ts";
 import type { CommandSpec, RespClient } from "./command.ts";
@@ -19,7 +20,7 @@ import { endIfFailed, failsTransaction, isSizeLimit } from "./transaction-failur
 
 export type TransactionRole = "part" | "apart" | "own" | "open" | "refused";
 
-/** Names in small letters; a second word that differs from its command is `command|word`. */
+/** The lower-case command names for each role. A subcommand with its own role is `command|word`. */
 const names: Readonly<Record<TransactionRole, string>> = {
   part: `
     dbsize flushall flushdb swapdb
@@ -52,16 +53,16 @@ const roles: ReadonlyMap<string, TransactionRole> = new Map(
   }),
 );
 
-/** The names of the table. */
+/** The names of all commands that have an explicit role. */
 export const decidedNames: Iterable<string> = roles.keys();
 
-/** The role of a command, or of one of its second words. */
+/** Returns the role of a command, or of its subcommand `second`. */
 export function transactionRole(name: string, second?: string): TransactionRole {
   const command = name.toLowerCase();
   return roles.get(`${command}|${second}`) ?? roles.get(command) ?? "part";
 }
 
-/** Whether MULTI rejects it; `name` may be `command|word`. */
+/** Whether MULTI rejects the command. `name` may be `command|word`. */
 export function isRefusedByMulti(name: string): boolean {
   const role = transactionRole(name);
   return role === "refused" || role === "open";
@@ -71,7 +72,7 @@ function subcommandOf(spec: CommandSpec, second: Buffer | undefined): string | u
   return spec.subcommands && second && findSubcommand(spec, second)?.name;
 }
 
-/** COMMIT TOKEN is queued: it sets the token of the queue, and EXEC commits. */
+/** Treats COMMIT TOKEN as a subcommand, because MULTI queues it to set the token of EXEC. */
 function commitWord(second: Buffer | undefined): string | undefined {
   const word = second?.toString("latin1").toLowerCase();
   return word === "token" ? word : undefined;
@@ -93,7 +94,7 @@ export function checkInTransaction(
   const name = (word === undefined ? spec.name : `${spec.name} ${word}`).toUpperCase();
   if (role === "refused") throw new ReplyError(`ERR ${name} is not allowed within a transaction`);
   if (queue === undefined) return;
-  // The only one of these commands that Redis has, too.
+  // SAVE is the only Redis command with this role, so it gets Redis' error message.
   if (name === "SAVE") throw new ReplyError("ERR Command not allowed inside a transaction");
   throw new ReplyError(`ERR ${name} inside MULTI is not allowed`);
 }

@@ -1,6 +1,6 @@
 /**
- * A reply of RESP3 as JSON. Bytes are text where they are UTF-8, else {"base64": …}; integers that
- * JSON would round are text; an error inside a list is {"error": …}.
+ * Converts a RESP3 reply to JSON. Valid UTF-8 becomes a string, and other bytes become {"base64":
+ * …}. Integers that JSON would round become strings. An error inside a list becomes {"error": …}.
  */
 import { isUtf8 } from "node:buffer";
 import { assert } from "../../base/assert.ts";
@@ -13,7 +13,7 @@ export type JsonReply =
   | readonly JsonReply[]
   | { readonly [name: string]: JsonReply };
 
-/** `bytes` are one whole reply, as ReplyWriter writes it. */
+/** Converts one complete reply, as written by ReplyWriter. */
 export function jsonReply(bytes: Buffer): JsonReply {
   let at = 0;
   const next = (): JsonReply => {
@@ -57,7 +57,7 @@ function textOf(bytes: Buffer): JsonReply {
   return isUtf8(bytes) ? bytes.toString() : { base64: bytes.toString("base64") };
 }
 
-/** A list of pairs if a name is neither text nor a number. */
+/** Converts a map to an object, or to a list of pairs if a key is neither a string nor a number. */
 function objectOf(pairs: readonly (readonly [JsonReply, JsonReply])[]): JsonReply {
   const isPlain = pairs.every(([name]) => typeof name === "string" || typeof name === "number");
   return isPlain ? Object.fromEntries(pairs) : pairs;

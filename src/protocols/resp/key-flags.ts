@@ -1,11 +1,12 @@
 /**
- * The flags of keys in replies of COMMAND, as in redis-server 7 (test/conformance compares them).
+ * Computes the key flags that COMMAND reports, as in redis-server 7 (test/conformance compares
+ * them).
  *
  *   RO RW OW RM            the value is read, changed, overwritten or removed
- *   access                 something of it is returned or copied
- *   insert update delete   the kind of the write
+ *   access                 data from the value is returned or copied
+ *   insert update delete   the kind of write
  *
- * Whether a key is read or written comes from key-use.ts, so clients are told what rules check.
+ * Whether a key is read or written comes from key-use.ts, so the flags agree with the ACL checks.
  */
 import { keyUses } from "../../engine/auth/key-use.ts";
 import type { UsingCommand } from "../../engine/auth/key-use.ts";
@@ -15,7 +16,7 @@ type Write = readonly [value: "RW" | "OW" | "RM", kind: "insert" | "update" | "d
 const change: Write = ["RW", "update"];
 const takeFrom: Write = ["RW", "delete"];
 
-/** Commands that do not `change` the keys they write. */
+/** The write flags of the commands that differ from the default, which is RW and update. */
 const writesByName: ReadonlyMap<string, Write> = new Map([
   ...writing("set setex psetex mset copy rename bitop sort restore", ["OW", "update"]),
   ...writing("sunionstore sdiffstore", ["OW", "update"]),
@@ -34,12 +35,12 @@ const writesByName: ReadonlyMap<string, Write> = new Map([
   ...writing("del unlink", ["RM", "delete"]),
 ]);
 
-/** Commands that take from their first key. */
+/** The commands that move data out of their first key. */
 const moves: ReadonlySet<string> = new Set(
   "rename renamenx smove lmove blmove rpoplpush brpoplpush".split(" "),
 );
 
-/** The flags of each of the first `count` keys of a request. */
+/** Returns the flags for each of the first `count` keys of a request. */
 export function keyFlags(command: UsingCommand, count: number): readonly (readonly string[])[] {
   const places = Array.from({ length: count }, (_, at) => String(at));
   return keyUses(command, places).map(({ reads, writes }, at) => {

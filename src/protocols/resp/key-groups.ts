@@ -1,4 +1,4 @@
-/** The groups of commands that work on keys. */
+/** Lists the command groups that work on Redis keys. */
 
 const keyGroups = [
   "string",

@@ -1,10 +1,10 @@
-/** The nodes of the database, as clients of Redis and Kronotop know them. */
+/** Describes the database's nodes and shards in the form that Redis and Kronotop clients expect. */
 import { SLOTS } from "../../base/crc16.ts";
 import { sha256 } from "../../base/sha256.ts";
 import { lacksRows } from "../../cluster/cluster-view.ts";
 import type { RespClient, RespServer } from "./command.ts";
 
-/** Hexadecimal digits of a node's id. */
+/** The number of hexadecimal digits in a node id. */
 const ID_DIGITS = 40;
 
 export interface KnownNode {
@@ -13,17 +13,17 @@ export interface KnownNode {
   readonly port: number;
   readonly isLeader: boolean;
   readonly isSelf: boolean;
-  /** The newest record that it has. */
+  /** The index of the node's newest log record. */
   readonly index: number;
   readonly lagMs: number;
 }
 
-/** The same for every start of a node of this name. */
+/** Derives a node id from the node's name, so that the id is stable across restarts. */
 export function nodeId(name: string): string {
   return Buffer.from(sha256(name), "latin1").toString("hex").slice(0, ID_DIGITS);
 }
 
-/** The address at which this client reaches the node: some clients do not accept an empty host. */
+/** Returns the address that this client connected to. Some clients do not accept an empty host. */
 export function address(client: RespClient): { readonly host: string; readonly port: number } {
   return addressOf(client.localAddress);
 }
@@ -37,7 +37,7 @@ function addressOf(text: string): { readonly host: string; readonly port: number
   return { host, port: Number(text.slice(colon + 1)) };
 }
 
-/** Those that clients can reach, the one that leads first. */
+/** Returns the nodes that clients can reach, with the leader first. */
 export function knownNodes(client: RespClient): readonly KnownNode[] {
   const { server } = client;
   const { nodeName } = server;
@@ -48,7 +48,7 @@ export function knownNodes(client: RespClient): readonly KnownNode[] {
   }
   const nodes = view.nodes.flatMap(({ name, role, addresses, index, lagMs }) => {
     const isSelf = name === nodeName;
-    // The connection may have come through another node.
+    // Prefer the advertised address, because the connection may have come through another node.
     const text = addresses.resp ?? (isSelf ? client.localAddress : undefined);
     if (text === undefined || role === "gone" || lacksRows(role)) return [];
     const about = { isLeader: name === view.leader, isSelf, index, lagMs };
@@ -62,14 +62,14 @@ export function isCluster({ cluster, redirects }: RespServer): boolean {
 }
 
 export interface KnownShard {
-  /** First and last slot of each. */
+  /** The shard's slot ranges, each as its first and last slot. */
   readonly ranges: readonly (readonly [number, number])[];
-  /** The one that leads first. */
+  /** The shard's nodes, with the leader first. */
   readonly nodes: readonly KnownNode[];
   readonly isUp: boolean;
 }
 
-/** To clients of Redis Cluster each process of a machine is a node. */
+/** Returns the shards. Redis Cluster clients see each shard process as a separate node. */
 export function knownShards(client: RespClient): readonly KnownShard[] {
   const { routing, nodeName } = client.server;
   if (routing === undefined) {
@@ -83,7 +83,7 @@ export function knownShards(client: RespClient): readonly KnownShard[] {
   const settled = map.settled().ranges;
   return [...new Set([...map.shards, links.own])].map((shard) => {
     const { host, port } = routing.portOf(shard) ?? {};
-    // All nodes of a cluster must tell the same ids.
+    // All nodes of a cluster must report the same ids.
     const id = nodeId(`${host === undefined ? nodeName : `${host}:${port}`}/${shard}`);
     const about = { isLeader: true, isSelf: shard === links.own, index: 0, lagMs: 0 };
     const node = { id, host: host ?? address(client).host, ...about };

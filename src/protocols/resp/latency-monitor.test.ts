@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { SimulatedClock } from "../../ports/simulated-clock.ts";
 import { LatencyMonitor } from "./latency-monitor.ts";
 
-test("LatencyMonitor keeps the longest of each second, for the last 160 of them", async () => {
+test("LatencyMonitor keeps the maximum of each second, for the last 160 samples", async () => {
   const clock = new SimulatedClock();
   const monitor = new LatencyMonitor(clock);
   monitor.add("command", 500);

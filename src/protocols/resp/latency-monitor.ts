@@ -1,18 +1,19 @@
 /**
- * LATENCY: events that took at least latency-monitor-threshold ms. Off by default.
+ * Records the events that took at least latency-monitor-threshold milliseconds, for the LATENCY
+ * command. It is disabled by default.
  */
 import type { Clock } from "../../ports/clock.ts";
 
-/** Of an event: the last so many seconds in which it was slow. */
+/** The maximum number of samples per event. Each sample covers one second. */
 const SAMPLES_MAX = 160;
 
-/** Commands by their flag "fast". */
+/** The kinds of latency events. Commands with the "fast" flag are recorded separately. */
 export type LatencyEvent = "command" | "fast-command";
 
 export interface LatencySample {
-  /** Unix seconds. */
+  /** The time of the sample, in Unix seconds. */
   readonly at: number;
-  /** The longest of that second. */
+  /** The longest duration within that second. */
   readonly ms: number;
 }
 
@@ -22,7 +23,7 @@ interface SlowEvent {
 }
 
 export class LatencyMonitor {
-  /** 0: nothing is noted. */
+  /** The minimum duration to record. 0 disables the monitor. */
   thresholdMs = 0;
   readonly #clock: Clock;
   readonly #events = new Map<string, SlowEvent>();
@@ -44,12 +45,12 @@ export class LatencyMonitor {
     else if (samples.push({ at, ms }) > SAMPLES_MAX) samples.shift();
   }
 
-  /** Names of the events that were slow. */
+  /** The names of the events that have samples. */
   get names(): readonly string[] {
     return [...this.#events.keys()];
   }
 
-  /** The oldest first. */
+  /** Returns the samples of an event, oldest first. */
   history(name: string): readonly LatencySample[] {
     return this.#events.get(name)?.samples ?? [];
   }
@@ -58,7 +59,7 @@ export class LatencyMonitor {
     return this.#events.get(name)?.longestMs ?? 0;
   }
 
-  /** Forgets an event; whether there was one. */
+  /** Deletes the samples of an event. Returns whether there were any. */
   reset(name: string): boolean {
     return this.#events.delete(name);
   }

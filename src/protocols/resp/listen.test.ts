@@ -7,7 +7,7 @@ import { CommandTable } from "./command-table.ts";
 import { connectionCommands } from "./commands/connection.ts";
 import { listenResp } from "./listen.ts";
 
-test("listenResp refuses one connection too many, and answers before it closes", async () => {
+test("listenResp rejects a connection over the limit, and replies before it closes", async () => {
   const clock = new RealClock();
   const { engine } = await memoryEngine(clock);
   const listener = await listenResp({

@@ -1,6 +1,4 @@
-/**
- * The RESP listener: accepts connections until it is closed.
- */
+/** Starts a RESP listener, which accepts connections until it is closed. */
 import type { Socket } from "node:net";
 import type { Clock } from "../../ports/clock.ts";
 import { acceptConnections } from "../accept-connections.ts";
@@ -22,7 +20,7 @@ export interface RespListener extends SocketListener {
   readonly server: RespServer;
 }
 
-/** Listens; rejects with the system's error if the address cannot be used. */
+/** Starts listening. Rejects with the system's error if the address cannot be bound. */
 export async function listenResp(options: RespListenOptions): Promise<RespListener> {
   const server = new ListeningServer(options);
   const { clock } = options;
@@ -43,7 +41,10 @@ export async function listenResp(options: RespListenOptions): Promise<RespListen
   return { ...listener, server };
 }
 
-/** Drops what the client still sends: closing at once would make its system drop the answer. */
+/**
+ * Rejects a client that does not use TLS. Further input is discarded for a while, because closing
+ * immediately would reset the connection and lose the error reply.
+ */
 function refusePlain(socket: Socket, clock: Clock): void {
   const patience = clock.after(REFUSED_MS, () => socket.destroy());
   socket.on("error", () => {}).on("end", () => socket.destroy());

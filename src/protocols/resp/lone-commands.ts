@@ -1,6 +1,6 @@
 /**
- * Commands without a connection, as HTTP brings them. Each call has a client of its own, which is
- * logged in already and ends with its reply; so what only makes sense on a connection is refused.
+ * Runs RESP commands without a connection, for the HTTP API. Each call gets a temporary client that
+ * is already authenticated. Commands that need a lasting connection are rejected.
  */
 import { CronosError, isCronosError } from "../../base/errors.ts";
 import type { ErrorCode } from "../../base/errors.ts";
@@ -23,13 +23,13 @@ import { withSecondWord } from "./subcommands.ts";
 
 const REPLY_BYTES_MAX = 32 * 1024 * 1024;
 
-/** Besides those that block, and those of transactions. */
+/** The commands that need a connection, in addition to blocking and transaction commands. */
 const ofConnections = new RegExp(
   "^(?:auth|hello|quit|reset|monitor|readonly|readwrite|[ps]?(?:un)?subscribe|" +
     "(?:event|series)\\.(?:un)?(?:subscribe|stream)|client\\|(?:reply|tracking|caching))$",
 );
 
-/** By the first word of an error; others are INVALID_ARGUMENT. */
+/** Maps error prefixes to error codes. All other prefixes map to INVALID_ARGUMENT. */
 const codes: Readonly<Record<string, ErrorCode>> = {
   NOAUTH: "UNAUTHENTICATED",
   NOPERM: "PERMISSION_DENIED",
@@ -42,10 +42,10 @@ const codes: Readonly<Record<string, ErrorCode>> = {
 export type Words = readonly [name: Buffer, ...args: readonly Buffer[]];
 
 export interface CommandCaller {
-  /** Undefined: the user "default". */
+  /** The caller's account, or undefined for the default user. */
   readonly account: Account | undefined;
   readonly namespace: string;
-  /** host:port */
+  /** The caller's address, as host:port. */
   readonly address: string;
 }
 
@@ -56,19 +56,21 @@ export class LoneCommands {
     this.#server = new ListeningServer({ ...options, documentForm: () => "json" });
   }
 
-  /** Resolves when what it wrote or saw is durable. An error reply is thrown. */
+  /**
+   * Runs a command, and resolves once the data it read or wrote is durable. Throws error replies.
+   */
   run(caller: CommandCaller, command: Words): Promise<JsonReply> {
     this.#check(caller, command);
     return this.#converse(caller, [command]);
   }
 
-  /** As between MULTI and EXEC: the reply is the list of theirs. */
+  /** Runs the commands between MULTI and EXEC, and returns the list of their replies. */
   runTogether(caller: CommandCaller, commands: readonly Words[]): Promise<JsonReply> {
     for (const command of commands) this.#check(caller, command);
     return this.#converse(caller, [[Buffer.from("MULTI")], ...commands, [Buffer.from("EXEC")]]);
   }
 
-  /** The names of those that a user may run here for at least some keys. */
+  /** Returns the names of the commands that a user may run here on at least some keys. */
   allowed(account: Account, namespace: string): readonly string[] {
     const specs = [...this.#server.table.all].filter((spec) => !isKept(spec));
     return allowedCommands(account, namespace, specs).filter((name) => !ofConnections.test(name));
@@ -78,7 +80,7 @@ export class LoneCommands {
     const spec = this.#server.table.find(name);
     if (spec === undefined) return;
     const full = withSecondWord(spec, args).name.toLowerCase();
-    // To rules it is the same command as the one that shows the log.
+    // ACL rules cannot distinguish ACL LOG RESET from the read-only ACL LOG.
     const isReset = full === "acl|log" && String(args[1]).toLowerCase() === "reset";
     if (isReset && account?.access instanceof ReadOnlyAccess) {
       throw new CronosError("PERMISSION_DENIED", `ACL LOG RESET is refused: ${readOnlyHint}`);
@@ -90,7 +92,7 @@ export class LoneCommands {
     throw new CronosError("INVALID_ARGUMENT", text, { details: { field: "body.command" } });
   }
 
-  /** Returns the last reply. */
+  /** Runs the commands on a temporary client, and returns the last reply. */
   async #converse(caller: CommandCaller, commands: readonly Words[]): Promise<JsonReply> {
     const sent: ((isSent: boolean) => void)[] = [];
     const client = this.#clientOf(caller, (tell) => sent.push(tell));
@@ -152,7 +154,7 @@ export class LoneCommands {
   }
 }
 
-/** Whether it waits, or is about a transaction that a connection keeps. */
+/** Whether the command blocks, or controls a connection's transaction. */
 function isKept({ flags, group }: CommandSpec): boolean {
   return flags.includes("blocking") || group === "transactions";
 }

@@ -7,7 +7,9 @@ import { CronosError } from "../../base/errors.ts";
 const ok = "+OK\r\n";
 const queued = "+QUEUED\r\n";
 
-/** Two clients, and a third that listens: heard() is what came to it since the last call. */
+/**
+ * Sets up two clients and a subscriber. heard() returns the messages received since its last call.
+ */
 async function listening(t: TestContext) {
   const database = await respDatabase();
   t.after(() => database.close());
@@ -26,7 +28,7 @@ async function listening(t: TestContext) {
   return { database, a, b, heard };
 }
 
-test("PUBLISH inside MULTI is sent at EXEC, and tells how many listen", async (t) => {
+test("PUBLISH inside MULTI is sent at EXEC, and returns the number of subscribers", async (t) => {
   const { a, heard } = await listening(t);
   await a.check("MULTI", ok);
   await a.check("PUBLISH news one", queued);
@@ -69,7 +71,7 @@ test("PUBLISH inside BEGIN is sent at COMMIT, if that succeeds", async (t) => {
   assert.equal(await heard(), "");
 });
 
-test("what a connection publishes keeps its order", async (t) => {
+test("the messages of a connection keep their order", async (t) => {
   const { a, heard } = await listening(t);
   a.ask("MULTI", "SET k 1", "SPUBLISH shard 1", "EXEC", "SPUBLISH shard 2", "SPUBLISH shard 3");
   await a.match(/:1\r\n:1\r\n:1\r\n$/);

@@ -1,23 +1,23 @@
 /**
- * PUBLISH and SPUBLISH. Other clients read only what is durable, so a message is sent when the
- * earlier writes of its connection are durable, and not at all if they are lost or its transaction
- * fails. The connection continues meanwhile, so that the writes of a pipeline share a sync.
- * Messages of one connection keep their order.
+ * Sends the messages of PUBLISH and SPUBLISH. Other clients read only durable data, so a message is
+ * delayed until the earlier writes of its connection are durable. It is dropped if those writes are
+ * lost or its transaction fails. The connection continues meanwhile, so that the writes of a
+ * pipeline share one sync. The messages of one connection keep their order.
  */
 import type { PubSub } from "../../engine/keys/pubsub.ts";
 import type { Message, RespClient } from "./command.ts";
 import { TransactionError } from "./reply-error.ts";
 
-/** Most bytes of messages that a transaction holds. */
+/** The maximum total size of the messages that one transaction publishes. */
 const HELD_BYTES_MAX = 64 * 1024 * 1024;
-/** Bytes of messages that wait for one record, above which their connections wait, too. */
+/** Publishers block when more than this many bytes of messages are waiting for one log record. */
 const DEFERRED_BYTES_MAX = 8 * 1024 * 1024;
 const MESSAGE_OVERHEAD_BYTES = 160;
 
-/** Bytes of messages by the interactive transaction, or the record, that they wait for. */
+/** The size of the messages that are waiting for each interactive transaction or log record. */
 const held = new WeakMap<object, number>();
 
-/** Sends the message, now or later; returns how many are listening now. */
+/** Sends the message now or later, and returns the current number of subscribers. */
 export function publish(client: RespClient, message: Message): number | Promise<number> {
   const { session, router, server } = client;
   const { transaction, awaited } = session;
@@ -46,7 +46,7 @@ export function deliver(pubsub: PubSub, { kind, channel, payload }: Message): nu
   return pubsub.publish(channel, payload);
 }
 
-/** Counts a message; returns the bytes of all messages of the holder. */
+/** Adds a message's size to the total for a transaction or record, and returns the new total. */
 function hold(holder: object, message: Message): number {
   const bytes = (held.get(holder) ?? 0) + sizeOf(message);
   held.set(holder, bytes);

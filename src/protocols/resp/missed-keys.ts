@@ -1,6 +1,6 @@
 /**
- * Notifications of the class m: reads of keys that do not exist. Whatever the type of a key, only
- * the command's arguments say which keys it reads.
+ * Sends "keymiss" notifications (class m) for reads of missing keys. The keys are taken from the
+ * command's arguments, which works for every key type.
  */
 import { keyFromBytes } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
@@ -10,12 +10,12 @@ import { keysOf } from "./command-keys.ts";
 import { isKeyGroup } from "./key-groups.ts";
 import type { CommandSpec, RespClient } from "./command.ts";
 
-/** Commands that look at a key without counting as its reader. */
+/** The commands that inspect a key without counting as a read. */
 const silent: ReadonlySet<string> = new Set(["object", "memory"]);
-/** Commands that write, and read their first key. */
+/** The write commands that also read their first key. */
 const readingFirst: ReadonlySet<string> = new Set(["getex", "getdel", "getset", "copy"]);
 
-/** The keys that the command is about to read and that do not exist. */
+/** Returns the missing keys among those that the command is about to read. */
 export function keysMissed(
   client: RespClient,
   spec: CommandSpec,

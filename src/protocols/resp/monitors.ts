@@ -1,5 +1,6 @@
 /**
- * MONITOR: shows clients each command that is done, as redis-cli and other tools read it:
+ * Implements MONITOR, which streams every executed command in the format that redis-cli and other
+ * tools expect:
  *
  *   +1700000000.123456 [0 127.0.0.1:50000] "SET" "key" "value"
  */
@@ -7,7 +8,7 @@ import { databaseOfPath } from "../../models/namespaces/databases.ts";
 import type { Clock } from "../../ports/clock.ts";
 import { withoutSecrets } from "../secret-words.ts";
 
-/** Bytes of an argument that are shown. */
+/** The maximum number of bytes that are shown per argument. */
 const SHOWN_BYTES_MAX = 64 * 1024;
 
 const escapes: ReadonlyMap<number, string> = new Map(
@@ -30,11 +31,11 @@ interface DoneCommand {
   readonly args: readonly Buffer[];
 }
 
-/** Those in the processes of other shards. */
+/** The MONITOR clients that are connected to the processes of other shards. */
 interface OtherMonitors {
   readonly isOn: boolean;
   show(line: Buffer): void;
-  /** One here has come or gone. */
+  /** Called when a local client starts or stops monitoring. */
   toggled(): void;
 }
 
@@ -51,7 +52,7 @@ export class Monitors {
     return this.#clients.size > 0 || this.others?.isOn === true;
   }
 
-  /** One is in this process. */
+  /** Whether a client of this process is monitoring. */
   get isOwn(): boolean {
     return this.#clients.size > 0;
   }
@@ -71,7 +72,10 @@ export class Monitors {
     });
   }
 
-  /** A command was done. Those for administrators may hold what nobody else should see. */
+  /**
+   * Sends an executed command to all monitors. Admin commands are skipped, as they may hold
+   * secrets.
+   */
   tell(address: string, { name, spec, args }: DoneCommand, namespace: string): void {
     if (spec.flags.includes("admin") || spec.flags.includes("skip-monitor")) return;
     const ms = this.#clock.now();
@@ -90,7 +94,7 @@ export class Monitors {
   }
 }
 
-/** In quotes, with what cannot be printed as \xHH. */
+/** Quotes an argument, and escapes unprintable bytes as \xHH. */
 export function quoted(word: Buffer): string {
   const more = word.length - SHOWN_BYTES_MAX;
   const shown = more > 0 ? word.subarray(0, SHOWN_BYTES_MAX) : word;

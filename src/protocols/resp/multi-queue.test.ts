@@ -11,7 +11,7 @@ function command(name: string, ...args: readonly Buffer[]) {
   return { name: Buffer.from(name), spec, args, counts: new CommandCounts(name) };
 }
 
-test("MultiQueue.take() queues what is part of a transaction, up to a number of bytes", () => {
+test("MultiQueue.take() queues transactional commands up to a size limit", () => {
   const queue = new MultiQueue();
   const reply = new ReplyWriter();
   assert.equal(queue.take(command("exec"), reply), false);

@@ -1,9 +1,9 @@
 /**
- * The commands between MULTI and EXEC.
+ * Queues and runs the commands between MULTI and EXEC.
  *
- * As in Redis, a command that fails at EXEC does not undo the others; if a command is rejected
- * while it is queued, EXEC rejects them all. A failure that Redis could not have had undoes them
- * all: see transaction-failure.ts.
+ * As in Redis, a command that fails during EXEC does not undo the others, but a command that is
+ * rejected while queueing makes EXEC fail. A failure that cannot occur in Redis undoes all
+ * commands; see transaction-failure.ts.
  */
 import { checkAccess } from "./access.ts";
 import { mayWrite } from "./command-writes.ts";
@@ -14,7 +14,7 @@ import type { ReplyWriter } from "./reply-writer.ts";
 import { noteTime, runCommand } from "./run-command.ts";
 import { failsTransaction } from "./transaction-failure.ts";
 
-/** Most commands, and most bytes of their arguments, that are queued. */
+/** The maximum number of queued commands, and the maximum total size of their arguments. */
 const COMMANDS_MAX = 100_000;
 const BYTES_MAX = 64 * 1024 * 1024;
 
@@ -24,7 +24,7 @@ export class MultiQueue implements CommandQueue {
   #isRefused = false;
   mayWrite = false;
 
-  /** EXEC must fail: a command could not be queued. */
+  /** Whether a command could not be queued, so that EXEC must fail. */
   get isRefused(): boolean {
     return this.#isRefused;
   }
@@ -42,7 +42,7 @@ export class MultiQueue implements CommandQueue {
         `ERR MULTI must have at most ${COMMANDS_MAX} commands of ${BYTES_MAX} bytes`,
       );
     }
-    // The arguments are views of what arrived, which would stay in memory with them.
+    // Copy the arguments, because they would keep the whole input buffer in memory.
     const copies = args.map((arg) => Buffer.from(arg));
     this.add({ name: Buffer.from(name), spec, args: copies, counts });
     reply.queued();
@@ -58,7 +58,7 @@ export class MultiQueue implements CommandQueue {
     this.#isRefused = true;
   }
 
-  /** Runs everything; one reply for each command. */
+  /** Runs all queued commands, and writes an array of their replies. */
   run(client: RespClient, reply: ReplyWriter): void {
     reply.array(this.#commands.length);
     const { clock } = client.server;
@@ -72,7 +72,9 @@ export class MultiQueue implements CommandQueue {
   }
 }
 
-/** Writes one reply, be it an error; throws what undoes all commands of the queue. */
+/**
+ * Runs a queued command and writes its reply or error. Throws errors that abort the transaction.
+ */
 export function runQueued(client: RespClient, request: CountedCommand, reply: ReplyWriter): void {
   const { spec, args } = request;
   const before = reply.length;
@@ -80,7 +82,7 @@ export function runQueued(client: RespClient, request: CountedCommand, reply: Re
     checkAccess(client, spec, args);
     const done = runCommand(client, request, reply);
     if (done !== undefined) {
-      // No client is left to get the reply.
+      // Nothing awaits this promise, so prevent an unhandled rejection.
       done.catch(() => undefined);
       throw new TransactionError(`ERR ${spec.name} must not wait inside MULTI`);
     }

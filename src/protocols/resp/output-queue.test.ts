@@ -8,7 +8,7 @@ import { OutputQueue, WriteTurn } from "./output-queue.ts";
 function fixture() {
   const stream = new PassThrough();
   const told: string[] = [];
-  // What the queue uses of a socket is what every stream has.
+  // The queue uses only the stream methods of a socket, so any stream can stand in.
   const writes = new WriteTurn((run) => setImmediate(run));
   const output = new OutputQueue(stream as unknown as Socket, writes, {
     onRoom: () => told.push("room"),
@@ -30,7 +30,7 @@ function pending() {
 
 const never = (): Buffer => assert.fail("Nothing was lost");
 
-test("OutputQueue sends what waits for nothing when the turn ends, the rest in order", async () => {
+test("OutputQueue sends ready output at the end of the tick, and delayed output in order", async () => {
   const { output, sent, told } = fixture();
   const first = pending();
   const second = pending();
@@ -58,7 +58,7 @@ test("OutputQueue sends what waits for nothing when the turn ends, the rest in o
   assert.equal(output.bytes, 0);
 });
 
-test("OutputQueue sends something else for what was lost", async () => {
+test("OutputQueue sends a replacement for replies whose writes were lost", async () => {
   const { output, sent } = fixture();
   const lost = pending();
   output.addWhen(lost.promise, Buffer.from("+OK"), (error) => Buffer.from(String(error)));
@@ -70,7 +70,7 @@ test("OutputQueue sends something else for what was lost", async () => {
   assert.equal(output.bytes, 0);
 });
 
-test("OutputQueue.whenSent() tells whether what was added by then has left", async () => {
+test("OutputQueue.whenSent() reports whether the output added so far was sent", async () => {
   const { output, sent } = fixture();
   const told: string[] = [];
   const wait = pending();

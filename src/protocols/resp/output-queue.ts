@@ -1,20 +1,20 @@
 /**
- * What is to be sent on a socket, in order. An entry may have to wait until something is durable,
- * or for another process; all behind it wait too.
+ * Keeps the output of a socket in order. An entry may have to wait for a write to become durable,
+ * or for a reply from another process. All later entries then wait too.
  *
- *   add, addWhen ─▶ entries ─ ready, and all before it ─▶ outgoing ─ end of the turn ─▶ socket
+ *   add, addWhen ─▶ entries ─ this and earlier ones ready ─▶ outgoing ─ end of the tick ─▶ socket
  *
- * All connections of a listener write together, at the end of the turn of the event loop (a
- * WriteTurn): a write that wakes a sleeping client costs several times one to a client that is
- * awake, and what came to be sent in one turn on one socket is one write.
+ * All connections of a listener write together at the end of the event loop tick (`WriteTurn`).
+ * This makes one write per socket and tick, and it avoids waking a sleeping client repeatedly,
+ * which costs several times as much as writing to a running client.
  */
 import type { ClientSocket } from "../open-port.ts";
 import type { ExpectedReplies } from "./command.ts";
 
 class Entry implements ExpectedReplies {
-  /** What has come of it, and was not sent. */
+  /** The reply bytes that have arrived but have not been sent. */
   pieces: Buffer[] = [];
-  /** How many replies it still waits for. */
+  /** The number of replies that are still missing. */
   left = 0;
   readonly #filled: (bytes: Buffer) => void;
 
@@ -27,7 +27,7 @@ class Entry implements ExpectedReplies {
   }
 
   fill(bytes: Buffer, count: number): void {
-    // The first push() would allocate room for 17.
+    // Avoid push() on an empty array, for which V8 allocates 17 slots.
     if (this.pieces.length === 0) this.pieces = [bytes];
     else this.pieces.push(bytes);
     this.left -= count;
@@ -44,12 +44,12 @@ export interface OutputListener {
   readonly counts?: { outputBytes: number; writes: number };
 }
 
-/** The queues that have something to write when the turn ends. */
+/** Collects the queues that have output, and writes them all at the end of the event loop tick. */
 export class WriteTurn {
   readonly #soon: (run: () => void) => void;
   #queues: OutputQueue[] = [];
 
-  /** `soon` runs a function when what the event loop has at hand is done. */
+  /** `soon` schedules a function for the end of the current tick. */
   constructor(soon: (run: () => void) => void) {
     this.#soon = soon;
   }
@@ -70,9 +70,9 @@ export class OutputQueue {
   readonly #listener: OutputListener;
   readonly #turn: WriteTurn;
   readonly #entries: Entry[] = [];
-  /** To be written at the end of the turn. */
+  /** The buffers to write at the end of the tick. */
   readonly #outgoing: Buffer[] = [];
-  /** Of the entries and of what is outgoing. */
+  /** The total size of the waiting entries and the outgoing buffers. */
   #waitingBytes = 0;
   #curious: ((isSent: boolean) => void)[] = [];
 
@@ -83,7 +83,7 @@ export class OutputQueue {
     socket.on("drain", listener.onRoom);
   }
 
-  /** Bytes that wait here or in the socket. */
+  /** The number of unsent bytes, in this queue and in the socket's buffer. */
   get bytes(): number {
     return this.#waitingBytes + this.#socket.writableLength;
   }
@@ -92,12 +92,12 @@ export class OutputQueue {
     return this.#entries.length === 0 && this.#outgoing.length === 0;
   }
 
-  /** Bytes that the client has not taken, of those that could be sent. */
+  /** The number of bytes that were written to the socket but are still buffered. */
   get socketBytes(): number {
     return this.#socket.writableLength;
   }
 
-  /** Sends `bytes` behind what waits. */
+  /** Appends `bytes` to the output. */
   add(bytes: Buffer): void {
     if (this.#entries.length > 0) return this.expect(undefined).fill(bytes, 1);
     this.#waitingBytes += bytes.length;
@@ -105,8 +105,7 @@ export class OutputQueue {
   }
 
   /**
-   * Sends `bytes` once `settled` resolves; if it rejects, sends the result of `instead` for the
-   * error.
+   * Sends `bytes` once `settled` resolves. If it rejects, sends `instead(error)` in their place.
    */
   addWhen(settled: Promise<void>, bytes: Buffer, instead: (error: unknown) => Buffer): void {
     const entry = this.expect(undefined);
@@ -121,7 +120,10 @@ export class OutputQueue {
     );
   }
 
-  /** See ClientConnection. */
+  /**
+   * Reserves the position of one reply. Reuses the placeholder `last` if nothing was added after
+   * it.
+   */
   expect(last: ExpectedReplies | undefined): ExpectedReplies {
     let entry = this.#entries.at(-1);
     if (entry === undefined || entry !== last || entry.left === 0) {
@@ -132,18 +134,18 @@ export class OutputQueue {
     return entry;
   }
 
-  /** Resolves with whether everything that is added until the end of the turn was sent. */
+  /** Calls back with whether all output added up to the end of this tick was sent. */
   whenSent(tell: (isSent: boolean) => void): void {
     this.#curious.push(tell);
   }
 
-  /** The socket is closed: what is still here will not be sent. */
+  /** Handles the closing of the socket, and reports the remaining output as unsent. */
   ended(): void {
     this.#socket.off("drain", this.#listener.onRoom);
     for (const tell of this.#curious.splice(0)) tell(false);
   }
 
-  /** Hands what is outgoing to the socket: the end of the turn. */
+  /** Writes the outgoing buffers to the socket. This runs at the end of the tick. */
   write(): void {
     const outgoing = this.#outgoing;
     if (outgoing.length === 0) return;
@@ -162,7 +164,7 @@ export class OutputQueue {
     if (this.empty) this.#listener.onEmpty();
   }
 
-  /** The callback for the end of this write, if one is needed. */
+  /** Returns a write callback that completes the pending whenSent() calls, if any are due. */
   #onWritten(): ((error?: Error | null) => void) | undefined {
     if (this.#curious.length === 0 || this.#entries.length > 0) return undefined;
     const curious = this.#curious.splice(0);

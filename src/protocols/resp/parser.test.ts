@@ -63,7 +63,7 @@ test("RequestParser puts a command together from single bytes", () => {
   assert.equal(parser.waitingBytes, 0);
 });
 
-test("RequestParser hands out arguments that stay as they are", () => {
+test("RequestParser returns arguments that later input does not overwrite", () => {
   const parser = new RequestParser();
   parser.push(Buffer.from("*2\r\n$1\r\nA\r\n$5\r\nhe"));
   assert.equal(parser.next(), false);
@@ -77,7 +77,7 @@ test("RequestParser hands out arguments that stay as they are", () => {
   assert.equal(String(parser.args[0]), "second");
 });
 
-test("RequestParser takes no memory for a length that is only claimed", () => {
+test("RequestParser allocates no memory for a declared length until the bytes arrive", () => {
   const before = process.memoryUsage().arrayBuffers;
   const parsers = Array.from({ length: 50 }, () => {
     const parser = new RequestParser();
@@ -102,7 +102,7 @@ test("RequestParser refuses more than limits.queryBytes in one command", () => {
   assert.throws(() => parser.push(Buffer.alloc(600)), /too big query/);
 });
 
-test("splitWords() takes the escapes of double quotes", () => {
+test("splitWords() decodes escapes inside double quotes", () => {
   const words = splitWords(Buffer.from(String.raw`"\n\r\t\b\a\\\"\q\x0f\xg"`));
   assert.deepEqual(words, [Buffer.from('\n\r\t\b\x07\\"q\x0fxg', "latin1")]);
 });

@@ -1,35 +1,35 @@
 /**
- * Requests out of the bytes that arrive: arrays of bulk strings, or inline commands.
+ * Parses RESP requests incrementally. A request is an array of bulk strings or an inline command:
  *
  *   *2\r\n$3\r\nGET\r\n$1\r\na\r\n      an array of bulk strings
  *   GET a\r\n                           inline: words, with "…" and '…' for words with spaces
  *
- * States: between commands (#argumentsLeft < 0), before the header of an argument
- * (#bulkLength < 0), before its bytes. Each survives the end of a chunk, so nothing is read twice
- * but a header line that is cut.
+ * The parser is either between commands (#argumentsLeft < 0), before an argument's header
+ * (#bulkLength < 0), or before an argument's bytes. This state carries over to the next chunk, so
+ * only a partial header line is ever read twice.
  *
- * Arguments are views of the chunks they arrived in: nothing is copied but what a chunk's end cuts
- * in two. They stay valid for as long as they are kept.
+ * Arguments are views of the received chunks, and stay valid as long as they are referenced. Data
+ * is copied only when it spans a chunk boundary.
  *
- * Invariant: memory is bounded by limits.queryBytes and at most twice what has arrived, whatever
- * length a header claims.
+ * Invariant: memory is bounded by limits.queryBytes and by twice the received bytes, whatever
+ * length a header declares.
  */
 import { bufferView } from "../../base/buffer-view.ts";
 
 export interface RequestLimits {
-  /** Arguments of a command, its name among them. */
+  /** The maximum number of arguments, including the command name. */
   readonly arguments: number;
-  /** Bytes of one argument. */
+  /** The maximum size of one argument. */
   readonly bulkBytes: number;
-  /** Bytes of an inline command or of a header line. */
+  /** The maximum size of an inline command or a header line. */
   readonly lineBytes: number;
-  /** Bytes of a whole command, and of what waits behind one that runs. */
+  /** The maximum size of a whole command, and of the input buffered while a command runs. */
   readonly queryBytes: number;
-  /** Whose these are, for the error; absent: anybody's. */
+  /** The label for error messages, if these are the limits before authentication. */
   readonly whose?: "unauthenticated";
 }
 
-/** A longer argument cannot be a value: an operation writes at most 32 MB. */
+/** The default limits. A larger argument would be useless, as an operation writes at most 32 MB. */
 export const requestLimits: RequestLimits = Object.freeze({
   arguments: 1_048_576,
   bulkBytes: 32 * 1024 * 1024,
@@ -37,7 +37,7 @@ export const requestLimits: RequestLimits = Object.freeze({
   queryBytes: 64 * 1024 * 1024,
 });
 
-/** Limits before authentication, as in Redis. */
+/** The limits before authentication, which are the same as in Redis. */
 export const strangerLimits: RequestLimits = Object.freeze({
   ...requestLimits,
   arguments: 10,
@@ -45,7 +45,7 @@ export const strangerLimits: RequestLimits = Object.freeze({
   whose: "unauthenticated",
 });
 
-/** Input that is not a request: the connection ends after an error reply. */
+/** Thrown for malformed input. The server sends an error reply and closes the connection. */
 export class ProtocolError extends Error {
   override readonly name = "ProtocolError";
 }
@@ -59,23 +59,23 @@ const DOLLAR = 0x24;
 const ZERO = 0x30;
 const NINE = 0x39;
 
-/** A header line that has not fully arrived. */
+/** The sentinel length of a header line that has not fully arrived. */
 const incomplete = Number.NEGATIVE_INFINITY;
-/** Digits of the longest length that a header may claim. */
+/** The maximum number of digits in a header's length. */
 const digitsMax = 15;
 const nothing = Buffer.alloc(0);
 
 export class RequestParser {
-  /** May be changed between two commands. */
+  /** The current limits, which may be changed between commands. */
   limits: RequestLimits;
   #buffer: Buffer = nothing;
-  /** Where the buffer is, for views of it. */
+  /** The buffer's underlying memory and offset, cached to create views quickly. */
   #memory: ArrayBufferLike = nothing.buffer;
   #offset = 0;
-  /** Next byte to read, and the end of what has arrived. */
+  /** The offset of the next byte to read. #end is the end of the received data. */
   #at = 0;
   #end = 0;
-  /** The buffer is our own and may be appended to behind #end. */
+  /** Whether the parser allocated the buffer itself, and may therefore append after #end. */
   #owned = false;
   #argumentsLeft = -1;
   #bulkLength = -1;
@@ -88,22 +88,25 @@ export class RequestParser {
     this.limits = limits;
   }
 
-  /** The command's name as it was written, after next() said that there is a command. */
+  /** The command name as the client sent it. It is valid after next() has returned true. */
   name: Buffer = nothing;
-  /** Its arguments, without the name. A new array for each command. */
+  /** The command's arguments, excluding the name. Each command gets a new array. */
   args: readonly Buffer[] = [];
 
-  /** Bytes that arrived and are not part of a command yet. */
+  /** The number of received bytes that have not been parsed yet. */
   get waitingBytes(): number {
     return this.#end - this.#at;
   }
 
-  /** Bytes in the buffer: those that wait, and before them those that were read last. */
+  /** The number of bytes in the buffer, including the part that was already parsed. */
   get bufferedBytes(): number {
     return this.#end;
   }
 
-  /** Takes out what arrived behind the last whole command, for another parser. */
+  /**
+   * Removes and returns the input after the last complete command, so that another parser can
+   * resume.
+   */
   takeRest(): Buffer {
     const rest = this.#buffer.subarray(this.#at, this.#end);
     this.#at = this.#end;
@@ -115,7 +118,10 @@ export class RequestParser {
     return Buffer.concat([Buffer.from(begun, "latin1"), rest]);
   }
 
-  /** Takes the next bytes; they must not change any more. Throws ProtocolError if too many wait. */
+  /**
+   * Appends input, which the caller must not modify later. Throws ProtocolError above the size
+   * limit.
+   */
   push(chunk: Buffer): void {
     const left = this.#end - this.#at;
     if (left === 0) {
@@ -134,7 +140,7 @@ export class RequestParser {
     this.#end += chunk.length;
   }
 
-  /** Reads the next command into `name` and `args`; false when more bytes are needed. */
+  /** Reads the next command into `name` and `args`. Returns false if more input is needed. */
   next(): boolean {
     while (this.#argumentsLeft < 0) {
       if (this.#at === this.#end) return false;
@@ -176,13 +182,15 @@ export class RequestParser {
     return true;
   }
 
-  /** Many commands have the name of the one before: then it is the same object. */
+  /**
+   * Returns the command name. A repeated name yields the same object, so callers can cache lookups.
+   */
   #nameAt(start: number, end: number): Buffer {
     const buffer = this.#buffer;
     const last = this.#lastName;
     let at = last.length === end - start ? 0 : -1;
     while (at >= 0 && at < last.length) at = last[at] === buffer[start + at] ? at + 1 : -1;
-    // A copy: a view would keep what arrived with it in memory.
+    // Copy the name, because a view would keep the whole chunk in memory.
     if (at < 0) this.#lastName = Buffer.from(buffer.subarray(start, end));
     return this.#lastName;
   }
@@ -205,7 +213,10 @@ export class RequestParser {
     return true;
   }
 
-  /** The number of a header line, NaN if it is none; `incomplete` (and nothing is read) if cut. */
+  /**
+   * Reads the number in a header line, or NaN if it is invalid. Returns `incomplete`, and consumes
+   * nothing, if the line has not fully arrived.
+   */
   #length(what: string): number {
     const buffer = this.#buffer;
     const start = this.#at + 1;
@@ -218,7 +229,9 @@ export class RequestParser {
     return integer(buffer, start, at);
   }
 
-  /** An inline command; "again" after an empty line. */
+  /**
+   * Reads an inline command. Returns "again" after an empty line, and false if input is missing.
+   */
   #inline(): boolean | "again" {
     const limit = Math.min(this.#end, this.#at + this.limits.lineBytes);
     const found = this.#buffer.subarray(this.#at, limit).indexOf(LF);
@@ -244,9 +257,9 @@ export class RequestParser {
     this.#offset = buffer.byteOffset;
   }
 
-  /** Allocates our own buffer for `bytes`, of which `left` have arrived. */
+  /** Moves the `left` unparsed bytes to a new buffer with a capacity of at least `bytes`. */
   #move(left: number, bytes: number): void {
-    // Never more than twice what has arrived: a length that is only claimed takes no memory.
+    // Allocate at most twice the received size, so that a declared length alone costs no memory.
     const expected = Math.min(this.#bulkLength + 2, 2 * bytes);
     const capacity = Math.max(bytes, expected, this.#owned ? 2 * bytes : 0);
     const buffer = Buffer.allocUnsafeSlow(capacity);
@@ -258,7 +271,7 @@ export class RequestParser {
   }
 }
 
-/** A decimal integer as the protocol writes it: no plus, no leading zeros; NaN otherwise. */
+/** Parses a decimal integer without a plus sign or leading zeros. Returns NaN for other input. */
 function integer(buffer: Buffer, start: number, end: number): number {
   const negative = buffer[start] === MINUS;
   const first = negative ? start + 1 : start;
@@ -279,8 +292,9 @@ const BACKSLASH = 0x5c;
 const escapes: Readonly<Record<string, number>> = { n: LF, r: CR, t: 0x09, b: 0x08, a: 0x07 };
 
 /**
- * Words between blanks. "…" takes \n \r \t \b \a \xHH, and \ before any other; '…' takes \\'.
- * Undefined when a quote is not closed or something follows it without a blank.
+ * Splits an inline command at whitespace. Double quotes support \n \r \t \b \a \xHH and a backslash
+ * before any other character; single quotes support only \'. Returns undefined if a quote is not
+ * closed, or if more text directly follows a closing quote.
  */
 export function splitWords(line: Buffer): Buffer[] | undefined {
   const words: Buffer[] = [];
@@ -296,7 +310,9 @@ export function splitWords(line: Buffer): Buffer[] | undefined {
   }
 }
 
-/** Reads the word at `at` into `word`; its end, or undefined when it is not well formed. */
+/**
+ * Reads the word at `from` into `word`. Returns its end offset, or undefined if it is malformed.
+ */
 function readWord(line: Buffer, from: number, word: number[]): number | undefined {
   let at = from;
   while (at < line.length) {
@@ -334,7 +350,7 @@ function readQuoted(line: Buffer, from: number, word: number[]): number | undefi
   return undefined;
 }
 
-/** Reads what follows a backslash; the place behind it. */
+/** Decodes the escape sequence after a backslash, and returns the offset of the next byte. */
 function readEscape(line: Buffer, at: number, word: number[]): number {
   const hex = line.toString("latin1", at, at + 3);
   if (/^x[0-9a-fA-F]{2}$/.test(hex)) {
@@ -346,7 +362,9 @@ function readEscape(line: Buffer, at: number, word: number[]): number {
   return at + 1;
 }
 
-/** As C's isspace(); a NUL ends a line there and is a blank here. */
+/**
+ * Whether a byte is whitespace according to C's isspace(), or NUL (which ends the line in Redis).
+ */
 function isBlank(byte: number): boolean {
   return byte === SPACE || (byte >= 0x09 && byte <= CR) || byte === 0;
 }

@@ -5,7 +5,7 @@ import { ruleCategoriesOf, withSecondWords } from "./categories.ts";
 import { commandTable } from "./commands.ts";
 import { categoriesByName, redisCategories } from "../../engine/operations/redis-categories.ts";
 
-test("categoriesByName has categories that there are, and says whether a command is quick", () => {
+test("categoriesByName uses only valid categories, and marks each command fast or slow", () => {
   const ofKill = ["admin", "connection", "dangerous", "slow"];
   assert.deepEqual(categoriesByName.get("client|kill"), ofKill);
   for (const [name, categories] of categoriesByName) {
@@ -14,7 +14,7 @@ test("categoriesByName has categories that there are, and says whether a command
   }
 });
 
-test("absent commands and categories are those that no command has", () => {
+test("the commands and categories listed as absent are not implemented", () => {
   const all = withSecondWords(commandTable);
   assert.deepEqual(
     all.filter(({ name }) => absentCommands.has(name.toLowerCase())),

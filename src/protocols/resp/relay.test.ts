@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { followingServer } from "../../../test/support/following-server.ts";
 
-test("a connection goes on where the database is led, as the client has set it up", async (t) => {
+test("a connection is forwarded to the leader with its settings", async (t) => {
   const { connect, led, old } = await followingServer(t);
   const names = { isCommand: () => true, isCategory: () => true };
   for (const { users } of [led, old]) {
@@ -13,7 +13,7 @@ test("a connection goes on where the database is led, as the client has set it u
   await client.match(/\$7\r\nmodules\r\n\*0\r\n$/);
   client.ask("CLIENT SETNAME second", "PING");
   await client.expect("+OK\r\n+PONG\r\n");
-  // What is sent together stays in order.
+  // Pipelined commands stay in order.
   const value = "x".repeat(100_000);
   client.ask(["SET", "k", value], "CLIENT GETNAME", "ACL WHOAMI", "GET none", "STRLEN k");
   await client.expect("+OK\r\n$6\r\nsecond\r\n$3\r\nann\r\n_\r\n:100000\r\n");
@@ -24,7 +24,7 @@ test("a connection goes on where the database is led, as the client has set it u
   await client.expectEnd();
 });
 
-test("a login that is wrong here is checked where the database is led", async (t) => {
+test("a login that fails on a follower is retried on the leader", async (t) => {
   const { connect, led, old } = await followingServer(t);
   const names = { isCommand: () => true, isCategory: () => true };
   await led.users.change("new", ["on", ">secret", "~*", "+@all"], names);
@@ -37,7 +37,7 @@ test("a login that is wrong here is checked where the database is led", async (t
   await client.expect("+OK\r\n+PONG\r\n");
 });
 
-test("CLIENT TRACKING goes on where the database is led, unless it depends on this node", async (t) => {
+test("CLIENT TRACKING continues on the leader, unless it depends on the follower", async (t) => {
   const { connect, led } = await followingServer(t);
   const client = await connect();
   client.ask("CLIENT ID", "HELLO 3", "READONLY", "CLIENT TRACKING ON", "READWRITE");
@@ -47,7 +47,7 @@ test("CLIENT TRACKING goes on where the database is led, unless it depends on th
   await client.expect(">2\r\n$10\r\ninvalidate\r\n*1\r\n$1\r\nk\r\n");
 });
 
-test("READONLY reads what the node has, and an error says that no node leads", async (t) => {
+test("READONLY reads the follower's data, and a missing leader is reported as an error", async (t) => {
   const { connect, old, state, loseLeader } = await followingServer(t);
   await old.keys.set("k", "old");
   const reading = await connect();

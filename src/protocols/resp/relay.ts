@@ -1,10 +1,10 @@
 /**
- * What a node that follows does with the commands of a connection. Those about the connection and
- * the node it answers. The first other one goes to the node that leads, with all that follows: from
- * then on the connection is continued there, in the state that the client has given it.
+ * Decides how a follower handles the commands of a connection. The follower itself answers commands
+ * about the connection and the node. At the first other command, it forwards the connection to the
+ * leader for good, and replays the client's settings there.
  *
- * Two kinds of clients stay here: after READONLY, those that read what may be old; and clients of
- * Redis Cluster, which are sent to the right node with MOVED.
+ * Two kinds of clients stay on the follower: READONLY clients, which accept stale reads, and Redis
+ * Cluster clients, which are redirected with MOVED.
  */
 import { keySlot } from "../../base/crc16.ts";
 import { plainEnds } from "../../cluster/node-stream.ts";
@@ -16,29 +16,32 @@ import type { Request } from "./dispatch.ts";
 import { ReplyError } from "./reply-error.ts";
 import { endOfReplies } from "./skip-replies.ts";
 
-/** Commands about the connection and the node. */
+/** The commands that a follower answers itself, because they concern the connection or the node. */
 const answeredHere = new Set(
   (
     "ping echo hello auth quit reset select client command cluster info role readonly readwrite " +
     "asking time slowlog latency"
   ).split(" "),
 );
-/** Those that change what later commands do: they are repeated where the connection goes on. */
+/** The commands that change connection state, and are therefore replayed on the leader. */
 const repeated = new Set(["hello", "auth", "select", "client"]);
 /** Subcommands of CLUSTER that only clients of Redis Cluster send. */
 const clusterMaps = new Set(["slots", "shards", "nodes"]);
 
-/** No client gets it: its connection is passed on to the leader. */
+/** Signals that a stale read must be forwarded to the leader. Clients never see this error. */
 export const notInCopy = new ReplyError("TRYAGAIN This node cannot answer it now");
 
 export class Relay {
   readonly #leader: LeaderRoute;
-  /** By command and subcommand, in the order of their last use. */
+  /** The requests to replay, keyed by command and subcommand, in the order of their last use. */
   readonly #repeat = new Map<string, Buffer>();
-  /** The same up to the last SELECT, which needs its login even if another one follows. */
+  /**
+   * The requests to replay up to the last SELECT. They are kept apart because SELECT depends on the
+   * login before it, even if another login follows.
+   */
   readonly #selection = new Map<string, Buffer>();
   #knowsCluster = false;
-  /** The state with which the connection was resumed no longer applies. */
+  /** Whether RESET has discarded the state with which the connection was resumed. */
   #wasReset = false;
 
   constructor(leader: LeaderRoute) {
@@ -46,19 +49,19 @@ export class Relay {
   }
 
   /**
-   * Whether the command is answered here. Throws MOVED for clients that go to the other node by
-   * themselves.
+   * Whether the follower answers the command itself. Throws MOVED for clients that follow
+   * redirects.
    */
   isHere(spec: CommandSpec | undefined, args: readonly Buffer[], client: RespClient): boolean {
     if (spec === undefined) return true;
     const { hasRows, isPartial } = this.#leader;
-    // The copy is refreshed only by requests, so nothing would end a wait on it.
+    // Only requests refresh the replica, so a blocked read would never wake up.
     const isPlainRead = spec.flags.includes("readonly") && !spec.flags.includes("blocking");
     const isOld = hasRows && client.readsOld && isPlainRead;
     const isRead = isOld && (!isPartial || isInCopies(client, { spec, args }));
     const isOfNode = answeredHere.has(spec.name) && !(isPartial && spec.name === "cluster");
     if (isRead || !client.authenticated || isOfNode) {
-      // Users change, too.
+      // Refresh even for commands without data, because user accounts may have changed.
       this.#leader.refresh(spec.group === "event" ? "all" : "keys");
       return true;
     }
@@ -70,28 +73,31 @@ export class Relay {
   }
 
   /**
-   * Whether the node that leads answers this command alone. Only that knows the figures of all
-   * shards, and many clients ask for them before they can say READONLY.
+   * Whether to send only this command to the leader, and keep the connection here. This applies to
+   * INFO: only the leader has the statistics of all shards, and many clients send INFO before
+   * READONLY.
    */
   isAsked(spec: CommandSpec | undefined, client: RespClient): boolean {
     if (spec?.name !== "info" || !client.authenticated) return false;
     return this.#leader.isPartial && this.#leader.address !== undefined;
   }
 
-  /** Resolves with its reply. Rejects as connect() does. */
+  /** Sends one request to the leader and resolves with the reply. Rejects as connect() does. */
   async ask(ends: ConnectionEnds, request: Buffer): Promise<Buffer> {
     const connection = await this.connect(ends);
     connection.write(request);
     return readReplies(connection, 1).finally(() => connection.destroy());
   }
 
-  /** Whether the other node must try what was refused here. For a login, users may be new. */
+  /**
+   * Whether a failed request must be retried on the leader. A login is, since the user may be new.
+   */
   isForLeader({ spec, args, failure }: Request): boolean {
     if (failure === notInCopy) return true;
     return spec?.name === "auth" || (spec?.name === "hello" && args.length > 1);
   }
 
-  /** Notes a command that was answered here with success. */
+  /** Records a command that succeeded on the follower, so that its effect can be replayed. */
   done(spec: CommandSpec | undefined, args: readonly Buffer[]): void {
     const name = spec?.name ?? "";
     const second = String(args[0]).toLowerCase();
@@ -112,7 +118,7 @@ export class Relay {
     this.#repeat.clear();
   }
 
-  /** Continues the connection where the database is led. Rejects with UNAVAILABLE. */
+  /** Connects to the leader and replays the client's settings. Rejects with UNAVAILABLE. */
   async connect(ends: ConnectionEnds): Promise<RelayedConnection> {
     const clientState = this.#wasReset ? undefined : ends.clientState;
     const connection = await this.#leader.connect({ ...plainEnds(ends), clientState });
@@ -128,7 +134,7 @@ function isInCopies(client: RespClient, command: Omit<SentCommand, "name">): boo
   return client.server.oldReads?.takes(client, command) === true;
 }
 
-/** A request as bytes. */
+/** Encodes a command and its arguments as a RESP request. */
 export function requestOf(words: readonly Buffer[]): Buffer {
   const parts = words.flatMap((word) => {
     return [Buffer.from(`$${word.length}\r\n`), word, Buffer.from("\r\n")];
@@ -136,7 +142,7 @@ export function requestOf(words: readonly Buffer[]): Buffer {
   return Buffer.concat([Buffer.from(`*${words.length}\r\n`), ...parts]);
 }
 
-/** Resolves with so many replies. */
+/** Reads `count` replies from the connection. */
 function readReplies(connection: RelayedConnection, count: number): Promise<Buffer> {
   let bytes: Buffer = Buffer.alloc(0);
   return new Promise((resolve, reject) => {

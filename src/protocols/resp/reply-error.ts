@@ -1,5 +1,5 @@
 /**
- * Errors as replies: a word in capitals that programs look at, then a text.
+ * Converts errors to RESP error replies: an upper-case prefix that programs match, then a message.
  */
 import { toCronosError } from "../../base/errors.ts";
 import type { ErrorCode } from "../../base/errors.ts";
@@ -7,17 +7,17 @@ import { isPartlyApplied } from "../../base/outcome.ts";
 import { isQuotaRefusal } from "../../engine/limits/subject.ts";
 import { KeyError } from "../../models/keys/key-error.ts";
 
-/** An error whose reply is known word for word. */
+/** An error whose message is sent verbatim as the reply. */
 export class ReplyError extends Error {
   override readonly name = "ReplyError";
 }
 
-/** Fails the whole transaction that the command is in, and not the command alone. */
+/** An error that aborts the whole enclosing transaction, rather than only the command. */
 export class TransactionError extends ReplyError {}
 
 /**
- * The word of each code, for errors that do not say theirs in `details`; the rest are ERR.
- * Compatible words where Redis or Kronotop has one.
+ * The reply prefix for each error code, matching Redis or Kronotop where possible. `details.word`
+ * overrides it, and the default is ERR.
  */
 const words: Partial<Readonly<Record<ErrorCode, string>>> = {
   UNAUTHENTICATED: "NOAUTH",
@@ -31,19 +31,19 @@ const words: Partial<Readonly<Record<ErrorCode, string>>> = {
   FENCED: "TRYAGAIN",
 };
 
-/** Whether its message is the reply. */
+/** Whether the error's message can be sent verbatim as the reply. */
 export function isReply(thrown: unknown): thrown is ReplyError | KeyError {
   return thrown instanceof ReplyError || thrown instanceof KeyError;
 }
 
-/** The text of the error reply for anything thrown. */
+/** Returns the text of the error reply for any thrown value. */
 export function errorText(thrown: unknown): string {
   if (isReply(thrown)) return thrown.message;
   const error = toCronosError(thrown);
   const { code, message, details } = error;
-  // As Redis says when it holds as much as it may.
+  // OOM is the prefix that Redis uses when it reaches its memory limit.
   if (isQuotaRefusal(error)) return `OOM ${message}`;
-  // Cluster clients repeat a command after TRYAGAIN.
+  // Cluster clients retry after TRYAGAIN, which must not happen to a partly applied command.
   if (isPartlyApplied(error) && words[code] === "TRYAGAIN") return `ERR ${message}`;
   const word = typeof details["word"] === "string" ? details["word"] : words[code];
   const text = typeof details["reply"] === "string" ? details["reply"] : message;
@@ -58,12 +58,12 @@ export function notAnInteger(): ReplyError {
   return new ReplyError("ERR value is not an integer or out of range");
 }
 
-/** The error for a command whose wait another client ended with CLIENT UNBLOCK … ERROR. */
+/** Returns the error for a command that another client unblocked with CLIENT UNBLOCK … ERROR. */
 export function unblockedError(): ReplyError {
   return new ReplyError("UNBLOCKED client unblocked via CLIENT UNBLOCK");
 }
 
-/** The error for a wrong number of arguments; subcommands are `config|get`. */
+/** Returns the error for a wrong number of arguments. Subcommands are named like `config|get`. */
 export function arityError(name: string): ReplyError {
   return new ReplyError(`ERR wrong number of arguments for '${name}' command`);
 }

@@ -49,7 +49,7 @@ for (const [name, write, resp2, resp3 = resp2] of cases) {
   });
 }
 
-test("ReplyWriter grows beyond its slab and goes on in another", () => {
+test("ReplyWriter continues in a new buffer when it outgrows its slab", () => {
   const slab = new ReplySlab();
   const reply = new ReplyWriter(slab);
   const taken: Buffer[] = [];
@@ -77,7 +77,7 @@ test("ReplyWriter.rewind() forgets what a failed command wrote", () => {
   assert.equal(String(reply.take()), ":1\r\n-ERR no\r\n");
 });
 
-test("ReplySlab is shared in turn: a writer that keeps its part disturbs no other", () => {
+test("ReplySlab: a writer that holds on to its slab does not disturb other writers", () => {
   const slab = new ReplySlab();
   const one = new ReplyWriter(slab);
   const other = new ReplyWriter(slab);

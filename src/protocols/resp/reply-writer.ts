@@ -1,26 +1,28 @@
 /**
- * Replies as bytes, in RESP2 or RESP3, one behind the other in one buffer.
+ * Encodes replies in RESP2 or RESP3, consecutively in one buffer.
  *
- *   +simple  -error  :integer  $bulk  *array                       both
- *   _null  %map  ~set  ,double  #boolean  (big number  =verbatim  >push   RESP3
+ *   +simple  -error  :integer  $bulk  *array                              both versions
+ *   _null  %map  ~set  ,double  #boolean  (big number  =verbatim  >push   RESP3 only
  *
- * In RESP2 the second line is written with types of the first: a map as an array of keys and
- * values, a double and a big number as bulk strings, a boolean as 1 or 0, a push as an array.
+ * In RESP2, a map is written as an array of keys and values, a double or big number as a bulk
+ * string, a boolean as 1 or 0, and a push as an array.
  *
- * Memory comes from a slab that all writers of a listener share, one at a time: a writer acquires
- * it with its first byte and returns the unused rest with take(). A writer may keep it during a
- * wait: the next one gets another slab.
+ * The memory comes from a slab that the writers of a listener use one at a time. A writer acquires
+ * the slab when it writes its first byte, and returns the unused rest in take(). If a writer holds
+ * the slab while it waits, the next writer gets a new slab.
  */
 
-/** Bytes of a slab: many small replies share one. */
+/** The size of a slab, which many small replies share. */
 const SLAB_BYTES = 64 * 1024;
-/** What is left of a slab when it is not worth passing on. */
+/** A slab with less free space than this is not reused. */
 const SLAB_REST_BYTES_MIN = 1024;
-/** The longest header or number: a sign, 20 digits, CRLF and some. */
+/** An upper bound for the size of a header or number: a sign, 20 digits, CRLF and a margin. */
 const HEADER_BYTES_MAX = 32;
-/** Texts up to this length are written byte by byte: that is faster than a call out of the VM. */
+/** Values up to this length are copied byte by byte, which is faster than a native call. */
 const SHORT_BYTES_MAX = 24;
-/** The same for a part of some bytes, where the call needs a view of them too. */
+/**
+ * The byte-by-byte limit for slices. It is higher because the native call also needs a new view.
+ */
 const ROW_BYTES_MAX = 96;
 
 const CR = 0x0d;
@@ -39,12 +41,12 @@ export interface ReplyFields {
   readonly [name: string]: ReplyValue;
 }
 
-/** The bytes that one writer after the other writes to. */
+/** A shared buffer that reply writers use one at a time. */
 export class ReplySlab {
   #buffer: Buffer = none;
   #used = 0;
 
-  /** The rest of the slab, or a new one if it is in use or used up. */
+  /** Returns the free part of the slab, or a new slab if the current one is in use or full. */
   acquire(): { readonly buffer: Buffer; readonly from: number } {
     const slab = { buffer: this.#buffer, from: this.#used };
     this.#buffer = none;
@@ -69,9 +71,9 @@ const nullArrayBytes = Buffer.from("*-1\r\n");
 
 export class ReplyWriter {
   version: RespVersion = 2;
-  /** Errors written so far. */
+  /** The number of error replies written so far. */
   errors = 0;
-  /** Where the last push begins, if it is still here; else -1. */
+  /** The offset of the last push in the buffer, or -1 if there is none. */
   pushedAt = -1;
   /** Called with each error. */
   onError: ((text: string) => void) | undefined;
@@ -84,18 +86,18 @@ export class ReplyWriter {
     this.#slab = slab;
   }
 
-  /** Bytes written since take(): a place that rewind() can go back to. */
+  /** The number of bytes written since take(). It can be passed to rewind(). */
   get length(): number {
     return this.#at - this.#start;
   }
 
-  /** Forgets what was written behind `length`. */
+  /** Discards everything after the first `length` bytes. */
   rewind(length: number): void {
     this.#at = this.#start + length;
     if (this.pushedAt >= length) this.pushedAt = -1;
   }
 
-  /** What was written since the last take(); undefined if that is nothing. */
+  /** Returns the bytes written since the last call, or undefined if there are none. */
   take(): Buffer | undefined {
     const { length } = this;
     const buffer = this.#buffer;
@@ -121,12 +123,12 @@ export class ReplyWriter {
     this.#constant(queuedBytes);
   }
 
-  /** A status. The text must hold no line break. */
+  /** Writes a simple string, which must not contain a line break. */
   simple(text: string): void {
     this.#line("+", text);
   }
 
-  /** An error: a word in capitals, then the text. Line breaks become blanks. */
+  /** Writes an error, which must start with its upper-case prefix. Line breaks become spaces. */
   error(text: string): void {
     this.errors++;
     this.onError?.(text);
@@ -139,7 +141,7 @@ export class ReplyWriter {
     else this.#line(":", String(value));
   }
 
-  /** A string of bytes. */
+  /** Writes a bulk string. */
   bulk(bytes: Uint8Array): void {
     const { length } = bytes;
     this.#header(0x24, length);
@@ -157,7 +159,9 @@ export class ReplyWriter {
     this.#at = at + 2;
   }
 
-  /** The bytes from `from` on as a string of bytes, without a view of them. */
+  /**
+   * Writes `bytes` from offset `from` as a bulk string, without allocating a view for short values.
+   */
   bulkFrom(bytes: Uint8Array, from: number): void {
     const length = bytes.length - from;
     if (length > ROW_BYTES_MAX) {
@@ -174,7 +178,7 @@ export class ReplyWriter {
     this.#at = at + 2;
   }
 
-  /** A text, as UTF-8. */
+  /** Writes a string as a UTF-8 bulk string. */
   text(text: string): void {
     const length = Buffer.byteLength(text);
     this.#header(0x24, length);
@@ -183,7 +187,7 @@ export class ReplyWriter {
     this.#end();
   }
 
-  /** A binary string: one character per byte. */
+  /** Writes a binary string (one character per byte) as a bulk string. */
   binary(text: string): void {
     const { length } = text;
     this.#header(0x24, length);
@@ -192,7 +196,7 @@ export class ReplyWriter {
     this.#end();
   }
 
-  /** `bytes` as a bulk string, or null. */
+  /** Writes `bytes` as a bulk string, or null if they are undefined. */
   bulkOrNull(bytes: Uint8Array | undefined): void {
     if (bytes === undefined) this.null();
     else this.bulk(bytes);
@@ -202,28 +206,28 @@ export class ReplyWriter {
     this.#constant(this.version === 3 ? null3Bytes : null2Bytes);
   }
 
-  /** Null in place of an array. */
+  /** Writes a null array, which RESP2 distinguishes from a null string. */
   nullArray(): void {
     this.#constant(this.version === 3 ? null3Bytes : nullArrayBytes);
   }
 
-  /** `length` replies follow. */
+  /** Starts an array. The caller must then write `length` elements. */
   array(length: number): void {
     this.#header(0x2a, length);
   }
 
-  /** `pairs` times a key and a value follow. */
+  /** Starts a map. The caller must then write `pairs` keys and values, alternating. */
   map(pairs: number): void {
     if (this.version === 3) this.#header(0x25, pairs);
     else this.#header(0x2a, 2 * pairs);
   }
 
-  /** `length` different replies follow, in no order. */
+  /** Starts a set. The caller must then write `length` distinct elements. */
   set(length: number): void {
     this.#header(this.version === 3 ? 0x7e : 0x2a, length);
   }
 
-  /** `length` replies follow that answer nothing. */
+  /** Starts a push message. The caller must then write `length` elements. */
   push(length: number): void {
     this.pushedAt = this.length;
     this.#header(this.version === 3 ? 0x3e : 0x2a, length);
@@ -244,7 +248,7 @@ export class ReplyWriter {
     else this.binary(String(value));
   }
 
-  /** A text that says how it is to be read: "txt" or "mkd". */
+  /** Writes a verbatim string, tagged as plain text or Markdown. */
   verbatim(text: string, format: "txt" | "mkd" = "txt"): void {
     if (this.version === 2) {
       this.text(text);
@@ -279,13 +283,13 @@ export class ReplyWriter {
     }
   }
 
-  /** An array of binary strings. */
+  /** Writes an array of binary strings. */
   binaries(texts: readonly string[]): void {
     this.array(texts.length);
     for (const text of texts) this.binary(text);
   }
 
-  /** Bytes that are replies already. */
+  /** Appends bytes that are already encoded as RESP. */
   raw(bytes: Uint8Array): void {
     this.#reserve(bytes.length);
     this.#buffer.set(bytes, this.#at);
@@ -308,7 +312,7 @@ export class ReplyWriter {
     this.#at += this.#buffer.write(line, this.#at, length, "utf8");
   }
 
-  /** A type byte, a number from 0 to 2^32, CRLF. */
+  /** Writes a type byte, an unsigned 32-bit number in decimal, and CRLF. */
   #header(type: number, value: number): void {
     this.#reserve(HEADER_BYTES_MAX);
     const buffer = this.#buffer;
@@ -351,7 +355,7 @@ export class ReplyWriter {
   }
 }
 
-/** A double as Redis writes it. */
+/** Formats a double as Redis does. */
 export function doubleText(value: number): string {
   if (Number.isNaN(value)) return "nan";
   if (value === Number.POSITIVE_INFINITY) return "inf";

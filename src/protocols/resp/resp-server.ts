@@ -1,5 +1,5 @@
 /**
- * What all connections of a RESP listener share: the commands, the clients, the counters.
+ * Holds the state that all connections of a RESP listener share: commands, clients and counters.
  */
 import type { ClusterView } from "../../cluster/cluster-view.ts";
 import type { AccessLog } from "../../engine/auth/access-log.ts";
@@ -11,13 +11,15 @@ import type { CommandLookup, RespClient, RespEngine, RespServer } from "./comman
 import { HttpWarning } from "./http-request.ts";
 import { MessageEncoder } from "./subscriptions.ts";
 
-/** Default of the most connections at a time; further ones get an error and are closed. */
+/** The default limit on concurrent connections. Further connections get an error and are closed. */
 const CLIENTS_MAX = 10_000;
 
 type Defaulted = "allCommands" | "clients" | "clientsMax" | "cpuUsage" | "redirects" | "routing";
 type Derived = "accessLog" | "startedAt" | "host" | "port" | "isClosing";
 
-/** Without `allCommands` and `clients`, the listener is the only one of its server. */
+/**
+ * The options of a listener. `allCommands` and `clients` may be omitted if it is the only listener.
+ */
 export interface RespServerOptions
   extends Omit<RespServer, Defaulted | Derived>, Partial<Pick<RespServer, Defaulted>> {}
 

@@ -1,4 +1,4 @@
-/** BUCKET.INDEX: CREATE, LIST, DESCRIBE, DROP, TASKS and ANALYZE. */
+/** Implements BUCKET.INDEX CREATE, LIST, DESCRIBE, DROP, TASKS and ANALYZE. */
 import { isArray, isNumeric } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import type { IndexInfo, MaybePromise } from "../../../engine/documents/documents-api.ts";
@@ -98,7 +98,7 @@ function checkNew(known: readonly IndexInfo[], indexes: readonly RequestedIndex[
   }
 }
 
-/** The same fields in the same order, whatever their directions. */
+/** Whether two index keys have the same fields in the same order, ignoring sort directions. */
 function isSameKey(a: BsonDocument, b: BsonDocument): boolean {
   const fields = [...a.keys()];
   const others = [...b.keys()];
@@ -118,7 +118,7 @@ function list(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): 
   reply.value([primaryIndex, ...names]);
 }
 
-/** Undefined: the one of _id. */
+/** Returns the index named by the second argument, or undefined for the _id index. */
 function indexAt(
   client: RespClient,
   { name, documents }: OpenBucket,
@@ -169,13 +169,15 @@ function factsOf(index: IndexInfo): ReplyFields {
   return { index_type: "compound", id, fields, ...rest };
 }
 
-/** Words for the types of the fields; those of other protocols have none. */
+/**
+ * Returns the type names of the indexed fields. Indexes created through other protocols have none.
+ */
 function typesOf({ others, types = [] }: IndexInfo): readonly string[] {
   const names = others?.get("typeNames");
   return isArray(names) ? names.map(String) : types.map(typeWord);
 }
 
-/** Names of BUCKET and of MongoDB. */
+/** The collation fields, as pairs of BUCKET's name and MongoDB's name. */
 const collationNames = [
   ["locale", "locale"],
   ["strength", "strength"],
@@ -193,7 +195,7 @@ function collationFacts(collation: BsonDocument | undefined): ReplyFields {
   return Object.fromEntries(collationNames.map(([name, own]) => [name, plain(options?.get(own))]));
 }
 
-/** The index of _id. */
+/** The description of the _id index. */
 const primary: ReplyFields = {
   index_type: "single_field",
   id: 0,
@@ -221,7 +223,7 @@ function drop(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): 
 
 const PERCENT = 100;
 
-/** A map of tasks: the build of the index, while it is not ready. */
+/** Replies with a map of tasks, which contains the index build until the index is ready. */
 function tasks(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
   const index = indexAt(client, openBucket(client, argumentAt(args, 0)), args);
   if (index === undefined || index.state === "ready") {

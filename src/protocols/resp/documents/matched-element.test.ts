@@ -4,7 +4,7 @@ import { parseExtendedDocument, parseExtendedJson } from "../../../bson/extended
 import type { BsonArray } from "../../../bson/types.ts";
 import { elementFinder } from "./matched-element.ts";
 
-test("elementFinder() finds the first element that all conditions are true of", () => {
+test("elementFinder() finds the first element that satisfies all conditions", () => {
   const cases: readonly (readonly [filter: string, elements: string, at: number | undefined])[] = [
     ['{"g": {"$gte": 80, "$lte": 88}}', "[70, 87, 90]", 1],
     ['{"g": {"$in": [90]}}', "[70, 87, 90]", 2],
@@ -21,7 +21,7 @@ test("elementFinder() finds the first element that all conditions are true of", 
   }
 });
 
-test("elementFinder() knows when the filter says nothing about the elements", () => {
+test("elementFinder() returns undefined if the filter has no condition on the elements", () => {
   for (const filter of ['{"x": 1}', '{"g": {"$size": 2}}', "{}"]) {
     assert.equal(elementFinder(parseExtendedDocument(filter), "g"), undefined, filter);
   }

@@ -1,7 +1,7 @@
 /**
- * Which element of an array made a document match: what "$" means in paths of updates and
- * projections. It is the first one for which all that the filter says about the array's elements
- * holds; of an $or one part is enough.
+ * Finds the array element that made a document match, which "$" refers to in updates and
+ * projections. It is the first element that satisfies all of the filter's conditions on the array's
+ * elements. One branch of an $or is enough.
  */
 import { isArray, isDocument } from "../../../bson/types.ts";
 import type { BsonArray, BsonDocument, BsonValue } from "../../../bson/types.ts";
@@ -10,13 +10,16 @@ import type { Collation } from "../../../mql/collation.ts";
 import { compileFilter } from "../../../mql/filter/compile-filter.ts";
 import { isOperator } from "./bucket-filter.ts";
 
-/** The name that an element has while it is tested. */
+/** The field name under which an element is wrapped in a document for matching. */
 const element = "e";
 
-/** The index of the element; undefined: none of them matches. */
+/** Returns the index of the first matching element, or undefined if none matches. */
 export type FindElement = (elements: BsonArray) => number | undefined;
 
-/** Undefined: the filter says nothing about the elements of the array at `path`. */
+/**
+ * Compiles a finder for the array at `path`. Returns undefined if the filter has no condition on
+ * its elements.
+ */
 export function elementFinder(
   filter: BsonDocument,
   path: string,
@@ -33,7 +36,7 @@ export function elementFinder(
   };
 }
 
-/** The part of a filter that is about the elements, as a filter on one of them. */
+/** Extracts the filter's conditions on the array's elements, as a filter on a single element. */
 function aboutElements(filter: BsonDocument, path: string): BsonDocument | undefined {
   const parts: BsonDocument[] = [];
   for (const [name, value] of filter) {
@@ -52,10 +55,10 @@ function aboutElements(filter: BsonDocument, path: string): BsonDocument | undef
   return parts.length === 0 ? undefined : new Map([["$and", parts]]);
 }
 
-/** Operators that are about the whole array. */
+/** The operators that test the array as a whole rather than its elements. */
 const aboutArray: ReadonlySet<string> = new Set(["$size", "$exists", "$type"]);
 
-/** What a condition on the array says about each element. */
+/** Converts a condition on an array to filters on a single element. */
 function onElement(condition: BsonValue): readonly BsonDocument[] {
   if (!isDocument(condition) || !isOperatorDocument(condition)) {
     return [new Map([[element, condition]])];
@@ -70,7 +73,9 @@ function onElement(condition: BsonValue): readonly BsonDocument[] {
   return plain.size === 0 ? parts : [...parts, new Map([[element, plain]])];
 }
 
-/** Of $elemMatch: a filter on the fields of an element, or operators on the element itself. */
+/**
+ * Converts the operand of $elemMatch, which tests either an element's fields or the element itself.
+ */
 function inElement(filter: BsonDocument): readonly BsonDocument[] {
   const isValue = isOperatorDocument(filter) && !/^\$(?:and|or|nor)$/.test(firstName(filter));
   return isValue ? [new Map([[element, filter]])] : [withPrefix(filter)];

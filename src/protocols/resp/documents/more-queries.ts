@@ -1,4 +1,4 @@
-/** BUCKET.COUNT, DISTINCT, AGGREGATE and FINDANDMODIFY. */
+/** Implements BUCKET.COUNT, DISTINCT, AGGREGATE and FINDANDMODIFY. */
 import { isArray, isDocument } from "../../../bson/types.ts";
 import type { BsonArray, BsonDocument } from "../../../bson/types.ts";
 import { firstDocument } from "../../../engine/documents/document-cursor.ts";
@@ -93,8 +93,8 @@ export function aggregate(
 }
 
 /**
- * The third argument is an update, or the word REMOVE. Answers with the document, or null. All is
- * one operation.
+ * Atomically finds and changes one document, and replies with the document or null. The third
+ * argument is an update or the keyword REMOVE.
  */
 export function findAndModify(
   client: RespClient,
@@ -161,7 +161,7 @@ function modifyOne(
     return documents.findAndModify(context, inserting);
   }
   const [group] = updatesFor([found], given, { filter, collation });
-  // Nothing of the update applies to this document.
+  // No part of the update applies to this document.
   if (group === undefined) return { document: found };
   const { ids, ...changes } = group;
   const only: BsonDocument = new Map([["_id", new Map([["$in", ids]])]]);

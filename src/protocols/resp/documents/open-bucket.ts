@@ -1,4 +1,4 @@
-/** The bucket that a command names, and the operations on it. */
+/** Looks up the bucket that a command refers to. */
 import type { BsonDocument } from "../../../bson/types.ts";
 import type { BucketInfo } from "../../../engine/documents/documents-api.ts";
 import type { Documents } from "../../../engine/documents/documents.ts";
@@ -10,7 +10,7 @@ import { isUtf8 } from "node:buffer";
 
 export interface OpenBucket {
   readonly name: string;
-  /** How its strings are compared, if a query does not say it. */
+  /** The bucket's default collation, which a query may override. */
   readonly collation: BsonDocument | undefined;
   readonly documents: Documents;
   /** The transaction and namespace in which the command has started. */
@@ -21,20 +21,23 @@ export function documentsOf(client: RespClient): Documents {
   return client.server.engine.documents;
 }
 
-/** Other bytes would become U+FFFD, and two names one. */
+/**
+ * Decodes a bucket name. Invalid UTF-8 is rejected, because it would become U+FFFD and make
+ * different names equal.
+ */
 export function nameIn(argument: Buffer): string {
   if (!isUtf8(argument)) throw new ReplyError("ERR bucket names must be UTF-8");
   return argument.toString("utf8");
 }
 
-/** Undefined: there is no such bucket. Throws for one that is being removed. */
+/** Returns the bucket, or undefined if it does not exist. Throws if it is being removed. */
 export function findBucket(client: RespClient, name: string): BucketInfo | undefined {
   const found = documentsOf(client).findBucket(client.session.context, name);
   if (found?.isRemoved === true) throw beingRemoved(name);
   return found;
 }
 
-/** The bucket of a command that needs one. */
+/** Returns the bucket that the argument names, or throws NOSUCHBUCKET. */
 export function openBucket(client: RespClient, argument: Buffer): OpenBucket {
   const name = nameIn(argument);
   const found = findBucket(client, name);

@@ -1,4 +1,4 @@
-/** BUCKET.QUERY, UPDATE and DELETE, and the cursors that go on with them. */
+/** Implements BUCKET.QUERY, UPDATE and DELETE, and the commands that manage their cursors. */
 import type { BsonValue } from "../../../bson/types.ts";
 import type { AtomicWork } from "../../../engine/documents/document-calls.ts";
 import type { MaybePromise } from "../../../engine/documents/documents-api.ts";
@@ -38,7 +38,7 @@ export const queryWords: readonly OptionWord[] = [
 const deleteWords: readonly OptionWord[] = ["COLLATION", "HINT", "LIMIT", "TOTAL", "ALL"];
 const updateWords: readonly OptionWord[] = [...deleteWords, "SORTBY", "SORT", "SKIP", "UPSERT"];
 
-/** Remembers the cursor and answers with its first batch. */
+/** Registers the cursor and replies with its first batch. */
 export function answerFirst(
   client: RespClient,
   { kind, cursor }: { readonly kind: CursorKind; readonly cursor: BucketCursor },
@@ -53,7 +53,7 @@ export function answerFirst(
   }
   if (first instanceof Promise) first.catch(() => cursor.close());
   return afterwards(first, (batch) => {
-    // One that is over is closed, and needs no number.
+    // An exhausted cursor is replaced by a stub, or not registered at all if the reply has no id.
     const known = batch.isExhausted ? endedCursor(cursor, batch) : cursor;
     writeBatch(reply, batch.isOver ? 0 : BucketCursors.of(client).add(kind, known), batch);
   });
@@ -77,7 +77,7 @@ export function query(
   };
   const request = {
     ...findRequest(client, { bucket, asked, options }),
-    // What the order of a batch needs may not be in the documents that the client gets.
+    // Sorting a batch may need fields that the projection would remove.
     projection: sorted === undefined ? projection.spec : undefined,
   };
   return afterwards(
@@ -189,7 +189,7 @@ function changeThose(
   const collation = collationFor(bucket, options);
   const results = mapInOrder(updatesFor(found, given, { filter, collation }), (group) => {
     const request = { bucket: bucket.name, filter, collation: options.collation, ...group };
-    // A whole document can only replace one; the engine refuses it for many.
+    // The engine rejects a replacement document if `isMulti` is set.
     const isMulti = group.ids.length > 1;
     return bucket.documents.update(context, { ...request, isMulti });
   });

@@ -1,9 +1,11 @@
 /**
- * BUCKET.VECTOR bucket field vector [FILTER query] [PROJECTION spec] [TOP n] [THRESHOLD score]
- * [MAX-SCAN-CANDIDATES n] [OVERQUERY x] [COLLATION spec]
+ * Implements the vector similarity search:
  *
- * The vector is an array in JSON, or numbers of 32 bits, little-endian. All vectors are compared,
- * so OVERQUERY, which makes searches of other databases more exact, changes nothing.
+ *   BUCKET.VECTOR bucket field vector [FILTER query] [PROJECTION spec] [TOP n] [THRESHOLD score]
+ *                 [MAX-SCAN-CANDIDATES n] [OVERQUERY x] [COLLATION spec]
+ *
+ * The vector is a JSON array, or little-endian 32-bit floats. The search compares all vectors, so
+ * OVERQUERY, which improves approximate searches in other databases, has no effect.
  */
 import { parseExtendedJson } from "../../../bson/extended-json.ts";
 import type { BsonDocument } from "../../../bson/types.ts";

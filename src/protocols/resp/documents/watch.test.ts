@@ -36,7 +36,7 @@ bucketScenario("BUCKET.WATCH waits for a change", async (client, connect) => {
   const writer = await connect();
   await writer.ask("BUCKET.CREATE", "b");
   const waiting = client.ask("BUCKET.WATCH", "*", "TIMEOUT", 60_000);
-  // The watch begins when the server has read it.
+  // The watch starts only when the server has read the command.
   const clients = () => writer.ask("INFO", "clients");
   await until(async () => String(await clients()).includes("blocked_clients:1"));
   await writer.ask("BUCKET.INSERT", "b", "DOCS", { n: 1 });

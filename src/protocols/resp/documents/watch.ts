@@ -1,9 +1,9 @@
 /**
- * BUCKET.WATCH bucket|* [AFTER token] [COUNT n] [TIMEOUT ms]
+ * Implements BUCKET.WATCH bucket|* [AFTER token] [COUNT n] [TIMEOUT ms].
  *
- * Waits for changes of a bucket, or of all buckets of the namespace, in the order of their commits.
- * The answer is a token and the changes as documents; the next call goes on behind them with AFTER
- * token. After the time-out, or at once with 0, there may be none.
+ * The command waits for changes to one bucket or all buckets of the namespace. It replies with a
+ * resume token and the changes in commit order. The next call continues with AFTER token. The list
+ * is empty after a timeout, and TIMEOUT 0 does not wait.
  */
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { BsonDate } from "../../../bson/types.ts";
@@ -23,7 +23,7 @@ import { documentsOf, openBucket } from "./open-bucket.ts";
 
 const COUNT = 100;
 const COUNT_MAX = 10_000;
-/** Longest wait: what a timer can count. */
+/** The maximum timeout, which is the longest delay that a timer supports. */
 const TIMEOUT_MS_MAX = 2 ** 31 - 1;
 
 export async function watch(

@@ -1,6 +1,7 @@
 /**
- * Where commands on documents run outside of transactions: on the shard of a whole bucket, so that
- * those of a pipeline share its syncs. The meta shard routes all others.
+ * Routes document commands outside transactions. Commands on an undivided bucket go straight to its
+ * shard, so that pipelined commands share that shard's syncs. All other commands go through the
+ * meta shard.
  */
 import { orUndefined } from "../../../base/or-undefined.ts";
 import { META } from "../../../cluster/slot-map.ts";
@@ -13,22 +14,24 @@ import { firstError, itemsIn } from "./read-reply.ts";
 const onOneBucket = /^BUCKET\.(?:INSERT|QUERY|UPDATE|DELETE|COUNT|DISTINCT|FINDANDMODIFY|VECTOR)$/;
 const withCursor = /^BUCKET\.(?:QUERY|UPDATE|DELETE|AGGREGATE)$/;
 const REMEMBERED_MAX = 1_000;
-/** In place of a shard, after a write that may create the bucket anywhere. */
+/** The placeholder shard number after a write that may create the bucket on any shard. */
 const UNKNOWN = -1;
 
 export interface BucketPlace {
   readonly shard: number;
-  /** It uses no other bucket, so it can overtake commands on other shards. */
+  /** Whether the command uses no other bucket, so that it may overtake commands on other shards. */
   readonly isNarrow: boolean;
-  /** Set if it must not overtake commands that went elsewhere for this bucket. */
+  /**
+   * The bucket's name, if the command must follow that bucket's earlier commands on other shards.
+   */
   readonly bucket?: string;
-  /** For the next command on the bucket. */
+  /** The shard to remember for the next command on this bucket. */
   readonly last?: number;
 }
 
-/** Of one client. */
+/** Routes the document commands of one client, and remembers where they were sent. */
 export class BucketPlaces {
-  /** Where the last command on each bucket went. */
+  /** The shard to which the last command on each bucket was sent. */
   readonly #last = new Map<string, number>();
   readonly #used = new Set([META]);
 
@@ -44,12 +47,14 @@ export class BucketPlaces {
     const shard = other === undefined ? first : META;
     const isWrite = spec.flags.includes("write");
     const mayCreate = found === undefined && isWrite && (this.#last.get(bucket) ?? 1) > META;
-    // A read on the meta shard may be of a view.
+    // A read on the meta shard may target a view, which reads other buckets.
     const isNarrow = shard !== META || isWrite;
     return { shard, isNarrow, bucket, last: mayCreate ? UNKNOWN : shard };
   }
 
-  /** Whether all earlier commands must be answered first. */
+  /**
+   * Whether the bucket's route may have changed, so that all earlier commands must complete first.
+   */
   hasChanged({ shard, bucket }: BucketPlace): boolean {
     if (bucket === undefined) return false;
     return this.#last.size >= REMEMBERED_MAX || (this.#last.get(bucket) ?? shard) !== shard;
@@ -62,12 +67,12 @@ export class BucketPlaces {
     this.#used.add(shard);
   }
 
-  /** Whether other shards than the meta shard may have cursors of the client. */
+  /** Whether the client may have cursors on shards other than the meta shard. */
   get isSpread(): boolean {
     return this.#used.size > 1;
   }
 
-  /** BUCKET.CURSORS, of all shards. */
+  /** Runs BUCKET.CURSORS on every shard that the client has used, and merges the replies. */
   readonly listCursors = async (parts: Parts, command: SentCommand, reply: ReplyWriter) => {
     const shards = [...this.#used].filter((shard) => shard === META || parts.links.to(shard));
     const replies = await Promise.all(shards.map((shard) => parts.part(shard, command)));
@@ -86,14 +91,16 @@ export class BucketPlaces {
   };
 }
 
-/** Before a command on documents is sent to a shard. */
+/** Sets the client's `cursorHome`, if this is its first command that can open a cursor. */
 export function chooseCursorHome(parts: Parts, { spec }: SentCommand, shard: number): void {
   if (parts.client.cursorHome !== undefined || !withCursor.test(spec.name)) return;
   parts.client.cursorHome = shard;
   parts.forwarder.context++;
 }
 
-/** The shard of the cursor that a command names. The meta shard reports one that is gone. */
+/**
+ * Returns the shard of a command's cursor. If that shard is down, the meta shard reports the error.
+ */
 export function cursorShard({ links, client }: Parts, { spec, args }: SentCommand): number {
   if (spec.name !== "BUCKET.ADVANCE" && spec.name !== "BUCKET.CLOSE") return META;
   const shard = shardOfCursor(client, Number(String(args[1])));

@@ -1,15 +1,15 @@
-/** Runs callbacks when the commands that a client sent before them are answered and durable. */
+/** Runs each callback once the client's earlier commands have completed and are durable. */
 import { Fifo } from "../../../base/fifo.ts";
 import type { Pending } from "../../../shard/batch.ts";
 
-/** Consecutive commands for another shard. */
+/** A sequence of consecutive commands that were forwarded to another shard. */
 export interface Forwarded {
   /** The number of replies that have not arrived. */
   readonly left: number;
 }
 
 interface Follower {
-  /** The record with the client's earlier writes on the shard of this process. */
+  /** The log record that contains the client's earlier writes on the local shard. */
   readonly record: Pending | undefined;
   readonly run: () => void;
 }
@@ -22,7 +22,9 @@ export class CommandOrder {
     this.#entries.push(entry);
   }
 
-  /** To be called when replies have arrived, and after a callback was added. */
+  /**
+   * Runs the callbacks that are ready. Call this when replies arrive, and after adding a callback.
+   */
   readonly advance = (): void => {
     for (let next = this.#entries.peek(); next !== undefined; next = this.#entries.peek()) {
       if ("left" in next ? next.left > 0 : this.#waitsFor(next.record)) return;

@@ -1,7 +1,7 @@
 /**
- * Whether the text of a script shows that it uses only its declared keys. Such a script need not
- * wait for the commands of its pipeline that go to other shards, nor they for it. Atomicity does
- * not depend on the answer.
+ * Checks whether a script's source shows that it uses only its declared keys. Such a script can run
+ * concurrently with the commands of its pipeline on other shards. Atomicity does not depend on this
+ * check.
  */
 import { getOrCreate } from "../../../base/maps.ts";
 import { orUndefined } from "../../../base/or-undefined.ts";
@@ -15,15 +15,15 @@ const commandCall = new RegExp(
   String.raw`\bredis\.p?call\(\s*['"](\w+)['"]\s*(?:,\s*(${declared}|\w+)\s*)?([,)])`,
   "g",
 );
-/** `local key = KEYS[1]` and `for i, key in ipairs(KEYS)`. */
+/** Matches `local key = KEYS[1]` and `for i, key in ipairs(KEYS)`. */
 const keyVariable = new RegExp(
   String.raw`\blocal (\w+) ?= ?${declared}(?!\s*(?:[.:[]|or\b|and\b))|, ?(\w+) in ipairs\(KEYS\)`,
   "g",
 );
-/** Assignments, loop variables and parameters. */
+/** Matches assignments, loop variables and function parameters. */
 const binding =
   /\b\w[\w ,]{0,200}=(?!=)|\bfor [\w ,]{1,200} in\b|\bfunction\b[^()]{0,200}\([\w\s,]*/g;
-/** Other ways to call a command, or to change KEYS. */
+/** Matches indirect command calls and modifications of KEYS. */
 const indirect = /\bredis\b(?!\.\w)|\.p?call\b|\bKEYS\[[^\]]{0,40}\]\s*=(?!=)|insert\(KEYS/;
 
 const known = new WeakMap<Script, boolean>();
@@ -48,7 +48,7 @@ export function isConfined(source: string, table: CommandLookup): boolean {
   return [...source.matchAll(commandCall)].every(([, name = "", first = "", next]) => {
     const spec = table.find(Buffer.from(name));
     if (spec === undefined || spec.readsOtherKeys !== undefined) return false;
-    // A message must follow the earlier writes on all shards.
+    // A published message must follow the client's earlier writes on all shards.
     if (isPublish(spec)) return false;
     const place = placeOf({ spec, args: [] });
     if (place === "here") return spec.subcommands === undefined;

@@ -9,7 +9,7 @@ function publish(topic: string, id: string): string[] {
   return ["EVENT.PUBLISH", topic, id, "AT", "4102444800000", "x"];
 }
 
-/** The same commands as MULTI, in BEGIN, or as a script without keys. */
+/** Wraps the same commands in MULTI, in BEGIN, or in a script without keys. */
 function transactionOf(commands: string[][], kind: number): string[][] {
   if (kind === 0) return [["MULTI"], ...commands, ["EXEC"]];
   if (kind === 1) return [["BEGIN"], ...commands, ["COMMIT"]];
@@ -61,7 +61,7 @@ for (const seed of seeds(1, 30)) {
     );
   });
 
-  test(`concurrent transactions and scripts return true offsets, seed ${seed}`, async (t) => {
+  test(`concurrent transactions and scripts return the actual offsets, seed ${seed}`, async (t) => {
     const world = await TopicShards.start(t, { seed, delayMsMax: 2 });
     const { all } = world;
     await world.create("a", 1);

@@ -1,11 +1,12 @@
 /**
- * A command that changes events, in a transaction over shards. It is parsed in the client's
- * process, and its changes go to their shards at commit. There are four ways to reply:
+ * Defers a command that changes events in a cross-shard transaction. The command is parsed in the
+ * client's process, and its changes are sent to their shards at commit. There are four ways to
+ * reply:
  *
- *   queue()     at once, with QUEUED or DUPLICATE, as in BEGIN
- *   blindly()   at once, with QUEUED, for a script that ignores the reply
- *   atCommit()  with the result of the commit, for EXEC
- *   foresee()   at once, with the result that the commit will have, for a script
+ *   queue() replies immediately with QUEUED or DUPLICATE, for BEGIN
+ *   blindly() replies immediately with QUEUED, for a script that ignores the reply
+ *   atCommit() replies with the result of the commit, for EXEC
+ *   foresee() replies immediately with the predicted result of the commit, for a script
  */
 import { must } from "../../../base/assert.ts";
 import { CronosError } from "../../../base/errors.ts";
@@ -37,7 +38,7 @@ export class DeferredCommand {
   readonly #own: readonly TopicChange[];
   readonly #bytes: number;
 
-  /** Throws as the command's handler would. */
+  /** Parses the command, and throws the same errors as its handler. */
   constructor(parts: Parts, command: SentCommand, found = parts.found) {
     const { client, coordinator, shards } = (this.#parts = parts);
     if (coordinator.failure !== undefined) throw coordinator.failure;
@@ -74,7 +75,7 @@ export class DeferredCommand {
     reply.queued();
   }
 
-  /** The function is to be called after the commit. */
+  /** Adds the changes, and returns a function that builds the reply after the commit. */
   atCommit(): () => Buffer {
     const added = this.#add();
     const { server, version } = this.#parts.client;
@@ -88,12 +89,18 @@ export class DeferredCommand {
     this.#write(reply, added);
   }
 
-  /** Its handler runs on the meta shard instead. */
+  /**
+   * Registers the topics of a command whose handler runs on the meta shard instead of being
+   * deferred.
+   */
   mention(): void {
     for (const change of this.#own) this.#changes.mention({ ...change, avoidsMeta: false });
   }
 
-  /** Answers to deliveries have no result: they succeed, or the transaction fails. */
+  /**
+   * Adds the changes, and returns the change that has a result. Acknowledgements have none: they
+   * succeed, or the transaction fails.
+   */
   #add(): AddedChange | undefined {
     // A later script of the same EXEC may queue the same id.
     this.#expect(must(this.#own[0]), false);

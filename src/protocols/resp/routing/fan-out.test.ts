@@ -21,7 +21,7 @@ test("SCAN has the keys of all shards in order, whichever process gets its curso
   assert.deepEqual(all.keyCounts(), [0, 0, 0]);
 });
 
-test("INFO, SLOWLOG and CLIENT are about all processes", async (t) => {
+test("INFO, SLOWLOG and CLIENT cover all processes", async (t) => {
   const all = await SimulatedShards.start(t, { count: 3 });
   const [a, b, c] = all.keys();
   const admin = all.connect(1);

@@ -1,4 +1,4 @@
-/** Commands that run on all shards, or in all processes, and how their replies become one. */
+/** Runs a command on all shards or in all processes, and merges the replies. */
 import { globPrefix } from "../../../base/glob.ts";
 import type { Key } from "../../../base/key.ts";
 import { META } from "../../../cluster/slot-map.ts";
@@ -31,7 +31,7 @@ const sum: Merge = (reply, { replies }) => {
   reply.integer(replies.reduce((total, each) => total + numberIn(each), 0));
 };
 
-/** By command; others have the first reply. */
+/** The merge function of each command. Unlisted commands use the first reply. */
 const merges: Readonly<Record<string, Merge>> = {
   dbsize: sum,
   getapproximatesize: sum,
@@ -69,7 +69,7 @@ const merges: Readonly<Record<string, Merge>> = {
   },
 };
 
-/** A command whose place is "keyspace". */
+/** Runs a command that covers the whole keyspace, such as DBSIZE, on all shards that have keys. */
 export async function onKeyspace(
   parts: Parts,
   command: SentCommand,
@@ -81,10 +81,11 @@ export async function onKeyspace(
   plan.isWrite = isWrite(command);
   const replies = await plan.atomically(async () => {
     for (const shard of plan.shards) coordinator.use(shard, plan.isWrite);
-    // A part that is still waiting at the rollback would run outside of the transaction.
+    // Wait for all shards, or a part that is still pending at rollback would run outside the
+    // transaction.
     const all = await allEnded(plan.shards.map((shard) => parts.part(shard, command)));
     const failed = all.filter((each) => firstError([each]) !== undefined);
-    // In MULTI or BEGIN, the parts of the other shards would still be committed.
+    // Abort an enclosing MULTI or BEGIN, which would otherwise commit the successful parts.
     if (plan.isWrite && failed.length > 0 && failed.length < all.length) {
       coordinator.fail(errorOfReply(failed[0] as Buffer));
     }
@@ -94,7 +95,9 @@ export async function onKeyspace(
   (merges[command.spec.name] ?? first)(reply, { replies, args: command.args, client });
 }
 
-/** A command whose place is "all". Processes that are down have no clients. */
+/**
+ * Runs a command in every process. Processes that are down are skipped, as they have no clients.
+ */
 export async function inAllProcesses(
   parts: Parts,
   command: SentCommand,
@@ -107,13 +110,13 @@ export async function inAllProcesses(
   const all = (await Promise.allSettled(asked)).flatMap((each) => {
     return each.status === "fulfilled" ? [each.value] : [];
   });
-  // Only one process has a certain client, and not all have the transaction.
+  // Some errors are expected, because a given client or transaction exists only in some processes.
   const replies = all.filter((each) => firstError([each]) === undefined);
   if (replies.length === 0) throwIfError(all);
   (merges[name] ?? first)(reply, { replies, args: command.args, client });
 }
 
-/** The meta shard checks the values, and is the only one that stores a password. */
+/** Runs CONFIG SET everywhere. The meta shard validates the values, and alone stores a password. */
 async function configure(parts: Parts, command: SentCommand, reply: ReplyWriter): Promise<void> {
   await parts.links.whenUp(META);
   throwIfError([await parts.part(META, command)]);

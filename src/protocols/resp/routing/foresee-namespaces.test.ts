@@ -22,7 +22,7 @@ test("clients that each make and fill a namespace in one MULTI all get their own
   }
 });
 
-test("a MULTI that fails has made neither its namespace nor keys for the next one", async (t) => {
+test("a failed MULTI leaves neither its namespace nor its keys behind", async (t) => {
   const all = await SimulatedShards.start(t, { count: 3 });
   const [, b, c] = all.keys();
   const client = all.connect(1);
@@ -47,7 +47,7 @@ for (const shard of [0, 1]) {
   });
 }
 
-test("a path that one MULTI gives to a new namespace means that one on all shards", async (t) => {
+test("a path that MULTI gives to a new namespace refers to it on all shards", async (t) => {
   const all = await SimulatedShards.start(t, { count: 3 });
   const keys = all.keys();
   const sets = keys.map((key) => `SET ${key} old`);
@@ -63,7 +63,7 @@ test("a path that one MULTI gives to a new namespace means that one on all shard
 for (const spread of [1, 3]) {
   const start = async (t: TestContext) => {
     const all = await SimulatedShards.start(t, { count: 3 });
-    // With one, all runs on the meta shard in one operation, as it does without others.
+    // If the keys are only on the meta shard, EXEC is one operation, as in an unsharded database.
     const keys = spread === 1 ? [all.keyOn(0), all.keyOn(0, "k", 1)] : all.keys().slice(1);
     const client = all.connect(0);
     const exec = async (...queue: string[]) => {
@@ -72,7 +72,7 @@ for (const spread of [1, 3]) {
     return { all, keys, client, exec };
   };
 
-  test(`quotas go by the tree that a MULTI makes, keys on ${spread} shards`, async (t) => {
+  test(`quotas use the namespace tree that a MULTI creates, keys on ${spread} shards`, async (t) => {
     const { all, keys, client, exec } = await start(t);
     const { limits } = all.engine(0);
     await client.pipeline("NAMESPACE CREATE q.inside", "NAMESPACE CREATE outside");
@@ -93,7 +93,7 @@ for (const spread of [1, 3]) {
     assert.ok(used > 600 && used < 700, String(used));
   });
 
-  test(`subscribers hear of keys under the name after a MULTI, on ${spread} shards`, async (t) => {
+  test(`key notifications use the namespace name after the MULTI, on ${spread} shards`, async (t) => {
     const { all, keys, client, exec } = await start(t);
     const listener = all.connect(1);
     await client.pipeline("CONFIG SET notify-keyspace-events EA", "NAMESPACE CREATE n");
@@ -105,7 +105,7 @@ for (const spread of [1, 3]) {
   });
 }
 
-test("a client that caches hears of what it has read behind NAMESPACE USE in MULTI", async (t) => {
+test("CLIENT TRACKING covers keys read after NAMESPACE USE in MULTI", async (t) => {
   const all = await SimulatedShards.start(t, { count: 3 });
   const [, , key] = all.keys();
   const client = all.connect(1);
@@ -117,7 +117,7 @@ test("a client that caches hears of what it has read behind NAMESPACE USE in MUL
   assert.deepEqual(client.pushes, [["invalidate", [key]]]);
 });
 
-test("keys that are watched in a namespace that is gone fail no EXEC", async (t) => {
+test("watched keys in a deleted namespace do not make EXEC fail", async (t) => {
   const all = await SimulatedShards.start(t, { count: 3 });
   const [, b, c] = all.keys();
   const client = all.connect(0);

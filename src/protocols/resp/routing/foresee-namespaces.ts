@@ -1,7 +1,7 @@
 /**
- * A MULTI that changes the tree of namespaces and then uses it. The change is made when the meta
- * shard commits, but the other shards do their part before. So it is tried out on the copy of the
- * tree that each process has, and the commit fails if it comes out otherwise.
+ * Supports a MULTI that changes the namespace tree and then uses it. The change takes effect when
+ * the meta shard commits, but the other shards run their commands before that. So the outcome is
+ * predicted on this process's copy of the tree, and the commit fails if the prediction was wrong.
  */
 import { namespaceIn } from "../../../engine/keys/assumed-namespace.ts";
 import type { AssumedNamespace } from "../../../engine/keys/assumed-namespace.ts";
@@ -13,7 +13,9 @@ import { nameOf, placeOf } from "./places.ts";
 import { replyOf } from "./run-here.ts";
 import { changesEvents } from "./topic-places.ts";
 
-/** What is true behind a command: of the client's namespace, and of one that it has asked for. */
+/**
+ * The predicted state, after a command, of the current namespace and of any requested namespace.
+ */
 export type Foreseen = readonly [current: AssumedNamespace, ...asked: AssumedNamespace[]];
 
 export function changesTree(command: SentCommand): boolean {
@@ -24,7 +26,9 @@ export function isUse(command: SentCommand): boolean {
   return nameOf(command) === "namespace|use" || command.spec.name === "select";
 }
 
-/** By place in the queue, for the first change and each change or NAMESPACE USE behind it. */
+/**
+ * Predicts the namespaces after each tree change and each later namespace switch, by queue index.
+ */
 export function foreseeNamespaces(
   { client, coordinator }: Parts,
   commands: readonly SentCommand[],
@@ -54,7 +58,7 @@ function tryCommand(client: RespClient, { spec, args }: SentCommand): void {
   try {
     void replyOf(client, (reply) => spec.handler(client, args, reply));
   } catch {
-    // It has changed nothing, and says why when it runs.
+    // The command changed nothing. It reports its error when it really runs.
   }
 }
 
@@ -62,7 +66,7 @@ function asked(tx: Transaction, command: SentCommand): AssumedNamespace[] {
   try {
     return nameOf(command) === "namespace|use" ? [namespaceIn(tx, String(command.args[1]))] : [];
   } catch {
-    // That is no path, whatever the tree is.
+    // The path is malformed, so the outcome does not depend on the tree.
     return [];
   }
 }

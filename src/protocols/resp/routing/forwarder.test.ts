@@ -17,7 +17,7 @@ test("a pipeline does not wait for a slow shard, but its replies do", async (t) 
   assert.deepEqual(await answers, ["1", "2", "3", "PONG"]);
 });
 
-test("a lost read is refused, a lost write ends the connection, the next ones wait", async (t) => {
+test("a lost read fails, a lost write closes the connection, and later commands wait", async (t) => {
   const all = await SimulatedShards.start(t, { count: 3 });
   const [, b] = all.keys();
   const reader = all.connect(0);

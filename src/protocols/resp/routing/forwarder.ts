@@ -1,6 +1,6 @@
 /**
- * The commands of one client on their way to other shards. Those of a pipeline do not wait for each
- * other: their replies have their places in the connection's output, and fill them when they come.
+ * Forwards the commands of one client to other shards. Pipelined commands do not wait for each
+ * other: each reserves a position in the connection's output, which its reply fills on arrival.
  */
 import { shardDown } from "../../../cluster/links.ts";
 import type { Coordinator } from "../../../sharding/transactions/coordinator.ts";
@@ -11,20 +11,20 @@ import type { BatchKind } from "./guest.ts";
 import type { RemoteGuest, Sending, Waiter } from "./remote-guest.ts";
 import { processGone } from "../../../sharding/links/own-shard.ts";
 
-/** Commands without a reply, and their bytes, above which the next one waits. */
+/** The limits on the number and size of in-flight commands. Beyond them, the next command waits. */
 const COMMANDS_MAX = 1024;
 const BYTES_MAX = 4 * 1024 * 1024;
 
 export interface ForwarderHost {
   readonly shards: Shards;
   remoteOf(client: RespClient, number: number, shard: number): RemoteGuest;
-  /** The guests of a coordinator have ended. */
+  /** Unregisters the proxied sessions of the coordinator with this number. */
   forget(number: number): void;
 }
 
 export class Forwarder {
   readonly coordinator: Coordinator;
-  /** To be counted up when the client's context may have changed. */
+  /** A version number that must be incremented whenever the client's context may have changed. */
   context = 0;
   readonly #client: RespClient;
   readonly #host: ForwarderHost;
@@ -32,14 +32,14 @@ export class Forwarder {
   #sending: Sending = { kind: "commands", mapVersion: -1, context: -1 };
   #count = 0;
   #bytes = 0;
-  /** Where all commands without a reply went; undefined if to several shards. */
+  /** The shard of all in-flight commands, or undefined if they went to several shards. */
   #onlyShard: number | undefined;
-  /** That of the last command. */
+  /** The run that contains the last forwarded command. */
   #run: Run | undefined;
   #idle: { readonly promise: Promise<void>; readonly resolve: () => void } | undefined;
   readonly #order = new CommandOrder();
   #chunkAnswered: Promise<void> | undefined;
-  /** The outcome of a write is unknown, so the connection was closed. */
+  /** Whether the connection was closed because the outcome of a write is unknown. */
   #hasLostWrite = false;
 
   constructor(client: RespClient, host: ForwarderHost) {
@@ -56,7 +56,7 @@ export class Forwarder {
     return this.#count >= COMMANDS_MAX || this.#bytes >= BYTES_MAX;
   }
 
-  /** Resolves when all that forward() has sent is answered; undefined: it is. */
+  /** Resolves when all forwarded commands have replied. Returns undefined if none is in flight. */
   idle(): Promise<void> | undefined {
     if (this.#count === 0) return undefined;
     if (this.#idle === undefined) {
@@ -67,7 +67,10 @@ export class Forwarder {
     return this.#idle.promise;
   }
 
-  /** As idle(), but commands for this shard may be without a reply: it keeps their order. */
+  /**
+   * Like idle(), but does not wait if all in-flight commands are on `shard`, which keeps their
+   * order.
+   */
   idleBeside(shard: number): Promise<void> | undefined {
     return this.#onlyShard === shard ? undefined : this.idle();
   }
@@ -86,7 +89,9 @@ export class Forwarder {
     }));
   }
 
-  /** See CommandRouter.deferMessage(). Until then it counts as a command without a reply. */
+  /**
+   * Defers a pub/sub message until earlier commands complete. It counts as in flight until then.
+   */
   deferMessage(bytes: number, send: () => void): boolean {
     if (this.#count === 0) return false;
     const { awaited } = this.#client.session;
@@ -107,7 +112,10 @@ export class Forwarder {
     this.#order.advance();
   }
 
-  /** The same object for as long as the shard has all that the client has sent there. */
+  /**
+   * Returns the client's proxied session on a shard. A new object means that the old session was
+   * lost.
+   */
   guestOn(shard: number): RemoteGuest {
     const known = this.#remotes[shard];
     if (known !== undefined && !known.isLost) return known;
@@ -120,14 +128,17 @@ export class Forwarder {
     ));
   }
 
-  /** Sends a command whose reply goes to the connection, which must be able to expect() it. */
+  /**
+   * Sends a command whose reply goes straight to the connection, which must support placeholders.
+   */
   forward(shard: number, command: SentCommand, isWrite: boolean): void {
     const guest = this.guestOn(shard);
     const last = this.#run?.guest === guest ? this.#run : undefined;
     const expected = this.#client.connection.expect?.(last?.expected) as ExpectedReplies;
     const run = expected === last?.expected ? last : this.#newRun(guest, expected);
     run.left++;
-    // What a transaction has sent is gone with it.
+    // Writes in an open transaction are rolled back if the shard is lost, so their outcome is
+    // known.
     run.mayHaveRun ||= isWrite && !this.coordinator.isOpen;
     this.#onlyShard = this.#count === 0 || this.#onlyShard === shard ? shard : undefined;
     this.#count++;
@@ -135,7 +146,7 @@ export class Forwarder {
     guest.send(command, this.#how("commands"));
   }
 
-  /** Sends a command and resolves with its reply. Rejects if that is lost. */
+  /** Sends a command and resolves with its reply. Rejects if the reply is lost. */
   ask(shard: number, command: Omit<SentCommand, "spec">, kind: BatchKind): Promise<Buffer> {
     this.#run = undefined;
     return this.guestOn(shard).ask(command, this.#how(kind));
@@ -147,12 +158,15 @@ export class Forwarder {
     return this.guestOn(shard).ask(command, this.#how("commands", true));
   }
 
-  /** Sends a command for the EXEC that follows. */
+  /** Queues a command on a shard for the following EXEC. */
   queue(shard: number, command: Omit<SentCommand, "spec">): void {
     this.guestOn(shard).send(command, this.#how("queued"));
   }
 
-  /** When all is answered: a client that has gone may have sent writes before. */
+  /**
+   * Closes the proxied sessions after all replies, because the client's writes may still be in
+   * flight.
+   */
   close(): void {
     const close = (): void => {
       this.coordinator.close();
@@ -184,7 +198,7 @@ export class Forwarder {
   }
 
   readonly #answered = (run: Run, count: number, isLost: boolean): void => {
-    // No error could say that nobody knows; a server of one shard would be gone, too.
+    // No error reply can express an unknown outcome, so disconnect, as a crashed server would.
     if (isLost && run.mayHaveRun) {
       this.#hasLostWrite = true;
       this.#client.connection.destroy();
@@ -203,7 +217,7 @@ export class Forwarder {
   }
 }
 
-/** Commands for one shard that follow each other. */
+/** A sequence of consecutive commands that were forwarded to the same shard. */
 class Run implements Waiter {
   left = 0;
   mayHaveRun = false;
@@ -238,6 +252,8 @@ class Run implements Waiter {
   }
 }
 
-/** For what has certainly changed nothing. */
+/**
+ * The error for a command that was lost with its shard's process, and certainly changed nothing.
+ */
 export const processEnded = `TRYAGAIN Nothing was done, send it again: ${processGone}`;
 const lostReply = Buffer.from(`-${processEnded}\r\n`);

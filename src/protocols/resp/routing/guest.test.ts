@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { SimulatedShards } from "../../../../test/support/simulated-shards.ts";
 import { must } from "../../../base/assert.ts";
 
-test("a guest has the namespace, protocol and attributes of its client", async (t) => {
+test("a proxied session has the namespace, protocol and attributes of its client", async (t) => {
   const all = await SimulatedShards.start(t, { count: 3 });
   const [, , c] = all.keys();
   const client = all.connect(1);
@@ -19,7 +19,7 @@ test("a guest has the namespace, protocol and attributes of its client", async (
   assert.deepEqual(await client.raw(`HGETALL ${c}`), ["*2\r\n$1\r\nf\r\n$1\r\n1\r\n"]);
 });
 
-test("replies that rest on what a shard has lost are errors; others stand", async (t) => {
+test("only replies that depend on a shard's lost writes become errors", async (t) => {
   const all = await SimulatedShards.start(t, { count: 3 });
   const [a, b] = all.keys();
   must(all.storages[1]).disk.failNext("write", "ENOSPC");

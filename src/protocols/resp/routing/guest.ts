@@ -1,9 +1,10 @@
 /**
- * A client of another process on this shard. Its commands come in batches and run in order; their
- * replies go back when they are durable, and pushes between them.
+ * Runs a proxied session: the commands on this shard of a client that is connected to another
+ * process. Commands arrive in batches and run in order. Replies are sent back once they are
+ * durable, with pushes between them.
  *
- * No command runs while more than WINDOW_BYTES of replies have not left the other process: a client
- * that does not read costs no more here than on a connection.
+ * No command runs while the other process holds more than WINDOW_BYTES of unsent replies. So a
+ * client that does not read uses no more memory here than on a direct connection.
  */
 import { must } from "../../../base/assert.ts";
 import { Fifo } from "../../../base/fifo.ts";
@@ -52,10 +53,12 @@ const WINDOW_BYTES = 2 * 1024 * 1024;
 const batchLimits = { ...requestLimits, queryBytes: Number.POSITIVE_INFINITY };
 
 /**
- *   commands   as if the client had sent them here
- *   parts      of commands that the other process has checked and counted
- *   queued     MULTI and its commands, for an EXEC that follows; they have no replies
- *   commit     to run when the transaction commits here; the replies only say that
+ * How the commands of a batch are run:
+ *
+ *   commands   as if the client had sent them to this process
+ *   parts      as parts of commands that the client's process has already checked and counted
+ *   queued     as MULTI and its commands, without replies, for a following EXEC
+ *   commit     when the transaction commits on this shard; the replies only confirm receipt
  */
 export type BatchKind = "commands" | "parts" | "queued" | "commit";
 
@@ -63,11 +66,13 @@ export interface GuestIdentity {
   readonly id: number;
   readonly remoteAddress: string;
   readonly localAddress: string;
-  /** The client's process accepts GuestOutput.publish(). Release 0.2.0 does not. */
+  /** Whether the client's process accepts relayed pub/sub messages. Release 0.2.0 does not. */
   readonly relaysMessages?: boolean;
 }
 
-/** The context is given when it is not that of the batch before. */
+/**
+ * A batch of forwarded commands. `context` is present only if it changed since the previous batch.
+ */
 export type Batch = readonly [
   kind: BatchKind,
   mapVersion: number,
@@ -77,9 +82,9 @@ export type Batch = readonly [
   isInExec?: boolean,
 ];
 
-/** What a guest sends to the process of its client. */
+/** The messages that a proxied session sends to its client's process. */
 export interface GuestOutput {
-  /** `ends`: where each of them ends. */
+  /** Sends consecutive replies. `ends` holds the end offset of each reply. */
   replies(bytes: Buffer, ends: readonly number[]): void;
   push(bytes: Buffer): void;
   publish(message: Message): void;
@@ -114,13 +119,16 @@ export class Guest implements ClientConnection, Here {
   #knownName: Buffer | undefined;
   #known: CommandSpec | undefined;
   #ends: number[] = [];
-  /** The first of these that depends on what is not durable. */
+  /** The index in #ends of the first reply that depends on an in-flight write, or -1. */
   #dependent = -1;
-  /** What is sent last, while some of it waits for the disk. */
+  /** The tail of the chain of sends, while any of them is waiting for durability. */
   #sending: Promise<void> | undefined;
   #pushes: Buffer[] = [];
   readonly #curious: ((isSent: boolean) => void)[] = [];
-  /** Coordinates its scripts over several shards: its own session belongs to its branch. */
+  /**
+   * A second client that coordinates cross-shard scripts. The main client cannot, because its
+   * session is a branch of the other process's transactions.
+   */
   #deputy: ConnectedClient | undefined;
   #untimed = 0;
   #unreadBytes = 0;
@@ -171,7 +179,7 @@ export class Guest implements ClientConnection, Here {
     this.#work();
   }
 
-  /** So many bytes have left the other process. */
+  /** Records that the client's process has sent this many reply bytes to the client. */
   read(bytes: number): void {
     this.#unreadBytes -= bytes;
     this.#work();
@@ -179,7 +187,7 @@ export class Guest implements ClientConnection, Here {
 
   cancel(why: WaitEnd): void {
     if (this.client.cancelWait !== undefined) this.client.cancelWait(why);
-    // A command that has just come may not wait yet.
+    // A command that has just arrived may not have started to block yet.
     else this.#parts.server.clock.soon(() => this.client.cancelWait?.(why));
   }
 
@@ -261,7 +269,7 @@ export class Guest implements ClientConnection, Here {
     if (context !== undefined) {
       enterContext(this.client, context);
       this.#reply.version = context.version;
-      // Writes that are on their way will not be told.
+      // Writes that are already in flight cause no invalidation, so the client must see them now.
       if (context.isTracking) this.client.session.seeNewest();
     }
     const reached = this.#parts.routes.reached(version);
@@ -308,7 +316,7 @@ export class Guest implements ClientConnection, Here {
     return done === undefined ? note() : done.then(note);
   }
 
-  /** An EXEC that was not admitted must not leave its queue behind. */
+  /** Clears the MULTI queue after EXEC, even if EXEC was rejected before it ran. */
   #endQueue(done?: void | Promise<void>): void | Promise<void> {
     if (done !== undefined) return done.then(() => this.#endQueue());
     this.client.queue = undefined;
@@ -335,7 +343,7 @@ export class Guest implements ClientConnection, Here {
         return command.spec.handler(this.client, command.args, reply);
       };
       const done = admitted(this, command, run);
-      // Earlier replies have left the writer by then.
+      // Earlier replies have been flushed by the time the promise rejects.
       before = 0;
       return done?.catch(fail);
     } catch (error) {
@@ -393,7 +401,7 @@ export class Guest implements ClientConnection, Here {
     }
   }
 
-  /** Behind all before it, once `settled` has settled. */
+  /** Calls `send` after all earlier sends, once `settled` has resolved or rejected. */
   #send(settled: Promise<void> | undefined, send: (failure?: { error: unknown }) => void): void {
     const before = this.#sending;
     if (settled === undefined && before === undefined) return send();
@@ -410,7 +418,10 @@ export class Guest implements ClientConnection, Here {
   }
 }
 
-/** The process of the client lists what it consumes, and ends it when its user may not. */
+/**
+ * A set of consumed topics that reports every change to the client's process. That process lists
+ * the topics, and disconnects the client if its user loses permission.
+ */
 class ToldSet extends Set<NamedConsumption> {
   readonly #tell: (all: readonly NamedConsumption[]) => void;
 

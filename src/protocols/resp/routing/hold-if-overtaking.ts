@@ -1,4 +1,4 @@
-/** Which commands place the holds of notification-holds.ts. */
+/** Decides which commands must delay their key notifications. See notification-holds.ts. */
 import type { CommandGroup, SentCommand } from "../command.ts";
 import type { Parts } from "./parts.ts";
 import { isWrite, keyNames } from "./places.ts";
@@ -9,7 +9,7 @@ const neverAwaited: ReadonlySet<CommandGroup> = new Set(["string", "hash", "set"
 /** The generic commands that can create a key of any type. */
 const creating: ReadonlySet<string> = new Set("copy move rename renamenx restore sort".split(" "));
 
-/** Holds the keys of a command that may overtake an earlier write, if it can notify anybody. */
+/** Delays wake-ups and notifications for the keys of a write that may overtake an earlier write. */
 export function holdIfOvertaking(parts: Parts, shard: number, command: SentCommand): void {
   const { client, coordinator, forwarder, shards } = parts;
   const { group, name } = command.spec;

@@ -1,14 +1,14 @@
 /**
- * Whether the text of a script proves that it ignores the replies of EVENT.PUBLISH. Such a script
- * needs no offsets, so it need not hold its topics. In doubt, the answer is no.
+ * Checks whether a script's source proves that it ignores the replies of EVENT.PUBLISH. Such a
+ * script needs no offsets, so it need not lock its topics. The check returns false when in doubt.
  */
 import { getOrCreate } from "../../../base/maps.ts";
 
 const namedCall = /\bredis\.p?call\(\s*['"]([\w.]+)['"]\s*[,)]/g;
 const otherCall = /\b(?:redis|server)\b(?!\.\w)|\bp?call\b|\b(?:_G|getfenv|load|loadstring)\b/;
-/** After any other word, and after a closing bracket, a name begins a statement. */
+/** Matches text that an expression must follow. After any other text, a call starts a statement. */
 const beforeValue = /(?:[^\w)\]}'"]|\b(?:return|and|or|not|in|if|elseif|while|until))$/;
-/** Of the line before a call. */
+/** The maximum length of the line before a call that is still analysed. */
 const LINE_LENGTH_MAX = 1_000;
 
 const known = new WeakMap<object, boolean>();

@@ -1,4 +1,4 @@
-/** The INFO of all processes as that of one server: what they count is added up. */
+/** Merges the INFO output of all processes by adding up their counters. */
 import { humanBytes } from "../commands/info.ts";
 
 const added = new RegExp(
@@ -6,12 +6,14 @@ const added = new RegExp(
     "expired_keys|keyspace_\\w+|tracking_total_\\w+|used_cpu_(?:sys|user)|" +
     "rdb_changes_since_last_save)$",
 );
-/** Fields that are lists of name=number. */
+/** Matches the fields whose value is a list of name=number pairs. */
 const listed = /^(?:cmdstat_|errorstat_|db\d+$)/;
 
 type Section = Map<string, string>;
 
-/** Other fields are those of the first text that has them. */
+/**
+ * Merges INFO texts. A field that is not a counter keeps its first value, except that "err" wins.
+ */
 export function mergeInfo(texts: readonly string[]): string {
   const sections = new Map<string, Section>();
   for (const text of texts) {

@@ -1,4 +1,7 @@
-/** Release 0.1.0 never answers a forwarded command that it does not know, nor any later one. */
+/**
+ * Keeps new commands away from old nodes. After a forwarded command that it does not know, release
+ * 0.1.0 stops replying to the client.
+ */
 import type { Links } from "../../../cluster/links.ts";
 import type { SentCommand } from "../command.ts";
 
@@ -7,7 +10,7 @@ const newNames = new Set(
   "swapdb sort sort_ro dump restore EVENT.PROGRESS EVENT.RESULT BUCKET.DIVIDE".split(" "),
 );
 
-/** Throws for such a command during a rolling upgrade. */
+/** Throws during a rolling upgrade if an older node may not know the command. */
 export function checkKnownToAll(links: Links, { spec, name }: SentCommand): void {
   const isNew = newGroups.has(spec.group) || newNames.has(spec.name);
   if ((!isNew && spec.alias === undefined) || links.olderNode === undefined) return;

@@ -5,7 +5,7 @@ import { CopiedNode } from "../../../../test/support/copied-node.ts";
 import { SimulatedShards } from "../../../../test/support/simulated-shards.ts";
 import { CronosError } from "../../../base/errors.ts";
 
-/** The node leads shard 1, and its other copies have old values. */
+/** The node leads shard 1, and its replicas of the other shards are stale. */
 async function behind(t: TestContext) {
   const all = await SimulatedShards.start(t, { count: 3 });
   const keys = all.keys();
@@ -17,7 +17,7 @@ async function behind(t: TestContext) {
   return { all, keys, node, client, gets: keys.map((key) => `GET ${key}`) };
 }
 
-test("after READONLY what is on one shard is read from the copy of this node", async (t) => {
+test("after READONLY, single-shard reads use this node's replica", async (t) => {
   const { keys, client, gets } = await behind(t);
   assert.deepEqual(await client.pipeline(...gets), ["new", "new", "new"]);
   const answers = await client.pipeline("READONLY", ...gets, "ZGET k", `MGET ${keys.join(" ")}`);
@@ -26,7 +26,7 @@ test("after READONLY what is on one shard is read from the copy of this node", a
   assert.deepEqual(await client.pipeline("READWRITE", ...gets), ["OK", "new", "new", "new"]);
 });
 
-test("transactions, and reads behind a write of the client, go to the leaders", async (t) => {
+test("transactions, and reads after a write of the client, go to the leaders", async (t) => {
   const { keys, client } = await behind(t);
   const get = `GET ${keys[2]}`;
   await client.call("READONLY");
@@ -39,7 +39,7 @@ test("transactions, and reads behind a write of the client, go to the leaders", 
   assert.deepEqual(again, ["OK", "old", "OK", "mine"]);
 });
 
-test("a copy that goes by another map leaves the answer to the leader", async (t) => {
+test("a replica with a different slot map leaves the read to the leader", async (t) => {
   const { all, keys, node, client, gets } = await behind(t);
   const connect = () => Promise.reject(new CronosError("UNAVAILABLE", "It was passed on"));
   const route = { connect, address: undefined, hasRows: true, isPartial: true, refresh: () => {} };

@@ -1,7 +1,7 @@
 /**
- * READONLY in a cluster of several shards: a command on the keys or the ordered map of one shard
- * reads the copy that this node has of it. Those on several shards go to the leaders, because they
- * must see transactions as a whole.
+ * Serves READONLY clients in a sharded cluster. A read of the keys or the ordered map of one shard
+ * uses this node's replica of that shard. Cross-shard reads go to the leaders, because they must
+ * see transactions atomically.
  */
 import { must } from "../../../base/assert.ts";
 import { keySlot } from "../../../base/crc16.ts";
@@ -26,7 +26,7 @@ import { firstError } from "./read-reply.ts";
 import { contextOf, enterContext, errorReply, replyOf } from "./run-here.ts";
 import type { ClientContext } from "./run-here.ts";
 
-/** The commands that are read have no use for one. */
+/** A stub connection. The read commands that run on a replica never use it. */
 const noConnection: ClientConnection = {
   waitingBytes: { input: 0, output: 0 },
   isBlocked: () => false,
@@ -45,7 +45,9 @@ export class CopyReads implements OldReads {
   readonly #refresh: () => void;
   readonly #service: Service<Calls>;
 
-  /** Before the copies are started. `refresh` shows the newest keys of this process. */
+  /**
+   * Must be called before the replicas start. `refresh` updates this process's view of the keys.
+   */
   constructor(copies: NodeCopies, options: RespServerOptions, refresh: () => void) {
     const { engine, table, clock } = options;
     this.#copies = copies;
@@ -86,7 +88,7 @@ export class CopyReads implements OldReads {
 
   run(client: RespClient, command: CountedCommand, reply: ReplyWriter): void | Promise<void> {
     const { router, session } = client;
-    // As on a node that follows, where the connection goes on at the leader.
+    // A write ends stale reads, just as it moves a follower's connection to the leader.
     if (isWrite(command) || client.queue?.mayWrite === true) client.readsOld = false;
     const shard = this.#shardOf(client, command);
     const isBusy = session.transaction !== undefined || (router?.watchedCount ?? 0) > 0;
@@ -101,7 +103,9 @@ export class CopyReads implements OldReads {
     );
   }
 
-  /** Undefined: no single copy answers it. */
+  /**
+   * Returns the shard whose replica can answer the command, or undefined if no single replica can.
+   */
   #shardOf({ session }: RespClient, command: Omit<SentCommand, "name">): number | undefined {
     const { flags, group } = command.spec;
     const { keys, links } = this.#copies;
@@ -123,7 +127,7 @@ export class CopyReads implements OldReads {
     try {
       return [this.#copies.keys.ownerOfMap(namespace)];
     } catch {
-      // The leaders say why there is no such namespace.
+      // Let the leaders report the error for the missing namespace.
       return [];
     }
   }

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SimulatedShards } from "../../../../test/support/simulated-shards.ts";
 
-test("a command on several shards runs behind those that were sent before it", async (t) => {
+test("a cross-shard command runs after the commands that were sent before it", async (t) => {
   const all = await SimulatedShards.start(t, { count: 3 });
   const [, b, c] = all.keys();
   const holder = all.connect(2);
@@ -13,7 +13,7 @@ test("a command on several shards runs behind those that were sent before it", a
   assert.deepEqual(await answers, ["1", "OK", "6"]);
 });
 
-test("a command that fails on its shards leaves them unlocked, and as they were", async (t) => {
+test("a command that fails on its shards leaves them unlocked and unchanged", async (t) => {
   const all = await SimulatedShards.start(t, { count: 3 });
   const [a, b, c] = all.keys();
   const client = all.connect(0);
@@ -23,7 +23,7 @@ test("a command that fails on its shards leaves them unlocked, and as they were"
   assert.deepEqual(words, ["-ERR", "-WRONGTYPE", "2"]);
 });
 
-test("one that loses a shard before its commit is refused as any command is", async (t) => {
+test("a command that loses a shard before its commit gets an ordinary error", async (t) => {
   const all = await SimulatedShards.start(t, { count: 3 });
   const [a, , c] = all.keys();
   all.lives[2]?.clock.pause();

@@ -1,4 +1,4 @@
-/** What a command on several shards is made with, for one client. */
+/** Holds the per-client state that commands need to run on other shards. */
 import { keySlot } from "../../../base/crc16.ts";
 import type { Links } from "../../../cluster/links.ts";
 import { META } from "../../../cluster/slot-map.ts";
@@ -14,7 +14,7 @@ import { admitted, errorReply, replyOf } from "./run-here.ts";
 import type { Here } from "./run-here.ts";
 import type { SharedClients } from "./shared-clients.ts";
 
-/** Of a command whose keys are on several shards. */
+/** The placeholder shard number of a command whose keys are on several shards. */
 export const SEVERAL = -1;
 
 export interface PartsHost extends ForwarderHost {
@@ -28,9 +28,9 @@ export class Parts implements Here {
   readonly shared: SharedClients;
   readonly forwarder: Forwarder;
   readonly coordinator: Coordinator;
-  /** Of the EXEC that is running. */
+  /** The locks that earlier attempts of the running EXEC found to be needed. */
   found: FoundLocks | undefined;
-  /** That EXEC creates, moves or removes namespaces. */
+  /** Whether the running EXEC creates, moves or removes namespaces. */
   changesTree = false;
 
   constructor(client: RespClient, host: PartsHost) {
@@ -50,7 +50,7 @@ export class Parts implements Here {
     return this.coordinator.map.version;
   }
 
-  /** The shard that has all keys of a command, or SEVERAL. */
+  /** Returns the shard that owns all keys of a command, or `SEVERAL`. */
   ownerOf(command: SentCommand): number {
     const { map } = this.coordinator;
     const {
@@ -60,7 +60,7 @@ export class Parts implements Here {
     if (command.spec.readsOtherKeys?.(args) === true) return SEVERAL;
     const isFirstOnly = keys?.first === 1 && keys.last === 1 && findKeys === undefined;
     if (isFirstOnly) return map.ownerOf(keySlot(args[0] as Buffer));
-    // It may need locks or shards that only the coordinator of the transaction can add.
+    // A script may need locks or shards that only the transaction's coordinator can add.
     if (command.spec.group === "scripting" && this.coordinator.isOpen) return SEVERAL;
     let owner: number | undefined;
     for (const key of keyArguments(command)) {
@@ -68,7 +68,7 @@ export class Parts implements Here {
       if (owner !== undefined && own !== owner) return SEVERAL;
       owner = own;
     }
-    // A script without keys can then use events and documents.
+    // A script without keys runs on the meta shard, where it can use events and documents.
     return owner ?? (command.spec.group === "scripting" ? META : this.links.own);
   }
 
@@ -82,7 +82,10 @@ export class Parts implements Here {
     return spec.group === "document" && this.shards.documents.hasAway;
   }
 
-  /** The reply of a command's handler on one shard, be it an error. Rejects if it is lost. */
+  /**
+   * Runs a command's handler on one shard, and returns the reply or error reply. Rejects if the
+   * reply is lost.
+   */
   async part(shard: number, command: SentCommand): Promise<Buffer> {
     if (shard !== this.links.own) return this.forwarder.ask(shard, command, "parts");
     const { client } = this;

@@ -9,7 +9,7 @@ function place(text: string): string {
   return placeOf({ spec: must(commandTable.find(name)), args });
 }
 
-test("placeOf() goes by the group, the command and its second word", () => {
+test("placeOf() uses the group, the command and the subcommand", () => {
   const places = {
     keys: ["GET k", "OBJECT ENCODING k", "MEMORY USAGE k"],
     keyspace: ["SCAN 0", "FLUSHALL"],
@@ -24,7 +24,7 @@ test("placeOf() goes by the group, the command and its second word", () => {
   }
 });
 
-test("every command that runs where its keys are says which they are", () => {
+test("every command that is routed by key declares its keys", () => {
   for (const spec of commandTable.all) {
     if (placeOf({ spec, args: [] }) !== "keys") continue;
     assert.ok(spec.findKeys ?? spec.keys?.first, spec.name);

@@ -1,12 +1,12 @@
 /**
- * Where a command runs when the database has several shards.
+ * Determines the route of a command, which is where it runs in a sharded database:
  *
- *   keys       on the shards that have its keys
+ *   keys       on the shards that own its keys
  *   keyspace   on all shards that have keys, as one transaction
- *   map        on the shard that has the ordered map of the namespace
+ *   map        on the shard that owns the ordered map of the namespace
  *   meta       on the meta shard, which has all other data
- *   all        in all processes, each of which has its own clients and counts
- *   shared     here; it is answered when the other processes have heard of it
+ *   all        in all processes, each of which has its own clients and statistics
+ *   shared     locally, but the reply waits until the other processes have been notified
  *   here       in the process that the client is connected to
  */
 import { keyFromBytes } from "../../../base/key.ts";
@@ -42,7 +42,7 @@ const ofGroups: Readonly<Record<CommandGroup, Place>> = {
   cluster: "here",
 };
 
-/** Those that differ from their group. */
+/** The commands whose route differs from that of their group. */
 const names: Readonly<Record<Place, string>> = {
   keys: "memory|usage",
   keyspace: "dbsize flushall flushdb keys randomkey scan swapdb",
@@ -78,13 +78,13 @@ export function placeOf({ spec, args }: Omit<SentCommand, "name">): Place {
   return spec.subcommands === undefined ? place : (named.get(nameOf({ spec, args })) ?? place);
 }
 
-/** In small letters, with its second word: config|get. */
+/** Returns the lower-case name of a command, including any subcommand, such as config|get. */
 export function nameOf({ spec, args: [second] }: Omit<SentCommand, "name">): string {
   const word = spec.subcommands && second && findSubcommand(spec, second)?.name;
   return word === undefined ? spec.name.toLowerCase() : `${spec.name.toLowerCase()}|${word}`;
 }
 
-/** Of a command whose place is "keys", or WATCH. */
+/** Returns the key arguments of WATCH or of a command that is routed by key. */
 export function keyArguments({ spec, args }: Omit<SentCommand, "name">): readonly Buffer[] {
   return keysOf(withSecondWord(spec, args), args);
 }
@@ -93,7 +93,10 @@ export function keyNames(command: SentCommand): Key[] {
   return keyArguments(command).map(keyFromBytes);
 }
 
-/** Of a command whose place is "map". A stamp must not pass one that is prepared. */
+/**
+ * Returns the ordered map entries that a command uses. A versionstamped write uses all entries,
+ * because its stamp must not overtake that of a prepared transaction.
+ */
 export function entriesOf({ spec, args }: SentCommand): Entries {
   if (spec.keys === undefined || spec.name === "ZGETKEY") return "all";
   const isStamped = spec.name === "ZMUTATE" && isWord(args[2], "SET_VERSIONSTAMPED_VALUE");
@@ -104,7 +107,7 @@ export function isPublish({ name }: CommandSpec): boolean {
   return name === "publish" || name === "spublish";
 }
 
-/** BUCKET.ADVANCE writes if its cursor does, which is not known here. */
+/** Whether a command may write. BUCKET.ADVANCE always counts, because its cursor may write. */
 export function isWrite(command: SentCommand): boolean {
   return mayWrite(command) || command.spec.name === "BUCKET.ADVANCE";
 }

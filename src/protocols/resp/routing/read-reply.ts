@@ -1,6 +1,8 @@
-/** Reads replies that other processes have written, to make one of them. */
+/** Parses replies from other processes, so that they can be merged. */
 const ERROR = 0x2d;
-/** Types with a length and so many bytes; with a count and so many replies. */
+/**
+ * The RESP types whose header gives a byte length. `counted` has the types with an element count.
+ */
 const sized = new Set("$=");
 const counted: Readonly<Record<string, number>> = { "*": 1, "~": 1, "%": 2 };
 
@@ -8,19 +10,21 @@ export function firstError(replies: readonly Buffer[]): Buffer | undefined {
   return replies.find((reply) => reply[0] === ERROR);
 }
 
-/** An integer, or the length or count of something. Negative for a null. */
+/**
+ * Parses the number in a reply's header: an integer, a length or a count. It is negative for null.
+ */
 export function numberIn(reply: Buffer, at = 0): number {
   const text = reply.toString("latin1", at + 1, reply.indexOf("\r", at));
   return text === "" ? -1 : Number(text);
 }
 
-/** Of a bulk or verbatim string. */
+/** Returns the content of a bulk or verbatim string. */
 export function bytesIn(reply: Buffer): Buffer {
   const start = reply.indexOf("\n") + 1;
   return reply.subarray(reply[0] === 0x3d ? start + "txt:".length : start, -2);
 }
 
-/** Of an array or a map: its replies. */
+/** Splits an array or map reply into its encoded elements. */
 export function itemsIn(reply: Buffer): Buffer[] {
   const items: Buffer[] = [];
   for (let at = reply.indexOf("\n") + 1; at < reply.length;) {

@@ -1,4 +1,4 @@
-/** The answers of Redis Cluster, on the port that each shard has for its clients. */
+/** Produces Redis Cluster's redirects for clients that connect to the port of a single shard. */
 import { keySlot } from "../../../base/crc16.ts";
 import type { SlotMap } from "../../../cluster/slot-map.ts";
 import type { RespClient, SentCommand } from "../command.ts";
@@ -29,15 +29,16 @@ export function checkSlots(client: RespClient, commands: readonly SentCommand[])
   const { routes, links } = routing.shards;
   const owner = routes.map.ownerOf(slot);
   const place = routing.portOf(owner);
-  // A shard that has never listened is reached as from any other port.
+  // If the owner has no known port, the command is forwarded instead of redirected.
   if (owner === links.own || place === undefined) return;
   const word = isPassing(routes.map, slot, links.own) ? "ASK" : "MOVED";
   throw new ReplyError(`${word} ${slot} ${place.host ?? address(client).host}:${place.port}`);
 }
 
 /**
- * Whether the slot is still moving away from this shard. Some clients follow ASK only to nodes that
- * they know, so it is not said of a shard that gets its first slots.
+ * Whether to reply ASK because the slot is still moving away from this shard. Some clients follow
+ * ASK only to nodes that they know, so this is false for a target that is receiving its first
+ * slots.
  */
 function isPassing(map: SlotMap, slot: number, own: number): boolean {
   if (map.sourceOf(slot) !== own) return false;

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SimulatedShards } from "../../../../test/support/simulated-shards.ts";
 
-test("a client that does not read holds its guests back, and then gets everything", async (t) => {
+test("a client that does not read pauses its proxied sessions, and later gets all replies", async (t) => {
   const all = await SimulatedShards.start(t, { count: 3 });
   const [, b, c] = all.keys();
   const client = all.connect(0);

@@ -1,6 +1,6 @@
 /**
- * The other end of a guest (guest.ts): sends the commands of a client to one shard, as one batch
- * for all that it sends in a row, and gives each reply to whoever waits for it.
+ * Implements the client's end of a proxied session (guest.ts). It sends consecutive commands to one
+ * shard as a batch, and passes each reply to its waiter.
  */
 import { Fifo } from "../../../base/fifo.ts";
 import { lostAnswer } from "../../../cluster/link.ts";
@@ -12,24 +12,24 @@ import type { ReplySlab } from "../reply-writer.ts";
 import type { Batch, BatchKind, GuestOutput } from "./guest.ts";
 import { contextOf } from "./run-here.ts";
 
-/** Replies are reported as read in portions of at least this size. */
+/** Replies are acknowledged to the shard in portions of at least this size. */
 const READ_BYTES_MIN = 128 * 1024;
-/** Not taken by the client, above which nothing counts as read. */
+/** Replies are not acknowledged while the client's socket buffers more than this many bytes. */
 const SOCKET_BYTES_MAX = 1024 * 1024;
 const LOOK_AGAIN_MS = 5;
 
-/** Waits for the replies to commands that follow each other. */
+/** The receiver of the replies to a sequence of consecutive commands. */
 export interface Waiter {
-  /** How many are still to come. */
+  /** The number of replies that have not arrived yet. */
   left: number;
-  /** Whether what it was given waits behind other replies. */
+  /** Whether the received replies are waiting behind earlier replies in the connection's output. */
   readonly isHeld: boolean;
   take(bytes: Buffer, count: number): void;
-  /** The others will not come. */
+  /** Reports that the remaining replies will never arrive. */
   lost(): void;
 }
 
-/** What is sent to the guest. */
+/** The messages that the client's process sends to a proxied session. */
 export interface GuestInput {
   take(batch: Batch): void;
   read(bytes: number): void;
@@ -40,7 +40,7 @@ export interface GuestInput {
 export interface Sending {
   readonly kind: BatchKind;
   readonly mapVersion: number;
-  /** Another number whenever the client's context may have changed. */
+  /** A version number that changes whenever the client's context may have changed. */
   readonly context: number;
   /** The id of the client's transaction, if it has one. */
   readonly transaction?: string | undefined;
@@ -48,14 +48,16 @@ export interface Sending {
 }
 
 export class RemoteGuest implements GuestOutput {
-  /** The client gets pushes from there, and would not notice that they have ended. */
+  /**
+   * Whether the shard pushes to the client, which must then be disconnected if the link is lost.
+   */
   isSubscribed = false;
   isLost = false;
   readonly #client: RespClient;
   readonly #input: GuestInput;
   readonly #commands: ReplyWriter;
   readonly #waiters = new Fifo<Waiter>();
-  /** Of the commands that are not sent yet. */
+  /** The metadata of the batch that is being collected. */
   #batch: { readonly sending: Sending; readonly context: Batch[3] } | undefined;
   #context = -1;
   #lastServed: Waiter | undefined;
@@ -68,7 +70,7 @@ export class RemoteGuest implements GuestOutput {
     this.#commands = new ReplyWriter(slab);
   }
 
-  /** Its reply is for the waiter that was added last. */
+  /** Adds a command to the batch. Its reply goes to the most recently added waiter. */
   send({ name, args }: Omit<SentCommand, "spec">, sending: Sending): void {
     const batch = this.#batch;
     if (batch?.sending !== sending) {
@@ -88,7 +90,7 @@ export class RemoteGuest implements GuestOutput {
     this.#waiters.push(waiter);
   }
 
-  /** Sends a command; rejects if the answer is lost. */
+  /** Sends a command and resolves with its reply. Rejects if the reply is lost. */
   ask(command: Omit<SentCommand, "spec">, sending: Sending): Promise<Buffer> {
     this.send(command, sending);
     return new Promise((take, reject) => {
@@ -101,7 +103,7 @@ export class RemoteGuest implements GuestOutput {
     this.#input.cancel(why);
   }
 
-  /** The reply of a command that has waited has left for the client. */
+  /** Notifies the shard that the reply of a blocking command was sent to the client. */
   sent(): void {
     if (!this.isLost) this.#input.sent();
   }
@@ -142,13 +144,13 @@ export class RemoteGuest implements GuestOutput {
     this.end();
   }
 
-  /** The link has ended, and the guest with it. */
+  /** Handles the loss of the link, which also ends the proxied session. */
   lost(): void {
     if (this.isSubscribed) this.#client.connection.destroy();
     this.end();
   }
 
-  /** Nothing more comes or goes. */
+  /** Stops sending, and fails all waiters. */
   end(): void {
     this.isLost = true;
     while (this.#waiters.size > 0) this.#waiters.shift()?.lost();
@@ -176,8 +178,8 @@ export class RemoteGuest implements GuestOutput {
   }
 
   /**
-   * Only replies before its own can hold them back, so the guest whose reply is due next is never
-   * the one that waits.
+   * Acknowledges the received replies, or polls until they can be sent. Only earlier replies can
+   * hold them back, so the session whose reply is due next never waits for another session.
    */
   #tellRead(): void {
     const { connection, server } = this.#client;

@@ -16,7 +16,7 @@ import { SeededRandom } from "../../../ports/seeded-random.ts";
 import { commandTable } from "../commands.ts";
 import { listenResp } from "../listen.ts";
 
-/** What they answer is drawn, or has a cursor. */
+/** The replies of these commands are random, or contain a cursor. */
 const unsteady = /^(?:RANDOMKEY|HRANDFIELD|SCAN)$/i;
 
 /** The number of an unfinished HSCAN's cursor depends on its process. */
@@ -50,7 +50,7 @@ function eventCommand(words: RandomWords): readonly string[] {
   return words.of([publish, publish, ["EVENT.CANCEL", ...event]]);
 }
 
-/** A MULTI that changes the tree of namespaces between its other commands. */
+/** Generates a MULTI that changes the namespace tree between its other commands. */
 function changingTree(words: RandomWords, round: number, draw: () => readonly string[]) {
   const path = (): string => `r${round}` + words.of(["a", "b", "a.x", "b.x", "a..x"]);
   const queue = Array.from({ length: 16 }, () => {
@@ -64,7 +64,7 @@ function changingTree(words: RandomWords, round: number, draw: () => readonly st
     return words.below(2) === 0 ? ["NAMESPACE", ...ofTree] : draw();
   });
   const use = ["NAMESPACE", "USE", `r${round}a`];
-  // Shards remember what a path means once it is used.
+  // Shards cache the namespace of a path once it has been used.
   const before = [["DISCARD"], ["NAMESPACE", "CREATE", `r${round}a`], use, ["DBSIZE"], draw()];
   const reads = [
     ["KEYS", "*"],
@@ -98,7 +98,7 @@ for (const seed of seeds(1, 20)) {
         const draw = () => randomCommand(words);
         const drawn = [...Array.from({ length: 70 }, draw), ...changingTree(words, round, draw)];
         const isMoving = round % 4 === 3;
-        // A change of the map counts as one of the keys that are watched.
+        // A change of the slot map counts as a change to the watched keys.
         const left = isMoving ? /^WATCH$/i : /^$/;
         const steady = drawn.filter(([name = ""]) => !left.test(name));
         const ends = [["DISCARD"], ["UNWATCH"], ["NAMESPACE", "USE", "global"]];

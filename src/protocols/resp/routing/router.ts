@@ -1,12 +1,12 @@
 /**
- * Runs each command of a client where its data is (places.ts).
+ * Runs each command of a client on the shard that has its data (places.ts).
  *
- * Commands on keys follow each other without waiting, as with Redis Cluster: each shard keeps their
- * order, and so do the replies. Those on the ordered map do the same among themselves, as do those
- * on topics, on single buckets and on other data. Any other change of places waits until all before
- * it is answered. So does a change of shards before or after a script that may use undeclared keys.
- * PUBLISH and the notifications of keys are delayed instead: see messages.ts and
- * hold-if-overtaking.ts.
+ * Consecutive commands on keys are pipelined, as in Redis Cluster: each shard runs its commands in
+ * order, and the replies keep the order of the requests. The same holds among commands on the
+ * ordered map, on topics, on single buckets, and on the meta shard's data. A command of a different
+ * kind waits until all earlier commands have completed. So does a switch to another shard before or
+ * after a script that may use undeclared keys. PUBLISH and key notifications are delayed instead;
+ * see messages.ts and hold-if-overtaking.ts.
  */
 import { isCronosError } from "../../../base/errors.ts";
 import { META } from "../../../cluster/slot-map.ts";
@@ -62,9 +62,12 @@ type DataPlace = Place | "topic" | "bucket" | "cursor";
 type Done = void | Promise<void>;
 type Spread = (parts: Parts, command: CountedCommand, reply: ReplyWriter) => Promise<void>;
 
-/** Each try fails only because another client has succeeded. */
+/** The maximum number of attempts of an EXEC. An attempt fails only if another client succeeded. */
 const EXEC_TRIES_MAX = 100;
-/** These use no data. They decide which of the next commands belong to a transaction. */
+/**
+ * The commands that run even if this process is lagging. They use no data, and they determine which
+ * later commands belong to a transaction.
+ */
 const neverRefused: ReadonlySet<string> = new Set(["multi", "discard", "ROLLBACK"]);
 const multi = { name: Buffer.from("multi"), args: [] };
 const exec = { name: Buffer.from("exec"), args: [] };
@@ -74,13 +77,13 @@ const outdatedReply = Buffer.from(`-TRYAGAIN ${outdatedMap}\r\n`);
 export class Router implements CommandRouter {
   readonly #client: RespClient;
   readonly #host: RouterHost;
-  /** Made when they are needed, and again after a reset. */
+  /** The routing state, which is created on first use and discarded by reset(). */
   #made: { readonly parts: Parts; readonly watches: Watches } | undefined;
   #lastData: DataPlace = "keys";
   #buckets: BucketPlaces | undefined;
-  /** Of the places of topics, for the commands that have no reply yet. */
+  /** The version of the topic locations with which the in-flight commands were routed. */
   #topicsVersion = 0;
-  /** A script without a reply may use undeclared keys. */
+  /** Whether an in-flight script may use undeclared keys. */
   #awaitsScript = false;
 
   constructor(client: RespClient, host: RouterHost) {
@@ -103,7 +106,8 @@ export class Router implements CommandRouter {
   async spreadScript(call: ScriptCall, whole?: WholeScript): Promise<Buffer> {
     const { parts } = this.#state;
     const { routes } = this.#host.shards;
-    // It was routed already, and a change of the map may be waiting for it.
+    // Do not wait for a slot map change: the script is already routed, so the change may wait for
+    // it.
     routes.enter();
     try {
       await this.#unlessGone(Promise.all([parts.forwarder.idle(), ownWritesSettled(this.#client)]));
@@ -114,7 +118,7 @@ export class Router implements CommandRouter {
     }
   }
 
-  /** What MULTI queues is redirected at once, as in Redis. */
+  /** Checks a command as MULTI queues it, so that redirects are sent immediately, as in Redis. */
   checkQueued(command: SentCommand): void {
     checkKnownToAll(this.#host.shards.links, command);
     if (routesItself(this.#client)) checkSlots(this.#client, [command]);
@@ -171,7 +175,7 @@ export class Router implements CommandRouter {
     return (this.#made = { parts, watches: new Watches(parts) });
   }
 
-  /** What a command of this place must wait for. */
+  /** Returns a promise if a command on this route must wait for earlier commands. */
   #ready(place: DataPlace): Promise<void> | undefined {
     const forwarder = this.#made?.parts.forwarder;
     if (place === this.#lastData) return forwarder?.isFull === true ? forwarder.idle() : undefined;
@@ -181,14 +185,20 @@ export class Router implements CommandRouter {
     return ownWritesSettled(this.#client);
   }
 
-  /** These can go to another shard than the command before them without a change of places. */
+  /**
+   * Whether the command may use another shard while local writes are in flight. BEGIN and ordered
+   * map commands can do so without a change of route.
+   */
   #leavesOwnShard(place: Place, { spec }: SentCommand): boolean {
     if (!this.#client.session.pending) return false;
     if (place !== "map") return spec.name === "BEGIN";
     return this.#state.parts.ownerOfMap !== this.#host.shards.links.own;
   }
 
-  /** What was waiting must not run for a client that has been forgotten, with its user. */
+  /**
+   * Awaits `wait`, then throws if the client was reset meanwhile, since its login no longer
+   * applies.
+   */
   async #unlessGone(wait: Promise<unknown>): Promise<void> {
     const made = this.#made;
     await wait;
@@ -200,7 +210,7 @@ export class Router implements CommandRouter {
     const { routes, topics } = this.#host.shards;
     const owner = shardOfTopic(parts, command);
     const isHere = consumesHere(parts, command);
-    // A command must not overtake another on the way to its topic's former shard.
+    // A command must not overtake one that is still in flight to the topic's former shard.
     const { version } = topics.places;
     const idle = isHere || version !== this.#topicsVersion ? parts.forwarder.idle() : undefined;
     const ready = idle ?? this.#ready(owner === undefined ? "meta" : "topic") ?? routes.held;
@@ -245,14 +255,17 @@ export class Router implements CommandRouter {
     return this.#onShard(shard, command, reply);
   }
 
-  /** What a command on keys must wait for. Earlier commands must not run inside its transaction. */
+  /**
+   * Returns a promise if a command on keys must wait. A cross-shard command waits so that earlier
+   * commands do not run inside its transaction.
+   */
   #inOrder(shard: number, command: CountedCommand): Promise<void> | undefined {
     const { forwarder } = this.#state.parts;
     if (shard === SEVERAL) return forwarder.idle();
     this.#awaitsScript &&= !forwarder.isIdle;
     const usesOtherKeys = mayUseOtherKeys(this.#client, command);
     this.#awaitsScript ||= usesOtherKeys;
-    // Holds cover neither undeclared keys, nor what a blocking command writes when it wakes up.
+    // Notification holds cover neither undeclared keys nor the later writes of a blocking command.
     if (usesOtherKeys || command.spec.flags.includes("blocking")) {
       if (!forwarder.mayOvertake(shard)) return undefined;
       return forwarder.idleBeside(shard) ?? ownWritesSettled(this.#client);
@@ -260,7 +273,10 @@ export class Router implements CommandRouter {
     return this.#awaitsScript ? forwarder.idleBeside(shard) : undefined;
   }
 
-  /** A change of the map does not wait for it, so it may have to be routed again. */
+  /**
+   * Runs a blocking command. Slot map changes do not wait for it, so it may have to be routed
+   * again.
+   */
   #blocking(shard: number, command: CountedCommand, reply: ReplyWriter): Done {
     if (shard === SEVERAL) return this.#spread(command, reply, runBlocking);
     const { routes } = this.#host.shards;
@@ -361,7 +377,10 @@ export class Router implements CommandRouter {
     return name === "commit" && done !== undefined ? this.#orClose(done, true) : done;
   }
 
-  /** A message that is published after the reply to SUBSCRIBE must arrive, wherever that is. */
+  /**
+   * Runs a subscription command, and delays the reply until all processes know of it. Any message
+   * published after the reply must reach the subscriber.
+   */
   async #shared(command: CountedCommand, reply: ReplyWriter): Promise<void> {
     const client = this.#client;
     await this.#unlessGone(Promise.resolve());
@@ -423,7 +442,10 @@ export class Router implements CommandRouter {
     });
   }
 
-  /** An EXEC must not fail because others have changed namespaces, or hold its scripts' keys. */
+  /**
+   * Runs EXEC as a cross-shard transaction. Retries if another client changed the namespaces or
+   * holds keys that a script needs.
+   */
   async #execInSteps(
     first: SpreadExec | undefined,
     commands: readonly CountedCommand[],
@@ -463,7 +485,10 @@ export class Router implements CommandRouter {
     return forwarder.ask(shard, exec, "commands");
   }
 
-  /** Work that goes by the map. It is started at once unless that is about to change. */
+  /**
+   * Runs work that depends on the slot map. It starts immediately unless the map is about to
+   * change.
+   */
   #routed(work: () => Done): Promise<void> {
     const made = this.#made;
     return this.#host.shards.routes.pass(async () => {
@@ -472,7 +497,9 @@ export class Router implements CommandRouter {
     });
   }
 
-  /** Runs a command in another way than by its handler, and counts it as ever. */
+  /**
+   * Runs a command with `spread` instead of its handler, with the usual statistics and tracking.
+   */
   #spread(command: CountedCommand, reply: ReplyWriter, spread: Spread): Done {
     const client = this.#client;
     const { parts } = this.#state;
@@ -480,7 +507,8 @@ export class Router implements CommandRouter {
     const mayWrite = isWrite(command) || command.spec.name === "exec";
     const run = async (): Promise<void> => {
       const earlier = mayWrite ? ownWritesSettled(client) : undefined;
-      // An asynchronous command writes nothing before earlier replies have left the writer.
+      // Always await, because an asynchronous command must not write before earlier replies are
+      // flushed.
       await (earlier && this.#unlessGone(earlier));
       await this.#orClose(spread(parts, command, reply), mayWrite);
     };
@@ -488,7 +516,10 @@ export class Router implements CommandRouter {
     return endTracking === undefined ? done : done.finally(endTracking);
   }
 
-  /** No error could say that nobody knows whether a write was done: the connection ends. */
+  /**
+   * Closes the connection if a write's reply is lost, since no error can express an unknown
+   * outcome.
+   */
   async #orClose<T>(done: Promise<T>, mayWrite: boolean): Promise<T> {
     try {
       return await done;
@@ -502,7 +533,7 @@ export class Router implements CommandRouter {
   }
 }
 
-/** As `finally`, for what may or may not be done at once. */
+/** Calls `end` when `run` has finished, whether `run` is synchronous or not. */
 function ending(end: () => void, run: () => Done): Done {
   let done: Done;
   try {

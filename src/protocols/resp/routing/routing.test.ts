@@ -14,7 +14,7 @@ test("events are pushed to a client of another process, also after a restart", a
   assert.match(String(await other.call("CLIENT LIST TOPIC t")), /^id=65 [^\n]*\n$/);
 });
 
-test("EVENT.TAKE waits on the meta shard, and what never left is given back", async (t) => {
+test("EVENT.TAKE waits on the meta shard, and unsent deliveries are requeued", async (t) => {
   const all = await SimulatedShards.start(t, { count: 3 });
   const first = all.connect(1);
   const second = all.connect(2);
