@@ -1,4 +1,7 @@
-/** The listener of RESP and of MongoDB's protocol: TLS, the connection limit and shutdown. */
+/**
+ * Accepts connections for RESP and the MongoDB protocol, and handles TLS, the connection limit and
+ * shutdown.
+ */
 import type { Socket } from "node:net";
 import type { Clock } from "../ports/clock.ts";
 import { openPort } from "./open-port.ts";
@@ -8,13 +11,15 @@ import type { ListenerTls } from "./tls-port.ts";
 
 /** How long a client may take to read its last replies while the listener closes. */
 const CLOSE_TIMEOUT_MS = 5_000;
-/** Idle time after which the system sends TCP keepalive probes, for ten seconds. */
+/**
+ * The idle time after which the system starts sending TCP keepalive probes, which last ten seconds.
+ */
 const KEEPALIVE_MS = 15_000;
 
 export interface AcceptOptions extends PortAddress {
   /** If set, clients must use TLS. */
   readonly tls?: Pick<ListenerTls, "content" | "refused"> | undefined;
-  /** Default: a port of its own. */
+  /** Supplies the connections. By default, the listener opens its own TCP port. */
   readonly openPort?: OpenPort | undefined;
 }
 
@@ -33,7 +38,7 @@ interface Protocol<Connection> {
   refusePlain(socket: Socket): void;
 }
 
-/** Listens; rejects with the system's error if the address cannot be used. */
+/** Starts listening. Rejects with the system's error if the address cannot be bound. */
 export async function acceptConnections<
   Connection extends { readonly closed: Promise<void>; destroy(): void },
 >(options: AcceptOptions, protocol: Protocol<Connection>): Promise<SocketListener> {

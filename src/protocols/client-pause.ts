@@ -1,14 +1,14 @@
 /**
- * CLIENT PAUSE: suspends all commands, or those that write, for some time.
+ * Implements CLIENT PAUSE, which suspends all commands, or only writes, for some time.
  *
- *   running ── start() ──> paused ── end(), or its time is over ──> running
+ *   running ── start() ──> paused ── end(), or timeout ──> running
  *
- * It holds requests of all protocols, and the removal of expired keys. Whether a request writes is
- * in the row of its operation.
+ * A pause delays the requests of all protocols, and the removal of expired keys. The table of
+ * operations defines which requests count as writes.
  */
 import type { Clock, Timer } from "../ports/clock.ts";
 
-/** Longest pause, in ms: a timer's limit. */
+/** The maximum pause, which is the longest delay that a timer supports. */
 const PAUSE_MS_MAX = 0x7fffffff;
 
 interface Pause {
@@ -56,17 +56,17 @@ export class ClientPause {
     return this.#pause !== undefined;
   }
 
-  /** Resolves when the pause ends; undefined: there is none. */
+  /** A promise that resolves when the pause ends, or undefined if there is no pause. */
   get over(): Promise<void> | undefined {
     return this.#over;
   }
 
-  /** How many requests wait for the pause to end. */
+  /** The number of requests that are waiting for the pause to end. */
   get waiting(): number {
     return this.#waiting;
   }
 
-  /** Resolves when no pause holds such a request any more. Undefined: none holds it now. */
+  /** Waits until a request may run. Returns undefined if no pause applies to it now. */
   holds(writes: boolean): Promise<void> | undefined {
     if (this.#pause === undefined || (this.#pause.writesOnly && !writes)) return undefined;
     this.#waiting++;

@@ -8,7 +8,7 @@ import { SeededRandom } from "../ports/seeded-random.ts";
 import { Clients } from "./clients.ts";
 import type { Client } from "./clients.ts";
 
-test("Clients tells those of a user, and nobody else, that it was changed", async () => {
+test("Clients notifies only the clients of the user that was changed", async () => {
   const { shard } = await openTestShard();
   const users = new Users(shard, new SeededRandom(1));
   const clients = new Clients(new RealClock(), users);

@@ -1,10 +1,10 @@
 /**
- * The clients of a server on all protocols and ports: RESP connections, and gRPC calls and HTTP
- * requests in progress. This module counts, pauses, finds and ends them (CLIENT, INFO), and
- * notifies them when their user has changed.
+ * Tracks the clients of a server on all protocols and ports: connections, and the gRPC calls and
+ * HTTP requests in progress. CLIENT and INFO use this registry to count, pause, find and disconnect
+ * clients. It also notifies clients when their user changes.
  *
- * An entry is added for each call and request, so it must be cheap: its details are computed only
- * when they are queried.
+ * Every call and request adds an entry, so entries must be cheap: their details are computed only
+ * on demand.
  */
 import { CronosError } from "../base/errors.ts";
 import { keepsAll } from "../engine/auth/lost-rights.ts";
@@ -19,50 +19,55 @@ import { LatencyMonitor } from "./resp/latency-monitor.ts";
 import { Monitors } from "./resp/monitors.ts";
 import { SlowLog } from "./slow-log.ts";
 
-/** Why a wait ends: the client disconnects or sends no more, or CLIENT UNBLOCK was called. */
+/** The reason for cancelling a blocked command: a disconnect, or the mode of CLIENT UNBLOCK. */
 export type WaitEnd = "gone" | "timeout" | "error";
 
 export type ClientProtocol = "resp" | "grpc" | "http" | "mongo";
 
-/** Of a topic, by a consumer of its events. */
+/** A topic whose events a client is consuming. */
 export interface Consumption {
   readonly topic: string;
-  /** undefined: for itself. */
+  /** The consumer group, or undefined for a standalone consumer. */
   readonly group?: string | undefined;
 }
 
 export interface Client {
   readonly id: number;
   readonly protocol: ClientProtocol;
-  /** host:port of both ends. */
+  /** The client's address, as host:port. */
   readonly remoteAddress: string;
   readonly localAddress: string;
-  /** Since it connected. */
+  /** The time since the client connected. */
   readonly ageMs: number;
-  /** Binary, as everywhere in engine/auth. */
+  /** The user's name, as a binary string like all names in engine/auth. */
   readonly userName: string;
-  /** It is subscribed to pub/sub channels. */
+  /** Whether the client is subscribed to pub/sub channels. */
   readonly isSubscribed: boolean;
-  /** An interactive transaction, if it has begun one; also one that has ended automatically. */
+  /** The client's interactive transaction, if any, even if the server has already aborted it. */
   readonly transaction: InteractiveTransaction | undefined;
   readonly consumes: Iterable<Consumption>;
-  /** The command, call or route, and other fields of CLIENT LIST that differ from the usual. */
+  /** The CLIENT LIST fields that differ from their defaults, such as the command, call or route. */
   readonly facts: Readonly<Record<string, string | number>>;
-  /** Whether it waits for other clients; `isHeld`: all writes wait for a transaction. */
+  /**
+   * Whether the client is waiting for others. `isHeld` means an exclusive transaction blocks
+   * writes.
+   */
   isBlocked(isHeld: boolean): boolean;
-  /** Set while a command waits for others: ends that. */
+  /** Cancels the blocked command. It is set only while a command is blocked. */
   readonly cancelWait?: ((why: WaitEnd) => void) | undefined;
-  /** Set while a long query or update of documents runs: ends only that, with an error. */
+  /** Aborts a long document query or update with an error. It is set only while one is running. */
   readonly interrupt?: (() => void) | undefined;
-  /** Ends it at once, as if its network had broken. */
+  /** Disconnects the client immediately, like a network failure. */
   end(): void;
-  /** Its user was changed: ends it unless it may continue. */
+  /** Called when the client's user changes. Disconnects the client if it may not continue. */
   userChanged(change: UserChange): void;
-  /** Limits were set or removed: a connection counts from now on, even if it is idle. */
+  /**
+   * Called when limits change, so that even an idle connection is counted against the new limits.
+   */
   limitsChanged?(): void;
 }
 
-/** The counters that CONFIG RESETSTAT resets. */
+/** Returns the initial values of the counters that CONFIG RESETSTAT resets. */
 export function zeroCounts() {
   return {
     connections: 0,
@@ -91,24 +96,24 @@ export function endTransaction(
 export class Clients {
   readonly pause: ClientPause;
   readonly slowLog: SlowLog;
-  /** Of RESP, as are the monitors. */
+  /** The latency events. Like `stats` and `monitors`, this covers only RESP. */
   readonly latency: LatencyMonitor;
   readonly stats = new CommandStats();
   readonly monitors: Monitors;
-  /** Of RESP, since the start. */
+  /** The RESP connection and traffic counters. */
   readonly counts = zeroCounts();
   readonly rate = new CommandRate();
   readonly inputRate = new CommandRate();
   readonly outputRate = new CommandRate();
   /** The shard's number of write operations at the last SAVE or BGSAVE. */
   writtenAtSave = 0;
-  /** What CONFIG SET changed, by name. */
+  /** The values set by CONFIG SET, keyed by setting name. */
   readonly settings = new Map<string, string>();
   readonly #clients = new Map<number, Client>();
   #lastId = 0;
   #idStep = 1;
 
-  /** `users`: clients end when theirs may not continue. */
+  /** If `users` and `limits` are given, the clients are notified of changes to them. */
   constructor(clock: Clock, users?: Pick<Users, "onChange">, limits?: Pick<Limits, "onChange">) {
     this.pause = new ClientPause(clock);
     this.slowLog = new SlowLog(clock);
@@ -124,7 +129,7 @@ export class Clients {
     });
   }
 
-  /** Every command must be timed: fast ones may be slow enough to be noted. */
+  /** Whether every command must be timed, because even fast commands may need to be logged. */
   get timesAll(): boolean {
     return this.slowLog.slowerThanMs === 0 || this.latency.thresholdMs > 0;
   }
@@ -143,7 +148,9 @@ export class Clients {
     return (this.#lastId += this.#idStep);
   }
 
-  /** Ids are so far apart from now on, and have this remainder. */
+  /**
+   * Makes all future ids equal to `remainder` modulo `step`, so that processes have distinct ids.
+   */
   numberFrom(remainder: number, step: number): void {
     this.#lastId = this.#lastId * step + remainder;
     this.#idStep = step;
@@ -165,7 +172,7 @@ export class Clients {
     return this.#clients.size;
   }
 
-  /** In the order in which they came. */
+  /** All clients, in the order in which they connected. */
   get all(): readonly Client[] {
     return [...this.#clients.values()];
   }
@@ -174,12 +181,12 @@ export class Clients {
     return this.all.filter((client) => client.protocol === protocol).length;
   }
 
-  /** Whether all writes wait for an exclusive transaction of one of them. */
+  /** Whether a client's exclusive transaction is blocking all writes. */
   get isHeld(): boolean {
     return this.all.some(({ transaction }) => transaction?.holdsWrites === true);
   }
 
-  /** How many wait for other clients. */
+  /** The number of clients that are waiting for other clients. */
   get blockedCount(): number {
     const { isHeld } = this;
     return this.all.filter((client) => client.isBlocked(isHeld)).length;

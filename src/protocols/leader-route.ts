@@ -1,42 +1,46 @@
 /**
- * On a node that follows: how a listener reaches the node that leads, which answers what this one
- * may not. Without it the server answers everything.
+ * Defines how a listener on a follower reaches the leader, for requests that the follower cannot
+ * serve. A listener without such a route serves every request itself.
  */
 import type { Duplex } from "node:stream";
 import type { RefreshedPart } from "../engine/engine.ts";
 import type { RelayedConnection } from "./open-port.ts";
 
-/** The ends of a client's connection. */
+/** The local and remote addresses of a client's connection, and any state saved in a handover. */
 export type ConnectionEnds = Pick<
   RelayedConnection,
   "remoteAddress" | "remotePort" | "localAddress" | "localPort" | "clientState"
 >;
 
-/** In a process of a shard other than the meta shard: the way to the one that answers the rest. */
+/** The route from a shard's process to the meta shard, which serves the requests that it cannot. */
 export interface MetaRoute {
-  /** As that of LeaderRoute. */
+  /** Forwards a client's connection to the meta shard's process. Rejects with UNAVAILABLE. */
   connect(ends: ConnectionEnds): Promise<Duplex>;
 }
 
 export interface LeaderRoute {
   /**
-   * Continues a client's connection at the same port of the node that leads. Waits some seconds
-   * for one; rejects with UNAVAILABLE.
+   * Forwards a client's connection to the corresponding port of the leader. Waits a few seconds if
+   * there is no leader, then rejects with UNAVAILABLE.
    */
   connect(ends: ConnectionEnds): Promise<RelayedConnection>;
-  /** "host:port" at which clients reach that port themselves, as far as it is known. */
+  /** The "host:port" at which clients can reach the leader directly, if it is known. */
   readonly address: string | undefined;
-  /** Whether this node has something that can be read. */
+  /** Whether this node has a replica that can serve reads. */
   readonly hasRows: boolean;
-  /** Whether that is only a part of the data, which has several shards. */
+  /** Whether the replica holds only part of the data, because the database is sharded. */
   readonly isPartial: boolean;
-  /** As refresh(), for all shards and before an old read. False: the leader must answer it. */
+  /**
+   * Refreshes the replicas of all shards before a stale read. Returns false if the leader must
+   * serve it.
+   */
   showAll(): Promise<boolean>;
   /**
-   * Resolves when this node has what the leader has now, or after a short time without. False: the
-   * leader is there, and has more.
+   * Waits briefly for this node to catch up. Returns false if a reachable leader is still ahead.
    */
   catchUp(): Promise<boolean>;
-  /** Shows the newest state that this node has; called before it is read: see Engine.refresh(). */
+  /**
+   * Makes this node's newest replicated state visible. Call it before a read; see Engine.refresh().
+   */
   refresh(what?: RefreshedPart): void;
 }

@@ -1,18 +1,19 @@
 /**
- * A protobuf message as an object: int64 are numbers, exact within ±2^53, enums their names. What
- * was not sent has its default; a field marked `optional` is absent then.
+ * Converts between protobuf messages and plain objects. int64 values become numbers (exact within
+ * ±2^53), and enums become their names. A missing field gets its default value, unless it is marked
+ * `optional`.
  */
 import type { Type } from "protobufjs/light.js";
 
 export interface MessageCodec {
   serialize(message: object): Buffer;
-  /** Throws when the bytes are no such message. */
+  /** Decodes a message. Throws if the bytes are not a valid message of this type. */
   deserialize(bytes: Uint8Array): object;
 }
 
 const forms = { longs: Number, enums: String, defaults: true, arrays: true, objects: true };
 
-/** The codec of the type that `find` returns: it is looked up when the codec is used. */
+/** Creates a codec for the type that `find` returns. The type is looked up on first use. */
 export function messageCodec(find: () => Type): MessageCodec {
   let found: Type | undefined;
   const type = (): Type => (found ??= find());

@@ -1,62 +1,66 @@
 /**
- * Where a listener's connections come from. Usually that is a port of its own. On a node of a
- * cluster the ports stay open while what serves them changes, and connections also come through
- * other nodes (server/node-ports.ts).
+ * Abstracts the source of a listener's connections, which is usually the listener's own TCP port.
+ * On a cluster node, ports stay open while their listeners are replaced, and connections also
+ * arrive through other nodes (server/node-ports.ts).
  */
 import { createServer } from "node:net";
 import type { AddressInfo, Socket } from "node:net";
 import type { Duplex } from "node:stream";
 import type { ConnectionEnds, SuspendedClient } from "../cluster/node-stream.ts";
 
-/** A connection through another node, with the ends of the client's one. */
+/** A connection forwarded by another node. It reports the addresses of the original connection. */
 export interface RelayedConnection extends Duplex, ConnectionEnds {
-  /** To be called when a server has taken it. */
+  /** Must be called when a listener has accepted the connection. */
   taken?(): void;
-  /** See NodeStream. */
+  /** Lets the leader hand the connection back at a handover. See NodeStream. */
   allowReturn?(): void;
   readonly returned?: SuspendedClient | undefined;
   setKeepAlive(isOn?: boolean, afterMs?: number): unknown;
   destroySoon(): void;
 }
 
-/** A socket, or a connection that takes its place. */
+/** A client's connection: a direct socket, or a stream forwarded by another node. */
 export type ClientSocket = (Socket & Pick<ConnectionEnds, "clientState">) | RelayedConnection;
 
 export interface Acceptor {
-  /** Takes a connection that a client has made to the port. */
+  /** Accepts a connection that a client made directly to the port. */
   accept(socket: Socket): void;
-  /** Takes one that came through another node. It is plain: TLS has ended there. */
+  /**
+   * Accepts a forwarded connection. It is plain text, because the other node has terminated TLS.
+   */
   acceptRelayed(connection: RelayedConnection): void;
 }
 
 export interface OpenedPort {
   readonly host: string;
   readonly port: number;
-  /** Accepts no new connections; resolves when the port is free, all connections being closed. */
+  /** Stops accepting connections, and resolves when all are closed and the port is free. */
   close(): Promise<void>;
 }
 
 export interface PortAddress {
   readonly host: string;
-  /** 0: a free one. */
+  /** The port number. 0 selects a free port. */
   readonly port: number;
 }
 
-/** Brings suspended connections to the next listener of a port: see served-socket.ts. */
+/**
+ * Holds suspended connections until the port's next listener resumes them. See served-socket.ts.
+ */
 export interface ClientKeeper {
-  /** Asked when a listener closes. */
+  /** Whether the socket should be kept for the next listener. A closing listener calls this. */
   keeps(socket: ClientSocket): boolean;
-  /** Resolves when the handover may go on. */
+  /** Takes over a suspended socket, and resolves when the handover may continue. */
   keep(socket: ClientSocket): Promise<void>;
 }
 
 export interface OpenPort {
   (address: PortAddress, acceptor: Acceptor): Promise<OpenedPort>;
-  /** On a node of a cluster. */
+  /** Holds connections during a handover. It is set only on a cluster node. */
   readonly keeper?: ClientKeeper | undefined;
 }
 
-/** A port of the machine. Rejects with the system's error, e.g. EADDRINUSE. */
+/** Opens a TCP port. Rejects with the system's error, such as EADDRINUSE. */
 export const openPort: OpenPort = async ({ host, port }, acceptor) => {
   const server = createServer({ noDelay: true, allowHalfOpen: true }, (socket) => {
     acceptor.accept(socket);

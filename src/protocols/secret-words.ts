@@ -1,11 +1,14 @@
-/** Commands of RESP as logs show them: what may be a password reads "(redacted)", as in Redis. */
+/**
+ * Replaces possible passwords in RESP commands with "(redacted)" before they are logged, as in
+ * Redis.
+ */
 const hidden = Buffer.from("(redacted)");
 
-/** Which words are secret, by the command's name; words are binary. */
+/** Maps a command name to a test for secret arguments. The arguments are binary strings. */
 const secretsOf: Readonly<Record<string, (words: readonly string[], at: number) => boolean>> = {
   auth: (_words, at) => at > 0,
   hello: (words, at) => [words[at - 1], words[at - 2]].some((word) => /^auth$/i.test(word ?? "")),
-  // All rules, as in Redis: one with a forgotten ">" is a password, too.
+  // Hide all rules, as Redis does, because a rule may be a password whose ">" was forgotten.
   acl: (words, at) => at > 2 || (at === 2 && /^[><#!]/.test(words[at] ?? "")),
   config: (words, at) => at > 2 && /pass|auth/i.test(words[at - 1] ?? ""),
   // An invalid query may be a misspelled CREATE USER.

@@ -10,7 +10,9 @@ import type { ClientSocket, OpenPort } from "./open-port.ts";
 import { commandTable } from "./resp/commands.ts";
 import { listenResp } from "./resp/listen.ts";
 
-/** A port whose listener is replaced, as at a handover. `admin` is resumed before `client`. */
+/**
+ * Opens a port whose listener can be replaced, as in a handover. `admin` resumes before `client`.
+ */
 async function changingPort(t: TestContext) {
   const clock = new RealClock();
   const { engine } = await memoryEngine(clock);

@@ -1,7 +1,7 @@
 /**
- * A client's socket while one listener serves it. On a node of a cluster the socket can outlive the
- * listener: a follower pipes it to the leader, and at a handover it is *suspended* between two
- * commands. The port's next listener then resumes it from `clientState` and its unread bytes.
+ * Wraps a client's socket while one listener serves it. On a cluster node, the socket can outlive
+ * the listener: a follower pipes it to the leader, and a leadership handover *suspends* it between
+ * two commands. The port's next listener then resumes it from `clientState` and the unread bytes.
  */
 import type { SuspendedClient } from "../cluster/node-stream.ts";
 import type { Clock } from "../ports/clock.ts";
@@ -14,12 +14,14 @@ export interface SocketEvents {
   readonly data: (chunk: Buffer) => void;
   readonly end: () => void;
   readonly close: () => void;
-  /** "close" follows. */
+  /** Called on a socket error, which is always followed by `close`. */
   readonly error?: () => void;
 }
 
 export class ServedSocket {
-  /** Nothing is read any more, and suspend() is to follow the last reply. */
+  /**
+   * Whether a handover has begun. Reading has stopped, and suspend() must follow the last reply.
+   */
   isLeaving = false;
   readonly #socket: ClientSocket;
   readonly #events: SocketEvents;
@@ -32,25 +34,27 @@ export class ServedSocket {
     socket.off("error", ignore).on("error", ignore);
     for (const [name, listener] of Object.entries(events)) socket.on(name, listener);
     if (socket.clientState === undefined) return;
-    // The end may have arrived between two listeners.
+    // The client may have closed its side while no listener was serving the socket.
     if (socket.readableEnded) socket.destroySoon();
     else socket.resume();
   }
 
-  /** When the listener closes. False: no other listener follows. */
+  /** Starts the handover when the listener closes. Returns false if no listener will take over. */
   beginLeaving(): boolean {
     this.isLeaving = this.#keeper?.keeps(this.#socket) === true;
     if (this.isLeaving) this.#socket.pause();
     return this.isLeaving;
   }
 
-  /** For the listener, the socket closes when the keeper has it. */
+  /**
+   * Hands the socket over for the next listener, and then reports it as closed to this listener.
+   */
   suspend(client: SuspendedClient): void {
     this.#release();
     void this.#giveToKeeper(client).then(this.#events.close);
   }
 
-  /** Continues the connection on the leader. For the listener, the socket is closed. */
+  /** Pipes the socket to the leader, and reports it as closed to this listener. */
   pipeTo(leader: RelayedConnection, clock: Clock): void {
     const socket = this.#socket;
     const closeLeader = (): void => void leader.destroy();

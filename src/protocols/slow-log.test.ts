@@ -9,7 +9,7 @@ const words =
   () =>
     texts.map((text) => Buffer.from(text));
 
-test("SlowLog keeps the newest of what took long enough", () => {
+test("SlowLog keeps the newest commands that reached the threshold", () => {
   const log = new SlowLog(new RealClock());
   for (const ms of [9.9, 10, 11, 12]) log.add(ms, words("GET", String(ms)), client);
   assert.deepEqual(

@@ -1,34 +1,34 @@
 /**
- * SLOWLOG: slow RESP commands. Their time includes waits for a pause or an exclusive transaction,
- * but not for the disk, nor the intended wait of blocking commands.
+ * Records slow RESP commands for SLOWLOG. A duration includes waiting for a pause or an exclusive
+ * transaction. It excludes waiting for the disk, and the intended wait of a blocking command.
  */
 import type { Clock } from "../ports/clock.ts";
 import { withoutSecrets } from "./secret-words.ts";
 
-/** Redis' limits of what an entry shows. */
+/** Redis' limits on the number and size of the arguments in an entry. */
 const ARGUMENTS_MAX = 32;
 const ARGUMENT_BYTES_MAX = 128;
-/** Most entries, whatever is configured. */
+/** The maximum number of entries, regardless of the configured length. */
 const ENTRIES_MAX = 10_000;
 
 export interface SlowCommand {
   readonly id: number;
-  /** Unix ms, when it was done. */
+  /** The time at which the command finished, in Unix milliseconds. */
   readonly at: number;
   readonly durationMs: number;
-  /** With the name; long ones are cut. */
+  /** The command name and arguments, truncated to the limits. */
   readonly words: readonly Buffer[];
   readonly client: string;
   readonly clientName: string;
 }
 
 export class SlowLog {
-  /** Negative: nothing is noted; 0: everything. */
+  /** The logging threshold. A negative value disables the log, and 0 logs every command. */
   slowerThanMs = 10;
   readonly #clock: Clock;
   #lengthMax = 128;
   #lastId = 0;
-  /** The newest last. */
+  /** The entries, oldest first. */
   #entries: SlowCommand[] = [];
 
   constructor(clock: Clock) {
@@ -44,17 +44,17 @@ export class SlowLog {
     this.#cut();
   }
 
-  /** The newest first. */
+  /** The entries, newest first. */
   get entries(): readonly SlowCommand[] {
     return this.#entries.toReversed();
   }
 
-  /** Whether a command that took so long is noted. */
+  /** Whether a command with this duration is logged. */
   isSlow(durationMs: number): boolean {
     return this.slowerThanMs >= 0 && durationMs >= this.slowerThanMs;
   }
 
-  /** Notes a command, if it took long enough. */
+  /** Logs a command if its duration reaches the threshold. */
   add(
     durationMs: number,
     words: () => readonly Buffer[],
@@ -82,7 +82,7 @@ export class SlowLog {
   }
 }
 
-/** Copies: the words are views of what arrived. */
+/** Truncates the arguments, and copies them because they point into the input buffer. */
 function shortened(words: readonly Buffer[]): readonly Buffer[] {
   const isLong = words.length > ARGUMENTS_MAX;
   const shown = (isLong ? words.slice(0, ARGUMENTS_MAX - 1) : words).map((word) => {

@@ -18,7 +18,7 @@ function newContent(): TlsContent {
   return { cert: Buffer.from(cert), key: Buffer.from(key) };
 }
 
-/** Answers with how a connection came through, and what it sends. */
+/** Starts a server that reports whether a connection uses TLS, and echoes its input. */
 async function listen(t: TestContext) {
   const clock = new SimulatedClock();
   const tls = { content: newContent() };
@@ -47,7 +47,7 @@ async function listen(t: TestContext) {
   return { gate, clock, tls, port, open, accepted };
 }
 
-/** What comes until it is as long as `expected`. */
+/** Reads until the received text is as long as `expected`. */
 async function expect(client: Socket, expected: string): Promise<void> {
   let received = "";
   while (received.length < expected.length) received += String((await once(client, "data"))[0]);
@@ -66,7 +66,7 @@ test("TlsPort tells TLS from plain text, and loses nothing that was sent", async
   secure.destroy();
 });
 
-test("TlsPort hands on who says nothing, and closes who does not finish", async (t) => {
+test("TlsPort treats a silent client as plain text, and closes an unfinished handshake", async (t) => {
   const { open, clock, accepted } = await listen(t);
   const silent = await open();
   const slow = await open();
@@ -83,7 +83,7 @@ test("TlsPort hands on who says nothing, and closes who does not finish", async 
   await closed;
 });
 
-test("TlsPort.close() closes what has not come through, and nothing else", async (t) => {
+test("TlsPort.close() closes only the pending connections", async (t) => {
   const { open, gate } = await listen(t);
   const silent = await open();
   const plain = await open();

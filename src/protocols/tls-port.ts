@@ -1,13 +1,12 @@
 /**
- * TLS and plain text on one port, distinguished by the first byte that a client sends: a TLS
- * handshake begins with 22, and no request of HTTP, gRPC or RESP does.
+ * Serves TLS and plain text on one port, distinguished by the client's first byte. A TLS handshake
+ * starts with the byte 22, which no HTTP, gRPC or RESP request does.
  *
- *   accepted ── 22 ──> handshake ── agreed ──> secure(socket)
- *            │             └── refused, or too slow ──> closed
+ *   accepted ── 22 ──> handshake ── succeeds ──> secure(socket)
+ *            │             └── fails, or times out ──> closed
  *            └── another byte, or silence ──> plain(socket)
  *
- * A silent connection is passed on as plain text: each protocol has its own timeout for such
- * clients.
+ * A silent connection is treated as plain text, because each protocol has its own idle timeout.
  */
 import type { Socket } from "node:net";
 import { createServer } from "node:tls";
@@ -16,13 +15,15 @@ import type { Clock, Timer } from "../ports/clock.ts";
 
 /** How long a client may be silent at first before it counts as a plain-text client. */
 const SILENCE_MS = 5_000;
-/** Timeout of the TLS handshake: after a restart, all clients do it at once. */
+/** The TLS handshake timeout. It is long because all clients reconnect at once after a restart. */
 const HANDSHAKE_MS = 30_000;
-/** Most connections before or in the handshake; further ones are closed. */
+/** The maximum number of connections before or in the handshake. Further connections are closed. */
 const WAITING_MAX = 10_000;
 const handshakeByte = 22;
 
-/** PEM. With authorities, clients must have a certificate signed by one of them. */
+/**
+ * A certificate and key in PEM format. If `ca` is set, clients need a certificate that it signed.
+ */
 export interface TlsContent {
   readonly cert: Buffer;
   readonly key: Buffer;
@@ -31,26 +32,26 @@ export interface TlsContent {
 
 /** The TLS settings of the listeners of a server. */
 export interface ListenerTls {
-  /** A new object after the certificate was renewed, for new connections. */
+  /** The current certificate. A renewal replaces the object, and affects only new connections. */
   readonly content: TlsContent;
   /** Whether plain text is rejected on HTTP and gRPC, too. */
   readonly isOnly: boolean;
-  /** Called when a client and the server do not agree on TLS, with the client's address. */
+  /** Called with the client's address when a TLS handshake fails. */
   refused?(client: string, reason: string): void;
 }
 
 export interface TlsPortOptions {
   readonly tls: Pick<ListenerTls, "content" | "refused">;
   readonly clock: Clock;
-  /** What is spoken over TLS, by its names in ALPN. */
+  /** The application protocols to offer in ALPN. */
   readonly protocols?: readonly string[];
-  /** Takes a connection whose client has agreed on TLS. */
+  /** Receives a connection that has completed the TLS handshake. */
   secure(socket: TLSSocket): void;
-  /** Takes a connection as it came, with all that was sent. */
+  /** Receives a plain-text connection, with all its input still unread. */
   plain(socket: Socket): void;
 }
 
-/** A connection that has not come through yet, and how long it may take. */
+/** A connection that is waiting for its first byte or its handshake, and its timeout. */
 interface Waiting {
   readonly socket: Socket;
   readonly patience: Timer;
@@ -59,7 +60,9 @@ interface Waiting {
 export class TlsPort {
   readonly #options: TlsPortOptions;
   readonly #server: Server;
-  /** By both ends, which the socket of TLS has in common with the one below it. */
+  /**
+   * The pending connections, keyed by the addresses that a TLS socket shares with its TCP socket.
+   */
   readonly #waiting = new Map<string, Waiting>();
   #content: TlsContent;
 
@@ -78,7 +81,7 @@ export class TlsPort {
       this.#forget(endsOf(socket));
       options.secure(socket);
     });
-    // Not all that fails closes the connection by itself.
+    // Some handshake errors leave the socket open, so close it explicitly.
     this.#server.on("tlsClientError", (error, socket) => {
       const reason = refusalOf(error, socket);
       if (reason !== undefined) tls.refused?.(addressOf(socket), reason);
@@ -115,13 +118,13 @@ export class TlsPort {
         this.#options.plain(socket);
       }
     };
-    // soon(): bytes that came while the process was busy are read first.
+    // Wait one more tick, so that bytes that arrived while the process was busy are read first.
     const silence = clock.after(SILENCE_MS, () => clock.soon(handOn));
     this.#waiting.set(ends, { socket, patience: silence });
     socket.on("readable", handOn).on("error", ignore).on("close", gone);
   }
 
-  /** Closes what has not come through yet. */
+  /** Closes the connections that have not been passed to a protocol yet. */
   close(): void {
     for (const { socket } of this.#waiting.values()) socket.destroy();
   }
@@ -145,10 +148,10 @@ function contextOptions({ cert, key, ca }: TlsContent): SecureContextOptions {
   return { cert, key, ...(ca === undefined ? {} : { ca }), minVersion: "TLSv1.2" };
 }
 
-/** Why the handshake failed; undefined if the client just left. */
+/** Returns why the handshake failed, or undefined if the client simply disconnected. */
 function refusalOf(error: Error, socket: TLSSocket): string | undefined {
   const { code = error.message } = error as NodeJS.ErrnoException;
-  // Types have an Error here, Node a code, or null.
+  // The type declarations say Error, but Node sets a code string or null.
   const fault = socket.authorizationError as unknown;
   const cause = typeof fault === "string" ? `certificate refused: ${fault}` : code;
   if (cause === "ECONNRESET" || cause === "EPIPE") return undefined;
@@ -158,7 +161,7 @@ function refusalOf(error: Error, socket: TLSSocket): string | undefined {
     .toLowerCase();
 }
 
-/** A socket of TLS that was closed already has no address; the one below it still does. */
+/** Returns the client's address. A closed TLS socket has none, but its TCP socket still does. */
 function addressOf(socket: TLSSocket & { readonly _parent?: Socket | null }): string {
   const known = socket.remoteAddress === undefined ? (socket._parent ?? socket) : socket;
   return `${known.remoteAddress}:${known.remotePort}`;

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { SimulatedClock } from "../../ports/simulated-clock.ts";
 import { CursorRegistry } from "./cursor-registry.ts";
 
-/** Cursors are their names; the one named "busy" is in use. */
+/** The test cursors are strings. The cursor "busy" counts as in use. */
 function registryOf(...names: string[]) {
   const clock = new SimulatedClock();
   const closed: string[] = [];

@@ -1,12 +1,12 @@
 /**
- * The open cursors of a protocol, by id. A cursor holds an old state of the database, and many
- * clients never close theirs, so the registry closes idle cursors and limits their number.
- * Ids, ownership and error messages are up to the protocol.
+ * Tracks the open cursors of a protocol by id. A cursor holds a snapshot of the database, and many
+ * clients never close their cursors, so the registry closes idle cursors and limits their number.
+ * Each protocol handles ids, ownership and error messages itself.
  */
 import type { Clock, Timer } from "../../ports/clock.ts";
 
 export interface CursorRules<Cursor> {
-  /** Beyond this number, the least recently used cursor is closed. */
+  /** The maximum number of cursors. Adding another closes the least recently used cursor. */
   readonly countMax: number;
   readonly idleMs: number;
   readonly close: (cursor: Cursor) => void;
@@ -16,14 +16,14 @@ export interface CursorRules<Cursor> {
 
 interface Entry<Cursor> {
   readonly cursor: Cursor;
-  /** Monotonic ms. */
+  /** The idle deadline, in milliseconds of the monotonic clock. */
   readonly expiresAt: number;
 }
 
 export class CursorRegistry<Id, Cursor> {
   readonly #clock: Clock;
   readonly #rules: CursorRules<Cursor>;
-  /** The least recently used is the first. */
+  /** The cursors, ordered from least to most recently used. */
   readonly #entries = new Map<Id, Entry<Cursor>>();
   #timer: Timer | undefined;
 
@@ -65,7 +65,7 @@ export class CursorRegistry<Id, Cursor> {
     return cursor;
   }
 
-  /** Removes and closes a cursor. False: there is none. */
+  /** Removes and closes a cursor. Returns false if it does not exist. */
   end(id: Id): boolean {
     const cursor = this.take(id);
     if (cursor !== undefined) this.#rules.close(cursor);

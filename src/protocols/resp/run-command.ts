@@ -1,13 +1,12 @@
 /**
- * Runs a command that may be done, alone or from the queue of MULTI, with what belongs to all of
- * them: counting it, showing it to MONITOR, remembering what a client caches. Each of these costs
- * next to nothing while nobody uses it.
+ * Runs a command that has passed its checks, directly or from a MULTI queue. It also updates
+ * statistics, MONITOR and client tracking, which cost almost nothing while they are unused.
  */
 import { keysMissed, tellMissed } from "./missed-keys.ts";
 import type { CountedCommand, RespClient, SentCommand } from "./command.ts";
 import type { ReplyWriter } from "./reply-writer.ts";
 
-/** Of the fast commands that arrive together one in so many is timed, beside the first. */
+/** The sampling interval for timing fast commands. The first command of a chunk is always timed. */
 export const TIMED_EVERY = 16;
 
 export function runCommand(
@@ -53,7 +52,8 @@ function failed(client: RespClient, command: CountedCommand): void {
 }
 
 /**
- * Notes how long the command took that ran last, if one did: EXEC is not slow, but what it does.
+ * Records the duration of the last command, if one ran. EXEC stays out of the slow log, because its
+ * commands are logged individually.
  */
 export function noteTime(client: RespClient, command: SentCommand, ms: number): void {
   const {

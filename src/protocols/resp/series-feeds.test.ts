@@ -33,7 +33,7 @@ test("SERIES.STREAM pushes rows as they are written, until SERIES.UNSTREAM", asy
   }
 });
 
-test("SERIES.STREAM asks for a password where time series do", async () => {
+test("SERIES.STREAM requires a login if time series require authentication", async () => {
   const database = await respDatabase();
   const client = await database.connect();
   try {

@@ -1,6 +1,6 @@
 /**
- * The streams of time series of a connection, as pushes (commands/series.ts). A stream is read on
- * demand: for a client that does not read its pushes, nothing more is computed until it has.
+ * Sends the results of a connection's streaming queries as pushes (commands/series.ts). Rows are
+ * computed on demand, so a query pauses while the client is not reading.
  */
 import { toCronosError } from "../../base/errors.ts";
 import { getOrCreate } from "../../base/maps.ts";
@@ -12,9 +12,9 @@ import type { RespClient } from "./command.ts";
 import { ReplyWriter } from "./reply-writer.ts";
 import { isWholeType } from "../../influxql/column-type.ts";
 
-/** Unsent bytes above which a client gets no more rows. */
+/** A client gets no more rows while it has more than this many unsent bytes. */
 const WAITING_BYTES_MAX = 1024 * 1024;
-/** How often a client that was too slow is checked again. */
+/** The interval at which a slow client's output buffer is polled. */
 const RESUME_MS = 5;
 
 const feeds = new WeakMap<RespClient, SeriesFeeds>();
@@ -34,16 +34,16 @@ export class SeriesFeeds {
     });
   }
 
-  /** The streams of a client. */
+  /** Returns the streaming queries of a client. */
   static of(client: RespClient): SeriesFeeds {
     return getOrCreate(feeds, client, () => new SeriesFeeds(client));
   }
 
-  /** Pushes the warnings, and new rows from now on; returns the stream's name. */
+  /** Starts pushing the warnings and then the rows. Returns the stream's name. */
   start(items: AsyncIterableIterator<StreamItem>, warnings: readonly string[]): string {
     const name = `stream-${this.#next++}`;
     this.#open.set(name, items);
-    // The name is the reply to the command, which must come before what is pushed.
+    // Start pushing only after the command has replied with the stream's name.
     this.#client.server.clock.soon(() => {
       for (const text of warnings) this.#pushTexts("series.warning", name, text);
       void this.#run(name, items);

@@ -1,17 +1,17 @@
-/** The attributes of SESSION.ATTRIBUTE: the document formats of this connection. */
+/** Defines the per-connection settings that SESSION.ATTRIBUTE reads and changes. */
 
 export interface SessionAttributes {
-  /** Form of documents in replies, and in requests. */
+  /** The format of documents in replies. */
   replyType: "bson" | "json";
   inputType: "bson" | "json";
-  /** Default LIMIT of a query. */
+  /** The default LIMIT of a query. */
   limit: number;
   objectIdFormat: "bytes" | "hex";
-  /** On the port of a shard: who finds the shards of keys. Absent: the client. */
+  /** Whether the client (the default) or the server routes keys, on the port of a single shard. */
   routing?: "client" | "server";
 }
 
-/** What a new connection has, with documents in this form. */
+/** Returns the attributes of a new connection that uses the given document format. */
 export function defaultSessionAttributes(form: "bson" | "json" = "bson"): SessionAttributes {
   const objectIdFormat = form === "json" ? "hex" : "bytes";
   return { replyType: form, inputType: form, limit: 100, objectIdFormat };

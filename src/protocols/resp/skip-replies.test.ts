@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { ReplyWriter } from "./reply-writer.ts";
 import { endOfReplies } from "./skip-replies.ts";
 
-test("endOfReplies() finds the end of whole replies, and of no others", () => {
+test("endOfReplies() finds the end only of complete replies", () => {
   for (const version of [2, 3] as const) {
     const reply = new ReplyWriter();
     reply.version = version;

@@ -1,14 +1,14 @@
-/** Finds the end of replies in bytes of RESP, without reading what they say. */
+/** Finds the boundaries of RESP replies without decoding them. */
 
 const CR = 0x0d;
 const LINE = new Set("+-:,#_(".split("").map((type) => type.charCodeAt(0)));
 const BYTES = new Set("$=!".split("").map((type) => type.charCodeAt(0)));
 const PAIRS = new Set("%|".split("").map((type) => type.charCodeAt(0)));
 
-/** Where the replies end after so many of them; undefined while they have not all arrived. */
+/** Returns the offset after the first `count` replies, or undefined if they are incomplete. */
 export function endOfReplies(bytes: Buffer, count: number): number | undefined {
   let at = 0;
-  // Replies that are still to come, those inside of others among them.
+  // `left` counts the remaining values, including nested elements.
   for (let left = count; left > 0; left--) {
     const lineEnd = bytes.indexOf(CR, at);
     if (lineEnd < 0 || lineEnd + 2 > bytes.length) return undefined;

@@ -23,7 +23,7 @@ const check =
     );
   };
 
-test("checkSubcommand() wants a second word that there is, and its number of arguments", () => {
+test("checkSubcommand() requires a known subcommand with the right arity", () => {
   assert.doesNotThrow(check("GET", "a"));
   assert.doesNotThrow(check("help"));
   assert.throws(check("put"), { message: "ERR unknown subcommand 'put'. Try THING HELP." });
@@ -31,7 +31,7 @@ test("checkSubcommand() wants a second word that there is, and its number of arg
   assert.throws(check("help", "x"), /wrong number of arguments for 'thing\|help' command/);
 });
 
-test("asCommand() is the command of two words", () => {
+test("asCommand() describes a subcommand as a command", () => {
   const shape = findSubcommand(spec, Buffer.from("Get")) ?? helpShape;
   const { name, arity, flags, group } = asCommand(spec, shape);
   assert.deepEqual([name, arity, flags, group], ["thing|get", 3, ["readonly"], "server"]);

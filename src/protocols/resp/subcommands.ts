@@ -1,6 +1,6 @@
 /**
- * Commands whose first argument is a subcommand: CLIENT LIST, CONFIG GET. One row each, with the
- * number of arguments that the whole command has.
+ * Supports commands whose first argument is a subcommand, such as CLIENT LIST and CONFIG GET. Each
+ * subcommand has a table row, whose arity counts the whole command.
  */
 import type { CommandHandler, CommandSpec, SubcommandShape } from "./command.ts";
 import { arityError, ReplyError } from "./reply-error.ts";
@@ -13,7 +13,7 @@ interface SubcommandRow extends Omit<SubcommandShape, "name"> {
 
 export type Subcommands = Readonly<Record<string, SubcommandRow>>;
 
-/** What every command with subcommands also has. */
+/** The HELP subcommand, which every command with subcommands has. */
 export const helpShape: SubcommandShape = {
   name: "help",
   arity: 2,
@@ -21,7 +21,7 @@ export const helpShape: SubcommandShape = {
   flags: ["loading", "stale"],
 };
 
-/** The subcommand's shape; undefined if there is none of this name. */
+/** Finds a subcommand by name, ignoring case. */
 export function findSubcommand(
   { subcommands }: Pick<CommandSpec, "subcommands">,
   second: Buffer,
@@ -30,13 +30,15 @@ export function findSubcommand(
   return name === "help" ? helpShape : subcommands?.find((each) => each.name === name);
 }
 
-/** The name of a subcommand in COMMAND: `object|encoding`. */
+/** Returns a CommandSpec for a subcommand, with a name such as `object|encoding`. */
 export function asCommand(spec: CommandSpec, shape: SubcommandShape): CommandSpec {
   const { group, since, handler, name, flags } = spec;
   return { group, since, handler, flags, ...shape, name: `${name.toLowerCase()}|${shape.name}` };
 }
 
-/** The name of a request in access rules: config|get, if the command has subcommands. */
+/**
+ * Returns the spec of the request's subcommand, or `spec` itself if there is no valid subcommand.
+ */
 export function withSecondWord(spec: CommandSpec, [second]: readonly Buffer[]): CommandSpec {
   if (spec.subcommands === undefined || second === undefined) return spec;
   const shape = findSubcommand(spec, second);
@@ -54,7 +56,9 @@ export function checkSubcommand(spec: CommandSpec, args: readonly Buffer[]): voi
   if (arity >= 0 ? count !== arity : count < -arity) throw arityError(`${spec.name}|${name}`);
 }
 
-/** The fields of a command that consists of subcommands. Dispatch checks their arity. */
+/**
+ * Returns the definition fields of a command with these subcommands. dispatch() checks their arity.
+ */
 export function withSubcommands(command: string, rows: Subcommands) {
   const subcommands = Object.entries(rows).map(([name, row]) => ({ name, ...row }));
   const byName = new Map(Object.entries(rows));
@@ -66,13 +70,14 @@ export function withSubcommands(command: string, rows: Subcommands) {
   return { arity: -2, subcommands, run };
 }
 
-/** The error for an unknown subcommand. */
 function unknownSubcommand(command: string, name: string): ReplyError {
   const shown = name.slice(0, 128);
   return new ReplyError(`ERR unknown subcommand '${shown}'. Try ${command.toUpperCase()} HELP.`);
 }
 
-/** The error of a subcommand with optional arguments, whose arity is only a minimum. */
+/**
+ * Returns the error for excess arguments, which the arity check cannot detect if some are optional.
+ */
 export function tooManyArguments(command: string, name: string): ReplyError {
   const fault = `unknown subcommand or wrong number of arguments for '${name.toUpperCase()}'`;
   return new ReplyError(`ERR ${fault}. Try ${command.toUpperCase()} HELP.`);

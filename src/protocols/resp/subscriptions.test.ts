@@ -4,7 +4,7 @@ import { PubSub } from "../../engine/keys/pubsub.ts";
 import type { PubSubMessage } from "../../engine/keys/pubsub.ts";
 import { MessageEncoder, Subscriptions } from "./subscriptions.ts";
 
-test("Subscriptions count shard channels by themselves and each name once", () => {
+test("Subscriptions counts shard channels separately, and each name once", () => {
   const subscriptions = new Subscriptions(new PubSub(), () => {});
   assert.equal(subscriptions.none, true);
   subscriptions.add("channel", "a");
@@ -29,7 +29,7 @@ test("Subscriptions.clear() ends all of them", () => {
   assert.equal(heard.length, 2);
 });
 
-test("MessageEncoder makes the bytes of a message once per version", () => {
+test("MessageEncoder encodes a message once per protocol version", () => {
   const encoder = new MessageEncoder();
   const payload = Buffer.from("x");
   const message = { kind: "pattern", pattern: "n*", channel: "n\xff", payload } as const;

@@ -1,6 +1,4 @@
-/**
- * What one client subscribed to, and messages as bytes.
- */
+/** Tracks the pub/sub subscriptions of a client, and encodes the messages for them. */
 import type {
   PubSub,
   PubSubMessage,
@@ -29,7 +27,7 @@ export class Subscriptions implements Subscriber {
     this.#deliver(message);
   }
 
-  /** Nothing is subscribed to. */
+  /** Whether the client has no subscriptions. */
   get none(): boolean {
     return this.#total === 0;
   }
@@ -42,7 +40,9 @@ export class Subscriptions implements Subscriber {
     return this.#names[kind].size;
   }
 
-  /** The number that SUBSCRIBE and its kin answer: shard channels are counted by themselves. */
+  /**
+   * Returns the count for subscribe and unsubscribe replies. Shard channels are counted separately.
+   */
   count(kind: SubscriptionKind): number {
     const { channel, pattern, shard } = this.#names;
     return kind === "shard" ? shard.size : channel.size + pattern.size;
@@ -70,7 +70,7 @@ export class Subscriptions implements Subscriber {
 
 const types = { channel: "message", pattern: "pmessage", shard: "smessage" } as const;
 
-/** Messages as bytes, made once for all clients of the same protocol version. */
+/** Encodes each message once for all clients with the same protocol version. */
 export class MessageEncoder {
   readonly #encoded = new Map<RespVersion, Buffer>();
   #message: PubSubMessage | undefined;

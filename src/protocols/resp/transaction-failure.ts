@@ -1,10 +1,10 @@
 /**
- * Which errors fail a whole transaction, and which only their command.
+ * Decides which errors abort a whole transaction, and which fail only their command.
  *
- * Redis continues an EXEC or a script after an error in a command, such as WRONGTYPE. It never
- * fails in the middle because of a size, a quota, a disk or another process, so its clients do not
- * look for such errors among the replies. These errors therefore undo the EXEC or the script.
- * They also end a transaction that began with BEGIN, unless a single command was too large.
+ * Redis continues an EXEC or a script after a command error such as WRONGTYPE. But it never fails
+ * midway because of a size limit, a quota, a disk or another process, so its clients do not look
+ * for such errors among the replies. These errors therefore undo the EXEC or the script. They also
+ * abort a transaction started by BEGIN, unless a single command was too large.
  */
 import { CronosError, isCronosError, toCronosError } from "../../base/errors.ts";
 import { KeyLimitError } from "../../models/keys/key-error.ts";
@@ -25,7 +25,7 @@ const documentLimits: ReadonlySet<number | undefined> = new Set([
   DISTINCT_TOO_LARGE,
 ]);
 
-/** The RESP error codes that only such errors have. */
+/** The RESP error prefixes that always abort a transaction. */
 const failureCodes: ReadonlySet<string | undefined> = new Set([
   "TRYAGAIN",
   "NOT_COMMITTED",
@@ -41,18 +41,23 @@ export function failsTransaction(error: unknown): boolean {
   return error.details["isLimit"] === true || documentLimits.has(mongoCodeOf(error));
 }
 
-/** For an error that failsTransaction(): whether its cause is the command and not the server. */
+/**
+ * Whether an error that aborts transactions was caused by the request rather than by the server.
+ */
 export function isSizeLimit(error: unknown): boolean {
   if (isReply(error)) return !failureCodes.has(error.message.split(" ", 1)[0]);
   return isCronosError(error) && error.kind === "request";
 }
 
-/** Rolls the transaction back if the error fails it. Its later commands then return the error. */
+/** Rolls the transaction back if the error aborts it. Its later commands then return the error. */
 export function endIfFailed(transaction: InteractiveTransaction | undefined, error: unknown): void {
   if (failsTransaction(error)) transaction?.end(portableError(notDone(error)));
 }
 
-/** Converts an error for a transaction or another process, keeping its reply and its class. */
+/**
+ * Converts an error to a CronosError that a transaction can store or another process can receive.
+ * It keeps the reply text, and whether the error aborts transactions.
+ */
 export function portableError(error: unknown): CronosError {
   if (!isReply(error)) return toCronosError(error);
   const [word, ...rest] = error.message.split(" ");
@@ -61,8 +66,8 @@ export function portableError(error: unknown): CronosError {
 }
 
 /**
- * Converts an error reply of another shard. The code ERR does not show the class, but that shard
- * has classified the error itself and ended its part of the transaction, so the commit fails.
+ * Converts another shard's error reply to an error. The prefix ERR does not show whether it aborts
+ * the transaction. If it does, that shard has already aborted its part, so the commit will fail.
  */
 export function errorOfReply(reply: Buffer): ReplyError {
   const text = reply.toString("utf8", 1, reply.length - 2);

@@ -21,7 +21,7 @@ test("Words refuses text that is not UTF-8", () => {
   assert.equal(read.text(), "ü");
 });
 
-test("Words refuses what is no integer", () => {
+test("Words rejects invalid integers", () => {
   for (const text of ["1.5", "x", "", "99999999999999999999", "1e3"]) {
     assert.throws(() => words(text).integer(), /not an integer/);
   }

@@ -13,7 +13,7 @@ export class Words {
     this.#args = args;
   }
 
-  /** How many are left. */
+  /** The number of unread arguments. */
   get left(): number {
     return this.#args.length - this.#at;
   }
@@ -24,14 +24,17 @@ export class Words {
     return arg;
   }
 
-  /** UTF-8. Other bytes would become U+FFFD, and two names one. */
+  /**
+   * Reads a string. Invalid UTF-8 is rejected, as replacement characters could make two names
+   * equal.
+   */
   text(): string {
     const bytes = this.bytes();
     if (!isUtf8(bytes)) throw new ReplyError("ERR text must be UTF-8");
     return bytes.toString("utf8");
   }
 
-  /** An integer that a double holds exactly. */
+  /** Reads an integer in JavaScript's safe range. */
   integer(): number {
     const word = this.bytes().toString("latin1");
     const value = Number(word);
@@ -39,14 +42,14 @@ export class Words {
     return value;
   }
 
-  /** Takes the next word if it is this one, in any case. */
+  /** Consumes the next argument if it equals the keyword, ignoring case. Returns whether it did. */
   isWord(word: string): boolean {
     if (!isWord(this.#args[this.#at], word)) return false;
     this.#at++;
     return true;
   }
 
-  /** Reads NAME value pairs to the end; each name at most once. */
+  /** Reads all remaining arguments as NAME value pairs. Each name may appear at most once. */
   options(names: readonly string[]): Options {
     const found = new Map<string, Words>();
     while (this.left > 0) {
@@ -58,7 +61,7 @@ export class Words {
   }
 }
 
-/** Options that were given, by name. */
+/** The parsed options of a command, indexed by name. */
 export class Options {
   readonly #found: ReadonlyMap<string, Words>;
 
@@ -70,7 +73,7 @@ export class Options {
     return this.#found.get(name)?.text();
   }
 
-  /** An integer of 0 or more. */
+  /** Returns the option as a non-negative integer, or undefined if it was not given. */
   integer(name: string): number | undefined {
     const value = this.#found.get(name)?.integer();
     if (value !== undefined && value < 0) {

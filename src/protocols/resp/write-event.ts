@@ -1,14 +1,14 @@
-/** Events as replies. */
+/** Encodes events as RESP replies. */
 import type { StoredEvent } from "../../engine/events/events-api.ts";
 import type { ReplyWriter } from "./reply-writer.ts";
 
-/** A name and an integer. */
+/** Writes a map entry with an integer value. */
 export function writeEntry(reply: ReplyWriter, name: string, value: number): void {
   reply.text(name);
   reply.integer(value);
 }
 
-/** An event as a map. */
+/** Writes an event as a map. */
 export function writeEvent(reply: ReplyWriter, event: StoredEvent): void {
   const { priority = 0 } = event;
   reply.map(priority === 0 ? 8 : 9);

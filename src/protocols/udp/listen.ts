@@ -1,9 +1,10 @@
 /**
- * Line protocol over UDP. Datagrams are gathered, and written when there are enough of them or when
- * the first has waited for a while. There are no answers: points that cannot be stored are counted.
+ * Receives InfluxDB line protocol over UDP. Datagrams are collected in a batch, which is written
+ * when it is full or old enough. UDP has no replies, so points that cannot be stored are only
+ * counted.
  *
- *   datagram ─▶ gathered ──full, or BATCH_MS old──▶ write (one at a time) ─▶ durable
- *      └─ too much waits, or a limit is reached: dropped
+ *   datagram ─▶ batch ──full, or BATCH_MS old──▶ write (one at a time) ─▶ durable
+ *      └─ the buffer is full, or a limit is reached: dropped
  */
 import type { Socket } from "node:dgram";
 import { createSocket } from "node:dgram";
@@ -16,25 +17,28 @@ import type { SeriesWriteService } from "../../engine/series/results/write-servi
 import { plainLines } from "../../models/series/lines/plain-lines.ts";
 import type { Clock, Timer } from "../../ports/clock.ts";
 
-/** Bytes that are written at once. */
+/** The size at which a batch is written. */
 const BATCH_BYTES = 1024 * 1024;
-/** How long the first datagram of a batch waits, ms. */
+/** The maximum time that the first datagram of a batch waits. */
 const BATCH_MS = 1000;
-/** Bytes that wait while a batch is written; what is above is dropped. */
+/**
+ * The maximum number of bytes buffered while a batch is being written. Further datagrams are
+ * dropped.
+ */
 const WAITING_BYTES_MAX = 16 * 1024 * 1024;
-/** Size of the system's receive buffer. */
+/** The size of the operating system's receive buffer. */
 const RECEIVE_BUFFER_BYTES = 4 * 1024 * 1024;
 
 export interface UdpOptions {
   readonly host: string;
-  /** 0 = a free one. */
+  /** The port to bind. 0 selects a free port. */
   readonly port: number;
-  /** Where points go; its default policy takes them. */
+  /** The database whose default retention policy receives the points. */
   readonly database: string;
-  /** Unit of timestamps; "": n. */
+  /** The unit of timestamps. An empty string means nanoseconds. */
   readonly precision: string;
   readonly writes: Pick<SeriesWriteService, "write">;
-  /** Those of the database apply: a datagram has no user. */
+  /** The limits to enforce. Only the database's limits apply, because a datagram has no user. */
   readonly limits?: Pick<Limits, "admitPoints"> | undefined;
   readonly clock: Clock;
   /** Called with the reason when points were dropped, at most once per BATCH_MS. */
@@ -45,9 +49,9 @@ export interface UdpOptions {
 export interface UdpCounts {
   readonly datagrams: number;
   readonly points: number;
-  /** Datagrams that found too much waiting, met a limit, or whose write failed. */
+  /** The number of datagrams dropped because of a full buffer, a limit or an error. */
   readonly datagramsDropped: number;
-  /** Points that were read and not stored, and lines that could not be read. */
+  /** The number of rejected points plus the number of lines that could not be parsed. */
   readonly pointsDropped: number;
 }
 
@@ -57,7 +61,7 @@ export class UdpListener {
   #gathered: Buffer[] = [];
   #gatheredBytes = 0;
   #timer: Timer | undefined;
-  /** When a limit was last reported, monotonic ms. */
+  /** The time at which an exceeded limit was last reported, in monotonic milliseconds. */
   #toldAt = -Infinity;
   #writing: Promise<void> | undefined;
   #counts = { datagrams: 0, points: 0, datagramsDropped: 0, pointsDropped: 0 };
@@ -68,7 +72,7 @@ export class UdpListener {
     socket.on("message", (datagram) => this.#take(datagram));
   }
 
-  /** Listens. Rejects with what the system says, e.g. EADDRINUSE. */
+  /** Starts listening. Rejects with the system's error, such as EADDRINUSE. */
   static async listen(options: UdpOptions): Promise<UdpListener> {
     const type = isIPv6(options.host) ? "udp6" : "udp4";
     const socket = createSocket({ type, recvBufferSize: RECEIVE_BUFFER_BYTES });
@@ -92,7 +96,7 @@ export class UdpListener {
     return this.#counts;
   }
 
-  /** Accepts no more datagrams; resolves when those received are written. */
+  /** Stops accepting datagrams, and resolves when the buffered datagrams have been written. */
   async close(): Promise<void> {
     const closed = once(this.#socket, "close");
     this.#socket.close();
@@ -135,7 +139,10 @@ export class UdpListener {
     }
   }
 
-  /** Each as it was saved: others are written together with it. */
+  /**
+   * Normalizes the text encoding of a datagram, which must happen before datagrams are
+   * concatenated.
+   */
   #plain(datagram: Buffer): Buffer | undefined {
     try {
       return plainLines(datagram);
@@ -146,7 +153,10 @@ export class UdpListener {
     }
   }
 
-  /** Writes the gathered datagrams, unless a write is in progress: that one continues with them. */
+  /**
+   * Writes the current batch. If a write is in progress, the batch is scheduled when that write
+   * ends.
+   */
   #flush(): void {
     this.#timer?.cancel();
     this.#timer = undefined;
@@ -184,7 +194,7 @@ export class UdpListener {
   }
 }
 
-/** Whether a datagram cannot swallow the lines of the next one: no quote or escape is open. */
+/** Whether a datagram has no open quote or escape that would swallow the next datagram's lines. */
 function endsItsLines(datagram: Buffer): boolean {
   let quotes = 0;
   for (let at = datagram.indexOf(QUOTE); at >= 0; at = datagram.indexOf(QUOTE, at + 1)) quotes++;

@@ -1,4 +1,7 @@
-/** What the RESP clients of one process share when the database has several shards. */
+/**
+ * Connects the RESP clients of one process to the other shards, and hosts the proxied sessions of
+ * clients in other processes.
+ */
 import { must } from "../../../base/assert.ts";
 import type { Key } from "../../../base/key.ts";
 import type { Service } from "../../../cluster/links.ts";
@@ -26,7 +29,7 @@ import { byProcess } from "../../../cluster/links.ts";
 import { deliver } from "../messages.ts";
 import { portableError } from "../transaction-failure.ts";
 
-/** `client` is the number of its coordinator. */
+/** The calls between processes. `client` is the number of the client's transaction coordinator. */
 interface Calls {
   take(client: number, batch: Batch): void;
   read(client: number, bytes: number): void;
@@ -42,16 +45,18 @@ interface Calls {
 export class Routing implements RespRouting, RouterHost {
   readonly shards: Shards;
   readonly shared: SharedClients;
-  /** Of guests: their commands have met the limits in their own processes. */
+  /**
+   * The server for proxied sessions. It has no limits, because the client's process enforces them.
+   */
   readonly #server: ListeningServer;
   readonly #service: Service<Calls>;
-  /** By process and client. */
+  /** The proxied sessions on this shard, indexed by the client's process and number. */
   readonly #guests: Map<number, Guest>[];
   readonly #remotes: Map<number, RemoteGuest>[];
-  /** A client may write to several shards at a time. */
+  /** One slab per shard, because a client may be building batches for several shards at once. */
   readonly #slabs: ReplySlab[];
 
-  /** Before the shards are started. */
+  /** Must be called before the shards are started. */
   constructor(shards: Shards, options: RespServerOptions) {
     const { links } = shards;
     this.shards = shards;
@@ -101,7 +106,7 @@ export class Routing implements RespRouting, RouterHost {
     this.shared.invalidate(id, keys);
   }
 
-  /** The guest of a client on a shard that there is a link to. */
+  /** Creates the proxy for a client's session on a shard. The link to that shard must be up. */
   remoteOf(client: RespClient, number: number, shard: number): RemoteGuest {
     const service = this.#service;
     const remote = new RemoteGuest(
@@ -132,7 +137,7 @@ export class Routing implements RespRouting, RouterHost {
     const { branches, routes, links, waits } = this.shards;
     const service = this.#service;
     const branch = branches.of(from, client);
-    // The next process of that number counts its clients from 1 again.
+    // A restarted process reuses client numbers, so a closed session must not send anything.
     const isThere = (): boolean => guests.get(client) === guest;
     const output = {
       replies: (bytes: Buffer, ends: readonly number[]): void => {
@@ -157,7 +162,10 @@ export class Routing implements RespRouting, RouterHost {
     return guest;
   }
 
-  /** The server stops: events that its guests have are given back, and have not failed. */
+  /**
+   * Marks the server as closing, so that the deliveries of proxied sessions are requeued, not
+   * failed.
+   */
   close(): void {
     this.#server.isClosing = true;
   }

@@ -1,4 +1,7 @@
-/** The replies of blocking commands wait for the holds of notification-holds.ts. */
+/**
+ * Delays the replies of blocking commands until the notification holds on their keys are released.
+ * See notification-holds.ts.
+ */
 import { must } from "../../../base/assert.ts";
 import type { CountedCommand, RespClient, SentCommand } from "../command.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
@@ -6,7 +9,7 @@ import { runCommand } from "../run-command.ts";
 import { keyNames, placeOf } from "./places.ts";
 import { hasNamespace, writerFor } from "./run-here.ts";
 
-/** As runCommand(), but the reply of a blocking command waits for the holds on its keys. */
+/** Runs a command. If it is a blocking command, its reply waits for the holds on its keys. */
 export function runAfterHolds(
   client: RespClient,
   command: CountedCommand,
@@ -24,7 +27,9 @@ export function runAfterHolds(
   return done === undefined ? write() : done.then(write);
 }
 
-/** What the reply of a blocking command must wait for. Rejects if the command's write is lost. */
+/**
+ * Resolves when the holds on a command's keys are released. Rejects if the command's write is lost.
+ */
 export function holdsReleased(
   client: RespClient,
   command: SentCommand,

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { SimulatedShards } from "../../../../test/support/simulated-shards.ts";
 
 for (const shard of [0, 1]) {
-  test(`other data in a MULTI has its replies and namespace, from process ${shard}`, async (t) => {
+  test(`non-key commands in a MULTI keep their replies and namespace, from process ${shard}`, async (t) => {
     const all = await SimulatedShards.start(t, { count: 3 });
     const [, b, c] = all.keys();
     const client = all.connect(shard);

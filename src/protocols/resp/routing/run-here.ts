@@ -1,4 +1,4 @@
-/** Commands on the shard of this process, for its own clients and for guests. */
+/** Runs commands on this process's shard, for local clients and for proxied sessions. */
 import { must } from "../../../base/assert.ts";
 import { orUndefined } from "../../../base/or-undefined.ts";
 import { META } from "../../../cluster/slot-map.ts";
@@ -18,7 +18,7 @@ import { canChangeHere, changesEvents, fetchTopics } from "./topic-places.ts";
 const slab = new ReplySlab();
 const noReply = Buffer.alloc(0);
 
-/** What the meaning of a command depends on. */
+/** The client state that affects how a command runs, which is sent along to other shards. */
 export interface ClientContext {
   readonly user: string;
   readonly name: string;
@@ -38,7 +38,7 @@ export function contextOf(client: RespClient): ClientContext {
 
 export function enterContext(client: RespClient, context: ClientContext): void {
   const account = client.server.engine.users.find(context.user);
-  // A user that is deleted may do nothing.
+  // A deleted user may run no commands.
   client.authenticated = account !== undefined;
   if (account !== undefined) client.become(account);
   client.name = context.name;
@@ -50,28 +50,28 @@ export function enterContext(client: RespClient, context: ClientContext): void {
   session.assumed = context.assumed;
 }
 
-/** A client on this shard. `version` is that of the map which its commands were routed by. */
+/** A client's session on this shard. `version` is the slot map version that routed its commands. */
 export interface Here {
   readonly client: RespClient;
   readonly branch: Branch;
   readonly version: number;
 }
 
-/** Whether a command needs no admitted(). */
+/** Whether a command can skip admitted(), because no lock or slot move can affect it. */
 export function isCalm({ branch, version }: Here, { spec }: SentCommand): boolean {
   if (spec.group === "document") return false;
   return branch.isCalm(version) && spec.group !== "event" && spec.name !== "exec";
 }
 
 /**
- * False if the client's namespace is missing or removed. A command on keys or on the map then needs
- * no locks: its handler fails in the same lookup, unless it finds an invalid argument first.
+ * Whether the client's namespace exists. If not, a command on keys or the ordered map needs no
+ * locks, because its handler will fail on the same lookup or on an invalid argument.
  */
 export function hasNamespace({ session }: RespClient): boolean {
   return orUndefined(() => session.namespace) !== undefined;
 }
 
-/** Runs a command when its keys are free: see Branch.admit(). */
+/** Runs a command once its keys are unlocked. See Branch.admit(). */
 export function admitted(
   { client, branch, version }: Here,
   command: SentCommand,
@@ -100,7 +100,7 @@ export function admitted(
 /** Throws OnOtherShard unless the EXEC can change its events as one operation. */
 function checkTopics(client: RespClient, commands: readonly SentCommand[]): void {
   if (commands.every((each) => !changesEvents(each) || canChangeHere(client, each))) return;
-  // The router of the earlier release would pass that error on to its client.
+  // A router of the previous release would pass this internal error on to its client.
   const { topics, branches, links } = must(client.router?.shards);
   const [process = META] = branches.clientOf(client.session.keysContext) ?? [];
   if (links.own !== META || !topics.places.runsEarlierRelease(process)) throw new OnOtherShard();
@@ -118,8 +118,8 @@ function needOf(commands: readonly SentCommand[], version: number): KeyNeed {
 }
 
 /**
- * What a command on other shards waits for, so that it takes effect after the client's writes on
- * this shard. It does not reject: the replies of those writes report a loss.
+ * Waits until the client's writes on this shard are durable, so that a command on another shard
+ * takes effect after them. It never rejects, because the replies of those writes report a loss.
  */
 export function ownWritesSettled({ session }: RespClient): Promise<void> | undefined {
   const { awaited } = session;
@@ -132,7 +132,7 @@ export function clientGone(): ReplyError {
 
 type Recipient = Pick<RespClient, "version" | "server">;
 
-/** The reply that `run` writes, for a reply that is made of several. What it throws is thrown. */
+/** Runs `run` with a separate writer, and returns the bytes it wrote. Errors are rethrown. */
 export function replyOf(
   client: Recipient,
   run: (reply: ReplyWriter) => void | Promise<void>,
@@ -154,8 +154,8 @@ export function errorReply(error: unknown): Buffer {
 }
 
 /**
- * Lets a command of a MULTI run in the operation that commits the branch's transaction, as it would
- * in that of EXEC. Its reply is one of the branch's results then.
+ * Schedules a queued command to run in the operation that commits the branch's transaction. Its
+ * reply is appended to the branch's results.
  */
 export function runAtCommit({ client, branch }: Here, command: CountedCommand): void {
   const { session } = client;

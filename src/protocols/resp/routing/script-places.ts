@@ -1,6 +1,7 @@
 /**
- * With several shards, a script first runs on the shard of its declared keys. If it needs another,
- * it is undone and runs in a transaction: see spread-script.ts.
+ * Detects when a script needs another shard. A script first runs on the shard of its declared keys.
+ * If it needs other data, it is undone and rerun in a cross-shard transaction; see
+ * spread-script.ts.
  */
 import { must } from "../../../base/assert.ts";
 import { keySlot } from "../../../base/crc16.ts";
@@ -18,18 +19,18 @@ import { TransactionError } from "../reply-error.ts";
 import { entriesOf, isWrite, keyArguments, placeOf } from "./places.ts";
 import { canChangeHere, changesEvents, shardOfChange } from "./topic-places.ts";
 
-/** Only the router sees it, as the reply to an EXEC. */
+/** The internal reply to a forwarded EXEC that needs another shard. Clients never see it. */
 export const onOtherShard = "CROSSSLOT Script needs data of another shard";
 
-/** The keys that the script was admitted with. */
+/** The keys that a script declared, and for which it has already waited for locks. */
 export interface Declared {
   readonly keys: readonly Key[];
   readonly namespace: string;
 }
 
-/** Undoes a script, and the MULTI that it is in. */
+/** Thrown when a script needs another shard. It undoes the script and any enclosing MULTI. */
 export class OnOtherShard extends TransactionError {
-  /** The shard on which the script may find all that it needs. */
+  /** A shard that may have all the data that the script needs. */
   readonly shard: number | undefined;
 
   constructor(shard?: number) {
@@ -38,14 +39,17 @@ export class OnOtherShard extends TransactionError {
   }
 }
 
-/** Whether the script would have succeeded on a database with one shard. */
+/** Whether a script failed only because of sharding, and should be rerun. */
 export function needsOtherShards(error: unknown): boolean {
   if (error instanceof OnOtherShard || error instanceof RowsLocked) return true;
   if (!isCronosError(error)) return false;
   return error.details["isMoving"] === true || error.details["why"] === locksNeeded;
 }
 
-/** Throws OnOtherShard, or as Branch.require() does. */
+/**
+ * Throws OnOtherShard if a script's command needs another shard, or RowsLocked if its keys are
+ * locked.
+ */
 export function checkIsLocal(client: RespClient, command: SentCommand, declared: Declared): void {
   const { session, server } = client;
   if (server.engine.shards === undefined) return;
@@ -74,12 +78,15 @@ export function checkIsLocal(client: RespClient, command: SentCommand, declared:
   }
 }
 
-/** A script without keys begins on the meta shard, and goes from there to its topic's shard. */
+/**
+ * Throws unless the script can change the topic here. A script without keys starts on the meta
+ * shard, and is then redirected to its topic's shard.
+ */
 function checkTopic(client: RespClient, command: SentCommand, { keys }: Declared): void {
   const { topics, links } = must(client.router?.shards);
   const isMeta = links.own === META;
   const hasKeys = keys.length > 0;
-  // With keys on other shards the reply is QUEUED, wherever the topic is.
+  // A script with keys outside the meta shard always gets the reply QUEUED, wherever the topic is.
   if ((isMeta || !hasKeys) && canChangeHere(client, command)) return;
   const shard = shardOfChange(
     topics,

@@ -26,7 +26,7 @@ test("messages reach the subscribers of all processes, which are counted", async
   );
 });
 
-test("settings reach all processes, also one that starts again", async (t) => {
+test("settings reach all processes, including one that restarts", async (t) => {
   const all = await SimulatedShards.start(t, { count: 3 });
   const listener = all.connect(1);
   await listener.pipeline("CONFIG SET notify-keyspace-events EA", "SUBSCRIBE __keyevent@0__:set");
@@ -36,7 +36,7 @@ test("settings reach all processes, also one that starts again", async (t) => {
   assert.deepEqual(listener.pushes, [["message", "__keyevent@0__:set", all.keyOn(2)]]);
 });
 
-test("a client that caches hears of all shards, at a connection of any process", async (t) => {
+test("invalidations from all shards reach a connection in any process", async (t) => {
   const all = await SimulatedShards.start(t, { count: 3 });
   const [a, , c] = all.keys();
   const cache = all.connect(1);
@@ -50,7 +50,7 @@ test("a client that caches hears of all shards, at a connection of any process",
   assert.deepEqual(listener.pushes, [["message", "__redis__:invalidate", [c]]]);
 });
 
-test("CLIENT CACHING is about all commands of a MULTI, and each key is told once", async (t) => {
+test("CLIENT CACHING covers all commands of a MULTI, and each key is invalidated once", async (t) => {
   const all = await SimulatedShards.start(t, { count: 3 });
   const keys = all.keys();
   const cache = all.connect(1);

@@ -1,7 +1,7 @@
 /**
- * What RESP clients see of each other across processes, beside pub/sub: MONITOR, invalidations for
- * another connection, cursors of SCAN, settings, and the ports of the shards. The number of a
- * client or a cursor, modulo SHARDS_MAX, is that of its process.
+ * Shares RESP state between processes: MONITOR output, redirected invalidations, SCAN cursors,
+ * settings and the ports of the shards. A client id or cursor id modulo SHARDS_MAX gives the
+ * process that owns it.
  */
 import type { Key } from "../../../base/key.ts";
 import type { Links, Service } from "../../../cluster/links.ts";
@@ -23,12 +23,14 @@ interface Calls {
 }
 
 export class SharedClients {
-  /** By shard: where clients of Redis Cluster reach it. */
+  /** The address of each shard for Redis Cluster clients, indexed by shard. */
   readonly ports: (ShardPort | undefined)[] = [];
   readonly cursors: ScanCursors;
   readonly #links: Links;
   readonly #service: Service<Calls>;
-  /** What CONFIG SET has changed: a process that starts again gets it from the others. */
+  /**
+   * The settings changed by CONFIG SET. A restarted process receives them from the other processes.
+   */
   readonly #settings = new Map<string, string>();
   readonly #monitored = new Set<number>();
 
@@ -77,7 +79,7 @@ export class SharedClients {
     return this.#links.heard();
   }
 
-  /** Changes settings that one process has accepted, in all. */
+  /** Applies already validated settings in all processes. */
   async configure(settings: Settings): Promise<void> {
     const all = [this.#links.own, ...this.#links.others];
     await Promise.allSettled(all.map((each) => this.#service.call(each, "configure", settings)));
@@ -87,7 +89,7 @@ export class SharedClients {
     this.#service.tell(id % SHARDS_MAX, "invalidate", id, keys);
   }
 
-  /** As ScanCursors.find(). */
+  /** Fetches the position of a SCAN cursor from the process that issued it. */
   async placeOf(cursor: number, of: Key): Promise<Key> {
     const process = cursor % SHARDS_MAX;
     if (cursor <= 0 || this.#links.to(process) === undefined) return "";

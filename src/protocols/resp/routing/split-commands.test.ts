@@ -4,7 +4,7 @@ import { SimulatedShards } from "../../../../test/support/simulated-shards.ts";
 import { seeds } from "../../../../test/support/torture.ts";
 import { moveSlots } from "../../../sharding/placement/plan.ts";
 
-test("RENAME takes a hash and its expiry to another shard, and is told as ever", async (t) => {
+test("RENAME moves a hash and its expiry to another shard, with the usual notifications", async (t) => {
   const all = await SimulatedShards.start(t, { count: 3 });
   const [, b, c] = all.keys();
   const client = all.connect(0);
@@ -47,7 +47,7 @@ test("runSplit() reports invalid arguments before a removed namespace", async (t
   );
 });
 
-test("the port of a shard answers as Redis Cluster does, unless asked for more", async (t) => {
+test("a shard's port behaves like Redis Cluster, unless server-side routing is enabled", async (t) => {
   const all = await SimulatedShards.start(t, { count: 2 });
   const client = all.connect(0, "own");
   const cross = "-CROSSSLOT Keys in request don't hash to the same slot";
@@ -71,11 +71,11 @@ test("the port of a shard answers as Redis Cluster does, unless asked for more",
 });
 
 for (const seed of seeds(3, 100)) {
-  test(`a shard says ASK of a slot while it moves away, then MOVED, seed ${seed}`, async (t) => {
+  test(`a shard replies ASK while a slot moves away, then MOVED, seed ${seed}`, async (t) => {
     const all = await SimulatedShards.start(t, { count: 2, delayMsMax: 2, seed });
     const source = all.connect(0, "own");
     const owner = all.connect(1, "own");
-    // An answer may need a message between the shards, which arrives only as time passes.
+    // A reply may need a message between shards, which arrives only when simulated time advances.
     const ask = (client: typeof source, ...commands: string[]) => {
       return all.until(client.pipeline(...commands), 1);
     };

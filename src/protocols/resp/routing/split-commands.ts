@@ -1,9 +1,9 @@
 /**
- * Commands whose keys are on several shards. Each is a transaction over them, or a part of the one
- * that is open.
+ * Runs commands whose keys are on several shards, in a new cross-shard transaction or in the open
+ * transaction.
  *
- * Those that treat each key by itself are split. The others, such as RENAME, run as they always do,
- * on rows that are fetched from the owners: see spread-work.ts.
+ * Commands that treat each key independently are split by shard. Other commands, such as RENAME,
+ * run their normal handler on rows fetched from the owning shards; see spread-work.ts.
  */
 import { keyFromBytes } from "../../../base/key.ts";
 import type { Key } from "../../../base/key.ts";
@@ -18,7 +18,7 @@ import { isWrite, keyNames } from "./places.ts";
 import { hasNamespace, replyOf } from "./run-here.ts";
 import { spreadScript } from "./spread-script.ts";
 
-/** Writes the reply, when the transaction is over. */
+/** A function that writes the reply after the transaction has ended. */
 type Ending = (reply: ReplyWriter) => void;
 
 type Split = (parts: Parts, command: SentCommand) => Promise<Ending>;

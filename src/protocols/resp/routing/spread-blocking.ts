@@ -1,4 +1,4 @@
-/** A blocking command whose keys are on several shards, outside of transactions. */
+/** Runs a blocking command whose keys are on several shards, outside any transaction. */
 import { must } from "../../../base/assert.ts";
 import { spreadWork } from "../../../sharding/keys/spread-work.ts";
 import type { SpreadWork } from "../../../sharding/keys/spread-work.ts";
@@ -13,7 +13,7 @@ import { keyNames } from "./places.ts";
 import { hasNamespace, writerFor } from "./run-here.ts";
 import { planOf } from "./split-commands.ts";
 
-/** Tries all keys in one transaction. Only that holds up a change of the map; the wait does not. */
+/** Tries all keys in one transaction, then blocks. Only the transaction delays slot map changes. */
 export async function runBlocking(
   parts: Parts,
   command: SentCommand,

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SimulatedShards } from "../../../../test/support/simulated-shards.ts";
 
-test("EXEC over shards never conflicts, however many want the same keys", async (t) => {
+test("a cross-shard EXEC never conflicts, however many clients use the same keys", async (t) => {
   const all = await SimulatedShards.start(t, { count: 3, delayMsMax: 1 });
   const keys = all.keys();
   const execs = Array.from({ length: 30 }, (_, n) => {

@@ -1,14 +1,14 @@
 /**
- * EXEC on several shards. All keys of the queue are locked first, so it meets no conflicts.
+ * Runs EXEC across shards. All keys of the queue are locked first, so there are no conflicts. When
+ * a command runs depends on what it uses:
  *
- *   commands on keys and maps     run in order, in the transaction
- *   those on events               run in order on the shards of their topics, at commit
- *   those on other data           run in order on the meta shard, in the operation that commits
- *   those on the connection       run in order, at once
- *   PUBLISH, and those on all     run when the transaction is committed
- *   processes
+ *   keys and ordered maps    in order, in the transaction
+ *   events                   in order at commit, on the shards of their topics
+ *   other data               in order on the meta shard, in the operation that commits
+ *   the connection           in order, immediately
+ *   PUBLISH, all processes   after the transaction has committed
  *
- * Behind a change of the tree of namespaces, see foresee-namespaces.ts.
+ * foresee-namespaces.ts handles commands that follow a change to the namespace tree.
  */
 import { must } from "../../../base/assert.ts";
 import { orUndefined } from "../../../base/or-undefined.ts";
@@ -41,15 +41,15 @@ import type { Watches } from "./watches.ts";
 
 export class SpreadExec {
   readonly plan: KeyPlan;
-  /** For each command; any if it has none. */
+  /** The namespace id of each command. The value is arbitrary if the namespace does not exist. */
   readonly namespaceIds: number[] = [];
-  /** Only data is used; nothing that is about the connection or the server. */
+  /** Whether all commands access only data, and none concerns the connection or the server. */
   isOfData = true;
-  /** It could not run as one operation, even if its keys are on this shard. */
+  /** Whether the queue must run command by command, even if all its keys are on this shard. */
   needsSteps = false;
-  /** It has scripts or changes events, so its shards are not certain. */
+  /** Whether the queue has scripts or event changes, which may turn out to need more shards. */
   mayNeedOthers = false;
-  /** Its commands on documents run in the transaction, because they may need other shards. */
+  /** Whether document commands must run in the transaction, because they may need other shards. */
   readonly #usesBuckets: boolean;
   readonly #parts: Parts;
   readonly #commands: readonly CountedCommand[];
@@ -64,7 +64,7 @@ export class SpreadExec {
     this.#usesBuckets = this.needsSteps = commands.some((command) => parts.needsBuckets(command));
     if (this.#usesBuckets) this.plan.addBuckets();
     let name = client.session.namespaceName;
-    // Undefined: there is no such namespace, and commands on it fail.
+    // The id is undefined if the namespace does not exist, in which case its commands fail.
     let id = coordinator.idOf(name);
     for (const [at, command] of commands.entries()) {
       const place = this.#placeOf(command);
@@ -97,7 +97,7 @@ export class SpreadExec {
     }
   }
 
-  /** Writes the reply. Rejects if nothing was done, or as Coordinator.end() does. */
+  /** Runs the queue and writes the reply. Rejects if it was rolled back or the commit fails. */
   async run(reply: ReplyWriter, watches: Pick<Watches, "areLost">): Promise<void> {
     const { client, forwarder, found } = this.#parts;
     if (found !== undefined && this.#usesBuckets) found.usesBuckets = found.usesMeta = true;
@@ -106,7 +106,7 @@ export class SpreadExec {
     try {
       await this.#run(reply, watches);
     } catch (error) {
-      // Otherwise the client would send it again, and go on, in one that it has only passed.
+      // Undo namespace switches, or the client's retry would start in the wrong namespace.
       const hasLeft = client.session.namespaceName !== namespaceName;
       if (hasLeft && !context.isAbandoned) client.session.enterNamespace(namespaceName);
       throw error;
@@ -124,7 +124,7 @@ export class SpreadExec {
     const atCommit: number[] = [];
     const ofEvents = new Map<number, () => Buffer>();
     try {
-      // A shard that has started again while the locks were taken knows nothing of the watches.
+      // A shard that restarted while the locks were being acquired has lost the watches.
       if (isOwn && ((await this.plan.lock("exec")) || watches.areLost)) {
         coordinator.rollback();
         return reply.nullArray();
@@ -142,7 +142,8 @@ export class SpreadExec {
         const own = isAtCommit ? this.#defer(command) : this.#step(command);
         replies[at] = this.#isSimple(command) ? heard(own) : await own;
         if (foreseen !== undefined) await this.#assume(foreseen);
-        // In BEGIN … COMMIT it is done at once, and all shards have it when it is durable.
+        // Inside BEGIN a namespace change applies immediately, and reaches all shards once it is
+        // durable.
         else if (changesTree(command)) await client.session.settled();
       }
       await Promise.all(replies);
@@ -165,7 +166,9 @@ export class SpreadExec {
     for (const each of replies) reply.raw(each as Buffer);
   }
 
-  /** Its reply, be it an error. Rejects if the transaction cannot go on. */
+  /**
+   * Runs one command, and returns its reply or error reply. Rejects if the transaction must abort.
+   */
   async #step(command: CountedCommand): Promise<Buffer> {
     const parts = this.#parts;
     const { client, coordinator, forwarder, links } = parts;
@@ -190,13 +193,15 @@ export class SpreadExec {
     }
   }
 
-  /** The commands that run after the commit cannot undo it. */
+  /** Whether an error aborts the EXEC. Commands that run after the commit cannot do so. */
   #failsExec(error: unknown): boolean {
     const { coordinator } = this.#parts;
     return coordinator.isOpen && (coordinator.failure !== undefined || failsTransaction(error));
   }
 
-  /** The function returns its reply after the commit. */
+  /**
+   * Defers a command that changes events. The returned function gives its reply after the commit.
+   */
   async #changeEvents(command: CountedCommand): Promise<() => Buffer> {
     const { client, coordinator } = this.#parts;
     const reply = writerFor(client);
@@ -222,7 +227,8 @@ export class SpreadExec {
     if (changesEvents(command) && !parts.shards.topics.places.runsEarlierRelease(META)) {
       orUndefined(() => new DeferredCommand(parts, command).mention());
     }
-    // What it reads at commit must fit the keys, which stay locked only if it counts as a write.
+    // Count it as a write, so that the keys stay locked and consistent with what it reads at
+    // commit.
     parts.coordinator.use(META, true);
     if (parts.links.own === META) {
       runAtCommit(parts, command);
@@ -233,7 +239,7 @@ export class SpreadExec {
     throw errorOfReply(answer);
   }
 
-  /** The commands from here on run as if the tree were changed already. */
+  /** Makes the following commands run as if the namespace tree had already changed. */
   async #assume(foreseen: Foreseen): Promise<void> {
     const { client, coordinator, forwarder } = this.#parts;
     const [current] = foreseen;
@@ -244,7 +250,7 @@ export class SpreadExec {
     forwarder.context++;
   }
 
-  /** Undefined: it uses no data. */
+  /** Returns the shard of a command, or undefined if the command uses no data. */
   #shardOf(command: CountedCommand): number | undefined {
     const { client, links } = this.#parts;
     const place = this.#placeOf(command);
@@ -255,7 +261,10 @@ export class SpreadExec {
     return place === "meta" ? META : undefined;
   }
 
-  /** One shard runs it in its turn, so the next one need not wait. */
+  /**
+   * Whether a single shard runs the command in order, so that the next command need not wait for
+   * it.
+   */
   #isSimple(command: CountedCommand): boolean {
     const shard = this.#shardOf(command) ?? SEVERAL;
     const { links, coordinator } = this.#parts;
@@ -267,7 +276,10 @@ export class SpreadExec {
     return this.#placeOf(command) === "meta" && !this.#isOnBuckets(command);
   }
 
-  /** A namespace that the queue creates exists only at commit, and has no other buckets. */
+  /**
+   * Whether a document command runs in the transaction rather than at commit. It cannot if the
+   * queue creates its namespace, which exists only at commit and has no other buckets.
+   */
   #isOnBuckets({ spec }: CountedCommand): boolean {
     const {
       client: {
@@ -288,14 +300,17 @@ export class SpreadExec {
     return command.spec.name === "COMMIT" ? "meta" : placeOf(command);
   }
 
-  /** In a namespace that does not exist the command fails, on the shard of this process. */
+  /**
+   * Adds a command's ordered map entries to the plan. If the namespace is missing, it fails
+   * locally.
+   */
   #addEntries(id: number | undefined, command: CountedCommand): void {
     if (id === undefined) this.plan.addShard(this.#parts.links.own);
     else this.plan.addEntries(id, entriesOf(command));
   }
 }
 
-/** Its rejection is thrown when all are awaited, and not before. */
+/** Prevents an unhandled rejection. The error surfaces later, when all replies are awaited. */
 function heard(reply: Promise<Buffer>): Promise<Buffer> {
   reply.catch(() => {});
   return reply;

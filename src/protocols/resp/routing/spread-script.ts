@@ -1,12 +1,12 @@
 /**
- * A script that uses several shards, as one transaction over them.
+ * Runs a script that uses several shards, as one cross-shard transaction.
  *
- * Lua cannot wait, so the script is run again from its start whenever a command needs another
- * process. Commands that are done are not repeated: their replies are replayed.
+ * Lua cannot wait, so the script restarts whenever a command needs another process. Completed
+ * commands are not repeated; their replies are replayed.
  *
- * Commands on keys run here, on fetched rows (spread-work.ts). After a miss the script goes on for
- * a while with guessed replies, so that one fetch serves many commands. A command on other data, or
- * on all keys, ends the run and is sent to its shards as in BEGIN … COMMIT.
+ * Commands on keys run locally on fetched rows (spread-work.ts). When a row is missing, the script
+ * continues for a while with guessed replies, so that one fetch serves many commands. A command on
+ * other data or on the whole keyspace ends the run, and is sent to its shards as in BEGIN … COMMIT.
  */
 import { CronosError } from "../../../base/errors.ts";
 import { META } from "../../../cluster/slot-map.ts";
@@ -36,11 +36,14 @@ import { errorReply, hasNamespace, replyOf } from "./run-here.ts";
 import { isDeferred } from "./topic-places.ts";
 
 const RUNS_MAX = 5_000;
-/** A run guesses so many commands, and twice those it has done: guessing costs linear time. */
+/**
+ * A run may guess this many replies, plus two per command it completes, so the total cost is
+ * linear.
+ */
 const GUESSES_MIN = 16;
 const endOfRun = new Error("The script needs another process");
 
-/** Resolves with the reply. */
+/** Runs a script in a cross-shard transaction, and resolves with its reply. */
 export function spreadScript(parts: Parts, call: ScriptCall): Promise<Buffer> {
   const { coordinator, client, found } = parts;
   const seed = client.session.random.below(2 ** 31);
@@ -51,7 +54,7 @@ export function spreadScript(parts: Parts, call: ScriptCall): Promise<Buffer> {
     return keys.addKeys(coordinator.idOf(client.session.namespaceName) ?? 0, call.keys);
   };
   const run = (work: SpreadWork) => new SpreadScript(parts, work, call).complete(seed);
-  // After SELECT, its sessions on other shards are in another namespace.
+  // The script may have run SELECT, so other shards need the client's context again.
   return spreadWork(coordinator, { plan, found }, run).finally(() => parts.forwarder.context++);
 }
 
@@ -71,11 +74,11 @@ class SpreadScript implements ScriptHost {
   readonly #call: ScriptCall;
   readonly #commands: ScriptCommands;
   readonly #replies: Buffer[] = [];
-  /** The first command without a reply. It has passed the checks. */
+  /** The first command that has no reply yet. It has already passed the checks. */
   #next: { readonly command: CountedCommand; readonly version: RespVersion } | undefined;
   #position = 0;
   #guessesLeft = 0;
-  /** Some writes are in the transaction, and can only be undone with it. */
+  /** Whether commands were sent to shards, so that a failure must abort the whole transaction. */
   #hasSent = false;
 
   constructor(parts: Parts, work: SpreadWork, call: ScriptCall) {
@@ -130,7 +133,7 @@ class SpreadScript implements ScriptHost {
     return this.#commands.mayCall(words);
   }
 
-  /** Undefined: it must run again. */
+  /** Runs the script once. Returns its reply, or undefined if it must run again. */
   #run(seed: number, spentMs: number): Buffer | undefined {
     const { client } = this.#parts;
     const { engine, clients } = client.server;
@@ -170,7 +173,9 @@ class SpreadScript implements ScriptHost {
     });
   }
 
-  /** Counts the next command, and keeps its reply. Throws errors that undo the script. */
+  /**
+   * Counts the pending command and saves its reply for replay. Throws errors that undo the script.
+   */
   #record(outcome: Outcome<Buffer>): Buffer {
     const { client } = this.#parts;
     const command = this.#next?.command;
@@ -235,7 +240,10 @@ class SpreadScript implements ScriptHost {
     return parts.part(shard, command);
   }
 
-  /** A result keeps others from publishing until the commit, so not every script gets one. */
+  /**
+   * Defers a command that changes events. Predicting its result blocks other publishers until the
+   * commit, so most scripts get QUEUED instead.
+   */
   async #changeEvents(command: CountedCommand): Promise<Buffer> {
     const { client, coordinator } = this.#parts;
     const { script, keys } = this.#call;

@@ -1,4 +1,4 @@
-/** Where the frequent commands on events run. */
+/** Routes the frequently used event commands directly to the shard of their topic. */
 import { must } from "../../../base/assert.ts";
 import { orUndefined } from "../../../base/or-undefined.ts";
 import { META } from "../../../cluster/slot-map.ts";
@@ -10,7 +10,7 @@ import type { Coordinator } from "../../../sharding/transactions/coordinator.ts"
 import type { RespClient, SentCommand } from "../command.ts";
 import { isWord } from "../commands/arguments.ts";
 
-/** See parts.ts. */
+/** The fields of the routing context (parts.ts) that this file uses. */
 interface Parts {
   readonly client: RespClient;
   readonly shards: Shards;
@@ -21,7 +21,9 @@ interface Parts {
 const ofTopics = new Set(["EVENT.PUBLISH", "EVENT.CANCEL", "EVENT.RESCHEDULE"]);
 const ofDeliveries = new Set(["EVENT.ACK", "EVENT.NACK", "EVENT.POSTPONE"]);
 
-/** The shard of the command's topic. Undefined: the meta shard routes it. */
+/**
+ * Returns the shard of the command's topic, or undefined if the meta shard must route the command.
+ */
 export function shardOfTopic(parts: Parts, { spec, args }: SentCommand): number | undefined {
   const { shards, coordinator, client } = parts;
   if (coordinator.isOpen) return undefined;
@@ -45,23 +47,25 @@ export function shardOfTopic(parts: Parts, { spec, args }: SentCommand): number 
   }
 }
 
-/** A consumer stays in its own process, from where it follows its topic. */
+/**
+ * Whether this consumer command runs in the client's process, which follows the topic if it moves.
+ */
 export function consumesHere({ shards }: Parts, { spec: { name } }: SentCommand): boolean {
   if (name === "EVENT.TAKE") return !shards.topics.places.runsEarlierRelease(META);
   return name === "EVENT.SUBSCRIBE" || name === "EVENT.UNSUBSCRIBE";
 }
 
-/** A change of more than one event goes into the meta shard's audit log. */
+/** Whether the command may change several events, which the meta shard records in the audit log. */
 function mayBeAudited({ spec: { name }, args }: Omit<SentCommand, "name">): boolean {
   return args.length > (name === "EVENT.CANCEL" ? 2 : name === "EVENT.RESCHEDULE" ? 4 : Infinity);
 }
 
-/** Whether it changes events as a part of a transaction. */
+/** Whether the command changes events and can be part of a transaction. */
 export function changesEvents({ spec: { name } }: SentCommand): boolean {
   return ofTopics.has(name) || ofDeliveries.has(name);
 }
 
-/** Where such a command could run as a part of one operation. */
+/** Returns the shard on which an event change could run as part of a single operation. */
 export function shardOfChange(
   topics: Shards["topics"],
   { spec, args }: SentCommand,
@@ -72,7 +76,7 @@ export function shardOfChange(
   return namespaceId === undefined ? META : topics.ownerOf(namespaceId, String(args[0]));
 }
 
-/** Whether it can do that on this shard now. */
+/** Whether an event change can run in a single operation on this shard now. */
 export function canChangeHere({ router, session }: RespClient, command: SentCommand): boolean {
   const { spec, args } = command;
   const { topics, links } = must(router?.shards);
@@ -94,7 +98,7 @@ export function isDeferred(parts: Parts, command: SentCommand): boolean {
   } = parts;
   if (!changesEvents(command) || topics.places.runsEarlierRelease(META)) return false;
   if (!parts.changesTree) return true;
-  // A topic of the meta shard must be changed in order with its namespace.
+  // Changes to a topic on the meta shard must stay in order with changes to its namespace.
   const id = coordinator.idOf(client.session.namespaceName);
   const name = String(command.args[0]);
   const topic = id === undefined ? undefined : topics.places.find(id, name);
@@ -103,8 +107,8 @@ export function isDeferred(parts: Parts, command: SentCommand): boolean {
 }
 
 /**
- * The earlier release sends the changes of its transactions to the meta shard, so their topics must
- * come there. Returns what to wait for.
+ * Moves the commands' topics to the meta shard during a rolling upgrade, because the previous
+ * release sends transactional changes there. Returns a promise if a move is needed.
  */
 export function fetchTopics(
   { router, session }: RespClient,
@@ -119,6 +123,6 @@ export function fetchTopics(
     return args.map((each) => places.byId(claimedOrigin(String(each))?.topicId ?? 0));
   });
   const away = topics.flatMap((topic) => (topic && isElsewhere(topic) ? topic : []));
-  // If a topic cannot come, the transaction fails as a whole.
+  // If a topic cannot be moved, the whole transaction fails later.
   return away[0] && Promise.allSettled(away.flatMap((topic) => placer.gather(topic) ?? []));
 }

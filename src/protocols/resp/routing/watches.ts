@@ -1,4 +1,7 @@
-/** The keys that a client watches: each on its shard, which EXEC asks. */
+/**
+ * Tracks the keys that a client watches. Each key is watched on its own shard, which EXEC then
+ * checks.
+ */
 import { keyFromBytes } from "../../../base/key.ts";
 import type { Key } from "../../../base/key.ts";
 import { byOwner } from "../../../sharding/keys/several-keys.ts";
@@ -24,14 +27,16 @@ export class Watches {
     return this.#keys.reduce((sum, [, keys]) => sum + new Set(keys).size, 0);
   }
 
-  /** Nobody can tell any more whether they have changed. */
+  /**
+   * Whether a slot move or a lost shard has made it impossible to know if a watched key changed.
+   */
   get areLost(): boolean {
     if (this.#keys.length === 0) return false;
     const hasMoved = this.#mapVersion !== this.#parts.coordinator.map.version;
     return hasMoved || [...this.#guests.values()].some(({ isLost }) => isLost);
   }
 
-  /** Resolves with the reply. */
+  /** Runs WATCH on the shards of its keys, and resolves with the reply. */
   async add(command: SentCommand): Promise<Buffer> {
     const parts = this.#parts;
     const { coordinator, client } = parts;
@@ -57,7 +62,7 @@ export class Watches {
     for (const [namespaceId, keys] of this.#keys) plan.addKeys(namespaceId, keys);
   }
 
-  /** On all shards but one that has done it itself. */
+  /** Clears the watches on all shards except `but`, where EXEC has already cleared them. */
   clear(but?: number): void {
     for (const [shard, guest] of this.#guests) {
       if (shard === but || guest.isLost) continue;

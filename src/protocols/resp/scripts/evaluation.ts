@@ -1,4 +1,4 @@
-/** One call of EVAL or its relatives, from the arguments to the reply. */
+/** Parses the arguments of EVAL, EVALSHA and FCALL, and writes the script's result. */
 import { countedField } from "../../../engine/scripts/redis-library.ts";
 import type { ScriptCall } from "../../../engine/scripts/scripts.ts";
 import { Table } from "../../../lua/runtime/values.ts";
@@ -36,7 +36,7 @@ export function scriptCallOf(
   return { name, script, keys, args: keys.splice(count), isReadOnly };
 }
 
-/** Returns whether the result is an error. */
+/** Writes a script's result as the reply, and returns whether it is an error. */
 export function writeResult(result: Value, reply: ReplyWriter, version: RespVersion): boolean {
   const { onError } = reply;
   const hasFailed = result instanceof Table && typeof result.get("err") === "string";

@@ -1,11 +1,11 @@
-/** The first two arguments of EVAL, EVALSHA, FCALL and their read-only forms. */
+/** Resolves the first two arguments of EVAL, EVALSHA, FCALL and their read-only forms. */
 import { orUndefined } from "../../../base/or-undefined.ts";
 import type { Script } from "../../../engine/scripts/script.ts";
 import type { RespClient } from "../command.ts";
 import { integerAt, keyAt } from "../commands/arguments.ts";
 import { ReplyError } from "../reply-error.ts";
 
-/** Returns the script and its number of keys. Errors come in the order of Redis. */
+/** Returns the script and its number of keys. Errors are detected in the same order as in Redis. */
 export function findScript(
   {
     session,

@@ -12,7 +12,7 @@ const TABLE_STEPS = 20;
 
 export interface Output {
   readonly reply: ReplyWriter;
-  /** What the script has chosen with redis.setresp(). */
+  /** The protocol version that the script selected with redis.setresp(). */
   readonly version: RespVersion;
 }
 
@@ -36,7 +36,7 @@ function lineOf(text: string): string {
   return beforeZero(text).replaceAll(/[\r\n]/g, " ");
 }
 
-/** False unless the table stands for a single value, as {ok = text} does. */
+/** Writes a table that represents a single value, such as {ok = text}. Returns false for others. */
 function writeScalar(table: Table, reply: ReplyWriter): boolean {
   const error = table.get("err");
   const status = table.get("ok");
@@ -60,7 +60,7 @@ function writeVerbatim(fields: Value, reply: ReplyWriter): boolean {
   return true;
 }
 
-/** A type of RESP3, which is a bulk string in RESP2. */
+/** Writes a RESP3 type, or a bulk string in RESP2. */
 function writeTyped(reply: ReplyWriter, header: string, text: string): void {
   if (reply.version === 2) reply.binary(text);
   else reply.raw(Buffer.from(`${header}${text}\r\n`, "latin1"));

@@ -1,4 +1,7 @@
-/** Converts the reply of a command to a Lua value, by Redis' rules. The bytes are our own. */
+/**
+ * Converts the reply of a command to a Lua value, by Redis' rules. The reply is not validated,
+ * because this server wrote it.
+ */
 import { latin1Of } from "../../../base/buffer-view.ts";
 import { countedField } from "../../../engine/scripts/redis-library.ts";
 import { allocate } from "../../../lua/runtime/meter.ts";

@@ -1,6 +1,6 @@
 /**
- * The commands that one run of a script calls. They pass the same checks as those of the client,
- * and their handlers write RESP as always.
+ * Runs the commands that a script calls. They pass the same checks as a client's commands, and
+ * their handlers write RESP as usual.
  */
 import { must } from "../../../base/assert.ts";
 import { bufferView } from "../../../base/buffer-view.ts";
@@ -24,12 +24,12 @@ import { withSecondWord } from "../subcommands.ts";
 import { failsTransaction } from "../transaction-failure.ts";
 import { replyToLua } from "./reply-to-lua.ts";
 
-/** Up to this length, a loop is faster than a call out of the VM. */
+/** Up to this length, a copy loop is faster than a native call. */
 const SHORT_BYTES_MAX = 48;
 const SLAB_BYTES = 16 * 1024;
 const NAMES_MAX = 1_000;
 
-/** Scripts may call these, besides the commands that take part in transactions. */
+/** The commands that scripts may call in addition to the transactional commands. */
 const harmless: ReadonlySet<string> = new Set(
   `cluster|info cluster|keyslot cluster|myid echo info lastsave memory|usage namespace|current ping
   pubsub|channels pubsub|numpat pubsub|numsub pubsub|shardchannels pubsub|shardnumsub select time
@@ -40,9 +40,9 @@ const harmless: ReadonlySet<string> = new Set(
 const allowedByName = new Map<string, boolean>();
 /** Scripts are never nested, so one writer serves all. */
 let writer = new ReplyWriter();
-/** Short arguments are cut from this memory. */
+/** The buffer from which short arguments are allocated. */
 const slab = { memory: new ArrayBuffer(SLAB_BYTES), used: 0 };
-/** The bytes of command names, as scripts spell them. */
+/** A cache of encoded command names, keyed by their spelling in scripts. */
 const names = new Map<string, Buffer>();
 
 export class ScriptCommands implements ScriptHost {
@@ -75,7 +75,7 @@ export class ScriptCommands implements ScriptHost {
     return accessDenial(this.#client, command.spec, command.args) === undefined;
   }
 
-  /** The command, if it may run. Counts and logs nothing. */
+  /** Returns the parsed command if it may run, without counting or logging anything. */
   permitted(words: readonly string[]): CountedCommand | undefined {
     const command = this.#parse(words);
     if (command === undefined) return undefined;
@@ -89,7 +89,7 @@ export class ScriptCommands implements ScriptHost {
     checkIsLocal(this.#client, command, this.#declared);
     const done = runCommand(this.#client, command, reply);
     if (done === undefined) return;
-    // The late reply must not reach another script.
+    // Replace the writer, so that the late reply cannot reach another script.
     writer = new ReplyWriter();
     done.catch(() => undefined);
     throw new TransactionError(`ERR ${command.spec.name} must not wait inside a script`);
@@ -110,7 +110,9 @@ export class ScriptCommands implements ScriptHost {
     return { name, spec, args, counts: clients.stats.of(named.name), isOfScript: true };
   }
 
-  /** Throws the reply for a command that must not run. Counts it against the limits. */
+  /**
+   * Parses a command and counts it against the limits. Throws its error reply if it may not run.
+   */
   checked(words: readonly string[]): CountedCommand {
     const command = this.#parse(words);
     if (command === undefined) throw new ReplyError("ERR Unknown Redis command called from script");
@@ -153,7 +155,7 @@ function hasArity({ arity }: CommandSpec, count: number): boolean {
   return arity >= 0 ? count === arity : count >= -arity;
 }
 
-/** The name of a subcommand is `command|word`. */
+/** Whether scripts may call the command. A subcommand must be named `command|word`. */
 export function isAllowedInScripts({ name, flags }: CommandSpec): boolean {
   let isAllowed = allowedByName.get(name);
   if (isAllowed === undefined) {
